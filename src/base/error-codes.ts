@@ -261,6 +261,10 @@ export const ERRORS = {
     'A copy cannot be made equal to its source; the message says why.',
     'See rdb db:nodes for the state of each copy.',
   ),
+  ERR_HANDOVER: transient(
+    'The writes of a database cannot be moved to another copy; the message says why.',
+    'See rdb db:nodes for the primary and its followers.',
+  ),
   ERR_WRITE_LOST: transient(
     'A failover lost the last write of the session: the new primary never received it.',
     'Check what the session wrote last, and write again what is missing. Its next queries run as usual.',

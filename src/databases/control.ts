@@ -1,16 +1,21 @@
 /** Control methods of `rdb db:tables`, `rdb db:verify` and `rdb db:promote`. */
-import { nameOf } from '../base/control/fields.ts'
+import { flag, invalid, nameOf, nullable } from '../base/control/fields.ts'
 import { method } from '../base/control/methods.ts'
 import type { QueryEngine } from '../engines/engine.ts'
+import { findMember } from '../mesh/membership/member-lookup.ts'
+import type { MembershipPlane } from '../mesh/membership/open-membership.ts'
 import { tableReports } from './copies/table-reports.ts'
 import type { DatabaseViews } from './database-views.ts'
 import type { Databases } from './databases.ts'
+import type { Replication } from './replication/open-replication.ts'
 import type { CopyWatch } from './replication/watch/open-watch.ts'
-import type { NodesView } from './views.ts'
+import type { NodesView, PromotionView } from './views.ts'
 
 export interface Deps {
   readonly engines: { readonly engines: ReadonlyMap<string, QueryEngine> }
   readonly databases: Pick<Databases, 'get'>
+  readonly replication: Pick<Replication, 'promote'>
+  readonly membership: MembershipPlane
   readonly databaseViews: Pick<DatabaseViews, 'differences'>
   readonly copyWatch: Pick<CopyWatch, 'verify'>
   readonly memberViews: { self(): { readonly name: string } }
@@ -20,6 +25,7 @@ export interface Deps {
 
 /** Maximum length of a database name in a control request. */
 export const databaseCharactersMax = 64
+const nodeCharactersMax = 256
 export const databaseName = nameOf('database', databaseCharactersMax)
 
 export const databaseMethods = {
@@ -40,12 +46,37 @@ export const databaseMethods = {
     ({ copyWatch, servedNodes }: Deps, { database }, signal) =>
       copyWatch.verify(servedNodes(database).database, signal),
   ),
-  /** Lets the local server take the writes of a database. */
+  /** Moves the writes of a database. While `isPending`, repeat the call with `isRepeat`. */
   'database-promote': method(
-    { database: databaseName },
-    ({ databases, memberViews }: Deps, { database }) => {
-      databases.get(database).promoteLocal()
-      return { database, node: memberViews.self().name }
-    },
+    { database: databaseName, to: nullable(nameOf('node', nodeCharactersMax)), isRepeat: flag },
+    (deps: Deps, { database, to, isRepeat }) => promote(deps, database, to, isRepeat),
   ),
+}
+
+async function promote(
+  { databases, replication, membership: { self, members, nameOf: peerName } }: Deps,
+  name: string,
+  to: string | null,
+  isRepeat: boolean,
+): Promise<PromotionView> {
+  const database = databases.get(name)
+  const known = members.members().map(({ state, signed: { record } }) => {
+    return { peerId: record.peerId, name: peerName(record.peerId), state }
+  })
+  const others = known.filter(({ peerId, state }) => peerId !== self.peerId && state !== 'left')
+  const node = to === null ? self : findMember(to, [{ ...self, state: 'alive' }, ...others])
+  const isHere = node.peerId === self.peerId
+  const kind = database.local?.engine.kind ?? database.remoteCopies()[0]?.offer.engine
+  const isRefused = database.refusedPrimaries().some(({ peerId }) => peerId === node.peerId)
+  if (kind === 'duckdb' && !(isHere && isRefused)) {
+    const isDone = await replication.promote(name, node, isRepeat)
+    return { database: name, node: node.name, isCopy: true, ...(!isDone && { isPending: true }) }
+  }
+  if (!isHere)
+    throw invalid(
+      `--to is for DuckDB databases, and no member serves one called ${name}`,
+      `For a PostgreSQL server, run the command at ${node.name}.`,
+    )
+  database.promoteLocal()
+  return { database: name, node: node.name, ...(kind === 'duckdb' && { isCopy: true }) }
 }

@@ -12,6 +12,7 @@ import type { Database, RemoteCopy } from './database.ts'
 import type { Databases } from './databases.ts'
 import { partOf } from './replication/core/part.ts'
 import { replicationView } from './replication/watch/copy-status.ts'
+import { replicaOf } from './replication/open-replication.ts'
 import type {
   CopyProblemView,
   LocalCopyView,
@@ -108,6 +109,7 @@ export class DatabaseViews {
       const isRefused = database.refusedPrimaries().some(({ peerId }) => peerId === self)
       const problem = isRefused ? null : copyProblem(engine)
       const replication = replicationView(database, self)
+      const handover = replicaOf(database)?.note ?? null
       return {
         name,
         role,
@@ -116,6 +118,7 @@ export class DatabaseViews {
         lagMs: shownLagMs(database.offer, local.lagMs),
         problem,
         ...(replication === null ? {} : { replication }),
+        ...(handover !== null && { handover }),
       }
     })
   }

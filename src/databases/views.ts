@@ -91,6 +91,18 @@ export interface LocalCopyView {
   readonly problem?: CopyProblemView | null
   /** Absent unless the copy is a source or a follower. */
   readonly replication?: ReplicationView
+  /** Says how a handover has made the copy differ from the node's settings. */
+  readonly handover?: string
+}
+
+export interface PromotionView {
+  readonly database: string
+  /** Name of the node that takes the writes. */
+  readonly node: string
+  /** The database is a DuckDB file, and not on a server. */
+  readonly isCopy?: true
+  /** The handover still runs. */
+  readonly isPending?: true
 }
 
 export interface RefusedPrimaryView {

@@ -100,7 +100,7 @@ export async function startNode(given: NodeOptions, deps: StartDeps): Promise<In
     await users.start(coordination.agreement)
     await messages.start()
     await coordination.start()
-    const planes = { ...routed, messages, users, coordination, queries, serverLinks }
+    const planes = { ...routed, replication, messages, users, coordination, queries, serverLinks }
     const restarts = closers.keep('restarts', await openRestarts({ ...planes, identity, origin }))
     const own = { ...start, restarts, close: closers.close }
     const control = await openControl({ ...planes, ...own })

@@ -196,7 +196,7 @@ export const commandGroups: Readonly<Record<string, readonly CommandEntry[]>> = 
     },
     {
       name: 'db:promote',
-      summary: 'let the PostgreSQL server of the local node take the writes of a database',
+      summary: 'move the writes of a database to a follower or a PostgreSQL server',
       load: async () => (await import('./databases/promote.ts')).configurePromote,
     },
     {

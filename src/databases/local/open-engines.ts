@@ -6,7 +6,6 @@ import { availableParallelism } from 'node:os'
 import { join } from 'node:path'
 import { socketPathFor } from '../../base/local/runtime-file.ts'
 import { isUrl } from '../../engines/postgres/connections/connection-target.ts'
-import { inspectDatabasePath } from '../../engines/duckdb/database-path.ts'
 import type { QueryEngine } from '../../engines/engine.ts'
 import { type Closers, openPlane, type Stoppable } from '../../base/closers.ts'
 import type { Log } from '../../base/log.ts'
@@ -112,25 +111,12 @@ async function openDatabase(
   const replicaDeps: ReplicaDeps = {
     database: name,
     folder: copyFolderOf(dataDir, name),
-    makeEngine: (files, gate) =>
-      new RemoteEngine(specOf(database, files, deps), { processes, clock, enterWrite: gate.enter }),
+    makeEngine: (files, gate, generation) =>
+      new RemoteEngine(specOf(database, files, deps), { processes, clock, generation, enterWrite: gate.enter }),
     clock,
     log,
   }
-  const replica =
-    follow === undefined
-      ? await Replica.ofOwnFiles(
-          {
-            ...(await inspectDatabasePath(name, path, role)),
-            path,
-            role,
-            tables,
-            strict,
-            isFollowed: false,
-          },
-          replicaDeps,
-        )
-      : await Replica.following(follow, replicaDeps)
+  const replica = await Replica.open({ path, role, tables, strict, follow }, replicaDeps)
   return new ReplicatedEngine(replica, processes.classifier)
 }
 

@@ -6,6 +6,10 @@ export function followError(message: string, nextStep: string, cause?: unknown):
   return new MeshError('ERR_FOLLOW', message, { nextStep, cause, details: { started: 'no' } })
 }
 
+export function handoverError(message: string, nextStep: string, cause?: unknown): MeshError {
+  return new MeshError('ERR_HANDOVER', message, { nextStep, cause })
+}
+
 /** Explains an error of the file system in the folder of a copy. */
 export function diskError(database: string, folder: string, error: unknown): MeshError {
   if (isDiskFull(error))

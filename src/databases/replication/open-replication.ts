@@ -1,20 +1,25 @@
 /** Connects the local copies to the mesh, and answers the peers that fetch from them. */
+import { existsSync } from 'node:fs'
 import { background } from '../../base/background.ts'
 import type { Stoppable } from '../../base/closers.ts'
 import { toError } from '../../base/errors.ts'
 import { didYouMean } from '../../base/options/suggestion.ts'
 import type { PlaneDeps } from '../../base/plane.ts'
 import type { ByteStream } from '../../base/streams/streams.ts'
+import { waitAtMost } from '../../base/time/clock.ts'
 import type { LatencyPlane } from '../../mesh/latency/open-latency.ts'
 import type { MembershipPlane } from '../../mesh/membership/open-membership.ts'
 import type { Database, RemoteCopy } from '../database.ts'
 import type { Databases } from '../databases.ts'
 import type { PeerCopy } from './core/choose-peers.ts'
 import { followError, unfitError } from './follow-error.ts'
+import type { Handovers } from './handover/handovers.ts'
+import type { NamedPeer } from './handover/side.ts'
+import { lentPathOf } from './paths.ts'
 import type { Replica } from './replica.ts'
 import { ReplicatedEngine } from './replicated-engine.ts'
 import type { ServedLink } from './transfer/served-link.ts'
-import { COPIES_PROTOCOL, type Peers } from './types.ts'
+import { COPIES_PROTOCOL, HANDOVER_PROTOCOL, type Peers } from './types.ts'
 
 export interface ReplicationDeps extends PlaneDeps {
   readonly membership: MembershipPlane
@@ -26,10 +31,22 @@ export interface Replication extends Stoppable {
   readonly counters: { readonly dropped: number }
   /** Lets the followers begin. Call it once peers are answered. */
   start(): void
+  /**
+   * Moves the writes of a DuckDB database to a node. Returns false if that takes longer: then
+   * repeat the call. @throws MeshError
+   */
+  promote(database: string, node: NamedPeer, isRepeat: boolean): Promise<boolean>
+  /** Hands the writes of this node to followers until it has restarted, where that is possible. */
+  lendWrites(): Promise<void>
+  /** Whether this node has just started, and is about to get the writes of a database back. */
+  isTakingBack(database: string): boolean
 }
 
 /** A peer has a stream for each database that it follows, and some for exports. */
 const STREAMS_MAX = 300
+const QUESTION_BYTES_MAX = 1_024
+/** A rolling restart waits this long for the writes to return, and then goes on. */
+const TAKING_BACK_MS = 20_000
 
 export function replicaOf({ local }: Pick<Database, 'local'>): Replica | null {
   return local?.engine instanceof ReplicatedEngine ? local.engine.replica : null
@@ -64,9 +81,36 @@ export async function openReplication(deps: ReplicationDeps): Promise<Replicatio
     { inboundStreamsMax: STREAMS_MAX, isDirect: true },
   )
 
+  let loaded: Promise<Handovers> | undefined
+  const handovers = (): Promise<Handovers> =>
+    (loaded ??= import('./handover/handovers.ts').then(
+      ({ Handovers }) =>
+        new Handovers({
+          ...deps,
+          replicaOf: (name) => replicaOf(databases.get(name)),
+          peersOf: (name) => peersOf(name, deps),
+          onDropped: () => counters.dropped++,
+        }),
+    ))
+  await membership.mesh.onRequest(HANDOVER_PROTOCOL, QUESTION_BYTES_MAX, async (from, bytes) =>
+    (await handovers()).answer(from, bytes),
+  )
+
+  const started = new WeakSet<Replica>()
+  const resuming = new Set<string>()
+  const replicas = (): Replica[] => databases.served().flatMap((served) => replicaOf(served) ?? [])
   const startAll = (): void => {
-    for (const database of databases.served())
-      replicaOf(database)?.start(peersOf(database.name, deps))
+    for (const replica of replicas()) {
+      if (started.has(replica)) continue
+      started.add(replica)
+      const { database, note } = replica
+      replica.start(peersOf(database, deps))
+      if (note !== null) deps.log.info({ database }, note)
+      if (replica.standing === null && !existsSync(lentPathOf(replica.folder))) continue
+      const resumed = handovers().then((all) => all.resume(replica))
+      resuming.add(database)
+      background(waitAtMost(clock, TAKING_BACK_MS, resumed).finally(() => resuming.delete(database)))
+    }
   }
   return {
     counters,
@@ -74,6 +118,12 @@ export async function openReplication(deps: ReplicationDeps): Promise<Replicatio
       databases.listeners.add({ handleOffers: startAll })
       startAll()
     },
+    promote: async (...asked) => await (await handovers()).promote(...asked),
+    lendWrites: async () => {
+      const primaries = replicas().filter(({ role, part }) => role === 'primary' && part !== null)
+      await Promise.all(primaries.map(async (replica) => await (await handovers()).lend(replica)))
+    },
+    isTakingBack: (database) => resuming.has(database),
     stop: () => {
       for (const link of links) link.close()
     },

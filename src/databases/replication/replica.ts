@@ -1,22 +1,26 @@
 /**
  * The part of one local copy in replication, and the engine that serves its files. A copy with
- * files of its own is plain until a peer first asks to follow it, and a source from then on.
+ * files of its own is plain until a peer first asks to follow it, and a source from then on. A
+ * handover turns a source into a follower, and a follower into a source.
  */
 import { existsSync } from 'node:fs'
 import { realpath } from 'node:fs/promises'
-import { basename } from 'node:path'
-import { type MeshError, notStarted } from '../../base/errors.ts'
+import { basename, join } from 'node:path'
+import { errorMessage, type MeshError, notStarted } from '../../base/errors.ts'
 import { ignoreMissing } from '../../base/files/atomic-write.ts'
 import type { Log } from '../../base/log.ts'
-import type { Clock } from '../../base/time/clock.ts'
+import { type Clock, waitAtMost } from '../../base/time/clock.ts'
+import { inspectDatabasePath } from '../../engines/duckdb/database-path.ts'
 import { DUCKDB_VERSION } from '../../engines/duckdb/version.ts'
 import type { DatabaseRole } from '../../engines/engine.ts'
 import { replicaError } from '../../engines/engine-errors.ts'
 import type { RemoteEngine } from '../../engines/processes/remote-engine.ts'
 import { CopyPositions, type Part } from './copy-positions.ts'
 import { bytesOf, type Description, type State } from './core/state.ts'
-import { followError, refusalError } from './follow-error.ts'
-import { historyPathOf } from './paths.ts'
+import { followError, handoverError, refusalError } from './follow-error.ts'
+import type { Follower } from './follower/follower.ts'
+import type { Standing } from './handover/standing.ts'
+import { historyPathOf, primaryFolderOf, standingPathOf } from './paths.ts'
 import type { Source } from './source/source.ts'
 import type {
   BlockQuestion,
@@ -37,20 +41,35 @@ export interface ServedFiles extends Pick<Description, 'kind' | 'tables' | 'stri
   readonly isFollowed: boolean
 }
 
+/** The settings of a database. With `follow`, the others do not count. */
+export interface CopySettings extends Pick<ServedFiles, 'path' | 'role' | 'tables' | 'strict'> {
+  readonly follow: FollowSettings | undefined
+}
+
+/** Cleans up after a former part. It is called when the last query on its engine has ended. */
+type Retirement = (closeEngine: () => Promise<void>) => Promise<void>
+
+/** A handover waits this long for the queries that have outlasted the one before. */
+const RETIRING_MS = 5_000
+
 export interface ReplicaDeps {
   readonly database: string
   /** The copy's folder in the data folder. It need not exist. */
   readonly folder: string
-  readonly makeEngine: (files: ServedFiles, gate: WriteGate) => RemoteEngine
+  /** Engines that are open at the same time have different generations. */
+  readonly makeEngine: (files: ServedFiles, gate: WriteGate, generation: number) => RemoteEngine
   readonly clock: Clock
   readonly log: Log
 }
 
 export class Replica implements Publisher {
   readonly database: string
+  readonly folder: string
   readonly traffic: Traffic = { sentBytes: 0, receivedBytes: 0 }
   readonly gate: WriteGate
+  readonly #settings: CopySettings
   readonly #deps: ReplicaDeps
+  readonly #closing = new AbortController()
   readonly #positions: CopyPositions
   readonly #listeners = new Set<() => void>()
   #part: Part | null = null
@@ -59,22 +78,40 @@ export class Replica implements Publisher {
   #engine: { readonly remote: RemoteEngine; readonly settings: string } | null = null
   #peers: Peers | null = null
   #founding: Promise<Source> | null = null
-  #isClosed = false
+  #standing: Standing | null = null
+  #generation = 0
+  /** The engine of the former part, until its queries have ended. */
+  #retiring: { readonly engine: RemoteEngine | null; readonly done: Promise<void> } | null = null
+  #beforeClose: (() => Promise<unknown>) | null = null
 
-  private constructor(deps: ReplicaDeps) {
+  private constructor(settings: CopySettings, deps: ReplicaDeps) {
     const { database, clock } = deps
     this.database = database
+    this.folder = deps.folder
+    this.#settings = settings
     this.#deps = deps
     this.#positions = new CopyPositions(database, () => this.#part as Part, clock.wallMs())
     this.gate = new WriteGate({
-      refusal: () => ((this.positions?.refusal ?? null) === null ? null : replicaError(database)),
+      refusal: () => this.#writeRefusal(),
       onEnded: () => this.#part?.source?.handleChange(),
     })
   }
 
-  /** @throws MeshError ERR_DATA_DIR_UNUSABLE */
-  static async ofOwnFiles(own: ServedFiles, deps: ReplicaDeps): Promise<Replica> {
-    const replica = new Replica(deps)
+  /**
+   * Opens the copy in the part that its settings name, unless a handover has changed that.
+   * @throws MeshError ERR_DATABASE_PATH, ERR_DATA_DIR_UNUSABLE
+   */
+  static async open(settings: CopySettings, deps: ReplicaDeps): Promise<Replica> {
+    const replica = new Replica(settings, deps)
+    const standing = existsSync(standingPathOf(deps.folder))
+      ? await (await import('./handover/standing.ts')).readStanding(deps.folder)
+      : null
+    replica.#standing = standing
+    if (standing === null ? settings.follow !== undefined : standing.part === 'follower') {
+      replica.#part = { follower: await replica.openFollower() }
+      return replica
+    }
+    const own = await replica.#inspect(standing?.part === 'primary' ? standing.description : null)
     replica.#own = own
     if (existsSync(historyPathOf(deps.folder)))
       replica.#part = { source: await replica.#openSource(own) }
@@ -82,23 +119,42 @@ export class Replica implements Publisher {
     return replica
   }
 
-  /** @throws MeshError ERR_DATA_DIR_UNUSABLE */
-  static async following(settings: FollowSettings, deps: ReplicaDeps): Promise<Replica> {
-    const replica = new Replica(deps)
-    const { Follower } = await import('./follower/follower.ts')
-    const follower = await Follower.open({
-      ...deps,
-      settings,
-      traffic: replica.traffic,
-      serve: (state, path) => replica.#serveState(state, path),
-      untilReleased: async ({ path }) =>
-        await replica.#engine?.remote.untilReleased(
-          (await realpath(path).catch(ignoreMissing)) ?? path,
-        ),
-      onChange: () => replica.#notify(),
-    })
-    replica.#part = { follower }
-    return replica
+  /** The record of the last handover; null if the settings hold. */
+  get standing(): Standing | null {
+    return this.#standing
+  }
+
+  /** Aborts when the copy closes. */
+  get closing(): AbortSignal {
+    return this.#closing.signal
+  }
+
+  /** The configured path, if the primary is or will be there. */
+  get ownPath(): string | null {
+    const { follow, role, path } = this.#settings
+    return follow === undefined && role === 'primary' && this.#standing?.part !== 'primary'
+      ? path
+      : null
+  }
+
+  /** Says how a handover has made the copy differ from its settings; null if it does not. */
+  get note(): string | null {
+    const standing = this.#standing
+    const { database } = this
+    const { follow, path } = this.#settings
+    if (standing === null) return null
+    if (standing.part === 'primary')
+      return `Since a handover this node has the primary of ${database}, whatever its settings say: ${this.homeOf(standing.description)}.`
+    if (standing.offer !== null)
+      return `A handover of ${database} from ${standing.offer.name} is not finished. It completes or is undone while both nodes run.`
+    return follow === undefined
+      ? `Since a handover this node follows ${database}, whatever its settings say, and ${path} is no longer current. rdb db:promote ${database} brings the writes back.`
+      : null
+  }
+
+  /** The path at which this node has the database whenever it is its primary. */
+  homeOf({ root }: Pick<Description, 'root'>): string {
+    return this.ownPath ?? join(primaryFolderOf(this.folder), root)
   }
 
   /** Null for a plain copy. */
@@ -157,7 +213,13 @@ export class Replica implements Publisher {
         `the mesh does not use ${name} as the source of ${database}: ${refusal}`,
         `Wait a moment. If it lasts, see rdb db:nodes ${database}.`,
       )
-    return await source.answerState(question, signal)
+    const answer = await source.answerState(question, signal)
+    // After a handover this state may lack writes, however fresh it is here.
+    if (this.#part?.source === source) return answer
+    throw followError(
+      `${name} has handed the writes of ${database} over`,
+      'Wait: the copy goes on by itself.',
+    )
   }
 
   async answerBlock(question: BlockQuestion, signal: AbortSignal): Promise<Uint8Array | null> {
@@ -165,18 +227,119 @@ export class Replica implements Publisher {
     return (await publisher?.answerBlock(question, signal)) ?? null
   }
 
+  /** Returns a follower that has not started. @throws MeshError ERR_DATA_DIR_UNUSABLE */
+  async openFollower(): Promise<Follower> {
+    const { Follower } = await import('./follower/follower.ts')
+    return await Follower.open({
+      ...this.#deps,
+      settings: this.#settings.follow ?? { bandwidthBytes: null },
+      traffic: this.traffic,
+      serve: (state, path) => this.#serveState(state, path),
+      untilReleased: async ({ path }) => {
+        const folder = (await realpath(path).catch(ignoreMissing)) ?? path
+        if (this.#own === null) await this.engine?.untilReleased(folder)
+      },
+      onChange: () => this.#notify(),
+    })
+  }
+
+  async saveStanding(standing: Standing | null): Promise<void> {
+    const { writeStanding } = await import('./handover/standing.ts')
+    await writeStanding(this.folder, standing)
+    this.#standing = standing
+  }
+
+  /** Waits until nothing is left of a former part. @throws MeshError ERR_HANDOVER */
+  async untilSettled(): Promise<void> {
+    await waitAtMost(this.#deps.clock, RETIRING_MS, this.#retiring?.done ?? Promise.resolve())
+    if (this.#retiring === null) return
+    throw handoverError(
+      `queries from before the last handover of ${this.database} still run at ${this.#peers?.self.name}`,
+      'Let them end, and run the command again. rdb db:transactions shows open transactions.',
+    )
+  }
+
+  /** Serves the state of a seeded follower from now on. Running queries end on the old engine. */
+  becomeFollower(follower: Follower, retire: Retirement): void {
+    const { store } = follower
+    const state = store.served?.state
+    if (state === undefined) throw new Error('the follower is not seeded')
+    // Ends the questions that the source holds.
+    this.#part?.source?.handleChange()
+    this.#own = null
+    this.#change({ follower }, filesOf(state, store.pathOf(state.description)), retire)
+    if (this.#peers !== null) follower.start(this.#peers)
+  }
+
+  /** Records that the file at `homeOf` is the primary, and serves it. It may be repeated. */
+  async becomeSource(follower: Follower, description: Description): Promise<void> {
+    const isConfigured = this.ownPath !== null
+    const own = await this.#inspect(isConfigured ? null : description)
+    const source = await this.#openSource(own)
+    await this.saveStanding(isConfigured ? null : { part: 'primary', description })
+    await follower.close()
+    this.#own = own
+    this.#change({ source }, own, async (closeEngine) => {
+      await closeEngine()
+      await follower.remove()
+    })
+  }
+
+  /** `close` waits for the handovers, which end when `closing` aborts. */
+  beforeClose(wait: () => Promise<unknown>): void {
+    this.#beforeClose = wait
+  }
+
   async close(): Promise<void> {
-    this.#isClosed = true
+    this.#closing.abort()
+    await this.#beforeClose?.()
+    await this.#retiring?.engine?.close()
+    await this.#retiring?.done
     await this.#founding?.catch(() => undefined)
     await this.#part?.follower?.close()
     await this.#engine?.remote.close()
     await this.#part?.source?.close()
   }
 
+  /** The entry node places a refused write again, once it knows a primary. */
+  #writeRefusal(): MeshError | null {
+    const { database, gate } = this
+    if (this.#own === null || (this.positions?.refusal ?? null) !== null)
+      return replicaError(database)
+    if (gate.closedFor !== 'writes') return null
+    return notStarted('ERR_NOT_PRIMARY', `the writes of ${database} are moving to another node`)
+  }
+
+  /** @param taken the description of a primary in the copy's folder; null for the configured path */
+  async #inspect(taken: Description | null): Promise<ServedFiles> {
+    const { path, role, tables, strict }: Omit<CopySettings, 'follow'> =
+      taken === null ? this.#settings : { ...taken, path: this.homeOf(taken), role: 'primary' }
+    const found = await inspectDatabasePath(this.database, path, role)
+    return { ...found, path, role, tables, strict, isFollowed: false }
+  }
+
+  #change(part: Part, files: ServedFiles, retire: Retirement): void {
+    const { database, log } = this.#deps
+    const { engine } = this
+    const done = Promise.resolve(engine?.untilIdle())
+      .then(() => retire(async () => await engine?.close()))
+      .catch((error: unknown) => {
+        log.warn({ database }, `Earlier files of ${database} are left: ${errorMessage(error)}`)
+      })
+      .finally(() => {
+        this.#retiring = null
+      })
+    this.#retiring = { engine, done }
+    this.#part = part
+    this.#generation++
+    this.#openEngine(files)
+    this.#notify()
+  }
+
   /** Makes a plain copy a source. */
   #found(): Promise<Source> {
     const own = this.#own
-    if (own === null || this.#isClosed)
+    if (own === null || this.closing.aborted)
       throw notStarted('ERR_NOT_SERVING', `${this.database} is being closed on this node`)
     this.#founding ??= this.#openSource(own)
       .then((source) => {
@@ -191,36 +354,46 @@ export class Replica implements Publisher {
     return this.#founding
   }
 
-  async #openSource({ path, kind, role, tables, strict }: ServedFiles): Promise<Source> {
+  async #openSource(own: ServedFiles): Promise<Source> {
+    const { path, kind, role, tables, strict } = own
     const { openSource } = await import('./source/open-source.ts')
     return await openSource({
       ...this.#deps,
       path,
       description: { kind, root: basename(path), tables, strict, duckdb: DUCKDB_VERSION },
       isWritable: kind === 'duckdb' && role === 'primary',
-      engine: () => this.engine,
+      engine: () => (this.#own === own ? this.engine : null),
       isWriting: () => this.gate.running > 0,
     })
   }
 
-  async #serveState({ description, files }: State, path: string): Promise<void> {
-    const bytes = bytesOf(files)
-    await this.#serve({ ...description, path, role: 'replica', bytes, isFollowed: true })
+  async #serveState(state: State, path: string): Promise<void> {
+    await this.#serve(filesOf(state, path))
     await this.#engine?.remote.advance()
   }
 
   /** Keeps the engine unless its settings change. */
   async #serve(files: ServedFiles): Promise<void> {
-    const { path, role, kind, tables, strict } = files
-    const settings = JSON.stringify([path, role, kind, tables, strict])
-    if (settings === this.#engine?.settings) return
+    if (settingsOf(files) === this.#engine?.settings) return
     await this.#engine?.remote.close()
-    const remote = this.#deps.makeEngine(files, this.gate)
+    this.#openEngine(files)
+  }
+
+  #openEngine(files: ServedFiles): void {
+    const remote = this.#deps.makeEngine(files, this.gate, this.#generation)
     remote.onChange(() => this.#notify())
-    this.#engine = { remote, settings }
+    this.#engine = { remote, settings: settingsOf(files) }
   }
 
   #notify(): void {
     for (const listener of this.#listeners) listener()
   }
+}
+
+function filesOf({ description, files }: State, path: string): ServedFiles {
+  return { ...description, path, role: 'replica', bytes: bytesOf(files), isFollowed: true }
+}
+
+function settingsOf({ path, role, kind, tables, strict }: ServedFiles): string {
+  return JSON.stringify([path, role, kind, tables, strict])
 }

@@ -133,8 +133,10 @@ export class ReplicatedEngine implements QueryEngine {
   }
 
   #writtenPosition(): string | null {
-    const source = this.replica.part?.source
-    return source === undefined ? null : positionText(source.position())
+    const { part } = this.replica
+    // The writes may have moved since. The first state of this follower has all of them.
+    const stamp = part?.source?.position() ?? part?.follower?.shown ?? null
+    return stamp === null ? null : positionText(stamp)
   }
 
   #serving(): NonNullable<Replica['engine']> {

@@ -6,6 +6,7 @@ import type { Relation } from './core/lineage.ts'
 import type { BlockPlace, Stamp, State } from './core/state.ts'
 
 export const COPIES_PROTOCOL = '/reedbase/copies/1.0'
+export const HANDOVER_PROTOCOL = '/reedbase/handover/1.0'
 
 /** Settings of a followed database. */
 export interface FollowSettings {

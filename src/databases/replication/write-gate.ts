@@ -9,9 +9,12 @@ export interface WriteGateDeps {
 }
 
 export class WriteGate {
+  /** A handover keeps out sessions that want their first advisory lock, and then writes as well. */
+  closedFor: 'locks' | 'writes' | null = null
   readonly #deps: WriteGateDeps
   #running = 0
   #ended = 0
+  #locks = 0
 
   constructor(deps: WriteGateDeps) {
     this.#deps = deps
@@ -23,6 +26,20 @@ export class WriteGate {
 
   get ended(): number {
     return this.#ended
+  }
+
+  /** The number of sessions that hold advisory locks, or wait for one. */
+  get locks(): number {
+    return this.#locks
+  }
+
+  /** Returns the function to call once, when the session has no lock; null if it must wait. */
+  enterLocks(): (() => void) | null {
+    if (this.closedFor !== null) return null
+    this.#locks++
+    return () => {
+      this.#locks--
+    }
   }
 
   /** Returns the function to call once, when the write has ended. @throws MeshError */

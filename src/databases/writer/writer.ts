@@ -90,7 +90,9 @@ export class Writer {
     const loggedReason = this.#servers.get(peerId)?.loggedReason ?? null
     this.#servers.set(peerId, { loggedReason, engine: offer.engine })
     const inUse = peerId === this.#deps.self.peerId ? null : offer.server.inUse
-    this.#choice.handleCopy(this.#wallMs, { peerId, name, server: offer.server.report, inUse })
+    const server = offer.server.report
+    const isTimelineGranted = offer.engine === 'duckdb'
+    this.#choice.handleCopy(this.#wallMs, { peerId, name, server, inUse, isTimelineGranted })
     return true
   }
 

@@ -110,6 +110,10 @@ export class EngineProcesses {
     return process === undefined || process.isEnded ? null : process
   }
 
+  isRunning(database: string): boolean {
+    return (this.#uses.get(database)?.running.size ?? 0) > 0
+  }
+
   /** Resolves when the queries and transactions that run now have ended. */
   async untilRunningEnd(database: string): Promise<void> {
     await Promise.all(this.#uses.get(database)?.running ?? [])

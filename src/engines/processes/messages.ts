@@ -8,7 +8,10 @@ import type { Access } from '../engine.ts'
 import type { DuckDbOptions, WrittenSince } from '../duckdb/duckdb-options.ts'
 import type { OwnStatement } from '../duckdb/memory-content.ts'
 
-export type DatabaseToOpen = Omit<DuckDbOptions, 'log'>
+export interface DatabaseToOpen extends Omit<DuckDbOptions, 'log'> {
+  /** The name by which later commands and queries call the database, if it is not its own. */
+  readonly key?: string
+}
 
 export interface Classified {
   readonly access: Access

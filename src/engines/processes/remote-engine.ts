@@ -5,6 +5,7 @@
  * are retried one at a time, while new queries of the database wait briefly. The read that kills
  * the process again is refused for a while. A write may have taken effect, and is not retried.
  */
+import { setImmediate as nextTurn } from 'node:timers/promises'
 import { LruMap } from '../../base/core/lru-map.ts'
 import type { Classified, EngineCommand, EngineCommands } from './messages.ts'
 import type { WrittenSince } from '../duckdb/duckdb-options.ts'
@@ -40,6 +41,8 @@ export interface RemoteEngineDeps {
    * function to call when that has ended.
    */
   readonly enterWrite?: () => () => void
+  /** Above 0 if an earlier engine of the database may still be open. */
+  readonly generation?: number
   readonly clock: Clock
 }
 
@@ -93,6 +96,8 @@ export class RemoteEngine implements QueryEngine {
   readonly role: DatabaseRole
   readonly isReadOnly: boolean
   readonly isStrict: QueryEngine['isStrict']
+  /** The name of the database in its process. */
+  readonly #key: string
   readonly #spec: DatabaseSpec
   readonly #deps: RemoteEngineDeps
   readonly #statements = new LruMap<Classified>(STATEMENTS_MAX)
@@ -118,11 +123,14 @@ export class RemoteEngine implements QueryEngine {
     this.role = spec.role
     this.isReadOnly = spec.isReadOnly
     this.isStrict = spec.isStrict
+    const { generation = 0 } = deps
+    this.#key = generation === 0 ? spec.database : `${spec.database}#${generation}`
     this.#spec = {
       ...spec,
+      database: this.#key,
       options: () => {
         this.#openings++
-        return spec.options()
+        return { ...spec.options(), key: this.#key }
       },
       onReopened: (refusal) => {
         // Another file has other rows and macros.
@@ -132,7 +140,7 @@ export class RemoteEngine implements QueryEngine {
     }
     this.#deps = deps
     this.#readiness = new FileReadiness(deps.clock, () =>
-      this.#ask('version', { database: this.database }),
+      this.#ask('version', { database: this.#key }),
     )
     this.#suspects = new SuspectQueries(this.database)
   }
@@ -157,7 +165,7 @@ export class RemoteEngine implements QueryEngine {
     if (known !== undefined) return known.access
     // Parsing alone can end the process.
     const found = await this.#runSafely({ sql, parameters: [] }, 'read', signal, async () => {
-      const value = await this.#ask('classify', { database: this.database, sql }, signal)
+      const value = await this.#ask('classify', { database: this.#key, sql }, signal)
       return { value, ended: Promise.resolve() }
     })
     if (sql.length <= CACHED_CHARACTERS_MAX) this.#statements.set(sql, found)
@@ -169,25 +177,25 @@ export class RemoteEngine implements QueryEngine {
   }
 
   async tables(): Promise<readonly TableReport[]> {
-    return await this.#ask('tables', { database: this.database })
+    return await this.#ask('tables', { database: this.#key })
   }
 
   async tableDigests(): Promise<readonly TableDigest[] | null> {
-    const process = this.#deps.processes.openIn(this.database)
-    return process === null ? null : await process.ask('digests', { database: this.database })
+    const process = this.#deps.processes.openIn(this.#key)
+    return process === null ? null : await process.ask('digests', { database: this.#key })
   }
 
   /** Changes the tables of a database in memory. */
   async define(statements: readonly OwnStatement[], signal: AbortSignal): Promise<void> {
-    await this.#ask('define', { database: this.database, statements }, signal)
+    await this.#ask('define', { database: this.#key, statements }, signal)
   }
 
   /** Returns null while the database is closed, because other programs may change it then. */
   async dataVersion(): Promise<string | null> {
-    const process = this.#deps.processes.openIn(this.database)
+    const process = this.#deps.processes.openIn(this.#key)
     if (process === null) return null
-    if (this.isReadOnly) return await process.ask('version', { database: this.database })
-    return `${this.#openings}.${this.#writes}`
+    if (this.isReadOnly) return await process.ask('version', { database: this.#key })
+    return `${this.#deps.generation ?? 0}.${this.#openings}.${this.#writes}`
   }
 
   async execute(request: EngineRequest): Promise<EngineResult> {
@@ -232,14 +240,14 @@ export class RemoteEngine implements QueryEngine {
 
   /** Makes later queries see the new state of a followed database. */
   async advance(): Promise<void> {
-    const { database } = this
+    const database = this.#key
     await this.#askIfOpen((process) => process.ask('advance', { database }))
     this.#handleWrite()
   }
 
   /** Resolves when no query reads the earlier state of a followed database in this folder. */
   async untilReleased(folder: string): Promise<void> {
-    const { database } = this
+    const database = this.#key
     // Queries of data files look up their paths as they go, so each may read any recent state.
     if (this.isReadOnly) await this.#deps.processes.untilRunningEnd(database)
     else await this.#askIfOpen((process) => process.ask('release', { database, folder }))
@@ -247,28 +255,38 @@ export class RemoteEngine implements QueryEngine {
 
   /** See `DuckDbEngine.writtenBlocks`. Returns null while the database is closed. */
   writtenBlocks(holdMs: number): Promise<WrittenSince | null> {
-    return this.#askIfOpen((process) => process.ask('written', { database: this.database, holdMs }))
+    return this.#askIfOpen((process) => process.ask('written', { database: this.#key, holdMs }))
   }
 
   /** Returns whether the log is now in the file. */
   checkpoint(): Promise<boolean> {
-    return this.#ask('flush', { database: this.database })
+    return this.#ask('flush', { database: this.#key })
   }
 
   /** Does not keep an idle database open. */
   async checkpointIfOpen(): Promise<void> {
-    await this.#askIfOpen((process) => process.ask('flush', { database: this.database }))
+    await this.#askIfOpen((process) => process.ask('flush', { database: this.#key }))
+  }
+
+  /** Resolves when no query or transaction runs. Send no new ones meanwhile. */
+  async untilIdle(): Promise<void> {
+    const { processes } = this.#deps
+    do {
+      await processes.untilRunningEnd(this.#key)
+      // A query that has just been classified runs next.
+      await nextTurn()
+    } while (processes.isRunning(this.#key))
   }
 
   async close(): Promise<void> {
     this.#isClosed = true
     this.#readiness.stop()
-    await this.#deps.processes.close(this.database)
+    await this.#deps.processes.close(this.#key)
   }
 
   /** A process that ends meanwhile has closed the database, too. */
   async #askIfOpen<T>(ask: (process: EngineProcess) => Promise<T>): Promise<T | null> {
-    const process = this.#deps.processes.openIn(this.database)
+    const process = this.#deps.processes.openIn(this.#key)
     try {
       return process === null ? null : await ask(process)
     } catch (error) {
@@ -392,7 +410,7 @@ export class RemoteEngine implements QueryEngine {
     signal: AbortSignal,
     work: () => Promise<Work<T>>,
   ): Promise<T> {
-    this.#deps.processes.isolate(this.database)
+    this.#deps.processes.isolate(this.#key)
     const answer = Promise.withResolvers<T>()
     const retry = async (): Promise<void> => {
       const { value, ended } = await work()
@@ -442,7 +460,7 @@ export class RemoteEngine implements QueryEngine {
   }
 
   #request(request: Partial<QueryRequest>): QueryRequest {
-    return { ...plainRequest, database: this.database, ...request }
+    return { ...plainRequest, database: this.#key, ...request }
   }
 }
 

@@ -31,6 +31,7 @@ import type { NodeConfiguration } from '../config/options.ts'
 import type { ServerInspection } from '../../servers/inspection.ts'
 import { type Announced, nodeStatus, type StatusDeps } from '../status.ts'
 import type { MessagesPlane } from '../../mesh/messages/open-messages.ts'
+import type { Replication } from '../../databases/replication/open-replication.ts'
 import { type RestartsPlane, RETURN_MS } from '../restarts/open-restarts.ts'
 import type { Restarter } from '../restarts/own-restart.ts'
 import type { NextStart } from '../restarts/next-start.ts'
@@ -67,6 +68,7 @@ export interface NodeOrigin {
 }
 
 interface ControlDeps extends StatusDeps, SettingsAtStart {
+  readonly replication: Replication
   readonly restarts: RestartsPlane
   readonly messages: MessagesPlane
   /** How the command line started the node; null when a program did. */

@@ -10,6 +10,7 @@ import type { Engines } from '../../databases/local/open-engines.ts'
 import { askMembers } from '../../mesh/membership/ask-members.ts'
 import type { MembershipPlane } from '../../mesh/membership/open-membership.ts'
 import type { Databases } from '../../databases/databases.ts'
+import type { Replication } from '../../databases/replication/open-replication.ts'
 import { signingKeyOf } from '../../mesh/membership/wire/signatures.ts'
 import { AgreedPlan } from './agreed-plan.ts'
 import { Conductor } from './conductor.ts'
@@ -29,6 +30,7 @@ interface RestartsDeps extends NodeContext {
   readonly engines: Engines
   readonly membership: MembershipPlane
   readonly databases: Pick<Databases, 'handleAway'>
+  readonly replication: Pick<Replication, 'lendWrites' | 'isTakingBack'>
   readonly coordination: Pick<CoordinationPlane, 'agreement' | 'leases' | 'rivals'>
   /** Provides the restarter; null when the node runs inside another program. */
   readonly origin: { readonly restarter: Restarter } | null
@@ -41,7 +43,7 @@ export interface RestartsPlane extends Stoppable {
 }
 
 export async function openRestarts(deps: RestartsDeps): Promise<RestartsPlane> {
-  const { dataDir, startedWallMs, origin, engines, clock, log } = deps
+  const { dataDir, startedWallMs, origin, engines, replication, clock, log } = deps
   const { self } = deps.membership
   return await openPlane(log, async (closers) => {
     const own = new OwnRestart({
@@ -50,8 +52,10 @@ export async function openRestarts(deps: RestartsDeps): Promise<RestartsPlane> {
       restarter: origin?.restarter ?? null,
       unready: () =>
         [...engines.engines.values()]
-          .filter((engine) => engine.isPrivate !== true && !engine.isReady())
+          .filter((engine) => engine.isPrivate !== true)
+          .filter((engine) => !engine.isReady() || replication.isTakingBack(engine.database))
           .map(({ database }) => database),
+      lendWrites: () => replication.lendWrites(),
       announce: async () => {
         await announce(deps, peers)
       },

@@ -34,6 +34,8 @@ export interface OwnRestartDeps {
   readonly restarter: Restarter | null
   /** Returns the databases that do not answer. */
   readonly unready: () => readonly string[]
+  /** Moves the writes of DuckDB databases to their followers, where it can. */
+  readonly lendWrites: () => Promise<void>
   /** Announces to the members that the node will return. */
   readonly announce: () => Promise<void>
   readonly clock: Clock
@@ -121,7 +123,7 @@ export class OwnRestart {
     readonly reason: string
     readonly change?: FlagChange | undefined
   }): Promise<void> {
-    const { restarter, announce, log } = this.#deps
+    const { restarter, lendWrites, announce, log } = this.#deps
     const inability = this.inability(isUpgrade)
     if (restarter === null || inability !== null)
       throw new MeshError('ERR_CANNOT_RESTART', `this node cannot restart: ${inability ?? ''}`)
@@ -134,6 +136,7 @@ export class OwnRestart {
     try {
       if (isUpgrade) await this.#upgrade(restarter)
       await restarter.check(isUpgrade, change)
+      if (plan !== null) await lendWrites()
       await announce()
       await this.#stop(reason)
     } catch (error) {

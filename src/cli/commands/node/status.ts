@@ -64,6 +64,9 @@ function nodeFields(status: NodeStatusView, output: TextOutput): Field[] {
     ...(http === null ? [] : [['HTTP', http] as const]),
     ...(typeof postgres === 'string' ? [['PostgreSQL', postgres] as const] : []),
     ['Databases', databases.length === 0 ? 'none' : databases.join(', ') + problems.join('')],
+    ...status.databases.flatMap(({ handover }) =>
+      handover === undefined ? [] : [['Handover', handover] as const],
+    ),
     [
       'Load',
       `CPU ${formatPercent(load.cpuPercent)}, memory ${formatPercent(load.memoryPercent)}, ${load.inFlight} in flight${drillMark(load.drill)}${overload}`,

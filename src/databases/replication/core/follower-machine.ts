@@ -114,6 +114,13 @@ export class FollowerMachine {
     return atMs === Infinity ? null : atMs
   }
 
+  /** The driver has built a state before it opens, from the file of a source that steps down. */
+  handleSeeded(nowMs: number, state: StateSummary): void {
+    this.#held = state
+    this.#isWhole = true
+    this.#orphanedAtMs = nowMs + ORPHANED_AFTER_MS
+  }
+
   handleOpened(nowMs: number, isWhole: boolean): FollowerEffect | null {
     this.#isWhole = isWhole
     return this.#rest(nowMs)

@@ -163,6 +163,12 @@ export class CopyStore {
       await rm(path, { recursive: true, force: true })
   }
 
+  /** Deletes all files of the store. No query may read them any more. */
+  async remove(): Promise<void> {
+    for (const name of ['state.json', 'served', 'slots'])
+      await rm(join(this.#deps.folder, name), { recursive: true, force: true })
+  }
+
   /** Serves nothing until the next state is built, for which these files, or all, are hashed again. */
   handleDamage(files?: readonly string[]): void {
     if (this.#served !== null) this.#retire(this.#served.slot)

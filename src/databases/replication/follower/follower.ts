@@ -12,7 +12,7 @@ import { chooseSource, type PeerCopy } from '../core/choose-peers.ts'
 import { type FollowerEffect, FollowerMachine } from '../core/follower-machine.ts'
 import { type BlockPlace, bytesOf, type Stamp, type State } from '../core/state.ts'
 import { diskError, followError, refusalError } from '../follow-error.ts'
-import { Fetcher } from '../transfer/fetcher.ts'
+import { type FetchBlock, Fetcher } from '../transfer/fetcher.ts'
 import type {
   BlockQuestion,
   FollowSettings,
@@ -126,7 +126,8 @@ export class Follower implements Publisher {
     const fetcher = new Fetcher({ ...this.#deps, ...this.#deps.settings, peers, signal })
     this.#connected = { peers, fetcher }
     this.#run(async () => {
-      await this.store.open(this.#held).finally(() => {
+      const opening = this.store.served === null ? this.store.open(this.#held) : Promise.resolve()
+      await opening.finally(() => {
         this.#isOpened = true
         this.#furthest = { bytes: 0, atMs: this.#deps.clock.nowMs() }
       })
@@ -137,6 +138,25 @@ export class Follower implements Publisher {
       if (state !== undefined) this.#keeper?.handleServed(state)
       return this.#machine.handleOpened(this.#deps.clock.nowMs(), this.store.served !== null)
     })
+  }
+
+  /** Before `start`: builds a state from local blocks. Returns false if some were missing. */
+  seed(state: State, fetch: FetchBlock): Promise<boolean> {
+    return this.#runSeeding(async () => {
+      const { stamp, digest } = state
+      if (this.store.served === null) await this.store.open(null)
+      const staging = { fetch, onBytes: () => undefined, onShowing: () => undefined }
+      const missed = await this.store.advance(state, { ...staging, mayAppend: true })
+      if (missed.length > 0) return false
+      this.#shown = stamp
+      this.#machine.handleSeeded(this.#deps.clock.nowMs(), { stamp, digest, isEmpty: false })
+      return true
+    })
+  }
+
+  /** Makes the spare slot, so that the next `seed` copies only what has changed. */
+  seedSpare(): Promise<void> {
+    return this.#runSeeding(() => this.store.tidy())
   }
 
   /** The state that every query sees; null while none may be served. */
@@ -247,6 +267,21 @@ export class Follower implements Publisher {
     this.#timer.stop()
     this.#closing.abort()
     await Promise.all([this.#step, this.#keeper?.done])
+  }
+
+  /** Closes the follower and deletes its slots. No query may read them any more. */
+  async remove(): Promise<void> {
+    await this.close()
+    await this.store.remove()
+  }
+
+  #runSeeding<T>(work: () => Promise<T>): Promise<T> {
+    const done = this.#step.then(() => {
+      this.#closing.signal.throwIfAborted()
+      return work()
+    })
+    this.#step = Promise.allSettled([done]).then(() => undefined)
+    return done
   }
 
   get #silence(): MeshError | null {

@@ -101,6 +101,10 @@ export class Source implements Publisher {
     return this.#history
   }
 
+  get description(): Description {
+    return this.#deps.description
+  }
+
   /** The newest state that was taken; null before the first. */
   get state(): State | null {
     return this.#recent.at(-1) ?? null

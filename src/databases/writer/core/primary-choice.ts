@@ -26,6 +26,8 @@ export interface RoleReport {
   readonly server: ServerReport | null
   /** The primary in use, as far as that member knows. */
   readonly inUse: PrimaryInUse | null
+  /** Only the primary before can have given the server its timeline, as in a handover. */
+  readonly isTimelineGranted?: boolean
 }
 
 export type Refusal =
@@ -67,6 +69,7 @@ interface Copy {
   /** True if the copy's node is in the mesh and its server answers. */
   readonly isUp: boolean
   readonly isPresent: boolean
+  readonly isTimelineGranted?: boolean
 }
 
 export class PrimaryChoice {
@@ -134,10 +137,11 @@ export class PrimaryChoice {
   }
 
   /** Takes the state of a local or remote copy, and the primary that its member knows. */
-  handleCopy(nowMs: number, { peerId, name, server, inUse }: RoleReport): void {
+  handleCopy(nowMs: number, { server, inUse, ...copy }: RoleReport): void {
+    const { peerId } = copy
     const known = this.#copies.get(peerId)?.server ?? null
     const isUp = server !== null
-    this.#copies.set(peerId, { peerId, name, server: server ?? known, isUp, isPresent: true })
+    this.#copies.set(peerId, { ...copy, server: server ?? known, isUp, isPresent: true })
     if (peerId !== this.#selfPeerId && inUse !== null) {
       this.#hasHeardOthers = true
       if (this.#heldUntilMs !== Infinity) this.#heldUntilMs = null
@@ -214,7 +218,7 @@ export class PrimaryChoice {
       // An upgrade brings a new system. Another copy of the old one shows that it still exists.
       if (isInUse && !this.#hasOthersOf(inUse.system, peerId)) this.#take(nowMs, copy, server, true)
     } else if (server.timeline > inUse.timeline) {
-      if (isInUse || this.#wasPromoted(peerId, server)) this.#take(nowMs, copy, server)
+      if (isInUse || copy.isTimelineGranted === true || this.#wasPromoted(peerId, server)) this.#take(nowMs, copy, server)
     } else if (server.timeline === inUse.timeline) {
       if (isInUse && peerId !== inUse.peerId) this.#companions.add(peerId)
       // Some services fail over without a new timeline; the old primary becomes a replica.

@@ -26,14 +26,15 @@ export class HostedDatabases {
   #parser: Promise<Classifier> | null = null
   readonly #handlers: Handlers = {
     open: async (options) => {
-      await this.#closing.get(options.database)
+      const { database, key = database } = options
+      await this.#closing.get(key)
       const opening = openDuckDb({ ...options, log: this.#log })
-      this.#engines.set(options.database, opening)
+      this.#engines.set(key, opening)
       try {
         const engine = await opening
-        engine.onChange?.(() => this.#onReopened(options.database, engine.refusal?.() ?? null))
+        engine.onChange?.(() => this.#onReopened(key, engine.refusal?.() ?? null))
       } catch (error) {
-        this.#engines.delete(options.database)
+        this.#engines.delete(key)
         throw error
       }
       return null

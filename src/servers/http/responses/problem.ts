@@ -57,6 +57,7 @@ export const STATUS_OF: Readonly<Record<ErrorCode, number>> = {
   ERR_TOO_STALE: 503,
   // Not 503, because a client must not just repeat the request.
   ERR_FOLLOW: 503,
+  ERR_HANDOVER: 503,
   ERR_WRITE_LOST: 409,
   ERR_DRAINING: 503,
   ERR_QUORUM_LOST: 503,

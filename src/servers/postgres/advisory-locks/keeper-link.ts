@@ -1,6 +1,9 @@
 /** The connection of this node's sessions to one keeper of locks, here or at a peer. */
 import type { Endpoint, LockAnswer, LockRequest, LockStep } from './lock-messages.ts'
 
+/** A first lock waits this long while the primary moves. */
+export const MOVING_MS = 20_000
+
 /** One session's use of a link. It has one request open at a time. */
 export interface KeeperSession {
   /** Never rejects. A new request replaces the open one, which is then never answered. */

@@ -8,10 +8,17 @@ const CLAIMS_MAX = 100_000
 /** Returns why a node's sessions may have no locks on the database here; null if they may. */
 export type LockRefusal = (database: string) => string | null
 
+/**
+ * Counts a session that has locks, so that a handover waits for it. Returns the function that ends
+ * this; null while the writes move.
+ */
+export type EnterLocks = (database: string) => (() => void) | null
+
 interface Owner {
   readonly session: number
   readonly database: string
   readonly client: Client
+  readonly leave: () => void
   /** The request that is answered when the awaited lock is granted. */
   waitingId: number
 }
@@ -25,6 +32,11 @@ interface Client {
 export class LockKeeper {
   readonly #table = new LockTable<Owner>(CLAIMS_MAX)
   readonly #clients = new Set<Client>()
+  readonly #enter: EnterLocks
+
+  constructor(enter: EnterLocks) {
+    this.#enter = enter
+  }
 
   /** Serves the sessions of one node. Closing the endpoint releases their locks. */
   connect(answer: Client['answer'], refusalOf: LockRefusal): Endpoint<LockRequest> {
@@ -57,7 +69,7 @@ export class LockKeeper {
   }
 
   /** Returns null while the request waits. */
-  #handle(client: Client, request: LockRequest): Pick<LockAnswer, 'outcome' | 'reason'> | null {
+  #handle(client: Client, request: LockRequest): Omit<LockAnswer, 'id' | 'session'> | null {
     const { id, session } = request
     const known = client.owners.get(session)
     if (request.ask === 'check') return { outcome: known === undefined ? 'lost' : 'done' }
@@ -65,11 +77,19 @@ export class LockKeeper {
       if (known !== undefined) this.#release(known, request.locks)
       return { outcome: 'done' }
     }
-    const owner = known ?? { session, database: request.database, client, waitingId: 0 }
-    const reason = client.refusalOf(owner.database)
-    if (reason !== null) return { outcome: 'refused', reason }
+    const database = known?.database ?? request.database
+    const leave = known?.leave ?? this.#enter(database)
+    if (leave === null)
+      return { outcome: 'refused', reason: `the primary of ${database} is moving`, mayRetry: true }
+    const owner = known ?? { session, database, client, leave, waitingId: 0 }
+    const reason = client.refusalOf(database)
+    if (reason !== null) {
+      if (known === undefined) leave()
+      return { outcome: 'refused', reason }
+    }
     const outcome = this.#table.acquire(owner, within(owner, request.lock), request.ask === 'lock')
     if (this.#table.has(owner)) client.owners.set(session, owner)
+    else leave()
     if (outcome !== 'waiting') return { outcome: outcome === 'granted' ? 'done' : outcome }
     owner.waitingId = id
     return null
@@ -77,7 +97,7 @@ export class LockKeeper {
 
   #release(owner: Owner, locks: readonly Lock[] | null): void {
     const granted = this.#table.release(owner, locks?.map((lock) => within(owner, lock)) ?? null)
-    if (!this.#table.has(owner)) owner.client.owners.delete(owner.session)
+    if (!this.#table.has(owner) && owner.client.owners.delete(owner.session)) owner.leave()
     for (const { client, session, waitingId } of granted)
       client.answer({ id: waitingId, session, outcome: 'done' })
   }

@@ -32,6 +32,8 @@ export interface LockAnswer {
   readonly outcome: (typeof OUTCOMES)[number]
   /** Why the request was refused, or the locks were lost. */
   readonly reason?: string
+  /** The refusal ends when the writes have moved to another node, or stay. */
+  readonly mayRetry?: true
 }
 
 /** Returns null for a malformed request. */
@@ -48,10 +50,11 @@ export function decodeRequest(bytes: Uint8Array): LockRequest | null {
 
 /** Returns null for a malformed answer. */
 export function decodeAnswer(bytes: Uint8Array): LockAnswer | null {
-  const { id, session, outcome: given, reason } = parseFields(bytes)
+  const { id, session, outcome: given, reason, mayRetry } = parseFields(bytes)
   const outcome = OUTCOMES.find((known) => known === given)
   if (typeof id !== 'number' || typeof session !== 'number' || outcome === undefined) return null
-  return { id, session, outcome, reason: isName(reason) ? reason.replaceAll('\0', '') : '' }
+  const text = isName(reason) ? reason.replaceAll('\0', '') : ''
+  return { id, session, outcome, reason: text, ...(mayRetry === true && { mayRetry }) }
 }
 
 function isName(value: unknown): value is string {

@@ -7,10 +7,11 @@ import { notStarted } from '../../../base/errors.ts'
 import type { PlaneDeps } from '../../../base/plane.ts'
 import { isUnknownProtocol, type StreamRemote } from '../../../base/streams/streams.ts'
 import type { Databases } from '../../../databases/databases.ts'
+import { replicaOf } from '../../../databases/replication/open-replication.ts'
 import { isActive } from '../../../mesh/membership/core/members/member-table.ts'
 import type { MembershipPlane } from '../../../mesh/membership/open-membership.ts'
 import { SessionError } from '../engine-session/session-error.ts'
-import { KeeperLink } from './keeper-link.ts'
+import { KeeperLink, MOVING_MS } from './keeper-link.ts'
 import { LockKeeper, type LockRefusal } from './lock-keeper.ts'
 import {
   decodeAnswer,
@@ -32,14 +33,19 @@ export interface AdvisoryLocksDeps extends PlaneDeps {
 
 export interface AdvisoryLocks extends Stoppable {
   /** Returns the link to the keeper of a database's locks. @throws MeshError, SessionError */
-  linkFor(database: string): Promise<KeeperLink>
+  linkFor(database: string, signal: AbortSignal): Promise<KeeperLink>
 }
 
 export async function openAdvisoryLocks(deps: AdvisoryLocksDeps): Promise<AdvisoryLocks> {
   const { membership, databases, log } = deps
   const { mesh, self, nameOf, permissions, partitions } = membership
   return await openPlane(log, async (closers) => {
-    const keeper = new LockKeeper()
+    const keeper = new LockKeeper((database) => {
+      const replica = replicaOf(databases.get(database))
+      if (replica === null) return () => undefined
+      // The session's node may not know yet that this one has handed the writes over.
+      return replica.part?.follower === undefined ? replica.gate.enterLocks() : null
+    })
     const refusalFor =
       (remote: StreamRemote): LockRefusal =>
       (database) => {
@@ -112,7 +118,10 @@ export async function openAdvisoryLocks(deps: AdvisoryLocksDeps): Promise<Adviso
       for (const stream of streams.keys()) stream.close()
     })
     return {
-      linkFor: async (database: string) => {
+      linkFor: async (database: string, signal: AbortSignal) => {
+        const owner = databases.get(database)
+        if (owner.primary !== null && !owner.hasWriter())
+          await owner.untilWriter(deps.clock.nowMs() + MOVING_MS, signal)
         const peerId = keeperOf(deps, database)
         if (peerId === self.peerId) return local
         const link = opening.get(peerId) ?? open(peerId)

@@ -103,6 +103,7 @@ export class RestartingNode {
       dataDir: '/',
       restarter: this.restarter,
       unready: () => [],
+      lendWrites: () => Promise.resolve(),
       announce: () => Promise.resolve(),
       clock,
       log,

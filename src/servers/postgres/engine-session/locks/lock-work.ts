@@ -1,15 +1,18 @@
 /** Takes and releases a session's advisory locks at their keeper. */
 import { background } from '../../../../base/background.ts'
 import { MeshError, notStarted } from '../../../../base/errors.ts'
+import { pause } from '../../../../base/time/clock.ts'
 import { unlessAborted } from '../../../../base/unless-aborted.ts'
 import type { Lock } from '../../advisory-locks/core/lock-table.ts'
-import type { KeeperSession } from '../../advisory-locks/keeper-link.ts'
+import { type KeeperSession, MOVING_MS } from '../../advisory-locks/keeper-link.ts'
 import type { LockAnswer } from '../../advisory-locks/lock-messages.ts'
 import type { SessionDeps } from '../../session.ts'
 import type { SessionSettings } from '../../settings/session-settings.ts'
 import { readMs } from '../../settings/value-forms.ts'
 import { ServerMessages } from '../../wire/server-messages.ts'
 import { SessionError } from '../session-error.ts'
+
+const RETRY_MS = 20
 
 export class LockWork {
   readonly #deps: SessionDeps
@@ -36,12 +39,19 @@ export class LockWork {
     const { database } = login
     try {
       const answer = await this.#within(signal, mayWait, async (limit) => {
-        if (this.#keeper === null) {
-          const link = await inspection.advisoryLocks.linkFor(database)
+        const { clock } = inspection
+        for (const untilMs = clock.nowMs() + MOVING_MS; ; ) {
+          if (this.#keeper === null) {
+            const link = await inspection.advisoryLocks.linkFor(database, limit)
+            limit.throwIfAborted()
+            this.#keeper = link.join((reason) => this.#handleLost(reason))
+          }
+          const given = await this.#keeper.ask({ ask: mayWait ? 'lock' : 'try', database, lock })
+          if (given.mayRetry !== true || this.hasLocks || clock.nowMs() >= untilMs) return given
+          this.close()
+          await pause(clock, RETRY_MS, limit)
           limit.throwIfAborted()
-          this.#keeper = link.join((reason) => this.#handleLost(reason))
         }
-        return await this.#keeper.ask({ ask: mayWait ? 'lock' : 'try', database, lock })
       })
       if (answer.outcome === 'busy') return false
       if (answer.outcome !== 'done') throw errorOf(answer)

@@ -1,0 +1,262 @@
+/**
+ * The source's side of a handover (core/handover.ts). It fills the slots of a follower from its own
+ * file beforehand, so that it serves reads without a break and fetches nothing.
+ */
+import { randomBytes } from 'node:crypto'
+import { background } from '../../../base/background.ts'
+import { errorMessage } from '../../../base/errors.ts'
+import { pause, type Timer, waitAtMost } from '../../../base/time/clock.ts'
+import { MachineTimer } from '../../../base/time/machine-timer.ts'
+import { Giver, grantedHistory } from '../core/handover.ts'
+import type { Stamp } from '../core/state.ts'
+import { handoverError } from '../follow-error.ts'
+import type { Follower } from '../follower/follower.ts'
+import { hashOf } from '../hashes.ts'
+import type { Source } from '../source/source.ts'
+import type { Answer } from '../wire/handover.ts'
+import { lookOf, removeDatabaseFile } from './home.ts'
+import { HOLD_MS, type NamedPeer, RETRY_MS, type SideDeps } from './side.ts'
+import { type Grant, grantOf, readStanding } from './standing.ts'
+
+/** Running writes and advisory locks must end within this time. */
+const DRAIN_MS = 5_000
+const DRAIN_POLL_MS = 5
+/** The slots are deleted when the taker has not asked for this long. */
+const PREPARED_MS = 600_000
+const SEED_ROUNDS = 3
+const TRY_AGAIN = 'Run the command again in a moment.'
+
+interface Preparation {
+  readonly follower: Promise<Follower>
+  readonly seeded: Promise<unknown>
+  isOver: boolean
+}
+
+export class Giving {
+  readonly #deps: SideDeps
+  readonly #machine: Giver
+  readonly #timer: MachineTimer
+  #prepared: Preparation | null = null
+  #expiry: Timer | null = null
+  #discarding: Promise<void> = Promise.resolve()
+  #granting: Promise<unknown> = Promise.resolve()
+
+  constructor(deps: SideDeps) {
+    this.#deps = deps
+    this.#machine = new Giver(grantOf(deps.replica.standing))
+    this.#timer = new MachineTimer(deps.clock, this.#machine, (nowMs) => {
+      this.#machine.handleTimeout(nowMs)
+      this.#settle()
+    })
+  }
+
+  /** @throws MeshError ERR_HANDOVER */
+  async prepare(): Promise<Answer> {
+    const { replica, clock } = this.#deps
+    this.#source()
+    await replica.untilSettled()
+    const source = this.#source()
+    this.#expiry?.cancel()
+    this.#expiry = clock.setTimer(PREPARED_MS, () => this.#settle())
+    const prepared = (this.#prepared ??= this.#begin(source))
+    await waitAtMost(clock, HOLD_MS, prepared.seeded)
+    if (!prepared.isOver) return { type: 'working' }
+    await prepared.seeded
+    return { type: 'prepared', stamp: (await source.latest()).stamp }
+  }
+
+  /** @throws MeshError ERR_HANDOVER */
+  async pause({ peerId }: NamedPeer): Promise<Answer> {
+    const { replica, database, self, clock } = this.#deps
+    const source = this.#source()
+    const prepared = this.#prepared
+    const id = randomBytes(16).toString('hex')
+    if (prepared?.isOver !== true || !this.#machine.pause(clock.nowMs(), { id, peerId }))
+      throw handoverError(`${self.name} is busy with another handover of ${database}`, TRY_AGAIN)
+    this.#timer.rearm()
+    try {
+      await this.#drain(id)
+      // An old reader may prevent it. The log then travels with the file.
+      await replica.engine?.checkpointIfOpen()
+      const stamp = await this.#seed(source, await prepared.follower)
+      if (stamp !== null && this.#machine.handleDrained(id)) return { type: 'paused', id, stamp }
+      throw handoverError(`${self.name} did not get the last state of ${database}`, TRY_AGAIN)
+    } catch (error) {
+      if (this.#machine.pausedFor === id) this.cancel(peerId)
+      throw error
+    }
+  }
+
+  async commit(peer: NamedPeer, id: string): Promise<Answer> {
+    const verdict = this.#machine.handleCommit({ id, peerId: peer.peerId })
+    if (verdict === 'save') {
+      const granting = this.#grant(peer, id)
+      this.#granting = Promise.allSettled([granting])
+      await granting
+      return await this.commit(peer, id)
+    }
+    const grant = grantOf(this.#deps.replica.standing)
+    if (verdict === 'granted' && grant !== null) return { type: 'granted', history: grant.history }
+    return { type: verdict === 'refused' ? 'refused' : 'working' }
+  }
+
+  cancel(peerId: string): void {
+    this.#machine.handleCancel(peerId)
+    this.#settle()
+  }
+
+  handlePromoted(): void {
+    this.#machine.handlePromoted()
+  }
+
+  async close(): Promise<void> {
+    this.#timer.stop()
+    await this.#granting
+    this.#discard()
+    await this.#discarding
+  }
+
+  /** @throws MeshError ERR_HANDOVER */
+  #source(): Source {
+    const { replica, database, self, signal } = this.#deps
+    const source = replica.part?.source
+    if (source !== undefined && replica.role === 'primary' && !signal.aborted) return source
+    throw handoverError(
+      `${self.name} does not take the writes of ${database}`,
+      `See rdb db:nodes ${database} for its primary.`,
+    )
+  }
+
+  #begin(source: Source): Preparation {
+    const follower = this.#discarding.then(() => this.#deps.replica.openFollower())
+    const seed = async (): Promise<void> => {
+      await this.#seed(source, await follower)
+      await (await follower).seedSpare()
+      await this.#seed(source, await follower)
+    }
+    const seeded = seed()
+    const prepared = { follower, seeded, isOver: false }
+    // The next question gets the error.
+    background(Promise.allSettled([seeded]).then(() => (prepared.isOver = true)))
+    return prepared
+  }
+
+  /** Returns null if the file changes faster than it is copied. */
+  async #seed(source: Source, follower: Follower): Promise<Stamp | null> {
+    for (let round = 0; round < SEED_ROUNDS; round++) {
+      const state = await source.latest()
+      const { sequence } = state.stamp
+      const isWhole = await follower.seed(state, async (block) => {
+        const bytes = await source.answerBlock({ ...block, sequence, mayWait: false })
+        return bytes !== null && (await hashOf(bytes)) === block.hash ? bytes : null
+      })
+      if (isWhole) return state.stamp
+    }
+    return null
+  }
+
+  /** Locks go first, because their holders may have to write before they release them. */
+  async #drain(id: string): Promise<void> {
+    const { replica, database, self, clock, signal } = this.#deps
+    const { gate } = replica
+    const untilMs = clock.nowMs() + DRAIN_MS
+    for (const [kind, count, what] of [
+      ['locks', () => gate.locks, 'sessions still held advisory locks'],
+      ['writes', () => gate.running, 'writes or transactions still ran'],
+    ] as const) {
+      if (this.#machine.pausedFor === id) gate.closedFor = kind
+      while (count() > 0) {
+        if (clock.nowMs() >= untilMs || signal.aborted || this.#machine.pausedFor !== id)
+          throw handoverError(
+            `${what} on ${database} at ${self.name} after ${DRAIN_MS / 1000} s`,
+            'Let them end, and run the command again. rdb db:transactions shows open transactions.',
+          )
+        await pause(clock, DRAIN_POLL_MS)
+      }
+    }
+  }
+
+  async #grant(peer: NamedPeer, id: string): Promise<void> {
+    const { replica, database, log } = this.#deps
+    let ready: { source: Source; follower: Follower; grant: Grant; path: string }
+    try {
+      const source = this.#source()
+      const follower = await this.#prepared?.follower
+      if (follower === undefined) throw new Error('the writes are paused without a preparation')
+      const path = replica.homeOf(source.description)
+      const history = grantedHistory(source.history, id)
+      ready = { source, follower, path, grant: { ...peer, id, history, look: await lookOf(path) } }
+    } catch (error) {
+      this.#refuse(error)
+      return
+    }
+    const { source, follower, grant, path } = ready
+    if (!(await this.#record(grant))) return
+    this.#prepared = null
+    replica.becomeFollower(follower, async (closeEngine) => {
+      const isAsLeft = (await lookOf(path)) === grant.look
+      await closeEngine()
+      await source.close()
+      if (replica.ownPath === null) await removeDatabaseFile(path)
+      else if (isAsLeft) {
+        // Closing moves what is left of the log into the file.
+        const left = { ...grant, look: await lookOf(path) }
+        await replica.saveStanding({ part: 'follower', grant: left, offer: null })
+      }
+    })
+    this.#machine.handleSaved(true)
+    this.#settle()
+    const note = replica.note === null ? '' : ` ${replica.note}`
+    log.info({ database }, `The writes of ${database} are handed over to ${peer.name}.${note}`)
+  }
+
+  /** A record that may be on disk rules out further writes, so it is repeated until it is safe. */
+  async #record(grant: Grant): Promise<boolean> {
+    const { replica, folder, clock, signal } = this.#deps
+    for (;;) {
+      try {
+        await replica.saveStanding({ part: 'follower', grant, offer: null })
+        return true
+      } catch (error) {
+        const [found] = await Promise.allSettled([readStanding(folder)])
+        if (found.status === 'fulfilled' && grantOf(found.value)?.id !== grant.id) {
+          this.#refuse(error)
+          return false
+        }
+      }
+      await pause(clock, RETRY_MS, signal)
+      if (signal.aborted) return false
+    }
+  }
+
+  #refuse(error: unknown): void {
+    const { database, log } = this.#deps
+    log.warn({ database }, `The writes of ${database} stay here: ${errorMessage(error)}`)
+    this.#machine.handleSaved(false)
+    this.#settle()
+  }
+
+  /** Lets the writes go on, unless they are still paused. */
+  #settle(): void {
+    this.#timer.rearm()
+    if (this.#machine.pausedFor !== null) return
+    this.#deps.replica.gate.closedFor = null
+    this.#discard()
+  }
+
+  #discard(): void {
+    const { database, log } = this.#deps
+    const prepared = this.#prepared
+    this.#prepared = null
+    this.#expiry?.cancel()
+    if (prepared === null) return
+    // A grant that may be on disk needs the slots at the next start.
+    const isKept = this.#machine.pausedFor !== null
+    this.#discarding = prepared.follower
+      .then((follower) => (isKept ? follower.close() : follower.remove()))
+      .catch((error: unknown) => {
+        log.warn({ database }, `Spare files of ${database} are left: ${errorMessage(error)}`)
+      })
+  }
+}
+

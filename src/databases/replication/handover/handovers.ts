@@ -1,0 +1,224 @@
+/** Connects the handovers of this node's copies to the mesh, to commands and to rolling restarts. */
+import { existsSync } from 'node:fs'
+import { rm, writeFile } from 'node:fs/promises'
+import { errorMessage, MeshError } from '../../../base/errors.ts'
+import { isUnknownProtocol, type StreamRemote } from '../../../base/streams/streams.ts'
+import { pause } from '../../../base/time/clock.ts'
+import type { PlaneDeps } from '../../../base/plane.ts'
+import type { MembershipPlane } from '../../../mesh/membership/open-membership.ts'
+import type { Databases } from '../../databases.ts'
+import { chooseSource } from '../core/choose-peers.ts'
+import { handoverError } from '../follow-error.ts'
+import { lentPathOf } from '../paths.ts'
+import type { Replica } from '../replica.ts'
+import { HANDOVER_PROTOCOL, type Peers } from '../types.ts'
+import {
+  type Answer,
+  ANSWER_BYTES_MAX,
+  decodeAnswer,
+  decodeQuestion,
+  encode,
+  type Question,
+} from '../wire/handover.ts'
+import { Giving } from './giving.ts'
+import { type NamedPeer, RETRY_MS } from './side.ts'
+import { Taking } from './taking.ts'
+
+export interface HandoversDeps extends Pick<PlaneDeps, 'clock' | 'log'> {
+  readonly membership: MembershipPlane
+  readonly databases: Pick<Databases, 'get'>
+  readonly replicaOf: (database: string) => Replica | null
+  readonly peersOf: (database: string) => Peers
+  readonly onDropped: () => void
+}
+
+interface Sides {
+  readonly giving: Giving
+  readonly taking: Taking
+  readonly signal: AbortSignal
+}
+
+/** Just below the time after which a peer resets the stream of a request. */
+const ANSWER_MS = 9_500
+/** A restart waits this long for a handover, and a returned node tries this long to undo it. */
+const LENDING_MS = 120_000
+const CAUGHT_UP_MS = 2_000
+const CANDIDATES_MAX = 2
+const RETURN_TRIES = 3
+
+export class Handovers {
+  readonly #deps: HandoversDeps
+  readonly #sides = new WeakMap<Replica, Sides>()
+
+  constructor(deps: HandoversDeps) {
+    this.#deps = deps
+  }
+
+  /** @throws MeshError ERR_PROTOCOL */
+  async answer(from: string, bytes: Uint8Array): Promise<Uint8Array> {
+    const question = decodeQuestion(bytes)
+    if (question !== null) return encode(await this.#answer(from, question).catch(toAnswerError))
+    this.#deps.onDropped()
+    throw new MeshError('ERR_PROTOCOL', 'a question about a handover is malformed')
+  }
+
+  /**
+   * Makes the copy at a node the primary. Returns false if that takes longer: then repeat the call.
+   * @throws MeshError
+   */
+  async promote(database: string, node: NamedPeer, isRepeat: boolean): Promise<boolean> {
+    if (node.peerId === this.#deps.membership.self.peerId)
+      return await this.#sidesOf(this.#replica(database)).taking.take(isRepeat)
+    return (await this.#ask(node, { ask: 'take', database, isRepeat })).type === 'done'
+  }
+
+  /** Goes on with what the last run of this node has left: an offer, or writes that it has lent. */
+  async resume(replica: Replica): Promise<void> {
+    const { taking, signal } = this.#sidesOf(replica)
+    taking.resume()
+    if (!existsSync(lentPathOf(replica.folder))) return
+    await this.#takeBack(replica, signal)
+    if (!signal.aborted) await rm(lentPathOf(replica.folder), { force: true })
+  }
+
+  /** Hands the writes to the nearest follower until this node has restarted. */
+  async lend(replica: Replica): Promise<void> {
+    const { databases, peersOf, clock, log } = this.#deps
+    const { database } = replica
+    const copies = peersOf(database).copies()
+    if (!copies.some(({ part }) => part === 'follower')) return
+    const caughtUp = databases
+      .get(database)
+      .candidates()
+      .filter(({ ready, isOrphaned, lagMs }) => ready && !isOrphaned && (lagMs ?? 0) < CAUGHT_UP_MS)
+    const candidates = copies
+      .filter(({ part, isUp }) => part === 'follower' && isUp)
+      .filter(({ peerId }) => caughtUp.some((copy) => copy.peerId === peerId))
+      .sort((a, b) => (a.roundTripMs ?? Number.MAX_VALUE) - (b.roundTripMs ?? Number.MAX_VALUE))
+    const untilMs = clock.nowMs() + LENDING_MS
+    let reason = 'no follower has caught up'
+    for (const node of candidates.slice(0, CANDIDATES_MAX)) {
+      try {
+        await writeFile(lentPathOf(replica.folder), '', { mode: 0o600 })
+        await this.#promoteUntil(database, node, untilMs)
+        return
+      } catch (error) {
+        reason = errorMessage(error)
+      }
+    }
+    if (replica.role === 'primary')
+      await rm(lentPathOf(replica.folder), { force: true })
+    log.warn({ database }, `Writes to ${database} wait while this node restarts: ${reason}.`)
+  }
+
+  async #takeBack(replica: Replica, signal: AbortSignal): Promise<void> {
+    const { membership, peersOf, clock, log } = this.#deps
+    const { database } = replica
+    const peers = peersOf(database)
+    const untilMs = clock.nowMs() + LENDING_MS
+    let reason = 'this copy has not caught up'
+    let tries = 0
+    for (; tries < RETURN_TRIES && clock.nowMs() < untilMs; await pause(clock, RETRY_MS, signal)) {
+      const follower = replica.part?.follower
+      if (follower === undefined || signal.aborted) return
+      if ((follower.lagMs ?? Infinity) >= CAUGHT_UP_MS) continue
+      if (chooseSource(peers.copies(), peers.sourceInUse())?.takesWrites !== true) continue
+      tries++
+      try {
+        await this.#promoteUntil(database, membership.self, untilMs)
+        return
+      } catch (error) {
+        reason = errorMessage(error)
+      }
+    }
+    log.warn(
+      { database },
+      `The writes of ${database} did not return after the restart: ${reason}. Run rdb db:promote ${database} here.`,
+    )
+  }
+
+  async #promoteUntil(database: string, node: NamedPeer, untilMs: number): Promise<void> {
+    for (let isRepeat = false; !(await this.promote(database, node, isRepeat)); isRepeat = true)
+      if (this.#deps.clock.nowMs() >= untilMs)
+        throw new Error(`the handover takes longer than ${LENDING_MS / 1000} s`)
+  }
+
+  async #answer(peerId: string, question: Question): Promise<Answer> {
+    const { permissions, nameOf, self } = this.#deps.membership
+    const peer = { peerId, name: nameOf(peerId) }
+    const remote: StreamRemote = { kind: 'peer', peerId }
+    // Only a peer that was allowed to pause can end a pause, and it must learn how that went.
+    if (question.ask !== 'commit' && question.ask !== 'cancel') {
+      permissions.check('writes', { remote, visited: [] })
+      if (question.ask !== 'take') permissions.checkFetch(remote)
+      else if (!permissions.allows('settings', [peerId]))
+        throw new MeshError('ERR_FORBIDDEN', `${self.name} takes no orders from ${peer.name}`, {
+          nextStep: `Run the command at ${self.name}, or add ${peerId} to peers.settings there.`,
+        })
+    }
+    const { giving, taking } = this.#sidesOf(this.#replica(question.database))
+    switch (question.ask) {
+      case 'prepare':
+        return await giving.prepare()
+      case 'pause':
+        return await giving.pause(peer)
+      case 'commit':
+        return await giving.commit(peer, question.id)
+      case 'cancel':
+        giving.cancel(peerId)
+        return { type: 'done' }
+      case 'take':
+        return { type: (await taking.take(question.isRepeat)) ? 'done' : 'working' }
+    }
+  }
+
+  async #ask(peer: NamedPeer, question: Question, signal?: AbortSignal): Promise<Answer> {
+    const options = { timeoutMs: ANSWER_MS, responseBytesMax: ANSWER_BYTES_MAX }
+    const bytes = await this.#deps.membership.mesh
+      .request(peer.peerId, HANDOVER_PROTOCOL, encode(question), {
+        ...options,
+        ...(signal && { signal }),
+      })
+      .catch((error: unknown) => {
+        throw isUnknownProtocol(error)
+          ? handoverError(`${peer.name} runs a version without handovers`, 'Upgrade that node.')
+          : handoverError(`${peer.name} does not answer`, 'Check that node and the network.', error)
+      })
+    return decodeAnswer(bytes)
+  }
+
+  /** @throws MeshError ERR_HANDOVER */
+  #replica(database: string): Replica {
+    const replica = this.#deps.replicaOf(database)
+    if (replica !== null && !replica.closing.aborted) return replica
+    throw handoverError(
+      `${this.#deps.membership.self.name} has no copy of the DuckDB database ${database}`,
+      `Choose a follower: rdb db:nodes ${database} shows them.`,
+    )
+  }
+
+  #sidesOf(replica: Replica): Sides {
+    const known = this.#sides.get(replica)
+    if (known !== undefined) return known
+    const { membership, peersOf, clock, log } = this.#deps
+    const { database, folder, closing: signal } = replica
+    const deps = { replica, database, folder, self: membership.self, signal, clock, log }
+    const giving = new Giving(deps)
+    const taking = new Taking({
+      ...deps,
+      peers: peersOf(database),
+      ask: (peer, question, asking) => this.#ask(peer, question, asking),
+      onPromoted: () => giving.handlePromoted(),
+    })
+    replica.beforeClose(() => Promise.all([giving.close(), taking.close()]))
+    const sides = { giving, taking, signal }
+    this.#sides.set(replica, sides)
+    return sides
+  }
+}
+
+function toAnswerError(error: unknown): MeshError {
+  if (error instanceof MeshError) return error
+  const nextStep = 'Check the disks of both nodes: each needs room for further copies of the file.'
+  return handoverError(errorMessage(error), nextStep, error)
+}

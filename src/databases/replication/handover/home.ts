@@ -1,0 +1,120 @@
+/**
+ * The place of a node's primary file, and the work file beside it that will replace it. The home is
+ * the configured path of a primary, and otherwise a file in the copy's folder.
+ */
+import { chmod, copyFile, realpath, rename, rm, stat } from 'node:fs/promises'
+import { basename, dirname, join } from 'node:path'
+import { ignoreMissing, syncFolder } from '../../../base/files/atomic-write.ts'
+import type { Layout } from '../core/blocks.ts'
+import { logNameOf, type State } from '../core/state.ts'
+import { handoverError } from '../follow-error.ts'
+import type { CopyStore } from '../follower/copy-store.ts'
+import { Slot } from '../follower/slot.ts'
+import { digestOf, hashOf, withFile } from '../hashes.ts'
+
+const LOG_ENDINGS = ['.wal', '.wal.checkpoint', '.wal.recovery', '.wal.owner']
+
+export class Home {
+  /** Without symbolic links. */
+  readonly #path: string
+  readonly #work: Slot
+
+  private constructor(path: string, layout: Layout) {
+    this.#path = path
+    this.#work = new Slot(join(dirname(path), `.${basename(path)}.handover`), layout)
+  }
+
+  static async at(path: string, layout: Layout): Promise<Home> {
+    if ((await stat(path).catch(ignoreMissing))?.isFile() === false)
+      throw handoverError(`${path} is not a file`, 'Move it away, or correct the path.')
+    return new Home((await realpath(path).catch(ignoreMissing)) ?? path, layout)
+  }
+
+  /** Brings the work file to a state of the store. Returns false if the store has moved on. */
+  async build(state: State, store: CopyStore, signal: AbortSignal): Promise<boolean> {
+    const missed = await this.#work.build(state.files, {
+      beside: null,
+      fetch: async (block) => {
+        const bytes = await store.read(block, block.hash)
+        return bytes !== null && (await hashOf(bytes)) === block.hash ? bytes : null
+      },
+      onBytes: () => undefined,
+      signal,
+    })
+    return missed.length === 0
+  }
+
+  /** Makes the work file survive a power failure. Returns its inode. */
+  async sync(): Promise<string> {
+    const work = this.#work
+    for (const file of work.files.keys()) await syncFile(work.pathOf(file))
+    await syncFolder(work.path)
+    await syncFolder(dirname(work.path))
+    return (await inodeOf(work.pathOf(work.layout.root))) ?? ''
+  }
+
+  async hasWork(digest: string, signal: AbortSignal): Promise<boolean> {
+    await this.#work.scan(signal)
+    return digestOf(this.#work.files) === digest
+  }
+
+  async isPlaced(inode: string): Promise<boolean> {
+    return (await inodeOf(this.#path)) === inode
+  }
+
+  /**
+   * Moves the work file home. After a crash it can be repeated, until `isPlaced` holds.
+   * @param mayOverwrite whether the old file may be deleted; otherwise it is kept aside
+   * @returns the new path of the old file, if it was kept
+   */
+  async place(mayOverwrite: boolean): Promise<string | null> {
+    const path = this.#path
+    const work = this.#work
+    const file = work.pathOf(work.layout.root)
+    const old = await stat(path).catch(ignoreMissing)
+    const time = new Date().toISOString().replace(/[-:.]/g, '')
+    const aside = old === undefined || mayOverwrite ? null : `${path}.replaced-${time}`
+    if (old !== undefined) await chmod(file, old.mode | 0o600)
+    if (aside !== null)
+      for (const ending of [...LOG_ENDINGS, ''])
+        await rename(path + ending, aside + ending).catch(ignoreMissing)
+    await removeDatabaseFile(path)
+    if (work.files.has(logNameOf(work.layout))) {
+      await copyFile(work.pathOf(logNameOf(work.layout)), `${path}.wal`)
+      await syncFile(`${path}.wal`)
+    }
+    await syncFolder(dirname(path))
+    await rename(file, path)
+    return aside
+  }
+
+  /** Makes `place` durable. */
+  syncPlace(): Promise<void> {
+    return syncFolder(dirname(this.#path))
+  }
+
+  removeWork(): Promise<void> {
+    return rm(this.#work.path, { recursive: true, force: true })
+  }
+}
+
+/** Differs after any change of a DuckDB file or its log. */
+export async function lookOf(path: string): Promise<string> {
+  const real = (await realpath(path).catch(ignoreMissing)) ?? path
+  const found = await Promise.all(
+    [real, `${real}.wal`].map((file) => stat(file, { bigint: true }).catch(ignoreMissing)),
+  )
+  return found.map((s) => s && `${s.ino} ${s.size} ${s.mtimeNs} ${s.ctimeNs}`).join()
+}
+
+export async function removeDatabaseFile(path: string): Promise<void> {
+  for (const ending of ['', ...LOG_ENDINGS]) await rm(path + ending, { force: true })
+}
+
+async function inodeOf(path: string): Promise<string | undefined> {
+  return (await stat(path, { bigint: true }).catch(ignoreMissing))?.ino.toString()
+}
+
+function syncFile(path: string): Promise<void> {
+  return withFile(path, 'r+', (file) => file.sync())
+}

@@ -1,0 +1,324 @@
+/** The follower's side of a handover: performs the steps of core/handover.ts. */
+import { background } from '../../../base/background.ts'
+import { errorMessage, MeshError } from '../../../base/errors.ts'
+import { pause, waitAtMost } from '../../../base/time/clock.ts'
+import { chooseSource } from '../core/choose-peers.ts'
+import { firstStep, nextStep, type TakerOutcome, type TakerStep } from '../core/handover.ts'
+import type { History } from '../core/lineage.ts'
+import type { Stamp, State } from '../core/state.ts'
+import { handoverError } from '../follow-error.ts'
+import type { Follower } from '../follower/follower.ts'
+import { readOrigin, writeHistory } from '../source/history-file.ts'
+import type { Peers } from '../types.ts'
+import type { Answer, Question } from '../wire/handover.ts'
+import { Home, lookOf } from './home.ts'
+import { HOLD_MS, type NamedPeer, RETRY_MS, type SideDeps } from './side.ts'
+import { grantOf, type Offer, offerOf } from './standing.ts'
+
+export interface TakingDeps extends SideDeps {
+  readonly peers: Peers
+  /** @throws MeshError */
+  readonly ask: (peer: NamedPeer, question: Question, signal: AbortSignal) => Promise<Answer>
+  readonly onPromoted: () => void
+}
+
+/** Time for reaching a state of the giver, before and during the pause. */
+const CATCH_UP_MS = 30_000
+const LAST_STATE_MS = 5_000
+const BUILD_ROUNDS = 3
+/** A step that is repeated for this long is reported. It goes on all the same. */
+const STUCK_MS = 10_000
+
+interface Attempt {
+  readonly giver: NamedPeer
+  readonly follower: Follower
+  home?: Home
+  paused?: { readonly id: string; readonly stamp: Stamp }
+  history?: History
+  /** Why the handover is called off, or does not advance. */
+  failure?: MeshError
+  isOver?: true
+}
+
+export class Taking {
+  readonly #deps: TakingDeps
+  #attempt: Attempt | null = null
+  #running: Promise<void> = Promise.resolve()
+
+  constructor(deps: TakingDeps) {
+    this.#deps = deps
+  }
+
+  /** Completes or undoes the handover that the last run of this node has left open. */
+  resume(): void {
+    const { standing, part } = this.#deps.replica
+    const offer = offerOf(standing)
+    if (offer !== null && part?.follower !== undefined && this.#attempt === null)
+      this.#begin({ giver: offer, follower: part.follower }, true)
+  }
+
+  /**
+   * Makes this copy the primary. Returns false if that takes longer: then repeat the call.
+   * @throws MeshError ERR_HANDOVER, and what the giver answers
+   */
+  async take(isRepeat: boolean): Promise<boolean> {
+    const { replica, clock } = this.#deps
+    const isBusy = this.#attempt !== null && this.#attempt.isOver !== true
+    if (!isBusy && replica.role === 'primary') return true
+    const attempt =
+      this.#attempt !== null && (isBusy || isRepeat) ? this.#attempt : this.#begin(this.#check())
+    await waitAtMost(clock, HOLD_MS, this.#running)
+    if (attempt.failure !== undefined) throw attempt.failure
+    return attempt.isOver === true
+  }
+
+  async close(): Promise<void> {
+    await this.#running
+  }
+
+  /** @throws MeshError ERR_HANDOVER */
+  #check(): Attempt {
+    const { replica, database, self, peers } = this.#deps
+    const follower = replica.part?.follower
+    if (replica.engine?.isReadOnly === true)
+      throw handoverError(
+        `${database} consists of data files, which take no writes, so there are none to move`,
+        'Change the files at their source. Its followers get them from there.',
+      )
+    if (follower === undefined)
+      throw handoverError(
+        `${self.name} serves ${database} from a file of its own, and does not follow the primary`,
+        `Run the command at a follower. rdb db:follow ${database} makes one.`,
+      )
+    const giver = chooseSource(peers.copies(), peers.sourceInUse())
+    if (giver?.isUp !== true)
+      throw handoverError(
+        `${giver?.name ?? 'the node'} with the primary of ${database} is down, and only a running primary can hand its writes over`,
+        'Start that node: it may have writes that no follower has.',
+      )
+    if (!giver.takesWrites)
+      throw handoverError(
+        `${giver.name} only reads ${database}, so there are no writes to move`,
+        `Serve it with role=primary at ${giver.name} first.`,
+      )
+    const obstacle = follower.isRefusing ? follower.problem : replica.unready
+    if (obstacle === null) return { giver, follower }
+    throw handoverError(
+      `${self.name} cannot take the writes: ${obstacle.message}`,
+      `Run the command again when rdb db:nodes ${database} shows that this copy follows.`,
+    )
+  }
+
+  #begin(attempt: Attempt, hasOffer = false): Attempt {
+    this.#attempt = attempt
+    this.#running = this.#run(attempt, firstStep(hasOffer))
+    background(this.#running)
+    return attempt
+  }
+
+  async #run(attempt: Attempt, first: TakerStep): Promise<void> {
+    const { database, clock, signal, log } = this.#deps
+    let step: TakerStep | null = first
+    let sinceMs = clock.nowMs()
+    let reason: unknown = null
+    while (step !== null && !signal.aborted) {
+      let failure: unknown = null
+      const outcome = await this.#perform(step, attempt).catch((error: unknown) => {
+        failure = error
+        return 'failed' as const
+      })
+      const next: TakerStep | null = nextStep(step, outcome)
+      if (next === step) {
+        if (attempt.failure === undefined && clock.nowMs() - sinceMs >= STUCK_MS) {
+          attempt.failure = stuckError(database, attempt.giver, failure)
+          log.warn({ database }, `${attempt.failure.message}. ${attempt.failure.nextStep}`)
+        }
+        await pause(clock, RETRY_MS, signal)
+        continue
+      }
+      if (outcome !== 'done') reason ??= failure ?? refusedError(attempt.giver)
+      delete attempt.failure
+      sinceMs = clock.nowMs()
+      step = next
+    }
+    attempt.isOver = true
+    if (step !== null)
+      attempt.failure = stuckError(database, attempt.giver, 'this node stops serving it')
+    else if (reason !== null) {
+      attempt.failure = calledOffError(database, attempt.giver, reason)
+      log.warn({ database }, `${attempt.failure.message}. ${attempt.failure.nextStep}`)
+    }
+  }
+
+  async #perform(step: TakerStep, attempt: Attempt): Promise<TakerOutcome> {
+    switch (step) {
+      case 'prepare':
+        await this.#prepare(attempt)
+        break
+      case 'pause': {
+        const answer = await this.#ask(attempt, { ask: 'pause' })
+        if (answer.type !== 'paused') throw unexpected(answer)
+        attempt.paused = answer
+        break
+      }
+      case 'offer':
+        await this.#offer(attempt)
+        break
+      case 'commit': {
+        const answer = await this.#ask(attempt, { ask: 'commit', id: this.#recorded().id })
+        if (answer.type === 'refused') return 'refused'
+        if (answer.type !== 'granted') throw unexpected(answer)
+        attempt.history = answer.history
+        break
+      }
+      case 'install':
+        await this.#install(attempt)
+        break
+      case 'withdraw': {
+        const offer = offerOf(this.#deps.replica.standing)
+        if (offer !== null) await this.#homeOf(attempt, offer)
+        await this.#record(null)
+        break
+      }
+      case 'cancel':
+        await Promise.all([this.#ask(attempt, { ask: 'cancel' }), attempt.home?.removeWork()])
+    }
+    return 'done'
+  }
+
+  async #prepare(attempt: Attempt): Promise<void> {
+    await this.#deps.replica.untilSettled()
+    // The giver begins now, and so works at the same time.
+    let answer = await this.#ask(attempt, { ask: 'prepare' })
+    await this.#build(attempt, null, 0)
+    while (answer.type === 'working') answer = await this.#ask(attempt, { ask: 'prepare' })
+    if (answer.type !== 'prepared') throw unexpected(answer)
+    await this.#build(attempt, answer.stamp, CATCH_UP_MS)
+  }
+
+  async #offer(attempt: Attempt): Promise<void> {
+    const { paused, giver } = attempt
+    if (paused === undefined) throw new Error('the writes are not paused')
+    const { id, stamp } = paused
+    const built = await this.#build(attempt, stamp, LAST_STATE_MS)
+    if (built === null) throw new Error('this copy changed while it was read')
+    const { state, inode } = built
+    const { description, digest } = state
+    const { peerId, name } = giver
+    await this.#record({ id, peerId, name, stamp, description, digest, inode })
+  }
+
+  /** Syncs a work file with a state from `least` on. Returns null if the states came too fast. */
+  async #build(
+    attempt: Attempt,
+    least: Stamp | null,
+    withinMs: number,
+  ): Promise<{ readonly state: State; readonly inode: string } | null> {
+    const { database, self, signal } = this.#deps
+    const { follower } = attempt
+    const reached = (): State | null => {
+      const state = follower.store.served?.state
+      if (state === undefined || least === null) return state ?? null
+      return state.stamp.run === least.run && state.stamp.sequence >= least.sequence ? state : null
+    }
+    for (let round = 0; round < BUILD_ROUNDS; round++) {
+      await follower.until(() => reached() !== null, withinMs, signal)
+      const state = reached()
+      if (state === null)
+        throw (
+          follower.problem ??
+          handoverError(
+            `the copy at ${self.name} did not catch up within ${withinMs / 1000} s`,
+            `Run the command again when rdb db:nodes ${database} shows little lag.`,
+          )
+        )
+      const home = await this.#homeOf(attempt, state)
+      const isWhole = await home.build(state, follower.store, signal)
+      const inode = await home.sync()
+      if (isWhole) return { state, inode }
+    }
+    return null
+  }
+
+  async #install(attempt: Attempt): Promise<void> {
+    const { replica, database, folder, signal, onPromoted, log } = this.#deps
+    const { follower, history, giver } = attempt
+    if (history === undefined) throw new Error('the writes are not granted')
+    const offer = this.#recorded()
+    const { description } = offer
+    const path = replica.homeOf(description)
+    const home = await this.#homeOf(attempt, offer)
+    if (!(await home.isPlaced(offer.inode))) {
+      if (!(await home.hasWork(offer.digest, signal))) {
+        const built = await this.#build(attempt, offer.stamp, LAST_STATE_MS)
+        if (built === null) throw new Error('this copy changed while it was read')
+        await this.#record({ ...offer, digest: built.state.digest, inode: built.inode })
+      }
+      const isAsLeft = (await lookOf(path)) === grantOf(replica.standing)?.look
+      const aside = await home.place(replica.ownPath === null || isAsLeft)
+      if (aside !== null)
+        log.warn({ database }, `${path} has changed while it was not served. It is now ${aside}.`)
+    }
+    await home.syncPlace()
+    await home.removeWork()
+    await writeHistory(folder, { ...history, origin: await readOrigin(path) })
+    await replica.becomeSource(follower, description)
+    onPromoted()
+    const note = replica.note === null ? '' : ` ${replica.note}`
+    log.info({ database }, `The writes of ${database} are taken over from ${giver.name}.${note}`)
+  }
+
+  async #homeOf(attempt: Attempt, { description }: Pick<State, 'description'>): Promise<Home> {
+    attempt.home ??= await Home.at(this.#deps.replica.homeOf(description), description)
+    return attempt.home
+  }
+
+  #recorded(): Offer {
+    const offer = offerOf(this.#deps.replica.standing)
+    if (offer === null) throw new Error('no offer is recorded')
+    return offer
+  }
+
+  #record(offer: Offer | null): Promise<void> {
+    const { replica } = this.#deps
+    const grant = grantOf(replica.standing)
+    const isPlain = grant === null && offer === null
+    return replica.saveStanding(isPlain ? null : { part: 'follower', grant, offer })
+  }
+
+  #ask(
+    { giver }: Attempt,
+    question: { ask: 'prepare' | 'pause' | 'cancel' } | { ask: 'commit'; id: string },
+  ): Promise<Answer> {
+    const { ask, database, signal } = this.#deps
+    return ask(giver, { ...question, database }, signal)
+  }
+}
+
+function unexpected({ type }: Answer): MeshError {
+  return new MeshError('ERR_PROTOCOL', `the primary has answered ${type}`)
+}
+
+function refusedError({ name }: NamedPeer): MeshError {
+  return handoverError(
+    `${name} has resumed its writes before this copy was ready`,
+    `Look at the log of ${name}, and run the command again.`,
+  )
+}
+
+function calledOffError(database: string, { name }: NamedPeer, reason: unknown): MeshError {
+  const message = `the writes of ${database} stay at ${name}: ${errorMessage(reason)}`
+  const nextStep =
+    reason instanceof MeshError
+      ? reason.nextStep
+      : 'Check the disks of both nodes: each needs room for further copies of the file.'
+  const isForbidden = reason instanceof MeshError && reason.code === 'ERR_FORBIDDEN'
+  return new MeshError(isForbidden ? 'ERR_FORBIDDEN' : 'ERR_HANDOVER', message, { nextStep })
+}
+
+function stuckError(database: string, { name }: NamedPeer, reason: unknown): MeshError {
+  return handoverError(
+    `the handover of ${database} from ${name} is not finished: ${errorMessage(reason)}`,
+    'Keep both nodes running, and check their disks. It then completes or is undone by itself.',
+  )
+}
