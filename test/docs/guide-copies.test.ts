@@ -84,6 +84,13 @@ describe('docs/guides/copies.md', () => {
     expect(printed('rdb db:follow orders --everywhere')).toContain('follow=true for the whole mesh')
   })
 
+  it('the writes move by db:promote, and for a rolling restart', async () => {
+    expect(printed('rdb db:promote sales --to')).toBe('Writes to sales go to one from now on.\n')
+    const log = await readFile(follower('node.log'), 'utf8')
+    expect(log.match(/writes of sales are taken over from one/g)).toHaveLength(2)
+    expect(log.match(/writes of sales are handed over to one/g)).toHaveLength(2)
+  })
+
   it('db:follow refuses an unknown name, and a node with files of its own', async () => {
     const [unknown, own] = await Promise.all([
       rdb('rdb db:follow order'),

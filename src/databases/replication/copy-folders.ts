@@ -1,5 +1,5 @@
 /** What the folders under `copies/` hold, for commands that work whether the node runs or not. */
-import { existsSync } from 'node:fs'
+import { existsSync, readdirSync } from 'node:fs'
 import { readdir } from 'node:fs/promises'
 import { join } from 'node:path'
 import { ignoreMissing } from '../../base/files/atomic-write.ts'
@@ -9,14 +9,15 @@ import { COPIES_FOLDER, copyFolderOf, primaryFolderOf } from './paths.ts'
 export interface FetchedCopy {
   readonly database: string
   readonly folder: string
-  /** The copy has taken over the writes, so it may have data that no other node has. */
+  /** The copy has taken over the writes or is about to, so it may have data that no other node has. */
   readonly isPrimary: boolean
 }
 
 /** Returns null if the data folder has no fetched files of the database. */
 export function fetchedCopyOf(dataDir: string, database: string): FetchedCopy | null {
   const folder = copyFolderOf(dataDir, database)
-  const isPrimary = existsSync(primaryFolderOf(folder))
+  const primary = primaryFolderOf(folder)
+  const isPrimary = existsSync(primary) && readdirSync(primary).length > 0
   return isPrimary || existsSync(join(folder, 'slots')) ? { database, folder, isPrimary } : null
 }
 

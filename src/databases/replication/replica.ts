@@ -263,11 +263,12 @@ export class Replica implements Publisher {
   becomeFollower(follower: Follower, retire: Retirement): void {
     const { store } = follower
     const state = store.served?.state
-    if (state === undefined) throw new Error('the follower is not seeded')
+    // Without a state, because its files were damaged since, the follower mends them first.
+    const files = state === undefined ? null : filesOf(state, store.pathOf(state.description))
     // Ends the questions that the source holds.
     this.#part?.source?.handleChange()
     this.#own = null
-    this.#change({ follower }, filesOf(state, store.pathOf(state.description)), retire)
+    this.#change({ follower }, files, retire)
     if (this.#peers !== null) follower.start(this.#peers)
   }
 
@@ -318,7 +319,7 @@ export class Replica implements Publisher {
     return { ...found, path, role, tables, strict, isFollowed: false }
   }
 
-  #change(part: Part, files: ServedFiles, retire: Retirement): void {
+  #change(part: Part, files: ServedFiles | null, retire: Retirement): void {
     const { database, log } = this.#deps
     const { engine } = this
     const done = Promise.resolve(engine?.untilIdle())
@@ -332,7 +333,8 @@ export class Replica implements Publisher {
     this.#retiring = { engine, done }
     this.#part = part
     this.#generation++
-    this.#openEngine(files)
+    this.#engine = null
+    if (files !== null) this.#openEngine(files)
     this.#notify()
   }
 
