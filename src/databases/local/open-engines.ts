@@ -112,7 +112,12 @@ async function openDatabase(
     database: name,
     folder: copyFolderOf(dataDir, name),
     makeEngine: (files, gate, generation) =>
-      new RemoteEngine(specOf(database, files, deps), { processes, clock, generation, enterWrite: gate.enter }),
+      new RemoteEngine(specOf(database, files, deps), {
+        processes,
+        clock,
+        generation,
+        enterWrite: gate.enter,
+      }),
     clock,
     log,
   }

@@ -109,7 +109,9 @@ export async function openReplication(deps: ReplicationDeps): Promise<Replicatio
       if (replica.standing === null && !existsSync(lentPathOf(replica.folder))) continue
       const resumed = handovers().then((all) => all.resume(replica))
       resuming.add(database)
-      background(waitAtMost(clock, TAKING_BACK_MS, resumed).finally(() => resuming.delete(database)))
+      background(
+        waitAtMost(clock, TAKING_BACK_MS, resumed).finally(() => resuming.delete(database)),
+      )
     }
   }
   return {

@@ -106,8 +106,7 @@ export class Handovers {
         reason = errorMessage(error)
       }
     }
-    if (replica.role === 'primary')
-      await rm(lentPathOf(replica.folder), { force: true })
+    if (replica.role === 'primary') await rm(lentPathOf(replica.folder), { force: true })
     log.warn({ database }, `Writes to ${database} wait while this node restarts: ${reason}.`)
   }
 

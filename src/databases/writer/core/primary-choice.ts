@@ -218,7 +218,8 @@ export class PrimaryChoice {
       // An upgrade brings a new system. Another copy of the old one shows that it still exists.
       if (isInUse && !this.#hasOthersOf(inUse.system, peerId)) this.#take(nowMs, copy, server, true)
     } else if (server.timeline > inUse.timeline) {
-      if (isInUse || copy.isTimelineGranted === true || this.#wasPromoted(peerId, server)) this.#take(nowMs, copy, server)
+      if (isInUse || copy.isTimelineGranted === true || this.#wasPromoted(peerId, server))
+        this.#take(nowMs, copy, server)
     } else if (server.timeline === inUse.timeline) {
       if (isInUse && peerId !== inUse.peerId) this.#companions.add(peerId)
       // Some services fail over without a new timeline; the old primary becomes a replica.

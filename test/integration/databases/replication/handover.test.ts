@@ -20,10 +20,16 @@ describe('a handover', () => {
   let numbers = 0
 
   const start = async (name: keyof typeof nodes): Promise<void> => {
-    const own = { sales: { path: mesh.at('sales.duckdb'), role: 'primary' }, shop: mesh.at('shop') } as const
+    const own = {
+      sales: { path: mesh.at('sales.duckdb'), role: 'primary' },
+      shop: mesh.at('shop'),
+    } as const
     const sales = { follow: true } as const
     const followed = { sales, ...(name === 'b' && { shop: sales }) }
-    nodes[name] = await mesh.start(name, { databases: name === 'a' ? own : followed, postgres: { listen: '127.0.0.1:0' } })
+    nodes[name] = await mesh.start(name, {
+      databases: name === 'a' ? own : followed,
+      postgres: { listen: '127.0.0.1:0' },
+    })
   }
   const call = async <T>(name: string, method: string, fields = {}): Promise<T> =>
     (await callControlOnce({ dataDir: mesh.at(name) }, { method, ...fields })) as T
@@ -97,7 +103,9 @@ describe('a handover', () => {
     await Promise.all([writing, move().finally(() => (isOver = true))])
     await client.end()
     await untilEqual()
-    expect((await readdir(mesh.folder)).filter((name) => /replaced|handover/.test(name))).toEqual([])
+    expect((await readdir(mesh.folder)).filter((name) => /replaced|handover/.test(name))).toEqual(
+      [],
+    )
   })
 
   it('is refused for data files, and while the primary is down', async () => {

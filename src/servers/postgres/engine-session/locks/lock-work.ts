@@ -40,7 +40,7 @@ export class LockWork {
     try {
       const answer = await this.#within(signal, mayWait, async (limit) => {
         const { clock } = inspection
-        for (const untilMs = clock.nowMs() + MOVING_MS; ; ) {
+        for (const untilMs = clock.nowMs() + MOVING_MS; ;) {
           if (this.#keeper === null) {
             const link = await inspection.advisoryLocks.linkFor(database, limit)
             limit.throwIfAborted()

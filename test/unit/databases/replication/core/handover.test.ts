@@ -160,7 +160,9 @@ describe('a handover', () => {
     for (let seed = 1; seed <= 200; seed++) handovers += run(seed, crashedAt)
     expect(handovers).toBeGreaterThan(200)
     for (const step of ['prepare', 'pause', 'offer', 'commit', 'install', 'withdraw', 'cancel'])
-      expect([...crashedAt]).toEqual(expect.arrayContaining([`taker in ${step}`, `giver in ${step}`]))
+      expect([...crashedAt]).toEqual(
+        expect.arrayContaining([`taker in ${step}`, `giver in ${step}`]),
+      )
   })
 
   it('lets the followers of the giver go on with the taker, and not the other way round', () => {
