@@ -69,7 +69,7 @@ export class Copy {
   untilAt(value, sql = NEWEST) {
     const isThere = () =>
       this.read(sql).then(
-        (newest) => newest >= value,
+        (newest) => newest >= value && { newest },
         (error) => {
           if (error.details?.started !== 'no') throw error
         },
@@ -125,8 +125,8 @@ export async function commitToRow(source, follower, commits) {
   const [committedMs, seenMs] = [[], []]
   const watch = async () => {
     while (seenMs.length < commits) {
-      await follower.untilAt(first + seenMs.length)
-      seenMs.push(performance.now())
+      const { newest } = await follower.untilAt(first + seenMs.length)
+      while (first + seenMs.length <= newest) seenMs.push(performance.now())
     }
   }
   await Promise.all([

@@ -26,7 +26,7 @@ import {
 } from '../core/blocks.ts'
 import { type BlockPlace, type FileEntry, logNameOf } from '../core/state.ts'
 import { followError } from '../follow-error.ts'
-import { forEachBlock, hashOf, type OpenFile, readBlock, readRecent } from '../hashes.ts'
+import { forEachBlock, hashOf, type OpenFile, readRange, readRecent } from '../hashes.ts'
 import type { Capture, CaptureDeps, Captured } from './capture.ts'
 import { type Commits, NO_COMMITS, readCommits } from './committed-log.ts'
 import { originOf } from './history-file.ts'
@@ -60,6 +60,8 @@ const WATCH_MS = 500
 
 const FREE_ATTEMPTS = 3
 const HOLD_MS = 1_000
+/** The time between two holds of one capture. A long checkpoint must not keep writes out. */
+const UNHELD_MS = 3_000
 const RETRY_MS = 5
 const ATTEMPTS_MS_MAX = 10_000
 
@@ -82,7 +84,9 @@ export class DatabaseCapture implements Capture {
    * the file system's clock matters only once a header or a commit refers to it, which clears this.
    */
   #unwrittenLook: string | null = null
-  #isHolding = false
+  /** New writes wait until then, or until the capture has ended. */
+  #holdUntilMs = -Infinity
+  #nextHoldMs = -Infinity
   #wantsCheckpoint = false
   #nextCheckpointMs = -Infinity
   #watch: Timer | null = null
@@ -115,7 +119,9 @@ export class DatabaseCapture implements Capture {
         error,
       )
     } finally {
-      if (this.#isHolding) await this.#list(0)
+      const isHolding = this.#holdUntilMs > this.#deps.clock.nowMs()
+      this.#holdUntilMs = this.#nextHoldMs = -Infinity
+      if (isHolding) await this.#list()
     }
   }
 
@@ -123,8 +129,10 @@ export class DatabaseCapture implements Capture {
     return this.#cache.get(hash) ?? null
   }
 
-  read(file: string, range: ByteRange): Promise<Uint8Array | null> {
-    return readBlock(file === this.#logName ? `${this.#realPath}.wal` : this.#realPath, range)
+  async read(file: string, range: ByteRange): Promise<Uint8Array | null> {
+    const path = file === this.#logName ? `${this.#realPath}.wal` : this.#realPath
+    const bytes = await withOpen(path, (open) => readRange(open, range)).catch(ignoreMissing)
+    return bytes?.length === range.length ? bytes : null
   }
 
   async #takeValid(): Promise<Taken> {
@@ -132,9 +140,12 @@ export class DatabaseCapture implements Capture {
     let untilMs = Infinity
     for (let attempt = 1; clock.nowMs() < untilMs; attempt++) {
       this.#realPath = realpathSync.native(path)
-      const outcome = await withOpen(this.#realPath, (file) =>
-        this.#attempt(file, attempt > FREE_ATTEMPTS),
-      )
+      if (attempt > FREE_ATTEMPTS && clock.nowMs() >= this.#nextHoldMs) {
+        this.#holdUntilMs = clock.nowMs() + HOLD_MS
+        this.#nextHoldMs = this.#holdUntilMs + UNHELD_MS
+        await this.#list()
+      }
+      const outcome = await withOpen(this.#realPath, (file) => this.#attempt(file))
       if (typeof outcome === 'object') {
         this.#taken = outcome
         await this.#keepReplayShort(outcome.commits)
@@ -144,7 +155,7 @@ export class DatabaseCapture implements Capture {
       // This also waits for a checkpoint that the engine has begun, and recovers after a kill.
       if (outcome === 'schema' || (outcome === 'checkpoint' && attempt > FREE_ATTEMPTS))
         await this.#checkpointFor(outcome)
-      else await pause(clock, RETRY_MS * attempt, signal)
+      await pause(clock, RETRY_MS * attempt, signal)
       signal.throwIfAborted()
     }
     throw followError(
@@ -153,10 +164,7 @@ export class DatabaseCapture implements Capture {
     )
   }
 
-  async #attempt(
-    file: OpenFile,
-    mayHold: boolean,
-  ): Promise<Taken | 'changed' | NonNullable<Commits['obstacle']>> {
+  async #attempt(file: OpenFile): Promise<Taken | 'changed' | NonNullable<Commits['obstacle']>> {
     const head = await readRecent(file, HEAD)
     this.#checkHead(head)
     const log = openIfThere(`${this.#realPath}.wal`)
@@ -173,7 +181,6 @@ export class DatabaseCapture implements Capture {
       const before = known?.commits ?? NO_COMMITS
       const commits = log === undefined ? before : await readCommits(log, logSize, before)
       if (last === null || commits.withBlocks > before.withBlocks) this.#unwrittenLook = null
-      if (mayHold) await this.#list(HOLD_MS)
       if (commits.obstacle !== null) return commits.obstacle
 
       const look = lookOf(this.#realPath)
@@ -202,7 +209,7 @@ export class DatabaseCapture implements Capture {
   /** Returns null if the file has changed in ways that are unknown. */
   async #hashFile(file: OpenFile, head: Buffer, look: string): Promise<FileEntry | null> {
     const { layout, signal } = this.#deps
-    await this.#list(this.#isHolding ? HOLD_MS : 0)
+    await this.#list()
     const { size } = fstatSync(file.fd)
     const count = blockCount(layout, layout.root, size)
     const [stale, old] = [this.#stale, this.#hashes]
@@ -243,18 +250,18 @@ export class DatabaseCapture implements Capture {
   /** Whether a checkpoint may have begun, and so rewritten a block while it was read. */
   async #isCheckpointing(commits: Commits): Promise<boolean> {
     // Without a log nothing announces it. The engine answers once such a checkpoint has ended.
-    if (commits.size === 0) await this.#list(this.#isHolding ? HOLD_MS : 0)
+    if (commits.size === 0) await this.#list()
     const later = await withOpen(`${this.#realPath}.wal`, (log) =>
       readCommits(log, fstatSync(log.fd).size, commits),
     ).catch(ignoreMissing)
     return (later?.obstacle ?? null) !== null
   }
 
-  /** Learns which blocks the engine has written. New writes then wait for up to `holdMs`. */
-  async #list(holdMs: number): Promise<void> {
-    const { layout, engine } = this.#deps
+  /** Learns which blocks the engine has written, and passes on how long writes are held. */
+  async #list(): Promise<void> {
+    const { layout, engine, clock } = this.#deps
     const before = this.#listed
-    this.#isHolding = holdMs > 0
+    const holdMs = Math.max(0, this.#holdUntilMs - clock.nowMs())
     const listed = (await engine()?.writtenBlocks(holdMs)) ?? null
     this.#listed = listed
     if (listed === null || listed.session !== before?.session) {
@@ -289,7 +296,7 @@ export class DatabaseCapture implements Capture {
     this.#wantsCheckpoint = false
     if (!isDue || size === 0) return
     // An engine that was opened since the last list begins its own now.
-    await this.#list(0)
+    await this.#list()
     if (this.#listed === null) return
     this.#nextCheckpointMs = Infinity
     const sinceMs = clock.nowMs()

@@ -52,7 +52,8 @@ export async function openDatabaseFile(opening: FileOpening): Promise<DatabaseFi
     if (watch.owner === null) await checkWhole(opening, watch, connection)
     const { realPath } = watch
     if (role === 'primary') await watch.write(() => makeLoggable(connection, realPath))
-    await applySandbox(connection, [], [], [...Object.keys(CHECKPOINT_SETTINGS), LOGGING_SETTING])
+    const ownSettings = [...Object.keys(CHECKPOINT_SETTINGS), LOGGING_SETTING]
+    await applySandbox(connection, [], [], role === 'primary' ? ownSettings : [])
     while (connections.length < 3) connections.push(await duckdb.connect(instance))
     const [, parser, macros] = connections as [Connection, Connection, Connection]
     const classifier = await StatementClassifier.create(parser, macroLookup(macros))

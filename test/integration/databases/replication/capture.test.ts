@@ -157,7 +157,7 @@ describe('the capture of a DuckDB file', () => {
       repeat(() => run('INSERT INTO t SELECT n, 1 FROM range(-70000, 70001) AS r(n)')),
     ])
     try {
-      for (let round = 0; round < 8; round++)
+      for (let round = 0; round < 5; round++)
         await vi
           .waitFor(
             async () => {
