@@ -106,9 +106,7 @@ export class Slot {
       if (!UNREADABLE.has((error as NodeJS.ErrnoException).code)) throw error
       return null
     })
-    return (
-      (bytes !== null && (await hashOf(bytes)) === hash) || this.#files.get(place.file) !== entry
-    )
+    return (bytes !== null && hashOf(bytes) === hash) || this.#files.get(place.file) !== entry
   }
 
   /** Hashes the files that are not as the slot has left them. Deletes what no state can hold. */

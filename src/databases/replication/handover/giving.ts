@@ -148,7 +148,7 @@ export class Giving {
       const { sequence } = state.stamp
       const isWhole = await follower.seed(state, async (block) => {
         const bytes = await source.answerBlock({ ...block, sequence, mayWait: false })
-        return bytes !== null && (await hashOf(bytes)) === block.hash ? bytes : null
+        return bytes !== null && hashOf(bytes) === block.hash ? bytes : null
       })
       if (isWhole) return state.stamp
     }

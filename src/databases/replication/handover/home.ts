@@ -36,7 +36,7 @@ export class Home {
       beside: null,
       fetch: async (block) => {
         const bytes = await store.read(block, block.hash)
-        return bytes !== null && (await hashOf(bytes)) === block.hash ? bytes : null
+        return bytes !== null && hashOf(bytes) === block.hash ? bytes : null
       },
       onBytes: () => undefined,
       signal,

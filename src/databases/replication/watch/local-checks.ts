@@ -168,7 +168,7 @@ async function checkSource(
     const hash = hashIn(state, place)
     if (hash === undefined) return true
     const bytes = await source.readBlock(place, hash)
-    return bytes !== null && (await hashOf(bytes)) === hash
+    return bytes !== null && hashOf(bytes) === hash
   }
   const afresh = (): Promise<State> => {
     source.handleChange()
