@@ -44,6 +44,6 @@ const REFUSALS: Readonly<Record<Refusal, string>> = {
 export function refusalError(refusal: Refusal, database: string, source: string): MeshError {
   return followError(
     `${database} at ${source} ${REFUSALS[refusal]}, so this copy keeps what it has`,
-    `Put the right data back at ${source}. To accept it as it is and discard this copy's data, run rdb db:follow ${database} --reset here; rdb db:export saves that data first.`,
+    `Put the right data back at ${source}. To accept it as it is and discard this copy's data, run rdb db:follow ${database} --reset on the follower's node; rdb db:export saves that data first.`,
   )
 }

@@ -113,7 +113,7 @@ export class Follower implements Publisher {
       const follower = new Follower(deps, null)
       follower.#lostRecord = followError(
         error.message.replace(/\.$/, ''),
-        `Run rdb db:follow ${deps.database} --reset here, which makes this copy equal to the source.`,
+        `Run rdb db:follow ${deps.database} --reset on the follower's node, which makes its copy equal to the source.`,
       )
       return follower
     }

@@ -105,7 +105,7 @@ function replicationRow({ name, peerId, replication }: NodeView): RowOfTexts[] {
     formatBytes(replication.sentBytes),
     formatBytes(replication.receivedBytes),
     diskBytes === null ? UNKNOWN : formatBytes(diskBytes),
-    problem === null ? '' : `${asSentence(problem.reason)} ${problem.nextStep}`,
+    problem === null ? '' : `${problem.reason}. ${problem.nextStep}`,
   ]
   return [{ key: peerId, href: hrefOf({ page: 'node', name, query: '' }), cells }]
 }
