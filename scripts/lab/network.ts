@@ -30,6 +30,8 @@ export interface PathLimits {
   /** In words of `tc`, such as 10mbit. */
   readonly rate: string | null
   readonly delayMs: number | null
+  /** Only the paths of this host are limited, as if it were in another datacenter. */
+  readonly farHost?: number
 }
 
 export class LabNetwork {
@@ -168,8 +170,8 @@ export class LabNetwork {
     return Array.from({ length: this.size }, (_, host) => host)
   }
 
-  #build({ rate, delayMs }: PathLimits): void {
-    const isRelayed = delayMs !== null && !hasNetem()
+  #build({ rate, delayMs, farHost }: PathLimits): void {
+    const isRelayed = delayMs !== null && (farHost !== undefined || !hasNetem())
     const outer = isRelayed ? 'under0' : 'eth0'
     runCommand(['ip', 'netns', 'add', this.#bridgeSpace])
     ipBatch(this.#bridgeSpace, ['link set lo up', 'link add br0 type bridge', 'link set br0 up'])
@@ -203,7 +205,7 @@ export class LabNetwork {
               `neigh add ${addressOf(other)} lladdr ${macOf(other)} dev eth0 nud permanent`,
           ),
       ])
-      if (rate !== null) {
+      if (rate !== null && (farHost ?? host) === host) {
         for (const [place, link] of [
           [space, outer],
           [this.#bridgeSpace, `v${host}`],
@@ -243,7 +245,7 @@ export class LabNetwork {
           `${delayMs}ms`,
         ])
     }
-    if (isRelayed) this.#startRelay(delayMs)
+    if (isRelayed) this.#startRelay(delayMs, farHost)
     const counters = ['from', 'to', 'udpfrom', 'udpto']
     this.#nft([
       'add table bridge lab',
@@ -264,7 +266,7 @@ export class LabNetwork {
     ])
   }
 
-  #startRelay(delayMs: number): void {
+  #startRelay(delayMs: number, farHost?: number): void {
     const space = `${ownPrefix}relay`
     runCommand(['ip', 'netns', 'add', space])
     ipBatch(this.#bridgeSpace, [
@@ -279,7 +281,7 @@ export class LabNetwork {
     ])
     this.#relay = spawn(
       'ip',
-      ['netns', 'exec', space, process.execPath, relayPath, String(delayMs)],
+      ['netns', 'exec', space, process.execPath, relayPath, String(delayMs), String(farHost ?? '')],
       { stdio: ['ignore', 'pipe', 'inherit'] },
     )
   }

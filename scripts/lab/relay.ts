@@ -19,6 +19,8 @@ interface Waiting {
 }
 
 const delayMs = Number(process.argv[2])
+/** If given, frames between other hosts pass at once. */
+const farHost = process.argv[3] ? Number(process.argv[3]) : null
 const socket = createSocket({ type: 'udp4', recvBufferSize: 4 << 20 })
 const waiting: Waiting[] = []
 let first = 0
@@ -52,6 +54,11 @@ socket.on('message', (packet) => {
   const host = hostOfMac(packet.subarray(headerBytes, headerBytes + 6))
   if (host === null || waiting.length - first >= waitingMax) return
   completeChecksum(packet.subarray(headerBytes))
+  const sender = hostOfMac(packet.subarray(headerBytes + 6, headerBytes + 12))
+  if (farHost !== null && host !== farHost && sender !== farHost) {
+    socket.send(packet, vxlanPort, underlayOf(host))
+    return
+  }
   waiting.push({ dueMs: performance.now() + delayMs, to: underlayOf(host), packet })
   arm()
 })

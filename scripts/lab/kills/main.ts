@@ -7,14 +7,13 @@ import { mkdtemp, realpath, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
-import { fileURLToPath } from 'node:url'
 import { DuckDBInstance } from '@duckdb/node-api'
 import { createRandom, type Random } from '../../../src/base/core/random.ts'
 import { readFlags } from '../../flags.ts'
 import { LabError } from '../lab-error.ts'
-import { Primary } from './primary.ts'
+import { CHECKOUT, LabNode } from '../lab-node.ts'
 import { checkpoints } from './workload.ts'
-import { firstText, Writer } from './writer.ts'
+import { DATABASE, firstText, Writer } from './writer.ts'
 
 const usage = `npm run lab -- kills [flags]
 
@@ -51,7 +50,7 @@ export async function runKillsLab(args: readonly string[]): Promise<number> {
     options: {
       kills: { type: 'string' },
       seed: { type: 'string', default: '1' },
-      checkout: { type: 'string', default: fileURLToPath(new URL('../../..', import.meta.url)) },
+      checkout: { type: 'string', default: CHECKOUT },
       short: { type: 'boolean', default: false },
       check: { type: 'boolean', default: false },
       json: { type: 'boolean', default: false },
@@ -69,16 +68,23 @@ export async function runKillsLab(args: readonly string[]): Promise<number> {
     return 0
   }
   const folder = await realpath(await mkdtemp(join(tmpdir(), 'reedbase-kills-')))
-  const primary = new Primary(folder, resolve(values.checkout))
+  const file = join(folder, `${DATABASE}.duckdb`)
+  const primary = new LabNode({
+    name: 'primary',
+    dataDir: join(folder, 'node'),
+    logPath: join(folder, 'node.log'),
+    checkout: resolve(values.checkout),
+    flags: ['--listen', '127.0.0.1:0', '--db', `${DATABASE}=${file},role=primary,threads=2`],
+  })
   const oldest = { ...LOCAL, storage_compatibility_version: 'v1.0.0' }
-  ;(await DuckDBInstance.create(primary.file, oldest)).closeSync()
+  ;(await DuckDBInstance.create(file, oldest)).closeSync()
   const record = await DuckDBInstance.create(':memory:', LOCAL)
   const writers: Writer[] = []
   for (let index = 0; index < WRITERS; index++)
     writers.push(
       new Writer(`w${index}`, await record.connect(), createRandom(seed * 16 + index + 1)),
     )
-  const report = await run(primary, writers, kills, createRandom(seed)).finally(() =>
+  const report = await run(primary, file, writers, kills, createRandom(seed)).finally(() =>
     primary.kill(true),
   )
   const sum = (name: keyof Writer['counts']): number =>
@@ -104,7 +110,8 @@ export async function runKillsLab(args: readonly string[]): Promise<number> {
 
 /** Stops at the first violation, after which the record no longer fits. */
 async function run(
-  primary: Primary,
+  primary: LabNode,
+  file: string,
   writers: readonly Writer[],
   kills: number,
   random: Random,
@@ -145,7 +152,7 @@ async function run(
     if (killsAgain && report.kills < kills) {
       await primary.client()
       const opening = Promise.allSettled([query(primary, `SELECT ${report.kills}`)])
-      await primary.untilOpening()
+      await primary.untilOpening(file)
       await delay(laterMs)
       report.inRecovery++
       await kill()
@@ -157,7 +164,7 @@ async function run(
   return report
 }
 
-async function verify(primary: Primary, writers: readonly Writer[]): Promise<string | null> {
+async function verify(primary: LabNode, writers: readonly Writer[]): Promise<string | null> {
   const client = await primary.client()
   const untilMs = performance.now() + OPEN_TIMEOUT_MS
   for (;;) {
@@ -173,6 +180,6 @@ async function verify(primary: Primary, writers: readonly Writer[]): Promise<str
   return differences.find((difference) => difference !== null) ?? null
 }
 
-async function query(primary: Primary, sql: string): Promise<void> {
+async function query(primary: LabNode, sql: string): Promise<void> {
   await firstText(await (await primary.client()).query(sql))
 }
