@@ -23,9 +23,9 @@ export class SessionPositions {
   async send(
     request: QueryRequest,
     send: (request: QueryRequest) => Promise<QueryResponse>,
+    session: string | null = request.hints.session ?? null,
   ): Promise<QueryResponse> {
-    const { database, hints, transaction } = request
-    const session = hints.session ?? null
+    const { database, transaction } = request
     if (session === null) return await send(request)
     const key = `${database}/${session}`
     const isInside = transaction !== undefined && transaction.step !== 'begin'

@@ -150,6 +150,12 @@ export class Database {
     return loads.get(peerId)?.readyDatabases?.includes(this.name) ?? true
   }
 
+  /** The kind of the engine at a node; null if it has no copy. */
+  engineKindAt(peerId: string): string | null {
+    if (peerId === this.#deps.self.peerId) return this.#local?.engine.kind ?? null
+    return this.#offerAt(peerId)?.engine ?? null
+  }
+
   /** Kinds of the engines that may run a query at another node. */
   remoteEngineKinds(): Set<string> {
     return new Set(

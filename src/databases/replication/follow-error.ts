@@ -15,7 +15,7 @@ export function diskError(database: string, folder: string, error: unknown): Mes
   if (isDiskFull(error))
     return followError(
       `the disk of ${folder} is too full for the next state of ${database}`,
-      'Free some space there. The copy goes on by itself.',
+      'Free some space there: a follower needs twice the size of a DuckDB file. The copy goes on by itself.',
       error,
     )
   if (error instanceof MeshError) return error

@@ -42,10 +42,12 @@ export function withPosition<T>(
 export class TransactionReads {
   readonly #read: ReadAtCopy
   /** `next`: the next statement takes the snapshot that all later ones read. */
-  #checks: 'each' | 'next' | 'none' = 'each'
+  #checks: 'each' | 'next' | 'none'
 
   constructor(read: ReadAtCopy) {
     this.#read = read
+    // A transaction on DuckDB stays on the state that its begin was placed for.
+    this.#checks = read.database.engineKindAt(read.peerId) === 'duckdb' ? 'none' : 'each'
   }
 
   /** Null if the statement may run at once. @throws MeshError ERR_TOO_STALE, from the promise */

@@ -45,6 +45,7 @@ export class InvalidFilesError extends Error {
 export class ChangedFiles {
   readonly #before: Files
   readonly #changed = new Map<string, { size: number; readonly hashes: string[] } | null>()
+  #files = 0
   #blocks = 0
 
   constructor(before: Files) {
@@ -54,8 +55,11 @@ export class ChangedFiles {
   /** @throws InvalidFilesError */
   add({ file, size, blocks }: FileChange): void {
     this.#blocks += blocks.length
-    if (this.#changed.size > 2 * FILES_MAX || this.#blocks > BLOCKS_MAX)
+    // Only a full list of blocks is continued, so other changes name each file once.
+    if (blocks.length < CHANGE_BLOCKS_MAX) this.#files++
+    if (Math.max(this.#files, this.#changed.size) > 2 * FILES_MAX || this.#blocks > BLOCKS_MAX)
       throw new InvalidFilesError('it has too many files or blocks')
+    if (file.length > NAME_CHARACTERS_MAX) throw new InvalidFilesError('a path is too long')
     if (size === null) {
       this.#changed.set(file, null)
       return

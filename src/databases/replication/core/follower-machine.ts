@@ -59,7 +59,8 @@ export class FollowerMachine {
   #step: Step = { kind: 'opening' }
   /** The held state has all that was committed until then. */
   #freshAtMs: number | null = null
-  #isOrphaned = false
+  /** A state from an earlier run may be a month old, so it starts as orphaned. */
+  #isOrphaned = true
   #orphanedAtMs: number
   #refusal: Refusal | null = null
   #failures = 0
@@ -69,7 +70,7 @@ export class FollowerMachine {
   /** The driver verifies the files of `held`, and ends with `handleOpened` or `handleFailed`. */
   constructor(nowMs: number, held: StateSummary | null) {
     this.#held = held
-    this.#orphanedAtMs = nowMs + ORPHANED_AFTER_MS
+    this.#orphanedAtMs = nowMs
   }
 
   /** The state that may be served. */

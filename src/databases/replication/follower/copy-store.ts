@@ -6,7 +6,7 @@
  * Files are not synced: after a restart they are hashed, and served only if they are right.
  */
 import { readlinkSync, renameSync } from 'node:fs'
-import { mkdir, readdir, rm, stat, symlink, truncate } from 'node:fs/promises'
+import { mkdir, readdir, readlink, rm, stat, symlink, truncate } from 'node:fs/promises'
 import { basename, join } from 'node:path'
 import { background } from '../../../base/background.ts'
 import { ignoreMissing } from '../../../base/files/atomic-write.ts'
@@ -108,6 +108,9 @@ export class CopyStore {
   async open(held: HeldState | null): Promise<void> {
     const { folder, signal } = this.#deps
     await mkdir(join(folder, 'slots'), { recursive: true, mode: 0o700 })
+    // Each kill may leave a half-written record.
+    for (const name of await readdir(folder))
+      if (/^state\.json\.\w+\.tmp$/.test(name)) await rm(join(folder, name), { force: true })
     const names = (await readdir(join(folder, 'slots'))).filter((name) => /^\d+$/.test(name))
     this.#left = names.filter((name) => name !== held?.slot)
     this.#lastName = Math.max(0, Number(held?.slot ?? 0), ...names.map(Number))
@@ -204,7 +207,8 @@ export class CopyStore {
   }
 
   /** Returns false if the state is more than the served one with a longer log. */
-  async #append(state: State, { slot }: Served, staging: Staging): Promise<boolean> {
+  async #append(state: State, served: Served, staging: Staging): Promise<boolean> {
+    const { slot } = served
     const { kind, root } = state.description
     const name = logNameOf(state.description)
     const log = state.files.get(name)
@@ -217,11 +221,12 @@ export class CopyStore {
       return false
     const end = await slot.fetchEnd(name, log, staging.fetch)
     if (end === null || !slot.isIntact(root) || !slot.isIntact(name)) return false
+    // A query may see the new commits at once, so a restart must not cut them off.
+    await this.#record(state, slot, served.state)
     staging.onShowing()
     await slot.append(name, log, end)
     if (this.#served?.slot !== slot) return false
     this.#served = { state, slot }
-    await this.#record(state, slot)
     return true
   }
 
@@ -236,24 +241,26 @@ export class CopyStore {
     return []
   }
 
-  #record({ stamp, description, digest, files }: State, slot: Slot): Promise<void> {
+  #record(state: State, slot: Slot, before?: State): Promise<void> {
     return writeHeldState(this.#deps.folder, {
-      stamp,
-      description,
-      digest,
-      isEmpty: bytesOf(files) === 0,
+      ...summaryOf(state),
+      description: state.description,
+      isEmpty: bytesOf(state.files) === 0,
       slot: nameOf(slot),
-      logBytes: files.get(logNameOf(description))?.size ?? 0,
+      before: before && summaryOf(before),
     })
   }
 
   async #link(slot: Slot): Promise<void> {
     const path = join(this.#deps.folder, 'served')
-    await rm(`${path}.new`, { force: true })
     const target = join('slots', nameOf(slot))
-    await symlink(target, `${path}.new`, 'dir')
-    // The link and its record change in one turn, so that no check sees them differ.
-    renameSync(`${path}.new`, path)
+    // A start on a full disk has no room for a new link.
+    if ((await readlink(path).catch(() => null)) !== target) {
+      await rm(`${path}.new`, { force: true })
+      await symlink(target, `${path}.new`, 'dir')
+      // The link and its record change in one turn, so that no check sees them differ.
+      renameSync(`${path}.new`, path)
+    }
     this.#target = target
   }
 
@@ -289,6 +296,11 @@ export class CopyStore {
     this.#spares.push(slot)
     return slot
   }
+}
+
+function summaryOf(state: State): Pick<HeldState, 'stamp' | 'digest' | 'logBytes'> {
+  const { stamp, digest, files, description } = state
+  return { stamp, digest, logBytes: files.get(logNameOf(description))?.size ?? 0 }
 }
 
 function nameOf({ path }: Slot): string {

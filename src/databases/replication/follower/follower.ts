@@ -72,6 +72,7 @@ export class Follower implements Publisher {
   #progress: Progress | null = null
   #failure: { readonly error: MeshError; readonly sinceMs: number; isLogged: boolean } | null = null
   #step: Promise<void> = Promise.resolve()
+  #hasBuildFailed = false
   #announced = ''
   readonly #firstCopyLog: FirstCopyLog
   /** Without its record, the files may be of any database. They stay until a reset. */
@@ -256,7 +257,7 @@ export class Follower implements Publisher {
     const isComing = (): boolean =>
       this.#machine.isBuilding && this.#answered?.state.files.get(file)?.hashes[index] === hash
     const isAhead = (): boolean => (this.#answered?.state.stamp.sequence ?? -1) >= sequence
-    if (mayWait && this.problem === null) {
+    if (mayWait && (this.problem === null || this.#machine.isBuilding)) {
       await this.#changes.until(() => isHere() || isComing() || isAhead(), STATE_WAIT_MS, signal)
       await this.#changes.until(() => isHere() || !isComing(), BLOCK_WAIT_MS, signal)
     }
@@ -314,6 +315,7 @@ export class Follower implements Publisher {
     const { database, folder, clock } = this.#deps
     const handleError = (error: unknown): null => {
       if (!this.#closing.signal.aborted) this.#noteFailure(diskError(database, folder, error))
+      this.#hasBuildFailed = this.#machine.isBuilding
       this.#machine.handleFailed(clock.nowMs())
       return null
     }
@@ -358,7 +360,8 @@ export class Follower implements Publisher {
     const summary = { ...answer, stamp, digest, isEmpty: bytesOf(files) === 0, sharesFiles }
     const wasRefusing = this.isRefusing
     const effect = this.#machine.handleAnswer(clock.nowMs(), summary)
-    if (effect === null) this.#noteSuccess()
+    // The failure of a build stands until one succeeds.
+    if (effect === null || !this.#hasBuildFailed) this.#noteSuccess()
     const { problem } = this
     if (problem !== null && this.isRefusing && !wasRefusing)
       log.warn({ database }, `${problem.message}. ${problem.nextStep}`)
@@ -394,7 +397,7 @@ export class Follower implements Publisher {
     }
     if (this.#missed.length > 0)
       throw followError(
-        `${database} changes at ${source.name} faster than it arrives here`,
+        `${database} changes at ${source.name} faster than it arrives here, or arrives damaged`,
         'Wait: what has arrived is kept. If it lasts, raise the bandwidth, or write less.',
       )
     await serve(state, this.store.pathOf(state.description))

@@ -3,7 +3,7 @@
  * that the next state costs only the blocks that differ, also after a break.
  */
 import { constants, existsSync, type Stats } from 'node:fs'
-import { chmod, type FileHandle, link, lstat, mkdir, rm, rmdir } from 'node:fs/promises'
+import { chmod, type FileHandle, link, lstat, mkdir, rm, rmdir, statfs } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { ignoreMissing } from '../../../base/files/atomic-write.ts'
 import { inParallel } from '../../../base/in-parallel.ts'
@@ -33,6 +33,8 @@ const FILES_AT_ONCE = 16
 const BLOCKS_AT_ONCE = 32
 /** Stands for a block that may hold anything. */
 const UNKNOWN = ''
+/** A copy leaves this much of its disk to the rest of the node: the smaller of the two. */
+const LEFT_FREE = { bytes: 256 * 2 ** 20, share: 0.02 } as const
 const UNREADABLE: ReadonlySet<string | undefined> = new Set(['EIO', 'EACCES', 'EISDIR', 'ENOTDIR'])
 
 export class Slot {
@@ -247,6 +249,7 @@ export class Slot {
     const path = this.pathOf(file)
     if (this.#files.has(file) && (await lstat(path).catch(ignoreMissing))?.nlink !== 1)
       await this.#remove(file)
+    if (entry.hashes.length > 2) await checkRoom(path, entry.size)
     const old = this.#files.get(file)
     const hashes = entry.hashes.map((hash, index) => (old?.hashes[index] === hash ? hash : UNKNOWN))
     this.#files.set(file, { size: entry.size, hashes })
@@ -319,6 +322,17 @@ export class Slot {
         if ((error as NodeJS.ErrnoException).code !== 'ENOTEMPTY') ignoreMissing(error)
       })
   }
+}
+
+/** Fails like a full disk, but before the copy has filled it for the node's other databases. */
+async function checkRoom(path: string, size: number): Promise<void> {
+  const addedBytes = size - 512 * ((await lstat(path).catch(ignoreMissing))?.blocks ?? 0)
+  if (addedBytes <= 0) return
+  const { bavail, blocks, bsize } = await statfs(dirname(path))
+  const leftBytes = Math.min(LEFT_FREE.bytes, LEFT_FREE.share * blocks * bsize)
+  // Some file systems report no size at all.
+  if (blocks > 0 && bavail * bsize < addedBytes + leftBytes)
+    throw Object.assign(new Error(`${path} needs ${addedBytes} more bytes`), { code: 'ENOSPC' })
 }
 
 async function writeAll(file: FileHandle, bytes: Uint8Array, offset: number): Promise<void> {

@@ -33,6 +33,8 @@ export interface FetcherDeps {
 const SMALL_BYTES = 4_096
 /** A follower that has failed to answer is not asked for this long. */
 const AVOIDED_MS = 10_000
+/** A first copy may begin before the other followers are known, or measured. */
+const CHOSEN_MS = 500
 
 export class Fetcher {
   readonly #deps: FetcherDeps
@@ -57,8 +59,17 @@ export class Fetcher {
   /** Returns the function that fetches the blocks of a state. It throws when the source fails. */
   blocksOf({ identity, sequence }: Stamp, source: PeerCopy): FetchBlock {
     const { peers, signal, clock } = this.#deps
-    const copies = new Map([...peers.copies(), source].map((copy) => [copy.peerId, copy]))
-    const order = chooseBlockPeers([...copies.values()], source, identity, peers.self.peerId)
+    const copies = new Map([[source.peerId, source]])
+    let order: readonly BlockPeer[] = []
+    let chosenMs = 0
+    const choose = (): void => {
+      const known = peers.copies()
+      for (const copy of known) copies.set(copy.peerId, copy)
+      const measured = copies.get(source.peerId) ?? source
+      order = chooseBlockPeers(known, measured, identity, peers.self.peerId)
+      chosenMs = clock.nowMs()
+    }
+    choose()
     this.#closeLinks((peerId) => !order.some((asked) => asked.peerId === peerId))
     const fetchFrom = async (asked: BlockPeer, block: WantedBlock): Promise<Uint8Array | null> => {
       const copy = copies.get(asked.peerId) ?? source
@@ -67,6 +78,7 @@ export class Fetcher {
       return (block.start === null ? null : await ask(block.start)) ?? (await ask(null))
     }
     return async (block) => {
+      if (clock.nowMs() - chosenMs > CHOSEN_MS) choose()
       const isSmall = block.start !== null && block.length - block.start.length < SMALL_BYTES
       for (const asked of isSmall ? order.slice(-1) : order) {
         const isSource = asked.peerId === source.peerId

@@ -153,6 +153,8 @@ export class Link {
     const { message } = frame
     if (message.type === 'working') return
     if (message.type === 'changes') {
+      if (!this.#asked.has(message.id)) throw new Error('nobody has asked for it')
+      if (message.changes.length === 0) throw new Error('a list of changes is empty')
       for (const change of message.changes) this.#changed.add(change)
       return
     }

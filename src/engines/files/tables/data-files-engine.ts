@@ -36,6 +36,8 @@ export class DataFilesEngine implements DuckDbEngine {
   #reopening: Promise<void> | null = null
   /** Engines of earlier folders that still run queries. */
   readonly #retiring = new Set<Current>()
+  /** Stays the current engine, although it is closed, if the next one fails to open. */
+  #retiredEarly: Current | null = null
   #isClosed = false
 
   private constructor(
@@ -105,8 +107,10 @@ export class DataFilesEngine implements DuckDbEngine {
 
   /** Runs work, and retries it once if it hit a closing engine or a damaged cache. */
   async #use<T>(work: (engine: Current['engine']) => Promise<T>): Promise<T> {
-    if (this.#reopening !== null || statOf(this.#files.path)?.ino !== this.#inode)
-      await this.#follow()
+    // The states of a follower take turns in a few folders, and reuse each other's inodes.
+    const mayHaveMoved =
+      this.#options.isFollowed === true || statOf(this.#files.path)?.ino !== this.#inode
+    if (this.#reopening !== null || mayHaveMoved) await this.#follow()
     const current = this.#current
     try {
       return await call(current, work)
@@ -120,12 +124,15 @@ export class DataFilesEngine implements DuckDbEngine {
 
   /** Reopens the engine if the path now resolves to another folder or file. */
   async #follow(): Promise<void> {
-    if (this.#reopening !== null) return await this.#reopening
+    // An opening that has begun before this call may end on a target that the path has left.
+    await this.#reopening
     const inode = statOf(this.#files.path)?.ino ?? null
     const before = this.#current
     // A dangling path keeps its engine, which reports what is missing.
     const target = await realpath(this.#files.path).catch(() => before.realPath)
-    if (target !== before.realPath) await this.#reopen(before, { isDamaged: false })
+    if (target !== before.realPath || before === this.#retiredEarly)
+      await this.#reopen(before, { isDamaged: false })
+    await this.#reopening
     this.#inode = inode
   }
 
@@ -149,7 +156,10 @@ export class DataFilesEngine implements DuckDbEngine {
     }
     // A followed folder changes often and little, so its next engine should get the same cache.
     const retired = this.#options.isFollowed === true ? this.#retire(before) : null
-    if (retired !== null) await Promise.race([retired, sleep(CACHE_WAIT_MS, null, { ref: false })])
+    if (retired !== null) {
+      this.#retiredEarly = before
+      await Promise.race([retired, sleep(CACHE_WAIT_MS, null, { ref: false })])
+    }
     this.#current = await open(this.#options, this.#files)
     background(retired ?? this.#retire(before))
   }

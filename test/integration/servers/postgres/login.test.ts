@@ -37,7 +37,11 @@ beforeEach(async () => {
   const inspection = {
     ...node.inspection,
     engineOf: () => undefined,
-    postgresServers: { serves: () => false, hasServerRoles: () => false },
+    postgresServers: {
+      serves: () => false,
+      hasServerRoles: () => false,
+      ownerOf: () => ({ isReplicated: false }),
+    },
     postgresClients: {
       cancels: new CancelRequests({
         peerId: 'here',

@@ -1,6 +1,7 @@
 /** Does the work of a session: runs its queries in the mesh, and holds their results. */
 import { background } from '../../../../base/background.ts'
 import { toRequest } from '../../../../client/request.ts'
+import { SessionPositions } from '../../../../client/session-positions.ts'
 import type { QueryValue } from '../../../../query-protocol/core/query-value.ts'
 import type { Timer } from '../../../../base/time/clock.ts'
 import { decodeDescription, toDescription } from '../../../../query-protocol/description.ts'
@@ -60,6 +61,7 @@ export class MeshWork {
   readonly #catalog: Catalog
   readonly #copy: SessionCopy
   readonly #locks: LockWork
+  readonly #positions = new SessionPositions()
   readonly #closed = new AbortController()
   readonly #cursors = new Map<number, Cursor>()
   #transaction: MeshTransaction | null = null
@@ -370,8 +372,14 @@ export class MeshWork {
     for (const cursor of this.#cursors.values()) await cursor.hold?.()
   }
 
-  readonly #send: SendRequest = (request, signal) =>
-    this.#deps.inspection.query(request, signal, this.#deps.rights)
+  /** Where copies follow one another, the session reads its own writes at any consistency. */
+  readonly #send: SendRequest = (request, signal) => {
+    const { inspection, rights } = this.#deps
+    const { isReplicated } = inspection.postgresServers.ownerOf(request.database)
+    const send = (asked: QueryRequest): Promise<QueryResponse> =>
+      inspection.query(asked, signal, rights)
+    return isReplicated ? this.#positions.send(request, send, 'own') : send(request)
+  }
 
   #request(sql: string, parameters: readonly QueryValue[]): QueryRequest {
     const timeoutMs = this.#settings.statementTimeoutMs ?? TIMEOUT_MS_MAX
