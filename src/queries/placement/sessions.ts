@@ -1,8 +1,9 @@
 /**
  * Keeps related queries on one node. The reads of a session go to the node that served the last
  * one. After a write, the session remembers its position, and each copy can tell whether it has the
- * write (own-writes.ts). Engines without positions, such as DuckDB, leave only a time window: for a
- * while after the write, the session reads at the node that took it.
+ * write (own-writes.ts). Databases without positions, such as a DuckDB file that nobody follows,
+ * leave only a time window: for a while after the write, the session reads at the node that took
+ * it.
  */
 import { RecentMap } from '../../base/core/recent-map.ts'
 import { laterPosition } from '../../query-protocol/core/position.ts'

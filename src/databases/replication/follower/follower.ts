@@ -72,7 +72,6 @@ export class Follower implements Publisher {
   #progress: Progress | null = null
   #failure: { readonly error: MeshError; readonly sinceMs: number; isLogged: boolean } | null = null
   #step: Promise<void> = Promise.resolve()
-  #hasBuildFailed = false
   #announced = ''
   readonly #firstCopyLog: FirstCopyLog
   /** Without its record, the files may be of any database. They stay until a reset. */
@@ -315,7 +314,6 @@ export class Follower implements Publisher {
     const { database, folder, clock } = this.#deps
     const handleError = (error: unknown): null => {
       if (!this.#closing.signal.aborted) this.#noteFailure(diskError(database, folder, error))
-      this.#hasBuildFailed = this.#machine.isBuilding
       this.#machine.handleFailed(clock.nowMs())
       return null
     }
@@ -360,8 +358,7 @@ export class Follower implements Publisher {
     const summary = { ...answer, stamp, digest, isEmpty: bytesOf(files) === 0, sharesFiles }
     const wasRefusing = this.isRefusing
     const effect = this.#machine.handleAnswer(clock.nowMs(), summary)
-    // The failure of a build stands until one succeeds.
-    if (effect === null || !this.#hasBuildFailed) this.#noteSuccess()
+    if (effect === null) this.#noteSuccess()
     const { problem } = this
     if (problem !== null && this.isRefusing && !wasRefusing)
       log.warn({ database }, `${problem.message}. ${problem.nextStep}`)

@@ -34,6 +34,7 @@ async function start(name: Name, settings: NodeSettings): Promise<void> {
     cacheSize: '10MB',
     cacheAge: '1h',
     coalesce: true,
+    loadInterval: '1s',
     labels: [name],
     ...settings,
   })
@@ -95,11 +96,11 @@ beforeAll(async () => {
     cpuThreshold: 90,
     databases: { sales: { path: mesh.at('sales.duckdb'), role: 'primary' }, shop: mesh.at('shop') },
   })
-  await overload('source', false)
   await start('follower', {
     databases: { sales: { follow: true, bandwidth: '200KB' }, shop: { follow: true } },
   })
   await start('bare', {})
+  for (const name of NAMES) await overload(name, false)
   for (const database of ['sales', 'shop'])
     for (const name of NAMES)
       await until(`${name} to reach the follower`, async () => {
