@@ -74,7 +74,8 @@ export class Home {
     const old = await stat(path).catch(ignoreMissing)
     const time = new Date().toISOString().replace(/[-:.]/g, '')
     const aside = old === undefined || mayOverwrite ? null : `${path}.replaced-${time}`
-    if (old !== undefined) await chmod(file, old.mode | 0o600)
+    // A slot leaves its files read-only.
+    await chmod(file, (old?.mode ?? 0) | 0o600)
     if (aside !== null)
       for (const ending of [...LOG_ENDINGS, ''])
         await rename(path + ending, aside + ending).catch(ignoreMissing)
