@@ -96,14 +96,20 @@ export async function openReplication(deps: ReplicationDeps): Promise<Replicatio
     (await handovers()).answer(from, bytes),
   )
 
-  const started = new WeakSet<Replica>()
+  /** The started copies, each with the source that was in use at the last look. */
+  const started = new WeakMap<Replica, string | null>()
   const resuming = new Set<string>()
   const replicas = (): Replica[] => databases.served().flatMap((served) => replicaOf(served) ?? [])
   const startAll = (): void => {
     for (const replica of replicas()) {
-      if (started.has(replica)) continue
-      started.add(replica)
       const { database, note } = replica
+      const before = started.get(replica)
+      const inUse = databases.get(database).primary?.peerId ?? null
+      started.set(replica, inUse)
+      if (before !== undefined) {
+        if (inUse !== before) replica.part?.follower?.handleNewSource()
+        continue
+      }
       replica.start(peersOf(database, deps))
       if (note !== null) deps.log.info({ database }, note)
       if (replica.standing === null && !existsSync(lentPathOf(replica.folder))) continue

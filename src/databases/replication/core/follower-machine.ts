@@ -171,6 +171,11 @@ export class FollowerMachine {
     if (this.#failures === 0 && this.#refusal === null) this.#hurry(nowMs)
   }
 
+  /** The mesh uses another source, so earlier failures are no reason to wait. */
+  handleNewSource(nowMs: number): void {
+    this.#hurry(nowMs)
+  }
+
   /** The served files are not what they should be. */
   handleDamage(nowMs: number): void {
     this.#isWhole = false

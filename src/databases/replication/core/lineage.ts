@@ -19,7 +19,7 @@ export interface EndedRun {
   readonly run: string
   /** No state of the run has a higher sequence number. */
   readonly sequence: number
-  /** Where the file stood when the next run began. */
+  /** Where the file stood when the next run began; null if that run has another file. */
   readonly mark: Mark | null
 }
 
@@ -75,10 +75,13 @@ export function relationTo(held: Stamp, history: History): Relation {
   const end = history.ended[index]
   if (end === undefined) return 'replaced'
   // The file may have gone back after any later run, too.
-  const isLost = history.ended
-    .slice(index)
-    .some(({ mark }) => mark !== null && held.mark !== null && isBehind(mark, held.mark))
-  return isLost || held.sequence > end.sequence ? 'rewound' : 'follows'
+  let reached = held.mark
+  for (const { mark } of history.ended.slice(index)) {
+    if (mark !== null && reached !== null && isBehind(mark, reached)) return 'rewound'
+    // After a handover another file has all commits, and its first mark stands for them.
+    reached = mark === null ? null : (reached ?? mark)
+  }
+  return held.sequence > end.sequence ? 'rewound' : 'follows'
 }
 
 function isBehind(mark: Mark, other: Mark): boolean {

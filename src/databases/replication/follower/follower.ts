@@ -223,6 +223,11 @@ export class Follower implements Publisher {
     return await this.#changes.until(holds, withinMs, signal)
   }
 
+  handleNewSource(): void {
+    this.#machine.handleNewSource(this.#deps.clock.nowMs())
+    this.#perform(null)
+  }
+
   /** Accepts whatever the source has, in place of the own data. */
   reset(): void {
     this.#lostRecord = null

@@ -78,6 +78,7 @@ export class Giving {
       await this.#drain(id)
       // An old reader may prevent it. The log then travels with the file.
       await replica.engine?.checkpointIfOpen()
+      source.handleChange()
       const stamp = await this.#seed(source, await prepared.follower)
       if (stamp !== null && this.#machine.handleDrained(id)) return { type: 'paused', id, stamp }
       throw handoverError(`${self.name} did not get the last state of ${database}`, TRY_AGAIN)

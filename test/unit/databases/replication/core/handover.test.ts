@@ -169,7 +169,12 @@ describe('a handover', () => {
     const history = { ...firstRun('1', 'first', null), reserved: 1_000 }
     const mark = { checkpoints: 9, logBytes: 9 }
     const held = { identity: '1', epoch: 1, sequence: 7, run: 'first', mark }
-    expect(relationTo(held, nextRun(grantedHistory(history, 'id'), 'second', null))).toBe('follows')
+    // The giver may checkpoint once more after its last state.
+    const origin = { inode: '2', head: '', mark: { checkpoints: 8, logBytes: 500 } }
+    const taken = nextRun({ ...grantedHistory(history, 'id'), origin }, 'second', origin)
+    expect(relationTo(held, taken)).toBe('follows')
+    const restored = { ...origin, mark: { checkpoints: 7, logBytes: 0 } }
+    expect(relationTo(held, nextRun(taken, 'third', restored))).toBe('rewound')
     expect(relationTo({ ...held, epoch: 2, run: 'second' }, history)).toBe('older-epoch')
   })
 })
