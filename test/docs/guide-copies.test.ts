@@ -86,9 +86,10 @@ describe('docs/guides/copies.md', () => {
 
   it('the writes move by db:promote, and for a rolling restart', async () => {
     expect(printed('rdb db:promote sales --to')).toBe('Writes to sales go to one from now on.\n')
-    const log = await readFile(follower('node.log'), 'utf8')
-    expect(log.match(/writes of sales are taken over from one/g)).toHaveLength(2)
-    expect(log.match(/writes of sales are handed over to one/g)).toHaveLength(2)
+    const logged = async (text: RegExp): Promise<number | undefined> =>
+      (await readFile(follower('node.log'), 'utf8')).match(text)?.length
+    await until('the writes to return', async () => (await logged(/handed over to one/g)) === 2)
+    expect(await logged(/writes of sales are taken over from one/g)).toBe(2)
   })
 
   it('db:follow refuses an unknown name, and a node with files of its own', async () => {

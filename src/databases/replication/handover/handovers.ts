@@ -7,7 +7,7 @@ import { pause } from '../../../base/time/clock.ts'
 import type { PlaneDeps } from '../../../base/plane.ts'
 import type { MembershipPlane } from '../../../mesh/membership/open-membership.ts'
 import type { Databases } from '../../databases.ts'
-import { chooseSource } from '../core/choose-peers.ts'
+import { chooseSource, type PeerCopy } from '../core/choose-peers.ts'
 import { handoverError } from '../follow-error.ts'
 import { lentPathOf } from '../paths.ts'
 import type { Replica } from '../replica.ts'
@@ -87,16 +87,22 @@ export class Handovers {
     const { database } = replica
     const copies = peersOf(database).copies()
     if (!copies.some(({ part }) => part === 'follower')) return
-    const caughtUp = databases
+    const ready = databases
       .get(database)
       .candidates()
-      .filter(({ ready, isOrphaned, lagMs }) => ready && !isOrphaned && (lagMs ?? 0) < CAUGHT_UP_MS)
+      .filter((copy) => copy.ready)
+    // Reports of a lag may be old, so one that seems behind still gets its chance, but last.
+    const rank = ({ peerId, roundTripMs }: PeerCopy): number => {
+      const { isOrphaned, lagMs = null } = ready.find((copy) => copy.peerId === peerId) ?? {}
+      const isBehind = isOrphaned === true || (lagMs ?? 0) >= CAUGHT_UP_MS
+      return (roundTripMs ?? LENDING_MS) + (isBehind ? LENDING_MS : 0)
+    }
     const candidates = copies
       .filter(({ part, isUp }) => part === 'follower' && isUp)
-      .filter(({ peerId }) => caughtUp.some((copy) => copy.peerId === peerId))
-      .sort((a, b) => (a.roundTripMs ?? Number.MAX_VALUE) - (b.roundTripMs ?? Number.MAX_VALUE))
+      .filter(({ peerId }) => ready.some((copy) => copy.peerId === peerId))
+      .sort((a, b) => rank(a) - rank(b))
     const untilMs = clock.nowMs() + LENDING_MS
-    let reason = 'no follower has caught up'
+    let reason = 'no follower is up with a whole copy'
     for (const node of candidates.slice(0, CANDIDATES_MAX)) {
       try {
         await writeFile(lentPathOf(replica.folder), '', { mode: 0o600 })

@@ -41,6 +41,9 @@ describe('a handover', () => {
       if ((await call<PromotionView>(name, 'database-promote', asked)).isPending !== true) return
     }
   }
+  /** On a slow machine a handover may be called off, which must fail no write either. */
+  const moveTo = (to: string, at = to): Promise<void> =>
+    vi.waitFor(() => promote(at, { to }), PATIENT)
   const write = async (node: MeshNode): Promise<void> => {
     const n = ++numbers
     await ask(node, 'sales', `INSERT INTO t VALUES (${n})`)
@@ -88,14 +91,14 @@ describe('a handover', () => {
         async (transaction) => {
           const read = async () => await collect((await transaction.query(SUMMARY)).rows())
           const before = await read()
-          await promote('b')
+          await moveTo('b')
           await write(nodes.a)
           expect(await read()).toEqual(before)
         },
         { readOnly: true, route: 'local-only' },
       )
       for (const to of ['c', 'a', 'b']) {
-        await promote('a', { to })
+        await moveTo(to, 'a')
         expect(await statusOf(to)).toMatchObject({ role: 'primary' })
         await Promise.all(Object.values(nodes).map(write))
       }
@@ -129,8 +132,10 @@ describe('a handover', () => {
     const history = mesh.at('c', 'copies', 'sales', 'source.json')
     await rename(history, `${history}.old`)
     await mkdir(history)
-    await call('c', 'database-promote', { database: 'sales' })
-    await vi.waitFor(async () => expect((await statusOf('b'))?.role).toBe('replica'), PATIENT)
+    await vi.waitFor(async () => {
+      await call('c', 'database-promote', { database: 'sales' })
+      expect((await statusOf('b'))?.role).toBe('replica')
+    }, PATIENT)
     expect(await askLocal(nodes.b, 'sales', SUMMARY)).toBe(`${written} ${written}`)
     await mesh.stop('c')
     await mesh.stop('b')
@@ -144,7 +149,7 @@ describe('a handover', () => {
 
   it('keeps a file aside that the user has changed, when the writes return', async () => {
     await writeFile(mesh.at('sales.duckdb'), 'mine')
-    await promote('a')
+    await moveTo('a')
     await write(nodes.b)
     await untilEqual()
     const [aside = ''] = (await readdir(mesh.folder)).filter((name) => name.includes('replaced'))
