@@ -91,9 +91,9 @@ async function start({ name: database }, part, seeds, options) {
 }
 const follow = (database, part, { node }) =>
   start(database, part, [node.seed], { args: ['--follow', database.name] })
-async function startPrimary(database, part, path = database.path) {
-  const databases = { [database.name]: `${path},role=primary` }
-  const primary = await (await start(database, part, [], { databases })).open()
+async function startPrimary(database, part, seeds = []) {
+  const databases = { [database.name]: `${database.path},role=primary` }
+  const primary = await (await start(database, part, seeds, { databases })).open()
   await primary.untilAt(0)
   return primary
 }
@@ -160,7 +160,8 @@ async function measureFile(database, tenth) {
 
   const [second, plain, bystander] = await Promise.all([
     follow(database, 'two', source).then((copy) => copy.open()),
-    startPrimary(database, 'plain', plainPath),
+    // As a member, it has the same background work as the source.
+    startPrimary({ name: `${name}_twin`, path: plainPath }, 'plain', [source.node.seed]),
     database.change === undefined ? null : start(database, 'bystander', [source.node.seed]),
   ])
   await second.untilAt(source.mark)
