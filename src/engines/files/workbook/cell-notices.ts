@@ -63,7 +63,10 @@ export function cellNotices(
   const [finding, { count, text }] = rarest
   if (second !== undefined || finding === 'digits') {
     const isStray = count <= Math.max(1, total * STRAY_SHARE) && kinds.at(-1)?.[0] !== 'text'
-    report(finding, 'stray-text', isStray, (cells) => [
+    // Numbers that are partly stored as texts would sort and compare as texts.
+    const texts = tally.get('text')
+    const hasNoWords = second !== undefined && NUMBER_OR_DATE.test(texts?.text ?? '0')
+    report(finding, 'stray-text', isStray || hasNoWords, (cells) => [
       `Column ${name} is text, because no other type holds all its cells, such as "${text.slice(0, 80)}" in ${cells}.`,
       `Correct these cells, or set ${setType}.`,
     ])

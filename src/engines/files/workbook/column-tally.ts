@@ -7,6 +7,8 @@ export type Finding = CellKind | 'mark' | 'cut'
 
 export interface Tally {
   count: number
+  /** The sum of the cells, if they are numbers; otherwise 0. */
+  sum: number
   /** The first cell. */
   readonly line: number
   readonly text: string
@@ -16,13 +18,20 @@ export type ColumnTally = Map<Finding, Tally>
 
 const CUT_INTEGER = /^-?\d{16,}$/
 
-export function countCell(column: ColumnTally, { kind, text }: Cell, line: number): void {
+/** Whether a cell is a text that stands for no value among numbers or dates. */
+export function isMark({ kind, text }: Cell): boolean {
+  return kind === 'text' && (text.trim() === '' || isMissingMark(text))
+}
+
+export function countCell(column: ColumnTally, cell: Cell, line: number): void {
+  const { kind, text } = cell
   const count = (finding: Finding): void => {
-    const tally = column.get(finding)
-    if (tally === undefined) column.set(finding, { count: 1, line, text })
-    else tally.count++
+    let tally = column.get(finding)
+    if (tally === undefined) column.set(finding, (tally = { count: 0, sum: 0, line, text }))
+    tally.count++
+    if (finding === 'integer' || finding === 'number') tally.sum += Number(text)
   }
-  count(kind === 'text' && isMissingMark(text) ? 'mark' : kind)
+  count(isMark(cell) ? 'mark' : kind)
   if (kind === 'integer' && CUT_INTEGER.test(text)) count('cut')
 }
 

@@ -1,10 +1,12 @@
 /** Finds the header of a sheet below its titles. */
-import { isMissingMark } from '../columns/missing-marks.ts'
 import type { Cell, CellKind, SheetRow } from './cells.ts'
+import { isMark } from './column-tally.ts'
 
 /** The number of rows from which the header is found. */
 export const FIRST_ROWS = 200
 const TITLES_MAX = 30
+/** More rows of texts that are as wide as the table below them are a table themselves. */
+const WIDE_TITLES_MAX = 3
 
 export interface SheetStart {
   /** The number of rows above the table. */
@@ -35,7 +37,10 @@ export function findSheetStart(
   }
 }
 
-/** Titles are the rows above a wider one that names the columns of a table as wide. */
+/**
+ * Titles are the rows above a wider one that names the columns of a table as wide, or a few texts
+ * that an empty row separates from a certain header.
+ */
 function countTitles(rows: readonly SheetRow[]): number {
   let widest = 0
   for (const [index, row] of rows.slice(0, TITLES_MAX).entries()) {
@@ -48,7 +53,13 @@ function countTitles(rows: readonly SheetRow[]): number {
     }
     widest = Math.max(widest, width)
   }
-  return 0
+  const next = rows.findIndex((row, index) => row.line > (rows[index - 1]?.line ?? Infinity) + 1)
+  if (next === -1 || next > WIDE_TITLES_MAX) return 0
+  const top = rows.slice(0, next + 1)
+  const header = top[next] as SheetRow
+  const areTexts = top.every(({ cells }) => cells.every(({ kind }) => kind === 'text'))
+  const isFull = top.every((row) => widthOf(row) <= widthOf(header))
+  return areTexts && isFull && judgeRow(header, rows.slice(next + 1)) === 'header' ? next : 0
 }
 
 /** The greatest number of cells that stand side by side, or with one empty cell between them. */
@@ -71,12 +82,13 @@ function couldName(above: SheetRow, row: SheetRow, below: readonly SheetRow[]): 
 /**
  * - `header`: a cell differs in kind from those below it.
  * - `texts`: only texts above only texts, which is a header by custom.
- * - `years`: ascending years above numbers that could be years, too.
+ * - `unsure`: ascending years above numbers that could be years, too; or texts, with only marks
+ *   such as `n/a` above other kinds.
  */
 function judgeRow(
   { cells }: SheetRow,
   below: readonly SheetRow[],
-): 'header' | 'texts' | 'years' | 'data' {
+): 'header' | 'texts' | 'unsure' | 'data' {
   const columns = new Map<number, Cell[]>(cells.map(({ column }) => [column, []]))
   for (const cell of below.flatMap((row) => row.cells))
     if (familyOf(cell) !== null) columns.get(cell.column)?.push(cell)
@@ -89,14 +101,27 @@ function judgeRow(
     (cell) =>
       familyOf(cell) !== null && isUnlike(cell, (other) => familyOf(other) === familyOf(cell)),
   )
-  if (values.length === 0) return standsOut.length > 0 ? 'header' : 'texts'
+  if (values.length === 0) {
+    if (standsOut.length > 0) return 'header'
+    return cells.some((cell) => isUnlike(cell, ({ kind }) => kind === 'text')) ? 'unsure' : 'texts'
+  }
+  if (isNumberedByPandas(cells, below)) return 'header'
   const areYears =
     values.every(isYear) && new Set(values.map(({ text }) => text)).size === values.length
   if (areYears && (standsOut.length > 0 || values.every((cell) => isUnlike(cell, isYear))))
     return 'header'
   if (values.every((cell) => standsOut.includes(cell)) || standsOut.length >= cells.length / 2)
     return 'header'
-  return areYears && values.length > 1 && isAscending(values) ? 'years' : 'data'
+  return areYears && values.length > 1 && isAscending(values) ? 'unsure' : 'data'
+}
+
+/** Columns without names are numbered from 0 by pandas, after the nameless one of its index. */
+function isNumberedByPandas(cells: readonly Cell[], below: readonly SheetRow[]): boolean {
+  return (
+    cells.length > 1 &&
+    cells.every(({ column, text }, at) => column === at + 1 && text === String(at)) &&
+    below.every((row) => row.cells[0]?.column === 0)
+  )
 }
 
 const FAMILIES: Partial<Record<CellKind, CellKind | null>> = {
@@ -110,10 +135,10 @@ const FAMILIES: Partial<Record<CellKind, CellKind | null>> = {
 }
 
 /** Null for a cell that could stand for any kind. */
-function familyOf({ kind, text }: Cell): CellKind | null {
-  if (kind === 'text' && isMissingMark(text)) return null
-  const family = FAMILIES[kind]
-  return family === undefined ? kind : family
+function familyOf(cell: Cell): CellKind | null {
+  if (isMark(cell)) return null
+  const family = FAMILIES[cell.kind]
+  return family === undefined ? cell.kind : family
 }
 
 function isYear({ kind, text }: Cell): boolean {

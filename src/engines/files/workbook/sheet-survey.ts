@@ -1,9 +1,9 @@
 /** Tells the rows of a sheet's table from what stands around it, and counts their cells. */
 import type { TableNotice, TableSettings } from '../../file-tables.ts'
 import { columnNames } from '../columns/column-names.ts'
-import { looksLikeTotal } from '../text/total-row.ts'
 import { cellReference, type SheetRow } from './cells.ts'
 import { type ColumnTally, countCell } from './column-tally.ts'
+import { mayBeFootnote, mayBeHeader, mayBeTotal, type RowsAbove } from './sheet-end.ts'
 import { findSheetStart, FIRST_ROWS } from './sheet-header.ts'
 
 export interface SheetColumn {
@@ -29,9 +29,13 @@ export class SheetSurvey {
   #first: SheetRow[] | null = []
   #header: SheetRow | null = null
   #last: SheetRow | null = null
-  /** Single texts below an empty row. They are rows only if the table goes on. */
+  #count = 0
+  /** The last rows so far, which the setting `footer` leaves out. */
+  #footer: SheetRow[] = []
+  /** Remarks and totals. They are rows only if the table goes on. */
   #footnotes: SheetRow[] = []
   readonly #repeatedHeaders = { count: 0, first: [] as SheetRow[] }
+  #hasSecondHeader = false
   readonly #tallies = new Map<number, ColumnTally>()
   readonly #notices: TableNotice[] = []
 
@@ -43,12 +47,25 @@ export class SheetSurvey {
 
   /** Returns the rows that are known to belong to the table, which may be earlier ones. */
   push(rows: readonly SheetRow[], isLast: boolean): SheetRow[] {
-    const wanted = rows.filter(({ line }) => line > (this.#settings.skip ?? 0))
+    const wanted = this.#withoutFooter(rows).filter(({ line }) => line > (this.#settings.skip ?? 0))
     if (this.#first === null) return wanted.flatMap((row) => this.#place(row))
     const first = (this.#first = [...this.#first, ...wanted])
     if (first.length === 0 || (first.length < FIRST_ROWS && !isLast)) return []
     this.#first = null
     return this.#begin(first).flatMap((row) => this.#place(row))
+  }
+
+  #withoutFooter(rows: readonly SheetRow[]): readonly SheetRow[] {
+    const { footer = 0 } = this.#settings
+    if (footer === 0) return rows
+    const all = [...this.#footer, ...rows]
+    const lastLine = (all.at(-1)?.line ?? 0) - footer
+    this.#footer = all.filter(({ line }) => line > lastLine)
+    return all.filter(({ line }) => line <= lastLine)
+  }
+
+  get #above(): RowsAbove {
+    return { header: this.#header, count: this.#count, tallies: this.#tallies }
   }
 
   /** Returns the rows below the header. */
@@ -80,11 +97,18 @@ export class SheetSurvey {
       if (this.#repeatedHeaders.count++ < NAMED_ROWS_MAX) this.#repeatedHeaders.first.push(row)
       return []
     }
-    if (this.#mayBeFootnote(row)) {
+    const isSetOff = row.line - this.#footnotes.length > (this.#last?.line ?? Infinity) + 1
+    const canWait =
+      this.#last !== null &&
+      this.#settings.footer === undefined &&
+      this.#footnotes.length < FOOTNOTES_MAX
+    if (canWait && mayBeFootnote(row, isSetOff, this.#above)) {
       this.#footnotes.push(row)
       return []
     }
     const rows = [...this.#footnotes.splice(0), row]
+    if (isSetOff) this.#reportSecondHeader(rows)
+    this.#count += rows.length
     for (const { line, cells } of rows)
       for (const cell of cells) {
         const tally: ColumnTally = this.#tallies.get(cell.column) ?? new Map()
@@ -93,6 +117,18 @@ export class SheetSurvey {
       }
     this.#last = row
     return rows
+  }
+
+  #reportSecondHeader(rows: readonly SheetRow[]): void {
+    const header = rows.find((row) => mayBeHeader(row, this.#above))
+    if (header === undefined || this.#hasSecondHeader) return
+    this.#hasSecondHeader = true
+    this.#doubt(
+      'second-table',
+      header.line,
+      `Row ${header.line} is a row, but may be the header of another table.`,
+      'Move that table to a sheet of its own, or set footer of the table to leave it out.',
+    )
   }
 
   #repeatsHeader({ cells }: SheetRow): boolean {
@@ -104,27 +140,15 @@ export class SheetSurvey {
     )
   }
 
-  #mayBeFootnote({ line, cells: [cell, second] }: SheetRow): boolean {
-    const [leftmost, next] = this.#header?.cells ?? []
-    return (
-      this.#last !== null &&
-      next !== undefined &&
-      cell?.kind === 'text' &&
-      cell.column === leftmost?.column &&
-      second === undefined &&
-      (this.#footnotes[0]?.line ?? line) > this.#last.line + 1 &&
-      this.#footnotes.length < FOOTNOTES_MAX
-    )
-  }
-
   /** Call it after the last rows. */
   finish(): SurveyedSheet {
+    const footer = (this.#footnotes.at(-1)?.line ?? 0) - (this.#last?.line ?? 0)
     for (const { line } of this.#footnotes)
       this.#doubt(
         'line-below-table',
         line,
         `Row ${line} stands below the table and is left out.`,
-        'If it belongs to the table, delete the empty row above it.',
+        `Set footer of the table to ${footer} if that is right, or to 0 if not.`,
       )
     const { count, first } = this.#repeatedHeaders
     for (const [index, { line }] of first.entries()) {
@@ -133,12 +157,13 @@ export class SheetSurvey {
       const message = `Row ${line} repeats the header and is left out.${more}`
       this.#doubt('repeated-header', line, message, 'Delete the row.')
     }
-    if (this.#last !== null && isTotal(this.#last))
+    const isEndSet = this.#settings.footer !== undefined
+    if (this.#last !== null && !isEndSet && mayBeTotal(this.#last, this.#above))
       this.#doubt(
         'total-row',
         this.#last.line,
         `Row ${this.#last.line} may sum up the others, but is a row like them.`,
-        'If it is a total, delete the row, or leave it out in queries.',
+        `Set footer of the table to ${Math.max(footer, 0) + 1} if it is a total, or to 0 if not.`,
       )
     return { columns: this.#columns(), notices: this.#notices }
   }
@@ -179,11 +204,4 @@ export class SheetSurvey {
     const file = this.#file
     this.#notices.push({ kind, message, nextStep, file, line, column: null, isDoubt: true })
   }
-}
-
-function isTotal({ cells }: SheetRow): boolean {
-  return (
-    looksLikeTotal({ cells: cells.map(({ text }) => text) }) &&
-    cells.some(({ kind }) => kind === 'integer' || kind === 'number')
-  )
 }

@@ -38,13 +38,18 @@ export async function createSheetTable(
   const planned: PlannedColumn[] = []
   for (const column of joinColumns(sheets)) planned.push(await planColumn(column, context))
   if (planned.length === 0)
-    throw fileError({ file: sheets[0]?.name ?? '' }, 'no row is left.', 'Lower skip of the table.')
+    throw fileError(
+      { file: sheets[0]?.name ?? '' },
+      'no row is left.',
+      'Lower skip or footer of the table.',
+    )
   const keys = [...new Set(files.flatMap(({ partitions }) => Object.keys(partitions)))]
   const columns = [
     ...planned.map(({ name, type }) => ({ name, type })),
     ...keys.map((name) => ({ name, type: 'VARCHAR' })),
   ]
   const notices = [...sheets, ...planned].flatMap(({ notices }) => notices)
+  notices.push(...planned.flatMap(differingTypes))
   for (const column of planned)
     for (const [sheet, part] of column.parts) {
       notices.push(...cellNotices(sheet.name, part, column.type, column.isTypeSet))
@@ -64,6 +69,25 @@ export async function createSheetTable(
     rows += duckdb.rows_changed(await duckdb.query(connection, sql))
   }
   return { columns, rows, notices }
+}
+
+/** Reports a column that is text only because its workbooks do not agree on a type. */
+function differingTypes({ name, type, parts, isTypeSet }: PlannedColumn): TableNotice[] {
+  if (type !== 'VARCHAR' || isTypeSet) return []
+  const [sheet, part] =
+    [...parts].find(([, { tally }]) => typeOf([...tally.keys()]) !== 'VARCHAR') ?? []
+  if (sheet === undefined || part === undefined) return []
+  return [
+    {
+      kind: 'types-differ',
+      message: `Column ${name} is ${typeOf([...part.tally.keys()])} in this sheet, but text in the table, because other workbooks have other cells in it.`,
+      nextStep: `Correct those cells, or set types.${name} of the table.`,
+      file: sheet.name,
+      line: null,
+      column: name,
+      isDoubt: true,
+    },
+  ]
 }
 
 function joinColumns(sheets: readonly StagedSheet[]): JoinedColumn[] {

@@ -51,6 +51,7 @@ const COLUMNS: ReadonlyArray<readonly [string, readonly Cell[], string, readonly
   ['texts that look like errors', ['#DIV/0!', 'a'], 'VARCHAR', ['#DIV/0!', 'a']],
   ['texts that look like numbers', ['1,5', '2'], 'VARCHAR', ['1,5', '2']],
   ['marks among numbers', ['n/a', 1.234], 'DOUBLE', ['null', '1.234']],
+  ['spaces among numbers', [1, ' ', 2], 'BIGINT', ['1', 'null', '2']],
   ['numbers of days', [styled(7, 2.5)], 'DOUBLE', ['2.5']],
   [
     'durations',
@@ -79,6 +80,8 @@ const COLUMNS: ReadonlyArray<readonly [string, readonly Cell[], string, readonly
     ['a\r\nb'],
   ],
 ]
+
+const AB = ['a', 'b']
 
 /** Rows of a sheet, its settings, the table's columns and rows, and its doubts with their rows. */
 const LAYOUTS: ReadonlyArray<
@@ -165,6 +168,62 @@ const LAYOUTS: ReadonlyArray<
     'a,b x,2 Total,2',
     'total-row 3',
   ],
+  ['a remark below numbers', [AB, [1, 2], ['Source']], {}, 'a,b 1,2', 'line-below-table 3'],
+  ['a remark further right', [AB, [1, 'x'], [], [null, 'By']], {}, 'a,b 1,x', 'line-below-table 4'],
+  ['a remark of two cells', [AB, [1, 2], [], ['By', 'Bo']], {}, 'a,b 1,2', 'line-below-table 4'],
+  ['a total below numbers', [AB, [1, 2], ['Total', 2]], {}, 'a,b 1,2', 'line-below-table 3'],
+  [
+    'a total without a label',
+    [AB, [1, 2], [2, 2], [3, 3], [null, 7]],
+    {},
+    'a,b 1,2 2,2 3,3 null,7',
+    'total-row 5',
+  ],
+  [
+    'a last row that is no sum',
+    [AB, [1, 2], [2, 2], [3, 3], [null, 8]],
+    {},
+    'a,b 1,2 2,2 3,3 null,8',
+    '',
+  ],
+  ['a footer that is set', [AB, ['x', 2], [], ['Total', 2]], { footer: 2 }, 'a,b x,2', ''],
+  ['no footer', [AB, ['x', 2], [], ['Total']], { footer: 0 }, 'a,b x,2 Total,null', ''],
+  [
+    'a second table',
+    [AB, ['x', 1], [], ['c', 'd'], ['y', 'z'], ['v', 'w'], ['u', 2]],
+    { types: { b: 'VARCHAR' } },
+    'a,b x,1 c,d y,z v,w u,2',
+    'second-table 4',
+  ],
+  [
+    'a title as wide as the table',
+    [['By', 'Bo'], [], AB, ['x', 2]],
+    {},
+    'a,b x,2',
+    'line-above-table 1',
+  ],
+  ['an empty row below the header', [AB, [], ['x', 2], ['y', 3]], {}, 'a,b x,2 y,3', ''],
+  [
+    'a mark in the first row',
+    [
+      ['x', 'n/a'],
+      ['y', 2],
+    ],
+    {},
+    'x,n/a y,2',
+    'assumed-header 1',
+  ],
+  [
+    'the names of pandas',
+    [
+      [null, 0, 1],
+      [0, 5, 6],
+    ],
+    {},
+    'column0,0,1 0,5,6',
+    '',
+  ],
+  ['some numbers as texts', [['a'], [1], ['2'], [3], ['4']], {}, 'a 1 2 3 4', 'stray-text 2'],
   ['a text among numbers', [['a'], [1], [2], ['soon']], {}, 'a 1 2 soon', 'stray-text 4'],
   ['decimal commas', [['a'], [1.234], ['1,5']], { decimal: ',' }, 'a 1.234 1.5', ''],
   [
@@ -263,6 +322,21 @@ describe('Excel workbooks', () => {
     expect([table.columns.map(({ name }) => name), ...rows].join(' ')).toBe(expected)
     const found = table.notices.filter(({ isDoubt }) => isDoubt)
     expect(found.map(({ kind, line }) => `${kind} ${line}`).join()).toBe(doubts)
+  })
+
+  it('doubts a column whose type differs between workbooks', async () => {
+    const scratchDir = await mkdtemp(join(folder, 'scratch-'))
+    const files = ['a.xlsx', 'b.xlsx'].map((name) => ({
+      name,
+      path: join(scratchDir, name),
+      partitions: {},
+    }))
+    for (const [index, { path }] of files.entries())
+      await writeFile(path, oneSheet([row(1, ['v']), row(2, [index === 0 ? 1.5 : 'x'])]))
+    const { signal } = new AbortController()
+    const context = { connection, scratchDir, target: 'two', settings: {}, signal }
+    const { notices } = await readWorkbooks(files, { ...context, onProgress: () => undefined })
+    expect(notices).toMatchObject([{ kind: 'types-differ', column: 'v', isDoubt: true }])
   })
 
   it('distrusts a result of 0 from a writer that asks for a calculation', async () => {
