@@ -56,6 +56,8 @@ export function sqlError(failure: EngineFailure, sql: string, nextStep?: string)
     const line = before.split('\n').length
     Object.assign(details, { position, line, column: position - before.lastIndexOf('\n') })
   }
+  const resource = exhaustedResource(failure)
+  if (resource !== null) return sqlError({ ...failure, kind: resource }, sql, nextStep)
   if (isConflict(failure))
     return new MeshError('ERR_TRANSACTION_CONFLICT', failure.message, { details })
   // DuckDB's message goes on to suggest a setting that clients cannot change.
@@ -85,6 +87,17 @@ function characterPosition(sql: string, bytes: number): number | null {
 
 export function isInterrupt(failure: EngineFailure): boolean {
   return failure.kind.toUpperCase() === 'INTERRUPT'
+}
+
+/**
+ * DuckDB reports each failed commit as an error of the transaction. Returns the kind of its cause
+ * if that is the disk or the memory, which a retry would not cure.
+ */
+function exhaustedResource({ kind, message }: EngineFailure): 'IO' | 'Out of Memory' | null {
+  if (kind !== 'TransactionContext') return null
+  const cause = /^Failed to commit: (?:[A-Za-z ]+ Error: )?(.*)/s.exec(message)?.[1] ?? ''
+  if (/^(?:could not|cannot|failed to) (?:\w+ ){1,4}file\b/i.test(cause)) return 'IO'
+  return /^(?:could not|failed to) (?:allocate|pin|offload) /i.test(cause) ? 'Out of Memory' : null
 }
 
 /**

@@ -50,3 +50,18 @@ describe('engine failures', () => {
     })
   })
 })
+
+describe('a failed commit', () => {
+  it.each([
+    ['Could not write file "a.wal": No space left on device', 'ERR_SQL'],
+    ['failed to pin block of size 256.0 KiB', 'ERR_SQL'],
+    [
+      'PRIMARY KEY or UNIQUE constraint violation: duplicate key "file"',
+      'ERR_TRANSACTION_CONFLICT',
+    ],
+  ])('with %s is %s', (cause, code) => {
+    const message = `Failed to commit: ${cause}`
+    const failure = { kind: 'TransactionContext', message, positionBytes: null }
+    expect(sqlError(failure, 'COMMIT').code).toBe(code)
+  })
+})
