@@ -8,8 +8,12 @@ const sourceFolder = fileURLToPath(new URL('../../src', import.meta.url))
 
 const starter = fileURLToPath(new URL('../../bin/rdb.js', import.meta.url))
 
-/** Codes of errors that Node's HTTP parser and its TLS sockets report. */
-const ofNodeItself = new Set(['ERR_HTTP_REQUEST_TIMEOUT', 'ERR_TLS_CERT_ALTNAME_INVALID'])
+/** Codes of errors that Node's text decoder, its HTTP parser and its TLS sockets report. */
+const ofNodeItself = new Set([
+  'ERR_ENCODING_INVALID_ENCODED_DATA',
+  'ERR_HTTP_REQUEST_TIMEOUT',
+  'ERR_TLS_CERT_ALTNAME_INVALID',
+])
 
 /**
  * File by code, over all of src but the table itself, and over the starter, which runs before src

@@ -58,8 +58,8 @@ function readDates(
 }
 
 /**
- * Reading 1.250 as 1250 needs proof in each file of the column, or the setting. Reading it as it
- * stands needs only that the file is one with decimal points.
+ * Reading 1.250 as 1250, or 1,250 as 1.25, needs proof in each file of the column, or the setting.
+ * Reading 1.250 as it stands needs only that the file is one with decimal points.
  */
 function readNumbers(
   first: CellFormat,
@@ -71,10 +71,10 @@ function readNumbers(
     ? first
     : fitting.find(({ decimal }) => decimal === (settings.decimal ?? sign))
   if (format === undefined) return { format: first, question: 'decimal sign', isGuess: true }
-  const isAssumed =
-    format.id.startsWith('grouped') &&
-    (!isProven || hasOpenFile) &&
-    settings.decimal !== format.decimal
+  const lacksProof = format.id.startsWith('grouped')
+    ? !isProven || hasOpenFile
+    : format.decimal === ',' && hasOpenFile
+  const isAssumed = lacksProof && settings.decimal !== format.decimal
   return isAssumed ? { format, question: 'decimal sign', isGuess: false } : sure(format)
 }
 

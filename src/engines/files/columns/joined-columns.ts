@@ -15,10 +15,14 @@ export function joinColumns(
   sources: ReadonlyArray<Pick<TextSource, 'layout' | 'evidence'>>,
 ): JoinedColumn[] {
   const columns = new Map<string, JoinedColumn & { readonly cells: Array<string | null> }>()
+  const areAllEmpty = sources.every(({ layout }) => layout.skipLines === null)
   sources.forEach(({ layout, evidence }, source) => {
     layout.names.forEach((name, index) => {
       const found = evidence[index] ?? null
-      const isNamed = layout.header === null || (layout.header[index] ?? '').trim() !== ''
+      const isNamed =
+        layout.header === null
+          ? layout.skipLines !== null || areAllEmpty
+          : (layout.header[index] ?? '').trim() !== ''
       if (!isNamed && found === null) return
       const key = name.toLowerCase()
       const column = columns.get(key)

@@ -25,7 +25,9 @@ export function dependsOnFiles(evidence: ColumnEvidence): boolean {
   const formats = fitting(evidence)
   const [first] = formats
   const hasRival =
-    /^%[dm].%[dm]/.test(first?.date ?? '') || first?.id.startsWith('grouped') === true
+    /^%[dm].%[dm]/.test(first?.date ?? '') ||
+    first?.id.startsWith('grouped') === true ||
+    first?.decimal === ','
   return hasRival && !hasTwoReadings(formats)
 }
 

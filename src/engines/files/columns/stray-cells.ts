@@ -18,7 +18,9 @@ export async function hasStrayCells(
   const typed = evidence.filter((found) => !isPlainText(found))
   if (header === null || typed.length > 0) return typed.some((found) => found?.marks.includes(''))
   const isHeader = header.map((cell, index) =>
-    cell === '' ? `c${index} IS NULL` : `c${index} = ${sqlString(cell)}`,
+    cell === ''
+      ? `c${index} IS NULL`
+      : `trim(c${index}, chr(65279) || '"') = ${sqlString(cell.replace(/^"+|"+$/g, ''))}`,
   )
   const sql = `SELECT 1 FROM ${source} WHERE ${isHeader.join(' AND ')} LIMIT 1`
   return (await strings(await duckdb.query(connection, sql))).length > 0

@@ -56,7 +56,7 @@ const FORMAT_NAMES: Readonly<Record<TableFormat, string>> = {
 
 const DATA_FILE = new RegExp(
   `^(?!\\.|~\\$)(.+)\\.(${Object.keys(FORMATS).join('|')})(\\.gz|\\.zst)?$`,
-  'i',
+  'is',
 )
 
 /** Returns null for any other file, such as a note, a hidden file or an editor's backup. */

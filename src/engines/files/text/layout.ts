@@ -114,14 +114,14 @@ function findRowNames(
   // R numbers its rows from 1 unless they have names, but so does many a column of ids.
   const isNumbered = names.every((name, index) => name === String(index + 1))
   const [formats, ...others] = findFormats(rows, width)
-  const isMatrix = delimiter === '\t' && formats === null && !others.includes(null)
+  const isMatrix = formats === null && !others.includes(null)
   const isQuoted = [header, ...rows].every(({ quotes }) => quotes === 'regular')
   const namesKey = /(?:\b|_)(?:id|no|nr|key|name)\b|#/i.test(header.cells[0] ?? '')
   // One word without quotes may as well be a title.
   if (!isQuoted && width === 2) return 'maybe'
-  return (isQuoted && (isNumbered || formats === null)) || (!namesKey && (isNumbered || isMatrix))
-    ? 'yes'
-    : 'maybe'
+  if (isQuoted && (isNumbered || formats === null)) return 'yes'
+  // Without quotes, R's tables usually have tabs. Other files may have gained a last column.
+  return delimiter === '\t' && !namesKey && (isNumbered || isMatrix) ? 'yes' : 'maybe'
 }
 
 /** Whether a space follows each delimiter, in the header too. Quoted cells have lost theirs. */

@@ -113,6 +113,10 @@ const WORDINGS = {
     finding: 'left out for having no values, but may be a row of nulls',
     nextStep: 'Set footer of the table to the number of lines below its last row, or to 0.',
   },
+  'cut-line': {
+    finding: 'has no line end, and its last cell looks cut short',
+    nextStep: 'Copy the whole file again, or add a line end if the line is complete.',
+  },
   'total-row': {
     finding: 'read as a row, but may be a total or a remark',
     nextStep: 'Set footer of the table to the number of lines below its last row, or to 0.',

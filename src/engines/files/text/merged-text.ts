@@ -87,8 +87,8 @@ function regularFile(
   if (!lines.isEmpty) return null
   const { dialect, header } = layout
   const isUnused = (index: number): boolean =>
-    header !== null &&
-    (header[index] ?? '').trim() === '' &&
+    (header !== null || rows.length === 0) &&
+    (header?.[index] ?? '').trim() === '' &&
     rows.every((cells) => (cells[index] ?? '').trim() === '')
   return {
     file,
@@ -123,6 +123,8 @@ async function openMerged(
   for (const name of run.flatMap(({ names }) => names))
     if (name !== null && !positions.has(name.toLowerCase()))
       positions.set(name.toLowerCase(), header.push(name) - 1)
+  // Empty files add no column, but a table needs one.
+  if (header.length === 1) return null
   const lines = [header.map(quoted).join(delimiter)]
   run.forEach(({ names, rows }, number) => {
     const targets = names.map((name) => (name === null ? name : positions.get(name.toLowerCase())))

@@ -15,7 +15,14 @@ import { arrangeRows, placeRows } from '../row-ranges.ts'
 import { openBatch } from './merged-text.ts'
 import { batchesOf } from './text-batches.ts'
 import { findDiffering } from './text-partitions.ts'
-import { hasColumnsInOrder, keptParts, type KeptRows, type Part, storeParts } from './text-parts.ts'
+import {
+  foreignFileNotices,
+  hasColumnsInOrder,
+  keptParts,
+  type KeptRows,
+  type Part,
+  storeParts,
+} from './text-parts.ts'
 import { resumeText } from './text-resume.ts'
 import type { TextSource } from './text-source.ts'
 import { createTable, insertError, insertRows, planSources, type TablePlan } from './text-table.ts'
@@ -180,7 +187,10 @@ function tableOf(parts: readonly PlacedPart[], plan: TablePlan, resume: string |
     columns: columnsOf(plan),
     rows: parts.flatMap(({ from }) => from.ranges).reduce((sum, { rows }) => sum + rows, 0),
     encodings: [...new Set(parts.map(({ facts }) => facts.encoding))],
-    notices: [...plan.notices, ...bounded(parts.flatMap(({ facts }) => facts.notices))],
+    notices: [
+      ...plan.notices,
+      ...bounded([...parts.flatMap(({ facts }) => facts.notices), ...foreignFileNotices(parts)]),
+    ],
     resume,
     // Only the table of a folder can get further files.
     ...(parts[0]?.files[0]?.name.includes('/') === true ? { parts: storeParts(parts) } : {}),

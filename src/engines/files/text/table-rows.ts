@@ -8,7 +8,7 @@ import { columnNames } from '../columns/column-names.ts'
 import type { TextLayout } from './layout.ts'
 import type { LineKind, LineNotices } from './line-notices.ts'
 import { isMisfit } from './row-formats.ts'
-import { hasNamesOf } from './table-start.ts'
+import { hasNamesOf, withoutByteOrderMark } from './table-start.ts'
 import { isBlank, LINE_END, type TextRecord } from './text-records.ts'
 import { isOnlyTotal, looksLikeTotal } from './total-row.ts'
 
@@ -18,6 +18,9 @@ export type Row = readonly string[]
 /** Maximum number of columns that lines without a header of their own may add. */
 const GAINED_MAX = 64
 const NULL_ROW: Row = []
+const DATE_START = /^\d{4}-\d\d-\d\d|^\d\d[./]\d\d[./]\d{4}/
+/** An empty cell is a surprise only below so many filled ones. */
+const FILLED_MIN = 2
 const REMARK = /^(?:#|--|\/\/|```)/
 
 /** Lines without values, which are rows once a row with values follows. */
@@ -44,6 +47,8 @@ export class TableRows {
   /** The last row, and whether a line without values stands above it. */
   #last: { readonly record: TextRecord; readonly isAfterGap: boolean } | null = null
   #rows: Row[] = []
+  #count = 0
+  #isCut = false
 
   constructor(layout: TextLayout, settings: TableSettings, lines: LineNotices) {
     this.#layout = layout
@@ -64,6 +69,7 @@ export class TableRows {
     return (
       this.#layout.skipLines !== null &&
       !this.#isAfterGap &&
+      !this.#isCut &&
       this.#names.length === this.#layout.width &&
       this.#places === null &&
       (this.#settings.footer ?? 0) === 0 &&
@@ -131,9 +137,25 @@ export class TableRows {
       this.#note('rows-in-cell', record)
     else if (isUndivided && record.quotes === 'none' && cells[0]?.includes(',') === true)
       this.#note('undivided-line', record)
+    this.#isCut = isComplete && this.#looksCut(record)
+    if (this.#isCut) this.#note('cut-line', record)
+    this.#count++
     this.#releaseValueless()
     this.#rows.push(this.#placed(cells))
     this.#last = { record, isAfterGap: this.#isAfterGap }
+  }
+
+  /** RFC 4180 allows a last line without a line end, so its last cell must be odd as well. */
+  #looksCut({ cells, isUnended, quotes }: TextRecord): boolean {
+    if (!isUnended) return false
+    const at = cells.length - 1
+    const [cell = '', above = ''] = [cells[at], this.#last?.record.cells[at]]
+    if (cell === '')
+      return above !== '' && this.#count >= FILLED_MIN && this.#hasNulls[at] === false
+    const shape = (text: string): string => text.replaceAll(/\d/g, '0')
+    const isShorter = cell.length < above.length && shape(above).startsWith(shape(cell))
+    // Many writers leave out a fraction of a second that is zero.
+    return quotes !== 'stray' && isShorter && DATE_START.test(above) && !/:\d\d:\d\d/.test(cell)
   }
 
   /** A crash leaves runs of zero bytes in a file, and some databases allow them in texts. */
@@ -153,7 +175,7 @@ export class TableRows {
 
   /** Returns false when a record with the names of the header is a row nevertheless. */
   #takeHeader(record: TextRecord, header: readonly string[]): boolean {
-    const { cells } = record
+    const cells = withoutByteOrderMark(record.cells)
     const { formats } = this.#layout
     const isSameWidth = cells.length === header.length
     const isRepeated = isSameWidth && cells.every((cell, at) => cell === header[at])

@@ -66,11 +66,20 @@ export function usualWidth(records: readonly TextRecord[]): number {
 }
 
 /** Whether a record has all the names of a header, as the next export of the same table does. */
-export function hasNamesOf(header: readonly string[], cells: readonly string[]): boolean {
+export function hasNamesOf(header: readonly string[], written: readonly string[]): boolean {
+  const cells = withoutByteOrderMark(written)
   const named = header.find((name) => name !== '')
   if (named === undefined || cells.length < header.length || !cells.includes(named)) return false
   const names = new Set(cells)
   return header.every((name) => names.has(name))
+}
+
+/** Files that were joined with `cat` keep the mark before each header, also before its quote. */
+export function withoutByteOrderMark(cells: readonly string[]): readonly string[] {
+  const [first = ''] = cells
+  return first.startsWith('\ufeff')
+    ? cells.with(0, first.slice(1).replace(/^"(.*)"$/s, '$1'))
+    : cells
 }
 
 function findFirstOfTable(records: readonly TextRecord[]): { position: number; verdict: Verdict } {

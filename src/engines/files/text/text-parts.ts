@@ -3,6 +3,7 @@
  * and without reading the source.
  */
 import { isDeepStrictEqual } from 'node:util'
+import type { TableNotice } from '../../file-tables.ts'
 import type { RowRange } from '../row-ranges.ts'
 import type { SourceFile } from '../types.ts'
 import type { SourceFiles } from './text-partitions.ts'
@@ -68,4 +69,30 @@ export function hasColumnsInOrder(parts: readonly Part[], files: readonly Source
       sorted.flatMap(({ partitions }) => Object.keys(partitions)),
     ].map((names) => [...new Set(names)])
   return isDeepStrictEqual(orderOf([...headers.keys()]), orderOf(files))
+}
+
+/** Reports the files that share no column with the first one, as when they lack the header. */
+export function foreignFileNotices(
+  parts: ReadonlyArray<Part & { readonly from: KeptRows }>,
+): TableNotice[] {
+  const [first, ...others] = parts
+    .flatMap(({ files, headers, from }) =>
+      files.flatMap(({ name }, at) =>
+        from.ranges[at]?.rows === 0 ? [] : { name, header: headers[at] ?? [] },
+      ),
+    )
+    .sort((a, b) => (a.name < b.name ? -1 : 1))
+  const known = new Set(first?.header.map((name) => name.toLowerCase()))
+  return others
+    .filter(({ header }) => !header.some((name) => known.has(name.toLowerCase())))
+    .map(({ name }) => ({
+      kind: 'columns-differ',
+      message: `The file has no column of ${first?.name}, so it may lack its header or be another table.`,
+      nextStep:
+        'Add the header, or move the file. If no file has one, set header of the table to false.',
+      file: name,
+      line: null,
+      column: null,
+      isDoubt: true,
+    }))
 }

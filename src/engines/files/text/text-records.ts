@@ -22,6 +22,8 @@ export interface TextRecord {
   readonly quotes: 'none' | 'regular' | 'stray'
   /** Whether a carriage return without a line feed ends the record. */
   readonly endsWithReturn: boolean
+  /** Whether the text ends with this record, and without a line end. */
+  readonly isUnended: boolean
 }
 
 export const LINE_END = /\r\n|\n|\r/
@@ -96,7 +98,9 @@ export class RecordSplitter {
       const lastLine = line + (record.end === end ? 0 : countLineEnds(text, start, record.end))
       const isPair = text.startsWith('\r\n', record.end)
       const endsWithReturn = !isPair && text[record.end] === '\r'
-      records.push({ cells: record.cells, line, lastLine, quotes: record.quotes, endsWithReturn })
+      const { cells, quotes } = record
+      const isUnended = record.end >= text.length
+      records.push({ cells, line, lastLine, quotes, endsWithReturn, isUnended })
       this.#line = lastLine + 1
       start = record.end + (isPair ? 2 : 1)
     }

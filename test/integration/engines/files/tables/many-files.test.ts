@@ -96,3 +96,26 @@ it('reads more JSON files than DuckDB can detect types in, and names a faulty on
   await engine.close()
   await folder.remove()
 })
+
+it('judges each text file of a folder by the others', async () => {
+  const folder = await DataFolder.create()
+  const files = {
+    'bare/a.csv': 'name,city\nAnn,Oslo\n',
+    'bare/b.csv': 'Bo,Rome\nCy,Bern\n',
+    'empty/a.csv': '',
+    'empty/line\nbreak.csv': 'v\n1\n',
+    'signs/a.csv': 'k;v\na;1,5\n',
+    'signs/b.csv': 'k,v\nb,"1,250"\n',
+  }
+  for (const [name, text] of Object.entries(files)) await folder.put(name, text)
+  const engine = await folder.serve()
+  try {
+    await rows(engine, 'SHOW TABLES')
+    expect(await rows(engine, 'SELECT COLUMNS(*)::VARCHAR FROM empty')).toEqual([['1']])
+    const kinds = (await engine.tables()).map(({ notices }) => notices.map(({ kind }) => kind))
+    expect(kinds).toEqual([['columns-differ'], [], ['ambiguous-numbers']])
+  } finally {
+    await engine.close()
+    await folder.remove()
+  }
+})
