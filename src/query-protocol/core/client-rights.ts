@@ -53,8 +53,16 @@ export function writeForbidden({ client }: ClientRights, access: 'write' | 'unkn
     access === 'write'
       ? `${client} may not write, and the statement writes`
       : `${client} may not write, and this node cannot tell whether the statement does`,
-    `${client} is read-only`,
+    readOnlyRule(client),
   )
+}
+
+export function isWriteForbidden(error: unknown, { client }: ClientRights): boolean {
+  return error instanceof MeshError && error.details['rule'] === readOnlyRule(client)
+}
+
+function readOnlyRule(client: string): string {
+  return `${client} is read-only`
 }
 
 /** An error that names the rule behind it. */

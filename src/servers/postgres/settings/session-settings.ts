@@ -263,13 +263,17 @@ export class SessionSettings {
     }
   }
 
+  /** Whether the client has made the transaction read-only, or all of its transactions. */
+  get asksReadOnly(): boolean {
+    const own = this.#valueOf('transaction_read_only')
+    return (own ?? this.#valueOf('default_transaction_read_only')) === 'on'
+  }
+
   /** Computes `transaction_read_only`. Outside of transactions a standby is read-only too. */
   #isReadOnly(): boolean {
     const { isStandby, isReadOnly } = this.#deps.copyAccess()
-    if (isReadOnly) return true
-    const own = this.#valueOf('transaction_read_only')
-    if (own !== undefined) return own === 'on'
-    if (this.#valueOf('default_transaction_read_only') === 'on') return true
+    if (isReadOnly || this.asksReadOnly) return true
+    if (this.#valueOf('transaction_read_only') !== undefined) return false
     return isStandby && this.#savepoints.length === 0
   }
 

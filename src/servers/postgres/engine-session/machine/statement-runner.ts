@@ -112,7 +112,11 @@ export function* open(state: SessionState, portal: Portal): Steps<Rows> {
   const { tag = '', mayWrite = false, locksRows } = command.kind === 'query' ? command : {}
   yield* state.block.enter(tag, mayWrite, locksRows)
   const cursor = state.nextCursor()
-  const { columns, notice, warnings = [] } = yield* openTyped(state, portal, cursor)
+  const {
+    columns,
+    notice,
+    warnings = [],
+  } = yield* state.block.attempt(() => openTyped(state, portal, cursor))
   if (notice !== null) state.out.notice(notice)
   for (const warning of warnings) state.out.notice(warning)
   portal.rows = new QueryRows(cursor, columns)

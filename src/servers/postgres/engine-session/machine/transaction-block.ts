@@ -118,6 +118,22 @@ export class TransactionBlock {
     if (this.#engineWrites !== null && mayWrite) this.#engineWrites++
   }
 
+  /**
+   * Runs a query of the session. A node without the database takes any unknown function for a
+   * write. So in a read-only block the engine judges a refused query, in a transaction of its own.
+   */
+  *attempt<T>(query: () => Steps<T>): Steps<T> {
+    try {
+      return yield* query()
+    } catch (error) {
+      const isRefused = error instanceof MeshError && error.code === 'ERR_READ_ONLY'
+      const mayBegin = this.#kind !== 'none' && this.#engineWrites === null
+      if (!isRefused || !mayBegin || !this.#settings.asksReadOnly) throw error
+      yield* this.#beginAtEngine(false, false, false)
+      return yield* query()
+    }
+  }
+
   /** Begins the engine's transaction. With `isRequired`, an engine without them is an error. */
   *#beginAtEngine(mayComeToWrite: boolean, mayWrite: boolean, isRequired: boolean): Steps<void> {
     try {

@@ -7,6 +7,8 @@ import { decodeDescription, toDescription } from '../../../../query-protocol/des
 import type { QueryResponse } from '../../../../query-protocol/types.ts'
 import type { QueryRequest } from '../../../../query-protocol/wire/types.ts'
 import { MeshError } from '../../../../base/errors.ts'
+import { readOnlyTransactionError } from '../../../../engines/engine-errors.ts'
+import { isWriteForbidden } from '../../../../query-protocol/core/client-rights.ts'
 import { firstWord } from '../../../../sql/statements.ts'
 import type { RowColumn } from '../../wire/server-messages.ts'
 import { TIMEOUT_MS_MAX } from '../../../../query-protocol/wire/messages.ts'
@@ -340,7 +342,7 @@ export class MeshWork {
       const request = this.#request(ask(plan.sql), parameters)
       const strict = this.#settings.strictHintOf(hinted)
       if (this.#transaction === null)
-        return await this.#send(
+        return await this.#sendAlone(
           { ...request, hints: { ...this.#settings.hintsOf(hinted), ...strict } },
           signal,
         )
@@ -372,6 +374,22 @@ export class MeshWork {
 
   readonly #send: SendRequest = (request, signal) =>
     this.#deps.inspection.query(request, signal, this.#deps.rights)
+
+  /**
+   * Sends a query outside of the engine's transactions. A read-only session gives up its right to
+   * write, so that a read that turns out to write is refused.
+   */
+  async #sendAlone(request: QueryRequest, signal: AbortSignal): Promise<QueryResponse> {
+    if (!this.#settings.asksReadOnly) return await this.#send(request, signal)
+    const { inspection, login, rights } = this.#deps
+    const reader = { client: login.user, databases: 'all', ...rights, writes: false } as const
+    try {
+      return await inspection.query(request, signal, reader)
+    } catch (error) {
+      if (!isWriteForbidden(error, reader)) throw error
+      throw readOnlyTransactionError({ started: 'no' }, error)
+    }
+  }
 
   #request(sql: string, parameters: readonly QueryValue[]): QueryRequest {
     const timeoutMs = this.#settings.statementTimeoutMs ?? TIMEOUT_MS_MAX
