@@ -30,6 +30,7 @@ import { QueryRun } from './connections/query-run.ts'
 import { type CallerRules, useCallerRules } from './connections/caller-rules.ts'
 import type { TableDigest, TableReport } from '../file-tables.ts'
 import type { DuckDbEngine, DuckDbOptions } from './duckdb-options.ts'
+import { type NamedSql, writtenPositionBytes } from './names/released-names.ts'
 import { bindParameters } from './parameters/bind-parameters.ts'
 import { findFailureReason } from './results/failure-reason.ts'
 import { OpenResult, StreamBrokenError } from './results/open-result.ts'
@@ -42,7 +43,7 @@ import {
   type EngineFailure,
 } from './sql-error.ts'
 import { type Inspection, isShort, type StatementClassifier } from './statements/classifier.ts'
-import { describeStatement } from './statements/description.ts'
+import { describedSql, describeStatement } from './statements/description.ts'
 import { checkStatementType, leavesConnectionState } from './statements/statement-policy.ts'
 import type { HeldTables } from '../files/tables/held-tables.ts'
 import type { CheckTables, LiveTables } from '../files/tables/live-tables.ts'
@@ -50,6 +51,9 @@ import { maskSecrets } from '../../sql/secrets.ts'
 
 /** Length of a statement in a log line. */
 const LOGGED_CHARS_MAX = 1_000
+
+/** A request whose `sql` has the released names of columns, and no prefix of a description. */
+interface NamedRequest extends EngineRequest, NamedSql {}
 
 interface Execution {
   readonly access: Access
@@ -73,6 +77,7 @@ interface TransactionTables {
 /** A running statement has taken its snapshot after this time, so its tables can be released. */
 const SNAPSHOT_MS = 200
 const TRANSACTIONS_MAX_DEFAULT = 32
+const NO_STATEMENT: NamedSql = { sql: '', written: '', aliases: [] }
 
 export class Engine implements DuckDbEngine {
   readonly kind = 'duckdb'
@@ -151,8 +156,14 @@ export class Engine implements DuckDbEngine {
     return this.#classifier.tablesOf(sql)
   }
 
-  async execute(request: EngineRequest): Promise<EngineResult> {
-    const inspection = await this.#classifier.inspect(request.sql, request.signal)
+  async #inspect(asked: EngineRequest): Promise<[Inspection, NamedRequest]> {
+    const inspection = await this.#classifier.inspect(asked.sql, asked.signal)
+    const sql = inspection.isDescription === true ? describedSql(asked.sql) : asked.sql
+    return [inspection, { ...asked, ...(await this.#classifier.name(sql)) }]
+  }
+
+  async execute(asked: EngineRequest): Promise<EngineResult> {
+    const [inspection, request] = await this.#inspect(asked)
     const { references, isDescription = false } = inspection
     const access = request.isWrite === true ? 'write' : inspection.access
     if (access === 'write' && this.#writeRefusal !== null) throw this.#refuseWrite()
@@ -168,7 +179,7 @@ export class Engine implements DuckDbEngine {
   }
 
   async #execute(
-    request: EngineRequest,
+    request: NamedRequest,
     { access, isWhole, isDescription, signal, onBegun }: Execution,
   ): Promise<EngineResult> {
     const run = this.#runOn(await this.#pool.acquire(signal), signal)
@@ -228,17 +239,17 @@ export class Engine implements DuckDbEngine {
         this.#transactionPool.release(connection, state)
       },
       start: (statement, request) => this.#startInTransaction(statement, request, access, tables),
-      translate: (error) => this.#translate(error, signal, ''),
+      translate: (error) => this.#translate(error, signal, NO_STATEMENT),
     })
   }
 
   async #startInTransaction(
     statement: TransactionStatement,
-    request: EngineRequest,
+    asked: EngineRequest,
     transactionAccess: Access,
     tables: TransactionTables | null,
   ): Promise<EngineResult> {
-    const inspection = await this.#classifier.inspect(request.sql, request.signal)
+    const [inspection, request] = await this.#inspect(asked)
     const { access, references } = inspection
     if (references !== null) tables?.check(references)
     if (access === 'write' && transactionAccess === 'read')
@@ -319,20 +330,20 @@ export class Engine implements DuckDbEngine {
   /** Ends the run and returns the error to throw. */
   async #fail(
     run: Pick<QueryRun, 'end' | 'signal'>,
-    request: EngineRequest,
+    request: NamedRequest,
     error: unknown,
   ): Promise<MeshError> {
     await run.end()
     if (!(error instanceof StreamBrokenError) || run.signal.aborted)
-      return this.#translate(error, run.signal, request.sql)
+      return this.#translate(error, run.signal, request)
     try {
       const reason = await this.#findReason(request, run.signal)
-      if (reason !== null) return this.#refusalOf(reason, request.sql, run.signal)
+      if (reason !== null) return this.#refusalOf(reason, request, run.signal)
     } catch (reason) {
-      return this.#translate(reason, run.signal, request.sql)
+      return this.#translate(reason, run.signal, request)
     }
     this.#log.error(
-      { database: this.database, sql: maskSecrets(request.sql.slice(0, LOGGED_CHARS_MAX)) },
+      { database: this.database, sql: maskSecrets(request.written.slice(0, LOGGED_CHARS_MAX)) },
       `The engine ended a result of ${this.database} early, and a second run did not say why.`,
     )
     return new MeshError('ERR_INTERNAL', 'The engine ended the result early and gave no reason.', {
@@ -348,16 +359,18 @@ export class Engine implements DuckDbEngine {
     })
   }
 
-  #translate(error: unknown, signal: AbortSignal, sql: string): MeshError {
+  #translate(error: unknown, signal: AbortSignal, sql: NamedSql): MeshError {
     if (error instanceof MeshError) return error
     return this.#refusalOf(readFailure(error), sql, signal)
   }
 
-  #refusalOf(failure: EngineFailure, sql: string, signal: AbortSignal): MeshError {
+  #refusalOf(failure: EngineFailure, sql: NamedSql, signal: AbortSignal): MeshError {
     if (signal.aborted || isInterrupt(failure)) return cancelledError()
     if (isReadOnlyViolation(failure))
       return this.isReadOnly ? readOnlyError(this) : misjudgedReadError(this.database, this.role)
-    return sqlError(failure, sql, this.#tables?.nextStepOf(failure))
+    const { positionBytes: ran } = failure
+    const positionBytes = ran === null ? null : writtenPositionBytes(sql, ran)
+    return sqlError({ ...failure, positionBytes }, sql.written, this.#tables?.nextStepOf(failure))
   }
 
   /** Returns the error for a refused write. The write has changed nothing. */

@@ -11,6 +11,7 @@ import type { Access } from '../../engine.ts'
 import { cancelledError } from '../../engine-errors.ts'
 import { LruMap } from '../../../base/core/lru-map.ts'
 import { RELEASED_BEHAVIOUR } from '../instance.ts'
+import { type NamedSql, ReleasedNames } from '../names/released-names.ts'
 import { openDatabase, strings } from '../raw-database.ts'
 import { readFailure, sqlError } from '../sql-error.ts'
 import { blankUnicodeSpaces } from '../../../sql/unicode-spaces.ts'
@@ -155,6 +156,15 @@ export class StatementClassifier implements Classifier {
     waitingMax: WAITING_STATEMENTS_MAX,
     abortError: cancelledError,
   })
+  readonly #names = new ReleasedNames({
+    parse: (sql) => this.#call('json_serialize_sql', sql),
+    print: (tree) =>
+      this.#call('json_deserialize_sql', tree).catch((error: unknown) => {
+        if (error instanceof MeshError) throw error
+        // The tree may be too deep. The statement itself can still run.
+        return null
+      }),
+  })
 
   private constructor(
     connection: duckdb.Connection,
@@ -200,6 +210,15 @@ export class StatementClassifier implements Classifier {
       if (sql.length <= CACHED_CHARACTERS_MAX && changes === this.#changes)
         this.#bySql.set(sql, inspection)
       return inspection
+    } catch (error) {
+      throw error instanceof MeshError ? notStarted(error) : error
+    }
+  }
+
+  /** Adds the released names of columns to a statement that has been inspected. */
+  async name(sql: string): Promise<NamedSql> {
+    try {
+      return await this.#names.apply(sql)
     } catch (error) {
       throw error instanceof MeshError ? notStarted(error) : error
     }
@@ -336,6 +355,19 @@ export class StatementClassifier implements Classifier {
       if (changesRows || (await this.#areWriting(functions, depth + 1))) return true
     }
     return false
+  }
+
+  /** Calls a function of DuckDB from text to text. */
+  #call(name: string, text: string): Promise<string> {
+    return this.#queue.run(async () => {
+      const statement = await duckdb.prepare(this.#connection, `SELECT ${name}($1::VARCHAR)`)
+      try {
+        duckdb.bind_varchar(statement, 1, text)
+        return (await strings(await duckdb.execute_prepared(statement)))[0]?.[0] ?? ''
+      } finally {
+        duckdb.destroy_prepare_sync(statement)
+      }
+    })
   }
 
   async #parse(sql: string): Promise<StatementTree> {

@@ -22,6 +22,12 @@ export function descriptionPrefix(tokens: readonly SqlToken[]): number {
   return isAsked ? 3 : 0
 }
 
+/** The statement after the prefix that asks for its description. */
+export function describedSql(asked: string): string {
+  const { tokens } = outlineSql(asked)
+  return asked.slice(tokens[descriptionPrefix(tokens)]?.start)
+}
+
 type Prepare = (sql: string) => Promise<{ readonly statement: duckdb.PreparedStatement }>
 
 /**
@@ -40,13 +46,8 @@ const GUESSED_TYPES = [
   'UUID[]',
 ] as const
 
-/**
- * `asked` is the statement with its description prefix.
- * @throws the engine's own error
- */
-export async function describeStatement(asked: string, prepare: Prepare): Promise<EngineResult> {
-  const { tokens } = outlineSql(asked)
-  const sql = asked.slice(tokens[descriptionPrefix(tokens)]?.start)
+/** @throws the engine's own error */
+export async function describeStatement(sql: string, prepare: Prepare): Promise<EngineResult> {
   const described = await inspect(sql, prepare, (statement) => ({
     parameters: parametersOf(statement),
     columns: columnsOf(statement),

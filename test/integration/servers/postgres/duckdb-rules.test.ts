@@ -22,6 +22,7 @@ beforeAll(async () => {
   await prepareFile(path('primary'), [
     'CREATE SEQUENCE s',
     "CREATE VIEW next_id AS SELECT nextval('s')::INTEGER AS id",
+    'CREATE MACRO twice(n) AS 2 * n',
     'CREATE TABLE zero AS SELECT 0 AS n',
     'CREATE TABLE log (n INTEGER)',
   ])
@@ -92,6 +93,44 @@ describe.each(NAMES)('through the %s node', (name) => {
       { readOnly: true },
     )
     await expect(reading).rejects.toMatchObject({ code: 'ERR_READ_ONLY' })
+  })
+
+  it('a read-only block or session of a PostgreSQL client advances no sequence', async () => {
+    const { library, postgres } = own()
+    const next = async (): Promise<number> =>
+      ((await rows(library, 'FROM next_id')) as [{ id: number }])[0].id
+    const before = await next()
+    for (const [enter, leave] of [
+      ['BEGIN READ ONLY', 'ROLLBACK'],
+      ['SET default_transaction_read_only = on', 'RESET default_transaction_read_only'],
+    ] as const)
+      for (const sql of ['TABLE next_id', "SELECT nextval('s')", 'COPY next_id TO STDOUT']) {
+        await postgres.query(enter)
+        await expect(postgres.query(sql), sql).rejects.toMatchObject({ code: '25006' })
+        await postgres.query(leave)
+      }
+    expect(await next()).toBe(before + 1)
+    await postgres.query('BEGIN READ ONLY')
+    expect((await postgres.query('SELECT twice(2) AS n')).rows).toEqual([{ n: 4 }])
+    await postgres.query('COMMIT')
+  })
+
+  it('columns without AS keep their released names, and errors their position', async () => {
+    const { library, postgres } = own()
+    const { fields } = await postgres.query('SELECT n::text, true, [$1::date] FROM zero', [null])
+    expect(fields.map(({ name }) => name)).toEqual([
+      'CAST(n AS VARCHAR)',
+      "CAST('t' AS BOOLEAN)",
+      'main.list_value(CAST($1 AS "DATE"))',
+    ])
+    const bound = await library.query('SELECT ?::text, -?::int', { database, parameters: ['a', 1] })
+    expect(await collect(bound.rows())).toEqual([
+      { 'CAST($1 AS VARCHAR)': 'a', '-(CAST($2 AS INTEGER))': -1 },
+    ])
+    const wrong = "SELECT 'é'::text, true, nope, -n FROM zero"
+    await expect(rows(library, wrong)).rejects.toMatchObject({
+      details: { position: wrong.indexOf('nope') },
+    })
   })
 
   it('a write in a WITH clause belongs to its transaction', async () => {
