@@ -128,6 +128,7 @@ describe('docs/guides/loading-data.md', () => {
     ])
     expect(warned.code).toBe(0)
     expect(warned.stderr).toMatch(/^warning: .*2\.csv\.bz2/)
+    expect(warned.stderr).toContain('Each setting is a flag of rdb db:import')
     expect(refused.stderr).toMatch(/^warning: .*nothing was written/s)
     expect(await rows("FROM duckdb_tables() WHERE table_name = 'doubtful'")).toEqual([])
   })

@@ -8,12 +8,16 @@ import { silentLog } from '../../base/log.ts'
 import { grantedMemoryBytes } from '../../base/process/granted-memory.ts'
 import type { TableColumn, TableSettings } from '../../engines/file-tables.ts'
 import { openDataFiles } from '../../engines/files/tables/open-data-files.ts'
+import { whereSettingsGo } from '../../engines/files/tables/table-doubts.ts'
 import type { QueryWarning } from '../../query-protocol/core/warnings.ts'
 import { createResultDecoder } from '../../query-protocol/results/decoder.ts'
 import type { ResultBatch } from '../../query-protocol/results/types.ts'
 import { sqlIdentifier } from '../../sql/quoting.ts'
 import type { SourceFiles } from './source-files.ts'
 
+const DATABASE = 'import'
+const SETTINGS_AS_FLAGS =
+  'Each setting is a flag of rdb db:import, such as --date-format for dateFormat.'
 const MEMORY_BYTES_MAX = 1 << 30
 /** Each thread of DuckDB's readers holds buffers of its own within the memory limit. */
 const THREADS_MAX = 4
@@ -42,7 +46,7 @@ export async function openSourceTable(
     const listed = new Map([[table.table, table]])
     const { engine, cache } = await openDataFiles(
       {
-        database: 'import',
+        database: DATABASE,
         path: root,
         role: 'replica',
         memoryLimitBytes: Math.min(MEMORY_BYTES_MAX, grantedMemoryBytes() / 4),
@@ -75,7 +79,7 @@ export async function openSourceTable(
         batches,
         warnings = [],
       } = await snapshot.execute({ sql, parameters: [], signal })
-      doubts = warnings
+      doubts = warnings.map(withFlags)
       const decoder = createResultDecoder(format, header)
       for await (const { bytes } of batches) yield decoder.decode(bytes)
     }
@@ -89,6 +93,14 @@ export async function openSourceTable(
       rows = Number(batch.value(0, 0))
     return { name, columns, rows, doubts, query }
   })
+}
+
+/** An import reads no configuration file. */
+function withFlags(warning: QueryWarning): QueryWarning {
+  const { table, nextStep } = warning
+  if (table === null || nextStep === null) return warning
+  const inFile = whereSettingsGo(DATABASE, table)
+  return { ...warning, nextStep: nextStep.replace(inFile, SETTINGS_AS_FLAGS) }
 }
 
 async function temporaryFolder(closers: Closers): Promise<string> {

@@ -35,7 +35,12 @@ export class TableDoubts {
   }
 
   #nextStep(table: string, { kind, nextStep }: TableNotice): string {
-    const accept = `If the table is right as it is, set accept: [${kind}]. Settings go under databases.${this.#database}.tables.${table} in the configuration file, and apply after a restart.`
+    const accept = `If the table is right as it is, set accept: [${kind}]. ${whereSettingsGo(this.#database, table)}`
     return nextStep === null ? accept : `${nextStep} ${accept}`
   }
+}
+
+/** The last sentence of the next step of each doubt. */
+export function whereSettingsGo(database: string, table: string): string {
+  return `Settings go under databases.${database}.tables.${table} in the configuration file, and apply after a restart.`
 }
