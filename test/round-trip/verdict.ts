@@ -46,9 +46,9 @@ export function silentDifference(written: WrittenFile, read: ReadFile): string |
     readRows.splice(damage.row, Number(readRows.length === rows.length))
     rows.splice(damage.row, 1)
   }
-  // An empty last line of a file with one column may be a null or nothing.
-  const isLastNamed = doubts.some(({ kind }) => kind === 'line-below-table') && names.length === 1
-  while (isLastNamed && rows.length > readRows.length && rows.at(-1)?.[0] === null) rows.pop()
+  // A last line without values may be a row of nulls or nothing. A warning must name it.
+  const isLastNamed = doubts.some(({ kind }) => kind === 'line-below-table')
+  while (isLastNamed && rows.length > readRows.length && rows.at(-1)?.join('') === '') rows.pop()
   if (rows.length !== readRows.length) return `${rows.length} rows came back as ${readRows.length}`
   for (const index of compared) {
     const kind = kinds[index] as Kind
