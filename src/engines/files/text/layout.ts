@@ -53,7 +53,7 @@ export function findLayout(start: TextStart, settings: TableSettings): TextLayou
   const firstLine = above === undefined ? records[first]?.line : above + 1
   const below = records.filter(({ line }) => line >= (firstLine ?? Infinity))
   const rows = rowsBelow(top?.cells ?? [], below)
-  const rowNames = top === null ? 'no' : findRowNames(top, below, dialect, settings)
+  const rowNames = top === null ? 'no' : findRowNames(top, below, start.text, dialect, settings)
   const header = top === null ? null : [...(rowNames === 'no' ? [] : ['']), ...top.cells]
   const usual = usualWidth(rows)
   const width = header?.length ?? usual
@@ -101,7 +101,8 @@ function withEmptyHeader(
 function findRowNames(
   header: TextRecord,
   rows: readonly TextRecord[],
-  { delimiter }: Dialect,
+  text: string,
+  { delimiter, quote }: Dialect,
   { rowNames }: TableSettings,
 ): 'yes' | 'maybe' | 'no' {
   const width = header.cells.length + 1
@@ -115,11 +116,14 @@ function findRowNames(
   const isNumbered = names.every((name, index) => name === String(index + 1))
   const [formats, ...others] = findFormats(rows, width)
   const isMatrix = formats === null && !others.includes(null)
-  const isQuoted = [header, ...rows].every(({ quotes }) => quotes === 'regular')
+  // R quotes the names of the rows like those of the columns, even if they are numbers.
+  const firstRow = text.split(LINE_END, rows[0]?.line).at(-1) ?? ''
+  const isQuoted =
+    firstRow.startsWith(quote) && [header, ...rows].every(({ quotes }) => quotes === 'regular')
   const namesKey = /(?:\b|_)(?:id|no|nr|key|name)\b|#/i.test(header.cells[0] ?? '')
   // One word without quotes may as well be a title.
   if (!isQuoted && width === 2) return 'maybe'
-  if (isQuoted && (isNumbered || formats === null)) return 'yes'
+  if (isQuoted && (isNumbered || (formats === null && !namesKey))) return 'yes'
   // Without quotes, R's tables usually have tabs. Other files may have gained a last column.
   return delimiter === '\t' && !namesKey && (isNumbered || isMatrix) ? 'yes' : 'maybe'
 }

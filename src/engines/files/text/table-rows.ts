@@ -9,7 +9,7 @@ import type { TextLayout } from './layout.ts'
 import type { LineKind, LineNotices } from './line-notices.ts'
 import { isMisfit } from './row-formats.ts'
 import { hasNamesOf, withoutByteOrderMark } from './table-start.ts'
-import { isBlank, LINE_END, type TextRecord } from './text-records.ts'
+import { LINE_END, type TextRecord } from './text-records.ts'
 import { isOnlyTotal, looksLikeTotal } from './total-row.ts'
 
 /** The cells of a row, in the order of the columns. Empty and missing cells are null. */
@@ -106,7 +106,7 @@ export class TableRows {
       this.#valueless ??= { first: line, last: line, count: 0 }
       this.#valueless.last = line
       this.#valueless.count++
-    } else if (cells.length === width || !isBlank(record)) {
+    } else if (cells.length === width || cells.some((cell) => /[^ \t]/.test(cell))) {
       this.#takeFilled(record)
       this.#isAfterGap = false
       return

@@ -1,5 +1,5 @@
 /** Tells the last rows of a sheet's table from the remarks and totals below it. */
-import { looksLikeTotal } from '../text/total-row.ts'
+import { isOnlyTotal, looksLikeTotal } from '../text/total-row.ts'
 import type { Cell, SheetRow } from './cells.ts'
 import { type ColumnTally, hasValue, isMark } from './column-tally.ts'
 
@@ -21,6 +21,7 @@ export function mayBeFootnote(row: SheetRow, isSetOff: boolean, above: RowsAbove
   const [leftmost, next] = above.header?.cells ?? []
   const [first, second] = row.cells
   if (leftmost === undefined || next === undefined || first?.kind !== 'text') return false
+  if (second === undefined && isInNoColumn(first, above)) return true
   if (second === undefined && isSetOff)
     return first.column === leftmost.column || isAlwaysFilled(leftmost.column, above)
   if (!isAmongOtherKinds(first, above)) return isSetOff && mayBeHeader(row, above)
@@ -38,13 +39,19 @@ export function mayBeHeader({ cells }: SheetRow, above: RowsAbove): boolean {
 
 /** @param above includes the row itself */
 export function mayBeTotal(row: SheetRow, above: RowsAbove): boolean {
-  if (hasTotalLabel(row)) return true
   const leftmost = above.header?.cells[0]?.column ?? 0
   const summands = above.count - 1
   const isSum = ({ column, text }: Cell): boolean => {
     const tallies = [...(above.tallies.get(column)?.values() ?? [])]
     const others = tallies.reduce((total, { sum }) => total + sum, -Number(text))
     return Math.abs(others - Number(text)) < Math.abs(others) * 1e-9
+  }
+  if (hasTotalLabel(row)) {
+    const [label, ...others] = row.cells
+    const isPlain =
+      isOnlyTotal({ cells: [label?.text ?? ''] }) && others.every(({ kind }) => kind !== 'text')
+    const hasGaps = row.cells.length < (above.header?.cells.length ?? 0)
+    return isPlain || hasGaps || others.some((cell) => cell.kind === 'formula' || isSum(cell))
   }
   return (
     summands >= SUMMANDS_MIN &&
@@ -64,6 +71,10 @@ function hasTotalLabel({ cells }: SheetRow): boolean {
 function isAmongOtherKinds(cell: Cell, { tallies }: RowsAbove): boolean {
   const findings = [...(tallies.get(cell.column)?.keys() ?? [])]
   return !isMark(cell) && findings.some(hasValue) && !findings.includes('text')
+}
+
+function isInNoColumn({ column }: Cell, { header, tallies }: RowsAbove): boolean {
+  return !tallies.has(column) && header?.cells.every((name) => name.column !== column) === true
 }
 
 function isAlwaysFilled(column: number, { tallies, count }: RowsAbove): boolean {

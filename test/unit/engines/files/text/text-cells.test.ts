@@ -72,6 +72,8 @@ describe('readTextCells', () => {
       '1|x|4',
       '2|y|5',
     ],
+    ['"a","b"\n1,"x",4\n', 'assumed-row-names 1', { rowNames: true }, 'column0|a|b', '1|x|4'],
+    ['"name","n"\n"x",1,2\n', 'assumed-row-names 1', { rowNames: true }, 'column0|name|n', 'x|1|2'],
     ['a\nx;y\nu;v\np;q\n', 'assumed-delimiter 1', { delimiter: ',' }, 'a', 'x;y', 'u;v', 'p;q'],
     ['a\nx\ny, z\nu\n', 'undivided-line 3', { delimiter: '\t' }, 'a', 'x', 'y, z', 'u'],
     ['a\tb\n1\t"x"\n', 'quotes-kept 2', { quote: '"' }, 'a|b', '1|x'],
@@ -100,6 +102,7 @@ describe('readTextCells', () => {
     ['d\n2024-01-12\n2024-01-1', 'cut-line 3', 'd', '2024-01-12', '2024-01-1'],
     ['a,b\n1,2\n\ufeffa,b\n3,4\n', 'repeated-header 3', 'a|b', '1|2', '3|4'],
     ['"a","b"\n1,2\n\ufeff"a","b"\n3,4\n', 'repeated-header 3', 'a|b', '1|2', '3|4'],
+    ['a,b\nx,1\n\u00a0\ny,2\n', 'line-too-short 3', 'a|b', 'x|1', '\u00a0|', 'y|2'],
     ['a\nx\ry\n', 'lone-return 2', 'a', 'x', 'y'],
   ])('names the damaged line of %j', (text, doubt, ...table) => {
     expect(read(text)).toEqual({ table, doubts: [doubt] })
