@@ -101,7 +101,8 @@ export class Checkpoints {
       if (!(await within(ALONE_WAIT_MS, () => users() <= 1))) throw notAloneError()
       await this.#configure((name, value) => `SET GLOBAL ${name} = ${value}`)
       await commit().finally(() => this.#configure((name) => `RESET GLOBAL ${name}`))
-      // DuckDB has used the log after all if the engine's own reads, as for digests, were in the way.
+      // DuckDB has used the log after all if the engine's own reads, as for digests, were in the
+      // way.
       if (!(await within(ALONE_WAIT_MS, () => this.checkpoint())))
         throw new MeshError(
           'ERR_QUERY_AMBIGUOUS',

@@ -2,8 +2,8 @@
  * Tells the engine's own changes of a DuckDB file and its log from those of other programs. Calls
  * are synchronous and cheap, so that each statement can make one.
  *
- * Closing any descriptor of a file drops the process's locks on it. So a watch opens the file before
- * DuckDB does, and must be closed after DuckDB has closed it.
+ * Closing any descriptor of a file drops the process's locks on it. So a watch opens the file
+ * before DuckDB does, and must be closed after DuckDB has closed it.
  */
 import { createHash } from 'node:crypto'
 import {

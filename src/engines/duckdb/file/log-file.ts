@@ -1,7 +1,7 @@
 /**
- * The write-ahead log beside a DuckDB file. Unless the file has the format of DuckDB 2.0, nothing in
- * a log says which file it belongs to, and DuckDB replays it on any. It also passes over a log that
- * it cannot parse. This module closes both gaps.
+ * The write-ahead log beside a DuckDB file. Unless the file has the format of DuckDB 2.0, nothing
+ * in a log says which file it belongs to, and DuckDB replays it on any. It also passes over a log
+ * that it cannot parse. This module closes both gaps.
  */
 import { closeSync, fstatSync, openSync, readFileSync, readSync, statSync } from 'node:fs'
 import { constants, copyFile, rename, rm } from 'node:fs/promises'

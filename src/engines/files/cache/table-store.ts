@@ -154,8 +154,8 @@ export class TableStore {
   }
 
   /**
-   * Reads only the files that are not `unchanged`. Returns null, and changes nothing, when all files
-   * must be read, or when `recordOf` returns null.
+   * Reads only the files that are not `unchanged`. Returns null, and changes nothing, when all
+   * files must be read, or when `recordOf` returns null.
    */
   async update(
     request: ReadRequest,

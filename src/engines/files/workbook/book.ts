@@ -55,7 +55,7 @@ export class Book {
 
   async hasCells({ part }: Sheet): Promise<boolean> {
     const found = new Set<string>()
-    const reader = { open: (name: string): void => void found.add(name) }
+    const reader = { open: found.add.bind(found) }
     const pieces = parsePart(this.#archive, part, reader, 'sheetData')
     while (!['v', 'f', 't'].some((name) => found.has(name)))
       if ((await pieces.next()).done === true) return false
