@@ -15,6 +15,8 @@ const usage = `npm run round-trip -- [flags]
 Needs postgresql, python3-pandas, python3-openpyxl and python3-psycopg2.
 `
 const FILES_PER_FOLDER = 250
+/** With fewer files, the share of warnings varies by chance, and may be twice its limit. */
+const WHOLE_RUN_FILES = 5_000
 
 function print(line: string): void {
   process.stdout.write(`${line}\n`)
@@ -63,4 +65,5 @@ const damaged = outcomes.filter(({ written }) => written.damage !== null).length
 const share = warnedShare(outcomes)
 print(`${outcomes.length} files, ${damaged} of them damaged: ${faults} faults.`)
 print(`${(100 * share).toFixed(2)} % of the undamaged files warn.`)
-if (faults > 0 || share >= WARNED_SHARE_MAX) process.exitCode = 1
+const shareMax = WARNED_SHARE_MAX * (outcomes.length < WHOLE_RUN_FILES ? 2 : 1)
+if (faults > 0 || share >= shareMax) process.exitCode = 1
