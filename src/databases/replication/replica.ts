@@ -255,7 +255,7 @@ export class Replica implements Publisher {
     if (this.#retiring === null) return
     throw handoverError(
       `queries from before the last handover of ${this.database} still run at ${this.#peers?.self.name}`,
-      'Let them end, and run the command again. rdb db:transactions shows open transactions.',
+      'Let them end, and run the command again.',
     )
   }
 

@@ -286,7 +286,7 @@ export class CopyStore {
     if (fitting().length + 1 < SLOTS_MAX[layout.kind]) return this.#newSlot(layout)
     throw followError(
       `queries or transactions still read earlier states of ${database}, so there is no room for the next`,
-      'End them, or wait: the copy goes on by itself. rdb db:transactions shows open transactions.',
+      'End them, or wait: the copy goes on by itself.',
     )
   }
 

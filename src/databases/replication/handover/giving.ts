@@ -170,7 +170,7 @@ export class Giving {
         if (clock.nowMs() >= untilMs || signal.aborted || this.#machine.pausedFor !== id)
           throw handoverError(
             `${what} on ${database} at ${self.name} after ${DRAIN_MS / 1000} s`,
-            'Let them end, and run the command again. rdb db:transactions shows open transactions.',
+            'Let them end, and run the command again.',
           )
         await pause(clock, DRAIN_POLL_MS)
       }

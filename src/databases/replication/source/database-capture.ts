@@ -284,7 +284,7 @@ export class DatabaseCapture implements Capture {
     if ((await engine()?.checkpoint()) === true || obstacle === 'checkpoint') return
     throw followError(
       `a change of the schema of ${database} travels with its checkpoint, which is delayed`,
-      'End the open transactions and long queries at the primary, or wait. rdb db:transactions shows them. If there are none, look at the log of that node.',
+      'End the open transactions and long queries at the primary, or wait. If there are none, look at the log of that node.',
     )
   }
 

@@ -1,30 +1,30 @@
 /** Control methods that export a database, and bring back an earlier state of one. */
 import { mkdir, rm } from 'node:fs/promises'
 import { isAbsolute, join } from 'node:path'
-import { invalid, nullable, text, within } from '../../base/control/fields.ts'
-import { method } from '../../base/control/methods.ts'
-import { MeshError } from '../../base/errors.ts'
-import { waitAtMost } from '../../base/time/clock.ts'
-import { databaseName } from '../../databases/control.ts'
-import type { KeptState } from '../../databases/replication/backups/kept-store.ts'
-import type { WriteOptions } from '../../databases/replication/backups/write-state.ts'
-import { bytesOf, type State } from '../../databases/replication/core/state.ts'
+import { invalid, nullable, text, within } from '../../../base/control/fields.ts'
+import { method } from '../../../base/control/methods.ts'
+import { MeshError } from '../../../base/errors.ts'
+import { waitAtMost } from '../../../base/time/clock.ts'
+import { databaseName } from '../../../databases/control.ts'
+import type { KeptState } from '../../../databases/replication/backups/kept-store.ts'
+import type { WriteOptions } from '../../../databases/replication/backups/write-state.ts'
+import { bytesOf, type State } from '../../../databases/replication/core/state.ts'
 import {
   peersOf,
   replicaOf,
   type ReplicationDeps,
-} from '../../databases/replication/open-replication.ts'
-import { copyFolderOf } from '../../databases/replication/paths.ts'
-import type { EngineProcesses } from '../../engines/processes/engine-processes.ts'
-import { DATABASES_FOLDER } from '../backup/folder-contents.ts'
-import { checkNewName, type CreationDeps } from './create-database.ts'
+} from '../../../databases/replication/open-replication.ts'
+import { copyFolderOf } from '../../../databases/replication/paths.ts'
+import type { EngineProcesses } from '../../../engines/processes/engine-processes.ts'
+import { DATABASES_FOLDER } from '../../backup/folder-contents.ts'
+import { checkNewName, type CreationDeps } from '../create-database.ts'
 import type {
   CopyProgress,
   DatabaseEntry,
   ExportView,
   KeptStateView,
   RecoveryView,
-} from './views.ts'
+} from '../views.ts'
 
 export interface Deps extends CreationDeps, ReplicationDeps {
   readonly engines: { readonly processes: Pick<EngineProcesses, 'create' | 'checkpoint'> }
@@ -65,7 +65,7 @@ function exporting(
 ): AsyncGenerator<CopyProgress<ExportView>> {
   return withProgress(deps, { database, path, signal }, async (options) => {
     if (!isAbsolute(path)) throw invalid('the path of an export must be absolute')
-    const { exportDatabase } = await import('../../databases/replication/backups/export.ts')
+    const { exportDatabase } = await import('../../../databases/replication/backups/export.ts')
     const owner = deps.databases.get(database)
     const copies = { owner, replica: replicaOf(owner), peers: peersOf(database, deps) }
     const { state, from, isCurrent } = await exportDatabase({ ...deps, ...copies }, options)
@@ -75,7 +75,7 @@ function exporting(
 }
 
 async function keptStates({ dataDir }: Deps, database: string): Promise<KeptStateView[]> {
-  const { KeptStore } = await import('../../databases/replication/backups/kept-store.ts')
+  const { KeptStore } = await import('../../../databases/replication/backups/kept-store.ts')
   const states = await new KeptStore(copyFolderOf(dataDir, database)).list()
   if (states.length > 0) return states
   throw new MeshError('ERR_DATABASE_UNKNOWN', `this node has no earlier states of ${database}`, {
@@ -90,8 +90,8 @@ async function* recovering(
 ): AsyncGenerator<CopyProgress<RecoveryView>> {
   const { dataDir, registry } = deps
   const { database, name } = request
-  const { KeptStore } = await import('../../databases/replication/backups/kept-store.ts')
-  const { writeState } = await import('../../databases/replication/backups/write-state.ts')
+  const { KeptStore } = await import('../../../databases/replication/backups/kept-store.ts')
+  const { writeState } = await import('../../../databases/replication/backups/write-state.ts')
   const store = new KeptStore(copyFolderOf(dataDir, database))
   const kept = chooseState(await keptStates(deps, database), request)
   const state = await store.read(kept)
