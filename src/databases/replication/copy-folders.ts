@@ -9,7 +9,9 @@ import { COPIES_FOLDER, copyFolderOf, primaryFolderOf } from './paths.ts'
 export interface FetchedCopy {
   readonly database: string
   readonly folder: string
-  /** The copy has taken over the writes or is about to, so it may have data that no other node has. */
+  /**
+   * The copy has taken over the writes or is about to, so it may have data that no other node has.
+   */
   readonly isPrimary: boolean
 }
 

@@ -311,7 +311,9 @@ export class Replica implements Publisher {
     return notStarted('ERR_NOT_PRIMARY', `the writes of ${database} are moving to another node`)
   }
 
-  /** @param taken the description of a primary in the copy's folder; null for the configured path */
+  /**
+   * @param taken the description of a primary in the copy's folder; null for the configured path
+   */
   async #inspect(taken: Description | null): Promise<ServedFiles> {
     const { path, role, tables, strict }: Omit<CopySettings, 'follow'> =
       taken === null ? this.#settings : { ...taken, path: this.homeOf(taken), role: 'primary' }

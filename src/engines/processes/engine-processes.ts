@@ -116,7 +116,7 @@ export class EngineProcesses {
 
   /** Resolves when the queries and transactions that run now have ended. */
   async untilRunningEnd(database: string): Promise<void> {
-    await Promise.all(this.#uses.get(database)?.running ?? [])
+    await Promise.all([...(this.#uses.get(database)?.running ?? [])])
   }
 
   /** Gives the database a process of its own from its next use on. */
@@ -136,7 +136,10 @@ export class EngineProcesses {
     await this.#sharedProcess().ask('create', { database, path })
   }
 
-  /** Moves the log of a DuckDB file that nobody serves into it. @throws MeshError ERR_DATABASE_PATH */
+  /**
+   * Moves the log of a DuckDB file that nobody serves into it.
+   * @throws MeshError ERR_DATABASE_PATH
+   */
   async checkpoint(database: string, path: string): Promise<void> {
     await this.#sharedProcess().ask('checkpoint', { database, path })
   }

@@ -172,7 +172,9 @@ export class CopyStore {
       await rm(join(this.#deps.folder, name), { recursive: true, force: true })
   }
 
-  /** Serves nothing until the next state is built, for which these files, or all, are hashed again. */
+  /**
+   * Serves nothing until the next state is built, for which these files, or all, are hashed again.
+   */
   handleDamage(files?: readonly string[]): void {
     if (this.#served !== null) this.#retire(this.#served.slot)
     this.#damaged = this.#served

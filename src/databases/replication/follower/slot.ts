@@ -173,7 +173,9 @@ export class Slot {
     return missed
   }
 
-  /** Returns the bytes by which a file has grown; null if they are gone, or it differs otherwise. */
+  /**
+   * Returns the bytes by which a file has grown; null if they are gone, or it differs otherwise.
+   */
   async fetchEnd(file: string, entry: FileEntry, fetch: FetchBlock): Promise<Buffer | null> {
     const size = this.#files.get(file)?.size ?? 0
     const held = this.#files.get(file)?.hashes ?? []
@@ -264,7 +266,10 @@ export class Slot {
           const bytes =
             (beside === null ? null : await beside.#find(hash)) ??
             (await fetch(await this.#wanted(file, entry, index, beside)))
-          if (bytes === null) return void missed.push({ file, index })
+          if (bytes === null) {
+            missed.push({ file, index })
+            return
+          }
           await writeAll(handle, bytes, offset)
           hashes[index] = hash
         }

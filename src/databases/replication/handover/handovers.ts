@@ -1,4 +1,6 @@
-/** Connects the handovers of this node's copies to the mesh, to commands and to rolling restarts. */
+/**
+ * Connects the handovers of this node's copies to the mesh, to commands and to rolling restarts.
+ */
 import { existsSync } from 'node:fs'
 import { rm, writeFile } from 'node:fs/promises'
 import { errorMessage, MeshError } from '../../../base/errors.ts'

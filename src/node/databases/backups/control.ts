@@ -46,7 +46,9 @@ export const backupMethods = {
   'database-states': method({ database: databaseName }, (deps: Deps, { database }) =>
     keptStates(deps, database),
   ),
-  /** Writes the state of `database` with that `sequence`, or at `wallMs`, and serves it as `name`. */
+  /**
+   * Writes the state of `database` with that `sequence`, or at `wallMs`, and serves it as `name`.
+   */
   'database-recover': method(
     {
       database: databaseName,

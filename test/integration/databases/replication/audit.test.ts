@@ -20,7 +20,7 @@ it('the audit finds a change that leaves the size and the time of a file', async
   const deps = { database: 'd', folder, signal: closing.signal, clock, log: silentLog }
   const store = new CopyStore({ ...deps, untilReleased: () => Promise.resolve() })
   const bytes = Buffer.from('n\n1\n')
-  const files = new Map([['t.csv', { size: bytes.length, hashes: [await hashOf(bytes)] }]])
+  const files = new Map([['t.csv', { size: bytes.length, hashes: [hashOf(bytes)] }]])
   const state: State = {
     stamp: { identity: '1', epoch: 1, sequence: 1, run: 'r', mark: null },
     description: { kind: 'file', root: 't.csv', tables: {}, strict: false, duckdb: '2.0.0' },
