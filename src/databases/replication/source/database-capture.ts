@@ -343,7 +343,7 @@ export class DatabaseCapture implements Capture {
   }
 }
 
-/** Small calls are synchronous here: threads would take more CPU than the commit that is captured. */
+/** Small calls are synchronous: threads would take more CPU than the commit that is captured. */
 async function withOpen<T>(path: string, work: (file: OpenFile) => Promise<T>): Promise<T> {
   const fd = openSync(path, 'r')
   try {
