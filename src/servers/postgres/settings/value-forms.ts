@@ -45,21 +45,6 @@ export const intervalStyle: ValueForm = (value, name) => {
   )
 }
 
-/** Schemas of a search path that hold no tables of the user. */
-const OTHER_SCHEMAS: ReadonlySet<string> = new Set(['', '$user', 'pg_catalog', 'pg_temp'])
-
-/** Engines look for a name without a schema in `public` only, so no other schema may come first. */
-export const searchPath: ValueForm = (value) => {
-  const schemas = value.split(',').map((name) => name.trim().replaceAll('"', '').toLowerCase())
-  const first = schemas.find((name) => !OTHER_SCHEMAS.has(name)) ?? 'public'
-  if (first === 'public' || first === 'main') return value
-  throw new SettingError(
-    '0A000',
-    `search_path cannot begin with the schema ${first} here`,
-    'Put public first, and write the schema before the names of other tables.',
-  )
-}
-
 export const fixed: ValueForm = (_value, name) => {
   throw new SettingError('55P02', `parameter "${name}" cannot be changed`)
 }

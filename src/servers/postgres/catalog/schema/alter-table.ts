@@ -48,10 +48,15 @@ function onColumn(
     action(definition, columnOf(definition.table, String(fields['name'])), fields, start)
 }
 
+/** A table with DuckDB's own options cannot be rebuilt, so DuckDB alters it as far as it can. */
+function prefersRebuild({ indexes, constraints, hasEngineOptions }: Table): boolean {
+  return !hasEngineOptions && indexes.length + constraints.length > 0
+}
+
 /** Changes a table in place if DuckDB can: if it has neither indexes nor constraints. */
 function changeOrRebuild(draft: Draft, table: Table, action: string): void {
   const hasMore = table.columns.some((column) => lengthCheck(column).length > 0)
-  if (hasMore || table.indexes.length + table.constraints.length > 0) draft.rebuild(table)
+  if (hasMore || prefersRebuild(table)) draft.rebuild(table)
   else draft.alter(table, action)
 }
 
@@ -209,7 +214,7 @@ export function renameTable(draft: Draft, table: Table, name: string): void {
   }
   table.name = name
   const hasSequence = table.columns.some(({ sequence }) => sequence !== undefined)
-  if (hasSequence || table.indexes.length + table.constraints.length > 0) draft.rebuild(table)
+  if (hasSequence || prefersRebuild(table)) draft.rebuild(table)
   else {
     const old = qualified({ schema, name: before })
     draft.change(table, `ALTER TABLE ${old} RENAME TO ${sqlIdentifier(name)}`)

@@ -61,6 +61,7 @@ export function setType(definition: Definition, column: Column, type: Fields, la
     column.declared = { name, size, isArray }
     if (name !== 'timestamp') column.type = isArray ? `${name}[]` : name
   }
+  if (draft.hasEngineRules && !isEnum) column.declared = undefined
   if (name === 'numeric' && size === undefined)
     draft.warnings.push(
       `column "${column.name}" rounds to 3 decimal places: declare numeric(precision, scale) for others`,
@@ -75,7 +76,7 @@ export function setType(definition: Definition, column: Column, type: Fields, la
  */
 export function addColumn(definition: Definition, fields: Fields): Fields[] {
   const { draft, text, table } = definition
-  const name = String(fields['colname'])
+  const name = draft.spell(String(fields['colname']), text, startOf(text, fields))
   if (table.columns.some((column) => isSameName(column.name, name)))
     throw new SessionError('42701', `column "${name}" of relation "${table.name}" already exists`)
   const column: Column = {
@@ -178,7 +179,7 @@ function addCheck({ draft, text, table }: Definition, fields: Fields): void {
   const columns = table.columns.map(({ name }) => name).filter((c) => usesColumn(expression, c))
   const given = fields['conname'] as string | undefined
   const name = given ?? draft.chooseName(table, columns.length === 1 ? columns : [], 'check')
-  table.constraints.push({ name, kind: 'c', columns, expression })
+  table.constraints.push({ name, kind: 'c', columns, expression, ...naming(draft, fields) })
 }
 
 function addKey({ draft, table }: Definition, fields: Fields, written: string[]): void {
@@ -197,7 +198,17 @@ function addKey({ draft, table }: Definition, fields: Fields, written: string[])
   if (fields['deferrable'] === true)
     draft.warnings.push(`constraint "${name}" is checked at once: DuckDB cannot defer it`)
   if (isPrimary) for (const column of written) columnOf(table, column).isNullable = false
-  table.constraints.push({ name, kind: isPrimary ? 'p' : 'u', columns: written })
+  table.constraints.push({
+    name,
+    kind: isPrimary ? 'p' : 'u',
+    columns: written,
+    ...naming(draft, fields),
+  })
+}
+
+/** Under DuckDB's rules, it also names the constraints that the statement leaves unnamed. */
+function naming(draft: Draft, fields: Fields): Pick<Constraint, 'isUnnamed'> {
+  return draft.hasEngineRules && !('conname' in fields) ? { isUnnamed: true } : {}
 }
 
 export function nullsNotDistinct(): SessionError {
@@ -222,14 +233,21 @@ function addForeignKey({ draft, table }: Definition, fields: Fields, columns: st
   }
   const isSimple = ![rules.onDelete, rules.onUpdate].some(changesRows) && !rules.isDeferrable
   const withoutTriggers = isSimple && draft.isNew(table) ? 'engine' : 'nothing'
+  const isEngines = draft.hasEngineRules && withoutTriggers === 'engine'
   const reference: Reference = {
     table: { schema: parent.schema, name: parent.name },
     columns: referenced,
     ...rules,
-    keptBy: draft.objects.hasTriggers ? 'triggers' : withoutTriggers,
+    keptBy: draft.objects.hasTriggers && !isEngines ? 'triggers' : withoutTriggers,
   }
   const name = (fields['conname'] as string | undefined) ?? draft.chooseName(table, columns, 'fkey')
-  const constraint: Constraint = { name, kind: 'f', columns, reference }
+  const constraint: Constraint = {
+    name,
+    kind: 'f',
+    columns,
+    reference,
+    ...(isEngines ? naming(draft, fields) : {}),
+  }
   table.constraints.push(constraint)
   draft.unchecked.add(constraint)
   draft.change(table)

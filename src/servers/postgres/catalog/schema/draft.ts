@@ -5,6 +5,7 @@
 import { sqlIdentifier } from '../../../../sql/quoting.ts'
 import { SessionError } from '../../engine-session/session-error.ts'
 import { type EngineObjects, hasPublicSchema } from '../engine-objects.ts'
+import type { StatementText } from '../rewriting/statement-text.ts'
 import type { Fields } from '../rewriting/syntax-tree.ts'
 import {
   checkKey,
@@ -14,6 +15,7 @@ import {
   TRIGGER_PREFIX,
   triggersOf,
 } from './foreign-keys.ts'
+import { hasPostgresRules } from './rules.ts'
 import { columnList, commentOn, createIndex, createTable, storedComment } from './table-sql.ts'
 import {
   type Constraint,
@@ -53,6 +55,8 @@ export function unsupported(what: string, hint: string): SessionError {
 export class Draft {
   readonly objects: EngineObjects
   tables: Table[]
+  /** Whether new definitions follow DuckDB's rules instead of PostgreSQL's: see `rules.ts`. */
+  readonly hasEngineRules: boolean
   readonly warnings: string[] = []
   /** Statements that run after old tables are dropped, and before new ones are created. */
   readonly between: Step[] = []
@@ -66,10 +70,21 @@ export class Draft {
   readonly #inPlace = new Map<Table, Step[]>()
   readonly #newNames: TableName[] = []
 
-  constructor(objects: EngineObjects) {
+  constructor(objects: EngineObjects, needsPostgresRules = false) {
     this.objects = objects
     this.#stored = new Map(readTables(objects).map((table) => [structuredClone(table), table]))
     this.tables = [...this.#stored.keys()]
+    this.hasEngineRules = !needsPostgresRules && !this.tables.some(hasPostgresRules)
+    // PostgreSQL keeps the name of a key when its table or column is renamed. DuckDB does not.
+    if (!this.hasEngineRules)
+      for (const { constraints } of this.tables)
+        for (const key of constraints) if ('pu'.includes(key.kind)) delete key.isUnnamed
+  }
+
+  /** Returns the spelling of a new name, which the statement has at or after the token `start`. */
+  spell(name: string, text: StatementText, start: number): string {
+    const at = text.tokens.findIndex((token, index) => index >= start && token.text === name)
+    return this.hasEngineRules && text.tokens[at]?.kind === 'word' ? text.written(at) : name
   }
 
   /** Returns DuckDB's name for a schema, which may be absent. */

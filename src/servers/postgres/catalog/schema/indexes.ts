@@ -49,7 +49,7 @@ export function addIndex(definition: Definition, fields: Fields, hasUpdated: boo
   })
   const where = findToken(text, start - 1, 'where') + 1
   const index: Index = {
-    name,
+    name: 'idxname' in fields ? draft.spell(name, text, 2) : name,
     isUnique: fields['unique'] === true,
     method: fields['accessMethod'] === 'art' ? 'btree' : String(fields['accessMethod']),
     keys,
@@ -76,6 +76,6 @@ export function dropIndex(draft: Draft, name: TableName, mayMiss: boolean): void
   const [table, index] = found
   table.indexes = table.indexes.filter((other) => other !== index)
   // DuckDB keeps enforcing a dropped index until the commit.
-  if (index.isUnique) draft.rebuild(table)
+  if (index.isUnique && !draft.hasEngineRules) draft.rebuild(table)
   else draft.change(table, ...(isBuilt(index) ? [`DROP INDEX ${qualified(name)}`] : []))
 }

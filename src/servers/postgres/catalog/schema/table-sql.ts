@@ -95,7 +95,7 @@ export function storedComment(table: Table): string | null {
 }
 
 function isDerived(table: Table, { name, kind, columns, isUnnamed }: Constraint): boolean {
-  if (kind === 'c') return isUnnamed === true
+  if (isUnnamed === true) return true
   // DuckDB derives names in lower case.
   if (name !== name.toLowerCase()) return false
   if (kind === 'p') return name === `${table.name}_pkey`

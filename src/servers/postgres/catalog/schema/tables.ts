@@ -67,7 +67,7 @@ export interface Constraint {
   readonly kind: 'p' | 'u' | 'f' | 'c'
   columns: string[]
   expression?: string
-  /** Whether a check is stored as it was written, and so has the name that DuckDB derives. */
+  /** Whether the constraint is stored as it was written, and so has the name that DuckDB derives. */
   isUnnamed?: boolean
   reference?: Reference
 }
@@ -233,10 +233,10 @@ function readConstraint(object: EngineObject, record: TableRecord): Constraint[]
   const kind = KINDS[String(object['constraint_type'])]
   if (kind === undefined) return []
   const columns = textsOf(object['constraint_column_names'])
-  const read = { name: constraintName(object), kind, columns }
+  const read = { name: constraintName(object), kind, columns, isUnnamed: true }
   if (kind === 'c') {
     const expression = String(object['expression'])
-    return OWN_CHECK.test(expression) ? [] : [{ ...read, expression, isUnnamed: true }]
+    return OWN_CHECK.test(expression) ? [] : [{ ...read, expression }]
   }
   const recorded = record.constraints.find(
     (each) => each.kind === kind && !isOnlyRecorded(each) && isSameList(each.columns, columns),

@@ -16,6 +16,7 @@ import { addColumn, addConstraint } from './definitions.ts'
 import { Draft, type Step, unsupported } from './draft.ts'
 import { alterEnum, renameEnum } from './enums.ts'
 import { addIndex, dropIndex, findIndex } from './indexes.ts'
+import { needsPostgresRules } from './rules.ts'
 import {
   alterSequence,
   columnOf,
@@ -25,8 +26,9 @@ import {
   readOptions,
   replaceSequence,
 } from './sequences.ts'
+import { findToken, startOf } from './source.ts'
 import { commentOn, createSequence } from './table-sql.ts'
-import { isSameName, qualified, type Table, type TableName } from './tables.ts'
+import { isSameName, isSameTable, nameOf, qualified, type Table, type TableName } from './tables.ts'
 
 /** A parsed statement, with its text as DuckDB spells it. */
 export interface SchemaStatement {
@@ -122,7 +124,7 @@ export function translate(
   objects: EngineObjects,
   hasUpdated: boolean,
 ): SchemaChange {
-  const draft = new Draft(objects)
+  const draft = new Draft(objects, needsPostgresRules(statement.fields, statement.text))
   TRANSLATORS[statement.kind]?.({ ...statement, draft, hasUpdated })
   return { steps: draft.steps(), warnings: draft.warnings, tables: draft.tables }
 }
@@ -133,14 +135,19 @@ function runUnchanged({ draft, text }: Translation): void {
 
 function createTable({ draft, fields, text }: Translation): void {
   const name = draft.nameOf(fields['relation'])
-  if (fields['if_not_exists'] === true && draft.isTaken(name)) return
-  draft.checkFree(name)
+  const isView = draft.objects.views.some((view) => isSameTable(nameOf(view, 'view_name'), name))
+  // DuckDB lets a table have the name of an index or a sequence.
+  if (!draft.hasEngineRules || isView || draft.find(name) !== undefined) {
+    if (fields['if_not_exists'] === true && draft.isTaken(name)) return
+    draft.checkFree(name)
+  }
   const elements = listOf(fields['tableElts']).map(unwrap)
   const isDerived = ['inhRelations', 'partspec', 'ofTypename'].some((field) => field in fields)
   if (isDerived || elements.some(([kind]) => kind === 'TableLikeClause'))
     throw unsupported('PARTITION, INHERITS, OF or LIKE', 'Create a table with its own columns.')
   const table: Table = {
-    ...name,
+    schema: name.schema,
+    name: draft.spell(name.name, text, startOf(text, fields['relation'] as Fields)),
     columns: [],
     constraints: [],
     indexes: [],
@@ -217,8 +224,9 @@ function dropSequence({ draft, fields }: Translation, name: TableName): void {
 }
 
 function rename(translation: Translation): void {
-  const { draft, fields } = translation
-  const [from, to] = [String(fields['subname']), String(fields['newname'])]
+  const { draft, fields, text } = translation
+  const from = String(fields['subname'])
+  const to = draft.spell(String(fields['newname']), text, findToken(text, 0, 'to') + 1)
   const { renameType: kind, relation } = fields
   if (kind === 'OBJECT_TYPE')
     return renameEnum(draft, draft.dottedName(namesOf(unwrap(fields['object'])[1]['items'])), to)
@@ -249,9 +257,9 @@ function renameConstraint(draft: Draft, table: Table, from: string, to: string):
   const constraint = table.constraints.find(({ name }) => name === from)
   if (constraint === undefined) throw noConstraint(table, from)
   constraint.name = to
+  constraint.isUnnamed = false
   if (constraint.kind !== 'c') return draft.change(table)
   // The name is a part of the check's error.
-  constraint.isUnnamed = false
   draft.rebuild(table)
 }
 
@@ -260,7 +268,10 @@ function truncate({ draft, fields }: Translation): void {
   const tables = new Set(named.map((name) => draft.get(name)))
   for (const table of tables)
     for (const key of keysTo(draft, table)) {
-      if (!tables.has(key.table) && fields['behavior'] !== 'DROP_CASCADE')
+      const isCascade = fields['behavior'] === 'DROP_CASCADE'
+      // DuckDB's own key refuses only if a row is referenced.
+      if (key.reference.keptBy === 'engine' && !isCascade) continue
+      if (!tables.has(key.table) && !isCascade)
         throw new SessionError(
           '0A000',
           'cannot truncate a table referenced in a foreign key constraint',

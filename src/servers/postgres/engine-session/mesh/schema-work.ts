@@ -10,7 +10,7 @@ import {
 } from '../../catalog/engine-objects.ts'
 import { ownSchemaOf, qualifyOwnSchema } from '../../catalog/rewriting/own-schema.ts'
 import { type Fields, listOf, unwrap } from '../../catalog/rewriting/syntax-tree.ts'
-import type { Hold, Step } from '../../catalog/schema/draft.ts'
+import { Draft, type Hold, type Step } from '../../catalog/schema/draft.ts'
 import {
   checkKey,
   DEFERRED,
@@ -19,6 +19,7 @@ import {
   type Trigger,
   VIOLATIONS,
 } from '../../catalog/schema/foreign-keys.ts'
+import { targetOf } from '../../catalog/schema/source.ts'
 import { qualified, readTables, type Table } from '../../catalog/schema/tables.ts'
 import { type SchemaStatement, translate } from '../../catalog/schema/translate.ts'
 import { SessionError } from '../session-error.ts'
@@ -32,10 +33,20 @@ export interface SchemaWorkDeps {
   readonly mayDefer: () => Promise<boolean>
 }
 
+interface NotedSum {
+  readonly sum: string
+  /** Whether the transaction had changed no rows at all, so that a difference is another's. */
+  readonly isExact: boolean
+}
+
 export class SchemaWork {
   readonly #deps: SchemaWorkDeps
   /** Tables that no other transaction has changed since this one began, or can change now. */
   readonly #held = new Set<string>()
+  /** Checksums of tables from before the transaction updated them, for a later hold. */
+  readonly #sums = new Map<string, NotedSum>()
+  /** Targets of updates, as written, that have been looked up for `#sums`. */
+  readonly #updated = new Set<string>()
   /** New names of tables. The committed state does not know such a table, although it has rows. */
   readonly #renamed = new Set<unknown>()
   /** Triggers wait until a write or the commit needs them. The key is the statement to drop one. */
@@ -70,6 +81,7 @@ export class SchemaWork {
 
   /** Prepares for a statement that changes rows. @throws MeshError */
   async beforeWrite(sql: string): Promise<void> {
+    if (this.#hasChangedTables && /^\s*update\b/i.test(sql)) await this.#noteSum(sql)
     this.#hasChangedRows = true
     this.#hasUpdated ||= /\bupdate\b/i.test(sql)
     for (const { create, drop, narrowed } of this.#waiting.values()) {
@@ -133,20 +145,41 @@ export class SchemaWork {
     else await this.#hold(step, step.alter)
   }
 
+  /** Lets a migration update a table and rebuild it later. Other transactions skip this scan. */
+  async #noteSum(update: string): Promise<void> {
+    const target = targetOf(update)
+    if (target === null || this.#updated.has(String(target))) return
+    this.#updated.add(String(target))
+    const draft = new Draft(await this.#objects())
+    const table = draft.find(draft.dottedName(target))
+    if (table === undefined) return
+    const name = qualified(table)
+    if (!this.#held.has(name) && !this.#sums.has(name))
+      this.#sums.set(name, {
+        sum: String(await this.#rows(checksumOf(name))),
+        isExact: !this.#hasChangedRows,
+      })
+  }
+
   /** Compares the rows that the transaction sees with the committed ones, once those are final. */
   async #hold({ table, isNeeded }: Hold, alter: string): Promise<void> {
     const { readCommitted } = this.#deps
     const name = qualified(table)
-    const sum = `SELECT count(*), sum(hash(row(*COLUMNS(*))))::VARCHAR FROM ${name}`
-    const seen = String(await this.#rows(sum))
+    const sum = checksumOf(name)
+    const isRenamed = this.#renamed.has(table.name)
+    const noted = isRenamed ? undefined : this.#sums.get(name)
+    const seen = noted?.sum ?? String(await this.#rows(sum))
     await this.#rows(alter)
     const committed = readObjects(await readCommitted(objectsQuery(['tables'], [table.name])))
-    const isRenamed = this.#renamed.has(table.name)
     const isSame = readTables(committed).some((each) => qualified(each) === name)
       ? seen === String(await readCommitted(qualifyOwnSchema(sum, this.#ownSchema)))
       : !isRenamed
     if (isSame) this.#held.add(name)
-    else if (isNeeded) throw changedMeanwhile(table.name, this.#hasChangedRows || isRenamed)
+    else if (isNeeded)
+      throw changedMeanwhile(
+        table.name,
+        isRenamed || (noted?.isExact !== true && this.#hasChangedRows),
+      )
   }
 
   async #setConstraints(fields: Fields): Promise<void> {
@@ -183,6 +216,10 @@ export class SchemaWork {
   async #rows(sql: string): Promise<ListedObjects> {
     return await textRows(await this.#deps.run(qualifyOwnSchema(sql, this.#ownSchema)))
   }
+}
+
+function checksumOf(table: string): string {
+  return `SELECT count(*), sum(hash(row(*COLUMNS(*))))::VARCHAR FROM ${table}`
 }
 
 function hasDeferrableKeys(tables: readonly Table[]): boolean {

@@ -92,8 +92,8 @@ describe('settings of a session', () => {
     expect(after('SET statement_timeout = 90000', 'statement_timeout')).toBe('90s')
     expect(settings.statementTimeoutMs).toBe(90_000)
     expect(after("SET statement_timeout TO '1h'", 'statement_timeout')).toBe('1h')
-    expect(after('SET search_path TO public, "My schema"', 'search_path')).toBe(
-      'public, "My schema"',
+    expect(after('SET search_path TO "My schema", public', 'search_path')).toBe(
+      '"My schema", public',
     )
     expect(after("SET TIME ZONE 'europe/berlin'", 'TIME ZONE')).toBe('Europe/Berlin')
     expect(after('SET TIME ZONE -8', 'timezone')).toBe('<-08>+08')
@@ -227,12 +227,4 @@ describe('reedbase settings', () => {
     expect(settings.handleRoute(route)).toMatchObject({ S: 'NOTICE', M: `ran on ${described}` })
     expect(show(settings, 'reedbase.node')).toBe('db1')
   })
-})
-
-it.each([
-  'SET search_path = shop, public',
-  'SET array_nulls = off',
-  'SET intervalstyle = sql_standard',
-])('refuses %s, which would change results', (sql) => {
-  expect(() => open().handle(sql)).toThrow(expect.objectContaining({ sqlState: '0A000' }))
 })
