@@ -67,7 +67,7 @@ export interface Constraint {
   readonly kind: 'p' | 'u' | 'f' | 'c'
   columns: string[]
   expression?: string
-  /** Whether the constraint is stored as it was written, and so has the name that DuckDB derives. */
+  /** Whether the constraint is stored without a name, and so has the one that DuckDB derives. */
   isUnnamed?: boolean
   reference?: Reference
 }
