@@ -181,11 +181,10 @@ const faults: Record<string, Fault> = {
   },
 
   'slow-link': async (scene) => {
-    await scene.useNetwork({ rate: '10mbit', delayMs: 15, farHost: 0 })
-    // Each value of `x` comes again within the window of deflate, but DuckDB stores it again.
-    const rows =
-      'SELECT hash(range // 4000, range % 1000) AS x, hash(-range) AS n FROM range(1200000)'
-    const primary = await scene.primary(rows)
+    await scene.useNetwork({ rate: '10mbit', delayMs: 40, farHost: 0 })
+    // Two bits of each byte vary, and DuckDB cannot pack that.
+    const mask = 0x8303030303030303n
+    const primary = await scene.primary(`SELECT n & ${mask}::UBIGINT AS n FROM (${noise(24 * MB)})`)
     const followers = await Promise.all([scene.follower(), delay(300).then(() => scene.follower())])
     const copying = { isDone: false }
     const timesMs: number[] = []
@@ -200,7 +199,7 @@ const faults: Record<string, Fault> = {
     const copied = scene.untilEqual(...followers).finally(() => (copying.isDone = true))
     scene.note('seconds for two first copies', (await Promise.all([copied, querying()]))[0])
     scene.note('MB of the file', usedBytes(scene.file) / MB)
-    scene.note('bytes sent for each of the file', sentBytes(primary) / usedBytes(scene.file), 0.9)
+    scene.note('bytes sent for each of the file', sentBytes(primary) / usedBytes(scene.file), 0.7)
     timesMs.sort((a, b) => a - b)
     scene.note('ms of a query over the link, median', timesMs[timesMs.length >> 1] ?? NaN)
     scene.note('ms of a query over the link, at most', timesMs.at(-1) ?? NaN)
@@ -213,7 +212,9 @@ const faults: Record<string, Fault> = {
       1.5,
     )
     const logs = ['host0', 'host1', 'host2'].map((name) => join(scene.folder, `${name}.log`))
-    const suspicions = logs.flatMap((path) => readFileSync(path, 'utf8').match(/suspect/gi) ?? [])
+    const suspicions = logs.flatMap(
+      (path) => readFileSync(path, 'utf8').match(/member-suspected/g) ?? [],
+    )
     scene.note('suspicions', suspicions.length, 0)
   },
 

@@ -45,7 +45,7 @@ export interface Progress {
 }
 
 /** Longest wait of another follower for a state or block that this one is about to have. */
-const STATE_WAIT_MS = 500
+const STATE_WAIT_MS = 2_000
 const BLOCK_WAIT_MS = 30_000
 const LOGGED_AFTER_MS = 2_000
 /** A follower is stuck when a problem has lasted this long without progress. */

@@ -1,8 +1,10 @@
 /** Gets the states of one database from a peer, and their blocks from the nearest that has them. */
 import { MeshError } from '../../../base/errors.ts'
 import { Semaphore } from '../../../base/semaphore.ts'
+import { Changes } from '../../../base/time/changes.ts'
 import { type Clock, pause } from '../../../base/time/clock.ts'
 import { type BlockPeer, chooseBlockPeers, type PeerCopy } from '../core/choose-peers.ts'
+import { RequestWindow } from '../core/request-window.ts'
 import type { BlockPlace, Stamp } from '../core/state.ts'
 import { TransferPace } from '../core/transfer-pace.ts'
 import { hashOf } from '../hashes.ts'
@@ -35,11 +37,14 @@ const SMALL_BYTES = 4_096
 const AVOIDED_MS = 10_000
 /** A first copy may begin before the other followers are known, or measured. */
 const CHOSEN_MS = 500
+const ROOM_WAIT_MS = 60_000
 
 export class Fetcher {
   readonly #deps: FetcherDeps
   readonly #links = new Map<string, Promise<Link>>()
   readonly #avoidedUntilMs = new Map<string, number>()
+  readonly #windows = new WeakMap<Link, RequestWindow>()
+  readonly #answers: Changes
   readonly #pace: TransferPace
   /** Waiting callers are bounded by the builder of a state. */
   readonly #requests = new Semaphore({ slots: REQUESTS_MAX - 1, waitingMax: Infinity })
@@ -47,6 +52,7 @@ export class Fetcher {
 
   constructor(deps: FetcherDeps) {
     this.#deps = deps
+    this.#answers = new Changes(deps.clock)
     this.#pace = new TransferPace(deps.bandwidthBytes)
     deps.signal.addEventListener('abort', () => this.#closeLinks(() => true), { once: true })
   }
@@ -104,11 +110,17 @@ export class Fetcher {
     const { signal, clock } = this.#deps
     const link = await this.#link(peer)
     const from = start?.length ?? 0
+    const window = this.#windows.get(link) ?? new RequestWindow()
+    this.#windows.set(link, window)
+    // Each open request ends, at the latest when its link falls silent.
+    while (!(await this.#answers.until(() => window.tryOpen(length - from), ROOM_WAIT_MS, signal)))
+      signal.throwIfAborted()
     await this.#turns.run(async () => {
       for (let delayMs; (delayMs = this.#pace.delayMs(clock.nowMs())) > 0 && !signal.aborted;)
         await pause(clock, delayMs, signal)
       this.#pace.handleRequest(clock.nowMs(), length - from)
     }, signal)
+    const askedMs = clock.nowMs()
     const mayCompress = this.#pace.mayCompress(peer.roundTripMs)
     let wireBytes = 0
     try {
@@ -127,6 +139,9 @@ export class Fetcher {
       return bytes.length === length && hashOf(bytes) === hash ? bytes : null
     } finally {
       this.#pace.handleAnswer(clock.nowMs(), length - from, wireBytes)
+      const tookMs = wireBytes === 0 ? null : clock.nowMs() - askedMs
+      window.handleEnded(length - from, tookMs, peer.roundTripMs)
+      this.#answers.notify()
     }
   }
 
