@@ -25,6 +25,7 @@ const runBy: Readonly<Record<string, string>> = {
   'docs/guides/configuration.md': 'guide-operations',
   'docs/guides/connect.md': 'guide-connect',
   'docs/guides/coordination.md': 'guide-coordination',
+  'docs/guides/copies.md': 'guide-copies',
   'docs/guides/data-files.md': 'guide-data-files',
   'docs/guides/loading-data.md': 'guide-loading-data',
   'docs/guides/developer.md': 'guide-developer',

@@ -76,14 +76,15 @@ export class Taking {
     await this.#running
   }
 
-  /** @throws MeshError ERR_HANDOVER */
+  /** @throws MeshError ERR_HANDOVER; ERR_DATABASE_UNKNOWN for data files */
   #check(): Attempt {
     const { replica, database, self, peers } = this.#deps
     const follower = replica.part?.follower
     if (replica.engine?.isReadOnly === true)
-      throw handoverError(
+      throw new MeshError(
+        'ERR_DATABASE_UNKNOWN',
         `${database} consists of data files, which take no writes, so there are none to move`,
-        'Change the files at their source. Its followers get them from there.',
+        { nextStep: 'Change the files at their source. Its followers get them from there.' },
       )
     if (follower === undefined)
       throw handoverError(

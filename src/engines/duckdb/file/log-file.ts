@@ -3,8 +3,8 @@
  * in a log says which file it belongs to, and DuckDB replays it on any. It also passes over a log
  * that it cannot parse. This module closes both gaps.
  */
-import { closeSync, fstatSync, openSync, readFileSync, readSync, statSync } from 'node:fs'
-import { constants, copyFile, rename, rm } from 'node:fs/promises'
+import { fstatSync, readFileSync, readSync, statSync } from 'node:fs'
+import { constants, copyFile, open, rename, rm } from 'node:fs/promises'
 import { ignoreMissing } from '../../../base/files/atomic-write.ts'
 import { parseFields } from '../../../base/json-fields.ts'
 
@@ -56,8 +56,10 @@ function isFileId(value: unknown): value is FileId {
 }
 
 /** `cut`: the last entry is incomplete, as after a kill during a commit. */
-export function inspectLog(path: string): 'whole' | 'cut' | 'junk' {
-  const descriptor = openSync(logPathOf(path), 'r')
+export async function inspectLog(path: string): Promise<'whole' | 'cut' | 'junk'> {
+  // A log that never opens must not block the other databases of the process.
+  const file = await open(logPathOf(path))
+  const descriptor = file.fd
   try {
     const { size } = fstatSync(descriptor)
     const bytes = Buffer.alloc(HEADER_BYTES_MAX)
@@ -73,7 +75,7 @@ export function inspectLog(path: string): 'whole' | 'cut' | 'junk' {
     }
     return at === size ? 'whole' : 'cut'
   } finally {
-    closeSync(descriptor)
+    await file.close()
   }
 }
 

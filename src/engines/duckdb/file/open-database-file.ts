@@ -101,7 +101,7 @@ async function openWithLog(opening: FileOpening, watch: FileWatch): Promise<duck
         : 'Serve the file once with role=primary, which recovers the log, or replace it by a copy without a log.',
       path,
     )
-  const state = inspectLog(watch.realPath)
+  const state = await inspectLog(watch.realPath)
   let copy = isPrimary && state !== 'whole' ? await keepLogCopy(watch.realPath) : null
   if (state === 'junk') throw failure('it is not a log of DuckDB.', copy)
   if (state === 'cut')

@@ -4,7 +4,7 @@ import { inspectDatabasePath } from '../../../../src/engines/duckdb/database-pat
 it('says how to create a missing database', async () => {
   await expect(inspectDatabasePath('w', '/nowhere/new.duckdb', 'primary')).rejects.toMatchObject({
     code: 'ERR_DATABASE_PATH',
-    nextStep: expect.stringContaining('create an empty database') as string,
+    nextStep: expect.stringContaining('rdb db:create') as string,
   })
   await expect(inspectDatabasePath('w', '/nowhere/data')).rejects.toMatchObject({
     nextStep: expect.stringContaining('Check that it exists') as string,
