@@ -113,8 +113,11 @@ export class Replica implements Publisher {
     }
     const own = await replica.#inspect(standing?.part === 'primary' ? standing.description : null)
     replica.#own = own
-    if (existsSync(historyPathOf(deps.folder)))
-      replica.#part = { source: await replica.#openSource(own) }
+    if (existsSync(historyPathOf(deps.folder))) {
+      const { checkHistory } = await import('./source/history-file.ts')
+      if (await checkHistory(deps.database, deps.folder, deps.log))
+        replica.#part = { source: await replica.#openSource(own) }
+    }
     await replica.#serve(own)
     return replica
   }

@@ -8,6 +8,7 @@ import { isDiskFull } from '../../../base/files/full-disk.ts'
 import { inParallel } from '../../../base/in-parallel.ts'
 import { pathError } from '../../../engines/duckdb/database-path.ts'
 import { type BlockPlace, bytesOf, logNameOf, type State } from '../core/state.ts'
+import { tagExport } from '../export-tag.ts'
 import { followError } from '../follow-error.ts'
 import type { Progress } from '../follower/follower.ts'
 import { Slot } from '../follower/slot.ts'
@@ -43,7 +44,10 @@ export async function writeState(next: NextState, options: WriteOptions): Promis
     const { description, files } = state
     const root = slot.pathOf(description.root)
     const log = logNameOf(description)
-    if (description.kind === 'duckdb' && files.has(log)) await checkpoint(root)
+    if (description.kind === 'duckdb' && files.has(log)) {
+      await checkpoint(root)
+      await tagExport(root)
+    }
     const names = [...files.keys()].filter((file) => description.kind !== 'duckdb' || file !== log)
     await inParallel(names, SYNCED_AT_ONCE, (file) =>
       withFile(slot.pathOf(file), 'r', (handle) => handle.sync()),

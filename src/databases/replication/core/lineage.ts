@@ -9,6 +9,7 @@ import type { Mark, Stamp } from './state.ts'
 
 /** A writable DuckDB file, as it is found on disk. */
 export interface Origin {
+  /** With the tag of an export, since copying one over the file keeps the inode. */
   readonly inode: string
   /** The hash of its headers. */
   readonly head: string

@@ -1,10 +1,13 @@
 /** The history of a source, and where its DuckDB file stands. */
-import { mkdir, realpath, stat } from 'node:fs/promises'
+import { mkdir, realpath, rm, stat } from 'node:fs/promises'
 import * as z from 'zod'
+import { MeshError } from '../../../base/errors.ts'
 import { ignoreMissing } from '../../../base/files/atomic-write.ts'
 import { readJsonFile, writeJsonFile } from '../../../base/files/json-file.ts'
+import type { Log } from '../../../base/log.ts'
 import { DUCKDB_HEAD_BYTES } from '../core/blocks.ts'
 import type { History, Origin } from '../core/lineage.ts'
+import { exportTagOf } from '../export-tag.ts'
 import { hashOf, readRange, withFile } from '../hashes.ts'
 import { historyPathOf } from '../paths.ts'
 import { markSchema, stampSchema } from '../wire/messages.ts'
@@ -33,6 +36,25 @@ export function readHistory(folder: string): Promise<History | null> {
   })
 }
 
+/**
+ * Deletes a damaged history, so that the database is served as one that nobody has followed.
+ * Returns whether a history is left. @throws MeshError ERR_DATA_DIR_UNUSABLE if it cannot be read
+ */
+export async function checkHistory(database: string, folder: string, log: Log): Promise<boolean> {
+  try {
+    return (await readHistory(folder)) !== null
+  } catch (error) {
+    // With a cause the file could not be read, and may be sound.
+    if (!(error instanceof MeshError) || error.cause !== undefined) throw error
+    await rm(historyPathOf(folder), { force: true })
+    log.warn(
+      { database },
+      `${error.message} ${database} is served, but its followers now take it for another database. Run rdb db:follow ${database} --reset at each of them.`,
+    )
+    return false
+  }
+}
+
 /** @throws MeshError ERR_DATA_DIR_UNUSABLE */
 export async function writeHistory(folder: string, history: History): Promise<void> {
   await mkdir(folder, { recursive: true, mode: 0o700 })
@@ -45,7 +67,8 @@ export function originOf(inode: bigint, head: Buffer, logBytes: number): Origin 
     head.length < DUCKDB_HEAD_BYTES ? 0 : Number(BigInt.asUintN(52, head.readBigUInt64LE(offset))),
   )
   const mark = { checkpoints: Math.max(...numbers), logBytes }
-  return { inode: String(inode), head: hashOf(head), mark }
+  const tag = exportTagOf(head)
+  return { inode: tag === '' ? String(inode) : `${inode} ${tag}`, head: hashOf(head), mark }
 }
 
 /** Reads where a DuckDB file stands while no engine writes it. */

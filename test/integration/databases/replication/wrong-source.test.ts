@@ -1,7 +1,9 @@
 /** A source whose data do not come from the follower's never overwrites it by itself. */
 import { copyFile, mkdir, rename, rm, writeFile } from 'node:fs/promises'
 import { afterAll, beforeAll, expect, it, vi } from 'vitest'
+import { callControl } from '../../../../src/base/control/control-client.ts'
 import type { MeshNode } from '../../../../src/index.ts'
+import { collect } from '../../../support/collect.ts'
 import { ask, askLocal, CopyMesh, untilLocal } from '../../../support/copies.ts'
 import { prepareFile } from '../../engines/duckdb/fixtures.ts'
 
@@ -72,4 +74,28 @@ it('keeps its data from another database of that name', async () => {
   await untilLocal(follower, 'sales', READ, '1')
   await ask(follower, 'sales', 'UPDATE t SET n = 6')
   await untilLocal(follower, 'sales', READ, '6')
+})
+
+it('keeps the writes that came after the export from which its source is restored', async () => {
+  const request = { method: 'database-export', database: 'sales', path: mesh.at('export.duckdb') }
+  await collect(callControl({ dataDir: mesh.at('a') }, request))
+  await ask(source, 'sales', 'UPDATE t SET n = 7')
+  await untilLocal(follower, 'sales', READ, '7')
+  await mesh.stop('a')
+  await copyFile(mesh.at('export.duckdb'), mesh.at('sales.duckdb'))
+  await startSource()
+  // Without a log at that moment, the export is a true copy of the file.
+  await expectKept('sales', 'so this copy keeps what it has', '7')
+  await follower.follow('sales', { reset: true })
+  await untilLocal(follower, 'sales', READ, '6')
+})
+
+it('is told when the history of its source is damaged, which is served all the same', async () => {
+  await mesh.stop('a')
+  await writeFile(mesh.at('a', 'copies', 'sales', 'source.json'), '{"ident')
+  await startSource()
+  await ask(source, 'sales', 'UPDATE t SET n = 8')
+  await expectKept('sales', 'sales at a is another database', '6')
+  await follower.follow('sales', { reset: true })
+  await untilLocal(follower, 'sales', READ, '8')
 })
