@@ -359,7 +359,14 @@ export class Placement {
     request: QueryRequest,
     run: (request: QueryRequest) => Promise<QueryResponse>,
   ): Promise<QueryResponse> {
-    if (request.access === 'write' || request.visited.length > 0) return run(request)
+    if (request.access === 'write') return run(request)
+    // An entry node that has not heard of a handover takes this copy for the primary.
+    const isUnchecked =
+      hints.consistency === 'strong' &&
+      !isAfterWrite(request.after) &&
+      peerId === this.#deps.self.peerId &&
+      this.#engineOf(request.database)?.kind === 'duckdb'
+    if (request.visited.length > 0 && !isUnchecked) return run(request)
     const database = this.#deps.databases.get(request.database)
     const read = { database, peerId, consistency: database.consistencyOf(hints) }
     return withPosition(read, request, signal, run)
