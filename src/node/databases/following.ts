@@ -160,7 +160,7 @@ export class Following {
       })
     const afterClose = async (): Promise<void> => {
       // A handover may have come in between.
-      const isKept = !deletes || (!force && existsSync(standingPathOf(folder)))
+      const isKept = !deletes || (!force && (await hasPartInHandover(folder)))
       if (!isKept) await rm(folder, { recursive: true, force: true, maxRetries: 3 })
     }
     const done = (view: RegistryView): RegistryProgress => ({
@@ -193,7 +193,7 @@ export class Following {
     const database = databases.get(name)
     const part = replicaOf(database)?.part
     if (copy.isPrimary || part?.source !== undefined) return 'this copy is its primary'
-    if (existsSync(standingPathOf(copy.folder))) return 'it still has a part in a handover'
+    if (await hasPartInHandover(copy.folder)) return 'it still has a part in a handover'
     const { readHeldState } = await import('../../databases/replication/follower/held-state.ts')
     const held = await readHeldState(copy.folder).catch((error: unknown) => {
       if (error instanceof MeshError) return error
@@ -207,6 +207,25 @@ export class Following {
       return report?.state === 'primary' && report.system === held.stamp.identity
     })
     return hasSource ? null : 'its source is not up, so that this may be the only copy'
+  }
+}
+
+/** A former primary keeps its record. That is spent once the copy has a state of the next one. */
+async function hasPartInHandover(folder: string): Promise<boolean> {
+  if (!existsSync(standingPathOf(folder))) return false
+  const { readStanding } = await import('../../databases/replication/handover/standing.ts')
+  const { readHeldState } = await import('../../databases/replication/follower/held-state.ts')
+  try {
+    const standing = await readStanding(folder)
+    if (standing?.part !== 'follower' || standing.offer !== null) return true
+    const held = (await readHeldState(folder))?.stamp
+    const granted = standing.grant?.history
+    if (held === undefined || granted === undefined) return true
+    // Another identity means that an operator has reset the copy since.
+    return held.identity === granted.identity && held.epoch < granted.epoch
+  } catch (error) {
+    if (error instanceof MeshError) return true
+    throw error
   }
 }
 

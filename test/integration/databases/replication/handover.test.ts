@@ -156,4 +156,9 @@ describe('a handover', () => {
     expect(await readFile(mesh.at(aside), 'utf8')).toBe('mine')
     expect(existsSync(mesh.at('a', 'copies', 'sales', 'handover.json'))).toBe(false)
   })
+
+  it('lets a former primary stop following, once it has a state of the next one', async () => {
+    await vi.waitFor(() => nodes.c.unfollow('sales'), PATIENT)
+    expect(existsSync(mesh.at('c', 'copies', 'sales'))).toBe(false)
+  })
 })
