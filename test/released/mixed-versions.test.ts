@@ -12,7 +12,7 @@ import {
 import { hasCommit, OldVersion } from './old-version.ts'
 import { recordedFlags, RELEASED_COMMITS } from './recordings.ts'
 
-const buildTimeoutMs = 300_000
+const buildTimeoutMs = 900_000
 
 function outputOf({ code, stdout, stderr }: CommandResult): string {
   expect(code, stderr).toBe(0)

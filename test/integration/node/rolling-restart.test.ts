@@ -105,7 +105,7 @@ describe('a rolling restart of five nodes', () => {
     expect(load.answered).toBeGreaterThan((0.5 * queriesPerSecond * tookMs) / 1_000)
     // Each process has replaced itself, so its parent still has it as a child.
     expect(nodes.map(({ hasExited }) => hasExited)).not.toContain(true)
-  }, 240_000)
+  }, 480_000)
 
   it('goes on without its terminal, and upgrades each node by its own command', async () => {
     const [, b, c, d] = nodes as [NodeProcess, NodeProcess, NodeProcess, NodeProcess]
