@@ -170,7 +170,10 @@ export default defineConfig({
           exclude: [...long, ...releasedPure],
         },
       },
-      { extends: true, test: { name: 'long', include: long } },
+      {
+        extends: true,
+        test: { name: 'long', include: long, testTimeout: 180_000, hookTimeout: 180_000 },
+      },
     ],
   },
 })

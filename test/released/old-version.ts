@@ -1,6 +1,6 @@
 /** Builds a released version out of the git history, and starts its nodes beside those of today. */
 import { execFile, execFileSync, spawn } from 'node:child_process'
-import { copyFile, mkdir, mkdtemp, open, rm, symlink } from 'node:fs/promises'
+import { copyFile, mkdir, mkdtemp, open, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
@@ -38,7 +38,9 @@ export class OldVersion {
     const archive = join(folder, 'source.tar')
     await run('git', ['archive', '--output', archive, commit], { cwd: repository })
     await run('tar', ['-xf', archive, '-C', folder])
-    await symlink(join(repository, 'node_modules'), join(folder, 'node_modules'))
+    // With its own libraries, above all its own DuckDB.
+    const flags = ['--ignore-scripts', '--prefer-offline', '--no-audit', '--no-fund']
+    await run('npm', ['ci', ...flags], { cwd: folder })
     await run('npm', ['run', 'build'], { cwd: folder })
     return new OldVersion(folder, await environmentOf(version))
   }

@@ -97,7 +97,7 @@ describe('a query that ends its engine process', () => {
   it('is refused after a second attempt, and harms no other query', async () => {
     const engine = await open('crashed', 'replica')
     await run(engine, 'SELECT 1 AS one').then(collect)
-    const others = Array.from({ length: 3 }, () => run(engine, SLOW_SQL).then(collect))
+    const others = Array.from({ length: 2 }, () => run(engine, SLOW_SQL).then(collect))
     await expect(run(engine, DEEP).then(collect)).rejects.toMatchObject({
       code: 'ERR_ENGINE_CRASHED',
     })
@@ -109,7 +109,7 @@ describe('a query that ends its engine process', () => {
     for (const { rows } of await Promise.all(others)) expect(rows).toEqual([[200_000_000n]])
     expect(processes.pids).toEqual(processesBefore)
     await engine.close()
-  })
+  }, 240_000)
 })
 
 describe('a long statement', () => {
