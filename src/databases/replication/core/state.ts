@@ -2,7 +2,6 @@
  * A state of a database: its files as lists of block hashes, and a stamp that says where the state
  * stands in the history of the database. Folders and DuckDB files are copied alike.
  */
-import type { TableSettings } from '../../../engines/file-tables.ts'
 
 /** How far a DuckDB file has got, as its own bytes say. */
 export interface Mark {
@@ -38,7 +37,8 @@ export interface Description {
   readonly kind: 'duckdb' | 'folder' | 'file'
   /** The name of the file or folder. Names of tables and catalogues depend on it. */
   readonly root: string
-  readonly tables: Readonly<Record<string, TableSettings>>
+  /** The settings of tables, which only the engine reads. */
+  readonly tables: Readonly<Record<string, object>>
   readonly strict: boolean
   /** The source's version of DuckDB. */
   readonly duckdb: string
