@@ -184,7 +184,8 @@ function chooseDelimiter(
   const isValidColumn = readings.every(
     ({ dialect, width, faults }) => dialect.delimiter !== own || (width === 1 && faults === 0),
   )
-  if (delimiter === own || !isValidColumn || isTable(best)) return { best, isOpen: false }
+  if (delimiter === own || !isValidColumn || isTable(best))
+    return { best, isOpen: isTsv && !text.includes(own) }
   const rows = best.records.slice(1)
   const isDivided = best.width > 1 && rows.every(({ cells }) => cells.length === best.width)
   return { best: single(), isOpen: isDivided && rows.length >= DIVIDED_LINES_MIN }

@@ -2,6 +2,8 @@
  * Lets DuckDB read a long text in place, which is several times faster than a clean copy. That is
  * right only where DuckDB either refuses the text or finds the same rows as `TableRows` would.
  */
+import duckdb from '@duckdb/node-bindings'
+import { strings } from '../../duckdb/raw-database.ts'
 import type { TableSettings } from '../../file-tables.ts'
 import { csvSource } from './csv-reader.ts'
 import type { TextLayout } from './layout.ts'
@@ -56,4 +58,21 @@ export function hasAllRows(rows: number, census: LineCensus, layout: TextLayout)
   if (layout.hasLongRows) return rows > 0 && rows < lines
   const blanks = layout.width === 1 ? 0 : census.blankLines - layout.blankLinesAbove
   return rows === lines - blanks
+}
+
+/**
+ * Whether a line has one cell too many, which DuckDB drops in silence if it is empty. More lines
+ * then end with a delimiter than rows end with a null.
+ */
+export async function hasDroppedCells(
+  connection: duckdb.Connection,
+  source: string,
+  { lastBytes }: LineCensus,
+  { dialect, width }: TextLayout,
+): Promise<boolean> {
+  const lines = lastBytes[dialect.delimiter.charCodeAt(0)] ?? 0
+  if (lines === 0) return false
+  const sql = `SELECT count(*) FROM ${source} WHERE c${width - 1} IS NULL`
+  const [[rows] = []] = await strings(await duckdb.query(connection, sql))
+  return Number(rows) < lines
 }

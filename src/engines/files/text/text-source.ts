@@ -6,7 +6,7 @@ import { readFailure } from '../../duckdb/sql-error.ts'
 import { writeCleanCopy } from './clean-copy.ts'
 import type { ColumnEvidence } from '../columns/column-evidence.ts'
 import { cellNames } from './csv-reader.ts'
-import { directSource, hasAllRows } from './direct-read.ts'
+import { directSource, hasAllRows, hasDroppedCells } from './direct-read.ts'
 import { findEvidence, scanColumns } from '../columns/find-evidence.ts'
 import type { TextLayout } from './layout.ts'
 import { LineNotices } from './line-notices.ts'
@@ -99,6 +99,7 @@ async function readDirectly(
   try {
     const { evidence, rows } = await scanColumns(connection, sql, cells, cellFormats(settings))
     if (!hasAllRows(rows, census, layout)) return null
+    if (await hasDroppedCells(connection, sql, census, layout)) return null
     if (await hasStrayCells(connection, sql, layout.header, evidence)) return null
     const lines = new LineNotices()
     return { sql, layout, evidence, lines, canResume: true }

@@ -176,6 +176,8 @@ export class LineCensus {
   hasBackslashes = false
   /** Whether the lines end with carriage returns alone, as on old Macs. */
   hasOnlyReturns = false
+  /** The number of lines that end with each byte. */
+  readonly lastBytes = new Uint32Array(256)
   #lineBytes = 0
 
   /** The number of lines, including a last one without a line end. */
@@ -188,6 +190,8 @@ export class LineCensus {
     for (let end = bytes.indexOf(LINE_FEED); end !== -1; end = bytes.indexOf(LINE_FEED, start)) {
       const length = this.#lineBytes + end - start
       if (length === 0 || (length === 1 && bytes[end - 1] === CARRIAGE_RETURN)) this.blankLines++
+      const last = bytes[bytes[end - 1] === CARRIAGE_RETURN ? end - 2 : end - 1] ?? 0
+      this.lastBytes[last] = (this.lastBytes[last] ?? 0) + 1
       this.lineEnds++
       this.#lineBytes = 0
       start = end + 1

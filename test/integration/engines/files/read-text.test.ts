@@ -113,3 +113,12 @@ describe('readTextFiles', () => {
     await expect(reader.read([file])).rejects.toThrow('gone.csv: the file is gone.')
   })
 })
+
+it('names a line of a long file whose surplus cell is empty', async () => {
+  const reader = await TextReader.open()
+  const half = 'one,two,three\nfour,five,\n'.repeat(20_000)
+  const file = await reader.put('a.csv', `a,b,c\n${half}six, and,seven,\n${half}`)
+  const { table } = await reader.read([file])
+  await reader.close()
+  expect(table.notices).toMatchObject([{ line: 40_002, isDoubt: true }])
+})
