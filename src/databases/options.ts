@@ -37,7 +37,10 @@ export interface DatabaseOptions {
   readonly memoryBytes: number | null
   /** Null: the node's strategy. */
   readonly strategy: StrategyName | null
-  /** What reads through this node must see, unless they ask for something else. Absent: `node`. */
+  /**
+   * The writes that reads through this node must see, unless they ask for something else. Absent:
+   * `node`.
+   */
   readonly consistency?: Consistency
   /** Settings for the tables of data files, by table name. */
   readonly tables: Readonly<Record<string, TableSettings>>

@@ -8,7 +8,7 @@ import { sqlIdentifier } from '../../sql/quoting.ts'
 import { batchInsert } from '../../sql/row-batch.ts'
 import type { LoadedColumn } from './exact-casts.ts'
 
-/** What to do with a table that exists. A missing one is always created. */
+/** The treatment of a table that exists. A missing one is always created. */
 export type ImportMode = 'create' | 'append' | 'replace'
 
 export interface Target {

@@ -1,4 +1,4 @@
-/** What the folders under `copies/` hold, for commands that work whether the node runs or not. */
+/** Describes the folders under `copies/`, for commands that work whether the node runs or not. */
 import { existsSync, readdirSync } from 'node:fs'
 import { readdir } from 'node:fs/promises'
 import { join } from 'node:path'

@@ -11,7 +11,7 @@ import type { Stamp } from './core/state.ts'
 import type { Follower } from './follower/follower.ts'
 import type { Source } from './source/source.ts'
 
-/** What a copy does in replication. A plain copy has neither. */
+/** The part of a copy in replication. A plain copy has neither. */
 export type Part =
   | { readonly source: Source; readonly follower?: undefined }
   | { readonly source?: undefined; readonly follower: Follower }

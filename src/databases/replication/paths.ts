@@ -1,4 +1,4 @@
-/** Where replication keeps its files in the data folder (docs/DATA-FOLDER.md). */
+/** The paths of replication's files in the data folder (docs/DATA-FOLDER.md). */
 import { join } from 'node:path'
 
 export const COPIES_FOLDER = 'copies'

@@ -54,7 +54,7 @@ export interface StateAnswer {
 
 export interface BlockQuestion extends BlockPlace {
   readonly hash: string
-  /** Of the state that needs the block. */
+  /** The sequence number of the state that needs the block. */
   readonly sequence: number
   /** The answer may wait while this copy fetches the block itself. */
   readonly mayWait: boolean

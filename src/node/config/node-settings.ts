@@ -39,7 +39,10 @@ export interface DatabaseSettings {
   /** Memory of its engine, such as `1GB`. */
   readonly memory?: string
   readonly strategy?: StrategyChoice
-  /** What reads through this node must see, unless they ask for something else. Default `node`. */
+  /**
+   * The writes that reads through this node must see, unless they ask for something else. Default
+   * `node`.
+   */
   readonly consistency?: 'strong' | 'node' | 'eventual'
   /** Settings for the tables of data files, by table name. */
   readonly tables?: Readonly<Record<string, TableSettings>>

@@ -20,7 +20,7 @@ export interface EndedRun {
   readonly run: string
   /** No state of the run has a higher sequence number. */
   readonly sequence: number
-  /** Where the file stood when the next run began; null if that run has another file. */
+  /** The file's mark when the next run began; null if that run has another file. */
   readonly mark: Mark | null
 }
 

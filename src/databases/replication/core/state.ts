@@ -31,7 +31,7 @@ export interface FileEntry {
 /** By path from the folder that holds `Description.root`, with `/` between its names. */
 export type Files = ReadonlyMap<string, FileEntry>
 
-/** What a follower needs to know, apart from the files, to answer as the source does. */
+/** The facts that a follower needs, apart from the files, to answer as the source does. */
 export interface Description {
   /** `file` is a single data file. */
   readonly kind: 'duckdb' | 'folder' | 'file'

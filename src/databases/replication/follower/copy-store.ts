@@ -59,7 +59,7 @@ export class CopyStore {
   /** Names of the slots that an earlier run has left. */
   #left: string[] = []
   #lastName = 0
-  /** Where the link leads. */
+  /** The target of the link. */
   #target = ''
   /** The state that was served when damage was found, until mending it was tried. */
   #damaged: Served | null = null

@@ -45,7 +45,7 @@ export class Slot {
   #looks = new Map<string, string>()
   /** The file that is being appended to. */
   #growing: string | null = null
-  /** Where each hash is found. Made when first needed, and dropped when the slot changes. */
+  /** The place of each hash. Made when first needed, and dropped when the slot changes. */
   #places: Map<string, BlockPlace> | null = null
 
   constructor(path: string, layout: Layout) {

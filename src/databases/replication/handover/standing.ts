@@ -14,7 +14,7 @@ const offerSchema = z.object({
   /** The last state of the giver. */
   stamp: stampSchema,
   description: descriptionSchema,
-  /** Of the synced file. */
+  /** Belongs to the synced file. */
   digest: z.string(),
   inode: z.string(),
 })

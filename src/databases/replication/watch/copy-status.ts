@@ -1,4 +1,4 @@
-/** What operators see of a source or a follower. */
+/** The status of a source or a follower, for operators. */
 import type { Database } from '../../database.ts'
 import type { ReplicationView } from '../../views.ts'
 import { bytesOf } from '../core/state.ts'

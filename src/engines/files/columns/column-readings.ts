@@ -14,7 +14,7 @@ export interface Reading {
   readonly isGuess: boolean
 }
 
-/** What the table knows beyond the cells of the column. */
+/** Facts from the rest of the table that help to type a column. */
 export interface ReadingHints {
   readonly settings: TableSettings
   /** The decimal sign that other columns reveal, or else the usual one for such files. */

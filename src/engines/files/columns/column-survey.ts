@@ -15,7 +15,7 @@ const FIGURE = padded(
 const IS_FIGURE = new RegExp(`^(?:${FIGURE})$`)
 const WORD_LENGTH_MAX = 80
 
-/** What SQL makes of a cell. */
+/** The SQL that converts a cell. */
 export const CellKind = { mark: 0, figure: 1, word: 2, news: 3 } as const
 
 /** The totals of the cells that SQL has recognised. */

@@ -31,7 +31,7 @@ export interface TextLayout {
   /** Whether a space follows each delimiter. */
   readonly isSpaced: boolean
   readonly formats: RowFormats
-  /** What was left out above the rows, and what was assumed. */
+  /** The lines that were left out above the rows, and the assumptions. */
   readonly findings: readonly LineFinding[]
 }
 

@@ -22,7 +22,7 @@ export interface Cell {
   /** From 0. */
   readonly column: number
   readonly kind: CellKind
-  /** As DuckDB casts it to the type of its kind. Empty for errors and formulas. */
+  /** The value in a form that DuckDB can cast. Empty for errors and formulas. */
   readonly text: string
 }
 

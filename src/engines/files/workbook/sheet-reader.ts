@@ -3,7 +3,7 @@ import { type Cell, type CellValue, ERROR, isoValue, numberValue, type SheetRow 
 import type { NumberMeaning } from './number-formats.ts'
 import { type Attributes, RichText, unescapeText, type XmlReader } from './xml-parts.ts'
 
-/** What all sheets of a workbook share. */
+/** The parts that all sheets of a workbook share. */
 export interface SharedParts {
   readonly strings: readonly string[]
   /** By the index of a cell's style. */
