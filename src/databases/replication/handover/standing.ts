@@ -14,7 +14,7 @@ const offerSchema = z.object({
   /** The last state of the giver. */
   stamp: stampSchema,
   description: descriptionSchema,
-  /** Belongs to the synced file. */
+  /** The digest of the synced file. */
   digest: z.string(),
   inode: z.string(),
 })
