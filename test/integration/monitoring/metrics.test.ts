@@ -3,7 +3,7 @@ import { spawnSync } from 'node:child_process'
 import { mkdtemp, readFile, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { afterAll, beforeAll, expect, it, vi } from 'vitest'
+import { afterAll, beforeAll, expect, it } from 'vitest'
 import {
   createNode,
   createRowsResult,
@@ -125,15 +125,13 @@ it('counts bytes of datagrams, connections and direct streams in both directions
 })
 
 it('shows separate libp2p figures for two nodes in one process', async () => {
-  const connections = (node: typeof entry, kind: string) =>
-    figure(node, `libp2p_connection_manager_connections{kind="${kind}"}`)
-  // Either may have dialled first.
-  await vi.waitFor(async () => {
-    const dialled = [await connections(entry, 'outbound'), await connections(server, 'outbound')]
-    const accepted = [await connections(server, 'inbound'), await connections(entry, 'inbound')]
-    expect(dialled).toContain(1)
-    expect(accepted).toEqual(dialled)
-  }, 20_000)
+  for (const node of [entry, server]) {
+    const [, port] = /\/tcp\/(\d+)/.exec(node.tcpMultiaddrs[0] ?? '') ?? []
+    const lines = (await textOf(node)).split('\n')
+    expect(lines.filter((line) => line.startsWith('libp2p_tcp_listener_status_info'))).toEqual([
+      `libp2p_tcp_listener_status_info{address="127.0.0.1:${port}"} 1`,
+    ])
+  }
 })
 
 it('includes metrics of the program on its own node only', async () => {
