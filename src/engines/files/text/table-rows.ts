@@ -132,7 +132,7 @@ export class TableRows {
         return this.#note(isShort ? 'line-left-out' : 'long-line-left-out', record)
       this.#note(isShort ? 'line-too-short' : 'line-too-long', record)
     }
-    if (record.quotes === 'stray') this.#note('stray-quote', record)
+    if (record.quotes === 'stray' && !hasOnlyQuotedWords(record)) this.#note('stray-quote', record)
     else if (record.lastLine > record.line && this.#holdsRows(record))
       this.#note('rows-in-cell', record)
     else if (isUndivided && record.quotes === 'none' && cells[0]?.includes(',') === true)
@@ -279,4 +279,12 @@ export class TableRows {
   #note(kind: LineKind, { line, lastLine }: TextRecord): void {
     this.#lines.add(kind, line, lastLine)
   }
+}
+
+/**
+ * Whether all quotes are those of cells such as `"Big" Joe`, which are kept as they are written.
+ */
+function hasOnlyQuotedWords({ cells }: TextRecord): boolean {
+  const quoted = cells.filter((cell) => cell.includes('"'))
+  return quoted.length > 0 && quoted.every((cell) => /^"[^"]+" [^"]+$/.test(cell))
 }

@@ -100,7 +100,7 @@ export const TEXT_SAMPLES: readonly TextSample[] = [
     text: 'id,name\n1,"Big" Joe\n2,5" pipe\n3,"4 inch\n4,"x"\n',
     columns: 'id BIGINT, name VARCHAR',
     rows: ['1|"Big" Joe', '2|5" pipe', '3|"4 inch', '4|x'],
-    notices: ['stray-quote 2', 'stray-quote 4'],
+    notices: ['stray-quote 4'],
   },
   {
     of: 'missing last cells',
