@@ -185,7 +185,7 @@ export interface RouteHints {
   readonly labels: readonly string[] | null
   /** Maximum lag behind the primary. A copy with an unknown lag is too stale. */
   readonly maxStalenessMs: number | null
-  /** What a read must see. Null to use the consistency of the database. */
+  /** The commits that a read must see. Null to use the consistency of the database. */
   readonly consistency: Consistency | null
   /** Strategy to use instead of the database's. */
   readonly strategy: string | null

@@ -8,7 +8,7 @@ export type Credential = 'user' | 'token' | 'peer'
 export interface ClientRights {
   /** Name of the credentials, for the query log and refusals. */
   readonly client: string
-  /** What has proved the name; absent for a PostgreSQL client that needed no password. */
+  /** The credential that proved the name; absent for a PostgreSQL client without a password. */
   readonly credential?: Credential
   /** Name that the program gives itself, for the query log. */
   readonly application?: string

@@ -86,7 +86,7 @@ function moreWarnings(table: string | null, count: number): QueryWarning {
   }
 }
 
-/** Also completes the warnings of custom engines, which JavaScript does not check. */
+/** Bounds warnings, and completes those of custom engines, which JavaScript does not check. */
 function shortened(warning: QueryWarning): QueryWarning {
   const { table, kind, message, nextStep, file, line, column, count } = warning
   return {

@@ -75,7 +75,7 @@ export class ServedFile implements DuckDbEngine {
     return this.#refusal
   }
 
-  /** Also calls back when another instance serves the path, whose data may differ. */
+  /** Calls back when the readiness changes, and when another instance serves the path. */
   onChange(listener: () => void): () => void {
     this.#listeners.add(listener)
     return () => this.#listeners.delete(listener)

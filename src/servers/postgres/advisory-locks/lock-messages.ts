@@ -16,7 +16,7 @@ const UNSENT_BYTES_MAX = 8 << 20
 
 export type LockStep =
   | { readonly ask: 'lock' | 'try'; readonly database: string; readonly lock: Lock }
-  /** Also ends a wait for these locks. Null means all. */
+  /** The locks to release, or to stop waiting for. Null means all. */
   | { readonly ask: 'unlock'; readonly locks: readonly Lock[] | null }
   /** Asks whether the session still has locks. */
   | { readonly ask: 'check' }

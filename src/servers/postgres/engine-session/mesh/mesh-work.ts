@@ -374,7 +374,7 @@ export class MeshWork {
     for (const cursor of this.#cursors.values()) await cursor.hold?.()
   }
 
-  /** Where copies follow one another, the session reads its own writes at any consistency. */
+  /** A session reads its own writes at any consistency if the database has followers. */
   readonly #send: SendRequest = (request, signal) => {
     const { inspection, rights } = this.#deps
     const { isReplicated } = inspection.postgresServers.ownerOf(request.database)
