@@ -101,6 +101,7 @@ export class ServerWatch {
   #client: WatchClient | null = null
   #timer: NodeJS.Timeout | null = null
   #polling: Promise<void> | null = null
+  #loggingIn: Promise<unknown> | null = null
   #asking: Promise<unknown> = Promise.resolve()
   /** Start of the quick polling; null while there is no reason for it. */
   #quickSinceMs: number | null = null
@@ -156,6 +157,23 @@ export class ServerWatch {
     return (this.#polling ??= this.#poll().finally(() => {
       this.#polling = null
     }))
+  }
+
+  /** Returns the error of a new login, or null. Concurrent calls share one. */
+  tryLogin(): Promise<unknown> {
+    const logIn = async (): Promise<null> => {
+      const client = this.#deps.createClient()
+      // The server may end the connection before this side does.
+      client.on('error', () => undefined)
+      await client.connect()
+      await client.end()
+      return null
+    }
+    return (this.#loggingIn ??= logIn()
+      .catch((error: unknown) => error)
+      .finally(() => {
+        this.#loggingIn = null
+      }))
   }
 
   async #poll(): Promise<void> {

@@ -10,7 +10,7 @@ const LIMIT_QUERY = `SELECT current_setting('max_connections')::int - current_se
 /** Logins share an answer about the limit for this long, so that they cannot flood the watch. */
 const LIMIT_VALID_MS = 1_000
 
-type Watch = Pick<ServerWatch, 'state' | 'cause' | 'poll' | 'query'>
+type Watch = Pick<ServerWatch, 'state' | 'cause' | 'poll' | 'query' | 'tryLogin'>
 
 export class ServerLife {
   readonly #watch: () => Watch
@@ -43,7 +43,7 @@ export class ServerLife {
   /** Whether the server does not answer. One that refuses a login still serves its sessions. */
   get isSilent(): boolean {
     const { state, cause } = this.#watch()
-    return !state.ready && !(cause instanceof Error && 'severity' in cause)
+    return !state.ready && !isFromServer(cause)
   }
 
   /**
@@ -52,10 +52,21 @@ export class ServerLife {
    */
   async hasStopped(run: unknown): Promise<boolean> {
     const watch = this.#watch()
+    // A server that shuts down ends its sessions one after another, so the watch's own may still
+    // answer. But it takes no login once it has begun.
+    const refusal = await watch.tryLogin()
+    await watch.poll()
+    if (refusal !== null && isStopping(refusal)) return true
     // The first poll may have begun earlier, or may find that its own connection was terminated.
     await watch.poll()
-    await watch.poll()
-    if (watch.state.ready) return this.run !== run
-    return this.isSilent || codeOf(watch.cause) === CANNOT_CONNECT_NOW
+    return watch.state.ready ? this.run !== run : isStopping(watch.cause)
   }
+}
+
+function isFromServer(error: unknown): boolean {
+  return error instanceof Error && 'severity' in error
+}
+
+function isStopping(error: unknown): boolean {
+  return !isFromServer(error) || codeOf(error) === CANNOT_CONNECT_NOW
 }

@@ -23,6 +23,7 @@ function open(connectionsMax: number) {
   const watch = {
     state: { ready: true, role: 'primary', report: null } as ServerState,
     cause: null as unknown,
+    tryLogin: () => Promise.resolve<unknown>(null),
     poll: () => Promise.resolve(),
     query: () => Promise.resolve([['100', null]]),
   }
@@ -92,6 +93,22 @@ describe('when the watch loses the server', () => {
     Object.assign(watch, { state: { ...watch.state, ready }, cause })
     vi.advanceTimersByTime(3_000)
     expect(receiver.losses).toEqual(losses)
+    links.close()
+  })
+})
+
+describe('when the server ends a session', () => {
+  const said = (code: string) => Object.assign(new Error(code), { severity: 'FATAL', code })
+
+  it.each([
+    ['it has stopped if it is shutting down, although the watch is answered', said('57P03'), true],
+    ['or if its port is closed', new Error('ECONNREFUSED'), true],
+    ['it runs on if it takes a login', null, false],
+    ['or is only full', said('53300'), false],
+  ])('%s', async (_, refusal, hasStopped) => {
+    const { links, watch } = open(3)
+    watch.tryLogin = () => Promise.resolve(refusal)
+    expect(await new ServerLife(() => watch).hasStopped(undefined)).toBe(hasStopped)
     links.close()
   })
 })
