@@ -245,6 +245,12 @@ export class Database {
     return this.#offerAt(peerId)?.role === 'primary' && !this.#writer.isRefused(peerId)
   }
 
+  /** Whether the copy at a node is the primary of a followed DuckDB database. */
+  isSourceAt(peerId: string): boolean {
+    const offer = peerId === this.#deps.self.peerId ? this.offer : this.#offerAt(peerId)
+    return offer !== null && partOf(offer) === 'source' && this.isPrimaryAt(peerId)
+  }
+
   /** Returns the position that a read at a node requires; null if a server must be asked. */
   knownRequiredAt(peerId: string, consistency: Consistency): string | null {
     if (!this.isReplicated || this.isPrimaryAt(peerId)) return ''

@@ -22,6 +22,8 @@ import { didYouMean } from '../base/options/suggestion.ts'
 import { tables, unknownTableSettings } from '../engines/files/table-options.ts'
 import { maskPasswords, writeSize } from '../base/options/values.ts'
 import type { FollowSettings } from './replication/types.ts'
+import type { Policy } from './replication/takeover/core/record.ts'
+import { policyOf, TAKEOVER_FORMS, takeoverProblem } from './replication/takeover/options.ts'
 import { isMapping } from '../base/json-fields.ts'
 
 export interface DatabaseOptions {
@@ -30,6 +32,8 @@ export interface DatabaseOptions {
   readonly path: string
   /** Present if the node keeps a copy of another's files. `path` is then empty. */
   readonly follow?: FollowSettings
+  /** Present if a follower takes over from this primary, or has its writes before they count. */
+  readonly takeover?: Policy
   /** Always `replica` for PostgreSQL, whose server knows its role. */
   readonly role: 'primary' | 'replica'
   /** Null leaves the number of threads to the engine. */
@@ -82,6 +86,7 @@ const settingForms = {
   bandwidth: inRange({ unit: 'bytes', min: 10_000, max: 1e12 }),
   keep: inRange({ unit: 'ms', min: 1000, max: 366 * 86_400_000 }),
   keepSize: inRange({ unit: 'bytes', min: 1_000_000, max: 1e15 }),
+  ...TAKEOVER_FORMS,
   threads: inRange({ unit: 'count', min: 1, max: 256 }),
   memory: inRange({ unit: 'bytes', min: 16_000_000, max: 16_000_000_000_000 }),
   strategy: choice(STRATEGY_NAMES),
@@ -96,7 +101,7 @@ const settingForms = {
 export const DATABASE_SETTINGS = Object.keys(settingForms)
 
 const oneLine =
-  'name=path[,role=primary|replica][,threads=2][,memory=1GB][,strategy=nearest][,consistency=strong|node|eventual][,serveStale=10m][,strict=true][,cpuThreshold=70][,memoryThreshold=85][,overloadLeaveMargin=5][,overloadDwell=10s][,slowAfter=5s][,slowRows=1000000]'
+  'name=path[,role=primary|replica][,failover=auto][,sync=1][,withoutFollower=continue|block][,threads=2][,memory=1GB][,strategy=nearest][,consistency=strong|node|eventual][,serveStale=10m][,strict=true][,cpuThreshold=70][,memoryThreshold=85][,overloadLeaveMargin=5][,overloadDwell=10s][,slowAfter=5s][,slowRows=1000000]'
 
 const database: Form<DatabaseOptions> = {
   placeholder: 'name=path',
@@ -189,6 +194,7 @@ function readDatabase(
     slowAfter,
     slowRows,
   } = values
+  const takeover = policyOf(values)
   const options: DatabaseOptions = {
     name: String(name),
     path: location,
@@ -200,6 +206,7 @@ function readDatabase(
         }),
       },
     }),
+    ...(takeover !== null && { takeover }),
     role: role ?? 'replica',
     threads: threads ?? null,
     memoryBytes: memory ?? null,
@@ -217,7 +224,7 @@ function readDatabase(
   const serverOwned = ['role', 'threads', 'memory', 'serveStale', 'strict', 'tables'].filter(
     (key) => key in values,
   )
-  const misplaced = followProblem(values)
+  const misplaced = followProblem(values) ?? takeoverProblem(values, isUrl(location))
   const problem = !databaseNameForm.test(options.name)
     ? `is ${JSON.stringify(name)}; it takes a database name: a letter or underscore, then up to 62 letters, digits, underscores and hyphens`
     : (given['path'] ?? '') === '' && (values.follow ?? given['follow'] ?? false) === false

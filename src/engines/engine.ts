@@ -147,6 +147,11 @@ export interface QueryEngine {
    */
   readonly currentPosition?: (() => Promise<string | null>) | undefined
   /**
+   * Whether this copy is still the primary, and no takeover can lose what a read here has seen so
+   * far. Absent where the mesh never takes the writes from a primary.
+   */
+  readonly confirmRead?: ((signal: AbortSignal) => Promise<boolean>) | undefined
+  /**
    * Classifies a statement with the engine's own parser. When in doubt, it is a write.
    * @throws MeshError ERR_SQL when the text does not parse or has more than one statement
    */

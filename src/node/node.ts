@@ -22,6 +22,7 @@ import { openLatency } from '../mesh/latency/open-latency.ts'
 import { MemberViews } from '../mesh/member-views.ts'
 import { openDatabases } from '../databases/open-databases.ts'
 import { openReplication } from '../databases/replication/open-replication.ts'
+import { openTakeover } from '../databases/replication/takeover/open-takeover.ts'
 import { openCopyWatch } from '../databases/replication/watch/open-watch.ts'
 import { DatabaseViews } from '../databases/database-views.ts'
 import { openRouting } from '../queries/routing/open-routing.ts'
@@ -84,6 +85,8 @@ export async function startNode(given: NodeOptions, deps: StartDeps): Promise<In
     closers.keep('coordination', coordination)
     const databases = closers.keep('databases', await openDatabases({ ...mesh, engines }))
     const replication = closers.keep('replication', await openReplication({ ...mesh, databases }))
+    const takeover = await openTakeover({ ...mesh, databases, coordination })
+    closers.keep('takeover', takeover)
     const copyWatch = await openCopyWatch({ ...mesh, databases, replication })
     closers.keep('watch of copies', copyWatch)
     const databaseViews = new DatabaseViews({ ...mesh, databases })
@@ -100,6 +103,7 @@ export async function startNode(given: NodeOptions, deps: StartDeps): Promise<In
     await users.start(coordination.agreement)
     await messages.start()
     await coordination.start()
+    takeover.start()
     const planes = { ...routed, replication, messages, users, coordination, queries, serverLinks }
     const restarts = closers.keep('restarts', await openRestarts({ ...planes, identity, origin }))
     const own = { ...start, restarts, close: closers.close }

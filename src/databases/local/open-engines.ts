@@ -101,7 +101,7 @@ async function openDatabase(
   deps: EnginesDeps,
   processes: EngineProcesses,
 ): Promise<QueryEngine> {
-  const { name, path, role, tables, strict = false, follow } = database
+  const { name, path, role, tables, strict = false, follow, takeover } = database
   const { dataDir, log, clock } = deps
   if (isUrl(path)) {
     // The library is large, so load it only when a database needs it.
@@ -121,7 +121,7 @@ async function openDatabase(
     clock,
     log,
   }
-  const replica = await Replica.open({ path, role, tables, strict, follow }, replicaDeps)
+  const replica = await Replica.open({ path, role, tables, strict, follow, takeover }, replicaDeps)
   return new ReplicatedEngine(replica, processes.classifier)
 }
 

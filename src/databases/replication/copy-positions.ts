@@ -10,11 +10,12 @@ import { readPosition, writePosition } from '../../query-protocol/core/position.
 import type { Stamp } from './core/state.ts'
 import type { Follower } from './follower/follower.ts'
 import type { Source } from './source/source.ts'
+import type { Tenure } from './takeover/tenure.ts'
 
-/** The part of a copy in replication. A plain copy has neither. */
+/** The part of a copy in replication. A source has a tenure if it may be taken over. */
 export type Part =
-  | { readonly source: Source; readonly follower?: undefined }
-  | { readonly source?: undefined; readonly follower: Follower }
+  | { readonly source: Source; readonly tenure: Tenure | null; readonly follower?: undefined }
+  | { readonly source?: undefined; readonly tenure?: undefined; readonly follower: Follower }
 
 /** After this time, running the read at the primary is faster than waiting for the state. */
 const STATE_WAIT_MS = 250
@@ -33,19 +34,20 @@ export class CopyPositions implements FailoverServer {
 
   /** Why the mesh does not use this source; null if it does, and for a follower. */
   get refusal(): string | null {
-    return this.#part().source === undefined ? null : this.#refusal
+    const { source, tenure } = this.#part()
+    return source === undefined ? null : (tenure?.hold ?? this.#refusal)
   }
 
   report(): ServerReport | null {
-    const { source, follower } = this.#part()
+    const { source, tenure, follower } = this.#part()
     const stamp = source === undefined ? follower.served : source.history
-    if (stamp === null) return null
+    if (stamp === null || (tenure?.hold ?? null) !== null) return null
     const state = source === undefined ? 'standby' : 'primary'
     return { state, system: stamp.identity, timeline: stamp.epoch, startedUs: this.#startedUs }
   }
 
   isOrphaned(): boolean {
-    return this.#part().follower?.isOrphaned ?? this.#refusal !== null
+    return this.#part().follower?.isOrphaned ?? this.refusal !== null
   }
 
   stalenessMs(): number | null {
@@ -56,7 +58,7 @@ export class CopyPositions implements FailoverServer {
   lagMs(): number | null {
     const { follower } = this.#part()
     if (follower !== undefined) return follower.lagMs
-    return this.#refusal === null ? 0 : null
+    return this.refusal === null ? 0 : null
   }
 
   async position(): Promise<string | null> {
@@ -72,8 +74,9 @@ export class CopyPositions implements FailoverServer {
 
   /** The position that covers all that a read here would see now. */
   async current(): Promise<string | null> {
-    const { source, follower } = this.#part()
+    const { source, tenure, follower } = this.#part()
     const stamp = source === undefined ? follower.shown : await source.settledPosition()
+    if ((await tenure?.confirmRead()) === false) return null
     return stamp === null ? null : positionText(stamp)
   }
 
@@ -81,10 +84,10 @@ export class CopyPositions implements FailoverServer {
   async untilReached(text: string, signal: AbortSignal): Promise<string> {
     const { source, follower } = this.#part()
     const wanted = readPosition(text)
-    if (source !== undefined && this.#refusal === null)
+    if (source !== undefined && this.refusal === null)
       return wanted?.system === source.history.identity ? text : positionText(source.position())
     const isReached = (): boolean => {
-      const served = follower?.isRefusing === false ? follower.served : null
+      const served = follower?.isAstray === false ? follower.served : null
       if (served === null || wanted?.system !== served.identity) return false
       return served.epoch >= wanted.timeline && served.sequence >= wanted.lsn
     }

@@ -47,3 +47,11 @@ export function refusalError(refusal: Refusal, database: string, source: string)
     `Put the right data back at ${source}. To accept it as it is and discard this copy's data, run rdb db:follow ${database} --reset on the follower's node; rdb db:export saves that data first.`,
   )
 }
+
+export function unwritableError(database: string): MeshError {
+  return new MeshError(
+    'ERR_OPTION_INVALID',
+    `${database} consists of data files, which take no writes, so there are none to take over`,
+    { nextStep: 'Remove the settings failover and sync. Its followers serve reads without them.' },
+  )
+}

@@ -1,6 +1,6 @@
 /** Hashes of blocks, of files and of whole states. */
 import { createHash, hash } from 'node:crypto'
-import { read, readSync } from 'node:fs'
+import { closeSync, openSync, read, readSync } from 'node:fs'
 import { type FileHandle, open } from 'node:fs/promises'
 import { promisify } from 'node:util'
 import { ignoreMissing } from '../../base/files/atomic-write.ts'
@@ -71,6 +71,25 @@ export async function withFile<T>(
     return await work(file)
   } finally {
     await file.close()
+  }
+}
+
+/** Small calls are synchronous: threads would take more CPU than the commit that is captured. */
+export async function withOpen<T>(path: string, work: (file: OpenFile) => Promise<T>): Promise<T> {
+  const fd = openSync(path, 'r')
+  try {
+    return await work({ fd })
+  } finally {
+    closeSync(fd)
+  }
+}
+
+export function openIfThere(path: string): OpenFile | undefined {
+  try {
+    return { fd: openSync(path, 'r') }
+  } catch (error) {
+    ignoreMissing(error)
+    return undefined
   }
 }
 

@@ -26,3 +26,21 @@ export function primaryFolderOf(folder: string): string {
 export function lentPathOf(folder: string): string {
   return join(folder, 'lent')
 }
+
+/** The file exists once the copy has been asked to be synchronous. */
+export function tailPathOf(folder: string): string {
+  return join(folder, 'synced.log')
+}
+
+/** Holds the states with commits that a takeover has left behind. */
+export function unmergedFolderOf(folder: string): string {
+  return join(folder, 'unmerged')
+}
+
+/** DuckDB names a catalogue after the start of its file's name, so that stays. */
+export function unmergedNameOf(
+  root: string,
+  { identity, epoch }: { readonly identity: string; readonly epoch: number },
+): string {
+  return `${root.split('.')[0] ?? ''}.${identity.slice(-6)}-epoch-${epoch}.duckdb`
+}

@@ -6,6 +6,7 @@
 import { existsSync } from 'node:fs'
 import { realpath } from 'node:fs/promises'
 import { basename, join } from 'node:path'
+import { background } from '../../base/background.ts'
 import { errorMessage, type MeshError, notStarted } from '../../base/errors.ts'
 import { ignoreMissing } from '../../base/files/atomic-write.ts'
 import type { Log } from '../../base/log.ts'
@@ -17,11 +18,12 @@ import { replicaError } from '../../engines/engine-errors.ts'
 import type { RemoteEngine } from '../../engines/processes/remote-engine.ts'
 import { CopyPositions, type Part } from './copy-positions.ts'
 import { bytesOf, type Description, type State } from './core/state.ts'
-import { followError, handoverError, refusalError } from './follow-error.ts'
+import { followError, handoverError, refusalError, unwritableError } from './follow-error.ts'
 import type { Follower } from './follower/follower.ts'
 import type { Standing } from './handover/standing.ts'
 import { historyPathOf, primaryFolderOf, standingPathOf } from './paths.ts'
 import type { Source } from './source/source.ts'
+import { NO_POLICY, type Policy } from './takeover/core/record.ts'
 import type {
   BlockQuestion,
   FollowSettings,
@@ -44,10 +46,11 @@ export interface ServedFiles extends Pick<Description, 'kind' | 'tables' | 'stri
 /** The settings of a database. With `follow`, the others do not count. */
 export interface CopySettings extends Pick<ServedFiles, 'path' | 'role' | 'tables' | 'strict'> {
   readonly follow: FollowSettings | undefined
+  readonly takeover?: Policy | undefined
 }
 
 /** Cleans up after a former part. It is called when the last query on its engine has ended. */
-type Retirement = (closeEngine: () => Promise<void>) => Promise<void>
+export type Retirement = (closeEngine: () => Promise<void>) => Promise<void>
 
 /** A handover waits this long for the queries that have outlasted the one before. */
 const RETIRING_MS = 5_000
@@ -65,6 +68,7 @@ export interface ReplicaDeps {
 export class Replica implements Publisher {
   readonly database: string
   readonly folder: string
+  readonly log: Log
   readonly traffic: Traffic = { sentBytes: 0, receivedBytes: 0 }
   readonly gate: WriteGate
   readonly #settings: CopySettings
@@ -82,12 +86,14 @@ export class Replica implements Publisher {
   #generation = 0
   /** The engine of the former part, until its queries have ended. */
   #retiring: { readonly engine: RemoteEngine | null; readonly done: Promise<void> } | null = null
-  #beforeClose: (() => Promise<unknown>) | null = null
+  readonly #beforeClose: Array<() => Promise<unknown>> = []
+  #changing: Promise<unknown> = Promise.resolve()
 
   private constructor(settings: CopySettings, deps: ReplicaDeps) {
     const { database, clock } = deps
     this.database = database
     this.folder = deps.folder
+    this.log = deps.log
     this.#settings = settings
     this.#deps = deps
     this.#positions = new CopyPositions(database, () => this.#part as Part, clock.wallMs())
@@ -113,11 +119,15 @@ export class Replica implements Publisher {
     }
     const own = await replica.#inspect(standing?.part === 'primary' ? standing.description : null)
     replica.#own = own
-    if (existsSync(historyPathOf(deps.folder))) {
-      const { checkHistory } = await import('./source/history-file.ts')
-      if (await checkHistory(deps.database, deps.folder, deps.log))
-        replica.#part = { source: await replica.#openSource(own) }
-    }
+    if (settings.takeover !== undefined && own.kind !== 'duckdb')
+      throw unwritableError(deps.database)
+    const hasHistory =
+      existsSync(historyPathOf(deps.folder)) &&
+      (await (
+        await import('./source/history-file.ts')
+      ).checkHistory(deps.database, deps.folder, deps.log))
+    if (hasHistory || settings.takeover !== undefined)
+      replica.#part = await replica.#openSource(own)
     await replica.#serve(own)
     return replica
   }
@@ -125,6 +135,11 @@ export class Replica implements Publisher {
   /** The record of the last handover; null if the settings hold. */
   get standing(): Standing | null {
     return this.#standing
+  }
+
+  /** The settings of takeover at a primary; null at other copies, and without any. */
+  get policy(): Policy | null {
+    return this.#part?.tenure?.policy ?? null
   }
 
   /** Aborts when the copy closes. */
@@ -147,11 +162,11 @@ export class Replica implements Publisher {
     const { follow, path } = this.#settings
     if (standing === null) return null
     if (standing.part === 'primary')
-      return `Since a handover this node has the primary of ${database}, whatever its settings say: ${this.homeOf(standing.description)}.`
+      return `Since a handover or takeover this node has the primary of ${database}, whatever its settings say: ${this.homeOf(standing.description)}.`
     if (standing.offer !== null)
       return `A handover of ${database} from ${standing.offer.name} is not finished. It completes or is undone while both nodes run.`
     return follow === undefined
-      ? `Since a handover this node follows ${database}, whatever its settings say, and ${path} is no longer current. rdb db:promote ${database} brings the writes back.`
+      ? `Since a handover or takeover this node follows ${database}, whatever its settings say, and ${path} is no longer current. rdb db:promote ${database} brings the writes back.`
       : null
   }
 
@@ -217,6 +232,11 @@ export class Replica implements Publisher {
         `Wait a moment. If it lasts, see rdb db:nodes ${database}.`,
       )
     const answer = await source.answerState(question, signal)
+    if ((await this.#part?.tenure?.mayPublish(question.asker, signal)) === false)
+      throw followError(
+        `${name} waits for the synchronous follower of ${database}, or for its lease`,
+        'Wait: the copy goes on by itself.',
+      )
     // After a handover this state may lack writes, however fresh it is here.
     if (this.#part?.source === source) return answer
     throw followError(
@@ -262,6 +282,19 @@ export class Replica implements Publisher {
     )
   }
 
+  /**
+   * Runs changes of the part one after another, since handover and takeover may both want one.
+   * Skips the work if the copy has closed, or no longer has the part `from`.
+   */
+  exclusively(from: Source | Follower | null, work: () => Promise<void>): Promise<void> {
+    const done = this.#changing.then(async () => {
+      const part = this.#part?.source ?? this.#part?.follower
+      if (from === null || (part === from && !this.closing.aborted)) await work()
+    })
+    this.#changing = Promise.allSettled([done])
+    return done
+  }
+
   /** Serves the state of a seeded follower from now on. Running queries end on the old engine. */
   becomeFollower(follower: Follower, retire: Retirement): void {
     const { store } = follower
@@ -270,6 +303,7 @@ export class Replica implements Publisher {
     const files = state === undefined ? null : filesOf(state, store.pathOf(state.description))
     // Ends the questions that the source holds.
     this.#part?.source?.handleChange()
+    background(Promise.resolve(this.#part?.tenure?.close()))
     this.#own = null
     this.#change({ follower }, files, retire)
     if (this.#peers !== null) follower.start(this.#peers)
@@ -279,24 +313,25 @@ export class Replica implements Publisher {
   async becomeSource(follower: Follower, description: Description): Promise<void> {
     const isConfigured = this.ownPath !== null
     const own = await this.#inspect(isConfigured ? null : description)
-    const source = await this.#openSource(own)
+    const part = await this.#openSource(own)
     await this.saveStanding(isConfigured ? null : { part: 'primary', description })
     await follower.close()
     this.#own = own
-    this.#change({ source }, own, async (closeEngine) => {
+    this.#change(part, own, async (closeEngine) => {
       await closeEngine()
       await follower.remove()
     })
   }
 
-  /** `close` waits for the handovers, which end when `closing` aborts. */
+  /** `close` waits for handovers and takeovers, which end when `closing` aborts. */
   beforeClose(wait: () => Promise<unknown>): void {
-    this.#beforeClose = wait
+    this.#beforeClose.push(wait)
   }
 
   async close(): Promise<void> {
     this.#closing.abort()
-    await this.#beforeClose?.()
+    await Promise.all([this.#part?.tenure?.close(), ...this.#beforeClose.map((wait) => wait())])
+    await this.#changing
     await this.#retiring?.engine?.close()
     await this.#retiring?.done
     await this.#founding?.catch(() => undefined)
@@ -318,7 +353,7 @@ export class Replica implements Publisher {
    * @param taken the description of a primary in the copy's folder; null for the configured path
    */
   async #inspect(taken: Description | null): Promise<ServedFiles> {
-    const { path, role, tables, strict }: Omit<CopySettings, 'follow'> =
+    const { path, role, tables, strict }: Omit<CopySettings, 'follow' | 'takeover'> =
       taken === null ? this.#settings : { ...taken, path: this.homeOf(taken), role: 'primary' }
     const found = await inspectDatabasePath(this.database, path, role)
     return { ...found, path, role, tables, strict, isFollowed: false }
@@ -349,11 +384,11 @@ export class Replica implements Publisher {
     if (own === null || this.closing.aborted)
       throw notStarted('ERR_NOT_SERVING', `${this.database} is being closed on this node`)
     this.#founding ??= this.#openSource(own)
-      .then((source) => {
-        this.#part = { source }
+      .then((part) => {
+        this.#part = part
         this.#notify()
         this.#peers?.claimIfVacant()
-        return source
+        return part.source
       })
       .finally(() => {
         this.#founding = null
@@ -361,10 +396,10 @@ export class Replica implements Publisher {
     return this.#founding
   }
 
-  async #openSource(own: ServedFiles): Promise<Source> {
+  async #openSource(own: ServedFiles): Promise<Extract<Part, { source: Source }>> {
     const { path, kind, role, tables, strict } = own
     const { openSource } = await import('./source/open-source.ts')
-    return await openSource({
+    const source = await openSource({
       ...this.#deps,
       path,
       description: { kind, root: basename(path), tables, strict, duckdb: DUCKDB_VERSION },
@@ -372,6 +407,14 @@ export class Replica implements Publisher {
       engine: () => (this.#own === own ? this.engine : null),
       isWriting: () => this.gate.running > 0,
     })
+    const { takeover, follow } = this.#settings
+    const isWatched = takeover !== undefined || source.history.isAgreed === true
+    if (!isWatched || role !== 'primary') return { source, tenure: null }
+    const { Tenure } = await import('./takeover/tenure.ts')
+    // A node whose settings make it a follower has no policy of its own.
+    const policy = takeover ?? (follow === undefined ? NO_POLICY : null)
+    const onChange = (): void => this.#notify()
+    return { source, tenure: new Tenure({ ...this.#deps, source, policy, onChange }) }
   }
 
   async #serveState(state: State, path: string): Promise<void> {

@@ -16,6 +16,7 @@ import type { TableDigest, TableReport } from '../../engines/file-tables.ts'
 import type { EngineResult } from '../../query-protocol/results/encoded-result.ts'
 import { positionText } from './copy-positions.ts'
 import type { Replica } from './replica.ts'
+import { confirmedResult, confirmedTransaction } from './takeover/confirmed-writes.ts'
 
 export class ReplicatedEngine implements QueryEngine {
   readonly kind = 'duckdb'
@@ -54,6 +55,11 @@ export class ReplicatedEngine implements QueryEngine {
   get currentPosition(): QueryEngine['currentPosition'] {
     const { positions } = this.replica
     return positions?.current.bind(positions)
+  }
+
+  get confirmRead(): QueryEngine['confirmRead'] {
+    const tenure = this.replica.part?.tenure
+    return tenure?.confirmRead.bind(tenure)
   }
 
   lagMs(): number | null {
@@ -111,14 +117,23 @@ export class ReplicatedEngine implements QueryEngine {
     const { gate } = this.replica
     const endedBefore = gate.ended
     await this.replica.part?.follower?.guard.vet()
-    const result = await this.#serving().execute(request)
+    const tenure = this.replica.part?.tenure ?? null
+    const engine = this.#serving()
+    const result = await (tenure === null
+      ? engine.execute(request)
+      : confirmedResult({ engine, tenure, gate }, request))
     if (request.wantsPosition !== true || gate.ended === endedBefore) return result
     return { ...result, position: () => this.#writtenPosition() }
   }
 
   async begin(options: BeginOptions): Promise<EngineTransaction> {
     await this.replica.part?.follower?.guard.vet()
-    const transaction = await this.#serving().begin(options)
+    const { part, gate } = this.replica
+    const tenure = part?.tenure ?? null
+    const engine = this.#serving()
+    const transaction = await (tenure === null
+      ? engine.begin(options)
+      : confirmedTransaction({ engine, tenure, gate }, options))
     if (options.wantsPosition !== true || options.access === 'read') return transaction
     return {
       execute: (request) => transaction.execute(request),

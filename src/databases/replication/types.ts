@@ -43,6 +43,8 @@ export interface StateQuestion {
   readonly holdMs: number
   /** Blocks of the last answer that the asker could not get. */
   readonly missed: readonly BlockPlace[]
+  /** The PeerId of the asker, at the side that answers. */
+  readonly asker?: string
 }
 
 export interface StateAnswer {

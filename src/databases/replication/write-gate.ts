@@ -15,6 +15,8 @@ export class WriteGate {
   #running = 0
   #ended = 0
   #locks = 0
+  /** Writes that may have committed, and wait for their follower or lease. */
+  unconfirmed = 0
 
   constructor(deps: WriteGateDeps) {
     this.#deps = deps

@@ -44,6 +44,8 @@ export const FOLDER_CONTENTS: Readonly<Record<string, FileClass>> = {
   'copies/*/source.json': 'state',
   'copies/*/handover.json': 'state',
   'copies/*/primary/': 'database',
+  'copies/*/unmerged/': 'database',
+  'copies/*/synced.log': 'recreated',
   'copies/*/*/': 'recreated',
   'nodes.csv': 'recreated',
   'coordination/log.damaged': 'recreated',

@@ -35,6 +35,12 @@ export interface DatabaseSettings {
    */
   readonly path: string
   readonly role?: DatabaseRole
+  /** `auto`: when this primary dies, a follower takes its writes. That needs three voters. */
+  readonly failover?: 'auto' | 'manual'
+  /** 1: a write is acknowledged only when the synchronous follower has it on disk. */
+  readonly sync?: 0 | 1
+  /** Whether writes go on or wait while `sync: 1` has no follower. Default `continue`. */
+  readonly withoutFollower?: 'continue' | 'block'
   readonly threads?: number
   /** Memory of its engine, such as `1GB`. */
   readonly memory?: string
@@ -69,7 +75,7 @@ export interface DatabaseSettings {
 /** A DuckDB file or data files of another node, of which this node keeps an equal copy. */
 export interface FollowedDatabaseSettings extends Omit<
   DatabaseSettings,
-  'path' | 'role' | 'tables' | 'strict'
+  'path' | 'role' | 'tables' | 'strict' | 'failover' | 'sync' | 'withoutFollower'
 > {
   readonly follow: true
   /** Limit for fetching, in bytes a second, such as `10MB`. */

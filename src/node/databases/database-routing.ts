@@ -17,6 +17,7 @@ import {
   type DatabaseOptions,
   followFieldsOf,
 } from '../../databases/options.ts'
+import { takeoverFieldsOf } from '../../databases/replication/takeover/options.ts'
 import type { NodeOptions } from '../config/options.ts'
 import { thresholdsOf } from '../../mesh/load/options.ts'
 import { writeSize } from '../../base/options/values.ts'
@@ -338,6 +339,7 @@ function changed({ thresholds, strategy, pingIntervalMs }: State, change: Routin
 export function entryOf({
   path,
   follow,
+  takeover,
   role,
   threads,
   memoryBytes,
@@ -351,6 +353,7 @@ export function entryOf({
   const entry = {
     ...(follow === undefined ? { path } : followFieldsOf(follow)),
     role: role === 'primary' ? role : null,
+    ...(takeover && takeoverFieldsOf(takeover)),
     threads,
     memory: memoryBytes === null ? null : writeSize(memoryBytes),
     strategy,

@@ -8,6 +8,7 @@ import { MeshError } from '../../base/errors.ts'
 import { unlessAborted } from '../../base/unless-aborted.ts'
 import type { Database } from '../../databases/database.ts'
 import { isSameTimeline, laterPosition } from '../../query-protocol/core/position.ts'
+import type { QueryResponse } from '../../query-protocol/types.ts'
 import type { QueryRequest } from '../../query-protocol/wire/types.ts'
 import { behindError, copyBehind, isAfterWrite } from './own-writes.ts'
 import { ANSWER_MS } from './waits.ts'
@@ -33,6 +34,23 @@ export function withPosition<T>(
   run: (request: QueryRequest) => Promise<T>,
 ): Promise<T> {
   return needsNothing(read) ? run(request) : runAfter(read, request, signal, run)
+}
+
+/**
+ * Runs a strong read at the local primary, and answers once no takeover can undo what it has seen.
+ * @throws MeshError ERR_TOO_STALE if the copy may not answer, and what `run` throws
+ */
+export async function atPrimary(
+  { database, peerId, consistency }: ReadAtCopy,
+  request: QueryRequest,
+  signal: AbortSignal,
+  run: (request: QueryRequest) => Promise<QueryResponse>,
+): Promise<QueryResponse> {
+  const confirm = database.local?.engine.confirmRead
+  const response = await run(request)
+  if (confirm === undefined || (await confirm(signal))) return response
+  await response.batches[Symbol.asyncIterator]().return?.()
+  throw behindError(database.name, peerId, consistency)
 }
 
 /**

@@ -25,7 +25,7 @@ import type { QueryResponse, QueryWatch } from '../../query-protocol/types.ts'
 import type { QueryRequest, RouteReport } from '../../query-protocol/wire/types.ts'
 import { didYouMean } from '../../base/options/suggestion.ts'
 import { unsupportedError } from '../transactions/engine-transactions.ts'
-import { withPosition } from './consistent-reads.ts'
+import { atPrimary, withPosition } from './consistent-reads.ts'
 import { PassedBatches } from '../../query-protocol/passed-batches.ts'
 import { DEFAULT_CONSISTENCY } from '../../base/core/consistency.ts'
 import { exhaustedError } from './exhausted-error.ts'
@@ -360,15 +360,20 @@ export class Placement {
     run: (request: QueryRequest) => Promise<QueryResponse>,
   ): Promise<QueryResponse> {
     if (request.access === 'write') return run(request)
-    // An entry node that has not heard of a handover takes this copy for the primary.
+    const { self, databases } = this.#deps
+    const database = databases.get(request.database)
+    const isEntry = request.visited.length === 0
+    // The entry node takes this copy for the primary, which it may have ceased to be.
     const isUnchecked =
       hints.consistency === 'strong' &&
-      !isAfterWrite(request.after) &&
-      peerId === this.#deps.self.peerId &&
-      this.#engineOf(request.database)?.kind === 'duckdb'
-    if (request.visited.length > 0 && !isUnchecked) return run(request)
-    const database = this.#deps.databases.get(request.database)
+      peerId === self.peerId &&
+      database.local?.engine.kind === 'duckdb'
+    if (!isEntry && !isUnchecked) return run(request)
     const read = { database, peerId, consistency: database.consistencyOf(hints) }
+    if (read.consistency === 'strong' && database.isSourceAt(peerId))
+      return peerId === self.peerId
+        ? atPrimary(read, request, signal, run)
+        : run({ ...request, hints: { ...request.hints, consistency: 'strong' } })
     return withPosition(read, request, signal, run)
   }
 

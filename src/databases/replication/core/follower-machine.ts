@@ -66,6 +66,8 @@ export class FollowerMachine {
   #failures = 0
   #isUrged = false
   #isReset = false
+  /** The epoch of the last takeover, and whether the held state has commits that it has lost. */
+  #takeover = { epoch: 0, isAhead: false }
 
   /** The driver verifies the files of `held`, and ends with `handleOpened` or `handleFailed`. */
   constructor(nowMs: number, held: StateSummary | null) {
@@ -82,8 +84,14 @@ export class FollowerMachine {
     return this.#refusal
   }
 
+  /** Whether the served state may have commits that its source lacks. */
+  get isAstray(): boolean {
+    const { epoch, isAhead } = this.#takeover
+    return this.#refusal !== null || (isAhead && (this.#held?.stamp.epoch ?? epoch) < epoch)
+  }
+
   get isOrphaned(): boolean {
-    return this.#isOrphaned || this.#refusal !== null
+    return this.#isOrphaned || this.isAstray
   }
 
   /** The source has confirmed a served state since the start, and since the last reset. */
@@ -189,9 +197,18 @@ export class FollowerMachine {
     this.#hurry(nowMs)
   }
 
+  /** A follower has taken over in this epoch, so its history replaces that of earlier ones. */
+  yieldTo(nowMs: number, epoch: number, isAhead: boolean): void {
+    this.#takeover = { epoch, isAhead }
+    this.#hurry(nowMs)
+  }
+
   #judge({ relation, stamp, digest, isEmpty, sharesFiles }: SourceAnswer): Refusal | null {
     const held = this.#held
     if (held === null || this.#isReset) return null
+    const { epoch } = this.#takeover
+    if (stamp.identity === held.stamp.identity && held.stamp.epoch < epoch && stamp.epoch >= epoch)
+      return null
     // The same files under another stamp overwrite nothing.
     if (digest === held.digest && relation !== 'older-epoch') return null
     if (relation !== 'follows') return relation

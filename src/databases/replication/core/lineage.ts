@@ -33,6 +33,8 @@ export interface History {
   /** The oldest first. */
   readonly ended: readonly EndedRun[]
   readonly origin: Origin | null
+  /** Coordination may have a record of the writer, which must be asked before any write. */
+  readonly isAgreed?: boolean | undefined
 }
 
 export const RELATIONS = [
@@ -85,7 +87,7 @@ export function relationTo(held: Stamp, history: History): Relation {
   return held.sequence > end.sequence ? 'rewound' : 'follows'
 }
 
-function isBehind(mark: Mark, other: Mark): boolean {
+export function isBehind(mark: Mark, other: Mark): boolean {
   return mark.checkpoints === other.checkpoints
     ? mark.logBytes < other.logBytes
     : mark.checkpoints < other.checkpoints

@@ -3,9 +3,10 @@
  * changes, except that a log grows by whole commits. The next state is put together in a spare slot
  * that no query reads any more. Then the link is switched.
  *
- * Files are not synced: after a restart they are hashed, and served only if they are right.
+ * After a restart the files are hashed, and served only if they are right. So they are not synced,
+ * except at a copy that has been asked to be synchronous: that must never need its source again.
  */
-import { readlinkSync, renameSync } from 'node:fs'
+import { existsSync, readlinkSync, renameSync } from 'node:fs'
 import { mkdir, readdir, readlink, rm, stat, symlink, truncate } from 'node:fs/promises'
 import { basename, join } from 'node:path'
 import { background } from '../../../base/background.ts'
@@ -16,6 +17,7 @@ import type { Layout } from '../core/blocks.ts'
 import { type BlockPlace, bytesOf, isSameEntry, logNameOf, type State } from '../core/state.ts'
 import { followError } from '../follow-error.ts'
 import { digestOf } from '../hashes.ts'
+import { tailPathOf } from '../paths.ts'
 import { type HeldState, writeHeldState } from './held-state.ts'
 import { type BuildOptions, Slot } from './slot.ts'
 
@@ -64,8 +66,13 @@ export class CopyStore {
   /** The state that was served when damage was found, until mending it was tried. */
   #damaged: Served | null = null
   #measured: { readonly served: Served | null; slots: number; bytes: number } | null = null
+  #isDurable: boolean
+  readonly #synced = new WeakSet<State>()
+  /** Settles when the record and the served files agree again. */
+  #switching: Promise<unknown> = Promise.resolve()
 
   constructor(deps: CopyStoreDeps) {
+    this.#isDurable = existsSync(tailPathOf(deps.folder))
     this.#deps = deps
     this.#released = new Changes(deps.clock)
   }
@@ -166,10 +173,36 @@ export class CopyStore {
       await rm(path, { recursive: true, force: true })
   }
 
+  /** Syncs the served state, and from now on each later one before it is recorded. */
+  async syncServed(): Promise<State | null> {
+    if (!this.#isDurable) {
+      this.#isDurable = true
+      await this.#switching
+    }
+    const served = this.#served
+    if (served === null) return null
+    if (!this.#synced.has(served.state)) await this.#sync(served.state, served.slot)
+    return served.state
+  }
+
+  /** Gives up a spare slot with the served state. No state may be built meanwhile. */
+  async takeSpare(signal: AbortSignal): Promise<Slot> {
+    const served = this.#served
+    if (served === null) throw new Error('no state is served')
+    const slot = await this.#freeSlot(served.slot.layout, signal)
+    const missed = await slot.build(served.state.files, { ...NOTHING, beside: served.slot, signal })
+    if (missed.length > 0) throw new Error('the served files are damaged')
+    this.#spares = this.#spares.filter((spare) => spare !== slot)
+    this.#left.push(nameOf(slot))
+    return slot
+  }
+
   /** Deletes all files of the store. No query may read them any more. */
   async remove(): Promise<void> {
+    const { folder } = this.#deps
     for (const name of ['state.json', 'served', 'slots'])
-      await rm(join(this.#deps.folder, name), { recursive: true, force: true })
+      await rm(join(folder, name), { recursive: true, force: true })
+    await rm(tailPathOf(folder), { force: true })
   }
 
   /**
@@ -223,24 +256,41 @@ export class CopyStore {
       return false
     const end = await slot.fetchEnd(name, log, staging.fetch)
     if (end === null || !slot.isIntact(root) || !slot.isIntact(name)) return false
-    // A query may see the new commits at once, so a restart must not cut them off.
-    await this.#record(state, slot, served.state)
-    staging.onShowing()
-    await slot.append(name, log, end)
-    if (this.#served?.slot !== slot) return false
-    this.#served = { state, slot }
-    return true
+    return await this.#switch(async () => {
+      // A query may see the new commits at once, so a restart must not cut them off.
+      await this.#record(state, slot, served.state)
+      staging.onShowing()
+      await slot.append(name, log, end)
+      if (this.#isDurable) await this.#sync(state, slot)
+      if (this.#served?.slot !== slot) return false
+      this.#served = { state, slot }
+      return true
+    })
   }
 
-  async #show(state: State, slot: Slot, { onShowing }: Staging): Promise<[]> {
-    await this.#record(state, slot)
-    const before = this.#served?.slot
-    onShowing()
-    if (slot !== before) await this.#link(slot)
-    this.#served = { state, slot }
-    this.#spares = this.#spares.filter((spare) => spare !== slot)
-    if (before !== undefined && before !== slot) this.#retire(before)
-    return []
+  #show(state: State, slot: Slot, { onShowing }: Staging): Promise<[]> {
+    return this.#switch(async () => {
+      if (this.#isDurable) await this.#sync(state, slot)
+      await this.#record(state, slot)
+      const before = this.#served?.slot
+      onShowing()
+      if (slot !== before) await this.#link(slot)
+      this.#served = { state, slot }
+      this.#spares = this.#spares.filter((spare) => spare !== slot)
+      if (before !== undefined && before !== slot) this.#retire(before)
+      return []
+    })
+  }
+
+  #switch<T>(work: () => Promise<T>): Promise<T> {
+    const switched = work()
+    this.#switching = Promise.allSettled([switched])
+    return switched
+  }
+
+  async #sync(state: State, slot: Slot): Promise<void> {
+    await slot.sync()
+    this.#synced.add(state)
   }
 
   #record(state: State, slot: Slot, before?: State): Promise<void> {
@@ -277,8 +327,8 @@ export class CopyStore {
     )
   }
 
-  async #freeSlot(layout: Layout): Promise<Slot> {
-    const { database, signal } = this.#deps
+  async #freeSlot(layout: Layout, signal = this.#deps.signal): Promise<Slot> {
+    const { database } = this.#deps
     const fitting = (): Slot[] => this.#spares.filter((slot) => isSameLayout(slot.layout, layout))
     const free = (): Slot | undefined => fitting().findLast((slot) => !this.#read.has(slot))
     if (fitting().length > 0)

@@ -174,6 +174,14 @@ export class Follower implements Publisher {
   }
 
   /** Whether the source has another history, so that positions cannot be compared. */
+  get isAstray(): boolean {
+    return this.#machine.isAstray
+  }
+
+  get isStuck(): boolean {
+    return this.activity === 'stuck' || this.activity === 'refusing'
+  }
+
   get isRefusing(): boolean {
     return this.#machine.refusal !== null
   }
@@ -224,7 +232,15 @@ export class Follower implements Publisher {
   }
 
   handleNewSource(): void {
+    // A question to a primary that is cut off would stay open for long.
+    this.#connected?.fetcher.abandonUnless(this.#connected.peers.sourceInUse())
     this.#machine.handleNewSource(this.#deps.clock.nowMs())
+    this.#perform(null)
+  }
+
+  /** See `FollowerMachine.yieldTo`. */
+  yieldTo(epoch: number, isAhead: boolean): void {
+    this.#machine.yieldTo(this.#deps.clock.nowMs(), epoch, isAhead)
     this.#perform(null)
   }
 

@@ -5,7 +5,7 @@
 import { constants, existsSync, type Stats } from 'node:fs'
 import { chmod, type FileHandle, link, lstat, mkdir, rm, rmdir, statfs } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
-import { ignoreMissing } from '../../../base/files/atomic-write.ts'
+import { ignoreMissing, syncFolder } from '../../../base/files/atomic-write.ts'
 import { inParallel } from '../../../base/in-parallel.ts'
 import { blockRange, type Layout } from '../core/blocks.ts'
 import { belongsTo } from '../core/file-changes.ts'
@@ -141,6 +141,17 @@ export class Slot {
     const entry = this.#files.get(file)
     if (entry?.hashes[index] !== hash) return null
     return await readBlock(this.pathOf(file), blockRange(this.layout, file, entry.size, index))
+  }
+
+  /** Makes the files of a DuckDB database survive a power failure. */
+  async sync(): Promise<void> {
+    await Promise.all([
+      ...Array.from(this.#files.keys(), (file) =>
+        withFile(this.pathOf(file), 'r', (handle) => handle.sync()),
+      ),
+      syncFolder(this.path),
+      syncFolder(dirname(this.path)),
+    ])
   }
 
   /** Makes the slot hold these files. Returns the blocks that could not be fetched. */

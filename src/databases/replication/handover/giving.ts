@@ -8,13 +8,12 @@ import { errorMessage } from '../../../base/errors.ts'
 import { pause, type Timer, waitAtMost } from '../../../base/time/clock.ts'
 import { MachineTimer } from '../../../base/time/machine-timer.ts'
 import { Giver, grantedHistory } from '../core/handover.ts'
-import type { Stamp } from '../core/state.ts'
 import { handoverError } from '../follow-error.ts'
 import type { Follower } from '../follower/follower.ts'
-import { hashOf } from '../hashes.ts'
 import type { Source } from '../source/source.ts'
 import type { Answer } from '../wire/handover.ts'
-import { lookOf, removeDatabaseFile } from './home.ts'
+import { lookOf } from './home.ts'
+import { leaveFile, seedFollower } from './leaving.ts'
 import { HOLD_MS, type NamedPeer, RETRY_MS, type SideDeps } from './side.ts'
 import { type Grant, grantOf, readStanding } from './standing.ts'
 
@@ -23,7 +22,6 @@ const DRAIN_MS = 5_000
 const DRAIN_POLL_MS = 5
 /** The slots are deleted when the taker has not asked for this long. */
 const PREPARED_MS = 600_000
-const SEED_ROUNDS = 3
 const TRY_AGAIN = 'Run the command again in a moment.'
 
 interface Preparation {
@@ -70,6 +68,7 @@ export class Giving {
     const { replica, database, self, clock } = this.#deps
     const source = this.#source()
     const prepared = this.#prepared
+    this.#machine.handlePromoted()
     const id = randomBytes(16).toString('hex')
     if (prepared?.isOver !== true || !this.#machine.pause(clock.nowMs(), { id, peerId }))
       throw handoverError(`${self.name} is busy with another handover of ${database}`, TRY_AGAIN)
@@ -79,7 +78,7 @@ export class Giving {
       // An old reader may prevent it. The log then travels with the file.
       await replica.engine?.checkpointIfOpen()
       source.handleChange()
-      const stamp = await this.#seed(source, await prepared.follower)
+      const stamp = await seedFollower(source, await prepared.follower)
       if (stamp !== null && this.#machine.handleDrained(id)) return { type: 'paused', id, stamp }
       throw handoverError(`${self.name} did not get the last state of ${database}`, TRY_AGAIN)
     } catch (error) {
@@ -91,7 +90,7 @@ export class Giving {
   async commit(peer: NamedPeer, id: string): Promise<Answer> {
     const verdict = this.#machine.handleCommit({ id, peerId: peer.peerId })
     if (verdict === 'save') {
-      const granting = this.#grant(peer, id)
+      const granting = this.#deps.replica.exclusively(null, () => this.#grant(peer, id))
       this.#granting = Promise.allSettled([granting])
       await granting
       return await this.commit(peer, id)
@@ -104,10 +103,6 @@ export class Giving {
   cancel(peerId: string): void {
     this.#machine.handleCancel(peerId)
     this.#settle()
-  }
-
-  handlePromoted(): void {
-    this.#machine.handlePromoted()
   }
 
   async close(): Promise<void> {
@@ -131,29 +126,15 @@ export class Giving {
   #begin(source: Source): Preparation {
     const follower = this.#discarding.then(() => this.#deps.replica.openFollower())
     const seed = async (): Promise<void> => {
-      await this.#seed(source, await follower)
+      await seedFollower(source, await follower)
       await (await follower).seedSpare()
-      await this.#seed(source, await follower)
+      await seedFollower(source, await follower)
     }
     const seeded = seed()
     const prepared = { follower, seeded, isOver: false }
     // The next question gets the error.
     background(Promise.allSettled([seeded]).then(() => (prepared.isOver = true)))
     return prepared
-  }
-
-  /** Returns null if the file changes faster than it is copied. */
-  async #seed(source: Source, follower: Follower): Promise<Stamp | null> {
-    for (let round = 0; round < SEED_ROUNDS; round++) {
-      const state = await source.latest()
-      const { sequence } = state.stamp
-      const isWhole = await follower.seed(state, async (block) => {
-        const bytes = await source.answerBlock({ ...block, sequence, mayWait: false })
-        return bytes !== null && hashOf(bytes) === block.hash ? bytes : null
-      })
-      if (isWhole) return state.stamp
-    }
-    return null
   }
 
   /** Locks go first, because their holders may have to write before they release them. */
@@ -163,7 +144,7 @@ export class Giving {
     const untilMs = clock.nowMs() + DRAIN_MS
     for (const [kind, count, what] of [
       ['locks', () => gate.locks, 'sessions still held advisory locks'],
-      ['writes', () => gate.running, 'writes or transactions still ran'],
+      ['writes', () => gate.running + gate.unconfirmed, 'writes or transactions still ran'],
     ] as const) {
       if (this.#machine.pausedFor === id) gate.closedFor = kind
       while (count() > 0) {
@@ -179,32 +160,21 @@ export class Giving {
 
   async #grant(peer: NamedPeer, id: string): Promise<void> {
     const { replica, database, log } = this.#deps
-    let ready: { source: Source; follower: Follower; grant: Grant; path: string }
+    let ready: { source: Source; follower: Follower; grant: Grant }
     try {
       const source = this.#source()
       const follower = await this.#prepared?.follower
       if (follower === undefined) throw new Error('the writes are paused without a preparation')
-      const path = replica.homeOf(source.description)
       const history = grantedHistory(source.history, id)
-      ready = { source, follower, path, grant: { ...peer, id, history, look: await lookOf(path) } }
+      ready = { source, follower, grant: { ...peer, id, history, look: await lookOf(source.path) } }
     } catch (error) {
       this.#refuse(error)
       return
     }
-    const { source, follower, grant, path } = ready
+    const { source, follower, grant } = ready
     if (!(await this.#record(grant))) return
     this.#prepared = null
-    replica.becomeFollower(follower, async (closeEngine) => {
-      const isAsLeft = (await lookOf(path)) === grant.look
-      await closeEngine()
-      await source.close()
-      if (replica.ownPath === null) await removeDatabaseFile(path)
-      else if (isAsLeft) {
-        // Closing moves what is left of the log into the file.
-        const left = { ...grant, look: await lookOf(path) }
-        await replica.saveStanding({ part: 'follower', grant: left, offer: null })
-      }
-    })
+    replica.becomeFollower(follower, leaveFile(replica, source, grant))
     this.#machine.handleSaved(true)
     this.#settle()
     const note = replica.note === null ? '' : ` ${replica.note}`

@@ -215,7 +215,6 @@ export class Handovers {
       ...deps,
       peers: peersOf(database),
       ask: (peer, question, asking) => this.#ask(peer, question, asking),
-      onPromoted: () => giving.handlePromoted(),
     })
     replica.beforeClose(() => Promise.all([giving.close(), taking.close()]))
     const sides = { giving, taking, signal }

@@ -2,7 +2,7 @@
  * The place of a node's primary file, and the work file beside it that will replace it. The home is
  * the configured path of a primary, and otherwise a file in the copy's folder.
  */
-import { chmod, copyFile, realpath, rename, rm, stat } from 'node:fs/promises'
+import { appendFile, chmod, copyFile, realpath, rename, rm, stat } from 'node:fs/promises'
 import { basename, dirname, join } from 'node:path'
 import { ignoreMissing, syncFolder } from '../../../base/files/atomic-write.ts'
 import type { Layout } from '../core/blocks.ts'
@@ -11,6 +11,8 @@ import { handoverError } from '../follow-error.ts'
 import type { CopyStore } from '../follower/copy-store.ts'
 import { Slot } from '../follower/slot.ts'
 import { digestOf, hashOf, withFile } from '../hashes.ts'
+import type { Replica } from '../replica.ts'
+import { grantOf } from './standing.ts'
 
 const LOG_ENDINGS = ['.wal', '.wal.checkpoint', '.wal.recovery', '.wal.owner']
 
@@ -19,15 +21,25 @@ export class Home {
   readonly #path: string
   readonly #work: Slot
 
-  private constructor(path: string, layout: Layout) {
+  private constructor(path: string, work: Slot) {
     this.#path = path
-    this.#work = new Slot(join(dirname(path), `.${basename(path)}.handover`), layout)
+    this.#work = work
   }
 
   static async at(path: string, layout: Layout): Promise<Home> {
     if ((await stat(path).catch(ignoreMissing))?.isFile() === false)
       throw handoverError(`${path} is not a file`, 'Move it away, or correct the path.')
-    return new Home((await realpath(path).catch(ignoreMissing)) ?? path, layout)
+    const real = (await realpath(path).catch(ignoreMissing)) ?? path
+    return new Home(real, new Slot(join(dirname(real), `.${basename(real)}.handover`), layout))
+  }
+
+  get folder(): string {
+    return dirname(this.#path)
+  }
+
+  /** The same home, with a slot on its disk as the work file. */
+  with(work: Slot): Home {
+    return new Home(this.#path, work)
   }
 
   /** Brings the work file to a state of the store. Returns false if the store has moved on. */
@@ -47,9 +59,7 @@ export class Home {
   /** Makes the work file survive a power failure. Returns its inode. */
   async sync(): Promise<string> {
     const work = this.#work
-    for (const file of work.files.keys()) await syncFile(work.pathOf(file))
-    await syncFolder(work.path)
-    await syncFolder(dirname(work.path))
+    await work.sync()
     return (await inodeOf(work.pathOf(work.layout.root))) ?? ''
   }
 
@@ -87,6 +97,21 @@ export class Home {
     await syncFolder(dirname(path))
     await rename(file, path)
     return aside
+  }
+
+  /** Like `place`. A file at the configured path is kept if it has changed since it was left. */
+  async placeFor(replica: Replica): Promise<void> {
+    const { database, ownPath, standing, log } = replica
+    const isAsLeft = (await lookOf(this.#path)) === grantOf(standing)?.look
+    const aside = await this.place(ownPath === null || isAsLeft)
+    if (aside !== null)
+      log.warn({ database }, `${ownPath} has changed while it was not served. It is now ${aside}.`)
+  }
+
+  /** Adds whole commits to the log of the placed file. */
+  async appendLog(commits: Uint8Array): Promise<void> {
+    if (commits.length === 0) return
+    await appendFile(`${this.#path}.wal`, commits, { mode: 0o600, flush: true })
   }
 
   /** Makes `place` durable. */

@@ -11,7 +11,7 @@ import type { Follower } from '../follower/follower.ts'
 import { readOrigin, writeHistory } from '../source/history-file.ts'
 import type { Peers } from '../types.ts'
 import type { Answer, Question } from '../wire/handover.ts'
-import { Home, lookOf } from './home.ts'
+import { Home } from './home.ts'
 import { HOLD_MS, type NamedPeer, RETRY_MS, type SideDeps } from './side.ts'
 import { grantOf, type Offer, offerOf } from './standing.ts'
 
@@ -19,7 +19,6 @@ export interface TakingDeps extends SideDeps {
   readonly peers: Peers
   /** @throws MeshError */
   readonly ask: (peer: NamedPeer, question: Question, signal: AbortSignal) => Promise<Answer>
-  readonly onPromoted: () => void
 }
 
 /** Time for reaching a state of the giver, before and during the pause. */
@@ -118,11 +117,16 @@ export class Taking {
   }
 
   async #run(attempt: Attempt, first: TakerStep): Promise<void> {
-    const { database, clock, signal, log } = this.#deps
+    const { replica, database, clock, signal, log } = this.#deps
     let step: TakerStep | null = first
     let sinceMs = clock.nowMs()
     let reason: unknown = null
     while (step !== null && !signal.aborted) {
+      // A takeover may promote the follower at any step.
+      if (replica.part?.follower !== attempt.follower) {
+        attempt.isOver = true
+        return
+      }
       let failure: unknown = null
       const outcome = await this.#perform(step, attempt).catch((error: unknown) => {
         failure = error
@@ -152,6 +156,7 @@ export class Taking {
   }
 
   async #perform(step: TakerStep, attempt: Attempt): Promise<TakerOutcome> {
+    const { replica } = this.#deps
     switch (step) {
       case 'prepare':
         await this.#prepare(attempt)
@@ -173,12 +178,12 @@ export class Taking {
         break
       }
       case 'install':
-        await this.#install(attempt)
+        await replica.exclusively(attempt.follower, () => this.#install(attempt))
         break
       case 'withdraw': {
-        const offer = offerOf(this.#deps.replica.standing)
+        const offer = offerOf(replica.standing)
         if (offer !== null) await this.#homeOf(attempt, offer)
-        await this.#record(null)
+        await replica.exclusively(attempt.follower, () => this.#record(null))
         break
       }
       case 'cancel':
@@ -206,7 +211,8 @@ export class Taking {
     const { state, inode } = built
     const { description, digest } = state
     const { peerId, name } = giver
-    await this.#record({ id, peerId, name, stamp, description, digest, inode })
+    const offer = { id, peerId, name, stamp, description, digest, inode }
+    await this.#deps.replica.exclusively(attempt.follower, () => this.#record(offer))
   }
 
   /** Syncs a work file with a state from `least` on. Returns null if the states came too fast. */
@@ -242,7 +248,7 @@ export class Taking {
   }
 
   async #install(attempt: Attempt): Promise<void> {
-    const { replica, database, folder, signal, onPromoted, log } = this.#deps
+    const { replica, database, folder, signal, log } = this.#deps
     const { follower, history, giver } = attempt
     if (history === undefined) throw new Error('the writes are not granted')
     const offer = this.#recorded()
@@ -255,16 +261,12 @@ export class Taking {
         if (built === null) throw new Error('this copy changed while it was read')
         await this.#record({ ...offer, digest: built.state.digest, inode: built.inode })
       }
-      const isAsLeft = (await lookOf(path)) === grantOf(replica.standing)?.look
-      const aside = await home.place(replica.ownPath === null || isAsLeft)
-      if (aside !== null)
-        log.warn({ database }, `${path} has changed while it was not served. It is now ${aside}.`)
+      await home.placeFor(replica)
     }
     await home.syncPlace()
     await home.removeWork()
     await writeHistory(folder, { ...history, origin: await readOrigin(path) })
     await replica.becomeSource(follower, description)
-    onPromoted()
     const note = replica.note === null ? '' : ` ${replica.note}`
     log.info({ database }, `The writes of ${database} are taken over from ${giver.name}.${note}`)
   }

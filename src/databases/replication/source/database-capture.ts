@@ -9,7 +9,7 @@
  * Small commits change only the log. For all others the engine says which blocks it has written.
  * When it cannot, the whole file is hashed.
  */
-import { closeSync, fdatasync, fstatSync, openSync, realpathSync, statSync } from 'node:fs'
+import { closeSync, fdatasync, fstatSync, realpathSync, statSync } from 'node:fs'
 import { promisify } from 'node:util'
 import { background } from '../../../base/background.ts'
 import { LruMap } from '../../../base/core/lru-map.ts'
@@ -26,7 +26,15 @@ import {
 } from '../core/blocks.ts'
 import { type BlockPlace, type FileEntry, logNameOf } from '../core/state.ts'
 import { followError } from '../follow-error.ts'
-import { forEachBlock, hashOf, type OpenFile, readRange, readRecent } from '../hashes.ts'
+import {
+  forEachBlock,
+  hashOf,
+  type OpenFile,
+  openIfThere,
+  readRange,
+  readRecent,
+  withOpen,
+} from '../hashes.ts'
 import type { Capture, CaptureDeps, Captured } from './capture.ts'
 import { type Commits, NO_COMMITS, readCommits } from './committed-log.ts'
 import { originOf } from './history-file.ts'
@@ -340,25 +348,6 @@ export class DatabaseCapture implements Capture {
         `${database} cannot be followed: ${path} is encrypted, and nodes have no key to read it`,
         'Copy its tables into a file without encryption (COPY FROM DATABASE), and serve that.',
       )
-  }
-}
-
-/** Small calls are synchronous: threads would take more CPU than the commit that is captured. */
-async function withOpen<T>(path: string, work: (file: OpenFile) => Promise<T>): Promise<T> {
-  const fd = openSync(path, 'r')
-  try {
-    return await work({ fd })
-  } finally {
-    closeSync(fd)
-  }
-}
-
-function openIfThere(path: string): OpenFile | undefined {
-  try {
-    return { fd: openSync(path, 'r') }
-  } catch (error) {
-    ignoreMissing(error)
-    return undefined
   }
 }
 

@@ -21,6 +21,7 @@ export const historySchema = z.object({
   reserved: sequence,
   ended: z.array(z.object({ run, sequence, mark })).readonly(),
   origin: z.object({ inode: z.string(), head: z.string(), mark: markSchema }).nullable(),
+  isAgreed: z.boolean().optional(),
 })
 
 const HISTORY_BYTES_MAX = 2 ** 20

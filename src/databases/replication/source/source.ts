@@ -55,6 +55,7 @@ export class Source implements Publisher {
   readonly #changes: Changes
   #history: History
   #isSaved = false
+  #saving: Promise<unknown> = Promise.resolve()
   /** The newest last. */
   #recent: State[] = []
   /** The sequence number of the next state that is begun. */
@@ -91,14 +92,20 @@ export class Source implements Publisher {
       known === null ? firstRun(identity, newRun(), origin) : nextRun(known, newRun(), origin)
     const source = new Source(deps, history)
     // A full disk must not keep the database from being served. Taking a state tries again.
-    await source.#save(history).catch((error: unknown) => {
-      if (known === null) throw error
-    })
+    await source
+      .#save(() => history)
+      .catch((error: unknown) => {
+        if (known === null) throw error
+      })
     return source
   }
 
   get history(): History {
     return this.#history
+  }
+
+  get path(): string {
+    return this.#deps.path
   }
 
   get description(): Description {
@@ -113,6 +120,11 @@ export class Source implements Publisher {
   /** The last few states, the newest last. */
   get recent(): readonly State[] {
     return this.#recent
+  }
+
+  /** Saves `History.isAgreed`. @throws MeshError ERR_DATA_DIR_UNUSABLE */
+  async setAgreed(isAgreed: boolean): Promise<void> {
+    await this.#save((history) => ({ ...history, isAgreed }))
   }
 
   /** Call it after each write, before its client hears of it. */
@@ -188,7 +200,7 @@ export class Source implements Publisher {
       const known = this.#history.origin
       const found = isWritable ? await readOrigin(path) : null
       const origin = isBreak(known, found) ? known : found
-      await this.#save({ ...this.#history, origin, reserved: this.#next })
+      await this.#save((history) => ({ ...history, origin, reserved: this.#next }))
     } catch (error) {
       log.debug({ database, err: error }, 'the end of the run was not recorded, as after a crash')
     }
@@ -242,14 +254,24 @@ export class Source implements Publisher {
     // One more is needed for the position of a write that comes after this state.
     const isUsedUp = sequence + 1 >= history.reserved
     if (isNewRun || isUsedUp || !this.#isSaved || origin?.head !== before.origin?.head)
-      await this.#save(isUsedUp ? { ...history, reserved: sequence + RESERVED } : history)
+      await this.#save(({ isAgreed }) => ({
+        ...history,
+        isAgreed,
+        reserved: isUsedUp ? sequence + RESERVED : history.reserved,
+      }))
     else this.#history = history
   }
 
-  async #save(history: History): Promise<void> {
-    await writeHistory(this.#deps.folder, history)
-    this.#history = history
-    this.#isSaved = true
+  /** Saves run one after another, each on the history that the last has left. */
+  #save(change: (history: History) => History): Promise<void> {
+    const saved = this.#saving.then(async () => {
+      const history = change(this.#history)
+      await writeHistory(this.#deps.folder, history)
+      this.#history = history
+      this.#isSaved = true
+    })
+    this.#saving = Promise.allSettled([saved])
+    return saved
   }
 }
 

@@ -49,6 +49,7 @@ export class Fetcher {
   /** Waiting callers are bounded by the builder of a state. */
   readonly #requests = new Semaphore({ slots: REQUESTS_MAX - 1, waitingMax: Infinity })
   readonly #turns = new Semaphore({ slots: 1, waitingMax: Infinity })
+  #source: string | null = null
 
   constructor(deps: FetcherDeps) {
     this.#deps = deps
@@ -59,7 +60,14 @@ export class Fetcher {
 
   /** @throws MeshError */
   async askState(source: PeerCopy, question: StateQuestion): Promise<StateAnswer> {
+    this.#source = source.peerId
     return await (await this.#link(source)).askState(question)
+  }
+
+  /** Ends the questions to the last source, unless that is this peer. */
+  abandonUnless(source: string | null): void {
+    if (source !== null && source !== this.#source)
+      this.#closeLinks((peerId) => peerId === this.#source)
   }
 
   /** Returns the function that fetches the blocks of a state. It throws when the source fails. */

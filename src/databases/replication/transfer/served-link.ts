@@ -106,9 +106,11 @@ export class ServedLink {
     copy: Publisher & { readonly traffic: Traffic },
   ): Promise<void> {
     const { id } = request
+    const { remote } = this.#stream
+    const question = remote.kind === 'peer' ? { ...request, asker: remote.peerId } : request
     this.#isAnsweringState = true
     try {
-      const { state, relation, freshMs } = await copy.answerState(request, this.signal)
+      const { state, relation, freshMs } = await copy.answerState(question, this.signal)
       const { stamp, description, files, digest } = state
       for (const changes of inFrames(changesBetween(this.#sent?.files ?? NO_FILES, files))) {
         // The last changes and the answer share a send.

@@ -111,7 +111,7 @@ export interface Frame<Message> {
   readonly bytes: Uint8Array
 }
 
-export function encodeHead(message: Request | Answer): Buffer {
+export function encodeHead(message: object): Buffer {
   const text = JSON.stringify(message)
   const head = Buffer.allocUnsafe(LENGTH_BYTES + Buffer.byteLength(text))
   head.writeUInt32BE(head.write(text, LENGTH_BYTES))
@@ -120,15 +120,19 @@ export function encodeHead(message: Request | Answer): Buffer {
 
 /** Returns null for a malformed frame. */
 export function decodeRequest(frame: Uint8Array): Frame<Request> | null {
-  return decode(frame, requestSchema)
+  return decodeFrame(frame, requestSchema)
 }
 
 /** Returns null for a malformed frame. */
 export function decodeAnswer(frame: Uint8Array): Frame<Answer> | null {
-  return decode(frame, answerSchema)
+  return decodeFrame(frame, answerSchema)
 }
 
-function decode<Message>(frame: Uint8Array, schema: z.ZodType<Message>): Frame<Message> | null {
+/** Returns null for a malformed frame. */
+export function decodeFrame<Message>(
+  frame: Uint8Array,
+  schema: z.ZodType<Message>,
+): Frame<Message> | null {
   if (frame.length < LENGTH_BYTES) return null
   const end = LENGTH_BYTES + new DataView(frame.buffer, frame.byteOffset).getUint32(0)
   const parsed = schema.safeParse(parseFields(frame.subarray(LENGTH_BYTES, end)))

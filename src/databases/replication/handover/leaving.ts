@@ -1,0 +1,40 @@
+/** Turns a source into a follower of its own last state, so that it fetches only what changes. */
+import type { Stamp } from '../core/state.ts'
+import type { Follower } from '../follower/follower.ts'
+import { hashOf } from '../hashes.ts'
+import type { Replica, Retirement } from '../replica.ts'
+import type { Source } from '../source/source.ts'
+import { lookOf, removeDatabaseFile } from './home.ts'
+import type { Grant } from './standing.ts'
+
+const SEED_ROUNDS = 3
+
+/** Returns null if the file changes faster than it is copied. */
+export async function seedFollower(source: Source, follower: Follower): Promise<Stamp | null> {
+  for (let round = 0; round < SEED_ROUNDS; round++) {
+    const state = await source.latest()
+    const { sequence } = state.stamp
+    const isWhole = await follower.seed(state, async (block) => {
+      const bytes = await source.answerBlock({ ...block, sequence, mayWait: false })
+      return bytes !== null && hashOf(bytes) === block.hash ? bytes : null
+    })
+    if (isWhole) return state.stamp
+  }
+  return null
+}
+
+/** A file at the configured path stays, with a note of how it was left. Any other is deleted. */
+export function leaveFile(replica: Replica, source: Source, grant: Grant): Retirement {
+  const { path } = source
+  return async (closeEngine) => {
+    const isAsLeft = (await lookOf(path)) === grant.look
+    await closeEngine()
+    await source.close()
+    if (replica.ownPath === null) await removeDatabaseFile(path)
+    else if (isAsLeft) {
+      // Closing moves what is left of the log into the file.
+      const left = { ...grant, look: await lookOf(path) }
+      await replica.saveStanding({ part: 'follower', grant: left, offer: null })
+    }
+  }
+}

@@ -1,0 +1,63 @@
+/**
+ * The record that coordination keeps for a followed DuckDB database: who writes, in which epoch,
+ * and which follower has every acknowledged write. It changes only by compare-and-set.
+ *
+ * The record is also the writer's lease. The writer may acknowledge for `LEASE_MS` after it has
+ * asked for the record and found it unchallenged. So a follower that has seen one challenge stand
+ * for that long knows that the writer has stopped, and a writer that still reaches a quorum keeps
+ * its place by clearing the challenge.
+ */
+import type { Mark, Stamp } from '../../core/state.ts'
+
+export const LEASE_MS = 5_000
+
+export interface NamedNode {
+  readonly peerId: string
+  readonly name: string
+}
+
+/** The settings `failover`, `sync` and `withoutFollower`. */
+export interface Policy {
+  readonly isAutomatic: boolean
+  readonly isSynchronous: boolean
+  /** Whether writes wait while no follower is synchronous. */
+  readonly blocksAlone: boolean
+}
+
+export const NO_POLICY: Policy = { isAutomatic: false, isSynchronous: false, blocksAlone: false }
+
+/** The state from which a follower has taken over. */
+export interface Cut extends Pick<Stamp, 'epoch' | 'run' | 'sequence'> {
+  readonly mark: Mark | null
+  readonly nextEpoch: number
+  /** The follower was the listed one, so it had all that any client or other follower has seen. */
+  readonly isLossless: boolean
+}
+
+export interface WriterRecord {
+  readonly epoch: number
+  readonly writer: NamedNode
+  /** The synchronous follower. */
+  readonly follower: NamedNode | null
+  readonly policy: Policy
+  readonly isChallenged: boolean
+  /** The last takeovers, the oldest first. */
+  readonly cuts: readonly Cut[]
+}
+
+export const CUTS_MAX = 64
+
+export function isInForce({ isAutomatic, isSynchronous }: Policy): boolean {
+  return isAutomatic || isSynchronous
+}
+
+/** The takeovers that have happened since a state. */
+export function cutsSince({ cuts }: WriterRecord, { epoch }: Pick<Stamp, 'epoch'>): Cut[] {
+  return cuts.filter(({ nextEpoch }) => nextEpoch > epoch)
+}
+
+/** Whether a follower's state may have commits that a takeover has left behind. */
+export function isBeyond(cut: Cut, held: Pick<Stamp, 'epoch' | 'sequence'>): boolean {
+  if (held.epoch !== cut.epoch) return held.epoch > cut.epoch
+  return !cut.isLossless && held.sequence > cut.sequence
+}

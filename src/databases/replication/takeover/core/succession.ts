@@ -1,0 +1,54 @@
+/** Ranks followers for the writes, and continues the history of a database after a takeover. */
+import { type History, isBehind } from '../../core/lineage.ts'
+import type { Mark, Stamp } from '../../core/state.ts'
+import type { Cut } from './record.ts'
+
+export interface Contender {
+  readonly peerId: string
+  /** The relative weight of its node. */
+  readonly capacity: number
+  /** Its round trip to the primary; null if that is not measured. */
+  readonly roundTripMs: number | null
+}
+
+/** A follower as it answers a poll. */
+export interface Rival extends Contender, Pick<Stamp, 'epoch' | 'sequence'> {}
+
+/** More than a primary can have given out beyond a follower that takes over by itself. */
+const SEQUENCE_MARGIN = 1_000_000
+
+/** Sorts the best first: by capacity, then by distance. */
+export function byFitness(a: Contender, b: Contender): number {
+  const distance = ({ roundTripMs }: Contender): number => roundTripMs ?? Number.MAX_SAFE_INTEGER
+  return b.capacity - a.capacity || distance(a) - distance(b) || (a.peerId < b.peerId ? -1 : 1)
+}
+
+/** Sorts the best first: by freshness, then by fitness. */
+export function byFreshness(a: Rival, b: Rival): number {
+  return b.epoch - a.epoch || b.sequence - a.sequence || byFitness(a, b)
+}
+
+/** The history of a follower that has become the primary with the state `held`. */
+export function historyAfter(cut: Cut, held: Stamp, run: string): History {
+  const reserved = held.sequence + SEQUENCE_MARGIN * (cut.nextEpoch - held.epoch)
+  const ended = [{ run: cut.run, sequence: cut.isLossless ? reserved : cut.sequence, mark: null }]
+  const { identity } = held
+  return { identity, epoch: cut.nextEpoch, run, reserved, ended, origin: null, isAgreed: true }
+}
+
+/** How a deposed primary finds its file. */
+export interface Left {
+  readonly history: History
+  readonly mark: Mark
+  /** Whether the present run has let any write begin. */
+  readonly hasWritten: boolean
+}
+
+/** Whether the file may have commits that the takeover has left behind. In doubt it has. */
+export function hasUnmerged(cut: Cut, { history, mark, hasWritten }: Left): boolean {
+  const before = history.ended.at(-1)
+  // Opening a file moves its mark, so the mark at the start stands for the run before.
+  const last = hasWritten || before?.run !== cut.run ? { run: history.run, mark } : before
+  if (last.run !== cut.run || last.mark === null || cut.mark === null) return true
+  return isBehind(cut.mark, last.mark)
+}

@@ -1,0 +1,193 @@
+/**
+ * A follower's side of takeover. Whoever changes the record to its own name has the writes.
+ *
+ * The synchronous follower need not wait for the lease: it stops confirming rounds, and without
+ * them the old primary acknowledges nothing. It does so at once when the mesh has declared the
+ * primary dead. A primary that is only silent gets a moment to clear a challenge.
+ *
+ * Any other follower challenges the primary, waits for the lease, and lets better ones go first.
+ */
+import type { Stamp } from '../../core/state.ts'
+import { KnownRecord, type RecordAnswer, type RecordRequest } from './known-record.ts'
+import { CUTS_MAX, LEASE_MS, type NamedNode, type WriterRecord } from './record.ts'
+
+export const SILENT_MS = 1_500
+const CLEARING_MS = 500
+/** A follower that was further behind when its primary went away leaves it to an operator. */
+export const LAG_MS_MAX = 60_000
+/** The head start of each better follower. */
+const TURN_MS = 2_000
+
+export interface Sight {
+  /** The newest state that the copy could take over from; null if it is not whole. */
+  readonly held: Stamp | null
+  /** Null unless the primary has confirmed the copy since this node started. */
+  readonly stalenessMs: number | null
+  /** `absent`: the writer's node is unknown, or runs without the primary. */
+  readonly writer: 'up' | 'absent' | 'dead'
+}
+
+export type SuccessorEffect =
+  /** Ends with `handleRecord`. */
+  | RecordRequest
+  /** Counts the followers that would make a better primary. Ends with `handlePoll`. */
+  | { readonly kind: 'poll' }
+
+export class SuccessorMachine {
+  readonly #self: NamedNode
+  readonly #known = new KnownRecord()
+  #heardMs: number
+  #deadSinceMs: number | null = null
+  #awaySinceMs: number | null = null
+  #challengedMs = -Infinity
+  /** The poll about the challenge that was seen at `seenMs`. */
+  #poll: { readonly seenMs: number; turnMs: number } | null = null
+  #isTaking = false
+  #forced: 'asked' | 'challenged' | null = null
+  #deadlineMs = Infinity
+
+  constructor(nowMs: number, self: NamedNode) {
+    this.#self = self
+    this.#heardMs = nowMs
+  }
+
+  get record(): WriterRecord | null {
+    return this.#known.record
+  }
+
+  /** Whether `force` is neither carried out nor refused yet. */
+  get isForced(): boolean {
+    return this.#forced !== null
+  }
+
+  /** Whether the record gives the writes to a copy with this state, which must now be promoted. */
+  isGranted(held: Stamp | null): boolean {
+    const { record } = this
+    const cut = record?.cuts.at(-1)
+    if (held === null || record?.writer.peerId !== this.#self.peerId) return false
+    const hasCut = cut?.nextEpoch === record.epoch && held.sequence >= cut.sequence
+    return hasCut && held.epoch < record.epoch
+  }
+
+  /** Whether the copy must confirm no round, because it takes over or may have done so. */
+  isFenced(held: Stamp | null): boolean {
+    return this.#isTaking || this.isGranted(held)
+  }
+
+  nextDeadlineMs(): number | null {
+    return this.#deadlineMs === Infinity ? null : this.#deadlineMs
+  }
+
+  /** The primary has sent a round. */
+  handleHeard(nowMs: number): void {
+    this.#heardMs = nowMs
+  }
+
+  /** Some agreed value has changed. */
+  handleNews(nowMs: number): void {
+    this.#known.readBy(nowMs)
+  }
+
+  handleRecord(nowMs: number, answer: RecordAnswer): void {
+    const known = this.#known
+    const asked = known.handleAnswer(nowMs, answer)
+    if (asked === null) return
+    this.#isTaking &&= known.isInDoubt
+    if (this.#forced === 'challenged' && known.record?.isChallenged !== true) this.#forced = null
+  }
+
+  handlePoll(nowMs: number, betterFollowers: number): void {
+    if (this.#poll !== null) this.#poll.turnMs = nowMs + betterFollowers * TURN_MS
+  }
+
+  /** An operator wants this copy to take over from a primary that is gone, whatever it lacks. */
+  force(nowMs: number): void {
+    this.#forced ??= 'asked'
+    this.handleNews(nowMs)
+  }
+
+  cancelForce(): void {
+    this.#forced = null
+  }
+
+  /** Call it after each input, at the deadline, and when the sight may have changed. */
+  next(nowMs: number, sight: Sight): SuccessorEffect[] {
+    const known = this.#known
+    const { record } = known
+    const { held, writer } = sight
+    this.#deadlineMs = Infinity
+    if (writer !== 'up' && this.#awaySinceMs === null) known.readBy(nowMs)
+    this.#deadSinceMs = writer === 'dead' ? (this.#deadSinceMs ?? nowMs) : null
+    this.#awaySinceMs = writer === 'up' ? null : (this.#awaySinceMs ?? nowMs)
+    const mayAct = known.isSettled && record !== null && held !== null && !this.isGranted(held)
+    const steps = mayAct ? this.#step(nowMs, record, held, sight) : []
+    const effects = [...steps, ...known.readIfDue(nowMs)]
+    this.#wakeAt(known.nextReadMs)
+    return effects
+  }
+
+  #step(nowMs: number, record: WriterRecord, held: Stamp, sight: Sight): SuccessorEffect[] {
+    const { seenMs } = this.#known
+    const { policy, isChallenged } = record
+    if (this.#forced !== null) {
+      if (!isChallenged) return this.#challenge(nowMs, record)
+      this.#forced = 'challenged'
+      return this.#isDue(nowMs, seenMs + LEASE_MS) ? this.#take(nowMs, record, held) : []
+    }
+    if (!policy.isAutomatic || held.epoch !== record.epoch) return []
+    if (!policy.isSynchronous) return this.#outwait(nowMs, record, held, sight)
+    if (record.follower?.peerId !== this.#self.peerId) return []
+    // The mesh may hold a primary for dead that has been heard since.
+    if (this.#heardMs <= (this.#deadSinceMs ?? -Infinity)) return this.#take(nowMs, record, held)
+    const silentMs = this.#heardMs + SILENT_MS
+    if (isChallenged)
+      return this.#isDue(nowMs, Math.max(silentMs, seenMs + CLEARING_MS))
+        ? this.#take(nowMs, record, held)
+        : []
+    const dueMs = Math.max(silentMs, seenMs + SILENT_MS)
+    return this.#isDue(nowMs, dueMs) ? this.#challenge(nowMs, record) : []
+  }
+
+  #outwait(nowMs: number, record: WriterRecord, held: Stamp, sight: Sight): SuccessorEffect[] {
+    const { seenMs } = this.#known
+    if (this.#awaySinceMs === null || sight.stalenessMs === null) return []
+    if (sight.stalenessMs - (nowMs - this.#awaySinceMs) > LAG_MS_MAX) return []
+    if (!record.isChallenged)
+      return this.#isDue(nowMs, this.#challengedMs + LEASE_MS) ? this.#challenge(nowMs, record) : []
+    if (!this.#isDue(nowMs, seenMs + LEASE_MS)) return []
+    if (this.#poll?.seenMs === seenMs)
+      return this.#isDue(nowMs, this.#poll.turnMs) ? this.#take(nowMs, record, held) : []
+    this.#poll = { seenMs, turnMs: Infinity }
+    return [{ kind: 'poll' }]
+  }
+
+  #challenge(nowMs: number, record: WriterRecord): SuccessorEffect[] {
+    this.#challengedMs = nowMs
+    return this.#known.change(nowMs, { ...record, isChallenged: true })
+  }
+
+  #take(nowMs: number, record: WriterRecord, held: Stamp): SuccessorEffect[] {
+    const { epoch, run, sequence, mark } = held
+    const nextEpoch = Math.max(record.epoch, epoch) + 1
+    const isLossless = record.follower?.peerId === this.#self.peerId && epoch === record.epoch
+    const cut = { epoch, run, sequence, mark, nextEpoch, isLossless }
+    this.#isTaking = true
+    return this.#known.change(nowMs, {
+      epoch: nextEpoch,
+      writer: this.#self,
+      follower: null,
+      policy: record.policy,
+      isChallenged: false,
+      cuts: [...record.cuts, cut].slice(-CUTS_MAX),
+    })
+  }
+
+  #isDue(nowMs: number, atMs: number): boolean {
+    if (nowMs < atMs) this.#wakeAt(atMs)
+    return nowMs >= atMs
+  }
+
+  #wakeAt(atMs: number): void {
+    this.#deadlineMs = Math.min(this.#deadlineMs, atMs)
+  }
+}

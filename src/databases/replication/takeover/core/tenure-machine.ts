@@ -1,0 +1,251 @@
+/**
+ * The primary's side of takeover. It keeps the lease and the synchronous follower, and says when a
+ * commit may be acknowledged: while the lease holds, and after the awaited follower has it.
+ *
+ * Commits travel in rounds. A round ends when the follower has on disk all that was committed
+ * before it began, and has not fenced this primary. A follower goes through these steps:
+ *
+ *     tried ──a quick round──▶ awaited ──a round──▶ listed ──a failure──▶ dropped ──unlisted──▶ gone
+ *                              └────────────────── commits wait for it ─────────────────────┘
+ *
+ * So whichever follower the record names has every acknowledged commit.
+ */
+import { KnownRecord, type RecordAnswer, type RecordRequest } from './known-record.ts'
+import {
+  isInForce,
+  LEASE_MS,
+  type NamedNode,
+  NO_POLICY,
+  type Policy,
+  type WriterRecord,
+} from './record.ts'
+
+/** An idle primary begins a round this often, so that its follower hears of it. */
+export const HEARTBEAT_MS = 400
+const RENEWAL_MS = 1_000
+/** Clocks of two machines differ by far less than the rest. */
+const HELD_SHARE = 0.95
+/** A follower whose round takes longer is still catching up. */
+const QUICK_ROUND_MS = 1_000
+/** A follower that has failed is tried again after the first time, and last until the second. */
+const FAILED_MS = { resting: 500, remembered: 60_000 } as const
+
+export type TenureEffect =
+  /** Ends with `handleRecord`. */
+  | RecordRequest
+  /** Ends with `handleRound`. */
+  | { readonly kind: 'round'; readonly round: number; readonly to: NamedNode }
+
+interface SyncFollower {
+  readonly node: NamedNode
+  step: 'tried' | 'awaited' | 'listed' | 'dropped'
+  /** The last round that has ended well. */
+  confirmed: number
+  running: { readonly round: number; readonly sinceMs: number } | null
+  nextRoundMs: number
+}
+
+export interface TenureStart {
+  readonly self: NamedNode
+  readonly epoch: number
+  /** Null keeps the policy of the record. */
+  readonly policy: Policy | null
+}
+
+export class TenureMachine {
+  readonly #start: TenureStart
+  readonly #known = new KnownRecord()
+  readonly #failedAtMs = new Map<string, number>()
+  /** A change of an earlier run may still be under way, until one of this run has succeeded. */
+  #hasClaimed = false
+  #deposedBy: WriterRecord | null = null
+  #leaseUntilMs = -Infinity
+  #follower: SyncFollower | null = null
+  #rounds = 0
+  #wantedRound = 0
+  #deadlineMs = Infinity
+
+  constructor(start: TenureStart) {
+    this.#start = start
+  }
+
+  get record(): WriterRecord | null {
+    return this.#known.record
+  }
+
+  get policy(): Policy {
+    return this.#start.policy ?? this.record?.policy ?? NO_POLICY
+  }
+
+  get hasClaimed(): boolean {
+    return this.#hasClaimed
+  }
+
+  /** The record that has ended this tenure; null while it lasts. */
+  get deposedBy(): WriterRecord | null {
+    return this.#deposedBy
+  }
+
+  /** The record says that nobody takes over, so that no lease is needed any more. */
+  get isReleased(): boolean {
+    return this.#hasClaimed && this.#deposedBy === null && !isInForce(this.policy)
+  }
+
+  get leaseUntilMs(): number {
+    return this.#leaseUntilMs
+  }
+
+  /** The PeerId to which rounds go; null if there is none. */
+  get shipsTo(): string | null {
+    const follower = this.#follower
+    return follower === null || follower.step === 'dropped' ? null : follower.node.peerId
+  }
+
+  /** The follower for which commits wait. */
+  get awaited(): NamedNode | null {
+    const follower = this.#follower
+    return follower === null || follower.step === 'tried' ? null : follower.node
+  }
+
+  /** Returns the round that will cover all that is committed by now. Call `next` afterwards. */
+  wantRound(): number {
+    return (this.#wantedRound = this.#rounds + 1)
+  }
+
+  /** Whether the commits of a round are safe from a takeover, and none has happened before it. */
+  isConfirmed(nowMs: number, round: number): boolean {
+    if (nowMs >= this.#leaseUntilMs) return false
+    return this.awaited === null || (this.#follower?.confirmed ?? 0) >= round
+  }
+
+  mayAcknowledge(nowMs: number, round: number): boolean {
+    return this.isConfirmed(nowMs, round) && (this.awaited !== null || !this.policy.blocksAlone)
+  }
+
+  /** Why a new write could not be acknowledged; null if it may begin. */
+  obstacle(nowMs: number): 'lease' | 'follower' | null {
+    if (nowMs >= this.#leaseUntilMs) return 'lease'
+    const isMissing = this.awaited === null && this.policy.blocksAlone
+    return isMissing || this.#follower?.step === 'dropped' ? 'follower' : null
+  }
+
+  nextDeadlineMs(): number | null {
+    return this.#deadlineMs === Infinity ? null : this.#deadlineMs
+  }
+
+  /** Some agreed value has changed, which may be a challenge. */
+  handleNews(nowMs: number): void {
+    this.#known.readBy(nowMs)
+  }
+
+  handleRecord(nowMs: number, answer: RecordAnswer): void {
+    const asked = this.#known.handleAnswer(nowMs, answer)
+    const { self, epoch } = this.#start
+    const { record } = this
+    if (asked === null) return
+    this.#known.readBy(nowMs + RENEWAL_MS)
+    // A lower epoch is that of a primary which has handed its writes over.
+    if (record === null || record.epoch < epoch) return
+    if (record.epoch > epoch || record.writer.peerId !== self.peerId) {
+      this.#deposedBy = record
+      this.#leaseUntilMs = -Infinity
+      this.#follower = null
+      return
+    }
+    this.#hasClaimed ||= asked.request.kind === 'change'
+    if (!this.#hasClaimed) this.#follower = record.follower && followerAt(record.follower, 'listed')
+    else if (!record.isChallenged) this.#leaseUntilMs = asked.sentMs + LEASE_MS * HELD_SHARE
+  }
+
+  handleRound(nowMs: number, round: number, hasArrived: boolean): void {
+    const follower = this.#follower
+    if (follower?.running?.round !== round) return
+    const { sinceMs } = follower.running
+    follower.running = null
+    if (!hasArrived) return this.#drop(nowMs, follower)
+    follower.confirmed = round
+    follower.nextRoundMs = follower.step === 'listed' ? nowMs + HEARTBEAT_MS : nowMs
+    if (follower.step === 'awaited') follower.step = 'listed'
+    else if (follower.step === 'tried' && nowMs - sinceMs <= QUICK_ROUND_MS)
+      follower.step = 'awaited'
+  }
+
+  /**
+   * Call it after each input, and at the deadline.
+   * @param candidates the followers that are up, the best first
+   */
+  next(nowMs: number, candidates: readonly NamedNode[]): TenureEffect[] {
+    this.#deadlineMs = Infinity
+    if (this.#deposedBy !== null || this.isReleased) return []
+    if (this.#hasClaimed) this.#chooseFollower(nowMs, candidates)
+    const effects = [...this.#beginRound(nowMs), ...this.#askRecord(nowMs)]
+    this.#wakeAt(this.#known.nextReadMs)
+    return effects
+  }
+
+  #chooseFollower(nowMs: number, candidates: readonly NamedNode[]): void {
+    const known = this.#known
+    const usable = this.policy.isSynchronous ? candidates : []
+    const follower = this.#follower
+    if (follower !== null && !usable.some(({ peerId }) => peerId === follower.node.peerId))
+      this.#drop(nowMs, follower)
+    const isUnlisted = known.isSettled && !known.isInDoubt && known.record?.follower === null
+    if (follower?.step === 'dropped' && isUnlisted && nowMs < this.#leaseUntilMs)
+      this.#follower = null
+    if (this.#follower !== null) return
+    for (const [peerId, atMs] of this.#failedAtMs)
+      if (nowMs - atMs > FAILED_MS.remembered) this.#failedAtMs.delete(peerId)
+    const readyMs = ({ peerId }: NamedNode): number =>
+      (this.#failedAtMs.get(peerId) ?? nowMs - FAILED_MS.remembered) + FAILED_MS.resting
+    const [best] = usable.toSorted((a, b) => readyMs(a) - readyMs(b))
+    if (best === undefined) return
+    if (nowMs >= readyMs(best)) this.#follower = followerAt(best, 'tried')
+    else this.#wakeAt(readyMs(best))
+  }
+
+  #drop(nowMs: number, follower: SyncFollower): void {
+    if (follower.step === 'dropped') return
+    this.#failedAtMs.set(follower.node.peerId, nowMs)
+    follower.running = null
+    if (follower.step === 'listed') follower.step = 'dropped'
+    else this.#follower = null
+  }
+
+  /** A primary without its lease falls silent, so that its follower takes over. */
+  #beginRound(nowMs: number): TenureEffect[] {
+    const follower = this.#follower
+    if (follower?.running !== null || follower.step === 'dropped') return []
+    if (nowMs >= this.#leaseUntilMs) return []
+    if (follower.confirmed >= this.#wantedRound && nowMs < follower.nextRoundMs) {
+      this.#wakeAt(follower.nextRoundMs)
+      return []
+    }
+    follower.running = { round: ++this.#rounds, sinceMs: nowMs }
+    return [{ kind: 'round', round: this.#rounds, to: follower.node }]
+  }
+
+  #askRecord(nowMs: number): TenureEffect[] {
+    const known = this.#known
+    const { self, epoch } = this.#start
+    const { record } = known
+    const follower = this.#follower?.step === 'listed' ? this.#follower.node : null
+    const isRight =
+      this.#hasClaimed &&
+      !known.isInDoubt &&
+      record?.epoch === epoch &&
+      !record.isChallenged &&
+      record.follower?.peerId === follower?.peerId
+    if (isRight || !known.isSettled) return known.readIfDue(nowMs)
+    const { policy } = this
+    const cuts = record?.cuts ?? []
+    return known.change(nowMs, { epoch, writer: self, follower, policy, isChallenged: false, cuts })
+  }
+
+  #wakeAt(atMs: number): void {
+    this.#deadlineMs = Math.min(this.#deadlineMs, atMs)
+  }
+}
+
+function followerAt(node: NamedNode, step: SyncFollower['step']): SyncFollower {
+  return { node, step, confirmed: 0, running: null, nextRoundMs: -Infinity }
+}

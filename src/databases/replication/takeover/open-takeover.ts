@@ -1,0 +1,179 @@
+/** Connects the takeover of each local copy to coordination and to the mesh. */
+import { background } from '../../../base/background.ts'
+import type { Stoppable } from '../../../base/closers.ts'
+import { toError } from '../../../base/errors.ts'
+import type { ByteStream } from '../../../base/streams/streams.ts'
+import type { CoordinationPlane } from '../../../coordination/open-coordination.ts'
+import { peersOf, replicaOf, type ReplicationDeps } from '../open-replication.ts'
+import type { Replica } from '../replica.ts'
+import type { WriterRecord } from './core/record.ts'
+import type { Successor } from './successor.ts'
+import type { Tenure } from './tenure.ts'
+import { SYNC_PROTOCOL, type TakeoverMesh } from './types.ts'
+
+export interface TakeoverDeps extends ReplicationDeps {
+  readonly coordination: Pick<CoordinationPlane, 'agreement' | 'etcd' | 'group'>
+}
+
+export interface Takeover extends Stoppable {
+  readonly counters: { readonly dropped: number }
+  /** Call it once coordination has started. */
+  start(): void
+  /** The writer's record as the local copy knows it; null without either. */
+  recordOf(database: string): WriterRecord | null
+}
+
+const VOTERS_MIN = 3
+/** A primary has a stream for each of its databases. */
+const STREAMS_MAX = 300
+
+export async function openTakeover(deps: TakeoverDeps): Promise<Takeover> {
+  const { membership, databases, coordination, clock, log } = deps
+  const counters = { dropped: 0 }
+  const successors = new Map<Replica, Successor>()
+  const seen = new WeakSet<Replica | Tenure>()
+  const deposed = new WeakSet<Tenure>()
+  const streams = new Set<ByteStream>()
+  let sides: typeof import('./sides.ts') | null = null
+  let isRunning = false
+
+  const replicas = (): Replica[] => databases.served().flatMap((served) => replicaOf(served) ?? [])
+  const endSuccessor = async (replica: Replica): Promise<void> => {
+    const successor = successors.get(replica)
+    successors.delete(replica)
+    await successor?.close()
+  }
+  const lookAt = (replica: Replica, loaded: NonNullable<typeof sides>): void => {
+    const { source, tenure, follower } = replica.part ?? {}
+    const held = follower?.shown?.mark ? follower.shown : null
+    const known = successors.get(replica)
+    if (known?.follower !== follower || known?.identity !== held?.identity)
+      background(endSuccessor(replica))
+    if (replica.closing.aborted) return
+    if (!seen.has(replica)) {
+      replica.beforeClose(() => endSuccessor(replica))
+      replica.onChange(lookSoon)
+    }
+    seen.add(replica)
+    if (follower && held !== null && !successors.has(replica) && coordination.agreement.isOpen) {
+      const mesh = meshOf(replica.database, deps)
+      const { identity } = held
+      successors.set(replica, new loaded.Successor({ replica, follower, identity, mesh }))
+    }
+    successors.get(replica)?.look()
+    if (!source || !tenure) return
+    if (!seen.has(tenure)) tenure.start(meshOf(replica.database, deps))
+    seen.add(tenure)
+    tenure.look()
+    const record = tenure.deposedBy
+    if (record === null || deposed.has(tenure)) return
+    deposed.add(tenure)
+    background(loaded.stepDown({ replica, source, tenure, record, clock, log }))
+  }
+  const look = (): void => {
+    if (!isRunning) return
+    const { isOpen } = coordination.agreement
+    const concerned = replicas().filter(
+      ({ part, policy }) => policy !== null || (isOpen && part?.follower !== undefined),
+    )
+    for (const replica of new Set([...concerned, ...successors.keys()]))
+      if (sides !== null) lookAt(replica, sides)
+    if (sides === null && concerned.length > 0) background(load().then(look))
+  }
+  // Listeners are called in the middle of other changes.
+  const lookSoon = (): void => background(Promise.resolve().then(look))
+  const load = async (): Promise<NonNullable<typeof sides>> =>
+    (sides ??= await import('./sides.ts'))
+
+  const serve = async (stream: ByteStream): Promise<void> => {
+    const { remote } = stream
+    const { answerOn } = await load()
+    if (remote.kind !== 'peer') throw new Error('only peers have copies')
+    answerOn(stream, {
+      answer: async (question) => {
+        const replica = replicaOf(databases.get(question.message.database))
+        const successor = replica === null ? undefined : successors.get(replica)
+        if (successor === undefined) throw new Error('it has no copy that could take over')
+        return await successor.answer(remote.peerId, question)
+      },
+      onDropped: () => counters.dropped++,
+      onEnded: () => streams.delete(stream),
+    })
+  }
+  await membership.mesh.handle(
+    SYNC_PROTOCOL,
+    (stream) => {
+      streams.add(stream)
+      background(serve(stream), (error) => stream.abort(toError(error)))
+    },
+    { inboundStreamsMax: STREAMS_MAX, isDirect: true },
+  )
+  membership.listeners.add({ handleEvent: lookSoon, handleGone: lookSoon })
+  databases.listeners.add({ handleOffers: lookSoon })
+  coordination.agreement.observe({
+    handleValuesChanged: () => {
+      if (!isRunning) return
+      for (const successor of successors.values()) successor.handleNews()
+      for (const { part } of replicas()) part?.tenure?.handleNews()
+      lookSoon()
+    },
+  })
+  return {
+    counters,
+    start: () => {
+      isRunning = true
+      look()
+    },
+    recordOf: (database) => {
+      const replica = replicaOf(databases.get(database))
+      return (replica && (replica.part?.tenure ?? successors.get(replica))?.record) ?? null
+    },
+    stop: async () => {
+      isRunning = false
+      for (const stream of streams) stream.abort(new Error('this node stops'))
+      await Promise.all([
+        ...[...successors.keys()].map(endSuccessor),
+        ...replicas().flatMap(({ part }) => part?.tenure?.close() ?? []),
+      ])
+    },
+  }
+}
+
+/** Says why coordination cannot decide a takeover; null if it can. */
+export function lackOfVoters({ etcd, group }: TakeoverDeps['coordination']): string | null {
+  const voters = group.belonging.group?.voters.length ?? 0
+  if (etcd !== null || voters >= VOTERS_MIN) return null
+  const found = voters === 0 ? 'this mesh has no coordination group' : `the group has ${voters}`
+  return `a takeover needs ${VOTERS_MIN} voters, of which one may hold no data, and ${found}`
+}
+
+function meshOf(database: string, deps: TakeoverDeps): TakeoverMesh {
+  const { membership, latency, coordination, clock, log } = deps
+  const { members, self } = membership
+  const peers = peersOf(database, deps)
+  return {
+    ...peers,
+    agreement: coordination.agreement,
+    lackOfVoters: () => lackOfVoters(coordination),
+    followers: (identity) =>
+      peers
+        .copies()
+        .filter((copy) => copy.part === 'follower' && copy.isUp && copy.identity === identity)
+        .map(({ peerId, name, roundTripMs }) => {
+          const capacity = members.member(peerId)?.signed.record.capacity ?? 1
+          return { peerId, name, roundTripMs, capacity }
+        }),
+    sightOf: (writer) => {
+      const copy = peers.copies().find(({ peerId }) => peerId === writer)
+      if (copy?.isUp === false) return 'dead'
+      return copy?.part === 'source' ? 'up' : 'absent'
+    },
+    contender: (writer) => ({
+      peerId: self.peerId,
+      capacity: members.self.record.capacity,
+      roundTripMs: latency.health.latencyTo(writer),
+    }),
+    clock,
+    log,
+  }
+}

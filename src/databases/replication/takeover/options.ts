@@ -1,0 +1,44 @@
+/** The settings `failover`, `sync` and `withoutFollower` of a DuckDB primary. */
+import { choice, inRange } from '../../../base/options/forms.ts'
+import { isInForce, type Policy } from './core/record.ts'
+
+export const TAKEOVER_FORMS = {
+  failover: choice(['auto', 'manual']),
+  sync: inRange({ unit: 'count', min: 0, max: 1 }),
+  withoutFollower: choice(['continue', 'block']),
+}
+
+type Values = Readonly<Record<string, unknown>>
+
+/** Returns null if the settings leave the primary to itself. */
+export function policyOf({ failover, sync, withoutFollower }: Values): Policy | null {
+  const policy = {
+    isAutomatic: failover === 'auto',
+    isSynchronous: sync === 1,
+    blocksAlone: withoutFollower === 'block',
+  }
+  return isInForce(policy) ? policy : null
+}
+
+/** Writes a policy as the configuration file has it; null for a default. */
+export function takeoverFieldsOf({ isAutomatic, isSynchronous, blocksAlone }: Policy): Values {
+  return {
+    failover: isAutomatic ? 'auto' : null,
+    sync: isSynchronous ? 1 : null,
+    withoutFollower: blocksAlone ? 'block' : null,
+  }
+}
+
+/** Names the settings that the database cannot take; null if there are none. */
+export function takeoverProblem(values: Values, isServer: boolean): string | null {
+  const keys = Object.keys(TAKEOVER_FORMS)
+    .filter((key) => key in values)
+    .join(', ')
+  if (keys === '') return null
+  if (isServer)
+    return `remove ${keys}: PostgreSQL is promoted by its own tools, such as Patroni, and the mesh follows`
+  if (values['follow'] === true)
+    return `remove ${keys}: followers take these settings from the node with role=primary`
+  if (values['role'] !== 'primary') return `remove ${keys}, which only role=primary takes`
+  return 'withoutFollower' in values && values['sync'] !== 1 ? 'withoutFollower needs sync=1' : null
+}

@@ -1,0 +1,57 @@
+/**
+ * Makes a primary of a follower that the record names. Its spare slot becomes the file, so the time
+ * does not grow with the database, and reads go on meanwhile. It can be repeated after a crash.
+ */
+import { randomBytes } from 'node:crypto'
+import { mkdir, stat } from 'node:fs/promises'
+import { dirname } from 'node:path'
+import type { State } from '../core/state.ts'
+import type { Follower } from '../follower/follower.ts'
+import { Home } from '../handover/home.ts'
+import type { Replica } from '../replica.ts'
+import { readOrigin, writeHistory } from '../source/history-file.ts'
+import type { Cut } from './core/record.ts'
+import { historyAfter } from './core/succession.ts'
+import type { Receiver } from './receiver.ts'
+
+export interface Promotion {
+  readonly replica: Replica
+  readonly follower: Follower
+  readonly receiver: Pick<Receiver, 'logAfter'>
+  readonly cut: Cut
+}
+
+/** Does nothing if a handover has promoted the follower meanwhile. */
+export async function promote({ replica, follower, receiver, cut }: Promotion): Promise<void> {
+  await replica.untilSettled()
+  await replica.exclusively(follower, async () => {
+    await follower.close()
+    const state = follower.store.served?.state
+    if (state === undefined) throw new Error('the copy is damaged')
+    const path = replica.homeOf(state.description)
+    const home = await buildHome(replica, follower, state, path)
+    await home.sync()
+    await home.placeFor(replica)
+    await home.appendLog(await receiver.logAfter(state))
+    await home.syncPlace()
+    await home.removeWork()
+    const history = historyAfter(cut, state.stamp, randomBytes(8).toString('hex'))
+    await writeHistory(replica.folder, { ...history, origin: await readOrigin(path) })
+    await replica.becomeSource(follower, state.description)
+  })
+}
+
+async function buildHome(
+  { folder, closing }: Replica,
+  { store }: Follower,
+  state: State,
+  path: string,
+): Promise<Home> {
+  await mkdir(dirname(path), { recursive: true, mode: 0o700 })
+  const home = await Home.at(path, state.description)
+  // A file cannot be renamed onto another disk.
+  if ((await stat(home.folder)).dev === (await stat(folder)).dev)
+    return home.with(await store.takeSpare(closing))
+  if (await home.build(state, store, closing)) return home
+  throw new Error('the copy is damaged')
+}

@@ -1,0 +1,66 @@
+/**
+ * Brings the commits of a primary onto the disk of one follower. Small commits travel as the end of
+ * the log, in one round trip. After anything else the follower is told which state to fetch.
+ */
+import type { Clock } from '../../../base/time/clock.ts'
+import { readLogAfter } from '../source/log-end.ts'
+import type { Source } from '../source/source.ts'
+import { isSameLog, type LogPlace } from './core/log-tail.ts'
+import type { SyncLink } from './sync-link.ts'
+import type { Question } from './wire.ts'
+
+const ROUND_MS_MAX = 30_000
+const PIECE_BYTES_MAX = 2 ** 20
+
+export interface ShipperDeps {
+  readonly database: string
+  readonly source: Source
+  readonly link: SyncLink
+  readonly clock: Clock
+}
+
+export class Shipper {
+  readonly link: SyncLink
+  readonly #deps: ShipperDeps
+  /** How far the follower has got, by its last answer. */
+  #place: LogPlace | null = null
+
+  constructor(deps: ShipperDeps) {
+    this.link = deps.link
+    this.#deps = deps
+  }
+
+  /** Resolves when the follower has all that was committed before the call. @throws Error */
+  async ship(): Promise<void> {
+    if (await this.#shipLog()) return
+    const { database, source, clock } = this.#deps
+    const untilMs = clock.nowMs() + ROUND_MS_MAX
+    const { sequence } = source.position()
+    while (clock.nowMs() < untilMs) {
+      const { run } = source.history
+      const held = await this.#ask({ type: 'state', database, run, sequence })
+      if (held.place.run === run && held.sequence >= sequence) return
+    }
+    throw new Error(`it has not caught up within ${ROUND_MS_MAX / 1000} s`)
+  }
+
+  async #shipLog(): Promise<boolean> {
+    const { database, source } = this.#deps
+    const place = this.#place
+    if (place?.run !== source.history.run) return false
+    const bytes = await readLogAfter(source.path, place, PIECE_BYTES_MAX)
+    if (bytes === null) return false
+    const held = await this.#ask({ type: 'log', database, place }, bytes)
+    return isSameLog(held.place, place) && held.place.logBytes >= place.logBytes + bytes.length
+  }
+
+  async #ask(
+    question: Question,
+    bytes?: Uint8Array,
+  ): Promise<{ readonly sequence: number; readonly place: LogPlace }> {
+    const answer = await this.link.ask(question, bytes)
+    if (answer.type !== 'held') throw new Error(`it has answered ${answer.type}`)
+    this.#place = answer.place
+    return answer
+  }
+}

@@ -1,0 +1,77 @@
+/** Makes a follower of a primary that finds another writer in the record. */
+import { pause, type Clock } from '../../../base/time/clock.ts'
+import type { Log } from '../../../base/log.ts'
+import type { Stamp } from '../core/state.ts'
+import { lookOf } from '../handover/home.ts'
+import { leaveFile, seedFollower } from '../handover/leaving.ts'
+import { grantOf } from '../handover/standing.ts'
+import type { Replica } from '../replica.ts'
+import { readOrigin } from '../source/history-file.ts'
+import type { Source } from '../source/source.ts'
+import { cutsSince, type WriterRecord } from './core/record.ts'
+import { hasUnmerged } from './core/succession.ts'
+import { keepAside } from './keep-aside.ts'
+import type { Tenure } from './tenure.ts'
+
+/** Stands for the id of a handover in the grant of a primary that was not asked. */
+const TAKEN = 'takeover'
+const RETRY_MS = 2_000
+
+export interface SteppingDown {
+  readonly replica: Replica
+  readonly source: Source
+  readonly tenure: Tenure
+  readonly record: WriterRecord
+  readonly clock: Clock
+  readonly log: Log
+}
+
+/** Whether the state comes from the own file of a deposed primary, which has judged it already. */
+export function wasDeposed({ standing }: Replica, held: Stamp): boolean {
+  const grant = grantOf(standing)
+  return grant?.id === TAKEN && grant.history.epoch > held.epoch
+}
+
+/** Tries until it has succeeded, or the copy closes. */
+export async function stepDown(deps: SteppingDown): Promise<void> {
+  const { replica, source, record, clock, log } = deps
+  const { database, closing } = replica
+  let isLogged = false
+  for (; !closing.aborted; await pause(clock, RETRY_MS, closing)) {
+    try {
+      await replica.untilSettled()
+      await replica.exclusively(source, () => follow(deps))
+      log.warn({ database }, `${record.writer.name} has taken over ${database}. This node follows.`)
+      return
+    } catch (error) {
+      if (!isLogged && !replica.closing.aborted)
+        log.warn(
+          { database, err: error },
+          `${record.writer.name} has taken over ${database}, and this node cannot follow yet. Check its disk: it needs room for three more copies of the file.`,
+        )
+      isLogged = true
+    }
+  }
+}
+
+async function follow({ replica, source, tenure, record, log }: SteppingDown): Promise<void> {
+  const { history, path } = source
+  // Writes that are still running were never acknowledged, and will not be.
+  const left = { history, mark: (await readOrigin(path)).mark, hasWritten: tenure.hasWritten }
+  const [cut, ...later] = cutsSince(record, history)
+  const isMerged =
+    cut !== undefined && !hasUnmerged(cut, left) && later.every(({ epoch }) => epoch > cut.epoch)
+  const follower = await replica.openFollower()
+  try {
+    if ((await seedFollower(source, follower)) === null) throw new Error('its file keeps changing')
+    if (!isMerged) await keepAside(replica, follower, log)
+  } catch (error) {
+    await follower.remove()
+    throw error
+  }
+  const granted = { ...history, epoch: Math.max(record.epoch, history.epoch + 1) }
+  const grant = { ...record.writer, id: TAKEN, history: granted, look: await lookOf(path) }
+  await replica.saveStanding({ part: 'follower', grant, offer: null })
+  follower.yieldTo(record.epoch, true)
+  replica.becomeFollower(follower, leaveFile(replica, source, grant))
+}

@@ -1,0 +1,215 @@
+/** Drives a follower's machine of takeover, and answers its primary and the other followers. */
+import { background } from '../../../base/background.ts'
+import { errorMessage } from '../../../base/errors.ts'
+import { pause } from '../../../base/time/clock.ts'
+import { MachineTimer } from '../../../base/time/machine-timer.ts'
+import type { Stamp } from '../core/state.ts'
+import type { Follower } from '../follower/follower.ts'
+import type { Replica } from '../replica.ts'
+import type { Frame } from '../wire/messages.ts'
+import type { RecordRequest } from './core/known-record.ts'
+import { cutsSince, isBeyond, type WriterRecord } from './core/record.ts'
+import { byFreshness, type Rival } from './core/succession.ts'
+import { SuccessorMachine } from './core/successor-machine.ts'
+import { keepAside } from './keep-aside.ts'
+import { promote } from './promote.ts'
+import { Receiver } from './receiver.ts'
+import { wasDeposed } from './step-down.ts'
+import { StoredRecord } from './stored-record.ts'
+import { SyncLink } from './sync-link.ts'
+import type { TakeoverMesh } from './types.ts'
+import type { Answer, Question } from './wire.ts'
+
+const RETRY_MS = 1_000
+
+export interface SuccessorDeps {
+  readonly replica: Replica
+  readonly follower: Follower
+  readonly identity: string
+  readonly mesh: TakeoverMesh
+}
+
+export class Successor {
+  readonly follower: Follower
+  readonly identity: string
+  readonly #deps: SuccessorDeps
+  readonly #closing = new AbortController()
+  readonly #machine: SuccessorMachine
+  readonly #timer: MachineTimer
+  readonly #stored: StoredRecord
+  readonly #receiver: Receiver
+  /** The promotion, or the copying of unmerged commits. */
+  #work: Promise<void> | null = null
+  #loggedFailure = ''
+  #yieldedTo = 0
+  #isPromoting = false
+
+  constructor(deps: SuccessorDeps) {
+    const { replica, follower, identity, mesh } = deps
+    const { peerId, name } = mesh.self
+    this.follower = follower
+    this.identity = identity
+    this.#deps = deps
+    this.#machine = new SuccessorMachine(mesh.clock.nowMs(), { peerId, name })
+    this.#timer = new MachineTimer(mesh.clock, this.#machine, () => this.look())
+    this.#stored = new StoredRecord(replica.database, identity, mesh)
+    this.#receiver = new Receiver(replica.folder, follower)
+  }
+
+  get record(): WriterRecord | null {
+    return this.#machine.record
+  }
+
+  /** Some agreed value has changed. */
+  handleNews(): void {
+    this.#machine.handleNews(this.#deps.mesh.clock.nowMs())
+    this.look()
+  }
+
+  /** Call it when a member or the copy may have changed. */
+  look(): void {
+    if (this.#closing.signal.aborted) return
+    const { follower, mesh } = this.#deps
+    const { record } = this
+    const held = this.#held
+    const writer = record === null ? 'up' : mesh.sightOf(record.writer.peerId)
+    const sight = { held, writer, stalenessMs: follower.stalenessMs }
+    for (const effect of this.#machine.next(mesh.clock.nowMs(), sight))
+      background(effect.kind === 'poll' ? this.#poll() : this.#askRecord(effect))
+    this.#timer.rearm()
+    if (this.#work !== null || record === null) return
+    if (this.#machine.isGranted(held)) this.#begin(this.#promote(record))
+    else if (this.#isPromoting) this.#begin(this.#followAgain())
+    else if (held !== null && held.epoch < record.epoch && this.#yieldedTo < record.epoch)
+      this.#begin(this.#yield(record, held))
+  }
+
+  /** @throws Error with the reason for a refusal */
+  async answer(peerId: string, { message, bytes }: Frame<Question>): Promise<Answer> {
+    if (message.type === 'poll') {
+      const rival = this.#asRival()
+      if (rival === null) throw new Error('it cannot take over')
+      return { type: 'rival', ...rival }
+    }
+    const { mesh } = this.#deps
+    const isWriter = peerId === (this.record?.writer.peerId ?? mesh.sourceInUse())
+    if (!isWriter && peerId !== mesh.sourceInUse()) throw new Error('it follows another primary')
+    this.#checkFence()
+    if (isWriter) this.#machine.handleHeard(mesh.clock.nowMs())
+    const answer = await this.#receiver.receive(message, bytes)
+    this.#checkFence()
+    return answer
+  }
+
+  async close(): Promise<void> {
+    this.#closing.abort()
+    this.#timer.stop()
+    await this.#work
+    await this.#receiver.close()
+  }
+
+  /** The served state, with the mark that its confirmed commits have. */
+  get #held(): Stamp | null {
+    const { served } = this.follower
+    if (served?.identity !== this.identity || served.mark === null) return null
+    const logBytes = this.#receiver.place?.logBytes ?? served.mark.logBytes
+    return { ...served, mark: { ...served.mark, logBytes } }
+  }
+
+  #checkFence(): void {
+    if (this.#closing.signal.aborted) throw new Error('it has stopped following')
+    if (this.#isPromoting || this.#machine.isFenced(this.follower.served))
+      throw new Error('it is taking over the writes')
+  }
+
+  async #askRecord(request: RecordRequest): Promise<void> {
+    const { mesh } = this.#deps
+    const answer = await this.#stored.ask(request, this.#closing.signal)
+    this.#machine.handleRecord(mesh.clock.nowMs(), answer)
+    this.look()
+  }
+
+  #asRival(): Rival | null {
+    const { record, follower } = this
+    const held = this.#held
+    if (record === null || held === null || follower.stalenessMs === null) return null
+    const { epoch, sequence } = held
+    return { ...this.#deps.mesh.contender(record.writer.peerId), epoch, sequence }
+  }
+
+  async #poll(): Promise<void> {
+    const { replica, identity, mesh } = this.#deps
+    const asked = mesh.followers(identity).map(async ({ peerId }) => {
+      const link = new SyncLink(peerId, mesh)
+      const question = { type: 'poll', database: replica.database } as const
+      return { ...(await link.ask(question).finally(() => link.close())), peerId }
+    })
+    // A follower that does not answer cannot take over either.
+    const rivals = (await Promise.allSettled(asked)).flatMap((one) =>
+      one.status === 'fulfilled' && one.value.type === 'rival' ? [one.value] : [],
+    )
+    const own = this.#asRival()
+    const better = rivals.filter((rival) => own === null || byFreshness(rival, own) < 0)
+    this.#machine.handlePoll(mesh.clock.nowMs(), better.length)
+    this.look()
+  }
+
+  /** Work that fails is begun again by the next look. */
+  #begin(work: Promise<void>): void {
+    const { replica, mesh } = this.#deps
+    const { database } = replica
+    this.#work = work
+      .catch(async (error: unknown) => {
+        const failure = errorMessage(error)
+        if (failure !== this.#loggedFailure && !replica.closing.aborted)
+          mesh.log.warn(
+            { database, err: error },
+            `The takeover of ${database} does not advance here: ${failure}. Check the disk. It is tried again each second.`,
+          )
+        this.#loggedFailure = failure
+        await pause(mesh.clock, RETRY_MS, this.#closing.signal)
+      })
+      .finally(() => {
+        this.#work = null
+        this.look()
+      })
+    background(this.#work)
+  }
+
+  async #promote(record: WriterRecord): Promise<void> {
+    const { replica, follower, mesh } = this.#deps
+    const { database } = replica
+    const cut = record.cuts.at(-1)
+    if (cut === undefined) throw new Error('the record names no takeover')
+    this.#isPromoting = true
+    await promote({ replica, follower, receiver: this.#receiver, cut })
+    this.#closing.abort()
+    if (replica.part?.source === undefined) return
+    const note = replica.note === null ? '' : ` ${replica.note}`
+    mesh.log.warn(
+      { database, epoch: record.epoch },
+      `This node has taken over the writes of ${database}, in epoch ${record.epoch}.${note}`,
+    )
+  }
+
+  /** Another follower was forced to take over while this one could not finish. */
+  async #followAgain(): Promise<void> {
+    const { replica, follower } = this.#deps
+    await replica.exclusively(follower, async () => {
+      await follower.close()
+      replica.becomeFollower(await replica.openFollower(), (closeEngine) => closeEngine())
+    })
+    this.#closing.abort()
+  }
+
+  /** Lets the copy follow a primary that has taken over, after saving what that one lacks. */
+  async #yield(record: WriterRecord, held: Stamp): Promise<void> {
+    const { replica, follower, mesh } = this.#deps
+    const cuts = cutsSince(record, held)
+    const isAhead = cuts.some((cut) => isBeyond(cut, held))
+    if (isAhead && !wasDeposed(replica, held)) await keepAside(replica, follower, mesh.log)
+    const last = cuts.at(-1)
+    if (last !== undefined) follower.yieldTo(last.nextEpoch, isAhead)
+    this.#yieldedTo = record.epoch
+  }
+}

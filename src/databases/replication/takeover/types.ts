@@ -1,0 +1,24 @@
+/** The seam between the two sides of takeover and the mesh. */
+import type { Log } from '../../../base/log.ts'
+import type { Clock } from '../../../base/time/clock.ts'
+import type { Coordination } from '../../../coordination/coordination.ts'
+import type { Peers } from '../types.ts'
+import type { NamedNode } from './core/record.ts'
+import type { Contender } from './core/succession.ts'
+import type { Sight } from './core/successor-machine.ts'
+
+export const SYNC_PROTOCOL = '/reedbase/sync/1.0'
+
+/** The rest of the mesh, as the takeover of one database sees it. */
+export interface TakeoverMesh extends Pick<Peers, 'self' | 'streams' | 'sourceInUse'> {
+  readonly agreement: Pick<Coordination, 'values' | 'change'>
+  /** Why coordination cannot decide a takeover; null if it can. */
+  readonly lackOfVoters: () => string | null
+  /** The other copies that are up and follow the database with this identity. */
+  readonly followers: (identity: string) => Array<Contender & NamedNode>
+  readonly sightOf: (writer: string) => Sight['writer']
+  /** This node, as a contender for the writes of a primary. */
+  readonly contender: (writer: string) => Contender
+  readonly clock: Clock
+  readonly log: Log
+}

@@ -1,0 +1,61 @@
+/** The writer's record as coordination stores it, and the messages of takeover (docs/PROTOCOL.md). */
+import * as z from 'zod'
+import { markSchema, stampSchema } from '../wire/messages.ts'
+import { CUTS_MAX } from './core/record.ts'
+
+const { epoch, run, sequence } = stampSchema.shape
+const count = z.int().nonnegative()
+const node = z.object({ peerId: z.string().max(256), name: z.string().max(256) })
+
+export const recordSchema = z.object({
+  epoch,
+  writer: node,
+  follower: node.nullable(),
+  policy: z.object({
+    isAutomatic: z.boolean(),
+    isSynchronous: z.boolean(),
+    blocksAlone: z.boolean(),
+  }),
+  isChallenged: z.boolean(),
+  cuts: z
+    .array(
+      z.object({
+        epoch,
+        run,
+        sequence,
+        mark: markSchema.nullable(),
+        nextEpoch: epoch,
+        isLossless: z.boolean(),
+      }),
+    )
+    .max(CUTS_MAX),
+})
+
+export const placeSchema = z.object({ run, head: z.string().max(64), logBytes: count })
+
+const database = z.string().max(64)
+
+export const questionSchema = z.discriminatedUnion('type', [
+  /** The bytes of the frame continue the log at this place. */
+  z.object({ type: z.literal('log'), database, place: placeSchema }),
+  /** The follower is to fetch this state, or a later one. */
+  z.object({ type: z.literal('state'), database, run, sequence }),
+  /** Another follower asks how fit this one is for the writes. */
+  z.object({ type: z.literal('poll'), database }),
+])
+
+export const answerSchema = z.discriminatedUnion('type', [
+  /** The follower has this on disk: a state, and the log up to the place. */
+  z.object({ type: z.literal('held'), sequence, place: placeSchema }),
+  z.object({
+    type: z.literal('rival'),
+    epoch,
+    sequence,
+    capacity: z.number(),
+    roundTripMs: z.number().nullable(),
+  }),
+  z.object({ type: z.literal('refused'), reason: z.string().max(2_000) }),
+])
+
+export type Question = z.infer<typeof questionSchema>
+export type Answer = z.infer<typeof answerSchema>
