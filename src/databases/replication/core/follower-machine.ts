@@ -197,7 +197,10 @@ export class FollowerMachine {
     this.#hurry(nowMs)
   }
 
-  /** A follower has taken over in this epoch, so its history replaces that of earlier ones. */
+  /**
+   * After a takeover, the history of this epoch replaces that of earlier ones. A later epoch does
+   * not count, since its takeover may have left more behind.
+   */
   yieldTo(nowMs: number, epoch: number, isAhead: boolean): void {
     this.#takeover = { epoch, isAhead }
     this.#hurry(nowMs)
@@ -207,7 +210,7 @@ export class FollowerMachine {
     const held = this.#held
     if (held === null || this.#isReset) return null
     const { epoch } = this.#takeover
-    if (stamp.identity === held.stamp.identity && held.stamp.epoch < epoch && stamp.epoch >= epoch)
+    if (stamp.identity === held.stamp.identity && held.stamp.epoch < epoch && stamp.epoch === epoch)
       return null
     // The same files under another stamp overwrite nothing.
     if (digest === held.digest && relation !== 'older-epoch') return null

@@ -10,9 +10,10 @@ import type { Grant } from './standing.ts'
 const SEED_ROUNDS = 3
 
 /** Returns null if the file changes faster than it is copied. */
-export async function seedFollower(source: Source, follower: Follower): Promise<Stamp | null> {
+export async function seedFollower(source: Source, follower: Follower, epoch = source.history.epoch): Promise<Stamp | null> {
   for (let round = 0; round < SEED_ROUNDS; round++) {
-    const state = await source.latest()
+    const latest = await source.latest()
+    const state = { ...latest, stamp: { ...latest.stamp, epoch } }
     const { sequence } = state.stamp
     const isWhole = await follower.seed(state, async (block) => {
       const bytes = await source.answerBlock({ ...block, sequence, mayWait: false })

@@ -166,7 +166,8 @@ function meshOf(database: string, deps: TakeoverDeps): TakeoverMesh {
     sightOf: (writer) => {
       const copy = peers.copies().find(({ peerId }) => peerId === writer)
       if (copy?.isUp === false) return 'dead'
-      return copy?.part === 'source' ? 'up' : 'absent'
+      if (copy?.part === 'source') return 'up'
+      return (copy?.identity ?? null) === null ? 'absent' : 'following'
     },
     contender: (writer) => ({
       peerId: self.peerId,

@@ -1,14 +1,13 @@
 /** Makes a follower of a primary that finds another writer in the record. */
 import { pause, type Clock } from '../../../base/time/clock.ts'
 import type { Log } from '../../../base/log.ts'
-import type { Stamp } from '../core/state.ts'
 import { lookOf } from '../handover/home.ts'
 import { leaveFile, seedFollower } from '../handover/leaving.ts'
 import { grantOf } from '../handover/standing.ts'
 import type { Replica } from '../replica.ts'
 import { readOrigin } from '../source/history-file.ts'
 import type { Source } from '../source/source.ts'
-import { cutsSince, type WriterRecord } from './core/record.ts'
+import type { WriterRecord } from './core/record.ts'
 import { hasUnmerged } from './core/succession.ts'
 import { keepAside } from './keep-aside.ts'
 import type { Tenure } from './tenure.ts'
@@ -26,10 +25,10 @@ export interface SteppingDown {
   readonly log: Log
 }
 
-/** Whether the state comes from the own file of a deposed primary, which has judged it already. */
-export function wasDeposed({ standing }: Replica, held: Stamp): boolean {
+/** The epoch of the record by which the copy has stepped down as primary; 0 if it has not. */
+export function deposedIn({ standing }: Replica): number {
   const grant = grantOf(standing)
-  return grant?.id === TAKEN && grant.history.epoch > held.epoch
+  return grant?.id === TAKEN ? grant.history.epoch : 0
 }
 
 /** Tries until it has succeeded, or the copy closes. */
@@ -58,18 +57,18 @@ async function follow({ replica, source, tenure, record, log }: SteppingDown): P
   const { history, path } = source
   // Writes that are still running were never acknowledged, and will not be.
   const left = { history, mark: (await readOrigin(path)).mark, hasWritten: tenure.hasWritten }
-  const [cut, ...later] = cutsSince(record, history)
-  const isMerged =
-    cut !== undefined && !hasUnmerged(cut, left) && later.every(({ epoch }) => epoch > cut.epoch)
+  const isMerged = !hasUnmerged(record, left)
+  // A takeover may have got the epoch that a handover gave to this copy, which never wrote in it.
+  const epoch = Math.max(1, Math.min(history.epoch, record.epoch - 1))
   const follower = await replica.openFollower()
   try {
-    if ((await seedFollower(source, follower)) === null) throw new Error('its file keeps changing')
+    if ((await seedFollower(source, follower, epoch)) === null) throw new Error('its file keeps changing')
     if (!isMerged) await keepAside(replica, follower, log)
   } catch (error) {
     await follower.remove()
     throw error
   }
-  const granted = { ...history, epoch: Math.max(record.epoch, history.epoch + 1) }
+  const granted = { ...history, epoch: record.epoch }
   const grant = { ...record.writer, id: TAKEN, history: granted, look: await lookOf(path) }
   await replica.saveStanding({ part: 'follower', grant, offer: null })
   follower.yieldTo(record.epoch, true)

@@ -5,16 +5,17 @@ import { pause } from '../../../base/time/clock.ts'
 import { MachineTimer } from '../../../base/time/machine-timer.ts'
 import type { Stamp } from '../core/state.ts'
 import type { Follower } from '../follower/follower.ts'
+import { grantOf } from '../handover/standing.ts'
 import type { Replica } from '../replica.ts'
 import type { Frame } from '../wire/messages.ts'
 import type { RecordRequest } from './core/known-record.ts'
-import { cutsSince, isBeyond, type WriterRecord } from './core/record.ts'
-import { byFreshness, type Rival } from './core/succession.ts'
+import type { WriterRecord } from './core/record.ts'
+import { byFreshness, type Rival, yieldOf } from './core/succession.ts'
 import { SuccessorMachine } from './core/successor-machine.ts'
 import { keepAside } from './keep-aside.ts'
 import { promote } from './promote.ts'
 import { Receiver } from './receiver.ts'
-import { wasDeposed } from './step-down.ts'
+import { deposedIn } from './step-down.ts'
 import { StoredRecord } from './stored-record.ts'
 import { SyncLink } from './sync-link.ts'
 import type { TakeoverMesh } from './types.ts'
@@ -72,8 +73,10 @@ export class Successor {
     const { follower, mesh } = this.#deps
     const { record } = this
     const held = this.#held
-    const writer = record === null ? 'up' : mesh.sightOf(record.writer.peerId)
-    const sight = { held, writer, stalenessMs: follower.stalenessMs }
+    const watched = this.#watched
+    const writer = watched === undefined ? 'up' : mesh.sightOf(watched)
+    const { stalenessMs, isRefusing } = follower
+    const sight = { held, writer, stalenessMs, isRefusing }
     for (const effect of this.#machine.next(mesh.clock.nowMs(), sight))
       background(effect.kind === 'poll' ? this.#poll() : this.#askRecord(effect))
     this.#timer.rearm()
@@ -94,6 +97,7 @@ export class Successor {
     const { mesh } = this.#deps
     const isWriter = peerId === (this.record?.writer.peerId ?? mesh.sourceInUse())
     if (!isWriter && peerId !== mesh.sourceInUse()) throw new Error('it follows another primary')
+    if (this.follower.isRefusing) this.look()
     this.#checkFence()
     if (isWriter) this.#machine.handleHeard(mesh.clock.nowMs())
     const answer = await this.#receiver.receive(message, bytes)
@@ -114,6 +118,16 @@ export class Successor {
     if (served?.identity !== this.identity || served.mark === null) return null
     const logBytes = this.#receiver.place?.logBytes ?? served.mark.logBytes
     return { ...served, mark: { ...served.mark, logBytes } }
+  }
+
+  /** The PeerId of the writer, or of the taker to which this node has handed over as the writer. */
+  get #watched(): string | undefined {
+    const { replica, mesh } = this.#deps
+    const writer = this.record?.writer.peerId
+    if (writer !== mesh.self.peerId) return writer
+    const grant = grantOf(replica.standing)
+    // Otherwise the taker writes without asking the record.
+    return grant?.history.isAgreed === true ? grant.peerId : undefined
   }
 
   #checkFence(): void {
@@ -205,11 +219,9 @@ export class Successor {
   /** Lets the copy follow a primary that has taken over, after saving what that one lacks. */
   async #yield(record: WriterRecord, held: Stamp): Promise<void> {
     const { replica, follower, mesh } = this.#deps
-    const cuts = cutsSince(record, held)
-    const isAhead = cuts.some((cut) => isBeyond(cut, held))
-    if (isAhead && !wasDeposed(replica, held)) await keepAside(replica, follower, mesh.log)
-    const last = cuts.at(-1)
-    if (last !== undefined) follower.yieldTo(last.nextEpoch, isAhead)
+    const verdict = yieldOf(record, held, deposedIn(replica))
+    if (verdict?.keepsAside === true) await keepAside(replica, follower, mesh.log)
+    if (verdict !== null) follower.yieldTo(record.epoch, verdict.isAhead)
     this.#yieldedTo = record.epoch
   }
 }

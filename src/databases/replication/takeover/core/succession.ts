@@ -1,7 +1,7 @@
 /** Ranks followers for the writes, and continues the history of a database after a takeover. */
 import { type History, isBehind } from '../../core/lineage.ts'
 import type { Mark, Stamp } from '../../core/state.ts'
-import type { Cut } from './record.ts'
+import { type Cut, cutsSince, isBeyond, type WriterRecord } from './record.ts'
 
 export interface Contender {
   readonly peerId: string
@@ -44,11 +44,31 @@ export interface Left {
   readonly hasWritten: boolean
 }
 
-/** Whether the file may have commits that the takeover has left behind. In doubt it has. */
-export function hasUnmerged(cut: Cut, { history, mark, hasWritten }: Left): boolean {
+/** Whether the file may have commits that a takeover has left behind. In doubt it has. */
+export function hasUnmerged(record: WriterRecord, { history, mark, hasWritten }: Left): boolean {
+  const [cut, ...later] = cutsSince(record, history)
+  if (cut === undefined || later.some(({ epoch }) => epoch <= cut.epoch)) return true
   const before = history.ended.at(-1)
   // Opening a file moves its mark, so the mark at the start stands for the run before.
   const last = hasWritten || before?.run !== cut.run ? { run: history.run, mark } : before
   if (last.run !== cut.run || last.mark === null || cut.mark === null) return true
   return isBehind(cut.mark, last.mark)
+}
+
+/**
+ * Says what a follower with an earlier epoch does before it follows the writer of the record.
+ * Returns null if no takeover has happened since its state.
+ * @param deposedIn the epoch of the record by which the copy has stepped down as primary, or 0.
+ * It has judged its file against the takeovers up to that one.
+ */
+export function yieldOf(
+  record: WriterRecord,
+  held: Stamp,
+  deposedIn: number,
+): { readonly isAhead: boolean; readonly keepsAside: boolean } | null {
+  const cuts = cutsSince(record, held)
+  const wasDeposed = deposedIn > held.epoch
+  if (cuts.length === 0 && !wasDeposed) return null
+  const keepsAside = cuts.some((cut) => cut.nextEpoch > deposedIn && isBeyond(cut, held))
+  return { isAhead: keepsAside || wasDeposed, keepsAside }
 }

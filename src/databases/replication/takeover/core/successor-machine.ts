@@ -6,10 +6,13 @@
  * primary dead. A primary that is only silent gets a moment to clear a challenge.
  *
  * Any other follower challenges the primary, waits for the lease, and lets better ones go first.
+ *
+ * A writer that has become a follower has handed over, and nothing was acknowledged since. It takes
+ * the writes back if the taker never claims the record.
  */
 import type { Stamp } from '../../core/state.ts'
 import { KnownRecord, type RecordAnswer, type RecordRequest } from './known-record.ts'
-import { CUTS_MAX, LEASE_MS, type NamedNode, type WriterRecord } from './record.ts'
+import { CUTS_MAX, isInForce, LEASE_MS, type NamedNode, NO_POLICY, type WriterRecord } from './record.ts'
 
 export const SILENT_MS = 1_500
 const CLEARING_MS = 500
@@ -17,14 +20,21 @@ const CLEARING_MS = 500
 export const LAG_MS_MAX = 60_000
 /** The head start of each better follower. */
 const TURN_MS = 2_000
+/** Time for the taker of a handover to claim the record. The giver steps in before the others. */
+const HANDOVER_MS = { giver: 20_000, others: 30_000 } as const
 
 export interface Sight {
   /** The newest state that the copy could take over from; null if it is not whole. */
   readonly held: Stamp | null
   /** Null unless the primary has confirmed the copy since this node started. */
   readonly stalenessMs: number | null
-  /** `absent`: the writer's node is unknown, or runs without the primary. */
-  readonly writer: 'up' | 'absent' | 'dead'
+  /**
+   * `absent`: the writer's node is unknown, or serves nothing. `following`: it serves as a follower.
+   * For the giver of a handover this is the taker's node.
+   */
+  readonly writer: 'up' | 'absent' | 'following' | 'dead'
+  /** Whether the copy refuses the states of the primary, which lack commits that it has. */
+  readonly isRefusing: boolean
 }
 
 export type SuccessorEffect =
@@ -119,6 +129,8 @@ export class SuccessorMachine {
     if (writer !== 'up' && this.#awaySinceMs === null) known.readBy(nowMs)
     this.#deadSinceMs = writer === 'dead' ? (this.#deadSinceMs ?? nowMs) : null
     this.#awaySinceMs = writer === 'up' ? null : (this.#awaySinceMs ?? nowMs)
+    // A notice of a change can be lost.
+    if (writer !== 'up' && isInForce(record?.policy ?? NO_POLICY)) known.readBy(nowMs + LEASE_MS)
     const mayAct = known.isSettled && record !== null && held !== null && !this.isGranted(held)
     const steps = mayAct ? this.#step(nowMs, record, held, sight) : []
     const effects = [...steps, ...known.readIfDue(nowMs)]
@@ -129,16 +141,25 @@ export class SuccessorMachine {
   #step(nowMs: number, record: WriterRecord, held: Stamp, sight: Sight): SuccessorEffect[] {
     const { seenMs } = this.#known
     const { policy, isChallenged } = record
+    // A primary without these settings holds no lease, so nothing would stop it.
+    if (!isInForce(policy)) this.#forced = null
     if (this.#forced !== null) {
       if (!isChallenged) return this.#challenge(nowMs, record)
       this.#forced = 'challenged'
       return this.#isDue(nowMs, seenMs + LEASE_MS) ? this.#take(nowMs, record, held) : []
     }
     if (!policy.isAutomatic || held.epoch !== record.epoch) return []
+    const awayMs = this.#awaySinceMs ?? Infinity
+    if (record.writer.peerId === this.#self.peerId)
+      return sight.writer === 'dead' || this.#isDue(nowMs, awayMs + HANDOVER_MS.giver)
+        ? this.#take(nowMs, record, held)
+        : []
+    if (sight.writer === 'following' && !this.#isDue(nowMs, awayMs + HANDOVER_MS.others)) return []
     if (!policy.isSynchronous) return this.#outwait(nowMs, record, held, sight)
     if (record.follower?.peerId !== this.#self.peerId) return []
     // The mesh may hold a primary for dead that has been heard since.
-    if (this.#heardMs <= (this.#deadSinceMs ?? -Infinity)) return this.#take(nowMs, record, held)
+    const isDead = this.#heardMs <= (this.#deadSinceMs ?? -Infinity)
+    if (isDead || sight.isRefusing) return this.#take(nowMs, record, held)
     const silentMs = this.#heardMs + SILENT_MS
     if (isChallenged)
       return this.#isDue(nowMs, Math.max(silentMs, seenMs + CLEARING_MS))
@@ -169,7 +190,8 @@ export class SuccessorMachine {
   #take(nowMs: number, record: WriterRecord, held: Stamp): SuccessorEffect[] {
     const { epoch, run, sequence, mark } = held
     const nextEpoch = Math.max(record.epoch, epoch) + 1
-    const isLossless = record.follower?.peerId === this.#self.peerId && epoch === record.epoch
+    const isNamed = [record.writer, record.follower].some((n) => n?.peerId === this.#self.peerId)
+    const isLossless = isNamed && epoch === record.epoch
     const cut = { epoch, run, sequence, mark, nextEpoch, isLossless }
     this.#isTaking = true
     return this.#known.change(nowMs, {

@@ -29,6 +29,11 @@ const HELD_SHARE = 0.95
 const QUICK_ROUND_MS = 1_000
 /** A follower that has failed is tried again after the first time, and last until the second. */
 const FAILED_MS = { resting: 500, remembered: 60_000 } as const
+/**
+ * A primary may have started from an older file. The follower that was listed before then takes
+ * over, so it stays listed for this long after its first failure.
+ */
+const INHERITED_MS = 5_000
 
 export type TenureEffect =
   /** Ends with `handleRecord`. */
@@ -43,6 +48,7 @@ interface SyncFollower {
   confirmed: number
   running: { readonly round: number; readonly sinceMs: number } | null
   nextRoundMs: number
+  failingSinceMs?: number
 }
 
 export interface TenureStart {
@@ -58,6 +64,8 @@ export class TenureMachine {
   readonly #failedAtMs = new Map<string, number>()
   /** A change of an earlier run may still be under way, until one of this run has succeeded. */
   #hasClaimed = false
+  /** The last record that was found. A group that is founded anew has none. */
+  #last: WriterRecord | null = null
   #deposedBy: WriterRecord | null = null
   #leaseUntilMs = -Infinity
   #follower: SyncFollower | null = null
@@ -74,7 +82,7 @@ export class TenureMachine {
   }
 
   get policy(): Policy {
-    return this.#start.policy ?? this.record?.policy ?? NO_POLICY
+    return this.#start.policy ?? this.#last?.policy ?? NO_POLICY
   }
 
   get hasClaimed(): boolean {
@@ -144,6 +152,7 @@ export class TenureMachine {
     const { record } = this
     if (asked === null) return
     this.#known.readBy(nowMs + RENEWAL_MS)
+    this.#last = record ?? this.#last
     // A lower epoch is that of a primary which has handed its writes over.
     if (record === null || record.epoch < epoch) return
     if (record.epoch > epoch || record.writer.peerId !== self.peerId) {
@@ -153,7 +162,8 @@ export class TenureMachine {
       return
     }
     this.#hasClaimed ||= asked.request.kind === 'change'
-    if (!this.#hasClaimed) this.#follower = record.follower && followerAt(record.follower, 'listed')
+    const listed = this.policy.isSynchronous ? record.follower : null
+    if (!this.#hasClaimed) this.#follower = listed && followerAt(listed, 'listed')
     else if (!record.isChallenged) this.#leaseUntilMs = asked.sentMs + LEASE_MS * HELD_SHARE
   }
 
@@ -162,6 +172,7 @@ export class TenureMachine {
     if (follower?.running?.round !== round) return
     const { sinceMs } = follower.running
     follower.running = null
+    follower.nextRoundMs = nowMs + FAILED_MS.resting
     if (!hasArrived) return this.#drop(nowMs, follower)
     follower.confirmed = round
     follower.nextRoundMs = follower.step === 'listed' ? nowMs + HEARTBEAT_MS : nowMs
@@ -205,6 +216,10 @@ export class TenureMachine {
 
   #drop(nowMs: number, follower: SyncFollower): void {
     if (follower.step === 'dropped') return
+    if (isInherited(follower)) {
+      const untilMs = (follower.failingSinceMs ??= nowMs) + INHERITED_MS
+      if (nowMs < untilMs) return this.#wakeAt(untilMs)
+    }
     this.#failedAtMs.set(follower.node.peerId, nowMs)
     follower.running = null
     if (follower.step === 'listed') follower.step = 'dropped'
@@ -216,7 +231,8 @@ export class TenureMachine {
     const follower = this.#follower
     if (follower?.running !== null || follower.step === 'dropped') return []
     if (nowMs >= this.#leaseUntilMs) return []
-    if (follower.confirmed >= this.#wantedRound && nowMs < follower.nextRoundMs) {
+    const mayRest = follower.confirmed >= this.#wantedRound || isInherited(follower)
+    if (mayRest && nowMs < follower.nextRoundMs) {
       this.#wakeAt(follower.nextRoundMs)
       return []
     }
@@ -237,13 +253,18 @@ export class TenureMachine {
       record.follower?.peerId === follower?.peerId
     if (isRight || !known.isSettled) return known.readIfDue(nowMs)
     const { policy } = this
-    const cuts = record?.cuts ?? []
+    const cuts = this.#last?.cuts ?? []
     return known.change(nowMs, { epoch, writer: self, follower, policy, isChallenged: false, cuts })
   }
 
   #wakeAt(atMs: number): void {
     this.#deadlineMs = Math.min(this.#deadlineMs, atMs)
   }
+}
+
+/** Whether an earlier run has listed the follower, and it has confirmed no round of this one. */
+function isInherited({ step, confirmed }: SyncFollower): boolean {
+  return step === 'listed' && confirmed === 0
 }
 
 function followerAt(node: NamedNode, step: SyncFollower['step']): SyncFollower {
