@@ -96,7 +96,8 @@ export class Giving {
       return await this.commit(peer, id)
     }
     const grant = grantOf(this.#deps.replica.standing)
-    if (verdict === 'granted' && grant?.id === id) return { type: 'granted', history: grant.history }
+    if (verdict === 'granted' && grant?.id === id)
+      return { type: 'granted', history: grant.history }
     // A grant that is no longer recorded was undone by a takeover.
     return { type: verdict === 'wait' ? 'working' : 'refused' }
   }

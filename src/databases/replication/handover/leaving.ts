@@ -10,7 +10,11 @@ import type { Grant } from './standing.ts'
 const SEED_ROUNDS = 3
 
 /** Returns null if the file changes faster than it is copied. */
-export async function seedFollower(source: Source, follower: Follower, epoch = source.history.epoch): Promise<Stamp | null> {
+export async function seedFollower(
+  source: Source,
+  follower: Follower,
+  epoch = source.history.epoch,
+): Promise<Stamp | null> {
   for (let round = 0; round < SEED_ROUNDS; round++) {
     const latest = await source.latest()
     const state = { ...latest, stamp: { ...latest.stamp, epoch } }

@@ -62,7 +62,8 @@ async function follow({ replica, source, tenure, record, log }: SteppingDown): P
   const epoch = Math.max(1, Math.min(history.epoch, record.epoch - 1))
   const follower = await replica.openFollower()
   try {
-    if ((await seedFollower(source, follower, epoch)) === null) throw new Error('its file keeps changing')
+    if ((await seedFollower(source, follower, epoch)) === null)
+      throw new Error('its file keeps changing')
     if (!isMerged) await keepAside(replica, follower, log)
   } catch (error) {
     await follower.remove()

@@ -1,7 +1,7 @@
 /** The two ends of a stream between copies, on which one question at a time is answered. */
 import { background, guarded } from '../../../base/background.ts'
 import { errorMessage, toError } from '../../../base/errors.ts'
-import { FrameReader, FrameWriter } from '../../../base/streams/framing.ts'
+import { FrameReader, FrameWriter, OversizedFrameError } from '../../../base/streams/framing.ts'
 import type { ByteStream } from '../../../base/streams/streams.ts'
 import { withDeadline } from '../../../base/time/with-deadline.ts'
 import { decodeFrame, encodeHead, type Frame } from '../wire/messages.ts'
@@ -82,6 +82,7 @@ export interface AnswerDeps {
 export function answerOn(stream: ByteStream, { answer, onDropped, onEnded }: AnswerDeps): void {
   const writer = new FrameWriter(stream)
   const close = (error = new Error('the link has ended')): void => {
+    if (error instanceof OversizedFrameError) onDropped()
     writer.close()
     stream.abort(error)
     onEnded()

@@ -12,7 +12,14 @@
  */
 import type { Stamp } from '../../core/state.ts'
 import { KnownRecord, type RecordAnswer, type RecordRequest } from './known-record.ts'
-import { CUTS_MAX, isInForce, LEASE_MS, type NamedNode, NO_POLICY, type WriterRecord } from './record.ts'
+import {
+  CUTS_MAX,
+  isInForce,
+  LEASE_MS,
+  type NamedNode,
+  NO_POLICY,
+  type WriterRecord,
+} from './record.ts'
 
 export const SILENT_MS = 1_500
 const CLEARING_MS = 500

@@ -1,0 +1,54 @@
+/** Runs the takeover under faults, and proves that a removed safeguard breaks a rule. */
+import { afterEach, expect, it, vi } from 'vitest'
+import { KnownRecord } from '../../../src/databases/replication/takeover/core/known-record.ts'
+import { SuccessorMachine } from '../../../src/databases/replication/takeover/core/successor-machine.ts'
+import { TenureMachine } from '../../../src/databases/replication/takeover/core/tenure-machine.ts'
+import { runTakeover } from './scenario.ts'
+
+const SEEDS_MAX = 1_000
+const UNSAFE = /old epoch|miss what|is lost/
+
+afterEach(() => vi.restoreAllMocks())
+
+it('loses no acknowledged write, has one writer, and recovers', () => {
+  const runs = Array.from({ length: 200 }, (_, seed) => runTakeover(seed))
+  for (const what of ['writes', 'reads', 'takeovers', 'handovers', 'kept aside'] as const)
+    expect(runs.filter((counts) => counts[what] > 0).length).toBeGreaterThan(20)
+})
+
+it.each<[string, () => unknown, RegExp]>([
+  [
+    'the wait for the follower',
+    () => vi.spyOn(TenureMachine.prototype, 'wantRound').mockReturnValue(0),
+    UNSAFE,
+  ],
+  [
+    'the end of the lease',
+    () => {
+      const { isConfirmed } = TenureMachine.prototype
+      return vi.spyOn(TenureMachine.prototype, 'isConfirmed').mockImplementation(function (
+        this: TenureMachine,
+        _nowMs,
+        round,
+      ) {
+        return isConfirmed.call(this, 0, round)
+      })
+    },
+    UNSAFE,
+  ],
+  [
+    'the wait for the lease',
+    () => vi.spyOn(KnownRecord.prototype, 'seenMs', 'get').mockReturnValue(-1e9),
+    UNSAFE,
+  ],
+  [
+    'the promotion of a follower that the record names',
+    () => vi.spyOn(SuccessorMachine.prototype, 'isGranted').mockReturnValue(false),
+    /does not recover/,
+  ],
+])('fails without %s', (_, remove, rule) => {
+  remove()
+  expect(() => {
+    for (let seed = 0; seed < SEEDS_MAX; seed++) runTakeover(seed)
+  }).toThrow(rule)
+})
