@@ -23,6 +23,7 @@ export function runTakeover(seed: number): World['counts'] {
   }
   world.hasWitness = world.below(2) === 0
   world.lossShare = [0, 0.02, 0.1][world.below(3)] as number
+  world.lateShare = world.below(2) * 0.4
   for (const name of ['a', 'b', 'c'].slice(0, world.hasWitness ? 2 + world.below(2) : 3))
     copies.push(new Copy(world, name))
   copies[0]?.found(policy)

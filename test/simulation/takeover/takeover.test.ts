@@ -42,6 +42,11 @@ it.each<[string, () => unknown, RegExp]>([
     UNSAFE,
   ],
   [
+    'the doubt about an unanswered change',
+    () => vi.spyOn(KnownRecord.prototype, 'isInDoubt', 'get').mockReturnValue(false),
+    UNSAFE,
+  ],
+  [
     'the promotion of a follower that the record names',
     () => vi.spyOn(SuccessorMachine.prototype, 'isGranted').mockReturnValue(false),
     /does not recover/,

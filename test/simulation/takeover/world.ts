@@ -43,6 +43,8 @@ export class World {
   lossyEpoch = 0
   hasWitness = true
   lossShare = 0
+  /** The share of changes that land after their timeout. */
+  lateShare = 0
   #version = 0
 
   constructor(seed: number) {
@@ -80,12 +82,16 @@ export class World {
   ask(copy: Copy, request: RecordRequest, done: (answer: RecordAnswer) => void): void {
     const answer = copy.once(ANSWER_MS, { kind: 'unanswered' }, done)
     const isForced = copy.successor?.isForced === true
-    this.send(copy.name, 'quorum', () => {
+    const isLate =
+      request.kind === 'change' && this.nowMs < FAULTS_MS && this.random() < this.lateShare
+    const arrive = (): void => {
       // Without a witness the copies are the voters.
       if (!this.hasWitness && this.copies.filter(({ isUp }) => isUp).length < 2) return
       const found = this.#apply(request, isForced)
       this.send('quorum', copy.name, () => answer(found))
-    })
+    }
+    if (isLate) this.after(ANSWER_MS + this.below(6_000), arrive)
+    else this.send(copy.name, 'quorum', arrive)
   }
 
   /** Judges an acknowledged write, or the answer to a strong read, against its start. */
