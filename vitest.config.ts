@@ -38,6 +38,7 @@ const long = [
     'returning',
     'rolling-restart',
     'slow-node',
+    'takeover',
     'transactions',
     'warnings',
   ].map((name) => `test/integration/node/${name}.test.ts`),

@@ -8,6 +8,7 @@ import { tableReports } from './copies/table-reports.ts'
 import type { DatabaseViews } from './database-views.ts'
 import type { Databases } from './databases.ts'
 import type { Replication } from './replication/open-replication.ts'
+import type { Takeover } from './replication/takeover/open-takeover.ts'
 import type { CopyWatch } from './replication/watch/open-watch.ts'
 import type { NodesView, PromotionView } from './views.ts'
 
@@ -15,6 +16,7 @@ export interface Deps {
   readonly engines: { readonly engines: ReadonlyMap<string, QueryEngine> }
   readonly databases: Pick<Databases, 'get'>
   readonly replication: Pick<Replication, 'promote'>
+  readonly takeover: Pick<Takeover, 'force'>
   readonly membership: MembershipPlane
   readonly databaseViews: Pick<DatabaseViews, 'differences'>
   readonly copyWatch: Pick<CopyWatch, 'verify'>
@@ -50,6 +52,19 @@ export const databaseMethods = {
   'database-promote': method(
     { database: databaseName, to: nullable(nameOf('node', nodeCharactersMax)), isRepeat: flag },
     (deps: Deps, { database, to, isRepeat }) => promote(deps, database, to, isRepeat),
+  ),
+  /** Takes over from a primary that is gone. Streams what may be lost, then the outcome. */
+  'database-take-over': method(
+    { database: databaseName },
+    async function* (
+      deps: Deps,
+      { database },
+      signal,
+    ): AsyncGenerator<PromotionView | { readonly risk: string }> {
+      deps.servedNodes(database)
+      for await (const risk of deps.takeover.force(database, signal)) yield { risk }
+      yield { database, node: deps.membership.self.name, isCopy: true }
+    },
   ),
 }
 

@@ -12,6 +12,7 @@ import type { Database, RemoteCopy } from './database.ts'
 import type { Databases } from './databases.ts'
 import { partOf } from './replication/core/part.ts'
 import { replicationView } from './replication/watch/copy-status.ts'
+import { ABOUT_VOTERS, settingOf } from './replication/takeover/options.ts'
 import { replicaOf } from './replication/open-replication.ts'
 import type {
   CopyProblemView,
@@ -107,7 +108,7 @@ export class DatabaseViews {
       if (local === null) return []
       const { role, ready, engine } = local
       const isRefused = database.refusedPrimaries().some(({ peerId }) => peerId === self)
-      const problem = isRefused ? null : copyProblem(engine)
+      const problem = isRefused ? null : (copyProblem(engine) ?? unarmedProblem(database))
       const replication = replicationView(database, self)
       const handover = replicaOf(database)?.note ?? null
       return {
@@ -270,4 +271,13 @@ export function copyProblem(
     nextStep:
       'Start the primary, or let the replica follow the new one (primary_conninfo). If the log of its server says that the new timeline forked before its own position, build it anew with pg_basebackup or pg_rewind.',
   }
+}
+
+/** Says why the settings `failover` and `sync` of the local primary are not in force. */
+function unarmedProblem(database: Parameters<typeof replicaOf>[0]): CopyProblemView | null {
+  const tenure = replicaOf(database)?.part?.tenure ?? null
+  const unarmed = tenure?.unarmed ?? null
+  if (tenure === null || unarmed === null) return null
+  const reason = `${settingOf(tenure.policy)} is refused for now: ${unarmed}`
+  return { reason, nextStep: `${ABOUT_VOTERS} The setting then takes effect by itself.` }
 }

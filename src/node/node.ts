@@ -107,7 +107,7 @@ export async function startNode(given: NodeOptions, deps: StartDeps): Promise<In
     const planes = { ...routed, replication, messages, users, coordination, queries, serverLinks }
     const restarts = closers.keep('restarts', await openRestarts({ ...planes, identity, origin }))
     const own = { ...start, restarts, close: closers.close }
-    const control = await openControl({ ...planes, ...own })
+    const control = await openControl({ ...planes, ...own, takeover })
     closers.keep('control', control)
     control.shutdown.onDrain((boundMs) => serverLinks.served.drain(boundMs))
     control.shutdown.onDrain((boundMs) => messages.drain(boundMs))

@@ -41,6 +41,7 @@ const runBy: Readonly<Record<string, string>> = {
   'docs/guides/routing.md': 'guide-routing',
   'docs/guides/sql.md': 'guide-operations',
   'docs/guides/tables.md': 'guide-operations',
+  'docs/guides/takeover.md': 'guide-takeover',
   'docs/guides/tracing.md': 'guide-operations',
   'docs/guides/transactions.md': 'guide-transactions',
   'docs/guides/user.md': 'guide-user',

@@ -1,9 +1,9 @@
 /** Describes the folders under `copies/`, for commands that work whether the node runs or not. */
-import { existsSync, readdirSync } from 'node:fs'
+import { existsSync, globSync, readdirSync } from 'node:fs'
 import { readdir } from 'node:fs/promises'
 import { join } from 'node:path'
 import { ignoreMissing } from '../../base/files/atomic-write.ts'
-import { COPIES_FOLDER, copyFolderOf, primaryFolderOf } from './paths.ts'
+import { COPIES_FOLDER, copyFolderOf, primaryFolderOf, unmergedFolderOf } from './paths.ts'
 
 /** A folder with files that were fetched from another node. */
 export interface FetchedCopy {
@@ -26,4 +26,12 @@ export function fetchedCopyOf(dataDir: string, database: string): FetchedCopy | 
 export async function fetchedCopies(dataDir: string): Promise<FetchedCopy[]> {
   const names = (await readdir(join(dataDir, COPIES_FOLDER)).catch(ignoreMissing)) ?? []
   return names.toSorted().flatMap((name) => fetchedCopyOf(dataDir, name) ?? [])
+}
+
+/** Lists the DuckDB files with commits that a takeover has left behind, of one database or all. */
+export function unmergedFiles(dataDir: string, database = '*'): string[] {
+  const pattern = join(unmergedFolderOf(join(COPIES_FOLDER, database)), '*.duckdb')
+  return globSync(pattern, { cwd: dataDir })
+    .sort()
+    .map((name) => join(dataDir, name))
 }

@@ -6,10 +6,11 @@
 import { MeshError } from '../../base/errors.ts'
 import type { FailoverServer, PrimaryState } from '../../engines/engine.ts'
 import type { ServerReport } from '../../mesh/membership/core/types.ts'
-import { readPosition, writePosition } from '../../query-protocol/core/position.ts'
+import { type Position, readPosition, writePosition } from '../../query-protocol/core/position.ts'
 import type { Stamp } from './core/state.ts'
 import type { Follower } from './follower/follower.ts'
 import type { Source } from './source/source.ts'
+import { cutsSince, isBeyond, type WriterRecord } from './takeover/core/record.ts'
 import type { Tenure } from './takeover/tenure.ts'
 
 /** The part of a copy in replication. A source has a tenure if it may be taken over. */
@@ -80,22 +81,45 @@ export class CopyPositions implements FailoverServer {
     return stamp === null ? null : positionText(stamp)
   }
 
-  /** @throws MeshError ERR_TOO_STALE */
+  /** @throws MeshError ERR_TOO_STALE, ERR_WRITE_LOST */
   async untilReached(text: string, signal: AbortSignal): Promise<string> {
-    const { source, follower } = this.#part()
+    const { source, tenure, follower } = this.#part()
     const wanted = readPosition(text)
-    if (source !== undefined && this.refusal === null)
-      return wanted?.system === source.history.identity ? text : positionText(source.position())
+    if (source !== undefined && this.refusal === null) {
+      if (wanted?.system !== source.history.identity) return positionText(source.position())
+      const record = tenure?.record ?? null
+      const isEarlier = record !== null && wanted.timeline < source.history.epoch
+      return isEarlier ? this.#carriedOver(wanted, source.history, record) : text
+    }
     const isReached = (): boolean => {
       const served = follower?.isAstray === false ? follower.served : null
       if (served === null || wanted?.system !== served.identity) return false
+      // Only the primary can tell whether a write of an earlier epoch has survived a takeover.
+      if (served.epoch > wanted.timeline && follower?.mayTakeOver !== undefined) return false
       return served.epoch >= wanted.timeline && served.sequence >= wanted.lsn
     }
-    const waitMs = this.isOrphaned() ? 0 : STATE_WAIT_MS
+    const isEarlier = (follower?.served?.epoch ?? 0) > (wanted?.timeline ?? 0)
+    const waitMs = this.isOrphaned() || isEarlier ? 0 : STATE_WAIT_MS
     if ((await follower?.until(isReached, waitMs, signal)) === true) return text
     throw new MeshError('ERR_TOO_STALE', `this copy of ${this.#database} lacks a recent write`, {
       details: { database: this.#database, started: 'no', reason: 'position' },
     })
+  }
+
+  /** Translates a position of an earlier epoch to the present. @throws MeshError ERR_WRITE_LOST */
+  #carriedOver(
+    { timeline, lsn }: Position,
+    now: Pick<Stamp, 'identity' | 'epoch'>,
+    record: WriterRecord,
+  ): string {
+    const written = { epoch: timeline, sequence: Number(lsn) }
+    if (!cutsSince(record, written).some((cut) => isBeyond(cut, written)))
+      return positionText({ ...now, sequence: written.sequence })
+    throw new MeshError(
+      'ERR_WRITE_LOST',
+      `a takeover of ${this.#database} lost the last write of the session: the new primary took over before it had received it`,
+      { details: { started: 'no', position: positionText({ ...now, sequence: 0 }) } },
+    )
   }
 }
 

@@ -48,6 +48,13 @@ export function refusalError(refusal: Refusal, database: string, source: string)
   )
 }
 
+export function yieldingError(database: string): MeshError {
+  return followError(
+    `another node has taken over ${database}, and this copy may have commits that it lacks`,
+    'Wait: the copy keeps them aside, and follows. That needs a quorum of voters, and disk space.',
+  )
+}
+
 export function unwritableError(database: string): MeshError {
   return new MeshError(
     'ERR_OPTION_INVALID',

@@ -36,8 +36,16 @@ export interface Replication extends Stoppable {
    * repeat the call. @throws MeshError
    */
   promote(database: string, node: NamedPeer, isRepeat: boolean): Promise<boolean>
-  /** Hands the writes of this node to followers until it has restarted, where that is possible. */
-  lendWrites(): Promise<void>
+  /**
+   * Hands the writes of this node to followers until it has restarted, where that is possible.
+   * Outside of a rolling restart, only those move that a follower would take over anyway.
+   */
+  lendWrites(isRolling: boolean): Promise<void>
+  /**
+   * Call it when the node begins to stop. It takes no more writes from others, and hands over those
+   * that a follower would take over anyway. Returns null if there is nothing to wait for.
+   */
+  leaveWrites(isRestart: boolean): Promise<void> | null
   /** Whether this node has just started, and is about to get the writes of a database back. */
   isTakingBack(database: string): boolean
 }
@@ -47,6 +55,8 @@ const STREAMS_MAX = 300
 const QUESTION_BYTES_MAX = 1_024
 /** A rolling restart waits this long for the writes to return, and then goes on. */
 const TAKING_BACK_MS = 20_000
+/** Service managers allow a stop 30 s, of which running queries get ten. */
+const LEAVING_MS = 10_000
 
 export function replicaOf({ local }: Pick<Database, 'local'>): Replica | null {
   return local?.engine instanceof ReplicatedEngine ? local.engine.replica : null
@@ -81,6 +91,7 @@ export async function openReplication(deps: ReplicationDeps): Promise<Replicatio
     { inboundStreamsMax: STREAMS_MAX, isDirect: true },
   )
 
+  let isStopping = false
   let loaded: Promise<Handovers> | undefined
   const handovers = (): Promise<Handovers> =>
     (loaded ??= import('./handover/handovers.ts').then(
@@ -89,6 +100,7 @@ export async function openReplication(deps: ReplicationDeps): Promise<Replicatio
           ...deps,
           replicaOf: (name) => replicaOf(databases.get(name)),
           peersOf: (name) => peersOf(name, deps),
+          isStopping: () => isStopping,
           onDropped: () => counters.dropped++,
         }),
     ))
@@ -100,6 +112,10 @@ export async function openReplication(deps: ReplicationDeps): Promise<Replicatio
   const started = new WeakMap<Replica, string | null>()
   const resuming = new Set<string>()
   const replicas = (): Replica[] => databases.served().flatMap((served) => replicaOf(served) ?? [])
+  const primaries = (): Replica[] =>
+    replicas().filter(({ role, part }) => role === 'primary' && part !== null)
+  const isAutomatic = ({ policy, part }: Replica): boolean =>
+    policy?.isAutomatic === true && part?.tenure?.unarmed === null
   const startAll = (): void => {
     for (const replica of replicas()) {
       const { database, note } = replica
@@ -127,9 +143,16 @@ export async function openReplication(deps: ReplicationDeps): Promise<Replicatio
       startAll()
     },
     promote: async (...asked) => await (await handovers()).promote(...asked),
-    lendWrites: async () => {
-      const primaries = replicas().filter(({ role, part }) => role === 'primary' && part !== null)
-      await Promise.all(primaries.map(async (replica) => await (await handovers()).lend(replica)))
+    lendWrites: async (isRolling) => {
+      const lent = isRolling ? primaries() : primaries().filter(isAutomatic)
+      await Promise.all(lent.map(async (replica) => await (await handovers()).lend(replica, true)))
+    },
+    leaveWrites: (isRestart) => {
+      isStopping = true
+      const given = isRestart ? [] : primaries().filter(isAutomatic)
+      if (given.length === 0) return null
+      const all = given.map(async (replica) => await (await handovers()).lend(replica, false))
+      return waitAtMost(clock, LEAVING_MS, Promise.all(all))
     },
     isTakingBack: (database) => resuming.has(database),
     stop: () => {
@@ -158,6 +181,7 @@ export function peersOf(name: string, { membership, latency, databases }: Replic
   return {
     self: membership.self,
     streams: membership.mesh,
+    mayTakeWrites: (peerId) => membership.permissions.mayTakeWrites(peerId),
     copies: () => allowed().filter(isDuckDb).map(copyOf),
     sourceInUse: () => databases.get(name).primary?.peerId ?? null,
     unfit: () => {

@@ -238,7 +238,10 @@ export class Replica implements Publisher {
         'Wait: the copy goes on by itself.',
       )
     // After a handover this state may lack writes, however fresh it is here.
-    if (this.#part?.source === source) return answer
+    if (this.#part?.source === source)
+      return source.history.isAgreed === true
+        ? { ...answer, mayTakeOver: this.#peers?.mayTakeWrites(question.asker ?? '') }
+        : answer
     throw followError(
       `${name} has handed the writes of ${database} over`,
       'Wait: the copy goes on by itself.',

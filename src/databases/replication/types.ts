@@ -24,6 +24,8 @@ export interface KeepSettings {
 
 /** The rest of the mesh, as one database sees it. */
 export interface Peers {
+  /** Whether the rules of this node let a peer take its writes. */
+  readonly mayTakeWrites: (peerId: string) => boolean
   readonly self: { readonly peerId: string; readonly name: string }
   readonly streams: Pick<PeerStreams, 'openDirect'>
   /** The copies at other members that can be followed. */
@@ -52,6 +54,8 @@ export interface StateAnswer {
   readonly relation: Relation
   /** The state has all that was committed until this long after the question arrived. */
   readonly freshMs: number
+  /** Whether the asker may take the writes over. Absent unless coordination records the writer. */
+  readonly mayTakeOver?: boolean | undefined
 }
 
 export interface BlockQuestion extends BlockPlace {

@@ -10,7 +10,11 @@ import { errorMessage, MeshError } from '../../base/errors.ts'
 import { isMissing, writeFileAtomically } from '../../base/files/atomic-write.ts'
 import { readRuntimeFile } from '../../base/local/runtime-file.ts'
 import { LOG_FILE } from '../../coordination/raft/log-file.ts'
-import { fetchedCopies, type FetchedCopy } from '../../databases/replication/copy-folders.ts'
+import {
+  fetchedCopies,
+  type FetchedCopy,
+  unmergedFiles,
+} from '../../databases/replication/copy-folders.ts'
 import {
   type ArchivedFile,
   BACKUP_FORMAT,
@@ -47,6 +51,8 @@ export interface BackupView extends Manifest {
   readonly unknownFiles: readonly string[]
   /** Followed databases, whose files are not in the backup. */
   readonly fetchedCopies: readonly FetchedCopy[]
+  /** Files with commits that a takeover has left behind. They are not in the backup. */
+  readonly unmergedFiles: readonly string[]
 }
 
 /** @throws MeshError ERR_BACKUP_FILE, ERR_DATA_DIR_UNUSABLE, ERR_KEY_FILE_DAMAGED */
@@ -74,6 +80,7 @@ export async function writeBackup(options: BackupOptions): Promise<BackupView> {
       ...optionFiles.filter((path) => !isInside(path)),
       ...present
         .filter((name) => classOf(name) === 'database' && !name.endsWith('.wal'))
+        .filter((name) => !/^copies\/[^/]+\/unmerged\//.test(name))
         .map((name) => join(dataDir, name)),
     ],
   }
@@ -103,7 +110,15 @@ export async function writeBackup(options: BackupOptions): Promise<BackupView> {
     .filter((name) => !files.some((kept) => `${kept}/`.startsWith(`${name}/`)))
   const copies = await fetchedCopies(dataDir)
   const sizeBytes = (await stat(file)).size
-  return { ...manifest, file, sizeBytes, files, unknownFiles, fetchedCopies: copies }
+  return {
+    ...manifest,
+    file,
+    sizeBytes,
+    files,
+    unknownFiles,
+    fetchedCopies: copies,
+    unmergedFiles: unmergedFiles(dataDir),
+  }
 }
 
 function nameIn(folder: string, path: string): string {

@@ -2,7 +2,7 @@
  * Restores a data folder from a backup. The files are unpacked and checked in a folder of their
  * own, then moved into place. The data folder itself is never renamed: it may be a mount point.
  */
-import { existsSync } from 'node:fs'
+import { existsSync, globSync } from 'node:fs'
 import { lchown, mkdir, readdir, rename, rm, stat, utimes } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { errorMessage, MeshError } from '../../base/errors.ts'
@@ -10,6 +10,7 @@ import { syncFolder, writeFileAtomically } from '../../base/files/atomic-write.t
 import { openDataFolder } from '../../base/files/data-folder.ts'
 import { markRestored } from '../../coordination/fencing/record-file.ts'
 import { type RestoredVote, revokeRestoredVote } from '../../coordination/group/restored-vote.ts'
+import { readHistory } from '../../databases/replication/source/history-file.ts'
 import { damaged, type Manifest, readArchive, readManifest } from './archive.ts'
 import { peerIdIn } from './folder-check.ts'
 import { classOf, hasListedFiles, UNFINISHED_RESTORE_FILE } from './folder-contents.ts'
@@ -51,7 +52,10 @@ export async function restoreBackup(options: RestoreOptions): Promise<RestoreVie
     const vote = await revokeRestoredVote(staging, manifest.peerId)
     await markRestored(staging, options.wallMs)
     await giveToOwner(staging, dataDir)
-    const earlier = await entriesToReplace(dataDir, staging, options)
+    const staying = await keepRecordedCopies(dataDir, staging, manifest.peerId)
+    const earlier = (await entriesToReplace(dataDir, staging, options)).filter(
+      (name) => !staying.some((copy) => name.startsWith(copy)),
+    )
     options.signal.throwIfAborted()
     const time = new Date(options.wallMs).toISOString().replaceAll(/[-:.]/g, '')
     const replacedDir = join(dataDir, `replaced-${time}`)
@@ -93,6 +97,30 @@ async function unpack(
   if ((await peerIdIn(staging)) !== manifest.peerId)
     throw damaged(file, 'it does not hold the identity of its node')
   return { manifest, files }
+}
+
+/**
+ * Returns the folders of the node's copies whose writer coordination records. Their data stay in
+ * place, so an older history or part from the backup would misdescribe them, and is dropped.
+ */
+async function keepRecordedCopies(
+  dataDir: string,
+  staging: string,
+  peerId: string,
+): Promise<string[]> {
+  const staying: string[] = []
+  for (const copy of globSync('copies/*/source.json', { cwd: dataDir }).map(dirname)) {
+    // A damaged history or identity is what a restore is meant to replace.
+    const [history, owner] = await Promise.allSettled([
+      readHistory(join(dataDir, copy)),
+      peerIdIn(dataDir),
+    ])
+    if (history.status === 'rejected' || history.value?.isAgreed !== true) continue
+    if (owner.status === 'fulfilled' && owner.value !== peerId) continue
+    await rm(join(staging, copy), { recursive: true, force: true })
+    staying.push(`${copy}/`)
+  }
+  return staying
 }
 
 /** Lets a service read the files that root restores into its folder. */

@@ -32,6 +32,7 @@ import type { ServerInspection } from '../../servers/inspection.ts'
 import { type Announced, nodeStatus, type StatusDeps } from '../status.ts'
 import type { MessagesPlane } from '../../mesh/messages/open-messages.ts'
 import type { Replication } from '../../databases/replication/open-replication.ts'
+import type { Takeover } from '../../databases/replication/takeover/open-takeover.ts'
 import { type RestartsPlane, RETURN_MS } from '../restarts/open-restarts.ts'
 import type { Restarter } from '../restarts/own-restart.ts'
 import type { NextStart } from '../restarts/next-start.ts'
@@ -69,6 +70,7 @@ export interface NodeOrigin {
 
 interface ControlDeps extends StatusDeps, SettingsAtStart {
   readonly replication: Replication
+  readonly takeover: Takeover
   readonly restarts: RestartsPlane
   readonly messages: MessagesPlane
   /** How the command line started the node; null when a program did. */
@@ -175,6 +177,10 @@ function openShutdown(deps: ControlDeps, announced: Announced): Shutdown {
     membership,
     queries,
     logs: observation.logs,
+    leaveWrites: (isRestart) => {
+      background(deps.takeover.retire())
+      return deps.replication.leaveWrites(isRestart)
+    },
     close,
     startAgain: () => origin?.restarter.handleStopped(),
     log,
@@ -321,6 +327,7 @@ function openSettings(
     options,
     engines,
     owners: databases,
+    takeover: deps.takeover,
     uses,
     routing: databaseRouting,
     config,

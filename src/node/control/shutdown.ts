@@ -14,6 +14,8 @@ interface ShutdownDeps {
   readonly membership: Pick<MembershipPlane, 'leave' | 'driver'>
   readonly queries: Pick<Queries, 'server' | 'ownQueries'>
   readonly logs: Pick<LogStream, 'end'>
+  /** Hands writes to other nodes before the leave. Returns null if there are none. */
+  readonly leaveWrites: (isRestart: boolean) => Promise<void> | null
   /** Closes every plane of the node. */
   readonly close: () => Promise<void>
   /** Starts the node again. Called at the end of a shutdown that is a restart. */
@@ -45,21 +47,23 @@ export class Shutdown {
   /** Stops the node. Further calls wait for the first one. */
   start(reason: string): Promise<void> {
     this.#startsAgain = false
-    return (this.#running ??= this.#run(reason))
+    return (this.#running ??= this.#run(reason, false))
   }
 
   /** Stops the node, then starts it again unless a user stops it meanwhile. */
   restart(reason: string): Promise<void> {
     if (this.#running !== null) return this.#running
-    const running = this.start(reason)
     this.#startsAgain = true
-    return running
+    return (this.#running = this.#run(reason, true))
   }
 
-  async #run(reason: string): Promise<void> {
+  async #run(reason: string, isRestart: boolean): Promise<void> {
     const { drainMs, membership, queries, logs, close, startAgain, log } = this.#deps
     const { server, ownQueries } = queries
     log.info({ reason, inFlight: server.inFlight + ownQueries.inFlight }, `stopping: ${reason}`)
+    const leaving = this.#deps.leaveWrites(isRestart)
+    if (leaving !== null)
+      await leaving.catch((err: unknown) => log.warn({ err }, 'the writes were not handed over'))
     membership.leave()
     await Promise.all([
       server.drain(drainMs),

@@ -54,7 +54,11 @@ export const registryMethods = {
   ),
   /** Makes an empty DuckDB file and registers it as primary. A null `path`: in the data folder. */
   'database-create': method(
-    { name: databaseName, path: nullable((value) => textOf(value, 'path')) },
+    {
+      name: databaseName,
+      path: nullable((value) => textOf(value, 'path')),
+      settings: nullable(databaseSettings),
+    },
     async function* (deps: Deps, request, signal): AsyncGenerator<RegistryProgress> {
       yield { kind: 'done', view: await createDatabase(deps, request, signal) }
     },

@@ -23,11 +23,19 @@ export interface CreationDeps {
  */
 export async function createDatabase(
   { dataDir, registry, engines, databaseViews }: CreationDeps,
-  { name, path: given }: { readonly name: string; readonly path: string | null },
+  {
+    name,
+    path: given,
+    settings,
+  }: {
+    readonly name: string
+    readonly path: string | null
+    readonly settings: DatabaseEntry | null
+  },
   signal: AbortSignal,
 ): Promise<RegistryView> {
   const path = given ?? join(dataDir, DATABASES_FOLDER, `${name}.duckdb`)
-  const entry = { path, role: 'primary' }
+  const entry = { ...settings, path, role: 'primary' }
   // DuckDB takes other endings, such as .csv, for data files, and keeps writes to them in memory.
   if (!isAbsolute(path) || !/\.(?:duckdb|ddb|db)$/.test(path))
     throw pathError(

@@ -16,6 +16,7 @@ import type { SlowQueries } from '../../queries/log/slow-queries.ts'
 import type { EngineUses } from '../../databases/local/uses.ts'
 import type { DatabaseOptions } from '../../databases/options.ts'
 import { copyFolderOf } from '../../databases/replication/paths.ts'
+import type { Takeover } from '../../databases/replication/takeover/open-takeover.ts'
 import { type NodeOptions, parseNodeOptions } from '../config/options.ts'
 import { didYouMean } from '../../base/options/suggestion.ts'
 import { type DatabaseRouting, UNSAVED_NOTE } from './database-routing.ts'
@@ -39,6 +40,7 @@ export interface DatabaseRegistryDeps {
   readonly owners: Pick<Databases, 'handleAdded' | 'handleRemoved'>
   readonly uses: Pick<EngineUses, 'openTransactions' | 'running' | 'untilIdle' | 'cutOff'>
   readonly routing: Pick<DatabaseRouting, 'adopt' | 'forget'>
+  readonly takeover: Pick<Takeover, 'check'>
   readonly open: (database: DatabaseOptions) => Promise<QueryEngine>
   /** Drops cached results: the name now stands for another database. */
   readonly forgetResults: (database: string) => void
@@ -106,6 +108,7 @@ export class DatabaseRegistry {
   check(name: string, entry: DatabaseEntry): DatabaseOptions {
     const database = this.parse(name, entry)
     this.#checkFree(name)
+    if (database.takeover !== undefined) this.#deps.takeover.check(name, database.takeover)
     return database
   }
 

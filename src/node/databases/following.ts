@@ -6,7 +6,7 @@ import { MeshError } from '../../base/errors.ts'
 import { type Clock, pause } from '../../base/time/clock.ts'
 import type { DatabaseViews } from '../../databases/database-views.ts'
 import type { Databases } from '../../databases/databases.ts'
-import { fetchedCopyOf } from '../../databases/replication/copy-folders.ts'
+import { fetchedCopyOf, unmergedFiles } from '../../databases/replication/copy-folders.ts'
 import { followError, unfitError } from '../../databases/replication/follow-error.ts'
 import type { Follower } from '../../databases/replication/follower/follower.ts'
 import { replicaOf } from '../../databases/replication/open-replication.ts'
@@ -151,7 +151,14 @@ export class Following {
         { nextStep: `To stop serving it, run rdb db:unregister ${name}. That deletes nothing.` },
       )
     const folder = copyFolderOf(dataDir, name)
-    const hasFiles = fetchedCopyOf(dataDir, name) !== null
+    const hasUnmerged = (): boolean => unmergedFiles(dataDir, name).length > 0
+    const hasFiles = fetchedCopyOf(dataDir, name) !== null || hasUnmerged()
+    if (deletes && !force && hasUnmerged())
+      throw new MeshError(
+        'ERR_DATABASE_IN_USE',
+        `${name} is not deleted here, because a takeover has left commits in ${unmergedFiles(dataDir, name).join(', ')}`,
+        { nextStep: `Move or delete that first, or run rdb db:unfollow ${name} --force.` },
+      )
     const risk = force || !deletes ? null : await this.#riskOf(name)
     if (risk !== null)
       throw new MeshError('ERR_DATABASE_IN_USE', `${name} is not deleted here, because ${risk}`, {
@@ -159,8 +166,8 @@ export class Following {
         details: { database: name },
       })
     const afterClose = async (): Promise<void> => {
-      // A handover may have come in between.
-      const isKept = !deletes || (!force && (await hasPartInHandover(folder)))
+      // A handover or takeover may have come in between.
+      const isKept = !deletes || (!force && (hasUnmerged() || (await hasPartInHandover(folder))))
       if (!isKept) await rm(folder, { recursive: true, force: true, maxRetries: 3 })
     }
     const done = (view: RegistryView): RegistryProgress => ({

@@ -55,7 +55,7 @@ export async function openRestarts(deps: RestartsDeps): Promise<RestartsPlane> {
           .filter((engine) => engine.isPrivate !== true)
           .filter((engine) => !engine.isReady() || replication.isTakingBack(engine.database))
           .map(({ database }) => database),
-      lendWrites: () => replication.lendWrites(),
+      lendWrites: (isRolling) => replication.lendWrites(isRolling),
       announce: async () => {
         await announce(deps, peers)
       },

@@ -35,7 +35,7 @@ export interface OwnRestartDeps {
   /** Returns the databases that do not answer. */
   readonly unready: () => readonly string[]
   /** Moves the writes of DuckDB databases to their followers, where it can. */
-  readonly lendWrites: () => Promise<void>
+  readonly lendWrites: (isRolling: boolean) => Promise<void>
   /** Announces to the members that the node will return. */
   readonly announce: () => Promise<void>
   readonly clock: Clock
@@ -136,7 +136,7 @@ export class OwnRestart {
     try {
       if (isUpgrade) await this.#upgrade(restarter)
       await restarter.check(isUpgrade, change)
-      if (plan !== null) await lendWrites()
+      await lendWrites(plan !== null)
       await announce()
       await this.#stop(reason)
     } catch (error) {

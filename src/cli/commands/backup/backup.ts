@@ -58,6 +58,8 @@ export function configureBackup(command: Command, context: CliContext): void {
             ? `warning: ${folder} holds the primary of ${database}, which is not in the backup. Save it with rdb db:export ${database} FILE.\n`
             : `note: The fetched files of ${database} are left out. A restored node fetches them again.\n`,
         )
+      for (const path of view.unmergedFiles)
+        await stderr.write(`warning: ${path} has unmerged commits, and is not in the backup.\n`)
       if (unknownFiles.length > 0)
         await stderr.write(
           `note: Left out, because the node did not write them: ${listed(unknownFiles, 10)}\n`,

@@ -25,7 +25,13 @@ export interface RegistryFlags extends ViewFlags {
   readonly everywhere?: true
 }
 
-interface RegisterFlags extends RegistryFlags {
+interface TakeoverFlags {
+  readonly failover?: string
+  readonly sync?: string
+  readonly withoutFollower?: string
+}
+
+interface RegisterFlags extends RegistryFlags, TakeoverFlags {
   readonly role?: string
   readonly threads?: string
   readonly memory?: string
@@ -38,12 +44,19 @@ export function configureCreate(command: Command, context: CliContext): void {
   command
     .argument('<database>', 'name of the new database')
     .argument('[path]', 'its .duckdb file (default: in the folder databases of the data folder)')
+  addTakeoverOptions(command)
   viewCommand(command, context, {
     notes: `The running node makes the file, serves it as primary, and adds it to its configuration file. It never overwrites a file, and refuses a name that the mesh has already. rdb backup does not save the file, and rdb db:unregister does not delete it.`,
     examples: ['rdb db:create shop', 'rdb db:create shop /srv/shop.duckdb'],
-    look: async (node, _flags: ViewFlags, name: string, given: string | undefined) => {
+    look: async (
+      node,
+      flags: ViewFlags & TakeoverFlags,
+      name: string,
+      given: string | undefined,
+    ) => {
       const path = given === undefined ? null : resolve(context.cwd, given)
-      return await untilDone(node.stream('database-create', { name, path }), context)
+      const settings = takeoverSettingsOf(flags)
+      return await untilDone(node.stream('database-create', { name, path, settings }), context)
     },
     text: (view) => `${registeredText(view)}${savedText(view, context.stdout)}`,
   })
@@ -69,6 +82,7 @@ export function configureRegister(command: Command, context: CliContext): void {
         STRATEGY_NAMES,
       ),
     )
+  addTakeoverOptions(command)
   addThresholdOptions(command)
   addFileOptions(command, 'let every node serve the database from this path')
   viewCommand(command, context, {
@@ -151,6 +165,23 @@ export function configureUnregister(command: Command, context: CliContext): void
   })
 }
 
+function addTakeoverOptions(command: Command): void {
+  for (const [flags, help, choices] of [
+    ['--failover <mode>', 'auto: a follower takes over when this primary dies', ['auto', 'manual']],
+    ['--sync <n>', '1: a write is acknowledged once a follower has it on disk', ['0', '1']],
+    ['--without-follower <mode>', 'what writes do while --sync 1 has none', ['continue', 'block']],
+  ] as const)
+    command.addOption(new Option(flags, help).choices(choices))
+}
+
+function takeoverSettingsOf({ failover, sync, withoutFollower }: TakeoverFlags): DatabaseFields {
+  return {
+    ...(failover !== undefined && { failover }),
+    ...(sync !== undefined && { sync: Number(sync) }),
+    ...(withoutFollower !== undefined && { withoutFollower }),
+  }
+}
+
 export function addThresholdOptions(command: Command): void {
   const meaning = "above which queries go to other nodes (default: the node's)"
   command
@@ -188,6 +219,7 @@ function entryOf(path: string, flags: RegisterFlags, cwd: string): DatabaseEntry
   const { role, threads, memory, strategy } = flags
   const settings = {
     role,
+    ...takeoverSettingsOf(flags),
     threads: threads === undefined ? undefined : (readNumber(threads) ?? threads),
     memory,
     strategy,

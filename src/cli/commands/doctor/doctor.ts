@@ -92,6 +92,7 @@ async function examine(node: LocalNode, flags: Flags, context: CliContext): Prom
       : options === null
         ? []
         : await network.networkFindings({ ...options, dataDir })),
+    ...folder.unmergedFindings(dataDir),
     ...(await folder.leftCopyFindings(
       dataDir,
       await servedNames(node.at(dataDir), state, options),

@@ -9,7 +9,7 @@ import { readStartFile, type StartFile } from '../../../node/restarts/start-file
 import { openToOthers } from '../../../base/process/platform.ts'
 import { connectOnce } from '../../../base/streams/connect-once.ts'
 import { MeshError } from '../../../base/errors.ts'
-import { fetchedCopies } from '../../../databases/replication/copy-folders.ts'
+import { fetchedCopies, unmergedFiles } from '../../../databases/replication/copy-folders.ts'
 import { counted } from '../../output/format.ts'
 import { fail, type Finding, ok, shellWord, warn } from './finding.ts'
 
@@ -92,6 +92,16 @@ export async function leftCopyFindings(
         `Serve it again with rdb db:follow ${database}, or delete it with rdb db:unfollow ${database}`,
       ),
     )
+}
+
+export function unmergedFindings(dataDir: string): Finding[] {
+  return unmergedFiles(dataDir).map((path) =>
+    warn(
+      'data folder',
+      `${path} may have commits that a takeover has left behind`,
+      'Compare it with the database, write again what is missing, and delete it.',
+    ),
+  )
 }
 
 /** Turns an error into a finding. A missing node is no error here. */

@@ -20,7 +20,7 @@ export interface LeaveFlags extends NodeFlags {
   readonly timeout?: string
 }
 
-const notes = `The node announces that it leaves, lets running queries finish within its --drain, closes its databases and exits.`
+const notes = `A primary with failover=auto first hands its writes to a follower. The node announces that it leaves, lets running queries finish within its --drain, closes its databases and exits.`
 
 export function configureStop(command: Command, context: CliContext): void {
   stopCommand(command, context, {

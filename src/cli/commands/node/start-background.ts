@@ -41,6 +41,9 @@ export async function startBackground(
     const fetching = followed.filter((_, index) => remarks[index] !== '').map(({ name }) => name)
     if (fetching.length > 0) await stderr.write(remarks.join(''))
     const status = await node.ask('status')
+    for (const { name, problem } of status.databases)
+      if (problem && options.databases.some((one) => one.name === name && one.takeover))
+        await stderr.write(`warning: ${name}: ${problem.reason}\n  next: ${problem.nextStep}\n`)
     if (isJson) return await stdout.write(jsonText(status))
     const { name, databases, http, pid } = status
     const served = databases

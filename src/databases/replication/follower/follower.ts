@@ -11,7 +11,7 @@ import type { ReplicationView } from '../../views.ts'
 import { chooseSource, type PeerCopy } from '../core/choose-peers.ts'
 import { type FollowerEffect, FollowerMachine } from '../core/follower-machine.ts'
 import { type BlockPlace, bytesOf, type Stamp, type State } from '../core/state.ts'
-import { diskError, followError, refusalError } from '../follow-error.ts'
+import { diskError, followError, refusalError, yieldingError } from '../follow-error.ts'
 import { type FetchBlock, Fetcher } from '../transfer/fetcher.ts'
 import type {
   BlockQuestion,
@@ -56,6 +56,10 @@ const SILENT_AFTER_MS = 10 * 60_000
 export class Follower implements Publisher {
   readonly store: CopyStore
   readonly guard: Guard
+  /** See `StateAnswer.mayTakeOver`; from the last answer of the source. */
+  mayTakeOver: boolean | undefined
+  /** The epoch of the writer's record by which the served state was last judged. */
+  judgedEpoch = 0
   readonly #deps: FollowerDeps
   readonly #closing = new AbortController()
   /** Notified after each block and each step. */
@@ -207,6 +211,7 @@ export class Follower implements Publisher {
   get problem(): MeshError | null {
     const { refusal } = this.#machine
     if (refusal === null) return this.#failure?.error ?? this.#silence
+    if (this.#isAboutToYield) return yieldingError(this.#deps.database)
     return refusalError(refusal, this.#deps.database, this.#answered?.source.name ?? 'the source')
   }
 
@@ -305,6 +310,13 @@ export class Follower implements Publisher {
     return done
   }
 
+  /** Whether a takeover may explain the refusal, which the writer's record will tell. */
+  get #isAboutToYield(): boolean {
+    const [held, stamp] = [this.#shown, this.#answered?.state.stamp]
+    if (this.mayTakeOver === undefined || held === null) return false
+    return stamp?.identity === held.identity && stamp.epoch > Math.max(held.epoch, this.judgedEpoch)
+  }
+
   get #silence(): MeshError | null {
     const { database, clock } = this.#deps
     if (this.served !== null || !this.#isOpened) return null
@@ -373,6 +385,7 @@ export class Follower implements Publisher {
       )
     this.#missed = []
     this.#answered = { state, source }
+    this.mayTakeOver = answer.mayTakeOver
     const own = this.store.served?.state.files
     const sharesFiles =
       this.isRefusing && [...files].some(([file, { size }]) => size > 0 && own?.has(file) === true)
@@ -381,7 +394,7 @@ export class Follower implements Publisher {
     const effect = this.#machine.handleAnswer(clock.nowMs(), summary)
     if (effect === null) this.#noteSuccess()
     const { problem } = this
-    if (problem !== null && this.isRefusing && !wasRefusing)
+    if (problem !== null && this.isRefusing && !wasRefusing && !this.#isAboutToYield)
       log.warn({ database }, `${problem.message}. ${problem.nextStep}`)
     return effect
   }

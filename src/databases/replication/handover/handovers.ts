@@ -31,6 +31,7 @@ export interface HandoversDeps extends Pick<PlaneDeps, 'clock' | 'log'> {
   readonly databases: Pick<Databases, 'get'>
   readonly replicaOf: (database: string) => Replica | null
   readonly peersOf: (database: string) => Peers
+  readonly isStopping: () => boolean
   readonly onDropped: () => void
 }
 
@@ -70,7 +71,7 @@ export class Handovers {
    */
   async promote(database: string, node: NamedPeer, isRepeat: boolean): Promise<boolean> {
     if (node.peerId === this.#deps.membership.self.peerId)
-      return await this.#sidesOf(this.#replica(database)).taking.take(isRepeat)
+      return await this.#take(database, isRepeat)
     return (await this.#ask(node, { ask: 'take', database, isRepeat })).type === 'done'
   }
 
@@ -83,8 +84,8 @@ export class Handovers {
     if (!signal.aborted) await rm(lentPathOf(replica.folder), { force: true })
   }
 
-  /** Hands the writes to the nearest follower until this node has restarted. */
-  async lend(replica: Replica): Promise<void> {
+  /** Hands the writes to the nearest follower: until this node has restarted, or for good. */
+  async lend(replica: Replica, takesBack: boolean): Promise<void> {
     const { databases, peersOf, clock, log } = this.#deps
     const { database } = replica
     const copies = peersOf(database).copies()
@@ -101,13 +102,14 @@ export class Handovers {
     }
     const candidates = copies
       .filter(({ part, isUp }) => part === 'follower' && isUp)
+      .filter(({ peerId }) => peersOf(database).mayTakeWrites(peerId))
       .filter(({ peerId }) => ready.some((copy) => copy.peerId === peerId))
       .sort((a, b) => rank(a) - rank(b))
     const untilMs = clock.nowMs() + LENDING_MS
-    let reason = 'no follower is up with a whole copy'
+    let reason = 'no follower that may write is up with a whole copy'
     for (const node of candidates.slice(0, CANDIDATES_MAX)) {
       try {
-        await writeFile(lentPathOf(replica.folder), '', { mode: 0o600 })
+        if (takesBack) await writeFile(lentPathOf(replica.folder), '', { mode: 0o600 })
         await this.#promoteUntil(database, node, untilMs)
         return
       } catch (error) {
@@ -115,7 +117,16 @@ export class Handovers {
       }
     }
     if (replica.role === 'primary') await rm(lentPathOf(replica.folder), { force: true })
-    log.warn({ database }, `Writes to ${database} wait while this node restarts: ${reason}.`)
+    const until =
+      replica.policy?.isAutomatic === true ? 'for a takeover' : 'while this node restarts'
+    log.warn({ database }, `Writes to ${database} wait ${until}: ${reason}.`)
+  }
+
+  async #take(database: string, isRepeat: boolean): Promise<boolean> {
+    const { isStopping, membership } = this.#deps
+    if (isStopping() && !isRepeat)
+      throw handoverError(`${membership.self.name} is stopping`, 'Choose another follower.')
+    return await this.#sidesOf(this.#replica(database)).taking.take(isRepeat)
   }
 
   async #takeBack(replica: Replica, signal: AbortSignal): Promise<void> {
@@ -163,7 +174,7 @@ export class Handovers {
           nextStep: `Run the command at ${self.name}, or add ${peerId} to peers.settings there.`,
         })
     }
-    const { giving, taking } = this.#sidesOf(this.#replica(question.database))
+    const { giving } = this.#sidesOf(this.#replica(question.database))
     switch (question.ask) {
       case 'prepare':
         return await giving.prepare()
@@ -175,7 +186,9 @@ export class Handovers {
         giving.cancel(peerId)
         return { type: 'done' }
       case 'take':
-        return { type: (await taking.take(question.isRepeat)) ? 'done' : 'working' }
+        return {
+          type: (await this.#take(question.database, question.isRepeat)) ? 'done' : 'working',
+        }
     }
   }
 

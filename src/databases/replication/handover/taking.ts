@@ -94,7 +94,7 @@ export class Taking {
     if (giver?.isUp !== true)
       throw handoverError(
         `${giver?.name ?? 'the node'} with the primary of ${database} is down, and only a running primary can hand its writes over`,
-        'Start that node: it may have writes that no follower has.',
+        `Start that node: it may have writes that no follower has. If it had failover=auto or sync=1, rdb db:promote ${database} --force takes over without it.`,
       )
     if (!giver.takesWrites)
       throw handoverError(

@@ -1,12 +1,13 @@
 /** Connects the takeover of each local copy to coordination and to the mesh. */
 import { background } from '../../../base/background.ts'
 import type { Stoppable } from '../../../base/closers.ts'
-import { toError } from '../../../base/errors.ts'
+import { MeshError, toError } from '../../../base/errors.ts'
 import type { ByteStream } from '../../../base/streams/streams.ts'
 import type { CoordinationPlane } from '../../../coordination/open-coordination.ts'
 import { peersOf, replicaOf, type ReplicationDeps } from '../open-replication.ts'
 import type { Replica } from '../replica.ts'
-import type { WriterRecord } from './core/record.ts'
+import type { Policy, WriterRecord } from './core/record.ts'
+import { ABOUT_VOTERS, settingOf } from './options.ts'
 import type { Successor } from './successor.ts'
 import type { Tenure } from './tenure.ts'
 import { SYNC_PROTOCOL, type TakeoverMesh } from './types.ts'
@@ -21,6 +22,12 @@ export interface Takeover extends Stoppable {
   start(): void
   /** The writer's record as the local copy knows it; null without either. */
   recordOf(database: string): WriterRecord | null
+  /** @throws MeshError ERR_OPTION_INVALID if coordination cannot keep the promise of a policy */
+  check(database: string, policy: Policy): void
+  /** Yields what may be lost, then takes over from a primary that is gone. @throws MeshError */
+  force(database: string, signal: AbortSignal): AsyncGenerator<string, void, void>
+  /** Call it when the node begins to stop: its followers cease to be synchronous or to take over. */
+  retire(): Promise<void>
 }
 
 const VOTERS_MIN = 3
@@ -36,6 +43,7 @@ export async function openTakeover(deps: TakeoverDeps): Promise<Takeover> {
   const streams = new Set<ByteStream>()
   let sides: typeof import('./sides.ts') | null = null
   let isRunning = false
+  let isRetired = false
 
   const replicas = (): Replica[] => databases.served().flatMap((served) => replicaOf(served) ?? [])
   const endSuccessor = async (replica: Replica): Promise<void> => {
@@ -55,7 +63,8 @@ export async function openTakeover(deps: TakeoverDeps): Promise<Takeover> {
       replica.onChange(lookSoon)
     }
     seen.add(replica)
-    if (follower && held !== null && !successors.has(replica) && coordination.agreement.isOpen) {
+    const mayBegin = !isRetired && !successors.has(replica) && coordination.agreement.isOpen
+    if (follower && held !== null && mayBegin) {
       const mesh = meshOf(replica.database, deps)
       const { identity } = held
       successors.set(replica, new loaded.Successor({ replica, follower, identity, mesh }))
@@ -127,6 +136,26 @@ export async function openTakeover(deps: TakeoverDeps): Promise<Takeover> {
     recordOf: (database) => {
       const replica = replicaOf(databases.get(database))
       return (replica && (replica.part?.tenure ?? successors.get(replica))?.record) ?? null
+    },
+    check: (database, policy) => {
+      const needsVoters = policy.isAutomatic || !coordination.agreement.isOpen
+      const lack = needsVoters ? lackOfVoters(coordination) : null
+      if (lack === null) return
+      const reason = policy.isAutomatic ? lack : 'this mesh has no coordination group'
+      const message = `${settingOf(policy)} is refused for ${database}: ${reason}`
+      throw new MeshError('ERR_OPTION_INVALID', message, { nextStep: ABOUT_VOTERS })
+    },
+    force: async function* (database, signal) {
+      const { force, noRecordError } = await load()
+      const replica = replicaOf(databases.get(database))
+      if (replica?.role === 'primary') return
+      const successor = replica === null ? undefined : successors.get(replica)
+      if (replica === null || successor === undefined) throw noRecordError(database)
+      yield* force(successor, { replica, mesh: meshOf(database, deps) }, signal)
+    },
+    retire: async () => {
+      isRetired = true
+      await Promise.all([...successors.keys()].map(endSuccessor))
     },
     stop: async () => {
       isRunning = false

@@ -8,6 +8,14 @@ export const TAKEOVER_FORMS = {
   withoutFollower: choice(['continue', 'block']),
 }
 
+export const ABOUT_VOTERS =
+  'rdb coordination:status shows the voters, and rdb coordination:init founds a group.'
+
+/** Names the setting of a policy that asks the most of coordination. */
+export function settingOf({ isAutomatic }: Policy): string {
+  return isAutomatic ? 'failover=auto' : 'sync=1'
+}
+
 type Values = Readonly<Record<string, unknown>>
 
 /** Returns null if the settings leave the primary to itself. */

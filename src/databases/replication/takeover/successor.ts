@@ -9,7 +9,7 @@ import { grantOf } from '../handover/standing.ts'
 import type { Replica } from '../replica.ts'
 import type { Frame } from '../wire/messages.ts'
 import type { RecordRequest } from './core/known-record.ts'
-import type { WriterRecord } from './core/record.ts'
+import { isInForce, type WriterRecord } from './core/record.ts'
 import { byFreshness, type Rival, yieldOf } from './core/succession.ts'
 import { SuccessorMachine } from './core/successor-machine.ts'
 import { keepAside } from './keep-aside.ts'
@@ -42,7 +42,6 @@ export class Successor {
   /** The promotion, or the copying of unmerged commits. */
   #work: Promise<void> | null = null
   #loggedFailure = ''
-  #yieldedTo = 0
   #isPromoting = false
 
   constructor(deps: SuccessorDeps) {
@@ -61,6 +60,17 @@ export class Successor {
     return this.#machine.record
   }
 
+  get isForced(): boolean {
+    return this.#machine.isForced
+  }
+
+  /** Begins or calls off a takeover that an operator has ordered. */
+  force(isWanted: boolean): void {
+    if (isWanted) this.#machine.force(this.#deps.mesh.clock.nowMs())
+    else this.#machine.cancelForce()
+    this.look()
+  }
+
   /** Some agreed value has changed. */
   handleNews(): void {
     this.#machine.handleNews(this.#deps.mesh.clock.nowMs())
@@ -75,15 +85,18 @@ export class Successor {
     const held = this.#held
     const watched = this.#watched
     const writer = watched === undefined ? 'up' : mesh.sightOf(watched)
-    const { stalenessMs, isRefusing } = follower
-    const sight = { held, writer, stalenessMs, isRefusing }
+    // Without a known staleness, a follower does not take over by itself.
+    const stalenessMs = follower.mayTakeOver === false ? null : follower.stalenessMs
+    const sight = { held, writer, stalenessMs, isRefusing: follower.isRefusing }
+    // A primary that has given up its lease would not notice a challenge.
+    if (record !== null && !isInForce(record.policy)) this.#machine.cancelForce()
     for (const effect of this.#machine.next(mesh.clock.nowMs(), sight))
       background(effect.kind === 'poll' ? this.#poll() : this.#askRecord(effect))
     this.#timer.rearm()
     if (this.#work !== null || record === null) return
     if (this.#machine.isGranted(held)) this.#begin(this.#promote(record))
     else if (this.#isPromoting) this.#begin(this.#followAgain())
-    else if (held !== null && held.epoch < record.epoch && this.#yieldedTo < record.epoch)
+    else if (held !== null && held.epoch < record.epoch && follower.judgedEpoch < record.epoch)
       this.#begin(this.#yield(record, held))
   }
 
@@ -147,6 +160,7 @@ export class Successor {
     const { record, follower } = this
     const held = this.#held
     if (record === null || held === null || follower.stalenessMs === null) return null
+    if (follower.mayTakeOver === false) return null
     const { epoch, sequence } = held
     return { ...this.#deps.mesh.contender(record.writer.peerId), epoch, sequence }
   }
@@ -222,6 +236,6 @@ export class Successor {
     const verdict = yieldOf(record, held, deposedIn(replica))
     if (verdict?.keepsAside === true) await keepAside(replica, follower, mesh.log)
     if (verdict !== null) follower.yieldTo(record.epoch, verdict.isAhead)
-    this.#yieldedTo = record.epoch
+    follower.judgedEpoch = record.epoch
   }
 }

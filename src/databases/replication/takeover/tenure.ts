@@ -10,6 +10,7 @@ import type { RecordRequest } from './core/known-record.ts'
 import { type NamedNode, NO_POLICY, type Policy, type WriterRecord } from './core/record.ts'
 import { byFitness } from './core/succession.ts'
 import { TenureMachine } from './core/tenure-machine.ts'
+import { ABOUT_VOTERS, settingOf } from './options.ts'
 import { Shipper } from './shipper.ts'
 import { StoredRecord } from './stored-record.ts'
 import { SyncLink } from './sync-link.ts'
@@ -134,7 +135,9 @@ export class Tenure {
   /** Call it when a member may have changed. */
   look(): void {
     const { identity } = this.#deps.source.history
-    this.#candidates = this.#running?.mesh.followers(identity).sort(byFitness) ?? []
+    const mesh = this.#running?.mesh
+    const allowed = mesh?.followers(identity).filter(({ peerId }) => mesh.mayTakeWrites(peerId))
+    this.#candidates = allowed?.sort(byFitness) ?? []
     this.#advance()
   }
 
@@ -242,7 +245,7 @@ export class Tenure {
       }
       if (clock.nowMs() < loggedAtMs || logged === this.#unarmed) continue
       logged = this.#unarmed
-      const setting = this.policy.isAutomatic ? 'failover=auto' : 'sync=1'
+      const setting = settingOf(this.policy)
       log.warn({ database }, `${setting} is refused for ${database}: ${logged}. ${ABOUT_VOTERS}`)
     }
   }
@@ -321,6 +324,3 @@ export class Tenure {
       )
   }
 }
-
-const ABOUT_VOTERS =
-  'rdb coordination:status shows the voters, and rdb coordination:init founds a group.'

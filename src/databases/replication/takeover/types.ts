@@ -10,7 +10,10 @@ import type { Sight } from './core/successor-machine.ts'
 export const SYNC_PROTOCOL = '/reedbase/sync/1.0'
 
 /** The rest of the mesh, as the takeover of one database sees it. */
-export interface TakeoverMesh extends Pick<Peers, 'self' | 'streams' | 'sourceInUse'> {
+export interface TakeoverMesh extends Pick<
+  Peers,
+  'self' | 'streams' | 'sourceInUse' | 'mayTakeWrites'
+> {
   readonly agreement: Pick<Coordination, 'values' | 'change'>
   /** Why coordination cannot decide a takeover; null if it can. */
   readonly lackOfVoters: () => string | null

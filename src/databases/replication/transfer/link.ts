@@ -110,7 +110,7 @@ export class Link {
         throw new Error('its files do not have its digest')
       this.#state = { stamp, description, files, digest }
       this.#changed = new ChangedFiles(files)
-      return { state: this.#state, relation, freshMs }
+      return { state: this.#state, relation, freshMs, mayTakeOver: message.mayTakeOver }
     } catch (error) {
       throw this.#fail(invalidError(this.#deps, error))
     }

@@ -110,7 +110,7 @@ export class ServedLink {
     const question = remote.kind === 'peer' ? { ...request, asker: remote.peerId } : request
     this.#isAnsweringState = true
     try {
-      const { state, relation, freshMs } = await copy.answerState(question, this.signal)
+      const { state, ...verdict } = await copy.answerState(question, this.signal)
       const { stamp, description, files, digest } = state
       for (const changes of inFrames(changesBetween(this.#sent?.files ?? NO_FILES, files))) {
         // The last changes and the answer share a send.
@@ -118,7 +118,7 @@ export class ServedLink {
         copy.traffic.sentBytes += this.#send({ id, type: 'changes', changes })
       }
       const described = description === this.#sent?.description ? {} : { description }
-      const answer = { id, type: 'state', stamp, digest, relation, freshMs, ...described } as const
+      const answer = { id, type: 'state', stamp, digest, ...verdict, ...described } as const
       copy.traffic.sentBytes += this.#send(answer)
       this.#sent = state
     } finally {

@@ -89,6 +89,7 @@ const answerSchema = z.discriminatedUnion('type', [
     digest: z.string().max(64),
     relation: z.enum(RELATIONS),
     freshMs: z.number(),
+    mayTakeOver: z.boolean().optional(),
   }),
   z.object({ id: count, type: z.literal('block'), isCompressed: z.boolean() }),
   z.object({ id: count, type: z.literal('missing') }),

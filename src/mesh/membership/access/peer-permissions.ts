@@ -60,6 +60,12 @@ export class PeerPermissions {
     return areAllowed
   }
 
+  /** Whether a peer may fetch databases and write to them, as a future primary must. */
+  mayTakeWrites(peerId: string): boolean {
+    const { writes, queries, copies } = this.#rules
+    return [writes, queries, copies].every((allowed) => isAllowed(allowed, peerId))
+  }
+
   /**
    * Checks the sender of a request, which its connection proves, and the nodes that had it before,
    * which only the sender vouches for. A relay thus cannot extend its own permission to others.

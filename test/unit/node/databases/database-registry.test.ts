@@ -99,6 +99,7 @@ function setUp({
         slowLimits.set(name, limits)
       },
     },
+    takeover: { check: () => undefined },
     forgetResults: (name) => {
       calls.push(`results ${name}`)
     },
