@@ -88,6 +88,11 @@ export class LabNode {
     return this.#client
   }
 
+  /** Signals the node, and not its engine processes. */
+  signal(signal: NodeJS.Signals): void {
+    this.#node?.kill(signal)
+  }
+
   /** Waits until an engine process has the file open, as it has from the start of a recovery. */
   untilOpening(file: string): Promise<void> {
     const hasFile = (pid: number): boolean =>

@@ -98,6 +98,14 @@ export class LabNetwork {
     ])
   }
 
+  /** From now on packets on these paths are dropped, in the given direction only. */
+  cutPaths(paths: ReadonlyArray<readonly [from: number, to: number]>): void {
+    this.#nft([
+      'flush chain bridge lab cuts',
+      ...paths.map(([from, to]) => `add rule bridge lab cuts iifname "v${from}" oifname "v${to}" drop`),
+    ])
+  }
+
   /** From now on these hosts and the others do not reach each other. */
   partition(side: readonly number[]): void {
     const rest = this.#hosts().filter((host) => !side.includes(host))

@@ -62,17 +62,24 @@ export async function runCopiesLab(args: readonly string[]): Promise<number> {
   let hasFailed = false
   for (const [name, run] of runs) {
     const folder = await realpath(await mkdtemp(join(tmpdir(), 'reedbase-copies-')))
-    const { figures, violations } = await run(folder)
-    const lines = [
-      `${name}:`,
-      ...Object.entries(figures).map(([figure, value]) => `  ${figure}: ${value}`),
-      ...violations.map((violation) => `VIOLATION: ${violation}`),
-      violations.length === 0 ? 'No violation.' : `The files are in ${folder}.`,
-    ]
-    const json = JSON.stringify({ name, seed, figures, violations })
-    process.stdout.write(`${values.json ? json : lines.join('\n')}\n`)
-    if (violations.length === 0) await rm(folder, { recursive: true })
+    const report = await run(folder)
+    printReport(report, { name, seed, folder, isJson: values.json })
+    if (report.violations.length === 0) await rm(folder, { recursive: true })
     else hasFailed = true
   }
   return values.check && hasFailed ? 1 : 0
+}
+
+export function printReport(
+  { figures, violations }: Report,
+  { name, seed, folder, isJson }: { name: string; seed: number; folder: string; isJson: boolean },
+): void {
+  const lines = [
+    `${name}:`,
+    ...Object.entries(figures).map(([figure, value]) => `  ${figure}: ${value}`),
+    ...violations.map((violation) => `VIOLATION: ${violation}`),
+    violations.length === 0 ? 'No violation.' : `The files are in ${folder}.`,
+  ]
+  const json = JSON.stringify({ name, seed, figures, violations })
+  process.stdout.write(`${isJson ? json : lines.join('\n')}\n`)
 }

@@ -1,0 +1,56 @@
+/** The faults of the takeover lab. Each one begins at once, and returns the function that ends it. */
+import { rmSync, statfsSync } from 'node:fs'
+import { join } from 'node:path'
+import { runCommand } from '../ownership.ts'
+import { HOSTS, type Site } from './site.ts'
+
+type Heal = () => unknown
+/** `other` is the primary, or its follower if `host` is the primary. */
+type Fault = (site: Site, host: number, other: number) => Heal | Promise<Heal>
+
+export const FAULTS = {
+  kill: async (site, host) => {
+    await site.node(host).kill(true)
+    return () => site.node(host).client()
+  },
+  'kill-engine': async (site, host) => {
+    await site.node(host).kill(false)
+    return () => undefined
+  },
+  pause: (site, host) => {
+    site.node(host).signal('SIGSTOP')
+    return () => site.node(host).signal('SIGCONT')
+  },
+  cut: (site, host) => drop(site, [...pathsFrom(host), ...pathsTo(host)]),
+  'cut-outgoing': (site, host) => drop(site, pathsFrom(host)),
+  'cut-incoming': (site, host) => drop(site, pathsTo(host)),
+  'cut-pair': (site, host, other) =>
+    drop(site, [
+      [host, other],
+      [other, host],
+    ]),
+  'full-disk': (site, host) => {
+    const filler = join(site.diskOf(host), 'filler')
+    // The node may free or take room at any moment, so writing goes on until it fails.
+    while (statfsSync(site.diskOf(host)).bavail > 0)
+      runCommand(['sh', '-c', 'cat /dev/zero >> "$0" || true', filler])
+    return () => rmSync(filler, { force: true })
+  },
+} as const satisfies Record<string, Fault>
+
+export type FaultName = keyof typeof FAULTS
+
+type Path = readonly [from: number, to: number]
+
+function pathsFrom(host: number): Path[] {
+  return HOSTS.filter((other) => other !== host).map((other) => [host, other])
+}
+
+function pathsTo(host: number): Path[] {
+  return pathsFrom(host).map(([from, to]) => [to, from])
+}
+
+function drop({ network }: Site, paths: readonly Path[]): Heal {
+  network.cutPaths(paths)
+  return () => network.cut([])
+}
