@@ -102,7 +102,9 @@ export class LabNetwork {
   cutPaths(paths: ReadonlyArray<readonly [from: number, to: number]>): void {
     this.#nft([
       'flush chain bridge lab cuts',
-      ...paths.map(([from, to]) => `add rule bridge lab cuts iifname "v${from}" oifname "v${to}" drop`),
+      ...paths.map(
+        ([from, to]) => `add rule bridge lab cuts iifname "v${from}" oifname "v${to}" drop`,
+      ),
     ])
   }
 

@@ -21,13 +21,7 @@ const AMBIGUOUS_STATES: ReadonlySet<string | undefined> = new Set(['40003', '570
 
 const READS = ['read', 'read-transaction', 'eventual-read', 'node-read'] as const
 export type Kind =
-  | (typeof READS)[number]
-  | 'write'
-  | 'swap'
-  | 'transaction'
-  | 'insert'
-  | 'bulk'
-  | 'ddl'
+  (typeof READS)[number] | 'write' | 'swap' | 'transaction' | 'insert' | 'bulk' | 'ddl'
 
 /** How often a client chooses each kind, and its longest pause between two calls. */
 export interface Habit {

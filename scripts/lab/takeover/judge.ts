@@ -23,7 +23,9 @@ const MODEL = { ...REGISTER, initial: 0 }
 
 /** The acknowledged writes that have left nothing. */
 export function lostWrites(calls: readonly Call[], kept: Kept): Call[] {
-  return calls.filter(({ id, kind, outcome }) => kind in ROWS && outcome === 'done' && !kept.has(id))
+  return calls.filter(
+    ({ id, kind, outcome }) => kind in ROWS && outcome === 'done' && !kept.has(id),
+  )
 }
 
 /** Names the writes that are there in part or twice, or although they were refused. */

@@ -13,7 +13,6 @@ import { Run, type Scenario } from './run.ts'
 import { SCENARIOS } from './scenarios.ts'
 import { TIMES } from './times.ts'
 
-
 const usage = `npm run lab -- takeover [scenario…] [flags]
 
 Clients at the PostgreSQL ports of three hosts write and read, while a DuckDB primary and its followers fail. Needs root and: apt-get install -y iproute2 nftables

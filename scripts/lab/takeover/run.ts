@@ -80,7 +80,10 @@ export class Run implements Report {
 
   report(violations: readonly string[]): void {
     const more = violations.length - EXAMPLES_MAX
-    this.violations.push(...violations.slice(0, EXAMPLES_MAX), ...(more > 0 ? [`${more} more`] : []))
+    this.violations.push(
+      ...violations.slice(0, EXAMPLES_MAX),
+      ...(more > 0 ? [`${more} more`] : []),
+    )
   }
 
   /** Stops the clients, waits until all copies are equal, and returns what they have kept. */
@@ -113,7 +116,9 @@ export class Run implements Report {
     this.report(lost.map((call) => `${describeCall(call)} is lost`))
   }
 
-  async #contentOf(host: number): Promise<Record<'kept' | 'values', Array<Record<string, unknown>>>> {
+  async #contentOf(
+    host: number,
+  ): Promise<Record<'kept' | 'values', Array<Record<string, unknown>>>> {
     const client = await this.site.node(host).client()
     const ask = async (sql: string): Promise<Array<Record<string, unknown>>> =>
       await collect(

@@ -44,7 +44,11 @@ export const SCENARIOS = {
   three: { plan: () => ({ hasOwnDisks: true }), play: (run) => underFaults(run, 24) },
   witness: { plan: () => ({ hasOwnDisks: true, copies: 2 }), play: (run) => underFaults(run, 24) },
   block: {
-    plan: () => ({ hasOwnDisks: true, copies: 2, settings: `${SYNCHRONOUS},withoutFollower=block` }),
+    plan: () => ({
+      hasOwnDisks: true,
+      copies: 2,
+      settings: `${SYNCHRONOUS},withoutFollower=block`,
+    }),
     play: (run) => underFaults(run, 8, blocksAlone),
   },
   async: { plan: () => ({ settings: 'failover=auto' }), play: withoutSync },
@@ -85,8 +89,7 @@ function chooseSteps(random: () => number, count: number): Step[] {
         ...{ fault, at, order: random() },
         forMs: random() < 0.5 ? FAULT_MS.long : Math.round(random() * FAULT_MS.short),
         promoteMs: random() < PROMOTE_SHARE ? Math.round(random() * 600) : undefined,
-        second:
-          random() < SECOND_FAULT_SHARE ? (random() < 0.5 ? 'kill' : 'pause') : undefined,
+        second: random() < SECOND_FAULT_SHARE ? (random() < 0.5 ? 'kill' : 'pause') : undefined,
       })),
     ) satisfies Step[]
     steps.push(...pairs.sort((a, b) => a.order - b.order))
@@ -110,7 +113,7 @@ async function disturb(run: Run, { fault, at, forMs, promoteMs, second }: Step):
   await delay((forMs ?? 0) / 2)
   if (second !== undefined) {
     run.progress(`and ${second} at host${other}`)
-    heals.push(await FAULTS[second](site, other))
+    heals.push(await FAULTS[second](site, other, host))
   }
   await delay((forMs ?? 0) / 2)
   const resumed = HOSTS.map((one) => clients.firstWrite(one, sinceMs)?.returnedAt)
@@ -184,7 +187,10 @@ async function withoutSync(run: Run): Promise<void> {
   const gone = lost.filter(({ id }) => !aside.has(id))
   run.report(gone.map((call) => `${describeCall(call)} is lost, and not kept aside`))
   run.note('acknowledged writes that are only kept aside', lost.length)
-  run.note('the oldest of them came before the cut by, in ms', cutMs - (lost[0]?.returnedAt ?? cutMs))
+  run.note(
+    'the oldest of them came before the cut by, in ms',
+    cutMs - (lost[0]?.returnedAt ?? cutMs),
+  )
 }
 
 /**
@@ -198,7 +204,8 @@ function lastPromise({ site }: Run, hosts: readonly number[]): Promise<number> {
       const askedMs = performance.now()
       const own = (await site.copiesAt(host)).find(({ type }) => type === 'local')
       if (own?.role === 'primary') return promised.get(host) ?? -Infinity
-      if (own?.replication?.part === 'follower') promised.set(host, askedMs - (own.lagMs ?? Infinity))
+      if (own?.replication?.part === 'follower')
+        promised.set(host, askedMs - (own.lagMs ?? Infinity))
     }
     throw new Error('all are followers')
   })

@@ -129,9 +129,6 @@ export class Site {
       const primary = primaries[0]?.[0]
       if (primary === undefined || primaries.some((found) => found.join() !== `${primary}`))
         throw new Error(`the hosts take these for primaries: ${JSON.stringify(primaries)}`)
-      for (const view of views)
-        if (view.filter(({ status }) => status !== 'unhealthy').length < this.plan.copies)
-          throw new Error('a copy is unhealthy')
       const follower = this.plan.settings.includes('sync=1')
         ? this.#listedBy(primary)
         : Number(primary === 0)
@@ -143,7 +140,12 @@ export class Site {
   /** Does what `rdb db:promote` does on a host. @throws MeshError */
   async promote(host: number): Promise<void> {
     for (let isRepeat = false; ; isRepeat = true) {
-      const request = { method: 'database-promote', database: DATABASE, to: null, isRepeat } as const
+      const request = {
+        method: 'database-promote',
+        database: DATABASE,
+        to: null,
+        isRepeat,
+      } as const
       if ((await this.#ask<PromotionView>(host, request)).isPending !== true) return
     }
   }

@@ -60,7 +60,9 @@ async function takeovers(
     await delay(CALM_MS)
     const met = clients.calls.filter((call) => call.host !== primary && call.returnedAt > startedMs)
     for (const [kind, calls] of Map.groupBy(met, (call) => call.kind)) {
-      const spans = calls.map((call) => Math.min(call.returnedAt, performance.now()) - call.calledAt)
+      const spans = calls.map(
+        (call) => Math.min(call.returnedAt, performance.now()) - call.calledAt,
+      )
       longest.set(kind, [...(longest.get(kind) ?? []), worst(spans)])
     }
     const failed = met.filter(({ kind, error }) => kind !== 'insert' && error !== null)
@@ -95,7 +97,9 @@ async function commits(run: Run): Promise<void> {
     for (const [database, own] of Object.entries(times)) {
       for (let id = 0; id < COMMITS_A_TURN; id++) {
         const startedMs = performance.now()
-        await collect((await client.query(`INSERT INTO ledger VALUES (${id})`, { database })).rows())
+        await collect(
+          (await client.query(`INSERT INTO ledger VALUES (${id})`, { database })).rows(),
+        )
         if (done >= 0) own.push(performance.now() - startedMs)
       }
       // The follower's last state must not slow the other database down.
