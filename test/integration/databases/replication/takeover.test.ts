@@ -1,12 +1,14 @@
 /** Real processes: two copies of a DuckDB file, and a third voter without data. */
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
+import type { GroupView } from '../../../../src/coordination/views.ts'
 import { connect } from '../../../../src/index.ts'
 import { collect } from '../../../support/collect.ts'
 import { type NodeProcess, TestMesh } from '../../../support/processes/nodes.ts'
 import { prepareFile } from '../../engines/duckdb/fixtures.ts'
 
 const PATIENT = { timeout: 90_000, interval: 50 }
+const TAKEOVER = { timeout: 20_000, interval: 50 }
 
 describe('a primary with failover=auto and sync=1', () => {
   let mesh: TestMesh
@@ -40,24 +42,58 @@ describe('a primary with failover=auto and sync=1', () => {
     seeds = (await start('witness')).tcpMultiaddrs.slice(0, 1)
     await Promise.all([start('a'), start('b')])
     await mesh.untilAllSee(Object.values(nodes))
-    await nodes['witness']?.json(['coordination:init'])
+    await vi.waitFor(async () => {
+      await nodes['witness']?.rdb(['coordination:init'])
+      const group = await nodes['witness']?.ask<GroupView>({ method: 'coordination-status' })
+      expect(group?.voters).toHaveLength(3)
+    }, PATIENT)
   })
   afterAll(() => mesh.stop())
 
-  it('loses no write when it is killed, and returns as a follower', async () => {
-    let written = 0
-    for (const [dying, taking] of [
-      ['a', 'b'],
-      ['b', 'a'],
-    ] as const) {
-      await vi.waitFor(async () => {
-        expect(await nodes[dying]?.logOfThisLife()).toContain(`${taking} is the synchronous`)
-      }, PATIENT)
-      for (let count = 0; count < 5; count++) await write(++written)
-      nodes[dying]?.child.kill('SIGKILL')
-      await write(++written)
-      expect(await ask('/*+ rdb: consistency=strong */ SELECT count(*) FROM t')).toBe(`${written}`)
-      await start(dying)
-    }
-  })
+  /** Waits until the last word of a node is that the other one is its synchronous follower. */
+  const listedPair = () =>
+    vi.waitFor(async () => {
+      for (const [primary, follower] of [
+        ['a', 'b'],
+        ['b', 'a'],
+      ] as const) {
+        const news = (await nodes[primary]?.logOfThisLife())?.match(
+          /\w+ is .*?synchronous follower/g,
+        )
+        if (
+          news?.at(-1) === `${follower} is the synchronous follower` &&
+          (await isPrimary(primary))
+        )
+          return { primary, follower }
+      }
+      throw new Error('no primary has listed its follower')
+    }, PATIENT)
+  const isPrimary = async (name: string) =>
+    (await nodes[name]?.nodes('sales'))?.nodes.find(({ type }) => type === 'local')?.role ===
+    'primary'
+
+  // A starved primary may be taken over, or unlist its follower, at any moment. After the latter
+  // nobody may take over, so the killed node comes back and the round is repeated.
+  it(
+    'loses no write when it is killed, and returns as a follower',
+    { timeout: 400_000 },
+    async () => {
+      let written = 0
+      for (let takeovers = 0; takeovers < 2;) {
+        for (let count = 0; count < 5; count++) await write(++written)
+        const { primary, follower } = await listedPair()
+        nodes[primary]?.child.kill('SIGKILL')
+        await nodes[primary]?.exited
+        const [taken] = await Promise.allSettled([
+          vi.waitUntil(() => isPrimary(follower), TAKEOVER),
+        ])
+        if (taken.status === 'fulfilled') takeovers++
+        else await start(primary)
+        await write(++written)
+        const counting = '/*+ rdb: consistency=strong */ SELECT count(*) FROM t'
+        expect(await vi.waitFor(() => ask(counting), PATIENT)).toBe(`${written}`)
+        if (taken.status === 'fulfilled') await start(primary)
+      }
+    },
+  )
 })
