@@ -324,6 +324,15 @@ export class Replica implements Publisher {
       await closeEngine()
       await follower.remove()
     })
+    if (part.tenure !== null) this.warmUp()
+  }
+
+  /** Opens the database, or keeps it open. Starting an engine process takes most of a second. */
+  warmUp(): void {
+    const { database, log } = this.#deps
+    this.engine?.open().catch((error: unknown) => {
+      log.debug({ database, err: error }, 'the database did not open; its next query reports why')
+    })
   }
 
   /** `close` waits for handovers and takeovers, which end when `closing` aborts. */

@@ -21,6 +21,8 @@ export interface EngineProcessesDeps {
 
 export interface DatabaseSpec {
   readonly database: string
+  /** The name of the engine that this one replaces, whose process it uses if that is open. */
+  readonly replaces?: string | undefined
   /** Total size of the database's files. */
   readonly bytes: number
   /** Called each time that a process opens the database. */
@@ -157,8 +159,8 @@ export class EngineProcesses {
     await Promise.all([...this.#processes].map((process) => process.stop()))
   }
 
-  #processOf({ database, bytes }: DatabaseSpec): EngineProcess {
-    const known = this.openIn(database)
+  #processOf({ database, replaces = database, bytes }: DatabaseSpec): EngineProcess {
+    const known = this.openIn(database) ?? this.openIn(replaces)
     const hasOwn = bytes > SMALL_BYTES || this.#isolated.has(database)
     if (known !== null && !(hasOwn && known === this.#shared)) return known
     return hasOwn ? this.#start() : this.#sharedProcess()

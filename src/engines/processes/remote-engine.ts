@@ -124,10 +124,13 @@ export class RemoteEngine implements QueryEngine {
     this.isReadOnly = spec.isReadOnly
     this.isStrict = spec.isStrict
     const { generation = 0 } = deps
-    this.#key = generation === 0 ? spec.database : `${spec.database}#${generation}`
+    const keyOf = (count: number): string =>
+      count <= 0 ? spec.database : `${spec.database}#${count}`
+    this.#key = keyOf(generation)
     this.#spec = {
       ...spec,
       database: this.#key,
+      replaces: keyOf(generation - 1),
       options: () => {
         this.#openings++
         return { ...spec.options(), key: this.#key }
@@ -236,6 +239,12 @@ export class RemoteEngine implements QueryEngine {
       },
       options,
     )
+  }
+
+  /** Opens the database ahead of its queries, so that none waits for the start of a process. */
+  async open(): Promise<void> {
+    const { release } = await this.#enter(noSignal)
+    release()
   }
 
   /** Makes later queries see the new state of a followed database. */

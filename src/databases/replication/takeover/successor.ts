@@ -22,6 +22,8 @@ import type { TakeoverMesh } from './types.ts'
 import type { Answer, Question } from './wire.ts'
 
 const RETRY_MS = 1_000
+/** The synchronous follower keeps its engine open, so that a takeover need not start one. */
+const WARM_UP_MS = 10_000
 
 export interface SuccessorDeps {
   readonly replica: Replica
@@ -42,6 +44,7 @@ export class Successor {
   /** The promotion, or the copying of unmerged commits. */
   #work: Promise<void> | null = null
   #loggedFailure = ''
+  #warmUpAtMs = -Infinity
   #isPromoting = false
 
   constructor(deps: SuccessorDeps) {
@@ -115,6 +118,10 @@ export class Successor {
     if (isWriter) this.#machine.handleHeard(mesh.clock.nowMs())
     const answer = await this.#receiver.receive(message, bytes)
     this.#checkFence()
+    if (mesh.clock.nowMs() >= this.#warmUpAtMs) {
+      this.#warmUpAtMs = mesh.clock.nowMs() + WARM_UP_MS
+      this.#deps.replica.warmUp()
+    }
     return answer
   }
 
