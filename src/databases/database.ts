@@ -30,7 +30,7 @@ import { partOf } from './replication/core/part.ts'
 import type { PrimaryMemory } from './writer/core/primary-choice.ts'
 import type { RefusedPrimary } from './writer/refused-primary.ts'
 import { WaitingWrites } from './writer/waiting-writes.ts'
-import { Writer } from './writer/writer.ts'
+import { Writer, type WriterDeps } from './writer/writer.ts'
 import { isActive } from '../mesh/membership/core/members/member-table.ts'
 
 /** A database that is down may be asked for by thousands of queries a second. */
@@ -63,6 +63,7 @@ export interface DatabaseDeps {
   readonly total: { waitingWrites: number }
   /** Called when the local copy or the choice of the primary has changed by itself. */
   readonly onChange: () => void
+  readonly onReplaced?: WriterDeps['onReplaced']
   readonly clock: Clock
   readonly log: Log
 }

@@ -21,11 +21,13 @@ export interface DatabasesListener {
   handleOffers?(offers: readonly DatabaseOffer[]): void
   /** Peers should get a load report now: the ready copies have changed, or a lag has by much. */
   handleReadiness?(): void
+  /** The DuckDB primary at this node has been taken over, and has not stepped down. */
+  handleReplaced?(database: string, peerId: string): void
 }
 
 export interface DatabasesDeps extends Omit<
   DatabaseDeps,
-  'startingUntilMs' | 'total' | 'onChange'
+  'startingUntilMs' | 'total' | 'onChange' | 'onReplaced'
 > {
   readonly members: DatabaseDeps['members'] & Pick<Membership, 'self'>
   /** The engines that are open at the start. */
@@ -68,6 +70,9 @@ export class Databases {
       total: { waitingWrites: 0 },
       onChange: () => {
         this.#settle()
+      },
+      onReplaced: (database, peerId) => {
+        this.listeners.notify((listener) => listener.handleReplaced?.(database, peerId))
       },
     }
     this.#announced = JSON.stringify(deps.members.self.record.databases)

@@ -20,6 +20,8 @@ import type { RoutingDeps, RoutingPlane } from './routing/open-routing.ts'
 import { OwnQueries } from './own-queries.ts'
 import { canRelieve } from './placement/placement.ts'
 import { Waits } from './placement/waits.ts'
+import { background } from '../base/background.ts'
+import { withDeadline } from '../base/time/with-deadline.ts'
 import type { Tracing } from '../base/tracing.ts'
 import type { Engines } from '../databases/local/open-engines.ts'
 import type { DatabasesOptions } from '../databases/options.ts'
@@ -30,6 +32,8 @@ import { Sessions } from './placement/sessions.ts'
 import { SharedReads } from './cache/shared-reads.ts'
 import { StatementPlans } from './log/statement-plans.ts'
 import { UnservedClassifier } from './placement/unserved-classifier.ts'
+
+const REPLACED_PING_MS = 250
 
 export interface QueriesDeps extends Omit<RoutingDeps, 'options' | 'memberViews'> {
   readonly options: QueriesOptions &
@@ -91,6 +95,10 @@ export async function openQueries(deps: QueriesDeps): Promise<Queries> {
         service.handlePeerDown(peerId)
       },
     })
+    databases.listeners.add({
+      handleReplaced: (database, peerId) =>
+        background(leaveReplaced(deps, service, database, peerId)),
+    })
     const slowQueries = openSlowQueries(deps)
     const logDeps = {
       clock,
@@ -138,6 +146,26 @@ export async function openQueries(deps: QueriesDeps): Promise<Queries> {
       counters: () => ({ ...placement.counters(), queryServer: server.counters() }),
     }
   })
+}
+
+/**
+ * Ends the requests that wait at a primary which was taken over and is silent. The mesh declares it
+ * failed only later, or never if some members still reach it. One that answers ends them itself.
+ */
+async function leaveReplaced(
+  { membership, databases, clock }: QueriesDeps,
+  service: QueryService,
+  database: string,
+  peerId: string,
+): Promise<void> {
+  if (peerId === membership.self.peerId) return
+  const timeoutError = (): Error => new Error('the ping was not answered')
+  const deadline = { clock, timeoutMs: REPLACED_PING_MS, timeoutError }
+  const [ping] = await Promise.allSettled([
+    withDeadline(deadline, () => membership.mesh.ping(peerId)),
+  ])
+  if (ping.status === 'rejected' && databases.get(database).refusedPrimary(peerId) !== null)
+    service.handlePeerDown(peerId, database)
 }
 
 function openSlowQueries({

@@ -122,10 +122,10 @@ export class QueryService {
     })
   }
 
-  /** Moves the queries and transactions at a failed peer on, or ends them. */
-  handlePeerDown(peerId: string): void {
-    this.#placement.handlePeerDown(peerId)
-    this.#transactions.handlePeerDown(peerId)
+  /** Moves the queries and transactions at a failed peer on, or ends them; `only` one database's. */
+  handlePeerDown(peerId: string, only?: string): void {
+    this.#placement.handlePeerDown(peerId, only)
+    this.#transactions.handlePeerDown(peerId, only)
   }
 
   readonly handle: QueryHandler = async (request, { signal, remote, watch, rights = null }) => {

@@ -23,6 +23,8 @@ export interface WriterDeps {
   readonly isReady: (peerId: string) => boolean
   /** Called when a timeout has changed the choice. */
   readonly onChange: () => void
+  /** Called when a DuckDB primary has been taken over, and has not stepped down. */
+  readonly onReplaced?: ((database: string, peerId: string) => void) | undefined
   readonly clock: Clock
   readonly log: Log
 }
@@ -149,6 +151,8 @@ export class Writer {
       if (refused === null || refused.refusal === 'starting') server.loggedReason = null
       else if (server.loggedReason !== refused.reason) {
         server.loggedReason = refused.reason
+        if (refused.isSource === true && refused.refusal === 'replaced')
+          this.#deps.onReplaced?.(database, peerId)
         const name = this.#choice.nameOf(peerId) ?? peerId
         const what =
           refused.isSource === true

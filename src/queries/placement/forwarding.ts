@@ -112,8 +112,8 @@ interface Walk {
 
 export class Forwarding {
   readonly #deps: ForwardingDeps
-  /** Attempts that wait for a first row, by peer: if the peer fails, they end at once. */
-  readonly #waiting = new Map<string, Set<AbortController>>()
+  /** Attempts that wait for a first row, with their database, by peer. Its failure ends them. */
+  readonly #waiting = new Map<string, Map<AbortController, string>>()
   readonly #silent: SilentPeers
   readonly counters = {
     failovers: 0,
@@ -134,8 +134,9 @@ export class Forwarding {
   }
 
   /** Moves the queries that wait for this peer's first row on to the next peer. */
-  handlePeerDown(peerId: string): void {
-    for (const attempt of this.#waiting.get(peerId) ?? []) {
+  handlePeerDown(peerId: string, only?: string): void {
+    for (const [attempt, database] of this.#waiting.get(peerId) ?? []) {
+      if (only !== undefined && database !== only) continue
       attempt.abort(
         new MeshError(
           'ERR_PEER_UNREACHABLE',
@@ -385,8 +386,8 @@ export class Forwarding {
     controller: AbortController,
   ): Promise<QueryResponse> {
     const { peerId } = target
-    const waiting = this.#waiting.get(peerId) ?? new Set()
-    this.#waiting.set(peerId, waiting.add(controller))
+    const waiting = this.#waiting.get(peerId) ?? new Map<AbortController, string>()
+    this.#waiting.set(peerId, waiting.set(controller, request.database))
     try {
       return await (ask === undefined
         ? askPeer(this.#deps, target, request, { signal, controller })

@@ -164,8 +164,8 @@ export class Placement {
   }
 
   /** Moves the queries that wait for this peer's first row on to the next peer. */
-  handlePeerDown(peerId: string): void {
-    this.#forwarding.handlePeerDown(peerId)
+  handlePeerDown(peerId: string, only?: string): void {
+    this.#forwarding.handlePeerDown(peerId, only)
   }
 
   /**

@@ -135,8 +135,9 @@ export class Transactions {
    * Ends the transactions that run at a failed peer or go through it. Those that the peer has begun
    * here end with its streams.
    */
-  handlePeerDown(peerId: string): void {
-    for (const { target } of [...this.#pinned.values()]) {
+  handlePeerDown(peerId: string, only?: string): void {
+    for (const { target, database } of [...this.#pinned.values()]) {
+      if (only !== undefined && database !== only) continue
       if (target === null || (target.peerId !== peerId && target.via !== peerId)) continue
       target.lost.abort(
         new MeshError('ERR_PEER_UNREACHABLE', `${this.#deps.peerName(peerId)} failed`, {
