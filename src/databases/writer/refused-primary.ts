@@ -26,7 +26,7 @@ export function describeUnusedSource(
   const nextStep =
     refusal === 'starting'
       ? 'Wait a few seconds.'
-      : `Run rdb db:unregister ${database} and rdb db:follow ${database} on its node. If its data are the right ones, run rdb db:promote ${database} there instead.`
+      : `${refusal === 'replaced' ? 'After a takeover it follows by itself once it reaches the voters. Otherwise run' : 'Run'} rdb db:unregister ${database} and rdb db:follow ${database} on its node. If its data are the right ones, run rdb db:promote ${database} there instead.`
   return { refusal, isSource: true, reason: reasons[refusal], nextStep }
 }
 

@@ -107,7 +107,10 @@ export class Writer {
     const { database, isReady, log } = this.#deps
     const wasClaimant = this.#claimants.delete(peerId)
     if (offer?.role !== 'primary' || !isReady(peerId)) return
-    if (!wasClaimant && [...this.#claimants].some(isReady)) {
+    // A DuckDB primary that was taken over acknowledges nothing, so it is no rival.
+    const isRival = (other: string): boolean =>
+      isReady(other) && (offer.engine !== 'duckdb' || this.#choice.refusalOf(other) !== 'replaced')
+    if (!wasClaimant && isRival(peerId) && [...this.#claimants].some(isRival)) {
       const nextStep =
         offer.engine === 'postgres'
           ? 'stop one of the two servers, or make it a replica of the other'
