@@ -21,7 +21,7 @@ export interface DatabasesListener {
   handleOffers?(offers: readonly DatabaseOffer[]): void
   /** Peers should get a load report now: the ready copies have changed, or a lag has by much. */
   handleReadiness?(): void
-  /** The DuckDB primary at this node has been taken over, and has not stepped down. */
+  /** The writes of a DuckDB database have moved away from the node `peerId`. */
   handleReplaced?(database: string, peerId: string): void
 }
 

@@ -158,14 +158,19 @@ async function leaveReplaced(
   database: string,
   peerId: string,
 ): Promise<void> {
-  if (peerId === membership.self.peerId) return
+  // A primary that hands its writes over announces that, and has answered all that it took.
+  const isUnaware = (): boolean =>
+    databases
+      .get(database)
+      .remoteCopies()
+      .some((copy) => copy.peerId === peerId && copy.offer.role === 'primary')
+  if (!isUnaware()) return
   const timeoutError = (): Error => new Error('the ping was not answered')
   const deadline = { clock, timeoutMs: REPLACED_PING_MS, timeoutError }
   const [ping] = await Promise.allSettled([
     withDeadline(deadline, () => membership.mesh.ping(peerId)),
   ])
-  if (ping.status === 'rejected' && databases.get(database).refusedPrimary(peerId) !== null)
-    service.handlePeerDown(peerId, database)
+  if (ping.status === 'rejected' && isUnaware()) service.handlePeerDown(peerId, database)
 }
 
 function openSlowQueries({

@@ -23,7 +23,7 @@ export interface WriterDeps {
   readonly isReady: (peerId: string) => boolean
   /** Called when a timeout has changed the choice. */
   readonly onChange: () => void
-  /** Called when a DuckDB primary has been taken over, and has not stepped down. */
+  /** Called when the writes of a DuckDB database have moved, with the former primary. */
   readonly onReplaced?: ((database: string, peerId: string) => void) | undefined
   readonly clock: Clock
   readonly log: Log
@@ -37,6 +37,8 @@ export class Writer {
   /** The nodes whose copy was a ready primary at their last announcement. */
   readonly #claimants = new Set<string>()
   #timer: Timer | null = null
+  /** The PeerId of the primary in use at the last `settle`. */
+  #settledOn: string | undefined
 
   constructor(deps: WriterDeps) {
     this.#deps = deps
@@ -144,6 +146,11 @@ export class Writer {
   settle(local: FailoverServer | undefined): void {
     const { database, self, log } = this.#deps
     const { inUse } = this.#choice
+    const before = this.#settledOn
+    this.#settledOn = inUse?.peerId
+    const isFiles = this.#servers.get(inUse?.peerId ?? '')?.engine === 'duckdb'
+    if (isFiles && before !== undefined && before !== inUse?.peerId)
+      this.#deps.onReplaced?.(database, before)
     local?.handlePrimary({
       refusal: this.#describe(self.peerId)?.reason ?? null,
       inUse,
@@ -154,8 +161,6 @@ export class Writer {
       if (refused === null || refused.refusal === 'starting') server.loggedReason = null
       else if (server.loggedReason !== refused.reason) {
         server.loggedReason = refused.reason
-        if (refused.isSource === true && refused.refusal === 'replaced')
-          this.#deps.onReplaced?.(database, peerId)
         const name = this.#choice.nameOf(peerId) ?? peerId
         const what =
           refused.isSource === true
