@@ -2,7 +2,7 @@
 import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import { collect } from '../../../test/support/collect.ts'
-import { createFile } from '../copies/site.ts'
+import { createFile, eventually } from '../copies/site.ts'
 import { median, worst } from '../figures.ts'
 import { type Habit, type Kind, SCHEMA } from './clients.ts'
 import { FAULTS } from './faults.ts'
@@ -48,7 +48,8 @@ async function takeovers(
     await clients.untilWritten(HOSTS, performance.now())
     await delay(CALM_MS * (1 + run.random()))
     const { primary, follower, third } = await site.settled()
-    const part = (await site.leader()) === primary ? 'leads' : 'follows'
+    const part =
+      (await eventually('a leader', () => site.leader())) === primary ? 'leads' : 'follows'
     const startedMs = performance.now()
     const heal = await FAULTS[fault](site, primary)
     const sinceMs = performance.now()
@@ -81,7 +82,7 @@ async function takeovers(
 
 async function arrange({ site }: Run, isLeading: boolean): Promise<void> {
   const { primary, follower } = await site.settled()
-  const leader = await site.leader()
+  const leader = await eventually('a leader', () => site.leader())
   if ((leader === primary) !== isLeading) await site.promote(isLeading ? leader : follower)
 }
 
