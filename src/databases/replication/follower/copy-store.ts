@@ -67,6 +67,7 @@ export class CopyStore {
   #damaged: Served | null = null
   #measured: { readonly served: Served | null; slots: number; bytes: number } | null = null
   #isDurable: boolean
+  #hasSpare = false
   readonly #synced = new WeakSet<State>()
   /** Settles when the record and the served files agree again. */
   #switching: Promise<unknown> = Promise.resolve()
@@ -79,6 +80,11 @@ export class CopyStore {
 
   get served(): Served | null {
     return this.#served
+  }
+
+  /** Whether `tidy` has made a spare slot in this run. */
+  get hasSpare(): boolean {
+    return this.#hasSpare
   }
 
   get slots(): readonly Slot[] {
@@ -166,6 +172,7 @@ export class CopyStore {
       await spare.build(served.state.files, { ...NOTHING, beside: served.slot, signal })
       this.#measured = null
     }
+    this.#hasSpare = true
     const surplus = this.#spares.filter((slot) => !this.#read.has(slot)).slice(0, 1 - SLOTS_KEPT)
     this.#spares = this.#spares.filter((slot) => !surplus.includes(slot))
     const left = this.#left.splice(0).map((name) => join(folder, 'slots', name))

@@ -3,6 +3,7 @@ import { background } from '../../../base/background.ts'
 import { errorMessage } from '../../../base/errors.ts'
 import { pause } from '../../../base/time/clock.ts'
 import { MachineTimer } from '../../../base/time/machine-timer.ts'
+import { withDeadline } from '../../../base/time/with-deadline.ts'
 import type { Stamp } from '../core/state.ts'
 import type { Follower } from '../follower/follower.ts'
 import { grantOf } from '../handover/standing.ts'
@@ -17,7 +18,7 @@ import { promote } from './promote.ts'
 import { Receiver } from './receiver.ts'
 import { deposedIn } from './step-down.ts'
 import { StoredRecord } from './stored-record.ts'
-import { SyncLink } from './sync-link.ts'
+import { ANSWER_MS, SyncLink } from './sync-link.ts'
 import type { TakeoverMesh } from './types.ts'
 import type { Answer, Question } from './wire.ts'
 
@@ -45,6 +46,7 @@ export class Successor {
   #work: Promise<void> | null = null
   #loggedFailure = ''
   #warmUpAtMs = -Infinity
+  #sparing: Promise<void> | null = null
   #isPromoting = false
 
   constructor(deps: SuccessorDeps) {
@@ -116,6 +118,7 @@ export class Successor {
     if (this.follower.isRefusing) this.look()
     this.#checkFence()
     if (isWriter) this.#machine.handleHeard(mesh.clock.nowMs())
+    if (!this.follower.store.hasSpare) await this.#makeSpare()
     const answer = await this.#receiver.receive(message, bytes)
     this.#checkFence()
     if (mesh.clock.nowMs() >= this.#warmUpAtMs) {
@@ -148,6 +151,17 @@ export class Successor {
     const grant = grantOf(replica.standing)
     // Otherwise the taker writes without asking the record.
     return grant?.history.isAgreed === true ? grant.peerId : undefined
+  }
+
+  /** A takeover would have to copy the whole file first, so no round is confirmed without it. */
+  async #makeSpare(): Promise<void> {
+    const { follower, mesh } = this.#deps
+    this.#sparing ??= follower.seedSpare().finally(() => {
+      this.#sparing = null
+    })
+    const timeoutError = (): Error => new Error('it is still making its spare copy')
+    const sparing = this.#sparing
+    await withDeadline({ clock: mesh.clock, timeoutMs: ANSWER_MS / 2, timeoutError }, () => sparing)
   }
 
   #checkFence(): void {
