@@ -43,6 +43,7 @@ const long = [
     'warnings',
   ].map((name) => `test/integration/node/${name}.test.ts`),
   ...[
+    'across-databases',
     'administrator',
     'caching',
     'commands',
@@ -126,6 +127,7 @@ const long = [
   'test/released/mixed-versions.test.ts',
   'test/released/sql-answers.test.ts',
   'test/simulation/consensus/consensus.test.ts',
+  'test/simulation/two-phase/two-phase.test.ts',
   'test/simulation/coordinates.test.ts',
   'test/simulation/membership-scenarios.test.ts',
   'test/simulation/routing.test.ts',

@@ -79,6 +79,8 @@ export type {
   EngineKind,
   EngineRequest,
   EngineTransaction,
+  PreparedTransaction,
+  PreparedTransactions,
   QueryEngine,
 } from './engines/engine.ts'
 export type {

@@ -171,6 +171,11 @@ groups:
         labels: { severity: warning, rule: followerLag }
         annotations:
           { summary: '{{ $labels.database }} on {{ $labels.instance }} is {{ $value }} s behind' }
+      - alert: ReedbaseTransactionInDoubt
+        expr: reedbase_transactions_in_doubt > 0
+        for: 1m
+        labels: { severity: critical, rule: transactionInDoubt }
+        annotations: { summary: 'Transactions are in doubt beside {{ $labels.instance }}' }
       - alert: ReedbaseSecondPrimary
         expr:
           max without (instance, severity) (reedbase_alert_active{rule="primaries", drill="false"})

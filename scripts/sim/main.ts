@@ -11,13 +11,14 @@ import { EXPERIMENTS } from './experiments/index.ts'
 import { report } from './report.ts'
 import type { Figures } from './statistics.ts'
 import { checkTakeover } from './takeover.ts'
+import { checkTransactions } from './transactions.ts'
 
 const NODES_MAX = 10_000
 const SEEDS_MAX = 1000
 const CONSENSUS_SEEDS_MAX = 1_000_000
 
 const USAGE = `npm run sim -- <experiment> [--nodes 2–${NODES_MAX}] [--seed integer] [--quick | --full] [--no-gossipsub] [--json]
-npm run sim -- consensus | copies | takeover [--seeds 1–${CONSENSUS_SEEDS_MAX}] [--seed integer]
+npm run sim -- consensus | copies | takeover | transactions [--seeds 1–${CONSENSUS_SEEDS_MAX}] [--seed integer]
 npm run sim -- report [--quick] [--seeds 1–${SEEDS_MAX}] [--only experiment,…] [--check] [--write] [--json]
 
 Experiments (default nodes):
@@ -33,6 +34,7 @@ consensus holds leases and values to their rules while hosts, disks and the netw
   seeds, or under the one of --seed
 copies does the same for followers of a database that is restored, replaced and restarted
 takeover does the same for a primary whose followers may take over its writes
+transactions does the same for transactions across databases
 report runs every experiment that has a target under several seeds (5; with --quick 1) and prints one table of medians;
   --check         exits 1 when a figure is missed
   --write         writes docs/EXPERIMENTS.md`
@@ -82,12 +84,13 @@ async function main(): Promise<number> {
   const [name, ...rest] = positionals
   if (name === undefined || rest.length > 0) return refuse('name one experiment, or report')
   if (values.quick && values.full) return refuse('--quick and --full exclude each other')
-  if (name === 'consensus' || name === 'copies' || name === 'takeover') {
+  if (name === 'consensus' || name === 'copies' || name === 'takeover' || name === 'transactions') {
     const first = integer(values.seed, 1, 0, 2 ** 31)
     const seeds = integer(values.seeds, values.seed === undefined ? 200 : 1, 1, CONSENSUS_SEEDS_MAX)
     if (first === null) return refuse('--seed takes an integer from 0 on')
     if (seeds === null) return refuse(`--seeds takes an integer from 1 to ${CONSENSUS_SEEDS_MAX}`)
     if (name === 'takeover') return checkTakeover(first, seeds)
+    if (name === 'transactions') return await checkTransactions(first, seeds)
     return name === 'copies' ? checkCopies(first, seeds) : await checkConsensus(first, seeds)
   }
   if (name === 'report') {

@@ -110,7 +110,7 @@ class NodeClient implements Client {
   }
 
   async transaction<T>(
-    database: string,
+    database: string | readonly string[],
     work: (transaction: Transaction) => Promise<T>,
     options: TransactionOptions = {},
   ): Promise<T> {

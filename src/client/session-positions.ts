@@ -5,6 +5,7 @@
  */
 import { laterPosition } from '../query-protocol/core/position.ts'
 import { MeshError } from '../base/errors.ts'
+import { readParts, readPositions, writeParts } from '../query-protocol/across-databases.ts'
 import { PassedBatches } from '../query-protocol/passed-batches.ts'
 import type { QueryResponse } from '../query-protocol/types.ts'
 import type { QueryRequest } from '../query-protocol/wire/types.ts'
@@ -31,7 +32,12 @@ export class SessionPositions {
     const isInside = transaction !== undefined && transaction.step !== 'begin'
     const after = laterPosition(this.#positions.get(key) ?? '', request.after ?? '')
     try {
-      const response = await send(isInside ? request : { ...request, after })
+      const parameters = transaction?.scope === 'across' ? this.#withPositions(request, session) : request.parameters
+      const response = await send(isInside ? request : { ...request, parameters, after })
+      // Only the commit of a transaction across databases has this format.
+      if (transaction?.step === 'commit' && response.format === 'raw')
+        for (const [name, position] of readPositions(response.header))
+          this.#learn(`${name}/${session}`, position)
       const batches = new PassedBatches(response.batches, {
         handleCompleted: () => {
           this.#learn(key, response.trailer()?.position)
@@ -40,10 +46,17 @@ export class SessionPositions {
       return { ...response, batches }
     } catch (error) {
       // The error reports the lost write once; the session continues from the new position.
-      if (error instanceof MeshError && error.code === 'ERR_WRITE_LOST')
-        this.#learn(key, error.details['position'])
+      if (error instanceof MeshError && error.code === 'ERR_WRITE_LOST') {
+        const { part = database, position } = error.details
+        this.#learn(`${String(part)}/${session}`, position)
+      }
       throw error
     }
+  }
+
+  #withPositions(begin: QueryRequest, session: string): QueryRequest['parameters'] {
+    const afterOf = (database: string): string => this.#positions.get(`${database}/${session}`) ?? ''
+    return writeParts(readParts(begin).map(({ database }) => ({ database, after: afterOf(database) })))
   }
 
   #learn(key: string, position: unknown): void {

@@ -5,8 +5,10 @@
  */
 import { randomBytes } from 'node:crypto'
 import { MeshError, notStarted } from '../base/errors.ts'
+import { isDatabaseName } from '../base/name-forms.ts'
 import { type EngineBatch, readToEnd } from '../query-protocol/results/encoded-result.ts'
 import { PassedBatches } from '../query-protocol/passed-batches.ts'
+import { writeParts } from '../query-protocol/across-databases.ts'
 import { transactionLoss } from '../query-protocol/transaction-loss.ts'
 import type { QueryResponse } from '../query-protocol/types.ts'
 import type { QueryRequest, RouteReport, TransactionStep } from '../query-protocol/wire/types.ts'
@@ -37,16 +39,17 @@ const stepTimeoutMsDefault = 30_000
 /** @throws MeshError; what `work` throws, after a rollback */
 export async function runTransaction<T>(
   send: SendRequest,
-  database: string,
-  work: (transaction: Transaction) => Promise<T>,
+    database: string | readonly string[],
+    work: (transaction: Transaction) => Promise<T>,
   options: TransactionOptions = {},
 ): Promise<T> {
   const isolation = isolationStatement(options)
-  const transaction = await OpenTransaction.begin(send, database, options)
+  const databases = Array.isArray(database) ? [...new Set<string>(database)] : [database as string]
+  const transaction = await OpenTransaction.begin(send, databases, options)
   let result: T
   try {
     // The isolation level must be set before any other statement.
-    if (isolation !== null) await transaction.query(isolation)
+    if (isolation !== null && databases.length === 1) await transaction.query(isolation)
     result = await work(transaction)
   } catch (error) {
     await transaction.rollback()
@@ -72,21 +75,23 @@ class OpenTransaction implements Transaction {
   readonly #send: SendRequest
   readonly #request: QueryRequest
   readonly #id: string
+  readonly #databases: readonly string[]
   readonly #begin: AsyncIterator<EngineBatch>
   /** Why the transaction has ended; null while it is open. */
   #over: unknown = null
-  /** The result of the last statement. */
-  #batches: AsyncIterator<EngineBatch> | null = null
+  /** The result of the last statement in each database. */
+  readonly #batches = new Map<string, AsyncIterator<EngineBatch>>()
 
   private constructor(
     send: SendRequest,
     request: QueryRequest,
-    id: string,
+    { id, databases }: { readonly id: string; readonly databases: readonly string[] },
     { route, batches }: QueryResponse,
   ) {
     this.#send = send
     this.#request = request
     this.#id = id
+    this.#databases = databases
     this.route = route
     this.#begin = batches[Symbol.asyncIterator]()
     this.#begin.next().then(
@@ -102,46 +107,74 @@ class OpenTransaction implements Transaction {
   /** @throws MeshError */
   static async begin(
     send: SendRequest,
-    database: string,
+    databases: readonly string[],
     {
       readOnly = false,
       timeoutMs = timeoutMsDefault,
       signal,
-      isolation: _,
+      isolation,
       ...rest
     }: TransactionOptions,
   ): Promise<OpenTransaction> {
+    const [database] = databases
+    if (databases.length === 0 || (databases.length > 1 && !databases.every(isDatabaseName)))
+      throw new MeshError('ERR_OPTION_INVALID', `${JSON.stringify(databases)} is no list of databases`, {
+        nextStep: "Name them as in transaction(['orders', 'stock'], …).",
+      })
     const id = randomBytes(16).toString('hex')
     // A node without support for transactions refuses this statement.
     const sql = readOnly ? 'BEGIN READ ONLY' : 'BEGIN'
     const request: QueryRequest = {
-      ...toRequest(sql, { ...rest, database, timeoutMs }),
+      ...toRequest(sql, { ...rest, ...(database === undefined ? {} : { database }), timeoutMs }),
       access: readOnly ? 'read' : 'write',
     }
     signal?.throwIfAborted()
-    const response = await send({ ...request, transaction: { id, step: 'begin' } }, signal)
-    return new OpenTransaction(send, request, id, response)
+    const response = await (databases.length === 1
+      ? send({ ...request, transaction: { id, step: 'begin' } }, signal)
+      : send(
+          {
+            ...request,
+            sql: isolationStatement(isolation === undefined ? {} : { isolation }) ?? sql,
+            parameters: writeParts(databases.map((name) => ({ database: name }))),
+            transaction: { id, step: 'begin', scope: 'across' },
+          },
+          signal,
+        ))
+    return new OpenTransaction(send, request, { id, databases }, response)
   }
 
   async query(sql: string, options: TransactionQueryOptions = {}): Promise<QueryResult> {
     if (this.#over !== null) throw this.#over
-    const { database } = this.#request
+    const database = this.#databaseOf(options)
     const { timeoutMs = stepTimeoutMsDefault, signal, ...rest } = options
-    const { parameters } = toRequest(sql, { ...rest, database, timeoutMs })
+    const { parameters } = toRequest(sql, { ...rest, timeoutMs })
     return await openResult(
-      this.#step('statement', { sql, parameters, timeoutMs }, signal).then((response) => {
+      this.#step('statement', { database, sql, parameters, timeoutMs }, signal).then((response) => {
         const explain = (error: unknown): unknown => this.#failed(error, 'statement')
         const batches = new PassedBatches(response.batches, { explain })
-        this.#batches = batches
+        this.#batches.set(database, batches)
         return { ...response, batches }
       }),
+    )
+  }
+
+  /** @throws MeshError ERR_OPTION_INVALID */
+  #databaseOf({ database }: TransactionQueryOptions): string {
+    const databases = this.#databases
+    const own = this.#request.database
+    if (databases.length === 1 && (database === undefined || own === '')) return own
+    if (database !== undefined && databases.includes(database)) return database
+    throw new MeshError(
+      'ERR_OPTION_INVALID',
+      `the statement names ${database ?? 'no database'}, and the transaction has ${databases.join(', ')}`,
+      { nextStep: `Pass one of them, as in query(sql, { database: '${own}' }).`, details: { started: 'no' } },
     )
   }
 
   /** @throws MeshError */
   async commit(): Promise<void> {
     if (this.#over !== null) throw this.#over
-    await this.#batches?.return?.()
+    for (const batches of this.#batches.values()) await batches.return?.()
     const committing = this.#step('commit', { sql: 'COMMIT' })
     // Whatever the outcome, the program can't use the transaction any more.
     this.#over = endedError()

@@ -99,12 +99,13 @@ export interface Client {
   /**
    * Runs `work` in a transaction on one copy of the database, and commits when it resolves, or
    * rolls back when it throws. Never retries by itself: after ERR_TRANSACTION_LOST or
-   * ERR_TRANSACTION_CONFLICT nothing was committed, and you may run it again.
+   * ERR_TRANSACTION_CONFLICT nothing was committed, and you may run it again. With a list of
+   * databases, it commits in all of them or in none, and each statement names its `database`.
    * @throws MeshError also ERR_TRANSACTION_ABORTED, ERR_QUERY_AMBIGUOUS if the commit was not
    * answered; what `work` throws
    */
   transaction<T>(
-    database: string,
+    database: string | readonly string[],
     work: (transaction: Transaction) => Promise<T>,
     options?: TransactionOptions,
   ): Promise<T>
@@ -137,6 +138,8 @@ export interface TransactionOptions {
 }
 
 export interface TransactionQueryOptions {
+  /** One of the transaction's databases. May be left out if it has only one. */
+  readonly database?: string
   readonly parameters?: readonly QueryValue[]
   /** Default 30,000. */
   readonly timeoutMs?: number
@@ -144,7 +147,7 @@ export interface TransactionQueryOptions {
 }
 
 export interface Transaction {
-  /** The node that runs the transaction, and why. */
+  /** The node that runs the transaction, and why. With several databases: that of one part. */
   readonly route: RouteReport | null
   /**
    * Runs a statement. Read its result to the end, or leave the loop, before the next query. After a

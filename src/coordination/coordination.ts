@@ -12,6 +12,9 @@ import type { Claim, ClaimState, LeaseView } from './leases/core/types.ts'
 export type * from './core/types.ts'
 export type * from './leases/core/types.ts'
 
+/** Keys of the decisions of transactions. They change with each commit, and no listener is told. */
+export const DECISIONS_PREFIX = 'transactions/'
+
 /** Callbacks for changes. They are called synchronously, so they must be short. */
 export interface CoordinationListener {
   /** A claim of this node may have changed: renew it to learn its state. */

@@ -39,6 +39,8 @@ export interface EngineRequest {
   readonly wantsPosition?: boolean
   /** The caller's rights, for a private engine, whose rows may depend on them. Absent: all. */
   readonly reader?: ClientRights | undefined
+  /** The node itself wrote the statement, which may use the tables of the mesh. */
+  readonly isOwn?: boolean
 }
 
 /** The error for a write to an engine that is always read-only. */
@@ -181,10 +183,37 @@ export interface QueryEngine {
    * ERR_QUERY_CANCELLED
    */
   begin?(options: BeginOptions): Promise<EngineTransaction>
+  /**
+   * Why this primary cannot take part in a transaction across databases, with the remedy; null if
+   * it can. `replicas` names the nodes with other copies. Only the built-in engines have it.
+   */
+  partRefusal?(replicas: readonly string[]): Promise<MeshError | null>
+  /** Present if the parts of transactions across databases are prepared in this engine. */
+  readonly prepared?: PreparedTransactions
   close(): Promise<void>
 }
 
+export interface PreparedTransaction {
+  readonly name: string
+  readonly sinceWallMs: number
+  readonly ageMs: number
+  /** The tables on which it holds locks, if they were asked for. */
+  readonly locks: readonly string[]
+}
+
+/** Works while open transactions hold all other connections. Each method throws MeshError. */
+export interface PreparedTransactions {
+  /** `store` is the same for all copies of the database, whatever the mesh calls it. */
+  identify(): Promise<{ readonly store: string; readonly isEnabled: boolean }>
+  /** Lists those of this database, whoever has prepared them. Only a primary answers. */
+  list(options?: { readonly withLocks?: boolean }): Promise<PreparedTransaction[]>
+  /** Returns false if no transaction has the name. */
+  finish(name: string, outcome: 'commit' | 'abort'): Promise<boolean>
+}
+
 export interface BeginOptions {
+  /** The transaction is a part of one across databases, so its waits for locks need a limit. */
+  readonly isPart?: boolean
   /** A read transaction refuses statements that write. */
   readonly access: Access
   /** Aborting it rolls the transaction back, unless a commit is in progress. */
@@ -222,6 +251,12 @@ export interface EngineTransaction {
    * ERR_QUERY_AMBIGUOUS
    */
   commit(): Promise<void>
+  /**
+   * Makes the changes durable under a name, without committing them. `commit` may follow.
+   * `rollback` then leaves them prepared: only `PreparedTransactions.finish` discards them.
+   * @throws MeshError as `commit`; the transaction may be prepared all the same
+   */
+  prepare?(name: string): Promise<void>
   /** Position of the commit, as `EngineResult.position`. */
   position?(): string | null
   /**

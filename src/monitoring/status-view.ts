@@ -5,6 +5,7 @@ import type { PartitionStatusView, QuorumStatusView } from '../mesh/membership/p
 import type { LocalHealthView } from '../mesh/membership/views.ts'
 import type { EtcdView, GroupView } from '../coordination/views.ts'
 import type { LocalCopyView, RefusedPrimaryView } from '../databases/views.ts'
+import type { LocalDoubtView } from '../queries/two-phase/views.ts'
 
 export interface MonitoredStatus {
   readonly state: MemberState
@@ -12,6 +13,8 @@ export interface MonitoredStatus {
   readonly databases: readonly LocalCopyView[]
   /** Servers that call themselves primary and get no writes. Older nodes omit it. */
   readonly refusedPrimaries?: readonly RefusedPrimaryView[]
+  /** Prepared transactions that recovery cannot finish, by database. Older nodes omit it. */
+  readonly transactionsInDoubt?: readonly LocalDoubtView[]
   readonly load: LoadView
   readonly members: Readonly<Record<MemberState, number>>
   readonly localHealth: LocalHealthView

@@ -48,7 +48,7 @@ export interface MeshNode {
    * @throws MeshError with the codes of `Client.transaction`, or the error of `work`
    */
   transaction<T>(
-    database: string,
+    database: string | readonly string[],
     work: (transaction: Transaction) => Promise<T>,
     options?: TransactionOptions,
   ): Promise<T>

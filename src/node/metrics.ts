@@ -31,6 +31,7 @@ import { cacheMetrics } from '../queries/cache/metrics.ts'
 import { queryMetrics, QueryMetrics } from '../queries/metrics.ts'
 import { routingMetrics } from '../queries/routing/metrics.ts'
 import { transactionMetrics } from '../queries/transactions/metrics.ts'
+import { twoPhaseMetrics } from '../queries/two-phase/metrics.ts'
 import { alertMetrics } from '../monitoring/alerts/metrics.ts'
 import type { AlertView } from '../monitoring/alerts/views.ts'
 import { eventMetrics, EventMetrics } from '../monitoring/events/metrics.ts'
@@ -116,7 +117,7 @@ export const METRIC_GROUPS: Readonly<Record<string, Metrics<Snapshot>>> = {
   Routing: routingMetrics,
   Admission: admissionMetrics,
   'Result cache': cacheMetrics,
-  Transactions: transactionMetrics,
+  Transactions: [...transactionMetrics, ...twoPhaseMetrics],
   Monitoring: [...eventMetrics, ...alertMetrics, ...historyMetrics, ...applicationMetrics],
   HTTP: httpMetrics,
   'PostgreSQL clients': postgresMetrics,

@@ -28,6 +28,7 @@ import { DatabaseViews } from '../databases/database-views.ts'
 import { openRouting } from '../queries/routing/open-routing.ts'
 import { NO_PLUGINS, type NodePlugins } from './plugins.ts'
 import { openQueries } from '../queries/open-queries.ts'
+import { openTwoPhase } from '../queries/two-phase/open-two-phase.ts'
 import { openUsers } from '../servers/access/users/open-users.ts'
 import { openRestarts } from './restarts/open-restarts.ts'
 import { openAdvisoryLocks } from '../servers/postgres/advisory-locks/open-advisory-locks.ts'
@@ -93,6 +94,8 @@ export async function startNode(given: NodeOptions, deps: StartDeps): Promise<In
     const routing = closers.keep('routing', await openRouting({ ...mesh, databases }))
     const routed = { ...mesh, engines, databases, databaseViews, copyWatch, routing }
     const queries = closers.keep('queries', await openQueries({ ...routed, ...measurements }))
+    const twoPhase = openTwoPhase({ ...routed, messages, coordination, queries })
+    closers.keep('transactions across databases', twoPhase)
     const serverLinks = await openServerLinks({ ...routed, queries })
     closers.keep('server links', serverLinks)
     const postgresClients = await openClientServices(routed)
@@ -104,7 +107,7 @@ export async function startNode(given: NodeOptions, deps: StartDeps): Promise<In
     await messages.start()
     await coordination.start()
     takeover.start()
-    const planes = { ...routed, replication, messages, users, coordination, queries, serverLinks }
+    const planes = { ...routed, replication, messages, users, coordination, queries, twoPhase, serverLinks }
     const restarts = closers.keep('restarts', await openRestarts({ ...planes, identity, origin }))
     const own = { ...start, restarts, close: closers.close }
     const control = await openControl({ ...planes, ...own, takeover })

@@ -5,6 +5,7 @@ import type { NodeStatusView } from './status-view.ts'
 import type { AlertView } from '../monitoring/alerts/views.ts'
 import type { MessagesPlane } from '../mesh/messages/open-messages.ts'
 import type { Queries } from '../queries/open-queries.ts'
+import type { TwoPhasePlane } from '../queries/two-phase/open-two-phase.ts'
 import type { RoutingPlane } from '../queries/routing/open-routing.ts'
 import type { Databases } from '../databases/databases.ts'
 import type { Engines } from '../databases/local/open-engines.ts'
@@ -35,6 +36,7 @@ export interface StatusDeps extends NodeContext {
   readonly coordination: CoordinationPlane
   readonly messages: Pick<MessagesPlane, 'counters'>
   readonly queries: Queries
+  readonly twoPhase: TwoPhasePlane
   readonly serverLinks: Pick<ServerLinksPlane, 'counters'>
 }
 
@@ -61,6 +63,7 @@ export function nodeStatus(
     messages,
     routing,
     queries,
+    twoPhase,
     serverLinks,
     observation,
     startedWallMs,
@@ -96,6 +99,7 @@ export function nodeStatus(
         ? null
         : groupView({ group: coordination.group, membership }),
     etcd: coordination.etcd?.status ?? null,
+    transactionsInDoubt: twoPhase.doubts(),
     localHealth: { score: members.localHealth, max: options.membership.localHealthMax },
     counters: flattenCounters({
       ...observation.counters(),
@@ -104,6 +108,7 @@ export function nodeStatus(
       ...latency.counters(),
       ...routing.counters(),
       ...queries.counters(),
+      ...flattenCounters({ transactions: twoPhase.counters() }),
       copies: copyWatch.counters(),
       serverLinks: serverLinks.counters(),
       coordination: coordination.counters(),

@@ -62,7 +62,7 @@ export class OwnQueries {
 
   /** @throws MeshError; what `work` throws */
   async transaction<T>(
-    database: string,
+    database: string | readonly string[],
     work: (transaction: Transaction) => Promise<T>,
     options: TransactionOptions = {},
   ): Promise<T> {

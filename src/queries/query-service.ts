@@ -30,6 +30,7 @@ import type { HotspotDriver } from './routing/hotspots.ts'
 import { type LocalRunDeps, runLocally } from './placement/local-run.ts'
 import { type PlacedRequest, Placement, type PlacementDeps } from './placement/placement.ts'
 import { explainRoute } from './routing/route-explainer.ts'
+import type { AcrossDatabases } from './transactions/across-databases.ts'
 import { Transactions } from './transactions/transactions.ts'
 import { refuseDoubts, withStrictTables } from './strict.ts'
 
@@ -50,6 +51,8 @@ export interface QueryServiceDeps extends PlacementDeps, LocalRunDeps {
 }
 
 export class QueryService {
+  /** Set when transactions across databases have opened, which is before any request. */
+  across: AcrossDatabases | null = null
   readonly #deps: QueryServiceDeps
   readonly #placement: Placement
   readonly #transactions: Transactions
@@ -63,6 +66,7 @@ export class QueryService {
     this.#transactions = new Transactions({
       ...deps,
       placement: this.#placement,
+      beginPart: async (...given) => await this.#across().beginPart(...given),
       countRunning: (change) => {
         this.#countRunning(change)
       },
@@ -72,6 +76,10 @@ export class QueryService {
   /** The placement, for sessions that speak a database's own protocol. */
   get placement(): Placement {
     return this.#placement
+  }
+
+  get sessions(): QueryServiceDeps['sessions'] {
+    return this.#deps.sessions
   }
 
   get transactionCounters(): Transactions['counters'] {
@@ -131,6 +139,7 @@ export class QueryService {
   readonly handle: QueryHandler = async (request, { signal, remote, watch, rights = null }) => {
     const { database, sql, visited, transaction } = request
     if (rights !== null) checkDatabase(rights, database)
+    if (transaction !== undefined) checkScope(transaction, request, remote)
     const deadlineMs = this.#deps.clock.nowMs() + request.timeoutMs
     const relay = relayDecision(request, this.#deps.self.peerId, this.#deps.isReachable)
     if (relay.kind === 'refuse')
@@ -142,8 +151,14 @@ export class QueryService {
     if (!isEntry) this.#servedForPeers++
     // The engine holds a transaction to the access that it began with.
     if (transaction?.step === 'begin' && rights !== null) checkAccess(rights, request.access)
+    if (transaction?.scope === 'across')
+      return await this.#across().begin(request, transaction.id, { remote, signal, rights })
+    const mayWait = isEntry && (transaction === undefined || transaction.step === 'begin')
+    const held = mayWait ? this.across?.untilVisible(request, signal) : null
+    if (held) await held
     if (transaction !== undefined)
-      return await this.#handleStep(request, transaction, { remote, signal })
+      return await (this.across?.step(request, transaction, { remote, signal }) ??
+        this.handleStep(request, transaction, { remote, signal }))
     const engine = this.#engineOf(database)
     const hints = withStrictTables(readHints(sql, request.hints), engine)
     // Don't trust the sender's classification: the engine that runs the query decides.
@@ -185,7 +200,13 @@ export class QueryService {
     return response
   }
 
-  async #handleStep(
+  #across(): AcrossDatabases {
+    if (this.across !== null) return this.across
+    throw notStarted('ERR_TRANSACTION_UNSUPPORTED', 'this node has no transactions across databases')
+  }
+
+  /** Handles a step of a transaction in one database. The caller has checked the client's rights. */
+  async handleStep(
     request: QueryRequest,
     transaction: TransactionStep,
     context: Pick<QueryContext, 'remote' | 'signal'>,
@@ -193,7 +214,7 @@ export class QueryService {
     const engine = this.#engineOf(request.database)
     const hints =
       transaction.step === 'begin' ? withStrictTables(request.hints, engine) : request.hints
-    const response = await this.#transactions.handle({ ...request, hints }, transaction, context)
+    const response = await this.#transactions.handle({ ...request, hints, transaction }, transaction, context)
     if (response.warnings !== undefined)
       await refuseDoubts(response, readHints(request.sql, hints), engine)
     return response
@@ -329,6 +350,15 @@ export class QueryService {
     this.#inFlight += change
     this.#deps.inFlightChanged(this.#inFlight)
   }
+}
+
+/** @throws MeshError ERR_PROTOCOL if a client sends a step of nodes, or a node one of clients */
+function checkScope({ step, scope }: TransactionStep, { visited }: QueryRequest, remote: QueryContext['remote']): void {
+  const isFromNode = remote.kind === 'peer' && visited.length > 0
+  if ((scope === 'part' || step === 'prepare') && !isFromNode)
+    throw notStarted('ERR_PROTOCOL', 'only nodes begin and prepare the parts of a transaction')
+  if (scope === 'across' && visited.length > 0)
+    throw notStarted('ERR_PROTOCOL', 'a transaction across databases is not forwarded')
 }
 
 /** A peer asks for clients whose rights are unknown here, so it reads nobody's statements. */

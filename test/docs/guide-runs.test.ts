@@ -19,6 +19,7 @@ const pages = [
 ]
 
 const runBy: Readonly<Record<string, string>> = {
+  'docs/guides/across-databases.md': 'guide-across-databases',
   'docs/guides/administrator.md': 'guide-administrator',
   'docs/guides/caching.md': 'guide-caching',
   'docs/guides/command-line.md': 'guide-operations',

@@ -117,6 +117,17 @@ export const commandGroups: Readonly<Record<string, readonly CommandEntry[]>> = 
       load: async () => (await import('./queries/shell.ts')).configureShell,
     },
     {
+      name: 'transactions',
+      summary: 'list the transactions across databases that are in doubt',
+      load: async () => (await import('./queries/transactions.ts')).configureTransactions,
+    },
+    {
+      name: 'transactions:resolve',
+      summary: 'finish a transaction whose decision is lost',
+      isDestructive: true,
+      load: async () => (await import('./queries/transactions.ts')).configureResolve,
+    },
+    {
       name: 'db:explain-route',
       summary: 'show where a query would run and why, without running it',
       load: async () => (await import('./queries/explain-route.ts')).configureExplainRoute,

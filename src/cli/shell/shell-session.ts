@@ -6,12 +6,14 @@ import type { RouteReport } from '../../query-protocol/wire/types.ts'
 import type { DecimalForm, ResultBatch } from '../../query-protocol/results/types.ts'
 import { withBatches } from '../query/progress.ts'
 import { printed } from '../query/result-writer.ts'
+import { addressed } from '../query/several-databases.ts'
 import { transactionWord, type TransactionWord } from './statements.ts'
 
 /** Longer than any node keeps an idle transaction open, so that the node's own limit applies. */
 const transactionTimeoutMs = 24 * 3_600_000
 
 export interface SessionDeps {
+  /** One name, or several with commas between them. */
   readonly database: string
   readonly timeoutMs: number
   readonly decimals: DecimalForm
@@ -27,6 +29,8 @@ export interface Answer {
 interface OpenTransaction {
   readonly transaction: Transaction
   hasFailed: boolean
+  /** A statement never reached the node, so the node would commit the others. */
+  lacksStatement?: true
   /** Resolves when the transaction has ended. */
   readonly end: (how: 'commit' | 'rollback') => Promise<void>
 }
@@ -70,11 +74,13 @@ export class ShellSession {
    * Runs a statement. BEGIN, COMMIT and ROLLBACK return a sentence instead of a result.
    * @throws MeshError
    */
-  async run(sql: string, signal: AbortSignal): Promise<Answer | string> {
-    const word = transactionWord(sql)
+  async run(text: string, signal: AbortSignal): Promise<Answer | string> {
+    const word = transactionWord(text)
     if (word !== null) return await this.#changeTransaction(word, signal)
-    const { database, timeoutMs, decimals } = this.#deps
+    const { timeoutMs, decimals } = this.#deps
     const open = this.#open
+    const databases = this.#deps.database.split(',')
+    const { database, sql } = this.#addressed(databases, text)
     if (open === null) {
       const result = await this.#onConnection(
         signal,
@@ -88,14 +94,24 @@ export class ShellSession {
     }
     try {
       const result = await printed(
-        await open.transaction.query(sql, { timeoutMs, signal }),
+        await open.transaction.query(sql, { ...(databases.length > 1 && { database }), timeoutMs, signal }),
         decimals,
       )
       // After a failure only the return to a savepoint succeeds.
-      open.hasFailed = false
+      open.hasFailed = open.lacksStatement === true
       return { result: withBatches(result, this.#noteFailure(result, open)), route: null }
     } catch (error) {
       this.#fail(open, error)
+      throw error
+    }
+  }
+
+  /** A statement without a database fails its transaction like any other mistake. */
+  #addressed(databases: readonly string[], text: string): ReturnType<typeof addressed> {
+    try {
+      return addressed(databases, text)
+    } catch (error) {
+      if (this.#open !== null) this.#open.hasFailed = this.#open.lacksStatement = true
       throw error
     }
   }
@@ -124,14 +140,16 @@ export class ShellSession {
         })
       this.#open = await this.#onConnection(signal, (client) => this.#begin(client, word, signal))
       const { route } = this.#open.transaction
-      return `Transaction started${route === null ? '' : ` on ${route.executedBy.name}`}${word.isReadOnly ? ', read only' : ''}.`
+      return `Transaction started${route === null || this.#deps.database.includes(',') ? '' : ` on ${route.executedBy.name}`}${word.isReadOnly ? ', read only' : ''}.`
     }
     if (open === null)
       throw new MeshError('ERR_OPTION_INVALID', 'no transaction is open', {
         nextStep: 'Start one with BEGIN.',
       })
     this.#open = null
-    await open.end(word.kind)
+    await open.end(open.lacksStatement === true ? 'rollback' : word.kind)
+    if (open.lacksStatement === true && word.kind === 'commit')
+      throw new MeshError('ERR_TRANSACTION_ABORTED', 'a statement named no database, so nothing was kept')
     return word.kind === 'commit' ? 'Committed.' : 'Rolled back.'
   }
 
@@ -148,7 +166,7 @@ export class ShellSession {
     signal.addEventListener('abort', abort)
     const ended = client
       .transaction(
-        this.#deps.database,
+        this.#deps.database.includes(',') ? this.#deps.database.split(',') : this.#deps.database,
         async (transaction) => {
           started.resolve(transaction)
           if ((await ending.promise) === 'rollback') throw rolledBack

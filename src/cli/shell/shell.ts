@@ -14,6 +14,7 @@ import { nodesTable } from '../output/nodes-table.ts'
 import { Progress, withBatches, readingText } from '../query/progress.ts'
 import { loadWriter, type OutputFormat } from '../query/result-writer.ts'
 import { cutValuesText, routeNotice } from '../query/route-text.ts'
+import { addressed } from '../query/several-databases.ts'
 import { sqlExcerpt } from '../query/sql-excerpt.ts'
 import { Catalog, catalogOf, type CatalogTable, readCatalog } from './catalog.ts'
 import { columnsText, tableNamed, tablesText } from './catalog-text.ts'
@@ -38,7 +39,10 @@ export interface ShellOptions {
 }
 
 export class Shell {
+  /** One name, or several with commas between them. */
   readonly database: string
+  /** The database whose nodes and tables the dot commands show. */
+  readonly #first: string
   readonly session: ShellSession
   readonly catalog: Catalog
   readonly #options: ShellOptions
@@ -52,6 +56,7 @@ export class Shell {
     this.#options = options
     this.#context = context
     this.database = database
+    this.#first = database.replace(/,.*/, '')
     this.#rowsMax = isInteractive ? rowsShownDefault : Infinity
     this.#isTiming = isInteractive
     this.session = new ShellSession({
@@ -98,7 +103,7 @@ export class Shell {
 
   /** @throws MeshError ERR_NO_NODE, ERR_DATABASE_UNKNOWN */
   async nodes(signal: AbortSignal): Promise<NodesView> {
-    return await this.#node(signal).ask('nodes', { database: this.database })
+    return await this.#node(signal).ask('nodes', { database: this.#first })
   }
 
   async #command(name: string, argument: string, signal: AbortSignal): Promise<void> {
@@ -150,8 +155,7 @@ export class Shell {
         nextStep: 'Type for example .explain SELECT 1.',
       })
     const view = await this.#node(signal).ask('explain', {
-      database: this.database,
-      sql,
+      ...addressed(this.database.split(','), sql),
       hints: '',
       priority: 'normal',
     })
@@ -160,12 +164,12 @@ export class Shell {
 
   async #readCatalog(signal: AbortSignal): Promise<CatalogTable[]> {
     const reports = await this.#node(signal)
-      .ask('tables', { database: this.database })
+      .ask('tables', { database: this.#first })
       .catch(() => [])
     const isOfFiles = reports.some(({ files }) => files.length > 0)
     return isOfFiles
       ? catalogOf(reports)
-      : await readCatalog(await this.session.client(signal), this.database, signal)
+      : await readCatalog(await this.session.client(signal), this.#first, signal)
   }
 
   async #showTables(name: string, signal: AbortSignal): Promise<void> {
@@ -175,7 +179,8 @@ export class Shell {
     const table = tableNamed(tables, name)
     if (table.columns.length > 0) return await stdout.write(columnsText(table.columns, stdout))
     // The node reads the files of this table, and no others.
-    const { database, timeoutMs } = this.#options
+    const { timeoutMs } = this.#options
+    const database = this.#first
     const client = await this.session.client(signal)
     const sql = `SELECT * FROM ${table.name} LIMIT 0`
     const result = await client.query(sql, { database, timeoutMs, signal })
@@ -195,7 +200,7 @@ export class Shell {
     const { stdout, stderr, nowMs } = this.#context
     const { format, isInteractive } = this.#options
     const progress = new Progress(this.#context, () =>
-      readingText(this.#node(signal), this.database),
+      readingText(this.#node(signal), this.#first),
     )
     const startedMs = nowMs()
     try {

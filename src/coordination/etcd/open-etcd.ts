@@ -1,6 +1,6 @@
 /** Opens coordination through etcd, which replaces the mesh's own voters. */
 import type { Clock } from '../../base/time/clock.ts'
-import type { Coordination, CoordinationListener } from '../coordination.ts'
+import { type Coordination, type CoordinationListener, DECISIONS_PREFIX } from '../coordination.ts'
 import type { Log } from '../../base/log.ts'
 import { EtcdClaims } from './claims.ts'
 import { EtcdGateway, type EtcdStatus } from './gateway.ts'
@@ -49,6 +49,7 @@ export async function openEtcd(deps: EtcdDeps): Promise<EtcdCoordination> {
     clock,
     log,
     onChange: ({ key, isRemoved }) => {
+      if (key.startsWith(`${folder}values/${DECISIONS_PREFIX}`)) return
       if (key.startsWith(`${folder}values/`)) notifyOfValues()
       else if (isRemoved && claims.isConcernedBy(key)) notifyOfClaims()
     },

@@ -13,7 +13,7 @@ import type { CoordinationAnswer, CoordinationRequest } from '../core/requests.t
 import type { Random } from '../../base/core/random.ts'
 import { MeshError } from '../../base/errors.ts'
 import type { Clock } from '../../base/time/clock.ts'
-import type { CoordinationListener } from '../coordination.ts'
+import { type CoordinationListener, DECISIONS_PREFIX } from '../coordination.ts'
 import type { Log } from '../../base/log.ts'
 import type { ConsensusFrame, DiskFailure } from '../wire/frames.ts'
 import type { Listeners } from '../../base/listeners.ts'
@@ -368,7 +368,10 @@ export class MeshGroup {
   }
 
   #handleChange(change: StateChange): void {
-    if (change.kind === 'value-changed') return this.#handleValues(change.version)
+    if (change.kind === 'value-changed') {
+ if (!change.key.startsWith(DECISIONS_PREFIX)) this.#handleValues(change.version)
+ return
+}
     if (change.kind === 'claim-waits') return
     const { peerId } = change.claim.holder
     if (peerId === this.#deps.selfPeerId)

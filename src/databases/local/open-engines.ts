@@ -144,7 +144,8 @@ function specOf(
     serveStaleMs,
     isFollowed,
     concurrentQueriesMax: options.inFlightMax,
-    transactionsMax: options.transactionsMax,
+    // Recovery needs a transaction of its own while clients hold all others.
+    transactionsMax: options.transactionsMax + 1,
   }
   return {
     database: name,

@@ -2,7 +2,7 @@
  * The engine of a DuckDB file or of data files, as the rest of the node sees it. It has positions
  * and a lag from the moment at which its copy follows another or is followed.
  */
-import { type MeshError, notStarted } from '../../base/errors.ts'
+import { MeshError, notStarted } from '../../base/errors.ts'
 import type {
   Access,
   BeginOptions,
@@ -141,6 +141,18 @@ export class ReplicatedEngine implements QueryEngine {
       rollback: () => transaction.rollback(),
       position: () => this.#writtenPosition(),
     }
+  }
+
+  partRefusal(): Promise<MeshError | null> {
+    const { policy } = this.replica
+    if (policy === null || !policy.isAutomatic || policy.isSynchronous) return Promise.resolve(null)
+    return Promise.resolve(
+      new MeshError(
+        'ERR_TRANSACTION_UNSUPPORTED',
+        `${this.database} may fail over to a follower that is not in sync, which would lose the decision of a transaction across databases`,
+        { nextStep: `Serve ${this.database} with sync=1.`, details: { started: 'no', reason: 'part' } },
+      ),
+    )
   }
 
   close(): Promise<void> {

@@ -23,6 +23,7 @@ import { ServerSearch } from './connections/server-search.ts'
 import type { PostgresEngine, PostgresOptions, ServerRole } from './engine-options.ts'
 import { PostgresFailover } from './failover.ts'
 import { parameterTypes, parameterValues } from './parameters.ts'
+import { PostgresPrepared } from './prepared-transactions.ts'
 import { type FailedRead, Reads } from './reads.ts'
 import { streamResult } from '../result-stream.ts'
 import { startStatement } from './results/statement-start.ts'
@@ -72,6 +73,7 @@ export class Engine implements PostgresEngine {
   readonly #closing = new AbortController()
   readonly transactionsMax: number
   readonly #transactions: Transactions
+  readonly prepared: PostgresPrepared
   readonly failover = new PostgresFailover(
     () => this.#watch,
     () => this.#links.endAll(),
@@ -86,7 +88,8 @@ export class Engine implements PostgresEngine {
     this.#log = log
     this.#pool = new ClientPool(target, log)
     this.#transactionPool = target.connectionsMax === 1 ? new ClientPool(target, log) : this.#pool
-    this.#pools = new Set([this.#pool, this.#transactionPool])
+    const preparedPool = new ClientPool({ ...target, connectionsMax: 1 }, log)
+    this.#pools = new Set([this.#pool, this.#transactionPool, preparedPool])
     this.#timelines = new TimelineCheck(database, this.failover)
     this.#links = new ServerLinks({
       pool: this.#pool,
@@ -108,11 +111,19 @@ export class Engine implements PostgresEngine {
       onChange: () => {
         this.#forget()
         this.#positions.handleChange()
+        this.prepared.forget()
         const refusal = this.refusal()
         if (refusal !== null) for (const pool of this.#pools) pool.handleServerLost(refusal)
         if (refusal !== null) this.#links.handleServerLost()
         for (const listener of this.#listeners) listener()
       },
+    })
+    this.prepared = new PostgresPrepared({
+      database,
+      watch: this.#watch,
+      pool: preparedPool,
+      timelines: this.#timelines,
+      closing: this.#closing.signal,
     })
     this.#positions = new ServerPositions({
       database,
@@ -317,6 +328,11 @@ export class Engine implements PostgresEngine {
   async begin(options: BeginOptions): Promise<EngineTransaction> {
     this.#checkServing(options.access)
     return await this.#transactions.begin(options)
+  }
+
+  async partRefusal(replicas: readonly string[]): Promise<MeshError | null> {
+    this.#checkServing('write')
+    return await this.prepared.refusal(replicas)
   }
 
   async #explain(error: unknown, { request, ...run }: FailedRead): Promise<MeshError> {

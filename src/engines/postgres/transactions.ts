@@ -2,7 +2,7 @@
  * Transactions of a PostgreSQL server: each takes a connection out of the pool, and its statements
  * run there.
  */
-import type { MeshError } from '../../base/errors.ts'
+import { MeshError } from '../../base/errors.ts'
 import type { Access, BeginOptions, EngineRequest, EngineTransaction } from '../engine.ts'
 import type { EngineResult } from '../../query-protocol/results/encoded-result.ts'
 import type { ClientPool, PooledConnection } from './connections/client-pool.ts'
@@ -19,6 +19,12 @@ import { changesData, type Inspection, type StatementClassifier } from './statem
 import { checkBehindPooler } from './statements/statement-policy.ts'
 import { connectionSlots } from './connections/connection-slots.ts'
 import type { Semaphore } from '../../base/semaphore.ts'
+
+/**
+ * No server sees a deadlock across databases, so a part waits for a lock between once and twice
+ * this long. Chance lets one of the two transactions survive.
+ */
+const LOCK_TIMEOUT_MS = 2_000
 
 export interface TransactionsDeps {
   /** Maximum number of transactions that hold a connection. */
@@ -60,6 +66,7 @@ export class Transactions {
     timeoutMs,
     wantsPosition,
     onLost,
+    isPart = false,
   }: BeginOptions): Promise<EngineTransaction> {
     const { pool, timelines, classifier, positions, closing, cancel, forget } = this.#deps
     const signal = AbortSignal.any([callers, closing])
@@ -79,6 +86,7 @@ export class Transactions {
         closing,
         idleTimeoutMs: idleTimeoutMs ?? null,
         timeoutMs: timeoutMs ?? null,
+        lockTimeoutMs: isPart ? LOCK_TIMEOUT_MS * (1 + Math.random()) : null,
         positionIn: positions.reader(wantsPosition),
         onLost,
         cancel: () => cancel(on),
@@ -94,7 +102,9 @@ export class Transactions {
             access,
             timeoutMs: timeoutMs ?? Infinity,
             isPooled: !on.isDirect,
-          }),
+          }).catch((error: unknown) => {
+ throw isPart ? asConflict(error) : error
+}),
       })
     } catch (error) {
       throw await this.#failedBegin(error, signal)
@@ -164,4 +174,14 @@ export class Transactions {
       throw await fail(error)
     }
   }
+}
+
+/** A part that got no lock in time may be in a deadlock, which a retry resolves. */
+function asConflict(error: unknown): unknown {
+  if (!(error instanceof MeshError) || error.details['kind'] !== '55P03') return error
+  return new MeshError(
+    'ERR_TRANSACTION_CONFLICT',
+    `${error.message}: the transaction may be in a deadlock across databases`,
+    { details: error.details, cause: error },
+  )
 }

@@ -32,6 +32,7 @@ import { FileReadiness, isPathError } from './file-readiness.ts'
 import { isBreak, RemoteTransaction } from './remote-transaction.ts'
 import { SuspectQueries, type SuspectQuery } from './suspect-queries.ts'
 import { Semaphore } from '../../base/semaphore.ts'
+import { refuseDecisionsSchema } from '../../sql/decisions-schema.ts'
 import { cancelledError } from '../engine-errors.ts'
 
 export interface RemoteEngineDeps {
@@ -202,6 +203,7 @@ export class RemoteEngine implements QueryEngine {
   }
 
   async execute(request: EngineRequest): Promise<EngineResult> {
+    if (request.isOwn !== true && !this.isReadOnly) refuseDecisionsSchema(request.sql)
     const access =
       request.isWrite === true ? 'write' : await this.classify(request.sql, request.signal)
     const leave = this.#enterFor(access)

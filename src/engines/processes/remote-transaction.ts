@@ -7,7 +7,8 @@ import { type EngineResult, readToEnd } from '../../query-protocol/results/encod
 import type { QueryResponse } from '../../query-protocol/types.ts'
 import type { QueryRequest, TransactionStep } from '../../query-protocol/wire/types.ts'
 import { TRANSACTION_ID_BYTES } from '../../query-protocol/wire/messages.ts'
-import { transactionEndedError } from '../engine-errors.ts'
+import { refuseDecisionsSchema } from '../../sql/decisions-schema.ts'
+import { abortedError, transactionEndedError } from '../engine-errors.ts'
 
 export interface RemoteTransactionDeps {
   /** Sends a request to the process that runs the transaction. */
@@ -24,6 +25,8 @@ export class RemoteTransaction implements EngineTransaction {
   readonly #id: string
   readonly #life = new AbortController()
   #isEnded = false
+  /** A statement was refused before the engine saw it. */
+  #isBroken = false
 
   private constructor(deps: RemoteTransactionDeps, id: string) {
     this.#deps = deps
@@ -52,13 +55,17 @@ export class RemoteTransaction implements EngineTransaction {
 
   async execute(request: EngineRequest): Promise<EngineResult> {
     this.#checkOpen()
+    this.#checkWhole()
     const { signal, sql, parameters, timeZone, dividesIntegers } = request
+    if (request.isOwn !== true) this.#checkStatement(sql)
     const statement = { sql, parameters, timeZone, dividesIntegers }
     return await this.#step('statement', statement, signal)
   }
 
   async commit(): Promise<void> {
     this.#checkOpen()
+    if (this.#isBroken) await this.rollback()
+    this.#checkWhole()
     try {
       await readToEnd((await this.#step('commit', {}, noSignal)).batches)
     } catch (error) {
@@ -102,6 +109,19 @@ export class RemoteTransaction implements EngineTransaction {
     }
     this.#isEnded = true
     this.#deps.onEnded()
+  }
+
+  #checkStatement(sql: string): void {
+    try {
+      refuseDecisionsSchema(sql)
+    } catch (error) {
+      this.#isBroken = true
+      throw error
+    }
+  }
+
+  #checkWhole(): void {
+    if (this.#isBroken) throw abortedError()
   }
 
   #checkOpen(): void {

@@ -14,6 +14,7 @@ import { certificateSignals, type ServedCertificate } from './certificate-signal
 import { followerSignals } from './follower-signals.ts'
 import { listOfNames, membersAway, meshSignals } from './mesh-signals.ts'
 import { primarySignals } from './primary-signals.ts'
+import { transactionSignals } from './transaction-signals.ts'
 
 /** Window for readings of CPU and memory. */
 const readingsWindowMs = 10_000
@@ -108,6 +109,7 @@ export class AlertSignals implements NodeListener {
       ...primarySignals(members, status),
       ...this.#copySignals(),
       ...followerSignals(this.#inspection.name, status),
+      ...transactionSignals(this.#inspection.name, status),
       ...peerSignals(members),
       ...this.#meshSignals(status, members),
     ]

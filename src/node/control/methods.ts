@@ -10,6 +10,7 @@ import { joiningMethods } from '../../mesh/membership/joining/control.ts'
 import { keyMethods } from '../../mesh/membership/keys/control.ts'
 import { monitoringMethods } from '../../monitoring/control.ts'
 import { routingMethods } from '../../queries/routing/control.ts'
+import { twoPhaseMethods } from '../../queries/two-phase/control.ts'
 import { userMethods } from '../../servers/access/users/control.ts'
 import { backupMethods } from '../databases/backups/control.ts'
 import { registryMethods } from '../databases/control.ts'
@@ -28,6 +29,7 @@ export const controlMethods = {
   ...leaseMethods,
   ...databaseMethods,
   ...routingMethods,
+  ...twoPhaseMethods,
   ...monitoringMethods,
   ...userMethods,
   ...nodeMethods,

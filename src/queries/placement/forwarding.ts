@@ -265,7 +265,9 @@ export class Forwarding {
     const isFinal = signal.aborted || copyBehind(error) !== null
     if (!(error instanceof MeshError) || !movesOn.has(error.code) || isFinal) throw error
     const { code, message, details } = error
-    if (isFoundToWrite(request, error)) throw error
+    // Only the primary can take a part, and its refusal has the remedy.
+    const isRefusedPart = request.transaction?.scope === 'part' && request.access === 'write' && (code === 'ERR_TRANSACTION_UNSUPPORTED' || code === 'ERR_FORBIDDEN')
+    if (isRefusedPart || isFoundToWrite(request, error)) throw error
     failed.push({ peerId, name, code, message })
     if (code === 'ERR_OVERLOADED' && !lastResort && asksAgain)
       steps.push({ peerId, lastResort: true })

@@ -3,6 +3,7 @@ import { unlessAborted } from '../../base/unless-aborted.ts'
 import { MeshError, notStarted } from '../../base/errors.ts'
 import type { Clock } from '../../base/time/clock.ts'
 import type { EngineTransaction, QueryEngine } from '../../engines/engine.ts'
+import type { TransactionOptions } from './core/transaction-table.ts'
 
 /** Timeout for a commit: twice as long as clients wait for it. */
 const COMMIT_TIMEOUT_MS = 60_000
@@ -67,6 +68,15 @@ export function unsupportedError({ kind, database }: QueryEngine): MeshError {
 
 export function noSuchTransaction(): MeshError {
   return notStarted('ERR_TRANSACTION_LOST', 'this transaction is not open here')
+}
+
+export function limitError(options: TransactionOptions, reason: 'idle' | 'lifetime'): MeshError {
+  const bound =
+    reason === 'idle'
+      ? `had no statement for ${options.idleMs} ms`
+      : `was open for ${options.lifetimeMs} ms`
+  const message = `the transaction ${bound}, which is the limit, and was rolled back`
+  return new MeshError('ERR_TRANSACTION_LOST', message, { details: { reason } })
 }
 
 export function goneError(): MeshError {

@@ -28,11 +28,13 @@ import {
   beginWithin,
   commitWithin,
   goneError,
+  limitError,
   noSuchTransaction,
   unsupportedError,
   withConsequence,
 } from './engine-transactions.ts'
 import { type LocalRunDeps, runLocally } from '../placement/local-run.ts'
+import type { AcrossDatabases, PartTransaction } from './across-databases.ts'
 import { TransactionSlots } from './transaction-slots.ts'
 
 export interface OpenTransactionsDeps extends LocalRunDeps {
@@ -44,6 +46,8 @@ export interface OpenTransactionsDeps extends LocalRunDeps {
   /** Why a node in a minority partition must refuse the request; null when it may run it. */
   readonly refusalOf: (access: QueryRequest['access']) => MeshError | null
   readonly countRunning: (change: 1 | -1) => void
+  /** Absent on a node that takes no part in transactions across databases. */
+  readonly beginPart?: AcrossDatabases['beginPart']
   /** A transaction that wrote was committed, or may have been. */
   readonly onWritten: (database: string, session: string | null) => void
 }
@@ -64,7 +68,7 @@ interface Open {
   readonly database: string
   readonly access: 'read' | 'write'
   readonly session: string | null
-  readonly transaction: EngineTransaction
+  readonly transaction: EngineTransaction | PartTransaction
   /** Settles when the transaction has ended. */
   readonly lease: PromiseWithResolvers<void>
   /** Set while a commit or rollback runs. */
@@ -115,7 +119,7 @@ export class OpenTransactions {
   }
 
   async #beginAtEngine(id: string, request: QueryRequest, context: BeginContext): Promise<Open> {
-    const { table, engines } = this.#deps
+    const { table, engines, beginPart } = this.#deps
     const { database, access, priority, visited, lastResort } = request
     const { signal, deadlineMs } = context
     const engine = engines.get(database)
@@ -132,9 +136,10 @@ export class OpenTransactions {
         mayWait: access !== 'read' || visited.length === 0 || lastResort,
       },
     )
+    const isPart = request.transaction?.scope === 'part' && access !== 'read'
     try {
       return await this.#beginInSlot(id, request, context, {
-        begin: engine.begin.bind(engine),
+        begin: isPart && beginPart !== undefined ? (options) => beginPart(engine, request, options) : engine.begin.bind(engine),
         releaseSlot: releaseSlot ?? (() => undefined),
       })
     } catch (error) {
@@ -159,9 +164,11 @@ export class OpenTransactions {
     try {
       this.#register(id)
       const loss = Promise.withResolvers<MeshError>()
-      const { idleMs: idleTimeoutMs, lifetimeMs: timeoutMs } = table.options
+      const { idleMs, lifetimeMs: timeoutMs } = table.options
+      // A part rests while the others work. Its coordinator limits the idle time of all.
+      const mayRest = request.transaction?.scope === 'part'
       const wantsPosition = request.after !== undefined
-      const limits = { idleTimeoutMs, timeoutMs }
+      const limits = { idleTimeoutMs: mayRest ? timeoutMs : idleMs, timeoutMs }
       const options = { access, ...limits, wantsPosition, onLost: loss.resolve } as const
       const transaction = await beginWithin(clock, boundMs, signal, (life) =>
         begin({ ...options, signal: life }),
@@ -177,7 +184,7 @@ export class OpenTransactions {
       const open: Open = { id, releaseSlot, database, access, session, transaction, ...state }
       this.#open.set(id, open)
       background(loss.promise.then((error) => this.#rollBack(open, 'lost', error)))
-      table.handleFinish(clock.nowMs(), id)
+      if (!mayRest) table.handleFinish(clock.nowMs(), id)
       this.#timer.rearm()
       return open
     } finally {
@@ -207,7 +214,7 @@ export class OpenTransactions {
     }
     return {
       format: 'raw',
-      header: new Uint8Array(0),
+      header: 'header' in open.transaction ? open.transaction.header : new Uint8Array(0),
       route,
       batches: { [Symbol.asyncIterator]: () => iterator },
       trailer: () => null,
@@ -252,6 +259,17 @@ export class OpenTransactions {
         countRunning(-1)
       },
     })
+  }
+
+  /** @throws MeshError ERR_PROTOCOL unless the transaction began as a part; as a commit */
+  async prepare(id: string, { parameters: [text] }: QueryRequest, { route }: StepContext): Promise<QueryResponse> {
+    const { transaction, access } = this.#find(id)
+    if (!('header' in transaction) || typeof text !== 'string')
+      throw notStarted('ERR_PROTOCOL', 'only a part of a transaction across databases is prepared')
+    const refusal = this.#deps.refusalOf(access)
+    if (refusal !== null) throw refusal
+    await transaction.prepare(text)
+    return this.#done(route)
   }
 
   /** @throws MeshError as `EngineTransaction.commit` */
@@ -352,13 +370,7 @@ export class OpenTransactions {
       const open = this.#open.get(id)
       // A transaction that its engine has yet to begin ends by the bound of the begin.
       if (open === undefined) continue
-      const bound =
-        reason === 'idle'
-          ? `had no statement for ${table.options.idleMs} ms`
-          : `was open for ${table.options.lifetimeMs} ms`
-      const message = `the transaction ${bound}, which is the limit, and was rolled back`
-      const error = new MeshError('ERR_TRANSACTION_LOST', message, { details: { reason } })
-      background(this.#rollBack(open, reason, error))
+      background(this.#rollBack(open, reason, limitError(table.options, reason)))
     }
   }
 

@@ -126,6 +126,7 @@ export class Transactions {
     const deadlineMs = this.#deps.clock.nowMs() + request.timeoutMs
     const here = { signal: context.signal, deadlineMs, route }
     if (step === 'statement') return await this.#open.execute(id, request, here)
+    if (step === 'prepare') return await this.#open.prepare(id, request, here)
     return step === 'commit'
       ? await this.#open.commit(id, here)
       : await this.#open.rollback(id, here)
@@ -228,8 +229,10 @@ export class Transactions {
       return await sendTo(this.#deps, target, request, AbortSignal.any([signal, lost.signal]))
     } catch (error) {
       if (lost.signal.aborted) throw lost.signal.reason
+      if (request.transaction?.scope === 'part' && error instanceof MeshError && error.code === 'ERR_PROTOCOL')
+        throw unknownPartError(this.#deps.peerName(target.peerId), error)
       // A node of an older version takes the begin for a query with a statement it does not allow.
-      if (error instanceof MeshError && error.code === 'ERR_SQL')
+      if (error instanceof MeshError && error.code === 'ERR_SQL' && request.transaction?.scope === undefined)
         throw new MeshError('ERR_TRANSACTION_UNSUPPORTED', error.message, {
           details: { started: 'no' },
           cause: error,
@@ -304,4 +307,12 @@ function routeOfStep(route: RouteReport | null): RouteReport | null {
   if (route === null) return null
   const reason = 'The transaction began there'
   return { ...route, reason, failedAttempts: [], candidates: [], decisionUs: 0 }
+}
+
+function unknownPartError(node: string, cause: MeshError): MeshError {
+  return new MeshError(
+    'ERR_TRANSACTION_UNSUPPORTED',
+    `${node} knows no transactions across databases: ${cause.message}`,
+    { nextStep: `Upgrade ${node}.`, details: { started: 'no', reason: 'part' }, cause },
+  )
 }

@@ -17,7 +17,7 @@ import { decodeValue, encodeValue } from './values.ts'
 import { serviceTimeCode, serviceTimeMs } from '../../mesh/load/wire/load.ts'
 import { encodeRoute } from './routes.ts'
 import { readTraceparent } from './traceparent.ts'
-import type { QueryRequest, QueryTrailer, RouteReport } from './types.ts'
+import type { QueryRequest, QueryTrailer, RouteReport, TransactionStep } from './types.ts'
 import type { QueryWarning } from '../core/warnings.ts'
 import { encodeWarnings } from './warnings.ts'
 
@@ -42,7 +42,16 @@ const field = { request: 1, response: 2, batch: 3 } as const
 const accesses = ['read', 'write', 'unknown'] as const
 const priorities: readonly Priority[] = ['critical', 'high', 'normal', 'low']
 /** The index plus 1 is sent on the wire; 0 means no transaction. */
-const steps = ['begin', 'statement', 'commit', 'rollback'] as const
+const steps: ReadonlyArray<Omit<TransactionStep, 'id'>> = [
+  { step: 'begin' },
+  { step: 'statement' },
+  { step: 'commit' },
+  { step: 'rollback' },
+  // These have numbers of their own, so that older nodes refuse them.
+  { step: 'begin', scope: 'across' },
+  { step: 'begin', scope: 'part' },
+  { step: 'prepare' },
+]
 
 /** Requests with a longer timeout are refused. */
 export const TIMEOUT_MS_MAX = 24 * 3_600_000
@@ -112,7 +121,7 @@ export function encodeRequest(
   if (hints !== '') writer.string(13, hints)
   if (request.transaction !== undefined) {
     writer.bytes(14, Buffer.from(request.transaction.id, 'hex'))
-    writer.uint32(15, 1 + steps.indexOf(request.transaction.step))
+    writer.uint32(15, numberOf(request.transaction))
   }
   if (compressions > 0) writer.uint32(16, compressions)
   if (request.traceparent !== undefined) writer.string(17, request.traceparent)
@@ -128,6 +137,10 @@ export function encodeRequest(
     )
   }
   return bytes
+}
+
+function numberOf({ step, scope }: TransactionStep): number {
+  return 1 + steps.findIndex((one) => one.step === step && (step !== 'begin' || one.scope === scope))
 }
 
 export function decodeRequest(wire: Request): QueryRequest | null {
@@ -163,7 +176,7 @@ export function decodeRequest(wire: Request): QueryRequest | null {
     timeZone: wire.timeZone,
     dividesIntegers: wire.dividesIntegers,
     transaction:
-      step === undefined ? undefined : { id: Buffer.from(wire.transaction).toString('hex'), step },
+      step === undefined ? undefined : { id: Buffer.from(wire.transaction).toString('hex'), ...step },
   }
 }
 

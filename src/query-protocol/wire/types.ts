@@ -13,7 +13,12 @@ export interface TransactionStep {
    * A `begin` is answered at once, but its result ends only with the transaction. Giving up the
    * result rolls the transaction back. The access of the begin is that of the transaction.
    */
-  readonly step: 'begin' | 'statement' | 'commit' | 'rollback'
+  readonly step: 'begin' | 'statement' | 'commit' | 'rollback' | 'prepare'
+  /**
+   * `across`: a client's transaction in several databases. `part`: its part in one of them, which
+   * only nodes may begin and prepare. Only a begin carries the scope to the other side.
+   */
+  readonly scope?: 'across' | 'part'
 }
 
 export interface QueryRequest {

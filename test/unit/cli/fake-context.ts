@@ -198,7 +198,8 @@ export class FakeProcess {
           Promise.reject(new Error('no query in this test'))
         )
       },
-      transaction: async (database, work, transactionOptions = {}) => {
+      transaction: async (databases, work, transactionOptions = {}) => {
+        const database = String(databases)
         this.transactions.push({ database, options: transactionOptions, end: 'open' })
         const transaction = {
           route: null,

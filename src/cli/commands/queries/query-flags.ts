@@ -6,7 +6,7 @@ import type { Priority } from '../../../base/core/priority.ts'
 import { errorMessage, MeshError } from '../../../base/errors.ts'
 import type { NodeFlags } from '../../command.ts'
 import type { CliContext } from '../../context.ts'
-import { databaseNameForm } from '../../../base/name-forms.ts'
+import { isDatabaseList } from '../../query/several-databases.ts'
 import { repeated } from '../../flag-values.ts'
 
 export interface QueryFlags extends NodeFlags {
@@ -119,7 +119,7 @@ export function splitDatabase(
   first: string | undefined,
   others: readonly string[],
 ): { readonly database: string | undefined; readonly sql: readonly string[] } {
-  return first === undefined || databaseNameForm.test(first)
+  return first === undefined || isDatabaseList(first)
     ? { database: first, sql: others }
     : { database: undefined, sql: [first, ...others] }
 }

@@ -32,6 +32,7 @@ import {
   routingTimes,
   statementLine,
 } from '../../query/route-text.ts'
+import { addressed } from '../../query/several-databases.ts'
 import { sqlExcerpt } from '../../query/sql-excerpt.ts'
 import { warningsText } from '../../query/warnings-text.ts'
 
@@ -52,7 +53,7 @@ const notes = `Only results go to stdout; warnings go to stderr and leave the ex
 
 --param reads a JSON number, true, false, null or "text"; anything else is a text. Name a type after :: to get exactly that: 12.340::DECIMAL(18,3), 2024-05-06::DATE, 1 day 02:00:00::INTERVAL, \\x00ff::BLOB, null::DATE. Write lists and structs as JSON: [1, 2]::BIGINT[], {"a": 1}::STRUCT(a BIGINT).
 
---transaction writes each result before the commit, so check the exit code: only 0 means that the changes were committed. Several results form one array of arrays in JSON, and are separated by an empty line in CSV.`
+--transaction writes each result before the commit, so check the exit code: only 0 means that the changes were committed. Several results form one array of arrays in JSON, and are separated by an empty line in CSV. For a transaction across databases, name them with commas, and begin each statement with its database and a colon.`
 
 export function configureQuery(command: Command, context: CliContext): void {
   command
@@ -83,6 +84,7 @@ export function configureQuery(command: Command, context: CliContext): void {
       'rdb db:query users_prod "SELECT * FROM users WHERE id = ?" --param 42 --verbose',
       'rdb db:query shop "SELECT * FROM sales WHERE price = ? AND day = ?" --param "12.340::DECIMAL(18,3)" --param 2024-05-06::DATE',
       'rdb db:query users_prod --transaction "UPDATE accounts SET amount = amount - 5 WHERE id = 1" "UPDATE accounts SET amount = amount + 5 WHERE id = 2"',
+      `rdb db:query orders,stock --transaction "orders: INSERT INTO orders VALUES (7, 'lamp')" "stock: UPDATE stock SET count = count - 1 WHERE item = 'lamp'"`,
       'rdb db:query users_prod --file report.sql --format csv > report.csv',
       'echo "SELECT 1" | rdb db:query users_prod --node 10.0.0.1:7400',
     ],
@@ -94,13 +96,18 @@ export function configureQuery(command: Command, context: CliContext): void {
       const format = chosenFormat(flags, context.stdout)
       if (format === 'arrow') checkArrow(flags, given, context)
       const statements = await readStatements(given, flags, context, signal)
+      if (named?.includes(',') === true && flags.transaction !== true)
+        throw new MeshError('ERR_OPTION_INVALID', `${named} are several databases`, {
+          nextStep: 'Name one of them, or add --transaction.',
+        })
       const isRemote = isNodeAddress(flags.node)
       // A remote node resolves an empty database name itself.
       const database = isRemote ? (named ?? '') : await node.databaseOf(named)
-      const reason = isRemote ? undefined : () => readingText(node, database)
+      const [first = ''] = database.split(',')
+      const reason = isRemote ? undefined : () => readingText(node, first)
       const run = new QueryRun({ flags, format, timeoutMs, signal, reason }, context)
       const client = await run.connect(dataDir)
-      if (flags.verbose === true && !isRemote) run.askThresholds(node, database)
+      if (flags.verbose === true && !isRemote) run.askThresholds(node, first)
       try {
         if (flags.transaction === true) await run.transaction(client, database, statements)
         else await run.query(client, database, statements[0] ?? '', parameters)
@@ -200,17 +207,19 @@ class QueryRun {
     const { readOnly = false, verbose } = this.#flags
     const isArray = this.#format === 'json' && statements.length > 1
     const separator = isArray ? ',' : this.#format === 'csv' ? '\n' : ''
+    const databases = database.split(',')
+    const steps = statements.map((text) => addressed(databases, text))
     await client.transaction(
-      database,
+      databases.length === 1 ? database : databases,
       async (transaction) => {
         this.#isInTransaction = true
         await this.#reportRoute(transaction.route)
         if (isArray) await stdout.write('[')
-        for (const [index, sql] of statements.entries()) {
+        for (const [index, { sql, database }] of steps.entries()) {
           this.#sql = sql
           if (index > 0 && separator !== '') await stdout.write(separator)
           await this.#show((timeoutMs) =>
-            transaction.query(sql, { timeoutMs, signal: this.#signal }),
+            transaction.query(sql, { ...(databases.length > 1 && { database }), timeoutMs, signal: this.#signal }),
           )
         }
         if (isArray) await stdout.write(']\n')

@@ -40,7 +40,8 @@ export function configureShell(command: Command, context: CliContext): void {
     .option('--bail', 'stop at the first statement that fails, if the input is not a terminal')
   addHelp(addNodeOptions(command), {
     notes: `${helpText()}
-If the input is a file or a pipe, the shell runs all its statements, even after one has failed, and reports errors with their line. It exits with the code of the first error. A transaction that is open at the end is rolled back, which counts as an error.`,
+If the input is a file or a pipe, the shell runs all its statements, even after one has failed, and reports errors with their line. It exits with the code of the first error. A transaction that is open at the end is rolled back, which counts as an error.
+With several databases, as in orders,stock, begin each statement with its database and a colon. A transaction then commits in all of them or in none.`,
     examples: [
       'rdb shell users_prod',
       'rdb shell users_prod < report.sql > report.jsonl',

@@ -11,7 +11,9 @@ import type { Access, EngineRequest, EngineTransaction } from '../../engine.ts'
 import type { EngineResult } from '../../../query-protocol/results/encoded-result.ts'
 import { isConnectionLost, textOf, transactionErrorOf } from '../server-error.ts'
 import type { PositionReader } from '../server-positions.ts'
-import { commitOn, cut, GRACE_MS, type RunClient, succeedsInGrace } from './query-run.ts'
+import { sqlString } from '../../../sql/quoting.ts'
+import { replicated } from './replicated.ts'
+import { commitOn, commitPreparedOn, cut, GRACE_MS, type RunClient, succeedsInGrace } from './query-run.ts'
 import { limitOf } from '../wire/server-session.ts'
 import { clearSession } from './mesh-client.ts'
 import { Savepoints, type StatementTraits } from '../statements/statement-traits.ts'
@@ -19,7 +21,7 @@ import { TransactionStatement } from './transaction-statement.ts'
 import { cancelledError, transactionBusyError, abortedError } from '../../engine-errors.ts'
 
 export interface PostgresTransactionDeps {
-  readonly on: RunClient
+  readonly on: RunClient & { readonly isDirect?: boolean }
   readonly access: Access
   readonly signal: AbortSignal
   /** Aborts when the engine closes, which waits for the connection. */
@@ -28,6 +30,8 @@ export interface PostgresTransactionDeps {
   readonly idleTimeoutMs: number | null
   /** Maximum time for one statement; null: the server's own setting. */
   readonly timeoutMs: number | null
+  /** Maximum wait for a lock; null or absent: the server's own setting. */
+  readonly lockTimeoutMs?: number | null
   /** Asks the server to cancel the connection's running statement. */
   readonly cancel: (backendPid: number) => Promise<boolean>
   readonly release: (state: 'clean' | 'broken') => void
@@ -64,6 +68,9 @@ export class PostgresTransaction implements EngineTransaction {
   #statement: TransactionStatement | null = null
   #ending: Promise<void> | null = null
   #position: string | null = null
+  #isPreparing = false
+  /** The name under which the transaction is prepared. */
+  #preparedAs: string | null = null
 
   private constructor(deps: PostgresTransactionDeps) {
     this.#deps = deps
@@ -85,7 +92,7 @@ export class PostgresTransaction implements EngineTransaction {
 
   /** @throws the server's error; the connection is released then */
   static async begin(deps: PostgresTransactionDeps): Promise<PostgresTransaction> {
-    const { access, signal, idleTimeoutMs, timeoutMs } = deps
+    const { access, signal, idleTimeoutMs, timeoutMs, lockTimeoutMs = null } = deps
     const transaction = new PostgresTransaction(deps)
     const idle =
       idleTimeoutMs === null
@@ -93,10 +100,11 @@ export class PostgresTransaction implements EngineTransaction {
         : `; SET LOCAL idle_in_transaction_session_timeout = ${limitOf(SERVER_IDLE_FACTOR * idleTimeoutMs)}`
     const statement =
       timeoutMs === null ? '' : `; SET LOCAL statement_timeout = ${limitOf(timeoutMs)}`
+    const lock = lockTimeoutMs === null ? '' : `; SET LOCAL lock_timeout = ${Math.ceil(lockTimeoutMs)}`
     try {
       await transaction.#within(
         deps.on.client.query(
-          `BEGIN ${access === 'read' ? 'READ ONLY' : 'READ WRITE'}${idle}${statement}`,
+          `BEGIN ${access === 'read' ? 'READ ONLY' : 'READ WRITE'}${idle}${statement}${lock}`,
         ),
         {
           withinMs: BEGIN_TIMEOUT_MS,
@@ -128,6 +136,7 @@ export class PostgresTransaction implements EngineTransaction {
     if (this.#statement?.isAbandoned === true) await this.#statement.ended
     const savepoint = traits?.savepoint ?? null
     this.#checkIdle(savepoint?.step === 'return')
+    if (this.#preparedAs !== null) throw transactionBusyError()
     if (request.signal.aborted) {
       this.#isBroken = true
       throw cancelledError()
@@ -183,7 +192,37 @@ export class PostgresTransaction implements EngineTransaction {
         this.#isLost ? 'the connection to the database server broke' : 'the transaction has ended',
       )
     if (this.#isBroken && !isReturnToSavepoint) throw this.#withSavepoint(abortedError())
-    if (this.#statement !== null) throw transactionBusyError()
+    if (this.#statement !== null || this.#isPreparing) throw transactionBusyError()
+  }
+
+  async prepare(name: string): Promise<void> {
+    const { on, closing, access } = this.#deps
+    if (this.#statement?.isAbandoned === true) await this.#statement.ended
+    this.#checkIdle()
+    // Only the role that has prepared a transaction may finish it, and no setting of a client may
+    // keep it from the standby. Deferred triggers run first, as the client's role.
+    const isLocal = on.isDirect !== true
+    const sql = `SET CONSTRAINTS ALL IMMEDIATE; SET ${isLocal ? 'LOCAL ' : ''}role TO DEFAULT;
+      SELECT set_config('synchronous_commit', 'on', ${isLocal})
+        WHERE current_setting('synchronous_commit') IN ('off', 'local');
+      PREPARE TRANSACTION ${sqlString(name)}`
+    this.#isPreparing = true
+    try {
+      const results = await this.#within(replicated(on.client, () => on.client.query(sql)), {
+        withinMs: COMMIT_TIMEOUT_MS,
+        stop: closing,
+        graceMs: GRACE_MS,
+        unanswered: () => new MeshError('ERR_TRANSACTION_LOST', 'the database server did not answer the prepare'),
+      })
+      // The server responds with ROLLBACK to the prepare of an aborted transaction.
+      if ([results].flat().at(-1)?.command !== 'PREPARE') throw abortedError()
+      this.#preparedAs = name
+    } catch (error) {
+      this.#isBroken = true
+      throw transactionErrorOf(error, { sql: '', access, aborted: false, delivered: false, isPrimary: true })
+    } finally {
+      this.#isPreparing = false
+    }
   }
 
   async commit(): Promise<void> {
@@ -204,7 +243,7 @@ export class PostgresTransaction implements EngineTransaction {
     signal.removeEventListener('abort', this.#onAbort)
     let command = ''
     try {
-      const committing = commitOn(on.client, access === 'write' ? positionIn : undefined)
+      const committing = this.#preparedAs === null ? commitOn(on.client, access === 'write' ? positionIn : undefined) : commitPreparedOn(on.client, this.#preparedAs, positionIn)
       const answer = await this.#within(committing, {
         withinMs: COMMIT_TIMEOUT_MS,
         stop: closing,
@@ -255,12 +294,13 @@ export class PostgresTransaction implements EngineTransaction {
     const statement = this.#statement
     const isDone =
       !this.#isLost &&
+      !this.#isPreparing &&
       (await succeedsInGrace(async () => {
         if (statement !== null) {
           statement.interrupt()
           await statement.ended
         }
-        await client.query('ROLLBACK')
+        if (this.#preparedAs === null) await client.query('ROLLBACK')
       }, this.#lost))
     if (isDone) await this.#clearAndRelease()
     else this.#release('broken')

@@ -14,6 +14,8 @@ import { asText, clearSession } from './mesh-client.ts'
 import { typedCursor } from './typed-cursor.ts'
 import { cancelledError } from '../../engine-errors.ts'
 import { limitOf } from '../wire/server-session.ts'
+import { sqlString } from '../../../sql/quoting.ts'
+import { replicated } from './replicated.ts'
 
 export interface RunClient {
   /** False behind a pooler, where the session may be another one for each transaction. */
@@ -259,6 +261,18 @@ export async function commitOn(
     textQuery(`COMMIT; ${POSITION_QUERY}`),
   )) as unknown as ReadonlyArray<pg.QueryArrayResult<Array<string | null>>>
   return { command: commit?.command ?? '', position: positionIn(where?.rows[0] ?? []) }
+}
+
+/** Commits a prepared transaction, which must be the only statement of its message. */
+export async function commitPreparedOn(
+  client: pg.ClientBase,
+  name: string,
+  positionIn: PositionReader | undefined,
+): ReturnType<typeof commitOn> {
+  const { command } = await replicated(client, () => client.query(`COMMIT PREPARED ${sqlString(name)}`))
+  if (positionIn === undefined) return { command, position: null }
+  const { rows } = await client.query<Array<string | null>>(textQuery(POSITION_QUERY))
+  return { command, position: positionIn(rows[0] ?? []) }
 }
 
 function textQuery(text: string): pg.QueryArrayConfig {

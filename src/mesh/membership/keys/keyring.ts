@@ -75,6 +75,12 @@ export class KeyringService {
     return { ...this.#counters, changes: this.#store.changes }
   }
 
+  /** Fingerprints of the key in use, of the other keys, and of removed ones. */
+  get fingerprints(): readonly string[] {
+    const { keys = [], removed = [] } = this.#store.ring ?? {}
+    return [...keys.map(({ fingerprint }) => fingerprint), ...removed]
+  }
+
   async start(): Promise<void> {
     const { mesh } = this.#deps
     await mesh.onRequest(KEYS_PROTOCOL, KEYS_MESSAGE_BYTES_MAX, (from, bytes) =>

@@ -250,6 +250,17 @@ const SPECS = {
     remedy:
       'Changes come faster than they arrive here. Raise the bandwidth of the follower, or check its disk and the network to its source.',
   },
+  transactionInDoubt: {
+    scope: 'node',
+    severity: 'critical',
+    unit: 'ms',
+    above: minuteMs,
+    marginRatio: 0,
+    forMs: 0,
+    title: 'Age of a transaction in doubt',
+    resolved: (database) => `${database} no longer holds an old transaction in doubt`,
+    remedy: 'It keeps its locks. rdb transactions shows them, and what it waits for.',
+  },
 } as const satisfies Readonly<Record<string, RuleSpec>>
 
 export type AlertRuleName = keyof typeof SPECS

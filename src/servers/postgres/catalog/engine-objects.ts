@@ -2,6 +2,7 @@
 import { createHash } from 'node:crypto'
 import { createResultDecoder, decodeFields } from '../../../query-protocol/results/decoder.ts'
 import type { QueryResponse } from '../../../query-protocol/types.ts'
+import { DECISIONS_SCHEMA } from '../../../sql/decisions-schema.ts'
 import { sqlString } from '../../../sql/quoting.ts'
 import { FIRST_USER_ID } from './server-tables.ts'
 
@@ -70,7 +71,7 @@ export function readObjects(rows: ListedObjects): EngineObjects {
     (byList.get(list) ?? [])
       .map(([, text = '']) => JSON.parse(text) as EngineObject)
       .filter((object) => object['internal'] !== true || list === 'schemas')
-      .filter((object) => object['schema_name'] !== KEYS_SCHEMA)
+      .filter((object) => object['schema_name'] !== KEYS_SCHEMA && object['schema_name'] !== DECISIONS_SCHEMA)
   const tags = read('databases')[0]?.['tags'] as EngineObject | undefined
   return {
     schemas: read('schemas'),

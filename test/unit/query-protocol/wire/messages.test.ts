@@ -259,7 +259,7 @@ describe('requests', () => {
     ['transaction', { transaction: new Uint8Array(15), transactionStep: 1 }],
     ['transaction', { transactionStep: 1 }],
     ['transaction', { transaction: new Uint8Array(16) }],
-    ['step', { transaction: new Uint8Array(16), transactionStep: 5 }],
+    ['step', { transaction: new Uint8Array(16), transactionStep: 8 }],
     ['a value of no type', { parameters: [{}] }],
     ['an integer that is none', { parameters: [{ integer: '1e9' }] }],
     ['an integer too long', { parameters: [{ integer: '9'.repeat(40) }] }],

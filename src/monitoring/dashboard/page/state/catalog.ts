@@ -34,7 +34,7 @@ const STANDARD_SQL = `SELECT
   table_schema, table_name, column_name, data_type
 FROM information_schema.columns
 WHERE table_catalog = current_database()
-  AND table_schema NOT IN ('information_schema', 'pg_catalog')
+  AND table_schema NOT IN ('information_schema', 'pg_catalog', 'reedbase_transactions')
 ORDER BY ordinal_position, table_schema, table_name LIMIT ${COLUMNS_MAX}`
 
 /** PostgreSQL's information_schema lacks materialized views, and the names of users' types. */

@@ -1,0 +1,18 @@
+/** Control methods of `rdb transactions` and `rdb transactions:resolve`. */
+import { nameOf, oneOf } from '../../base/control/fields.ts'
+import { method } from '../../base/control/methods.ts'
+import type { TwoPhasePlane } from './open-two-phase.ts'
+
+export interface Deps {
+  readonly twoPhase: Pick<TwoPhasePlane, 'load'>
+}
+
+export const twoPhaseMethods = {
+  transactions: method({}, async ({ twoPhase }: Deps) => (await twoPhase.load()).inDoubt.list()),
+  /** Finishes the prepared parts of a transaction, unless its decider knows another outcome. */
+  'transactions-resolve': method(
+    { id: nameOf('transaction', 64), outcome: oneOf(['commit', 'abort'], 'the outcome') },
+    async ({ twoPhase }: Deps, { id, outcome }) =>
+      (await twoPhase.load()).inDoubt.resolve(id, outcome),
+  ),
+}
