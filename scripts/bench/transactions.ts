@@ -3,6 +3,7 @@
  * same node and in turns. The servers sync their commits, and so do the three voters.
  */
 import type { Client, Transaction } from '../../src/index.ts'
+import { collect } from '../../test/support/collect.ts'
 import { postgresBin } from '../../test/support/processes/postgres.ts'
 import { readFlags } from '../flags.ts'
 import { median } from '../lab/figures.ts'
@@ -12,12 +13,17 @@ import { Bank } from '../lab/transfers/bank.ts'
 const RATIO_MAX = 3.5
 const { values } = readFlags(
   `npm run bench:transactions -- [--short] [--check]\n\n  --check  exit with 1 if two PostgreSQL databases take more than ${RATIO_MAX} times two separate commits`,
-  { options: { short: { type: 'boolean', default: false }, check: { type: 'boolean', default: false } } },
+  {
+    options: {
+      short: { type: 'boolean', default: false },
+      check: { type: 'boolean', default: false },
+    },
+  },
 )
 
 async function update(transaction: Transaction, database: string): Promise<void> {
   const sql = 'UPDATE accounts SET amount = amount + 1 WHERE id = 1'
-  await Array.fromAsync(await transaction.query(sql, { database }))
+  await collect(await transaction.query(sql, { database }))
 }
 
 /** Returns the time of the whole transaction, and of its commit. */

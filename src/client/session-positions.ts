@@ -32,7 +32,8 @@ export class SessionPositions {
     const isInside = transaction !== undefined && transaction.step !== 'begin'
     const after = laterPosition(this.#positions.get(key) ?? '', request.after ?? '')
     try {
-      const parameters = transaction?.scope === 'across' ? this.#withPositions(request, session) : request.parameters
+      const parameters =
+        transaction?.scope === 'across' ? this.#withPositions(request, session) : request.parameters
       const response = await send(isInside ? request : { ...request, parameters, after })
       // Only the commit of a transaction across databases has this format.
       if (transaction?.step === 'commit' && response.format === 'raw')
@@ -55,8 +56,11 @@ export class SessionPositions {
   }
 
   #withPositions(begin: QueryRequest, session: string): QueryRequest['parameters'] {
-    const afterOf = (database: string): string => this.#positions.get(`${database}/${session}`) ?? ''
-    return writeParts(readParts(begin).map(({ database }) => ({ database, after: afterOf(database) })))
+    const afterOf = (database: string): string =>
+      this.#positions.get(`${database}/${session}`) ?? ''
+    return writeParts(
+      readParts(begin).map(({ database }) => ({ database, after: afterOf(database) })),
+    )
   }
 
   #learn(key: string, position: unknown): void {

@@ -39,8 +39,8 @@ const stepTimeoutMsDefault = 30_000
 /** @throws MeshError; what `work` throws, after a rollback */
 export async function runTransaction<T>(
   send: SendRequest,
-    database: string | readonly string[],
-    work: (transaction: Transaction) => Promise<T>,
+  database: string | readonly string[],
+  work: (transaction: Transaction) => Promise<T>,
   options: TransactionOptions = {},
 ): Promise<T> {
   const isolation = isolationStatement(options)
@@ -118,9 +118,13 @@ class OpenTransaction implements Transaction {
   ): Promise<OpenTransaction> {
     const [database] = databases
     if (databases.length === 0 || (databases.length > 1 && !databases.every(isDatabaseName)))
-      throw new MeshError('ERR_OPTION_INVALID', `${JSON.stringify(databases)} is no list of databases`, {
-        nextStep: "Name them as in transaction(['orders', 'stock'], …).",
-      })
+      throw new MeshError(
+        'ERR_OPTION_INVALID',
+        `${JSON.stringify(databases)} is no list of databases`,
+        {
+          nextStep: "Name them as in transaction(['orders', 'stock'], …).",
+        },
+      )
     const id = randomBytes(16).toString('hex')
     // A node without support for transactions refuses this statement.
     const sql = readOnly ? 'BEGIN READ ONLY' : 'BEGIN'
@@ -167,7 +171,10 @@ class OpenTransaction implements Transaction {
     throw new MeshError(
       'ERR_OPTION_INVALID',
       `the statement names ${database ?? 'no database'}, and the transaction has ${databases.join(', ')}`,
-      { nextStep: `Pass one of them, as in query(sql, { database: '${own}' }).`, details: { started: 'no' } },
+      {
+        nextStep: `Pass one of them, as in query(sql, { database: '${own}' }).`,
+        details: { started: 'no' },
+      },
     )
   }
 

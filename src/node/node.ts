@@ -107,7 +107,16 @@ export async function startNode(given: NodeOptions, deps: StartDeps): Promise<In
     await messages.start()
     await coordination.start()
     takeover.start()
-    const planes = { ...routed, replication, messages, users, coordination, queries, twoPhase, serverLinks }
+    const planes = {
+      ...routed,
+      replication,
+      messages,
+      users,
+      coordination,
+      queries,
+      twoPhase,
+      serverLinks,
+    }
     const restarts = closers.keep('restarts', await openRestarts({ ...planes, identity, origin }))
     const own = { ...start, restarts, close: closers.close }
     const control = await openControl({ ...planes, ...own, takeover })

@@ -202,7 +202,10 @@ export class QueryService {
 
   #across(): AcrossDatabases {
     if (this.across !== null) return this.across
-    throw notStarted('ERR_TRANSACTION_UNSUPPORTED', 'this node has no transactions across databases')
+    throw notStarted(
+      'ERR_TRANSACTION_UNSUPPORTED',
+      'this node has no transactions across databases',
+    )
   }
 
   /** Handles a step of a transaction in one database. The caller has checked the client's rights. */
@@ -214,7 +217,11 @@ export class QueryService {
     const engine = this.#engineOf(request.database)
     const hints =
       transaction.step === 'begin' ? withStrictTables(request.hints, engine) : request.hints
-    const response = await this.#transactions.handle({ ...request, hints, transaction }, transaction, context)
+    const response = await this.#transactions.handle(
+      { ...request, hints, transaction },
+      transaction,
+      context,
+    )
     if (response.warnings !== undefined)
       await refuseDoubts(response, readHints(request.sql, hints), engine)
     return response
@@ -353,7 +360,11 @@ export class QueryService {
 }
 
 /** @throws MeshError ERR_PROTOCOL if a client sends a step of nodes, or a node one of clients */
-function checkScope({ step, scope }: TransactionStep, { visited }: QueryRequest, remote: QueryContext['remote']): void {
+function checkScope(
+  { step, scope }: TransactionStep,
+  { visited }: QueryRequest,
+  remote: QueryContext['remote'],
+): void {
   const isFromNode = remote.kind === 'peer' && visited.length > 0
   if ((scope === 'part' || step === 'prepare') && !isFromNode)
     throw notStarted('ERR_PROTOCOL', 'only nodes begin and prepare the parts of a transaction')

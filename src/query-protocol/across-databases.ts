@@ -17,7 +17,12 @@ export function readParts({ parameters }: Pick<QueryRequest, 'parameters'>): Par
     if (index % 2 === 1) return []
     const after = parameters[index + 1]
     const isPosition = typeof after === 'string' && after.length <= POSITION_CHARACTERS_MAX
-    return [{ database: typeof database === 'string' ? database : '', after: isPosition ? after : undefined }]
+    return [
+      {
+        database: typeof database === 'string' ? database : '',
+        after: isPosition ? after : undefined,
+      },
+    ]
   })
 }
 

@@ -24,7 +24,10 @@ export function refuseDecisionsSchema(sql: string): void {
     const name = isString ? stringValue(text) : kind === 'name' ? nameValue(text) : text
     isAboutSchemas ||= lexer.keyword === 'SCHEMA'
     kind = lexer.next()
-    if (name?.toLowerCase() === DECISIONS_SCHEMA && (!isString || isAboutSchemas || lexer.isMark('.')))
+    if (
+      name?.toLowerCase() === DECISIONS_SCHEMA &&
+      (!isString || isAboutSchemas || lexer.isMark('.'))
+    )
       throw new MeshError('ERR_SQL', `the schema ${DECISIONS_SCHEMA} belongs to the mesh`, {
         nextStep: 'Use another name. rdb transactions lists the transactions in doubt.',
         details: { kind: 'Permission', position: start, started: 'no' },

@@ -11,6 +11,7 @@ import { setTimeout as delay } from 'node:timers/promises'
 import { promisify } from 'node:util'
 import type { Client } from '../../../src/index.ts'
 import { addKey, generateKey } from '../../../src/mesh/membership/keys/keyring-file.ts'
+import { collect } from '../../../test/support/collect.ts'
 import { freePort } from '../../../test/support/processes/free-port.ts'
 import { TestServer } from '../../../test/support/processes/postgres.ts'
 import { LabError } from '../lab-error.ts'
@@ -22,7 +23,9 @@ export const OPENING_BALANCE = 1_000
 
 export async function rowsOf(client: Client, database: string, sql: string): Promise<string[][]> {
   const result = await client.query(sql, { database, route: { consistency: 'strong' } })
-  return (await Array.fromAsync(result.rows())).map((row) => Object.values(row).map((value) => String(value as string)))
+  return (await collect(result.rows())).map((row) =>
+    Object.values(row).map((value) => String(value as string)),
+  )
 }
 
 /** Repeats work until it returns true. @throws LabError with its last error after two minutes */
@@ -30,7 +33,8 @@ export async function until(what: string, work: () => Promise<boolean>): Promise
   const untilMs = performance.now() + 120_000
   let failure: unknown = null
   while (!(await work().catch((error: unknown) => ((failure = error), false)))) {
-    if (performance.now() > untilMs) throw new LabError(`waited in vain for ${what}: ${String(failure)}`)
+    if (performance.now() > untilMs)
+      throw new LabError(`waited in vain for ${what}: ${String(failure)}`)
     await delay(20)
   }
 }
@@ -68,7 +72,8 @@ export class Bank {
     const pid = Number.parseInt(await readFile(join(server.data, 'postmaster.pid'), 'utf8'))
     process.kill(pid, 'SIGSTOP')
     const children = await readFile(`/proc/${pid}/task/${pid}/children`, 'utf8')
-    for (const child of children.split(' ').filter(Boolean)) unlessGone(() => process.kill(Number(child), 'SIGKILL'), true)
+    for (const child of children.split(' ').filter(Boolean))
+      unlessGone(() => process.kill(Number(child), 'SIGKILL'), true)
     process.kill(pid, 'SIGKILL')
     // The lock files name a process that its parent may not have reaped yet.
     await rm(join(server.data, 'postmaster.pid'))
@@ -102,7 +107,9 @@ export class Bank {
       await mkdir(dataDir, { mode: 0o700 })
       await copyFile(join(folder, 'key', 'keyring'), join(dataDir, 'keyring'))
       const path = servers[index]?.url() ?? `${await createFile(folder)},role=primary,threads=1`
-      const seeds = ports.filter((_, at) => at !== index).flatMap((port) => ['--seed', `127.0.0.1:${port}`])
+      const seeds = ports
+        .filter((_, at) => at !== index)
+        .flatMap((port) => ['--seed', `127.0.0.1:${port}`])
       const flags = ['--listen', `127.0.0.1:${ports[index]}`, ...seeds, '--db', `${name}=${path}`]
       nodes.push(new LabNode({ name, dataDir, logPath: join(folder, `${name}.log`), flags }))
     }

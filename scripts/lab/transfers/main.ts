@@ -2,6 +2,7 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import pg from 'pg'
 import { createRandom, type Random, randomInteger, shuffle } from '../../../src/base/core/random.ts'
+import { collect } from '../../../test/support/collect.ts'
 import { postgresBin, type TestServer } from '../../../test/support/processes/postgres.ts'
 import { readFlags } from '../../flags.ts'
 import { median, worst } from '../figures.ts'
@@ -36,7 +37,8 @@ export async function runTransfersLab(args: readonly string[]): Promise<number> 
       check: { type: 'boolean', default: false },
     },
   })
-  if (!/^\d+$/.test(values.seconds + values.seed)) throw new LabError('--seconds and --seed take whole numbers')
+  if (!/^\d+$/.test(values.seconds + values.seed))
+    throw new LabError('--seconds and --seed take whole numbers')
   if (postgresBin === null && values.short) return 0
   if (postgresBin === null) throw new LabError('PostgreSQL is not installed')
   const random = createRandom(Number(values.seed))
@@ -52,7 +54,8 @@ export async function runTransfersLab(args: readonly string[]): Promise<number> 
     const recoveriesMs: number[] = []
     let kills = 0
     for (; values.short ? kills < 2 : performance.now() < untilMs; kills++) {
-      const committed = (): number => transfers.filter(({ outcome }) => outcome === 'committed').length
+      const committed = (): number =>
+        transfers.filter(({ outcome }) => outcome === 'committed').length
       const wanted = committed() + 20 + randomInteger(random, 40)
       await until('further transfers', () => Promise.resolve(committed() >= wanted))
       recoveriesMs.push(...(await killAndRestart(bank, random)))
@@ -61,7 +64,8 @@ export async function runTransfersLab(args: readonly string[]): Promise<number> 
     await Promise.all(clients)
     await until('recovery', async () => (await preparedIn(bank.servers)).length === 0)
     faults = await audit(bank, transfers)
-    if (!values.short && worst(recoveriesMs) > RECOVERY_MS_MAX) faults.push('a recovery took over 2 s')
+    if (!values.short && worst(recoveriesMs) > RECOVERY_MS_MAX)
+      faults.push('a recovery took over 2 s')
     const counts = Map.groupBy(transfers, ({ outcome }) => outcome)
     const figures = {
       kills,
@@ -71,7 +75,8 @@ export async function runTransfersLab(args: readonly string[]): Promise<number> 
       'recovery after the return, worst ms': Math.round(worst(recoveriesMs)),
       faults: faults.length,
     }
-    for (const [name, value] of Object.entries(figures)) process.stdout.write(`${name.padEnd(40)}${value}\n`)
+    for (const [name, value] of Object.entries(figures))
+      process.stdout.write(`${name.padEnd(40)}${value}\n`)
     for (const fault of faults.slice(0, 20)) process.stdout.write(`FAULT: ${fault}\n`)
     return values.check && faults.length > 0 ? 1 : 0
   } finally {
@@ -81,7 +86,12 @@ export async function runTransfersLab(args: readonly string[]): Promise<number> 
   }
 }
 
-async function runClient(node: LabNode, transfers: Transfer[], random: Random, signal: AbortSignal): Promise<void> {
+async function runClient(
+  node: LabNode,
+  transfers: Transfer[],
+  random: Random,
+  signal: AbortSignal,
+): Promise<void> {
   while (!signal.aborted) {
     const client = node.running
     if (client === null) {
@@ -89,7 +99,9 @@ async function runClient(node: LabNode, transfers: Transfer[], random: Random, s
       continue
     }
     // The order of the statements is fixed, because each deadlock would stop a client for seconds.
-    const databases = shuffle(random, [...DATABASES]).slice(0, random() < 0.8 ? 2 : 3).sort()
+    const databases = shuffle(random, [...DATABASES])
+      .slice(0, random() < 0.8 ? 2 : 3)
+      .sort()
     const transfer: Transfer = { databases, outcome: 'unknown' }
     const id = transfers.push(transfer) - 1
     const amount = randomInteger(random, 19) - 9
@@ -98,8 +110,12 @@ async function runClient(node: LabNode, transfers: Transfer[], random: Random, s
         for (const [index, database] of databases.entries()) {
           const change = index === 0 ? -amount * (databases.length - 1) : amount
           const account = 1 + randomInteger(random, ACCOUNTS)
-          await transaction.query(`UPDATE accounts SET amount = amount + ${change} WHERE id = ${account}`, { database }).then((result) => Array.fromAsync(result))
-          await transaction.query(`INSERT INTO entries VALUES (${id})`, { database }).then((result) => Array.fromAsync(result))
+          await transaction
+            .query(`UPDATE accounts SET amount = amount + ${change} WHERE id = ${account}`, {
+              database,
+            })
+            .then(collect)
+          await transaction.query(`INSERT INTO entries VALUES (${id})`, { database }).then(collect)
         }
       })
       transfer.outcome = 'committed'
@@ -117,7 +133,8 @@ async function killAndRestart(bank: Bank, random: Random): Promise<number[]> {
   const servers = bank.servers.filter((server) => victims.includes(server))
   const running = bank.servers.filter((server) => !servers.includes(server))
   // Most kills wait for a prepare, so that they hit a commit.
-  if (random() < 0.8) await until('a prepare', async () => (await preparedIn(bank.servers)).length > 0)
+  if (random() < 0.8)
+    await until('a prepare', async () => (await preparedIn(bank.servers)).length > 0)
   await Promise.all([
     ...nodes.map((node) => node.kill(node.name !== 'vault' || random() < 0.7)),
     ...servers.map((server) => bank.killServer(server)),
@@ -125,7 +142,10 @@ async function killAndRestart(bank: Bank, random: Random): Promise<number[]> {
   const killedMs = Date.now()
   const hadWork = (await preparedIn(running, killedMs)).length > 0
   await delay(random() * 1_000)
-  await Promise.all([...nodes.map((node) => node.client()), ...servers.map((server) => server.start())])
+  await Promise.all([
+    ...nodes.map((node) => node.client()),
+    ...servers.map((server) => server.start()),
+  ])
   const returnedMs = Date.now()
   const isLeft = (await preparedIn(bank.servers, returnedMs)).length > 0
   await until('recovery', async () => (await preparedIn(bank.servers, returnedMs)).length === 0)
@@ -133,7 +153,10 @@ async function killAndRestart(bank: Bank, random: Random): Promise<number[]> {
 }
 
 /** Asks the servers themselves for the transactions that were prepared before a time. */
-async function preparedIn(servers: readonly TestServer[], beforeMs = Date.now()): Promise<unknown[]> {
+async function preparedIn(
+  servers: readonly TestServer[],
+  beforeMs = Date.now(),
+): Promise<unknown[]> {
   const lists = servers.map(async (server): Promise<unknown[]> => {
     const client = new pg.Client(server.url())
     await client.connect()
@@ -159,7 +182,9 @@ async function audit(bank: Bank, transfers: readonly Transfer[]): Promise<string
     const isRight =
       (kept.length === 0 && outcome !== 'committed') ||
       (kept.length === databases.length && outcome !== 'failed')
-    return isRight ? [] : [`transfer ${id} in ${databases.join()} is ${outcome}, and kept in [${kept.join()}]`]
+    return isRight
+      ? []
+      : [`transfer ${id} in ${databases.join()} is ${outcome}, and kept in [${kept.join()}]`]
   })
   for (const node of bank.nodes) if (node.hasCrashed) faults.push(`${node.name} has crashed`)
   return sum === expected ? faults : [`the sum is ${sum}, not ${expected}`, ...faults]

@@ -94,7 +94,11 @@ export class ShellSession {
     }
     try {
       const result = await printed(
-        await open.transaction.query(sql, { ...(databases.length > 1 && { database }), timeoutMs, signal }),
+        await open.transaction.query(sql, {
+          ...(databases.length > 1 && { database }),
+          timeoutMs,
+          signal,
+        }),
         decimals,
       )
       // After a failure only the return to a savepoint succeeds.
@@ -149,7 +153,10 @@ export class ShellSession {
     this.#open = null
     await open.end(open.lacksStatement === true ? 'rollback' : word.kind)
     if (open.lacksStatement === true && word.kind === 'commit')
-      throw new MeshError('ERR_TRANSACTION_ABORTED', 'a statement named no database, so nothing was kept')
+      throw new MeshError(
+        'ERR_TRANSACTION_ABORTED',
+        'a statement named no database, so nothing was kept',
+      )
     return word.kind === 'commit' ? 'Committed.' : 'Rolled back.'
   }
 

@@ -199,9 +199,7 @@ export class Shell {
   async #query(sql: string, signal: AbortSignal): Promise<void> {
     const { stdout, stderr, nowMs } = this.#context
     const { format, isInteractive } = this.#options
-    const progress = new Progress(this.#context, () =>
-      readingText(this.#node(signal), this.#first),
-    )
+    const progress = new Progress(this.#context, () => readingText(this.#node(signal), this.#first))
     const startedMs = nowMs()
     try {
       const answer = await this.session.run(sql, signal)

@@ -369,9 +369,9 @@ export class MeshGroup {
 
   #handleChange(change: StateChange): void {
     if (change.kind === 'value-changed') {
- if (!change.key.startsWith(DECISIONS_PREFIX)) this.#handleValues(change.version)
- return
-}
+      if (!change.key.startsWith(DECISIONS_PREFIX)) this.#handleValues(change.version)
+      return
+    }
     if (change.kind === 'claim-waits') return
     const { peerId } = change.claim.holder
     if (peerId === this.#deps.selfPeerId)

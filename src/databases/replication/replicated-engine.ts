@@ -150,7 +150,10 @@ export class ReplicatedEngine implements QueryEngine {
       new MeshError(
         'ERR_TRANSACTION_UNSUPPORTED',
         `${this.database} may fail over to a follower that is not in sync, which would lose the decision of a transaction across databases`,
-        { nextStep: `Serve ${this.database} with sync=1.`, details: { started: 'no', reason: 'part' } },
+        {
+          nextStep: `Serve ${this.database} with sync=1.`,
+          details: { started: 'no', reason: 'part' },
+        },
       ),
     )
   }

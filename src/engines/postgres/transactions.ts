@@ -103,8 +103,8 @@ export class Transactions {
             timeoutMs: timeoutMs ?? Infinity,
             isPooled: !on.isDirect,
           }).catch((error: unknown) => {
- throw isPart ? asConflict(error) : error
-}),
+            throw isPart ? asConflict(error) : error
+          }),
       })
     } catch (error) {
       throw await this.#failedBegin(error, signal)

@@ -266,7 +266,10 @@ export class Forwarding {
     if (!(error instanceof MeshError) || !movesOn.has(error.code) || isFinal) throw error
     const { code, message, details } = error
     // Only the primary can take a part, and its refusal has the remedy.
-    const isRefusedPart = request.transaction?.scope === 'part' && request.access === 'write' && (code === 'ERR_TRANSACTION_UNSUPPORTED' || code === 'ERR_FORBIDDEN')
+    const isRefusedPart =
+      request.transaction?.scope === 'part' &&
+      request.access === 'write' &&
+      (code === 'ERR_TRANSACTION_UNSUPPORTED' || code === 'ERR_FORBIDDEN')
     if (isRefusedPart || isFoundToWrite(request, error)) throw error
     failed.push({ peerId, name, code, message })
     if (code === 'ERR_OVERLOADED' && !lastResort && asksAgain)

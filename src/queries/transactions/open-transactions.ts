@@ -139,7 +139,10 @@ export class OpenTransactions {
     const isPart = request.transaction?.scope === 'part' && access !== 'read'
     try {
       return await this.#beginInSlot(id, request, context, {
-        begin: isPart && beginPart !== undefined ? (options) => beginPart(engine, request, options) : engine.begin.bind(engine),
+        begin:
+          isPart && beginPart !== undefined
+            ? (options) => beginPart(engine, request, options)
+            : engine.begin.bind(engine),
         releaseSlot: releaseSlot ?? (() => undefined),
       })
     } catch (error) {
@@ -262,7 +265,11 @@ export class OpenTransactions {
   }
 
   /** @throws MeshError ERR_PROTOCOL unless the transaction began as a part; as a commit */
-  async prepare(id: string, { parameters: [text] }: QueryRequest, { route }: StepContext): Promise<QueryResponse> {
+  async prepare(
+    id: string,
+    { parameters: [text] }: QueryRequest,
+    { route }: StepContext,
+  ): Promise<QueryResponse> {
     const { transaction, access } = this.#find(id)
     if (!('header' in transaction) || typeof text !== 'string')
       throw notStarted('ERR_PROTOCOL', 'only a part of a transaction across databases is prepared')

@@ -229,10 +229,18 @@ export class Transactions {
       return await sendTo(this.#deps, target, request, AbortSignal.any([signal, lost.signal]))
     } catch (error) {
       if (lost.signal.aborted) throw lost.signal.reason
-      if (request.transaction?.scope === 'part' && error instanceof MeshError && error.code === 'ERR_PROTOCOL')
+      if (
+        request.transaction?.scope === 'part' &&
+        error instanceof MeshError &&
+        error.code === 'ERR_PROTOCOL'
+      )
         throw unknownPartError(this.#deps.peerName(target.peerId), error)
       // A node of an older version takes the begin for a query with a statement it does not allow.
-      if (error instanceof MeshError && error.code === 'ERR_SQL' && request.transaction?.scope === undefined)
+      if (
+        error instanceof MeshError &&
+        error.code === 'ERR_SQL' &&
+        request.transaction?.scope === undefined
+      )
         throw new MeshError('ERR_TRANSACTION_UNSUPPORTED', error.message, {
           details: { started: 'no' },
           cause: error,

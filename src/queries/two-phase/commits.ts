@@ -215,7 +215,9 @@ export class Commits {
     const { counters, queries, membership, log } = this.#deps
     const { parts, register, session, failure, answer } = run
     const id = transactionId(register)
-    counters.across[({ commit: 'committed', abort: 'rolledBack', unknown: 'unknown' } as const)[outcome]]++
+    counters.across[
+      ({ commit: 'committed', abort: 'rolledBack', unknown: 'unknown' } as const)[outcome]
+    ]++
     if (unfinished.length > 0) this.#unfinished.add(run)
     if (outcome === 'commit') {
       if (unfinished.length > 0)

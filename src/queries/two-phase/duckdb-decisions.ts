@@ -61,7 +61,9 @@ export class DuckDbDecisions {
       const identity = known.identity ?? newId()
       if (known.identity === null) {
         await run(`CREATE SCHEMA IF NOT EXISTS ${DECISIONS_SCHEMA}`)
-        await run(`CREATE TABLE IF NOT EXISTS ${TABLE} (key VARCHAR, version BIGINT, value VARCHAR)`)
+        await run(
+          `CREATE TABLE IF NOT EXISTS ${TABLE} (key VARCHAR, version BIGINT, value VARCHAR)`,
+        )
         await run(`INSERT INTO ${TABLE} VALUES ('${IDENTITY_KEY}', 0, ${sqlString(identity)})`)
       }
       const key = `${coordinator}.${newId()}`

@@ -146,7 +146,10 @@ export class Entry {
       throw new MeshError(
         'ERR_OPTION_INVALID',
         `${JSON.stringify(names).slice(0, 200)} is no list of 2 to ${DATABASES_MAX} databases`,
-        { nextStep: 'Name each database once, as rdb db:databases does.', details: { started: 'no' } },
+        {
+          nextStep: 'Name each database once, as rdb db:databases does.',
+          details: { started: 'no' },
+        },
       )
     const duckDb = names.filter((name) => this.#isDuckDb(name))
     if (request.access !== 'read') refuseSeveralDeciders(duckDb)

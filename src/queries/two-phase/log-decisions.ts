@@ -82,7 +82,8 @@ export class LogDecisions {
   async remove({ key, version }: StoredRegister): Promise<void> {
     const [own] = await this.#deps.agreement.values(IDENTITY_KEY, this.#deps.signal)
     if (own === undefined) return
-    if (own.version < version && (await this.#swap(own.key, own.version, own.value)) === null) return
+    if (own.version < version && (await this.#swap(own.key, own.version, own.value)) === null)
+      return
     await this.#swap(DECISIONS_PREFIX + key, version, null)
   }
 

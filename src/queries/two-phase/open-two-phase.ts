@@ -27,7 +27,8 @@ export function openTwoPhase(deps: TwoPhaseDeps): TwoPhasePlane {
     ))
   const watch = (): void => {
     const hasServer = databases.served().some(({ local }) => local?.engine.prepared !== undefined)
-    if (hasServer || loading !== null) background(load().then(({ recoveries }) => recoveries.wake()))
+    if (hasServer || loading !== null)
+      background(load().then(({ recoveries }) => recoveries.wake()))
   }
   databases.listeners.add({ handleOffers: watch })
   watch()

@@ -50,7 +50,10 @@ export class Participants {
       throw new MeshError(
         'ERR_TRANSACTION_UNSUPPORTED',
         `the ${kind} engine of ${database} cannot take part in a transaction across databases`,
-        { nextStep: `Write to ${database} in a transaction of its own.`, details: { started: 'no' } },
+        {
+          nextStep: `Write to ${database} in a transaction of its own.`,
+          details: { started: 'no' },
+        },
       )
     const refusal = await engine.partRefusal(this.#replicasOf(database))
     if (refusal !== null) throw refusal

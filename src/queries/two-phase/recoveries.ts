@@ -42,7 +42,9 @@ export class Recoveries {
   /** Follows the engines that are registered now. */
   update(): void {
     const { databases, clock, signal, isOwn } = this.#deps
-    const engines = signal.aborted ? [] : databases.served().flatMap(({ local }) => local?.engine ?? [])
+    const engines = signal.aborted
+      ? []
+      : databases.served().flatMap(({ local }) => local?.engine ?? [])
     for (const [engine, { timer, unsubscribe }] of this.#watched) {
       if (engines.includes(engine)) continue
       timer.stop()
@@ -100,7 +102,9 @@ export class Recoveries {
     const all = await watched.prepared.list({ withLocks: true })
     return all.flatMap(({ name, ageMs, sinceWallMs, locks }) => {
       const read = readName(name)
-      const isHindered = watched.machine.doubts.some((one) => one.name === name && one.obstacle !== null)
+      const isHindered = watched.machine.doubts.some(
+        (one) => one.name === name && one.obstacle !== null,
+      )
       if (read === null || !isOwn(read) || (ageMs < YOUNG_MS && !isHindered)) return []
       const reason = this.#reasonOf(watched, name)
       return [{ database, node: membership.self.name, name, sinceWallMs, locks, reason }]
@@ -188,7 +192,10 @@ export class Recoveries {
     const listed = await prepared.list()
     const nowMs = this.#deps.clock.nowMs()
     watched.seen = new Map(
-      listed.map(({ name, ageMs }) => [name, seen.get(name) ?? { sinceMs: nowMs - ageMs, failure: '' }]),
+      listed.map(({ name, ageMs }) => [
+        name,
+        seen.get(name) ?? { sinceMs: nowMs - ageMs, failure: '' },
+      ]),
     )
     return [...watched.seen.keys()]
   }

@@ -43,10 +43,10 @@ export class TwoPhase {
       handlers: {
         holds: (register) => Promise.resolve(pool.holds(clock.nowMs(), register)),
         settle: (register) => {
-const decisions = this.participants.decisionsOf(register.decider)
-onUse(register.decider)
-return decisions.settle(register)
-},
+          const decisions = this.participants.decisionsOf(register.decider)
+          onUse(register.decider)
+          return decisions.settle(register)
+        },
         list: (database) => this.recoveries.list(database),
         doubts: (database) => this.recoveries.describe(database),
         finish: (request) => this.recoveries.finish(request),

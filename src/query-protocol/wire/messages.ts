@@ -140,7 +140,9 @@ export function encodeRequest(
 }
 
 function numberOf({ step, scope }: TransactionStep): number {
-  return 1 + steps.findIndex((one) => one.step === step && (step !== 'begin' || one.scope === scope))
+  return (
+    1 + steps.findIndex((one) => one.step === step && (step !== 'begin' || one.scope === scope))
+  )
 }
 
 export function decodeRequest(wire: Request): QueryRequest | null {
@@ -176,7 +178,9 @@ export function decodeRequest(wire: Request): QueryRequest | null {
     timeZone: wire.timeZone,
     dividesIntegers: wire.dividesIntegers,
     transaction:
-      step === undefined ? undefined : { id: Buffer.from(wire.transaction).toString('hex'), ...step },
+      step === undefined
+        ? undefined
+        : { id: Buffer.from(wire.transaction).toString('hex'), ...step },
   }
 }
 

@@ -6,9 +6,17 @@ import { MeshError } from '../../../src/base/errors.ts'
 import { Listeners } from '../../../src/base/listeners.ts'
 import { MachineTimer } from '../../../src/base/time/machine-timer.ts'
 import { GroupClient } from '../../../src/coordination/group/group-client.ts'
-import { Commit, type CommitEffect, type Decided } from '../../../src/queries/two-phase/core/commit.ts'
+import {
+  Commit,
+  type CommitEffect,
+  type Decided,
+} from '../../../src/queries/two-phase/core/commit.ts'
 import { writeName } from '../../../src/queries/two-phase/core/prepared-names.ts'
-import { type Presence, Recovery, type RecoveryEffect } from '../../../src/queries/two-phase/core/recovery.ts'
+import {
+  type Presence,
+  Recovery,
+  type RecoveryEffect,
+} from '../../../src/queries/two-phase/core/recovery.ts'
 import { RegisterPool } from '../../../src/queries/two-phase/core/register-pool.ts'
 import {
   coordinatorOf,
@@ -80,13 +88,19 @@ export class SimulatedNode {
       voters: () => [0, 1, 2].map(peerOf),
       send: (to, number, request) => {
         const from = { peerId: peerOf(this.number), number }
-        if (!this.run.isEnded) wires.send(() => group?.voters[Number(to.slice(1))]?.ask(from, request))
+        if (!this.run.isEnded)
+          wires.send(() => group?.voters[Number(to.slice(1))]?.ask(from, request))
         wires.onStep(this)
         return true
       },
     })
     const { signal } = new AbortController()
-    this.#agreed = new LogDecisions({ agreement: this.client, group: () => '', newId: () => site.newId(), signal })
+    this.#agreed = new LogDecisions({
+      agreement: this.client,
+      group: () => '',
+      newId: () => site.newId(),
+      signal,
+    })
     this.#useLog = this.#startSweep(LOG)
     this.#useVault = this.#startSweep('vault')
     if (database !== 'vault') this.#startRecovery(database)
@@ -103,7 +117,9 @@ export class SimulatedNode {
     if (register === null) return void (transfer.answer = 'abort')
     const { vault } = this.#site
     const { id, databases } = transfer
-    const participants = databases.filter((one) => one !== 'vault').map((database) => ({ database, store: database }))
+    const participants = databases
+      .filter((one) => one !== 'vault')
+      .map((database) => ({ database, store: database }))
     const marker = writeMarker({ outcome: 'commit', version: register.version, participants })
     const machine = new Commit(databases, register.decider)
     const decide = async (): Promise<Decided> =>
@@ -162,10 +178,13 @@ export class SimulatedNode {
     const store = this.#site.stores.get(database) as Store
     const machine = new Recovery(({ mesh }) => mesh === MESH)
     const ask = async (effect: RecoveryEffect): Promise<RecoveryEffect[]> => {
-      if (effect.kind === 'scan') return machine.handleScan(this.run.nowMs(), [...store.prepared.keys()])
+      if (effect.kind === 'scan')
+        return machine.handleScan(this.run.nowMs(), [...store.prepared.keys()])
       const { name } = effect
       if (effect.kind === 'finish') {
-        const done = await this.#at(database, () => store.finish(name, effect.outcome)).catch(orNull)
+        const done = await this.#at(database, () => store.finish(name, effect.outcome)).catch(
+          orNull,
+        )
         return machine.handleFinished(this.run.nowMs(), name, done !== null)
       }
       if (effect.kind === 'ask') {
@@ -185,16 +204,27 @@ export class SimulatedNode {
     const machine = new Sweep()
     const ask = async (effect: SweepEffect): Promise<SweepEffect[]> => {
       if (effect.kind === 'read') {
-        const read = decider === LOG ? await this.#agreed.read().catch(orNull) : { registers: [...vault.registers.values()] }
+        const read =
+          decider === LOG
+            ? await this.#agreed.read().catch(orNull)
+            : { registers: [...vault.registers.values()] }
         return machine.handleRead(this.#hastyMs(), read?.registers ?? null)
       }
       const { register } = effect
-      if (effect.kind === 'ask') return machine.handlePresence(register, await this.#presence(register))
+      if (effect.kind === 'ask')
+        return machine.handlePresence(register, await this.#presence(register))
       if (effect.kind === 'list') {
         const listings = effect.databases.map((database) =>
-          this.#at(database, ({ prepared }) => ({ database, store: database, names: [...prepared.keys()] })).catch(orNull),
+          this.#at(database, ({ prepared }) => ({
+            database,
+            store: database,
+            names: [...prepared.keys()],
+          })).catch(orNull),
         )
-        return machine.handleListings(register, (await Promise.all(listings)).filter((one) => one !== null))
+        return machine.handleListings(
+          register,
+          (await Promise.all(listings)).filter((one) => one !== null),
+        )
       }
       if (decider === LOG) await this.#agreed.remove(register).catch(orNull)
       else vault.remove(register)
@@ -214,7 +244,8 @@ export class SimulatedNode {
   async #presence(register: Pick<Register, 'key' | 'version'>): Promise<Presence> {
     const { nodes, wires, suspicionRatio } = this.#site
     const found = [...nodes].find(([, { number }]) => peerOf(number) === coordinatorOf(register))
-    if (found === undefined || found[1].run.isEnded || wires.world.chance(suspicionRatio)) return 'left'
+    if (found === undefined || found[1].run.isEnded || wires.world.chance(suspicionRatio))
+      return 'left'
     const holds = await this.#at(found[0], () => {
       const node = nodes.get(found[0]) as SimulatedNode
       return node.#pool.holds(node.#hastyMs(), register)
@@ -223,13 +254,20 @@ export class SimulatedNode {
   }
 
   #settle(register: Register): Promise<Ruling | null> {
-    const settling = register.decider === LOG ? this.#agreed.settle(register) : this.#at('vault', () => this.#site.vault.settle(register))
+    const settling =
+      register.decider === LOG
+        ? this.#agreed.settle(register)
+        : this.#at('vault', () => this.#site.vault.settle(register))
     return settling.catch(orNull)
   }
 
   #at<T>(database: string, work: (store: Store) => T): Promise<T> {
     const { wires, nodes, stores } = this.#site
-    return wires.call(this, () => nodes.get(database) as SimulatedNode, () => work(stores.get(database) as Store))
+    return wires.call(
+      this,
+      () => nodes.get(database) as SimulatedNode,
+      () => work(stores.get(database) as Store),
+    )
   }
 
   #hastyMs(): number {
@@ -237,12 +275,20 @@ export class SimulatedNode {
   }
 
   /** Returns the function that performs effects of the machine. */
-  #drive<Effect>(machine: Machine<Effect>, ask: (effect: Effect) => Promise<Effect[]>): (effects: readonly Effect[]) => void {
+  #drive<Effect>(
+    machine: Machine<Effect>,
+    ask: (effect: Effect) => Promise<Effect[]>,
+  ): (effects: readonly Effect[]) => void {
     const { world } = this.#site.wires
-    const timer = new MachineTimer(this.run, machine, (nowMs) => perform(machine.handleTimeout(nowMs)))
+    const timer = new MachineTimer(this.run, machine, (nowMs) =>
+      perform(machine.handleTimeout(nowMs)),
+    )
     const perform = (effects: readonly Effect[]): void => {
       for (const effect of effects)
-        if (!this.run.isEnded) ask(effect).then(perform).catch((error: unknown) => world.fail(error))
+        if (!this.run.isEnded)
+          ask(effect)
+            .then(perform)
+            .catch((error: unknown) => world.fail(error))
       timer.rearm()
     }
     return perform

@@ -23,7 +23,12 @@ const FOREIGN_NAMES = [
   'of another program',
   writeName({
     mesh: 'b'.repeat(12),
-    register: { decider: 'vault', identity: 'd'.repeat(12), key: `p9.${'0'.repeat(12)}`, version: 1 },
+    register: {
+      decider: 'vault',
+      identity: 'd'.repeat(12),
+      key: `p9.${'0'.repeat(12)}`,
+      version: 1,
+    },
     part: 0,
   }),
 ]
@@ -53,8 +58,18 @@ export async function runTwoPhase(seed: number): Promise<Figures> {
     wires.lossRatio = wires.lateRatio = site.suspicionRatio = 0
     wires.delayMsMax = 5
   })
-  if (damage !== null) world.after(world.between(4_000, FAULTS_UNTIL_MS), () => vault.damage(damage))
-  const lists = [['east', 'vault'], ['east', 'west', 'vault'], ...(hasLog ? [['east', 'west'], ['west', 'east']] : [])]
+  if (damage !== null)
+    world.after(world.between(4_000, FAULTS_UNTIL_MS), () => vault.damage(damage))
+  const lists = [
+    ['east', 'vault'],
+    ['east', 'west', 'vault'],
+    ...(hasLog
+      ? [
+          ['east', 'west'],
+          ['west', 'east'],
+        ]
+      : []),
+  ]
   const transfers: Transfer[] = []
   for (let id = 0; id < TRANSFERS; id++)
     world.after(world.between(FAULTS_FROM_MS, FAULTS_UNTIL_MS), () => {
@@ -70,7 +85,8 @@ export async function runTwoPhase(seed: number): Promise<Figures> {
   await world.runUntil(END_MS)
   for (const transfer of transfers) {
     const isKept = checkTransfer(site, transfer)
-    if (isSlow && !isKept) throw new Error(`transaction ${transfer.id} was only slow, and was aborted`)
+    if (isSlow && !isKept)
+      throw new Error(`transaction ${transfer.id} was only slow, and was aborted`)
     figures[isKept ? 'committed' : 'rolledBack']++
     if (transfer.answer === 'unknown') figures.unanswered++
   }
@@ -78,13 +94,32 @@ export async function runTwoPhase(seed: number): Promise<Figures> {
   return figures
 }
 
-function createSite(world: World, hasLog: boolean, haste: number): { site: Site; start: (database: string) => void } {
+function createSite(
+  world: World,
+  hasLog: boolean,
+  haste: number,
+): { site: Site; start: (database: string) => void } {
   const vault = new DecidingStore()
-  const stores = new Map([['east', new Store()], ['west', new Store()], ['vault', vault]])
-  const group = hasLog ? new SimulatedGroup(world, { voters: VOTERS, clients: 0, pace: DEFAULT_PACE, drift: 0.01 }) : null
+  const stores = new Map([
+    ['east', new Store()],
+    ['west', new Store()],
+    ['vault', vault],
+  ])
+  const group = hasLog
+    ? new SimulatedGroup(world, { voters: VOTERS, clients: 0, pace: DEFAULT_PACE, drift: 0.01 })
+    : null
   let ids = 0
   const newId = (): string => (++ids).toString(16).padStart(12, '0')
-  const site: Site = { wires: new Wires(world), group, nodes: new Map(), stores, vault, suspicionRatio: 0, haste, newId }
+  const site: Site = {
+    wires: new Wires(world),
+    group,
+    nodes: new Map(),
+    stores,
+    vault,
+    suspicionRatio: 0,
+    haste,
+    newId,
+  }
   for (const name of FOREIGN_NAMES) stores.get('east')?.prepared.set(name, -1)
   const start = (database: string): void => {
     const at = [...stores.keys()].indexOf(database)
@@ -92,7 +127,8 @@ function createSite(world: World, hasLog: boolean, haste: number): { site: Site;
     site.nodes.set(database, node)
     const client: Pick<SimulatedClient, 'run' | 'handleAnswer' | 'handleLeader'> = {
       run: node.run,
-      handleAnswer: (number, answer) => site.wires.send(() => node.run.arrive(() => node.client.handleAnswer(number, answer))),
+      handleAnswer: (number, answer) =>
+        site.wires.send(() => node.run.arrive(() => node.client.handleAnswer(number, answer))),
       handleLeader: (leader) => node.run.arrive(() => (node.leader = leader)),
     }
     if (group !== null) group.clients[at] = client as SimulatedClient
@@ -136,10 +172,15 @@ function startFaults(site: Site, start: (database: string) => void, figures: Fig
 /** Returns whether the transaction is committed. */
 function checkTransfer({ stores, vault }: Site, { id, databases, answer }: Transfer): boolean {
   const kept = databases.filter((database) => stores.get(database)?.committed.has(id))
-  const inDoubt = databases.filter((database) => [...(stores.get(database)?.prepared.values() ?? [])].includes(id))
-  if (inDoubt.length > 0 && !vault.isDamaged) throw new Error(`transaction ${id} stays in doubt in ${inDoubt.join()}`)
+  const inDoubt = databases.filter((database) =>
+    [...(stores.get(database)?.prepared.values() ?? [])].includes(id),
+  )
+  if (inDoubt.length > 0 && !vault.isDamaged)
+    throw new Error(`transaction ${id} stays in doubt in ${inDoubt.join()}`)
   if (kept.length > 0 && kept.length + inDoubt.length < databases.length)
-    throw new Error(`transaction ${id} in ${databases.join()} is split: only ${kept.join()} committed`)
+    throw new Error(
+      `transaction ${id} in ${databases.join()} is split: only ${kept.join()} committed`,
+    )
   if (answer === (kept.length > 0 ? 'abort' : 'commit'))
     throw new Error(`the client of transaction ${id} got the wrong answer ${answer}`)
   return kept.length > 0

@@ -219,7 +219,11 @@ class QueryRun {
           this.#sql = sql
           if (index > 0 && separator !== '') await stdout.write(separator)
           await this.#show((timeoutMs) =>
-            transaction.query(sql, { ...(databases.length > 1 && { database }), timeoutMs, signal: this.#signal }),
+            transaction.query(sql, {
+              ...(databases.length > 1 && { database }),
+              timeoutMs,
+              signal: this.#signal,
+            }),
           )
         }
         if (isArray) await stdout.write(']\n')

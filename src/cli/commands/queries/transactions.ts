@@ -48,7 +48,9 @@ export function configureResolve(command: Command, context: CliContext): void {
       await (json === true ? stderr : stdout).write(explanation + outcomesText(transaction))
       const outcome = commit === true ? 'commit' : rollback === true ? 'abort' : null
       const { finished } =
-        outcome === null ? { finished: [] } : await node.ask('transactions-resolve', { id, outcome })
+        outcome === null
+          ? { finished: [] }
+          : await node.ask('transactions-resolve', { id, outcome })
       const text =
         outcome === null
           ? 'Nothing was changed. Add --commit or --rollback to act.\n'

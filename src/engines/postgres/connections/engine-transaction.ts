@@ -13,7 +13,14 @@ import { isConnectionLost, textOf, transactionErrorOf } from '../server-error.ts
 import type { PositionReader } from '../server-positions.ts'
 import { sqlString } from '../../../sql/quoting.ts'
 import { replicated } from './replicated.ts'
-import { commitOn, commitPreparedOn, cut, GRACE_MS, type RunClient, succeedsInGrace } from './query-run.ts'
+import {
+  commitOn,
+  commitPreparedOn,
+  cut,
+  GRACE_MS,
+  type RunClient,
+  succeedsInGrace,
+} from './query-run.ts'
 import { limitOf } from '../wire/server-session.ts'
 import { clearSession } from './mesh-client.ts'
 import { Savepoints, type StatementTraits } from '../statements/statement-traits.ts'
@@ -100,7 +107,8 @@ export class PostgresTransaction implements EngineTransaction {
         : `; SET LOCAL idle_in_transaction_session_timeout = ${limitOf(SERVER_IDLE_FACTOR * idleTimeoutMs)}`
     const statement =
       timeoutMs === null ? '' : `; SET LOCAL statement_timeout = ${limitOf(timeoutMs)}`
-    const lock = lockTimeoutMs === null ? '' : `; SET LOCAL lock_timeout = ${Math.ceil(lockTimeoutMs)}`
+    const lock =
+      lockTimeoutMs === null ? '' : `; SET LOCAL lock_timeout = ${Math.ceil(lockTimeoutMs)}`
     try {
       await transaction.#within(
         deps.on.client.query(
@@ -208,18 +216,28 @@ export class PostgresTransaction implements EngineTransaction {
       PREPARE TRANSACTION ${sqlString(name)}`
     this.#isPreparing = true
     try {
-      const results = await this.#within(replicated(on.client, () => on.client.query(sql)), {
-        withinMs: COMMIT_TIMEOUT_MS,
-        stop: closing,
-        graceMs: GRACE_MS,
-        unanswered: () => new MeshError('ERR_TRANSACTION_LOST', 'the database server did not answer the prepare'),
-      })
+      const results = await this.#within(
+        replicated(on.client, () => on.client.query(sql)),
+        {
+          withinMs: COMMIT_TIMEOUT_MS,
+          stop: closing,
+          graceMs: GRACE_MS,
+          unanswered: () =>
+            new MeshError('ERR_TRANSACTION_LOST', 'the database server did not answer the prepare'),
+        },
+      )
       // The server responds with ROLLBACK to the prepare of an aborted transaction.
       if ([results].flat().at(-1)?.command !== 'PREPARE') throw abortedError()
       this.#preparedAs = name
     } catch (error) {
       this.#isBroken = true
-      throw transactionErrorOf(error, { sql: '', access, aborted: false, delivered: false, isPrimary: true })
+      throw transactionErrorOf(error, {
+        sql: '',
+        access,
+        aborted: false,
+        delivered: false,
+        isPrimary: true,
+      })
     } finally {
       this.#isPreparing = false
     }
@@ -243,7 +261,10 @@ export class PostgresTransaction implements EngineTransaction {
     signal.removeEventListener('abort', this.#onAbort)
     let command = ''
     try {
-      const committing = this.#preparedAs === null ? commitOn(on.client, access === 'write' ? positionIn : undefined) : commitPreparedOn(on.client, this.#preparedAs, positionIn)
+      const committing =
+        this.#preparedAs === null
+          ? commitOn(on.client, access === 'write' ? positionIn : undefined)
+          : commitPreparedOn(on.client, this.#preparedAs, positionIn)
       const answer = await this.#within(committing, {
         withinMs: COMMIT_TIMEOUT_MS,
         stop: closing,

@@ -269,7 +269,9 @@ export async function commitPreparedOn(
   name: string,
   positionIn: PositionReader | undefined,
 ): ReturnType<typeof commitOn> {
-  const { command } = await replicated(client, () => client.query(`COMMIT PREPARED ${sqlString(name)}`))
+  const { command } = await replicated(client, () =>
+    client.query(`COMMIT PREPARED ${sqlString(name)}`),
+  )
   if (positionIn === undefined) return { command, position: null }
   const { rows } = await client.query<Array<string | null>>(textQuery(POSITION_QUERY))
   return { command, position: positionIn(rows[0] ?? []) }

@@ -8,7 +8,10 @@ import { MeshError } from '../../../base/errors.ts'
  */
 export async function replicated<T>(client: pg.ClientBase, work: () => Promise<T>): Promise<T> {
   const warnings: string[] = []
-  const onNotice = ({ routine, message }: Pick<pg.DatabaseError, 'routine'> & { message: string | undefined }): void => {
+  const onNotice = ({
+    routine,
+    message,
+  }: Pick<pg.DatabaseError, 'routine'> & { message: string | undefined }): void => {
     if (routine === 'SyncRepWaitForLSN') warnings.push(message ?? '')
   }
   client.on('notice', onNotice)

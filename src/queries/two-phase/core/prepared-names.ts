@@ -27,5 +27,9 @@ export function writeName({ mesh, register, part }: PreparedName): string {
 export function readName(name: string): PreparedName | null {
   const [, mesh, key = '', version, identity = '', decider = '', part] = form.exec(name) ?? []
   if (mesh === undefined) return null
-  return { mesh, register: { decider, identity, key, version: Number(version) }, part: Number(part) }
+  return {
+    mesh,
+    register: { decider, identity, key, version: Number(version) },
+    part: Number(part),
+  }
 }

@@ -63,7 +63,9 @@ export class Sweep {
   handleListings(register: StoredRegister, listings: readonly Listing[]): SweepEffect[] {
     const hasPart = (name: string): boolean => readName(name)?.register.key === register.key
     const isFinished = ({ database, store }: Participant): boolean =>
-      listings.some((one) => one.database === database && one.store === store && !one.names.some(hasPart))
+      listings.some(
+        (one) => one.database === database && one.store === store && !one.names.some(hasPart),
+      )
     const participants = readMarker(register.value)?.participants ?? []
     return participants.every(isFinished) ? [{ kind: 'remove', register }] : []
   }

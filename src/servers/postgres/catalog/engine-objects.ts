@@ -71,7 +71,10 @@ export function readObjects(rows: ListedObjects): EngineObjects {
     (byList.get(list) ?? [])
       .map(([, text = '']) => JSON.parse(text) as EngineObject)
       .filter((object) => object['internal'] !== true || list === 'schemas')
-      .filter((object) => object['schema_name'] !== KEYS_SCHEMA && object['schema_name'] !== DECISIONS_SCHEMA)
+      .filter(
+        (object) =>
+          object['schema_name'] !== KEYS_SCHEMA && object['schema_name'] !== DECISIONS_SCHEMA,
+      )
   const tags = read('databases')[0]?.['tags'] as EngineObject | undefined
   return {
     schemas: read('schemas'),

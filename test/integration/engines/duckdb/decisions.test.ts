@@ -15,15 +15,28 @@ it('lets the first writer win, also after its marker is deleted', async () => {
   const path = join(folder, 'stock.duckdb')
   await prepareFile(path, ['CREATE TABLE t (n INTEGER)'])
   const limits = { threads: 1, memoryLimitBytes: 128 << 20, concurrentQueriesMax: 2 }
-  const engine: QueryEngine = await openDuckDb({ database: 'stock', path, role: 'primary', tempDir: folder, log: silentLog, ...limits })
+  const engine: QueryEngine = await openDuckDb({
+    database: 'stock',
+    path,
+    role: 'primary',
+    tempDir: folder,
+    log: silentLog,
+    ...limits,
+  })
   onTestFinished(async () => {
     await engine.close()
     await rm(folder, { recursive: true })
   })
   const { signal } = new AbortController()
   let ids = 0
-  const decisions = new DuckDbDecisions({ engine, clock: systemClock, signal, newId: () => String(++ids) })
-  const begin = async (): Promise<EngineTransaction> => (await engine.begin?.({ access: 'write', signal })) as EngineTransaction
+  const decisions = new DuckDbDecisions({
+    engine,
+    clock: systemClock,
+    signal,
+    newId: () => String(++ids),
+  })
+  const begin = async (): Promise<EngineTransaction> =>
+    (await engine.begin?.({ access: 'write', signal })) as EngineTransaction
 
   const won = await decisions.create('peer')
   const part = await begin()
@@ -38,7 +51,9 @@ it('lets the first writer win, also after its marker is deleted', async () => {
     const { version } = isSettled ? await decisions.settle(lost) : lost
     await decisions.remove({ key: lost.key, version, value: '' })
     expect(await decisions.settle(lost)).toMatchObject({ verdict: 'passed' })
-    await expect(decisions.mark(late, lost, 'commit')).rejects.toMatchObject({ code: 'ERR_TRANSACTION_CONFLICT' })
+    await expect(decisions.mark(late, lost, 'commit')).rejects.toMatchObject({
+      code: 'ERR_TRANSACTION_CONFLICT',
+    })
     await late.rollback()
   }
   expect((await decisions.read()).registers).toHaveLength(1)
