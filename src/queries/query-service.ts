@@ -130,7 +130,9 @@ export class QueryService {
     })
   }
 
-  /** Moves the queries and transactions at a failed peer on, or ends them; `only` one database's. */
+  /**
+   * Moves the queries and transactions at a failed peer on, or ends them; `only` one database's.
+   */
   handlePeerDown(peerId: string, only?: string): void {
     this.#placement.handlePeerDown(peerId, only)
     this.#transactions.handlePeerDown(peerId, only)
@@ -208,7 +210,9 @@ export class QueryService {
     )
   }
 
-  /** Handles a step of a transaction in one database. The caller has checked the client's rights. */
+  /**
+   * Handles a step of a transaction in one database. The caller has checked the client's rights.
+   */
   async handleStep(
     request: QueryRequest,
     transaction: TransactionStep,

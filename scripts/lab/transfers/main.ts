@@ -126,7 +126,9 @@ async function runClient(
   }
 }
 
-/** Returns the time from the return of the last process until recovery has ended, if it had work. */
+/**
+ * Returns the time from the return of the last process until recovery has ended, if it had work.
+ */
 async function killAndRestart(bank: Bank, random: Random): Promise<number[]> {
   const victims = shuffle(random, [...bank.nodes, ...bank.servers]).slice(0, random() < 0.7 ? 1 : 2)
   const nodes = bank.nodes.filter((node) => victims.includes(node))

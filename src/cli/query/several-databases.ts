@@ -8,7 +8,8 @@ export function isDatabaseList(text: string): boolean {
 }
 
 /**
- * Finds the database of a statement. Spaces replace its name, so that positions in errors stay true.
+ * Finds the database of a statement. Spaces replace its name, so that positions in errors stay
+ * true.
  * @throws MeshError ERR_OPTION_INVALID
  */
 export function addressed(

@@ -13,7 +13,9 @@ import type { ServerWatch } from './server-watch.ts'
 interface PreparedDeps {
   readonly database: string
   readonly watch: Pick<ServerWatch, 'query' | 'state'>
-  /** A pool of its own: the others may be full of statements that wait for a prepared one's locks. */
+  /**
+   * A pool of its own: the others may be full of statements that wait for a prepared one's locks.
+   */
   readonly pool: ClientPool
   readonly timelines: TimelineCheck
   readonly closing: AbortSignal

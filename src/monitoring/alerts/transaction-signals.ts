@@ -6,11 +6,11 @@ export function transactionSignals(
   node: string,
   { transactionsInDoubt = [] }: Pick<MonitoredStatus, 'transactionsInDoubt'>,
 ): Signal[] {
-  return transactionsInDoubt.map(({ database, ageMs, reason }) => ({
+  return transactionsInDoubt.map(({ database, reason }) => ({
     rule: 'transactionInDoubt',
     subject: database,
     node,
-    value: ageMs,
+    value: 1,
     detail: reason,
   }))
 }

@@ -1,4 +1,6 @@
-/** Runs the sweeps (core/sweep.ts) of the log, and of the DuckDB databases whose primary is here. */
+/**
+ * Runs the sweeps (core/sweep.ts) of the log, and of the DuckDB databases whose primary is here.
+ */
 import { background } from '../../base/background.ts'
 import { MachineTimer } from '../../base/time/machine-timer.ts'
 import type { Calls } from './calls.ts'

@@ -1,6 +1,7 @@
 /**
  * The name of a prepared transaction tells recovery all that it needs:
- * `reedbase:1:MESH:KEY:VERSION:IDENTITY:DECIDER:PART`. It has at most 189 of PostgreSQL's 199 bytes.
+ * `reedbase:1:MESH:KEY:VERSION:IDENTITY:DECIDER:PART`. It has at most 189 of PostgreSQL's 199
+ * bytes.
  */
 import type { Register } from './registers.ts'
 

@@ -1,4 +1,6 @@
-/** The registers of a coordinator: those of running commits, and those that are free for the next. */
+/**
+ * The registers of a coordinator: those of running commits, and those that are free for the next.
+ */
 import type { Register } from './registers.ts'
 
 /** Time after which a free register is given up, so that a sweep can delete it. */

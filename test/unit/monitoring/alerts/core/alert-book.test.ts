@@ -194,7 +194,7 @@ describe('the rules', () => {
       ['certificate', 0, 0, 'warning'],
       ['followerStuck', 0, 1, 'critical'],
       ['followerLag', 60_000, 5, 'warning'],
-      ['transactionInDoubt', 60_000, 0, 'critical'],
+      ['transactionInDoubt', 0, 1, 'critical'],
     ])
   })
 })
