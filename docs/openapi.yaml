@@ -1704,6 +1704,21 @@ components:
           type: [object, 'null']
           required: [reason, nextStep]
           properties: { reason: { type: string }, nextStep: { type: string } }
+        takeover:
+          description: Absent unless the primary has the setting failover=auto or sync=1.
+          type: object
+          required: [failover, sync, withoutFollower, synchronousFollower, refusal, obstacle]
+          properties:
+            failover: { enum: [auto, manual] }
+            sync: { enum: [0, 1] }
+            withoutFollower: { enum: [continue, block] }
+            synchronousFollower: { type: [string, 'null'] }
+            refusal: { type: [string, 'null'], description: Why the settings are not in force. }
+            obstacle: { type: [string, 'null'], description: Why nobody would take over now. }
+        unmerged:
+          description: Files with commits that a takeover has left behind. Absent without any.
+          type: array
+          items: { type: string }
     PeerLatencies:
       type: object
       required: [peers]

@@ -176,6 +176,25 @@ groups:
         for: 1m
         labels: { severity: critical, rule: transactionInDoubt }
         annotations: { summary: 'Transactions are in doubt beside {{ $labels.instance }}' }
+      - alert: ReedbaseNoSuccessor
+        expr:
+          max without (instance, failover, sync, without_follower, follower)
+          (reedbase_takeover_ready{failover="auto"}) == 0
+        for: 1m
+        labels: { severity: warning, rule: noSuccessor }
+        annotations:
+          { summary: 'Nobody would take over {{ $labels.database }}; rdb db:nodes says why' }
+      - alert: ReedbaseTakeoverRefused
+        expr: reedbase_takeover_refused == 1
+        for: 1m
+        labels: { severity: warning, rule: takeoverRefused }
+        annotations:
+          { summary: 'The settings failover and sync of {{ $labels.database }} are refused' }
+      - alert: ReedbaseUnmergedCommits
+        expr: reedbase_copy_unmerged_files > 0
+        labels: { severity: warning, rule: unmerged }
+        annotations:
+          { summary: '{{ $labels.instance }} keeps unmerged commits of {{ $labels.database }}' }
       - alert: ReedbaseSecondPrimary
         expr:
           max without (instance, severity) (reedbase_alert_active{rule="primaries", drill="false"})

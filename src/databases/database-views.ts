@@ -10,8 +10,8 @@ import type { MembershipPlane } from '../mesh/membership/open-membership.ts'
 import { differenceView } from './copies/difference-views.ts'
 import type { Database, RemoteCopy } from './database.ts'
 import type { Databases } from './databases.ts'
-import { partOf } from './replication/core/part.ts'
-import { replicationView } from './replication/watch/copy-status.ts'
+import { isWaitingPrimary, partOf } from './replication/core/part.ts'
+import type { CopyWatch } from './replication/watch/open-watch.ts'
 import { ABOUT_VOTERS, settingOf } from './replication/takeover/options.ts'
 import { replicaOf } from './replication/open-replication.ts'
 import type {
@@ -27,6 +27,7 @@ import type {
 
 export interface DatabaseViewsDeps {
   readonly databases: Databases
+  readonly copyWatch: Pick<CopyWatch, 'statusOf'>
   readonly membership: Pick<MembershipPlane, 'members' | 'nameOf'>
   readonly memberViews: Pick<MemberViews, 'self' | 'localLoad'>
   readonly load: Pick<LoadPlane, 'monitor' | 'peers'> & {
@@ -43,6 +44,10 @@ const orphaned = {
 const behind = {
   status: 'degraded',
   reason: 'its copy does not keep up with its source, so that its data may be old',
+} as const
+const waiting = {
+  status: 'degraded',
+  reason: 'its copy is the primary, and takes no writes until coordination confirms that',
 } as const
 const notReady = { status: 'unhealthy', reason: 'its copy is not ready' } as const
 
@@ -109,7 +114,7 @@ export class DatabaseViews {
       const { role, ready, engine } = local
       const isRefused = database.refusedPrimaries().some(({ peerId }) => peerId === self)
       const problem = isRefused ? null : (copyProblem(engine) ?? unarmedProblem(database))
-      const replication = replicationView(database, self)
+      const replication = this.#deps.copyWatch.statusOf(database)
       const handover = replicaOf(database)?.note ?? null
       return {
         name,
@@ -237,6 +242,7 @@ function serverProblem(
   peerId: string,
   offer: DatabaseOffer | null,
 ): Assessment | null {
+  if (offer !== null && isWaitingPrimary(peerId, offer)) return waiting
   const refused = database.refusedPrimary(peerId)
   if (refused === null)
     return offer?.server?.isOrphaned !== true ? null : partOf(offer) === 'plain' ? orphaned : behind

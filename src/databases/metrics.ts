@@ -85,6 +85,40 @@ export const databaseMetrics: Metrics<DatabasesSnapshot> = [
     ofCopies(({ sequence }) => sequence),
   ),
   gaugeBy(
+    'copy_epoch',
+    ['database'],
+    `Epoch of a source, or of the state that a follower serves. It rises when the writes move. ${DATABASE_LABEL}`,
+    ofCopies(({ epoch }) => epoch),
+  ),
+  gaugeBy(
+    'takeover_ready',
+    ['database', 'failover', 'sync', 'without_follower', 'follower'],
+    `1 if a follower would take over by itself now, as the copy on this node knows it; absent without failover=auto and sync=1. ${DATABASE_LABEL} failover: auto or manual. sync: 0 or 1. without_follower: continue or block. follower: the synchronous one, or empty.`,
+    ofCopies(
+      ({ takeover }) => (takeover === undefined ? null : Number(takeover.obstacle === null)),
+      ({ takeover }) => ({
+        failover: takeover?.failover ?? '',
+        sync: String(takeover?.sync),
+        without_follower: takeover?.withoutFollower ?? '',
+        follower: takeover?.synchronousFollower ?? '',
+      }),
+    ),
+    'state',
+  ),
+  gaugeBy(
+    'takeover_refused',
+    ['database'],
+    `1 while failover=auto or sync=1 of a primary on this node is not in force. ${DATABASE_LABEL}`,
+    ofCopies(({ takeover }) => (takeover === undefined ? null : Number(takeover.refusal !== null))),
+    'state',
+  ),
+  gaugeBy(
+    'copy_unmerged_files',
+    ['database'],
+    `Files on this node with commits that a takeover has left behind, at most 20. ${DATABASE_LABEL}`,
+    ofCopies(({ unmerged = [] }) => unmerged.length),
+  ),
+  gaugeBy(
     'copy_missing_bytes',
     ['database'],
     `Bytes that a follower lacks of the state that it is putting together. ${DATABASE_LABEL}`,

@@ -10,7 +10,7 @@ export interface CopyProblemView {
 export const COPY_ACTIVITIES = [
   /** A source that may be followed. */
   'serving',
-  /** A second source, which the mesh does not use. */
+  /** A source that the mesh does not use: a second one, or one that waits for coordination. */
   'unused',
   /** A follower that hashes its files after a start. */
   'checking',
@@ -44,6 +44,23 @@ export interface ReplicationView {
   /** Null for a source that has taken no state since its start. */
   readonly diskBytes: number | null
   readonly problem: CopyProblemView | null
+  /** Absent unless the primary has the setting `failover=auto` or `sync=1`. */
+  readonly takeover?: TakeoverView | undefined
+  /** Paths of the files with commits that a takeover has left behind; absent without any. */
+  readonly unmerged?: readonly string[] | undefined
+}
+
+/** The takeover of a database's writes, as one of its copies knows it. */
+export interface TakeoverView {
+  readonly failover: 'auto' | 'manual'
+  readonly sync: 0 | 1
+  readonly withoutFollower: 'continue' | 'block'
+  /** Name of the follower that has every acknowledged write; null without one. */
+  readonly synchronousFollower: string | null
+  /** Why the settings are not in force; null if they are. Only the primary knows it. */
+  readonly refusal: string | null
+  /** Why nobody would take over by itself if the primary died now; null if a follower would. */
+  readonly obstacle: string | null
 }
 
 /** A row of the table `copies`. */

@@ -88,9 +88,9 @@ export async function startNode(given: NodeOptions, deps: StartDeps): Promise<In
     const replication = closers.keep('replication', await openReplication({ ...mesh, databases }))
     const takeover = await openTakeover({ ...mesh, databases, coordination })
     closers.keep('takeover', takeover)
-    const copyWatch = await openCopyWatch({ ...mesh, databases, replication })
+    const copyWatch = await openCopyWatch({ ...mesh, databases, coordination, replication, takeover })
     closers.keep('watch of copies', copyWatch)
-    const databaseViews = new DatabaseViews({ ...mesh, databases })
+    const databaseViews = new DatabaseViews({ ...mesh, databases, copyWatch })
     const routing = closers.keep('routing', await openRouting({ ...mesh, databases }))
     const routed = { ...mesh, engines, databases, databaseViews, copyWatch, routing }
     const queries = closers.keep('queries', await openQueries({ ...routed, ...measurements }))

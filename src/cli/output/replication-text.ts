@@ -1,4 +1,5 @@
 /** Sources and followers, as `rdb db:nodes` and `rdb status` show them. */
+import { takeoverSentences } from '../../databases/replication/takeover-text.ts'
 import type { NodeView, ReplicationView } from '../../databases/views.ts'
 import type { TextOutput } from '../context.ts'
 import { formatBytes } from './format.ts'
@@ -51,5 +52,5 @@ export function replicationTable(nodes: readonly NodeView[], output: TextOutput)
   const problems = copies.flatMap(({ name, problem }) =>
     problem === null ? [] : `${name}: ${problem.reason}. ${problem.nextStep}\n`,
   )
-  return table + problems.join('')
+  return [table, ...problems, ...takeoverSentences(nodes).map((line) => `${line}\n`)].join('')
 }

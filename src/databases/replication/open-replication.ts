@@ -12,6 +12,7 @@ import type { MembershipPlane } from '../../mesh/membership/open-membership.ts'
 import type { Database, RemoteCopy } from '../database.ts'
 import type { Databases } from '../databases.ts'
 import type { PeerCopy } from './core/choose-peers.ts'
+import { isWaitingPrimary } from './core/part.ts'
 import { followError, unfitError } from './follow-error.ts'
 import type { Handovers } from './handover/handovers.ts'
 import type { NamedPeer } from './handover/side.ts'
@@ -188,6 +189,12 @@ export function peersOf(name: string, { membership, latency, databases }: Replic
       const own = allowed().filter((copy) => copyOf(copy).part !== 'follower' || !isDuckDb(copy))
       if (own[0] !== undefined)
         return own.some(isDuckDb) ? null : unfitError(name, own[0].offer.engine)
+      const waiting = allowed().find(({ peerId, offer }) => isWaitingPrimary(peerId, offer))
+      if (waiting !== undefined)
+        return followError(
+          `${membership.nameOf(waiting.peerId)}, the primary of ${name}, waits for coordination to confirm its writes`,
+          'Start that node, and the voters that rdb coordination:status shows as down. The copy goes on by itself.',
+        )
       const others = databases.names().filter((other) => other !== name)
       return followError(
         `no member serves ${name} from files of its own${didYouMean(name, others)}`,

@@ -155,6 +155,11 @@ export class Replica implements Publisher {
       : null
   }
 
+  /** The path of the copy's own files, or the folder of its fetched ones. */
+  get path(): string {
+    return this.#own?.path ?? this.folder
+  }
+
   /** Says how a handover has made the copy differ from its settings; null if it does not. */
   get note(): string | null {
     const standing = this.#standing

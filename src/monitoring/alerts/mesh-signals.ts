@@ -7,7 +7,7 @@ import type { Signal } from './core/alert-book.ts'
 import type { PartitionStatusView } from '../../mesh/membership/partitions/views.ts'
 import type { MemberView } from '../../mesh/membership/views.ts'
 import type { EventView } from '../events/views.ts'
-import { partOf } from '../../databases/replication/core/part.ts'
+import { isWaitingPrimary, partOf } from '../../databases/replication/core/part.ts'
 import type { DatabaseView } from '../../databases/views.ts'
 
 export interface MeshFacts {
@@ -183,7 +183,10 @@ function lostPrimary(
   if (had?.state === 'left' && had.removedBy === null) return null
   // Data files and read-only DuckDB files have a source, which never took writes.
   const isFiles = offers.every(({ offer }) => offer.engine === 'duckdb')
-  if (isFiles && offers.find(({ member }) => member === had)?.offer.role !== 'primary') return null
+  const last = offers.find(({ member }) => member === had)
+  if (last?.member.state === 'alive' && isWaitingPrimary(last.member.record.peerId, last.offer))
+    return { node: last.member.name, reason: `${last.member.name} waits for coordination` }
+  if (isFiles && last?.offer.role !== 'primary') return null
   const node = had?.name ?? inUse?.name
   if (node === undefined) return null
   const reason =

@@ -15,6 +15,7 @@ import { followerSignals } from './follower-signals.ts'
 import { listOfNames, membersAway, meshSignals } from './mesh-signals.ts'
 import { primarySignals } from './primary-signals.ts'
 import { transactionSignals } from './transaction-signals.ts'
+import { takeoverSignals } from './takeover-signals.ts'
 
 /** Window for readings of CPU and memory. */
 const readingsWindowMs = 10_000
@@ -110,6 +111,7 @@ export class AlertSignals implements NodeListener {
       ...this.#copySignals(),
       ...followerSignals(this.#inspection.name, status),
       ...transactionSignals(this.#inspection.name, status),
+      ...takeoverSignals(this.#inspection.name, status),
       ...peerSignals(members),
       ...this.#meshSignals(status, members),
     ]

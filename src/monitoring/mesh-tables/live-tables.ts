@@ -272,6 +272,13 @@ export const LIVE_TABLES: readonly LiveTable[] = [
     ['disk_bytes', 'BIGINT', ({ diskBytes }) => diskBytes],
     ['problem', 'VARCHAR', ({ problem }) => problem?.reason ?? null],
     ['next_step', 'VARCHAR', ({ problem }) => problem?.nextStep ?? null],
+    ['failover', 'VARCHAR', ({ takeover }) => takeover?.failover ?? null],
+    ['sync', 'BIGINT', ({ takeover }) => takeover?.sync ?? null],
+    ['without_follower', 'VARCHAR', ({ takeover }) => takeover?.withoutFollower ?? null],
+    ['synchronous_follower', 'VARCHAR', ({ takeover }) => takeover?.synchronousFollower ?? null],
+    ['takeover_refusal', 'VARCHAR', ({ takeover }) => takeover?.refusal ?? null],
+    ['takeover_obstacle', 'VARCHAR', ({ takeover }) => takeover?.obstacle ?? null],
+    ['unmerged_files', 'VARCHAR[]', ({ unmerged = [] }) => unmerged],
   ]),
   liveTable('alerts', ({ alerts }) => alerts?.list() ?? [], [
     ['rule', 'VARCHAR', ({ rule }) => rule],

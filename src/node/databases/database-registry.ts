@@ -16,6 +16,7 @@ import type { SlowQueries } from '../../queries/log/slow-queries.ts'
 import type { EngineUses } from '../../databases/local/uses.ts'
 import type { DatabaseOptions } from '../../databases/options.ts'
 import { copyFolderOf } from '../../databases/replication/paths.ts'
+import { ReplicatedEngine } from '../../databases/replication/replicated-engine.ts'
 import type { Takeover } from '../../databases/replication/takeover/open-takeover.ts'
 import { type NodeOptions, parseNodeOptions } from '../config/options.ts'
 import { didYouMean } from '../../base/options/suggestion.ts'
@@ -263,6 +264,9 @@ export class DatabaseRegistry {
 
   /** The path of a database's own files, or the folder of its fetched ones. */
   #pathOf(name: string): string {
+    const engine = this.#deps.engines.get(name)
+    // A handover or takeover overrides the settings.
+    if (engine instanceof ReplicatedEngine) return engine.replica.path
     const { path = '', follow } = this.#databases.get(name) ?? {}
     return follow === undefined ? path : copyFolderOf(this.#deps.options.dataDir, name)
   }

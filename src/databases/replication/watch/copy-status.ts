@@ -1,15 +1,24 @@
 /** The status of a source or a follower, for operators. */
+import { existsSync, globSync } from 'node:fs'
+import { join } from 'node:path'
 import type { Database } from '../../database.ts'
-import type { ReplicationView } from '../../views.ts'
+import type { ReplicationView, TakeoverView } from '../../views.ts'
 import { bytesOf } from '../core/state.ts'
 import { replicaOf } from '../open-replication.ts'
+import { unmergedFolderOf } from '../paths.ts'
+
+const UNMERGED_SHOWN_MAX = 20
+const ABOUT_HOLD =
+  'It takes no writes meanwhile. If this lasts, start the voters that rdb coordination:status shows as down.'
 
 /** Returns null unless the local copy is a source or a follower. */
-export function replicationView(database: Database, self: string): ReplicationView | null {
+export function replicationView(database: Database, self: string, takeover: TakeoverView | null): ReplicationView | null {
   const replica = replicaOf(database)
   const part = replica?.part ?? null
   if (replica === null || part === null) return null
-  const { source, follower } = part
+  const { source, tenure, follower } = part
+  const unmerged = unmergedIn(unmergedFolderOf(replica.folder))
+  const extras = { ...(takeover && { takeover }), ...(unmerged.length > 0 && { unmerged }) }
   if (source === undefined) {
     const { served, activity, lagMs, progress, diskBytes, problem } = follower
     return {
@@ -23,10 +32,13 @@ export function replicationView(database: Database, self: string): ReplicationVi
       ...replica.traffic,
       diskBytes,
       problem: problem && { reason: problem.message, nextStep: problem.nextStep },
+      ...extras,
     }
   }
   const { history, state } = source
-  const refused = database.refusedPrimary(self)
+  const hold = tenure?.hold ?? null
+  const refused =
+    hold === null ? database.refusedPrimary(self) : { reason: hold, nextStep: ABOUT_HOLD }
   return {
     part: 'source',
     activity: refused === null ? 'serving' : 'unused',
@@ -38,5 +50,12 @@ export function replicationView(database: Database, self: string): ReplicationVi
     ...replica.traffic,
     diskBytes: state && bytesOf(state.files),
     problem: refused && { reason: refused.reason, nextStep: refused.nextStep },
+    ...extras,
   }
+}
+
+/** Operators delete these files by hand, so only the folder knows them. */
+function unmergedIn(folder: string): string[] {
+  const names = existsSync(folder) ? globSync('*.duckdb', { cwd: folder }) : []
+  return names.sort().slice(0, UNMERGED_SHOWN_MAX).map((name) => join(folder, name))
 }

@@ -12,12 +12,15 @@ import type {
 } from '../../views.ts'
 import { partOf } from '../core/part.ts'
 import { followError } from '../follow-error.ts'
-import type { Replication, ReplicationDeps } from '../open-replication.ts'
+import type { Replication } from '../open-replication.ts'
+import type { Takeover, TakeoverDeps } from '../takeover/open-takeover.ts'
 import { replicationView } from './copy-status.ts'
 import type { LocalChecks } from './local-checks.ts'
+import { takeoverView } from './takeover-status.ts'
 import type { Answers, Ask, Question } from './wire.ts'
 
-export interface CopyWatchDeps extends ReplicationDeps {
+export interface CopyWatchDeps extends TakeoverDeps {
+  readonly takeover: Pick<Takeover, 'counters' | 'recordOf'>
   readonly replication: Pick<Replication, 'counters'>
 }
 
@@ -59,7 +62,14 @@ export class CopyWatch implements Stoppable {
   }
 
   counters(): { readonly dropped: number } {
-    return { dropped: this.#dropped + this.#deps.replication.counters.dropped }
+    const { replication, takeover } = this.#deps
+    return { dropped: this.#dropped + replication.counters.dropped + takeover.counters.dropped }
+  }
+
+  /** Returns null unless the local copy is a source or a follower. */
+  statusOf(database: Database): ReplicationView | null {
+    const deps = this.#deps
+    return replicationView(database, deps.membership.self.peerId, takeoverView(database, deps))
   }
 
   /** Lists the sources and followers, except those whose node does not answer. Never rejects. */
@@ -130,7 +140,7 @@ export class CopyWatch implements Stoppable {
 
   #statuses(databases: readonly Database[]): Answers['status']['copies'] {
     return databases.flatMap((database) => {
-      const view = replicationView(database, this.#deps.membership.self.peerId)
+      const view = this.statusOf(database)
       return view === null ? [] : { database: database.name, ...view }
     })
   }

@@ -31,6 +31,17 @@ const statusSchema = z.object({
   receivedBytes: count,
   diskBytes: count.nullable(),
   problem: z.object({ reason: text, nextStep: text }).nullable(),
+  takeover: z
+    .object({
+      failover: z.enum(['auto', 'manual']),
+      sync: z.literal([0, 1]),
+      withoutFollower: z.enum(['continue', 'block']),
+      synchronousFollower: text.nullable(),
+      refusal: text.nullable(),
+      obstacle: text.nullable(),
+    })
+    .optional(),
+  unmerged: z.array(text).readonly().optional(),
 })
 
 const findingsSchema = z.object({

@@ -40,6 +40,9 @@ const OUTAGE = {
   forMs: 10_000,
 } as const
 
+/** Defaults for conditions of one node that put a database at risk, but stop no query. */
+const RISK = { ...OUTAGE, scope: 'node', severity: 'warning', forMs: minuteMs } as const
+
 const SPECS = {
   cpu: {
     scope: 'node',
@@ -258,6 +261,28 @@ const SPECS = {
     fired: (database) => `${database} holds a transaction in doubt`,
     resolved: (database) => `${database} no longer holds a transaction in doubt`,
     remedy: 'It keeps its locks. rdb transactions shows them, and what it waits for.',
+  },
+  noSuccessor: {
+    ...RISK,
+    title: 'No successor',
+    fired: (database) => `Nobody would take over the writes of ${database} now`,
+    resolved: (database) => `The writes of ${database} no longer lack a successor`,
+    remedy: 'Start the followers and voters that rdb db:nodes and coordination:status show as down.',
+  },
+  takeoverRefused: {
+    ...RISK,
+    title: 'Refused takeover',
+    fired: (database) => `The settings failover and sync of ${database} are refused`,
+    resolved: (database) => `The settings failover and sync of ${database} are no longer refused`,
+    remedy: 'rdb coordination:status shows the voters, and rdb coordination:init founds a group.',
+  },
+  unmerged: {
+    ...RISK,
+    forMs: 0,
+    title: 'Unmerged commits',
+    fired: (database) => `A takeover of ${database} has left commits behind`,
+    resolved: (database) => `The unmerged files of ${database} are gone`,
+    remedy: 'Compare each file with the database, and delete it when you are done.',
   },
 } as const satisfies Readonly<Record<string, RuleSpec>>
 

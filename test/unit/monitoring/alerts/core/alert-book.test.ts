@@ -195,6 +195,9 @@ describe('the rules', () => {
       ['followerStuck', 0, 1, 'critical'],
       ['followerLag', 60_000, 5, 'warning'],
       ['transactionInDoubt', 0, 1, 'critical'],
+      ['noSuccessor', 0, 1, 'warning'],
+      ['takeoverRefused', 0, 1, 'warning'],
+      ['unmerged', 0, 0, 'warning'],
     ])
   })
 })

@@ -1,6 +1,7 @@
 /** The top of the page of a database: its copies, and how far they are behind. */
 import type { LiveMemberView } from '../../../../live-views.ts'
 import type { DatabaseCopyView, NodeView } from '../../../../../databases/views.ts'
+import { takeoverSentences } from '../../../../../databases/replication/takeover-text.ts'
 import { conditionOf, conditionWord } from '../../state/condition.ts'
 import type { DashboardState } from '../../state/dashboard-state.ts'
 import { type DatabaseSummary, summaryOf } from '../../state/database-summary.ts'
@@ -36,6 +37,7 @@ export class DatabasePage {
     ['Problem', 'why'],
   ])
   readonly #replicationHead = element('h3')
+  readonly #takeover = element('p', { class: 'details-why lines' })
   readonly element = element(
     'div',
     { class: 'details' },
@@ -44,6 +46,7 @@ export class DatabasePage {
     element('h3', {}, 'Copies'),
     this.#copies.element,
     this.#replicationHead,
+    this.#takeover,
     this.#replication.element,
   )
   readonly unknown = emptyNote(
@@ -87,6 +90,9 @@ export class DatabasePage {
     setText(this.#replicationHead, `Source and followers${stamp}`)
     this.#replicationHead.hidden = this.#replication.element.hidden = rows.length === 0
     this.#replication.draw(rows)
+    const sentences = takeoverSentences(nodes)
+    setText(this.#takeover, sentences.join('\n'))
+    this.#takeover.hidden = sentences.length === 0
   }
 }
 
