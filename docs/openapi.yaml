@@ -1667,6 +1667,10 @@ components:
               lastCheckWallMs: { type: [number, 'null'] }
               timedOut: { type: boolean, description: The last check got no answer. }
               replication: { $ref: '#/components/schemas/Replication' }
+              notes:
+                description: Sentences about takeover and unmerged files. Absent without any.
+                type: array
+                items: { type: string }
     Replication:
       description: A source or a follower. Absent for other copies, and if its node does not answer.
       type: object

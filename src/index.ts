@@ -91,6 +91,8 @@ export type {
 export type { FailedAttempt, QueryTrailer, RouteReport } from './query-protocol/wire/types.ts'
 export type { NodeStatusView } from './node/status-view.ts'
 export type { EventView, MeshEventView } from './monitoring/events/views.ts'
+export type { FailoverEventView } from './monitoring/failovers/views.ts'
+export type { FailoverPart } from './monitoring/failovers/core/types.ts'
 export type { MemberEventView, MemberView } from './mesh/membership/views.ts'
 export type { ExplainCandidateView, ExplainView } from './queries/routing/views.ts'
 export type { InvitationView, JoinView } from './mesh/membership/joining/views.ts'

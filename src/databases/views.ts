@@ -204,4 +204,6 @@ export interface NodeView {
   readonly timedOut?: boolean
   /** Absent unless the copy is a source or a follower, and its node has answered lately. */
   readonly replication?: ReplicationView
+  /** Sentences about takeover and unmerged files; absent without any. */
+  readonly notes?: readonly string[]
 }

@@ -16,6 +16,7 @@ import { openMessages } from '../mesh/messages/open-messages.ts'
 import { fixedOptions, optionsAtStart } from './mesh-settings/at-start.ts'
 import { createMeshNode, type InspectedNode } from './mesh-node.ts'
 import { receiverMark } from '../monitoring/alerts/receiver-option.ts'
+import { openFailovers } from '../monitoring/failovers/open-failovers.ts'
 import { openObservation } from '../monitoring/open-observation.ts'
 import { createLoadMonitor, openLoad } from '../mesh/load/open-load.ts'
 import { openLatency } from '../mesh/latency/open-latency.ts'
@@ -88,8 +89,15 @@ export async function startNode(given: NodeOptions, deps: StartDeps): Promise<In
     const replication = closers.keep('replication', await openReplication({ ...mesh, databases }))
     const takeover = await openTakeover({ ...mesh, databases, coordination })
     closers.keep('takeover', takeover)
-    const copyWatch = await openCopyWatch({ ...mesh, databases, coordination, replication, takeover })
+    const copyWatch = await openCopyWatch({
+      ...mesh,
+      databases,
+      coordination,
+      replication,
+      takeover,
+    })
     closers.keep('watch of copies', copyWatch)
+    closers.keep('failovers', openFailovers({ ...mesh, databases, coordination }))
     const databaseViews = new DatabaseViews({ ...mesh, databases, copyWatch })
     const routing = closers.keep('routing', await openRouting({ ...mesh, databases }))
     const routed = { ...mesh, engines, databases, databaseViews, copyWatch, routing }

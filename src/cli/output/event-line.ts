@@ -26,6 +26,8 @@ const eventStyles: Readonly<Record<EventView['type'], Style>> = {
   'hotspot-detected': 'yellow',
   'hotspot-ended': 'green',
   'session-moved': 'yellow',
+  'session-lost': 'yellow',
+  failover: 'yellow',
   'leader-elected': 'green',
   'leader-lost': 'red',
   'group-founded': 'green',

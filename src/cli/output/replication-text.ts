@@ -1,5 +1,4 @@
 /** Sources and followers, as `rdb db:nodes` and `rdb status` show them. */
-import { takeoverSentences } from '../../databases/replication/takeover-text.ts'
 import type { NodeView, ReplicationView } from '../../databases/views.ts'
 import type { TextOutput } from '../context.ts'
 import { formatBytes } from './format.ts'
@@ -52,5 +51,6 @@ export function replicationTable(nodes: readonly NodeView[], output: TextOutput)
   const problems = copies.flatMap(({ name, problem }) =>
     problem === null ? [] : `${name}: ${problem.reason}. ${problem.nextStep}\n`,
   )
-  return [table, ...problems, ...takeoverSentences(nodes).map((line) => `${line}\n`)].join('')
+  const sentences = nodes.flatMap(({ notes = [] }) => notes.map((note) => `${note}\n`))
+  return [table, ...problems, ...sentences].join('')
 }

@@ -15,6 +15,7 @@ const warnings: ReadonlySet<EventView['type']> = new Set([
   'leader-lost',
   'group-recovered',
   'lease-lost',
+  'failover',
 ] as const)
 
 /** Events of a network partition are logged as details: the partition itself is the warning. */

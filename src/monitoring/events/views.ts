@@ -3,6 +3,7 @@ import type { NameConflictEventView, MemberEventView } from '../../mesh/membersh
 import type { PartitionEventView, QuorumEventView } from '../../mesh/membership/partitions/views.ts'
 import type { RoutingEventView } from '../../queries/routing/views.ts'
 import type { CoordinationEventView } from '../../coordination/views.ts'
+import type { FailoverEventView } from '../failovers/views.ts'
 
 export type EventView = MemberEventView | MeshEventView
 /** Events that do not concern a single member. */
@@ -13,6 +14,7 @@ export type MeshEventView =
   | NameConflictEventView
   | RoutingEventView
   | CoordinationEventView
+  | FailoverEventView
 
 export function isMemberEvent(event: EventView): event is MemberEventView {
   return 'record' in event

@@ -181,7 +181,11 @@ export const LIVE_TABLES: readonly LiveTable[] = [
   liveTable('events', ({ inspection }) => inspection.recentEvents(), [
     ['occurred_at', 'TIMESTAMPTZ', ({ atWallMs }) => atWallMs],
     ['type', 'VARCHAR', ({ type }) => type],
-    ['node', 'VARCHAR', (event) => (isMemberEvent(event) ? event.name : null)],
+    [
+      'node',
+      'VARCHAR',
+      (event) => (isMemberEvent(event) ? event.name : 'node' in event ? event.node : null),
+    ],
     [
       'peer_id',
       'VARCHAR',

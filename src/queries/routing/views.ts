@@ -92,10 +92,14 @@ export interface RoutingEventView {
     | 'hotspot-ended'
     /** The server behind a PostgreSQL client's session has ended, and another one serves it. */
     | 'session-moved'
+    /** Such a session has ended with its server, because its state could not move. */
+    | 'session-lost'
   readonly atWallMs: number
   readonly reason: string
-  /** The ejected or returned peer; null for a hotspot. */
+  /** The ejected or returned peer, or the node that a session has lost; null for a hotspot. */
   readonly peerId: string | null
+  /** PeerId of the node at which a moved session continues. */
+  readonly movedTo?: string
   /** The hot database, and `table` if one table is hot; null for an ejection and for a hot node. */
   readonly database: string | null
   readonly table: string | null

@@ -12,9 +12,9 @@ export class StoredRecord {
   /** Why the last request has failed; null if it has not. */
   failure: MeshError | null = null
   readonly #key: string
-  readonly #mesh: TakeoverMesh
+  readonly #mesh: Pick<TakeoverMesh, 'agreement' | 'clock'>
 
-  constructor(database: string, identity: string, mesh: TakeoverMesh) {
+  constructor(database: string, identity: string, mesh: Pick<TakeoverMesh, 'agreement' | 'clock'>) {
     this.#key = `writers/${database}/${identity}`
     this.#mesh = mesh
   }

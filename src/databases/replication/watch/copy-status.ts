@@ -12,7 +12,11 @@ const ABOUT_HOLD =
   'It takes no writes meanwhile. If this lasts, start the voters that rdb coordination:status shows as down.'
 
 /** Returns null unless the local copy is a source or a follower. */
-export function replicationView(database: Database, self: string, takeover: TakeoverView | null): ReplicationView | null {
+export function replicationView(
+  database: Database,
+  self: string,
+  takeover: TakeoverView | null,
+): ReplicationView | null {
   const replica = replicaOf(database)
   const part = replica?.part ?? null
   if (replica === null || part === null) return null
@@ -57,5 +61,8 @@ export function replicationView(database: Database, self: string, takeover: Take
 /** Operators delete these files by hand, so only the folder knows them. */
 function unmergedIn(folder: string): string[] {
   const names = existsSync(folder) ? globSync('*.duckdb', { cwd: folder }) : []
-  return names.sort().slice(0, UNMERGED_SHOWN_MAX).map((name) => join(folder, name))
+  return names
+    .sort()
+    .slice(0, UNMERGED_SHOWN_MAX)
+    .map((name) => join(folder, name))
 }

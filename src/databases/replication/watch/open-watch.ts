@@ -16,6 +16,7 @@ import type { Replication } from '../open-replication.ts'
 import type { Takeover, TakeoverDeps } from '../takeover/open-takeover.ts'
 import { replicationView } from './copy-status.ts'
 import type { LocalChecks } from './local-checks.ts'
+import { withTakeoverNotes } from './takeover-notes.ts'
 import { takeoverView } from './takeover-status.ts'
 import type { Answers, Ask, Question } from './wire.ts'
 
@@ -107,7 +108,7 @@ export class CopyWatch implements Stoppable {
       // Load reports are some seconds old.
       return replication === undefined ? node : { ...node, lagMs: replication.lagMs, replication }
     })
-    return { ...view, nodes }
+    return { ...view, nodes: withTakeoverNotes(nodes) }
   }
 
   async *verify(name: string, signal: AbortSignal): AsyncGenerator<VerificationProgress> {

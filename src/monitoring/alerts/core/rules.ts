@@ -267,7 +267,8 @@ const SPECS = {
     title: 'No successor',
     fired: (database) => `Nobody would take over the writes of ${database} now`,
     resolved: (database) => `The writes of ${database} no longer lack a successor`,
-    remedy: 'Start the followers and voters that rdb db:nodes and coordination:status show as down.',
+    remedy:
+      'Start the followers and voters that rdb db:nodes and coordination:status show as down.',
   },
   takeoverRefused: {
     ...RISK,

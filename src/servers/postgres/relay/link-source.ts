@@ -26,6 +26,8 @@ export interface LinkSource {
   refusalOf?(access: Access): MeshError | null
   /** @throws MeshError */
   take(request: LinkRequest): Promise<ServerLink>
+  /** PeerId of the node beside the server of the last connection. Absent: the local node. */
+  readonly servedBy?: string | undefined
   /** Checks that the server of the last connection has what a read must see. Absent: it has. */
   readonly consistency?: {
     /** As `confirm`, if that is known without waiting; otherwise false. */

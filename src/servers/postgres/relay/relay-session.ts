@@ -578,7 +578,7 @@ export class RelaySession implements ClientSession, LinkReceiver {
       isReadOnly: this.#link.isOnReplica || this.#deps.rights?.writes === false,
     }
     const batches = this.#detach()
-    this.#link.handleFailed()
+    this.#link.handleFailed(isWithinMessage || end !== null)
     this.#losses++
     // No error can follow a part of a message.
     if (isWithinMessage) this.#end(null)

@@ -42,8 +42,8 @@ export class SessionLink {
   /** Ends the session's waits. An idle session has none. */
   #waits: AbortController | null = null
   #isClosed = false
-  /** When the server of the session failed; null once it has another. */
-  #failedAtMs: number | null = null
+  /** When and at which node the server of the session failed; null once it has another. */
+  #failure: { readonly atMs: number; readonly peerId: string } | null = null
 
   constructor(deps: SessionLinkDeps) {
     this.#deps = deps
@@ -85,7 +85,7 @@ export class SessionLink {
         link = await this.#borrow(need, signal)
       } catch (error) {
         if (signal.aborted) throw cancelledError()
-        if (inspection.clock.nowMs() - (this.#failedAtMs ?? -Infinity) > RECOVERY_MS) throw error
+        if (inspection.clock.nowMs() - (this.#failure?.atMs ?? -Infinity) > RECOVERY_MS) throw error
         // The next `take` reports an abort.
         await sleep(RETRY_MS, undefined, { signal }).catch(() => undefined)
       }
@@ -98,8 +98,8 @@ export class SessionLink {
     this.isOnReplica = need !== 'write' && link.state.reported.get(IN_HOT_STANDBY) === 'on'
     const first = machine.attach(link.state)
     if (first !== null) link.write(first)
-    if (this.#failedAtMs !== null) this.#reportMove()
-    this.#failedAtMs = null
+    if (this.#failure !== null) this.#report('session-moved', this.#failure.peerId)
+    this.#failure = null
   }
 
   /** With `pool=session`, a session keeps one connection to the primary. @throws MeshError */
@@ -116,13 +116,22 @@ export class SessionLink {
     return await this.#borrow('write', signal)
   }
 
-  #reportMove(): void {
+  get #servedBy(): string {
+    return this.#deps.source.servedBy ?? this.#deps.inspection.peerId
+  }
+
+  #report(type: 'session-moved' | 'session-lost', peerId: string): void {
     const { inspection, login } = this.#deps
+    const hasMoved = type === 'session-moved'
+    const what = hasMoved
+      ? 'continues on another server connection, because the earlier one ended'
+      : 'has ended with its server connection'
     inspection.publish({
-      type: 'session-moved',
+      type,
       atWallMs: inspection.clock.wallMs(),
-      reason: `A PostgreSQL client's session on ${login.database} continues on another server connection, because the earlier one ended.`,
-      peerId: null,
+      reason: `A PostgreSQL client's session on ${login.database} ${what}.`,
+      peerId,
+      ...(hasMoved && { movedTo: this.#servedBy }),
       database: login.database,
       table: null,
     })
@@ -200,8 +209,9 @@ export class SessionLink {
     this.isWanted = false
   }
 
-  /** The server has failed, so `take` waits for another. */
-  handleFailed(): void {
-    this.#failedAtMs ??= this.#deps.inspection.clock.nowMs()
+  /** The server has failed, so `take` waits for another, unless the session ends with it. */
+  handleFailed(endsSession: boolean): void {
+    this.#failure ??= { atMs: this.#deps.inspection.clock.nowMs(), peerId: this.#servedBy }
+    if (endsSession) this.#report('session-lost', this.#servedBy)
   }
 }

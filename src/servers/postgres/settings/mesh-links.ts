@@ -37,6 +37,7 @@ const DETOUR_MS = 1_000
 const statementsElsewhere = new WeakMap<PostgresInspection, Map<string, StatementAccess>>()
 
 export class MeshLinks implements LinkSource {
+  servedBy: string | undefined
   readonly #deps: MeshLinksDeps
   readonly statements: StatementAccess
   readonly consistency: SessionConsistency
@@ -115,6 +116,7 @@ export class MeshLinks implements LinkSource {
       ? this.#takeGreeted(request)
       : this.#servers.take(request))
     handleRoute(route)
+    this.servedBy = route.executedBy.peerId
     const isLocal = route.decision !== 'forward' && access === 'write'
     this.#localRoute = isLocal && !this.isSplit() ? route : null
     consistency.handleTaken(

@@ -94,6 +94,10 @@ describe('a primary with failover=auto and sync=1', () => {
         expect(await vi.waitFor(() => ask(counting), PATIENT)).toBe(`${written}`)
         if (taken.status === 'fulfilled') await start(primary)
       }
+      await vi.waitFor(async () => {
+        const log = await nodes['witness']?.logOfThisLife()
+        expect(log).toMatch(/as seen by witness\. Moved: the writes of sales to [ab]/)
+      }, PATIENT)
     },
   )
 })

@@ -136,7 +136,12 @@ function setUp({
     clock,
   }
   const memberViews = new MemberViews({ ...shared, startedWallMs: 0 })
-  const views = new DatabaseViews({ ...shared, memberViews, databases: owners, copyWatch: { statusOf: () => null } })
+  const views = new DatabaseViews({
+    ...shared,
+    memberViews,
+    databases: owners,
+    copyWatch: { statusOf: () => null },
+  })
   const kindsOf = (name: string): string[] => [...owners.get(name).remoteEngineKinds()]
   return { directory, views, memberViews, kindsOf }
 }

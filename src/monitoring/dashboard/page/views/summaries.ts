@@ -79,6 +79,8 @@ const events: Readonly<Record<EventView['type'], readonly [words: string, weight
   'hotspot-detected': ['Hotspot', 'warning'],
   'hotspot-ended': ['Hotspot ended', 'good'],
   'session-moved': ['Session moved to another server', 'warning'],
+  'session-lost': ['Session ended with its server', 'warning'],
+  failover: ['Failover', 'warning'],
   'leader-elected': ['Leader elected', 'good'],
   'leader-lost': ['No leader', 'bad'],
   'group-founded': ['Coordination group founded', 'good'],
@@ -102,6 +104,7 @@ export function describeEvent(event: EventView): {
 } {
   const [words, weight] = (events as Partial<typeof events>)[event.type] ?? [event.type, 'plain']
   if ('record' in event) return { title: `${event.name} ${words}`, weight }
+  if (event.type === 'failover') return { title: `${words} of ${event.node}`, weight }
   const subject =
     'database' in event && event.database !== null
       ? (event.table ?? event.database)

@@ -26,6 +26,7 @@ export class SessionCopy {
       atWallMs: this.#inspection.clock.wallMs(),
       reason: `A PostgreSQL client's session on ${this.#database} continues on ${executedBy.name}, because ${last.name} failed.`,
       peerId: last.peerId,
+      movedTo: executedBy.peerId,
       database: this.#database,
       table: null,
     })

@@ -1,7 +1,6 @@
 /** The top of the page of a database: its copies, and how far they are behind. */
 import type { LiveMemberView } from '../../../../live-views.ts'
 import type { DatabaseCopyView, NodeView } from '../../../../../databases/views.ts'
-import { takeoverSentences } from '../../../../../databases/replication/takeover-text.ts'
 import { conditionOf, conditionWord } from '../../state/condition.ts'
 import type { DashboardState } from '../../state/dashboard-state.ts'
 import { type DatabaseSummary, summaryOf } from '../../state/database-summary.ts'
@@ -90,7 +89,7 @@ export class DatabasePage {
     setText(this.#replicationHead, `Source and followers${stamp}`)
     this.#replicationHead.hidden = this.#replication.element.hidden = rows.length === 0
     this.#replication.draw(rows)
-    const sentences = takeoverSentences(nodes)
+    const sentences = nodes.flatMap(({ notes = [] }) => notes)
     setText(this.#takeover, sentences.join('\n'))
     this.#takeover.hidden = sentences.length === 0
   }

@@ -82,8 +82,10 @@ export class NodePage {
     const member = live?.members.find(({ peerId }) => peerId === selected)
     if (live === null || member === undefined) return false
     const known = details?.members.find(({ record }) => record.peerId === selected) ?? null
-    const own = events.filter(
-      ({ event }) => 'record' in event && event.record.peerId === member.peerId,
+    const own = events.filter(({ event }) =>
+      'record' in event
+        ? event.record.peerId === member.peerId
+        : event.type === 'failover' && event.peerId === member.peerId,
     )
     this.#drawHead(member, live)
     setText(
