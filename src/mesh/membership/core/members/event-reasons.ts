@@ -94,9 +94,10 @@ const RECORD_ASPECTS: Readonly<Record<string, (record: MemberRecord) => string>>
   name: ({ name }) => name,
   TCP: ({ tcpMultiaddrs }) => tcpMultiaddrs.join(', '),
   UDP: ({ udpHost, udpPort }) => `${udpHost}:${udpPort}`,
-  databases: ({ databases }) =>
-    databases.map((offer) => `${offer.name} (${roleText(offer)}, ${offer.engine})`).join(', ') ||
-    'none',
+  databases: ({ peerId, databases }) =>
+    databases
+      .map((offer) => `${offer.name} (${roleText(peerId, offer)}, ${offer.engine})`)
+      .join(', ') || 'none',
   datacenter: ({ datacenter }) => datacenter,
   rack: ({ rack }) => rack,
   capacity: ({ capacity }) => String(capacity),
@@ -105,9 +106,14 @@ const RECORD_ASPECTS: Readonly<Record<string, (record: MemberRecord) => string>>
   'wire version': ({ wireVersion }) => String(wireVersion),
 }
 
-function roleText({ role, engine, server }: MemberRecord['databases'][number]): string {
+function roleText(
+  peerId: string,
+  { role, engine, server }: MemberRecord['databases'][number],
+): string {
   if (engine !== 'duckdb' || server === undefined || server.report?.state === 'primary') return role
-  if (server.report === null) return 'follower without a state'
+  // A follower that has just taken over looks like a new one until its record is confirmed.
+  if (server.report === null)
+    return server.inUse?.peerId === peerId ? 'primary that waits for coordination' : 'starting'
   return server.isOrphaned ? 'follower with old data' : 'follower'
 }
 
