@@ -1,4 +1,4 @@
-/** The faults of the takeover lab. Each one begins at once, and returns the function that ends it. */
+/** The faults of the takeover lab. Each begins at once, and returns the function that ends it. */
 import { rmSync, statfsSync } from 'node:fs'
 import { join } from 'node:path'
 import { runCommand } from '../ownership.ts'

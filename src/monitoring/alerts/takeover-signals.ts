@@ -1,4 +1,4 @@
-/** Signals about takeover: of the primaries on this node, and of the unmerged files that it keeps. */
+/** Signals about the takeover of local primaries, and about unmerged files. */
 import type { MonitoredStatus } from '../status-view.ts'
 import type { Signal } from './core/alert-book.ts'
 

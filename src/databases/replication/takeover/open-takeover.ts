@@ -8,6 +8,7 @@ import { peersOf, replicaOf, type ReplicationDeps } from '../open-replication.ts
 import type { Replica } from '../replica.ts'
 import type { Policy, WriterRecord } from './core/record.ts'
 import { ABOUT_VOTERS, settingOf } from './options.ts'
+import type * as Sides from './sides.ts'
 import type { Successor } from './successor.ts'
 import type { Tenure } from './tenure.ts'
 import { SYNC_PROTOCOL, type TakeoverMesh } from './types.ts'
@@ -26,7 +27,7 @@ export interface Takeover extends Stoppable {
   check(database: string, policy: Policy): void
   /** Yields what may be lost, then takes over from a primary that is gone. @throws MeshError */
   force(database: string, signal: AbortSignal): AsyncGenerator<string, void, void>
-  /** Call it when the node begins to stop: its followers cease to be synchronous or to take over. */
+  /** Call it when the node begins to stop: its followers then neither confirm nor take over. */
   retire(): Promise<void>
 }
 
@@ -41,7 +42,7 @@ export async function openTakeover(deps: TakeoverDeps): Promise<Takeover> {
   const seen = new WeakSet<Replica | Tenure>()
   const deposed = new WeakSet<Tenure>()
   const streams = new Set<ByteStream>()
-  let sides: typeof import('./sides.ts') | null = null
+  let sides: typeof Sides | null = null
   let isRunning = false
   let isRetired = false
 
@@ -51,7 +52,7 @@ export async function openTakeover(deps: TakeoverDeps): Promise<Takeover> {
     successors.delete(replica)
     await successor?.close()
   }
-  const lookAt = (replica: Replica, loaded: NonNullable<typeof sides>): void => {
+  const lookAt = (replica: Replica, loaded: typeof Sides): void => {
     const { source, tenure, follower } = replica.part ?? {}
     const held = follower?.shown?.mark ? follower.shown : null
     const known = successors.get(replica)
@@ -91,8 +92,7 @@ export async function openTakeover(deps: TakeoverDeps): Promise<Takeover> {
   }
   // Listeners are called in the middle of other changes.
   const lookSoon = (): void => background(Promise.resolve().then(look))
-  const load = async (): Promise<NonNullable<typeof sides>> =>
-    (sides ??= await import('./sides.ts'))
+  const load = async (): Promise<typeof Sides> => (sides ??= await import('./sides.ts'))
 
   const serve = async (stream: ByteStream): Promise<void> => {
     const { remote } = stream

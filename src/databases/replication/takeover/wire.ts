@@ -1,4 +1,4 @@
-/** The writer's record as coordination stores it, and the messages of takeover (docs/PROTOCOL.md). */
+/** The stored form of the writer's record, and the messages of takeover (docs/PROTOCOL.md). */
 import * as z from 'zod'
 import { markSchema, stampSchema } from '../wire/messages.ts'
 import { CUTS_MAX } from './core/record.ts'

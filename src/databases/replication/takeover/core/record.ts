@@ -30,7 +30,7 @@ export const NO_POLICY: Policy = { isAutomatic: false, isSynchronous: false, blo
 export interface Cut extends Pick<Stamp, 'epoch' | 'run' | 'sequence'> {
   readonly mark: Mark | null
   readonly nextEpoch: number
-  /** The copy was the listed one or the writer, so it had all that any client or other follower has seen. */
+  /** The copy was listed, or the writer, so it had all that any client or follower has seen. */
   readonly isLossless: boolean
 }
 

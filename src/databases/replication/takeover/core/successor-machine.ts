@@ -36,7 +36,7 @@ export interface Sight {
   /** Null unless the primary has confirmed the copy since this node started. */
   readonly stalenessMs: number | null
   /**
-   * `absent`: the writer's node is unknown, or serves nothing. `following`: it serves as a follower.
+   * `absent`: the writer's node is unknown, or serves nothing. `following`: it is a follower.
    * For the giver of a handover this is the taker's node.
    */
   readonly writer: 'up' | 'absent' | 'following' | 'dead'

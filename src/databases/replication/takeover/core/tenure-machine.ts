@@ -5,8 +5,8 @@
  * Commits travel in rounds. A round ends when the follower has on disk all that was committed
  * before it began, and has not fenced this primary. A follower goes through these steps:
  *
- *     tried ──a quick round──▶ awaited ──a round──▶ listed ──a failure──▶ dropped ──unlisted──▶ gone
- *                              └────────────────── commits wait for it ─────────────────────┘
+ *     tried ──quick round──▶ awaited ──round──▶ listed ──failure──▶ dropped ──unlisted──▶ gone
+ *                            └──────────────── commits wait for it ───────────────────┘
  *
  * So whichever follower the record names has every acknowledged commit.
  */
