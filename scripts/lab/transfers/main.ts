@@ -73,6 +73,7 @@ export async function runTransfersLab(args: readonly string[]): Promise<number> 
       'kills that left parts prepared': recoveriesMs.length,
       'recovery after the return, median ms': Math.round(median([...recoveriesMs])),
       'recovery after the return, worst ms': Math.round(worst(recoveriesMs)),
+      'recoveries over 2 s': recoveriesMs.filter((ms) => ms > RECOVERY_MS_MAX).length,
       faults: faults.length,
     }
     for (const [name, value] of Object.entries(figures))

@@ -76,8 +76,11 @@ export async function openMessages(deps: MessagesDeps): Promise<MessagesPlane> {
     })
     const isGone = (peerId: string): boolean =>
       ['failed', 'left'].includes(members.stateOf(peerId) ?? '')
+    // A member on probation answers again, and recovery must not wait for its readmission.
+    const isAway = (peerId: string): boolean =>
+      isGone(peerId) && (members.member(peerId)?.probationUntilMs ?? null) === null
     const service = (group: 'product' | 'program'): MessageService =>
-      new MessageService({ driver, handlers, group, isGone })
+      new MessageService({ driver, handlers, group, isGone: group === 'product' ? isAway : isGone })
     const programs = programMessages(membership, service('program'))
     return {
       product: service('product'),

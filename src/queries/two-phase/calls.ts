@@ -6,6 +6,7 @@
 import { MeshError, notStarted } from '../../base/errors.ts'
 import { isDatabaseName } from '../../base/name-forms.ts'
 import { isActive } from '../../mesh/membership/core/members/member-table.ts'
+import type { Member } from '../../mesh/membership/core/types.ts'
 import { readName, writeName } from './core/prepared-names.ts'
 import type { Presence } from './core/recovery.ts'
 import { coordinatorOf, LOG, type Outcome, type Register, type Ruling } from './core/registers.ts'
@@ -70,7 +71,7 @@ export class Calls {
     const peerId = coordinatorOf({ key })
     const isGone = (): boolean => {
       const member = members.member(peerId)
-      return peerId !== self.peerId && (member === undefined || !isActive(member))
+      return peerId !== self.peerId && (member === undefined || !answers(member))
     }
     try {
       if (isGone()) return 'left'
@@ -94,7 +95,7 @@ export class Calls {
     const { databases, membership } = this.#deps
     const owner = databases.get(database)
     const primaries = owner.candidates().filter(({ role }) => role === 'primary')
-    const up = primaries.filter(({ member }) => isActive(member))
+    const up = primaries.filter(({ member }) => answers(member))
     const peerId =
       owner.local?.role === 'primary'
         ? membership.self.peerId
@@ -142,4 +143,9 @@ export function isRegister(value: unknown): value is Register {
   if (!Number.isSafeInteger(version)) return false
   const register = value as Register
   return readName(writeName({ mesh: register.identity, register, part: 0 })) !== null
+}
+
+/** A member on probation counts as failed, although it has returned. */
+function answers(member: Member): boolean {
+  return isActive(member) || member.probationUntilMs !== null
 }
