@@ -14,8 +14,6 @@ import { DATABASE, HOSTS } from './site.ts'
 const READ_KINDS = ['eventual-read', 'node-read', 'read'] as const satisfies Kind[]
 const READERS = READ_KINDS.map((kind): Habit => ({ weights: { [kind]: 1 }, pauseMs: 200 }))
 const CALM_MS = 1_000
-/** The mesh readmits a member ever later if it fails again and again. */
-const PROBATION_MS_MAX = 600_000
 const COMMITS_A_TURN = 250
 
 export const TIMES = {
@@ -45,7 +43,6 @@ async function takeovers(
   await site.settled()
   clients.start([INSERTER, ...READERS])
   for (let turn = 0; turn < (settings.runs ?? (settings.isShort ? 2 : count)); turn++) {
-    await untilHealthy(run)
     await arrange(run, turn % 2 === 0)
     await clients.untilWritten(HOSTS, performance.now())
     await delay(CALM_MS * (1 + run.random()))
@@ -80,15 +77,6 @@ async function takeovers(
   run.note('median while it does not', median(times.follows), targetMs)
   for (const [kind, spans] of longest)
     run.note(`the longest ${kind} at the other hosts, median in ms`, median(spans))
-}
-
-/** Waits for the end of the probation that follows a cut or a pause. */
-async function untilHealthy({ site }: Run): Promise<void> {
-  const check = async (): Promise<void> => {
-    const views = await Promise.all(HOSTS.map((host) => site.copiesAt(host)))
-    if (views.flat().some(({ status }) => status === 'unhealthy')) throw new Error('one is not')
-  }
-  await eventually('all copies to be healthy', check, PROBATION_MS_MAX)
 }
 
 async function arrange({ site }: Run, isLeading: boolean): Promise<void> {

@@ -133,6 +133,7 @@ function followMembers(
       if (type === 'member-joined') driver.addPeer(peerId)
       if (type === 'path-restored') twoHop.handlePathUp(peerId)
       if (type === 'path-restored' || type === 'path-degraded') twoHop.handlePathChange()
+      if (type === 'member-suspected') twoHop.handleSuspected(peerId)
     },
     handleGone: (peerId) => {
       driver.removePeer(peerId)

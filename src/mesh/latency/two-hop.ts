@@ -119,6 +119,12 @@ export class TwoHopDriver {
     this.#perform(this.#routes.handlePathChange(this.#nowMs))
   }
 
+  /** A suspect relays nothing, so the routes through it are replaced at once. */
+  handleSuspected(peerId: string): void {
+    const routes = [...this.#routes.routes().values()]
+    if (routes.some(({ via }) => via === peerId)) this.handlePathChange()
+  }
+
   /** Probes reach the peer again, which overrides what a query found. */
   handlePathUp(peerId: string): void {
     this.#perform(this.#routes.handlePathUp(this.#nowMs, peerId))

@@ -246,7 +246,7 @@ export type MemberEventType =
   | 'member-refuted'
   | 'member-failed'
   | 'member-left'
-  /** A failed member answers again, and is watched before it is readmitted. */
+  /** A failed member answers again and is watched before it is readmitted, or changes meanwhile. */
   | 'member-returning'
   | 'member-flapping'
   | 'member-settled'

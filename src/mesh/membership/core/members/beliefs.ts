@@ -267,7 +267,7 @@ export class Beliefs {
   #replaceRecord(nowMs: number, entry: MemberEntry, signed: SignedRecord, via: string): void {
     const { table, deadlines, counters } = this.#deps.shared
     const before = entry.signed.record
-    const { state, suspicion, peerId } = entry
+    const { state, suspicion, peerId, probationUntilMs } = entry
     const sinceMs = sinceProbeMs(nowMs, entry)
     entry.signed = signed
     entry.incarnation = signed.record.incarnation
@@ -310,6 +310,12 @@ export class Beliefs {
       this.#deps.shared.emitEvent(nowMs, 'member-joined', entry, {
         from: via,
         reason: REASONS.returned(state === 'left' ? 'left' : 'failed', changes),
+      })
+    // A member on probation may take over the writes of a database, which all must learn at once.
+    else if (probationUntilMs !== null && changes !== '')
+      this.#deps.shared.emitEvent(nowMs, 'member-returning', entry, {
+        from: via,
+        reason: REASONS.changedOnProbation(changes),
       })
   }
 

@@ -35,6 +35,7 @@ export const REASONS = {
     `fails and returns repeatedly (penalty ${penalty.toFixed(1)})`,
   returning: (awayMs: number, waitMs: number): string =>
     `answers again after ${seconds(awayMs)}; taken back once it has been well for ${seconds(waitMs)}`,
+  changedOnProbation: (changes: string): string => `is still on probation; ${changes}`,
 } as const
 
 function withChanges(reason: string, changes: string): string {

@@ -54,6 +54,18 @@ describe('coming back', () => {
     ).toMatchObject([{ type: 'member-joined' }])
   })
 
+  it('a change of the record during the probation is reported, and a mere appeal is not', () => {
+    const machine = createAlive(MEMBERS)
+    failed(machine)
+    const hear = (update: Update) =>
+      eventsIn(machine.handleUpdates(9000, { from: 'b', updates: [update] }))
+    hear(recordUpdate('b', 2))
+    expect(hear(recordUpdate('b', 3))).toEqual([])
+    expect(hear(recordUpdate('b', 4, { rack: 'other' }))).toMatchObject([
+      { type: 'member-returning', record: { rack: 'other' } },
+    ])
+  })
+
   it('a failed member is taken back without a restart after a probation that grows with its absence', () => {
     const waitedMs = (awayMs: number): number => {
       const machine = createAlive(MEMBERS)
