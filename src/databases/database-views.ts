@@ -12,7 +12,7 @@ import type { Database, RemoteCopy } from './database.ts'
 import type { Databases } from './databases.ts'
 import { isWaitingPrimary, partOf } from './replication/core/part.ts'
 import type { CopyWatch } from './replication/watch/open-watch.ts'
-import { ABOUT_VOTERS, settingOf } from './replication/takeover/options.ts'
+import { ABOUT_VOTERS, refusalOf } from './replication/takeover/options.ts'
 import { replicaOf } from './replication/open-replication.ts'
 import type {
   CopyProblemView,
@@ -200,7 +200,8 @@ export class DatabaseViews {
     ]
   }
 
-  #remoteNode(database: Database, { peerId, member, offer, ready, lagMs }: RemoteCopy): NodeView {
+  #remoteNode(database: Database, copy: RemoteCopy): NodeView {
+    const { peerId, member, offer, role, ready, lagMs } = copy
     const { membership, clock } = this.#deps
     const { health, peers: latencies } = this.#deps.latency
     const load = this.#deps.load.peers.get(peerId)
@@ -222,7 +223,7 @@ export class DatabaseViews {
       state: member.state,
       status,
       statusReason: reason,
-      role: offer.role,
+      role,
       lagMs: shownLagMs(offer, lagMs),
       cpuPercent: load?.cpuPercent ?? null,
       memoryPercent: load?.memoryPercent ?? null,
@@ -280,10 +281,10 @@ export function copyProblem(
 }
 
 /** Says why the settings `failover` and `sync` of the local primary are not in force. */
-function unarmedProblem(database: Parameters<typeof replicaOf>[0]): CopyProblemView | null {
+function unarmedProblem(database: Database): CopyProblemView | null {
   const tenure = replicaOf(database)?.part?.tenure ?? null
   const unarmed = tenure?.unarmed ?? null
   if (tenure === null || unarmed === null) return null
-  const reason = `${settingOf(tenure.policy)} is refused for now: ${unarmed}`
+  const reason = refusalOf(tenure.policy, database.name, unarmed)
   return { reason, nextStep: `${ABOUT_VOTERS} The setting then takes effect by itself.` }
 }

@@ -454,8 +454,9 @@ export class Database {
     this.#holders.add(record.peerId)
     // A follower reports no tables, so those of a copy that it has replaced would stay.
     if (partOf(offer) === 'follower') this.#tables.forget(record.peerId)
+    const isServer = this.#writer.handleOffer(record, offer)
     this.#writer.checkRivals(record, offer)
-    return this.#writer.handleOffer(record, offer)
+    return isServer
   }
 
   /** A member failed or left. Returns whether `settle` must follow. */

@@ -57,6 +57,7 @@ export interface LiveMemberView {
   readonly voteProblem?: string
   readonly databases: ReadonlyArray<{
     readonly name: string
+    /** `primary`, `replica`, or `former primary` for one that has not learnt of a takeover. */
     readonly role: string
     /** Nodes whose copies differ from this one; absent when there are none. */
     readonly differsFrom?: readonly string[]

@@ -1,5 +1,7 @@
 /** Finds databases with several primaries that all take writes: for alerts and `rdb doctor`. */
+import type { DatabaseOffer } from '../../mesh/membership/core/types.ts'
 import type { MemberView } from '../../mesh/membership/views.ts'
+import { partOf } from '../replication/core/part.ts'
 
 export interface RivalPrimaries {
   readonly database: string
@@ -26,4 +28,14 @@ export function rivalPrimaries(members: readonly MemberView[]): RivalPrimaries[]
   return [...Map.groupBy(primaries, ({ database }) => database)]
     .filter(([, found]) => found.length > 1 && found.some(({ isPlain }) => isPlain))
     .map(([database, found]) => ({ database, nodes: found.map(({ node }) => node).sort() }))
+}
+
+/** Whether a copy was last announced as a source of followers, and a later epoch has begun since. */
+export function isFormerSource(offer: DatabaseOffer, members: readonly MemberView[]): boolean {
+  const report = offer.server?.report ?? null
+  if (report === null || partOf(offer) !== 'source') return false
+  return members.some(({ record }) => {
+    const inUse = record.databases.find(({ name }) => name === offer.name)?.server?.inUse
+    return inUse?.system === report.system && inUse.timeline > report.timeline
+  })
 }

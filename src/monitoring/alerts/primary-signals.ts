@@ -1,15 +1,22 @@
 /** Signals about databases with more than one primary. */
 import type { Signal } from './core/alert-book.ts'
-import { rivalPrimaries } from '../../databases/writer/rival-primaries.ts'
+import { isFormerSource, rivalPrimaries } from '../../databases/writer/rival-primaries.ts'
 import type { MonitoredStatus } from '../status-view.ts'
 import type { MemberView } from '../../mesh/membership/views.ts'
 import { listOfNames } from './mesh-signals.ts'
+
+/** A DuckDB primary that was taken over fails, or steps down by itself, within this time. */
+const STEP_DOWN_MS = 60_000
 
 /** Returns one signal per database, whether its second primary takes writes or is refused. */
 export function primarySignals(
   members: readonly MemberView[],
   { refusedPrimaries = [] }: Pick<MonitoredStatus, 'refusedPrimaries'>,
 ): Signal[] {
+  const isFormer = (node: string | null, database: string): boolean =>
+    (members.find(({ name }) => name === node)?.record.databases ?? []).some(
+      (offer) => offer.name === database && isFormerSource(offer, members),
+    )
   const found = [
     ...rivalPrimaries(members).map(({ database, nodes }) => ({
       database,
@@ -28,6 +35,7 @@ export function primarySignals(
     subject,
     node: problems[0]?.node ?? null,
     value: 1,
+    graceMs: problems.every(({ node }) => isFormer(node, subject)) ? STEP_DOWN_MS : 0,
     detail: problems.map(({ text }) => text).join('; '),
   }))
 }

@@ -7,7 +7,7 @@ import type { CoordinationPlane } from '../../../coordination/open-coordination.
 import { peersOf, replicaOf, type ReplicationDeps } from '../open-replication.ts'
 import type { Replica } from '../replica.ts'
 import type { Policy, WriterRecord } from './core/record.ts'
-import { ABOUT_VOTERS, settingOf } from './options.ts'
+import { ABOUT_VOTERS, refusalOf } from './options.ts'
 import type * as Sides from './sides.ts'
 import type { Successor } from './successor.ts'
 import type { Tenure } from './tenure.ts'
@@ -142,7 +142,7 @@ export async function openTakeover(deps: TakeoverDeps): Promise<Takeover> {
       const lack = needsVoters ? lackOfVoters(coordination) : null
       if (lack === null) return
       const reason = policy.isAutomatic ? lack : 'this mesh has no coordination group'
-      const message = `${settingOf(policy)} is refused for ${database}: ${reason}`
+      const message = refusalOf(policy, database, reason)
       throw new MeshError('ERR_OPTION_INVALID', message, { nextStep: ABOUT_VOTERS })
     },
     force: async function* (database, signal) {

@@ -11,9 +11,9 @@ export const TAKEOVER_FORMS = {
 export const ABOUT_VOTERS =
   'rdb coordination:status shows the voters, and rdb coordination:init founds a group.'
 
-/** Names the setting of a policy that asks the most of coordination. */
-export function settingOf({ isAutomatic }: Policy): string {
-  return isAutomatic ? 'failover=auto' : 'sync=1'
+/** Words a refusal, which names the setting that asks the most of coordination. */
+export function refusalOf({ isAutomatic }: Policy, database: string, reason: string): string {
+  return `${isAutomatic ? 'failover=auto' : 'sync=1'} is refused for ${database}: ${reason}`
 }
 
 type Values = Readonly<Record<string, unknown>>

@@ -10,7 +10,7 @@ import type { RecordRequest } from './core/known-record.ts'
 import { type NamedNode, NO_POLICY, type Policy, type WriterRecord } from './core/record.ts'
 import { byFitness } from './core/succession.ts'
 import { TenureMachine } from './core/tenure-machine.ts'
-import { ABOUT_VOTERS, settingOf } from './options.ts'
+import { ABOUT_VOTERS, refusalOf } from './options.ts'
 import { Shipper } from './shipper.ts'
 import { StoredRecord } from './stored-record.ts'
 import { SyncLink } from './sync-link.ts'
@@ -245,8 +245,7 @@ export class Tenure {
       }
       if (clock.nowMs() < loggedAtMs || logged === this.#unarmed) continue
       logged = this.#unarmed
-      const setting = settingOf(this.policy)
-      log.warn({ database }, `${setting} is refused for ${database}: ${logged}. ${ABOUT_VOTERS}`)
+      log.warn({ database }, `${refusalOf(this.policy, database, logged)}. ${ABOUT_VOTERS}`)
     }
   }
 

@@ -1,11 +1,9 @@
 /** The status of a source or a follower, for operators. */
-import { existsSync, globSync } from 'node:fs'
-import { join } from 'node:path'
 import type { Database } from '../../database.ts'
 import type { ReplicationView, TakeoverView } from '../../views.ts'
+import { unmergedFiles } from '../copy-folders.ts'
 import { bytesOf } from '../core/state.ts'
 import { replicaOf } from '../open-replication.ts'
-import { unmergedFolderOf } from '../paths.ts'
 
 const UNMERGED_SHOWN_MAX = 20
 const ABOUT_HOLD =
@@ -14,14 +12,14 @@ const ABOUT_HOLD =
 /** Returns null unless the local copy is a source or a follower. */
 export function replicationView(
   database: Database,
-  self: string,
+  { self, dataDir }: { readonly self: string; readonly dataDir: string },
   takeover: TakeoverView | null,
 ): ReplicationView | null {
   const replica = replicaOf(database)
   const part = replica?.part ?? null
   if (replica === null || part === null) return null
   const { source, tenure, follower } = part
-  const unmerged = unmergedIn(unmergedFolderOf(replica.folder))
+  const unmerged = unmergedFiles(dataDir, database.name).slice(0, UNMERGED_SHOWN_MAX)
   const extras = { ...(takeover && { takeover }), ...(unmerged.length > 0 && { unmerged }) }
   if (source === undefined) {
     const { served, activity, lagMs, progress, diskBytes, problem } = follower
@@ -56,13 +54,4 @@ export function replicationView(
     problem: refused && { reason: refused.reason, nextStep: refused.nextStep },
     ...extras,
   }
-}
-
-/** Operators delete these files by hand, so only the folder knows them. */
-function unmergedIn(folder: string): string[] {
-  const names = existsSync(folder) ? globSync('*.duckdb', { cwd: folder }) : []
-  return names
-    .sort()
-    .slice(0, UNMERGED_SHOWN_MAX)
-    .map((name) => join(folder, name))
 }

@@ -70,7 +70,8 @@ export class CopyWatch implements Stoppable {
   /** Returns null unless the local copy is a source or a follower. */
   statusOf(database: Database): ReplicationView | null {
     const deps = this.#deps
-    return replicationView(database, deps.membership.self.peerId, takeoverView(database, deps))
+    const node = { self: deps.membership.self.peerId, dataDir: deps.dataDir }
+    return replicationView(database, node, takeoverView(database, deps))
   }
 
   /** Lists the sources and followers, except those whose node does not answer. Never rejects. */

@@ -47,6 +47,8 @@ export interface Signal {
   readonly isDrill?: boolean
   /** Start of the condition, if it began before the first signal. */
   readonly sinceMs?: number
+  /** The condition must last this long to fire, even if its rule asks for less. */
+  readonly graceMs?: number
 }
 
 export type AlertEffect = { readonly kind: 'fired' | 'resolved'; readonly alert: Alert }
@@ -64,6 +66,7 @@ interface Open extends Omit<Alert, 'state' | 'resolvedAtMs'> {
   severity: AlertSeverity
   detail: string
   node: string | null
+  graceMs: number
   firedAtMs: number | null
   /** Time since which the value is below the margin; null while it is not. */
   belowSinceMs: number | null
@@ -99,8 +102,9 @@ export class AlertBook {
    * deadlines up to `afterMs`: those alerts wait for a value.
    */
   nextDeadlineMs(afterMs = -Infinity): number | null {
-    const dueMs = [...this.#open.values()].flatMap(({ rule, sinceMs, firedAtMs, belowSinceMs }) => {
-      if (firedAtMs === null) return sinceMs + this.#rules[rule].forMs
+    const dueMs = [...this.#open.values()].flatMap((open) => {
+      const { rule, firedAtMs, belowSinceMs } = open
+      if (firedAtMs === null) return dueAtMs(open, this.#rules[rule])
       return belowSinceMs === null ? [] : belowSinceMs + resolveDelayMs(this.#rules[rule])
     })
     const laterMs = dueMs.filter((atMs) => atMs > afterMs)
@@ -135,6 +139,7 @@ export class AlertBook {
     if (open === undefined)
       return value > settings.above ? this.#begin(nowMs, key, { ...signal, value }) : []
     open.value = value
+    open.graceMs = signal.graceMs ?? 0
     if (detail !== '') open.detail = detail
     open.node = node ?? open.node
     const isBelow = value <= settings.above * (1 - ALERT_RULES[rule].marginRatio)
@@ -173,6 +178,7 @@ export class AlertBook {
       severity: settings.severity,
       threshold: settings.above,
       sinceMs,
+      graceMs: signal.graceMs ?? 0,
       firedAtMs: null,
       belowSinceMs: null,
     }
@@ -180,8 +186,8 @@ export class AlertBook {
     return this.#fireIfDue(nowMs, open, settings)
   }
 
-  #fireIfDue(nowMs: number, open: Open, { forMs }: AlertRuleSettings): AlertEffect[] {
-    if (open.firedAtMs !== null || nowMs - open.sinceMs < forMs) return []
+  #fireIfDue(nowMs: number, open: Open, settings: AlertRuleSettings): AlertEffect[] {
+    if (open.firedAtMs !== null || nowMs < dueAtMs(open, settings)) return []
     open.firedAtMs = nowMs
     return [{ kind: 'fired', alert: shown(open) }]
   }
@@ -200,6 +206,10 @@ export class AlertBook {
   }
 }
 
+function dueAtMs({ sinceMs, graceMs }: Open, { forMs }: AlertRuleSettings): number {
+  return sinceMs + Math.max(forMs, graceMs)
+}
+
 function resolveDelayMs({ forMs }: AlertRuleSettings): number {
   return Math.min(resolveDelayMsMax, forMs / 4)
 }
@@ -208,7 +218,7 @@ function keyOf({ rule, subject = '', isDrill = false }: Signal): string {
   return `${rule}\n${subject}\n${isDrill}`
 }
 
-function shown({ belowSinceMs: _, ...alert }: Open): Alert {
+function shown({ belowSinceMs: _, graceMs: _graceMs, ...alert }: Open): Alert {
   return {
     ...alert,
     state: alert.firedAtMs === null ? 'pending' : 'firing',

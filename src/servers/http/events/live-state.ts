@@ -1,6 +1,7 @@
 /** The mesh as the dashboard shows it. However many clients watch, it is computed once a second. */
 import { Ring } from '../../../base/core/ring.ts'
 import { differencesOf } from '../../../databases/copies/difference-views.ts'
+import { isFormerSource } from '../../../databases/writer/rival-primaries.ts'
 import type { HttpInspection, RestartProgress } from '../inspection.ts'
 import type { RttView } from '../../../mesh/latency/views.ts'
 import type { MemberView } from '../../../mesh/membership/views.ts'
@@ -97,7 +98,7 @@ export class LiveState {
     return {
       atWallMs: Math.round(clock.wallMs()),
       from: peerId,
-      members: all.map((member) => liveMember(member, found, votes.get(member.record.peerId))),
+      members: all.map((member) => liveMember(member, all, found, votes.get(member.record.peerId))),
       distances: this.#distances(nowMs, all),
       rates: this.#rates.view(nowMs),
       alerts: this.#alerts.list(),
@@ -156,6 +157,7 @@ type Vote = Pick<LiveMemberView, 'vote' | 'voteProblem'>
 
 function liveMember(
   { record, name, local, state, stateSinceWallMs, status, latency, load }: MemberView,
+  members: readonly MemberView[],
   differences: readonly TableDifferenceView[],
   vote: Vote = {},
 ): LiveMemberView {
@@ -174,7 +176,10 @@ function liveMember(
     isDrill: load?.drill ?? false,
     place: `${record.datacenter}/${record.rack}`,
     ...vote,
-    databases: record.databases.map(({ name: database, role }) => {
+    databases: record.databases.map((offer) => {
+      const { name: database } = offer
+      const isFormer = offer.role === 'primary' && isFormerSource(offer, members)
+      const role = isFormer ? 'former primary' : offer.role
       const { nodes } = differencesOf(name, database, differences)
       return { name: database, role, ...(nodes.length === 0 ? {} : { differsFrom: nodes }) }
     }),

@@ -32,6 +32,14 @@ function hold(
 }
 
 describe('AlertBook', () => {
+  it('waits for the grace of a signal, unless a later signal has none', () => {
+    const book = new AlertBook(alertRulesOf({}))
+    const signal = { rule: 'primaries', value: 1 } as const
+    expect(book.handleSignals(0, [{ ...signal, graceMs: minuteMs }])).toEqual([])
+    expect(book.nextDeadlineMs()).toBe(minuteMs)
+    expect(book.handleSignals(secondMs, [signal])).toMatchObject([{ kind: 'fired' }])
+  })
+
   it('fires once the condition has held for its time, and not again', () => {
     const book = new AlertBook(alertRulesOf({}))
     expect(

@@ -150,7 +150,7 @@ function copyRow(
       conditionWord(member),
       role,
       isGone ? 'no' : copy === undefined ? UNKNOWN : copy.ready ? 'yes' : 'no',
-      role === 'primary' ? UNKNOWN : formatMs(view?.lagMs ?? null),
+      role.endsWith('primary') ? UNKNOWN : formatMs(view?.lagMs ?? null),
       member.isLocal ? 'here' : formatMs(member.latencyMs),
       formatPercent(member.cpuPercent),
       String(member.inFlight ?? UNKNOWN),
