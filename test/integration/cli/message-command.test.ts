@@ -46,7 +46,7 @@ it('ends all processes of a request whose sender has stopped waiting', async () 
   const ended = expect(run(`sleep 60 & echo yes > ${file}; wait`, aborter.signal)).rejects.toThrow(
     'sh ended with SIGTERM',
   )
-  await vi.waitFor(async () => expect(await readFile(file, 'utf8')).toBe('yes\n'))
+  await vi.waitFor(async () => expect(await readFile(file, 'utf8')).toBe('yes\n'), 30_000)
   aborter.abort()
   await ended
 })

@@ -76,7 +76,7 @@ describe.runIf(has('tmux'))('rdb shell in a terminal', () => {
       await terminal.press('C-c')
       await terminal.shows(/^Cancelled\.$/m)
       // Not the shell, and in its engine.
-      expect((await node.status()).load.inFlight).toBe(0)
+      await until('the query to end', async () => (await node.status()).load.inFlight === 0)
       await terminal.type('junk')
       await terminal.press('C-c')
       await terminal.enter('begin read only;')

@@ -43,8 +43,8 @@ it('keeps clusters with the same key and different labels apart', async () => {
     'three',
     'two',
   ])
-  expect(await counter(one, 'meshRefusedCluster')).toBeGreaterThan(0)
-  expect(await one.log()).toContain('of another cluster')
+  await until('the count', async () => (await counter(one, 'meshRefusedCluster')) > 0)
+  await until('the log line', async () => (await one.log()).includes('of another cluster'))
   other.child.kill('SIGKILL')
 })
 

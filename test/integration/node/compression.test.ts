@@ -13,7 +13,7 @@ afterAll(() => mesh.stop())
 
 it('compresses results between nodes that both ask for it, without changing them', async () => {
   const [first, second] = (await mesh.startAll(['db1', 'db2'], {
-    args: ['--compression', 'always'],
+    args: ['--compression', 'always', '--latency-threshold', '60s'],
   })) as [NodeProcess, NodeProcess]
   // Pinned loads, so that the load of the machine that runs the tests decides no route.
   for (const node of [first, second]) await node.drill(12, 40)

@@ -61,6 +61,8 @@ it('names the table that differs, and the nodes, until the files are equal again
   await replace(one, 'n,prime\n1,2\n2,4\n')
   await read(one)
   await until('the alert to be resolved', async () => (await alertAt(one)) === undefined)
-  expect(await one.log()).toContain('alert resolved: Difference between the copies of numbers')
-  expect(await differencesAt(two)).toEqual([])
+  await until('the log line', async () =>
+    (await one.log()).includes('alert resolved: Difference between the copies of numbers'),
+  )
+  await until('two to see equal copies', async () => (await differencesAt(two)).length === 0)
 })

@@ -30,8 +30,9 @@ function enginesOf({ child }: NodeProcess): number[] {
     .map(Number)
 }
 
+/** The hint keeps the query at a node that finds itself overloaded. */
 const query = (node: NodeProcess, sql: string) =>
-  node.rdb(['db:query', 'numbers', sql, '--format', 'csv'])
+  node.rdb(['db:query', 'numbers', sql, '--format', 'csv', '--route', 'local-only'])
 
 it('starts an engine with the first query, and none of DuckDB in the node', async () => {
   expect(enginesOf(near)).toEqual([])

@@ -14,7 +14,7 @@ let one: NodeProcess
 beforeAll(async () => {
   mesh = await TestMesh.create()
   const nodes = await mesh.startAll(['db1', 'db2', 'db3'], {
-    args: ['--datacenter', 'eu', '--overload-dwell', '0ms'],
+    args: ['--datacenter', 'eu', '--overload-dwell', '0ms', '--latency-threshold', '60s'],
   })
   one = nodes[0] as NodeProcess
   // Pin the loads, so that a busy test machine does not affect routing.

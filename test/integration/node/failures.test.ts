@@ -225,7 +225,7 @@ describe('a healthy mesh', () => {
       'the drops to be counted',
       async () => droppedAt((await local.status()).counters) - droppedBefore >= 190,
     )
-    expect(await handshakesFailed()).toBeGreaterThanOrEqual(failedBefore + 5)
+    await until('the failed handshakes', async () => (await handshakesFailed()) >= failedBefore + 5)
     expect((await local.rdb(['db:query', 'numbers', smallSql])).code).toBe(0)
     for (const node of up)
       expect((await node.events()).filter(({ type }) => type === 'member-failed')).toEqual([])

@@ -51,7 +51,7 @@ it('keeps all members alive under 50,000 junk datagrams and 100 connections a se
   flooder.stdout.setEncoding('utf8').on('data', (text: string) => {
     reports += text
   })
-  const ended = new Promise((resolve) => flooder.once('exit', resolve))
+  const ended = new Promise((resolve) => flooder.once('close', resolve))
   // Meanwhile a newcomer joins through the node that is flooded, and queries are answered there.
   const newcomer = await mesh.start('newcomer', { seeds: [victim.runtime?.tcpMultiaddrs[0] ?? ''] })
   await newcomer.ready()

@@ -117,7 +117,7 @@ it('keeps all members through a rotation, admits a joiner with the old key meanw
     /the keys may have been rotated.*|Run rdb invite on a node of the mesh/,
   )
   expect((await late.members()).filter(({ local }) => !local)).toEqual([])
-  expect((await one.status()).counters['meshRefusedKey']).toBeGreaterThanOrEqual(1)
+  await until('the count', async () => ((await one.status()).counters['meshRefusedKey'] ?? 0) > 0)
   late.child.kill('SIGKILL')
 
   rotating = false
@@ -126,13 +126,12 @@ it('keeps all members through a rotation, admits a joiner with the old key meanw
   for (const node of nodes) {
     const events = await node.events()
     expect(events.filter(({ type }) => type === 'member-failed')).toEqual([])
-    const members = await node.json<MemberView[]>(['members', '--state', 'alive'])
-    expect(members.map(({ record }) => record.name).toSorted()).toEqual([
-      'four',
-      'one',
-      'three',
-      'two',
-    ])
+    const alive = async (): Promise<string[]> =>
+      (await node.json<MemberView[]>(['members', '--state', 'alive']))
+        .map(({ record }) => record.name)
+        .toSorted()
+    // On a busy machine a member may be suspected for a moment.
+    await expect.poll(alive, { timeout: 30_000 }).toEqual(['four', 'one', 'three', 'two'])
   }
 })
 

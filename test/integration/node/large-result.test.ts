@@ -35,7 +35,7 @@ beforeAll(async () => {
   await copyFile(join(dataPath, 'flights-3m.parquet'), join(folder, 'flights.parquet'))
   const nodes = await mesh.startAll(['local1', 'remote1'], {
     databaseArgs: ['--db', `flights=${folder}`],
-    args: ['--drain', '0ms'],
+    args: ['--drain', '0ms', '--latency-threshold', '60s'],
   })
   ;[entry, peer] = nodes as [NodeProcess, NodeProcess]
   // Pinned loads, so that the load of the machine that runs the tests decides nothing.

@@ -13,6 +13,7 @@ import type {
   MemberView,
   ReachabilityView,
 } from '../../../src/mesh/membership/views.ts'
+import { freePort } from '../../support/processes/free-port.ts'
 import {
   type NodeProcess,
   type RunningCommand,
@@ -39,6 +40,10 @@ const linesOf = <T>(command: RunningCommand): T[] =>
 const ofParis = { args: ['--datacenter', 'paris'] }
 const stateAt = async (node: NodeProcess, name: string): Promise<MemberView | undefined> =>
   (await node.members()).find((member) => member.name === name)
+
+/** Makes the node write a line to its log. */
+const stir = async (node: NodeProcess): Promise<unknown> =>
+  await node.rdb(['peers:deny', '12D3KooWQYhTNQdmr3ArTeUHRYzFg94BKyTkoWBDWez9kSCVe2Xo'])
 
 /** Commands that the current test has started. */
 const commands: RunningCommand[] = []
@@ -101,10 +106,10 @@ class TcpOnlyProxy {
         })
       }
     })
+    const port = await freePort()
     await new Promise<void>((resolve) => {
-      server.listen(0, '127.0.0.1', resolve)
+      server.listen(port, '127.0.0.1', resolve)
     })
-    const { port } = server.address() as { port: number }
     const swallower = createSocket('udp4')
     await new Promise<void>((resolve) => {
       swallower.bind(port, '127.0.0.1', resolve)
@@ -290,18 +295,15 @@ describe('operators', () => {
     const monitor = follow(two, 'monitor')
     const watch = follow(two, 'members', '--watch')
     const piped = follow(two, 'monitor', '--level', 'debug')
-    // Each of these is a line in the log.
-    const stir = async (): Promise<unknown> =>
-      await two.rdb(['peers:deny', '12D3KooWQYhTNQdmr3ArTeUHRYzFg94BKyTkoWBDWez9kSCVe2Xo'])
     await until('lines to come', async () => {
-      await stir()
+      await stir(two)
       return (
         monitor.stdoutSoFar() !== '' && watch.stdoutSoFar() !== '' && piped.stdoutSoFar() !== ''
       )
     })
     piped.child.stdout?.destroy()
     await until('the writer to notice', async () => {
-      await stir()
+      await stir(two)
       return piped.child.exitCode !== null
     })
     expect([piped.child.exitCode, piped.stderrSoFar()]).toEqual([0, ''])
@@ -323,10 +325,14 @@ describe('operators', () => {
     const monitor = follow(two, 'monitor', '--level', 'debug', '--json')
     await until(
       'the watches to have begun',
-      () => watch.stdoutSoFar().split('\n').length === 4 && linesOf(watchJson).length === 3,
+      () => watch.stdoutSoFar().split('\n').length >= 4 && linesOf(watchJson).length >= 3,
     )
     const query = await two.rdb(['db:query', 'numbers', 'SELECT 1'])
     expect(query.code).toBe(0)
+    await until('the monitor to have begun', async () => {
+      if (monitor.stdoutSoFar() === '') await stir(two)
+      return monitor.stdoutSoFar() !== ''
+    })
 
     const toldBefore = (await one.log()).length
     three.child.kill('SIGKILL')

@@ -5,6 +5,7 @@
 import { readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { freePort } from '../../support/processes/free-port.ts'
 import { type NodeProcess, TestMesh, until } from '../../support/processes/nodes.ts'
 
 const quick = [
@@ -15,7 +16,6 @@ const quick = [
   '--membership-reconnect-interval',
   '1s',
 ]
-const names = ['local1', 'remote1', 'remote2'] as const
 
 // One mesh for all tests: each leaves it with three members that are up.
 let mesh: TestMesh
@@ -24,11 +24,17 @@ let second: NodeProcess
 let third: NodeProcess
 beforeAll(async () => {
   mesh = await TestMesh.create()
-  ;[first, second, third] = (await mesh.startAll(names, { args: quick })) as [
-    NodeProcess,
-    NodeProcess,
-    NodeProcess,
-  ]
+  // Nodes return on their ports, which the system must not give to anybody else meanwhile.
+  const start = async (name: string, seeds: readonly string[]): Promise<NodeProcess> => {
+    const args = [...quick, '--listen', `127.0.0.1:${await freePort()}`]
+    const node = await mesh.start(name, { args, seeds })
+    await node.ready()
+    return node
+  }
+  first = await start('local1', [])
+  const seeds = first.runtime?.tcpMultiaddrs.slice(0, 1) ?? []
+  ;[second, third] = await Promise.all([start('remote1', seeds), start('remote2', seeds)])
+  await mesh.untilAllSee([first, second, third])
 })
 afterAll(async () => {
   await mesh.stop()
@@ -66,7 +72,9 @@ describe('a node without seeds', () => {
       await end(third, signal)
       third = await restart(third, '0')
       await mesh.untilAllSee([first, second, third])
-      expect(await third.logOfThisLife()).toContain('joined through remembered member')
+      await until('the log line', async () =>
+        (await third.logOfThisLife()).includes('joined through remembered member'),
+      )
     },
   )
 
@@ -85,7 +93,9 @@ describe('a node without seeds', () => {
     await end(second, 'SIGKILL')
     await writeFile(join(second.dataDir, 'members.json'), '{"version":1,"name":"remo')
     second = await restart(second)
-    expect(await second.logOfThisLife()).toContain('members.json is ignored')
+    await until('the warning', async () =>
+      (await second.logOfThisLife()).includes('members.json is ignored'),
+    )
     // The others find it: membership retries who has failed.
     await mesh.untilAllSee([first, second, third])
   })

@@ -5,12 +5,13 @@
 import { createSocket } from 'node:dgram'
 import { once } from 'node:events'
 import { mkdir, readFile, writeFile } from 'node:fs/promises'
-import { type AddressInfo, createServer } from 'node:net'
+import { createServer } from 'node:net'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { callControlOnce } from '../../../src/base/control/control-client.ts'
 import { type EventView, isMemberEvent } from '../../../src/monitoring/events/views.ts'
 import type { MemberEventView, MemberView } from '../../../src/mesh/membership/views.ts'
+import { freePort } from '../../support/processes/free-port.ts'
 import {
   type NodeProcess,
   type RunningCommand,
@@ -32,12 +33,13 @@ afterAll(async () => {
 })
 
 async function listening(protocol: string) {
+  const port = await freePort()
   const holder =
     protocol === 'TCP'
-      ? createServer().listen(0, '127.0.0.1')
-      : createSocket('udp4').bind(0, '127.0.0.1')
+      ? createServer().listen(port, '127.0.0.1')
+      : createSocket('udp4').bind(port, '127.0.0.1')
   await once(holder, 'listening')
-  return { holder, port: (holder.address() as AddressInfo).port }
+  return { holder, port }
 }
 
 describe('rdb start', () => {
@@ -123,11 +125,7 @@ describe('two nodes', () => {
   let port: number
 
   it('runs alone while its seed is unreachable, and joins when the seed starts', async () => {
-    const { holder, port: free } = await listening('TCP')
-    await new Promise<void>((resolve) => {
-      holder.close(resolve)
-    })
-    port = free
+    port = await freePort()
     early = await mesh.start('early', { seeds: [`127.0.0.1:${port}`], args })
     await early.ready()
     await until('the log to say that the node is alone', async () =>
@@ -137,7 +135,9 @@ describe('two nodes', () => {
     late = await mesh.start('late', { args: [...args, '--listen', `127.0.0.1:${port}`] })
     await late.ready()
     await mesh.untilAllSee([early, late])
-    expect(await early.log()).toContain(`joined through seed 127.0.0.1:${port}`)
+    await until('the log to name the seed', async () =>
+      (await early.log()).includes(`joined through seed 127.0.0.1:${port}`),
+    )
   })
 
   it('listens on the same free port over TCP and UDP when asked for port 0', () => {

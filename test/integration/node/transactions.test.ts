@@ -228,7 +228,7 @@ describe('concurrent transactions', () => {
     await Promise.all(Array.from({ length: 6 }, worker))
     expect(counted.moved).toBe(18)
     expect([counted.left > 0, counted.again > 0]).toEqual([true, true])
-    expect((await counters(primary))['transactionsOpen']).toBe(0)
+    await until('all to end', async () => (await counters(primary))['transactionsOpen'] === 0)
     await reset()
   })
 })

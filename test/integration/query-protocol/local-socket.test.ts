@@ -28,7 +28,7 @@ import {
   QUERY_WIRE_VERSION,
 } from '../../../src/query-protocol/wire/messages.ts'
 import { byteStreamContract } from '../../contract/byte-stream.ts'
-import { until } from '../../support/clock.ts'
+import { until } from '../../support/processes/nodes.ts'
 import { batchesOf, readAll, request, respond } from '../../support/query-plane.ts'
 
 const echo = '/test/echo/1.0'
@@ -270,7 +270,7 @@ describe('queries over the local socket', () => {
     ])
     const script = `require('net').connect(${JSON.stringify(path)}).write(Buffer.from('${bytes.toString('hex')}', 'hex')); setInterval(() => {}, 1000)`
     const child = spawn(process.execPath, ['-e', script], { stdio: 'inherit' })
-    await until('the query to run', () => server.inFlight === 1, 1_000_000)
+    await until('the query to run', () => server.inFlight === 1)
     child.kill('SIGKILL')
     expect(((await aborted.promise) as MeshError).code).toBe('ERR_QUERY_CANCELLED')
   })

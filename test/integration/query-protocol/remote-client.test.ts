@@ -16,7 +16,7 @@ import { STREAMS_PER_CONNECTION_MAX } from '../../../src/query-protocol/limits.t
 import { QueryConnections } from '../../../src/query-protocol/client/connections.ts'
 import { QueryServer } from '../../../src/query-protocol/server/server.ts'
 import { QUERY_PROTOCOL } from '../../../src/query-protocol/types.ts'
-import { until } from '../../support/clock.ts'
+import { until } from '../../support/processes/nodes.ts'
 import { batchesOf, readAll, request, respond, type Counted } from '../../support/query-plane.ts'
 
 const log: Log = {
@@ -122,11 +122,7 @@ describe('the query plane over libp2p', () => {
     expect(small.every((batches) => batches.length === 1)).toBe(true)
     const unread = await client.query(target, request({ sql: 'endless', timeoutMs: 50_000 }))
     for await (const batch of unread.batches) if (batch.rows === 1 && counted.pulled > 30) break
-    await until(
-      'the engine to be released',
-      () => counted.released && server.inFlight === 0,
-      1_000_000,
-    )
+    await until('the engine to be released', () => counted.released && server.inFlight === 0)
     await client.close()
   })
 })

@@ -196,8 +196,10 @@ export class NodeProcess {
   }
 
   async allEvents(): Promise<EventView[]> {
+    // The node may be in the middle of its last line.
     return (await this.log())
       .split('\n')
+      .slice(0, -1)
       .filter((line) => line.startsWith('{'))
       .map((line) => JSON.parse(line) as { event?: EventView })
       .flatMap(({ event }) => (event === undefined ? [] : [event]))
@@ -315,6 +317,7 @@ export class TestMesh {
   async stop(): Promise<void> {
     for (const node of this.nodes) if (!node.hasExited) node.child.kill('SIGKILL')
     await Promise.all(this.nodes.map(({ exited }) => exited))
-    await rm(this.folder, { recursive: true, force: true })
+    // The engines of a killed node may still write for a moment.
+    await rm(this.folder, { recursive: true, force: true, maxRetries: 10 })
   }
 }

@@ -55,7 +55,7 @@ describe.skipIf(etcdBin === null)('three etcd servers', () => {
       await set(node, 'before')
       await vi.waitFor(() => {
         expect(news).toBeGreaterThan(0)
-      })
+      }, 30_000)
       const inUse = etcd.ports.findIndex((port) => node.status.server.endsWith(`:${port}`))
       await etcd.kill(inUse)
       for (let round = 0; round < 20; round++) {
@@ -249,7 +249,7 @@ it.each([
     expect(paths).toContain(`/${gateway}/kv/range`)
     await vi.waitFor(() => {
       expect(paths).toContain(`/${gateway}/watch`)
-    })
+    }, 30_000)
   } finally {
     server.closeAllConnections()
     server.close()

@@ -8,6 +8,7 @@ import {
   type InvitationRefusal,
 } from '../../../../src/mesh/transport/libp2p/handshake/invitations.ts'
 import type { Mesh } from '../../../../src/mesh/transport/libp2p/mesh.ts'
+import type { MeshOptions } from '../../../../src/mesh/transport/libp2p/network.ts'
 import { redeemInvitation } from '../../../../src/mesh/transport/libp2p/redeem-invitation.ts'
 import type { InvitationText } from '../../../../src/mesh/membership/joining/wire/invitation.ts'
 import { createRig, until } from './rig.ts'
@@ -28,9 +29,10 @@ interface Inviter {
 async function inviter(
   host: Partial<InvitationHost> = {},
   secrets: readonly Uint8Array[] = [secret],
+  options: Partial<MeshOptions> = {},
 ): Promise<Inviter> {
   const settled: unknown[][] = []
-  const mesh = await rig.mesh({ clusterKeys: [key], limits: { handshakeTimeoutMs: 500 } })
+  const mesh = await rig.mesh({ clusterKeys: [key], ...options })
   mesh.setInvitations({
     secrets,
     host: {
@@ -121,7 +123,7 @@ it('tries the next address when one does not answer', async () => {
 })
 
 it('ends a handshake that goes silent, and counts it', async () => {
-  const { mesh, settled } = await inviter()
+  const { mesh, settled } = await inviter({}, [secret], { limits: { handshakeTimeoutMs: 500 } })
   const socket = connect(mesh.port, '127.0.0.1')
   socket.on('error', () => undefined)
   const line = (text: string): Buffer =>

@@ -80,13 +80,13 @@ describe('cluster keys', () => {
   })
 
   it('continues to accept peers after garbage on its port', async () => {
-    const to = await rig.mesh({ clusterKeys: [A], limits: { handshakeTimeoutMs: 300 } })
+    const to = await rig.mesh({ clusterKeys: [A] })
     const socket = connect(to.port, '127.0.0.1')
     const ended = new Promise((resolve) => {
       socket.once('close', resolve)
     })
     socket.on('error', () => undefined)
-    socket.write('GET / HTTP/1.1\r\n\r\n'.repeat(100))
+    socket.resume().end('GET / HTTP/1.1\r\n\r\n'.repeat(100))
     await ended
     const from = await rig.mesh({ clusterKeys: [A] })
     await from.dial(`127.0.0.1:${to.port}`)

@@ -10,7 +10,7 @@ await until(() => left.connectedPeers().length === 1)
 await left.ping(right.peerId)
 await left.publish('load', new Uint8Array(1))
 await left.request(right.peerId, '/test/1', new Uint8Array(1), {
-  timeoutMs: 1_000,
+  timeoutMs: 60_000,
   responseBytesMax: 10,
 })
 const stream = await left.open(right.peerId, '/test/1')

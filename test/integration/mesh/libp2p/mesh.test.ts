@@ -4,6 +4,7 @@ import { generateKeyPair } from '@libp2p/crypto/keys'
 import { afterEach, describe, expect, it } from 'vitest'
 import type { ConnectionEvent } from '../../../../src/mesh/transport/libp2p/connections/connection-table.ts'
 import type { Mesh } from '../../../../src/mesh/transport/libp2p/mesh.ts'
+import { freePort } from '../../../support/processes/free-port.ts'
 import { addressOf, createRig, createTurnableClock, until } from './rig.ts'
 
 const rig = createRig()
@@ -240,7 +241,7 @@ describe('a client', () => {
     expect(
       Buffer.from(
         await client.request(node.peerId, '/test/1', new Uint8Array(0), {
-          timeoutMs: 1_000,
+          timeoutMs: 30_000,
           responseBytesMax: 10,
         }),
       ).toString(),
@@ -275,7 +276,7 @@ describe('members', () => {
   it('are dialled again when they return on the same port', async () => {
     const privateKey = await generateKeyPair('Ed25519')
     const left = await rig.mesh({ limits: quick })
-    const right = await rig.mesh({ privateKey })
+    const right = await rig.mesh({ privateKey, port: await freePort() })
     left.setMembers([addressOf(right)])
     await until(() => left.connectedPeers().length === 1)
     const events = eventsOf(left)

@@ -95,19 +95,25 @@ describe('ping', () => {
 
   it('fails after its timeout when there is no answer, and works again later', async () => {
     let mute = true
-    const from = await rig.mesh({ limits: { pingTimeoutMs: 200 } })
+    let isHeard = false
+    const clock = createTurnableClock()
+    const from = await rig.mesh({ clock, limits: { pingTimeoutMs: 10_000 } })
     const node = await stockNode()
     await node.unhandle(PING_PROTOCOL)
     await node.handle(PING_PROTOCOL, (stream) => {
       stream.addEventListener('message', (event) => {
+        isHeard = true
         if (!mute) stream.send(event.data)
       })
     })
     const peerId = await from.dial(node.getMultiaddrs()[0]?.toString() ?? '')
-    await expect(from.ping(peerId)).rejects.toMatchObject({
+    const failed = expect(from.ping(peerId)).rejects.toMatchObject({
       code: 'ERR_PEER_UNREACHABLE',
-      message: expect.stringContaining('within 200 ms') as string,
+      message: expect.stringContaining('within 10000 ms') as string,
     })
+    await until(() => isHeard)
+    clock.turn(10_000)
+    await failed
     expect(from.counters().pingFailures).toBe(1)
     mute = false
     expect(await from.ping(peerId)).toBeGreaterThan(0)

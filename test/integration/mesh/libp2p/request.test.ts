@@ -1,6 +1,6 @@
 import { afterEach, describe, expect, it } from 'vitest'
 import type { Mesh } from '../../../../src/mesh/transport/libp2p/mesh.ts'
-import { createRig, until } from './rig.ts'
+import { createRig, createTurnableClock, until } from './rig.ts'
 
 const rig = createRig()
 const PROTOCOL = '/test/request/1'
@@ -75,14 +75,19 @@ describe('request', () => {
   })
 
   it('times out without a response', async () => {
-    const [left, right] = await pair()
+    const clock = createTurnableClock()
+    const [left, right] = await Promise.all([rig.mesh({ clock }), rig.mesh()])
+    await left.dial(right.multiaddrs()[0] ?? '')
     await right.onRequest(PROTOCOL, 10, () => new Promise<Uint8Array>(() => undefined))
-    await expect(
-      left.request(right.peerId, PROTOCOL, new Uint8Array(1), { ...options, timeoutMs: 100 }),
+    const failed = expect(
+      left.request(right.peerId, PROTOCOL, new Uint8Array(1), options),
     ).rejects.toMatchObject({
       code: 'ERR_PEER_UNREACHABLE',
-      message: expect.stringContaining('within 100 ms') as string,
+      message: expect.stringContaining(`within ${options.timeoutMs} ms`) as string,
     })
+    await until(() => right.counters().requests === 1)
+    clock.turn(options.timeoutMs)
+    await failed
     // The other side learns of it.
     await until(() => right.counters().requestsRefused === 1)
   })

@@ -1,7 +1,7 @@
 import { connect, type Socket } from 'node:net'
 import { afterEach, describe, expect, it } from 'vitest'
 import type { Mesh } from '../../../../src/mesh/transport/libp2p/mesh.ts'
-import { createRig, until } from './rig.ts'
+import { createRig, createTurnableClock, until } from './rig.ts'
 
 const rig = createRig()
 const sockets = new Set<Socket>()
@@ -54,14 +54,19 @@ describe('a host that opens hundreds of silent connections', () => {
   })
 
   it('loses each connection at the first-byte deadline', async () => {
+    const clock = createTurnableClock()
     const listener = await rig.mesh({
-      limits: { firstByteTimeoutMs: 50, handshakeTimeoutMs: 600_000 },
+      clock,
+      limits: { firstByteTimeoutMs: 300_000, handshakeTimeoutMs: 600_000 },
     })
     let closed = 0
     knockSilently(portOf(listener), '127.0.0.1', () => {
       closed++
     })
-    await until(() => closed >= 2)
+    await until(() => {
+      clock.turn(300_000)
+      return closed >= 2
+    })
     const member = await rig.mesh()
     await member.dial(listener.multiaddrs()[0] ?? '')
     await until(() => listener.connectedPeers().includes(member.peerId))

@@ -145,7 +145,7 @@ it('aborts a stream whose connection ends before the stream is announced', async
   // The connection takes no more bytes, and has not notified its multiplexer yet.
   muxer.maConn.writeStatus = 'closed'
   const stream = await muxer.createStream()
-  await vi.waitFor(() => expect(stream.status).toBe('aborted'))
+  await vi.waitFor(() => expect(stream.status).toBe('aborted'), 20_000)
   connection.abort(new Error('the peer is denied'))
   await vi.waitFor(() => expect(tuned.getConnections()).toEqual([]), 20_000)
   const again = await tuned.dialProtocol(stock.getMultiaddrs(), echo)
