@@ -38,6 +38,7 @@ class PrometheusComponent implements Metrics {
   readonly #registry: Registry
   readonly #bytes: { sent: number; received: number }
   readonly #values = new Map<string, Set<string>>()
+  readonly #collectors = new Map<string, () => Promise<void>>()
 
   constructor(registry: Registry, bytes: { sent: number; received: number }) {
     this.#registry = registry
@@ -149,7 +150,8 @@ class PrometheusComponent implements Metrics {
 
   /**
    * Encrypters and listeners are created repeatedly and share their metrics. `handle` receives the
-   * figures that libp2p calculates for each scrape.
+   * figures that libp2p calculates for each scrape. The last `calculate` counts, because a node
+   * whose port is taken discards its libp2p and creates another.
    */
   #metric<Kind extends Gauge | Counter | Histogram>(
     Kind: new (configuration: MetricConfiguration<string>) => Kind,
@@ -158,6 +160,7 @@ class PrometheusComponent implements Metrics {
     label: string | null,
     handle: (figures: Figures) => void,
   ): Kind {
+    if (calculate !== undefined) this.#collectors.set(name, async () => handle(await calculate()))
     const known = this.#registry.getSingleMetric(name)
     if (known instanceof Kind) return known
     return new Kind({
@@ -166,7 +169,9 @@ class PrometheusComponent implements Metrics {
       labelNames: label === null ? [] : [label],
       registers: [this.#registry],
       ...(buckets === undefined ? {} : { buckets }),
-      ...(calculate === undefined ? {} : { collect: async () => handle(await calculate()) }),
+      ...(calculate === undefined
+        ? {}
+        : { collect: async () => await this.#collectors.get(name)?.() }),
     })
   }
 

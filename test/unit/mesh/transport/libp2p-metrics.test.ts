@@ -47,6 +47,13 @@ describe("libp2p's metrics", () => {
     expect(linesOf(text, 'libp2p_dials_total')).toEqual(['libp2p_dials_total{kind="ok"} 4'])
   })
 
+  it('come from the last libp2p, when a node has had to try another port', async () => {
+    const { component, registry } = createLibp2pMetrics()
+    for (const peers of [0, 4])
+      component().registerMetric('libp2p_peers', { calculate: () => peers })
+    expect(linesOf(await registry.metrics(), 'libp2p_peers')).toEqual(['libp2p_peers 4'])
+  })
+
   it('are shared when registered twice, and separate for each node', async () => {
     const one = createLibp2pMetrics()
     const two = createLibp2pMetrics()
