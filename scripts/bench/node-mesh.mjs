@@ -107,6 +107,9 @@ export class BenchMesh {
     const args = [
       '--listen',
       '127.0.0.1:0',
+      // A node that waits for a processor must not lose its queries as a distant one.
+      '--latency-threshold',
+      '1m',
       ...(hasCopy ? ['--db', `flights=${join(this.folder, name, 'flights')}`] : []),
       ...seeds.flatMap((seed) => ['--seed', seed]),
     ]

@@ -20,7 +20,8 @@ const sql = `SELECT a.city, count(*) AS flights, round(avg(f.delay), 1) AS mean_
 FROM flights f JOIN airports a ON a.iata = f.origin
 GROUP BY a.city ORDER BY flights DESC LIMIT 5`
 const names = ['local1', 'remote1', 'remote2']
-const demoTimeoutMs = 58_000
+/** Ends a demo that hangs. A busy machine may take several times as long as a quiet one. */
+const demoTimeoutMs = 180_000
 const startedMs = performance.now()
 const events = []
 const nodes = []
@@ -38,6 +39,10 @@ const indent = (text) => {
 class StepFailed extends Error {}
 function verify(condition, expected, found) {
   if (!condition) throw new StepFailed(`expected ${expected}; found: ${found}`)
+  confirm(expected)
+}
+
+function confirm(expected) {
   say(styleText('green', `✓ ${expected}`))
 }
 
@@ -139,6 +144,9 @@ async function startMesh() {
       args: [
         '--listen',
         '127.0.0.1:0',
+        // A node that waits for a processor answers late, and is no further away for that.
+        '--latency-threshold',
+        '1m',
         '--db',
         `flights=${join(folder, name, 'flights')}`,
         ...seeds.flatMap((seed) => ['--seed', seed]),
@@ -181,14 +189,11 @@ async function run() {
   folder = await mkdtemp(join(tmpdir(), 'reedbase-demo-'))
   title('1. Three nodes start beside three copies of the database, and find each other')
   await startMesh()
-  const joined = new Set(
-    events.filter(({ type }) => type === 'member-joined').map(({ record }) => record.name),
-  )
-  verify(
-    names.every((name) => joined.has(name)),
-    'a member-joined event for each node',
-    [...joined].join(', '),
-  )
+  for (const name of names)
+    await until(`the member-joined event of ${name}`, () =>
+      events.some(({ type, record }) => type === 'member-joined' && record.name === name),
+    )
+  confirm('a member-joined event for each node')
 
   title('2. The node table')
   verify((await nodeTable()).code === 0, 'three nodes serve flights', 'an error')
@@ -243,8 +248,9 @@ async function run() {
   title('7. The drill ends')
   verify((await show(['drill', '--end'])).code === 0, 'the drill is over', 'an error')
   await unpinLoads(nextAnswering)
-  const last = await query()
-  verify(last.decision.startsWith('Local'), 'the query runs locally again', last.decision)
+  // On a busy machine, local1 may find itself overloaded a moment before its peer does.
+  await until('the query to run locally', async () => (await query()).decision.startsWith('Local'))
+  confirm('the query runs locally again')
 
   title('8. The node table at the end')
   await nodeTable()

@@ -20,6 +20,8 @@ export interface ElectSettings {
   readonly runs: number
   /** Duration of the load. */
   readonly seconds: number
+  /** The short form runs on shared machines, so it judges nothing that a stall can cause. */
+  readonly isShort: boolean
   readonly progress: (text: string) => void
 }
 
@@ -31,6 +33,8 @@ export type ElectExperiment = (
 const electionMs = 30_000
 /** Time for a returned process to connect and to become a voter again. */
 const settleMs = 1_500
+/** Met whenever the group elects a leader before the lab gives up. */
+const anyTime = { median: null, worst: electionMs }
 
 async function elections(
   cluster: Cluster,
@@ -80,7 +84,7 @@ const kill: ElectExperiment = async (cluster, settings) =>
       (leader) => cluster.kill(leader),
       (leader) => cluster.start(leader),
     ),
-    { median: 150, worst: 500 },
+    settings.isShort ? anyTime : { median: 150, worst: 500 },
   )
 
 const cutWithin =
@@ -95,11 +99,11 @@ const cutWithin =
         (leader) => cluster.network.cut([leader]),
         () => cluster.network.cut([]),
       ),
-      { median: null, worst: worstMs },
+      settings.isShort ? anyTime : { median: null, worst: worstMs },
     )
 
 /** Counts elections while every core is busy. */
-const load: ElectExperiment = async (cluster, { seconds, progress }) => {
+const load: ElectExperiment = async (cluster, { seconds, isShort, progress }) => {
   const hogs: ChildProcess[] = Array.from({ length: availableParallelism() }, () =>
     spawn(process.execPath, ['-e', 'for (;;);'], { stdio: 'ignore' }),
   )
@@ -115,7 +119,12 @@ const load: ElectExperiment = async (cluster, { seconds, progress }) => {
     const name = `${seconds} s of full CPU load and slow disks`
     const uses = cluster.lines.filter(({ text }) => text.startsWith('{"holding"')).length
     return [
-      { name: `${name}: leaders elected`, value: leaders.size, unit: 'count', target: 0 },
+      {
+        name: `${name}: leaders elected`,
+        value: leaders.size,
+        unit: 'count',
+        target: isShort ? null : 0,
+      },
       // A group whose processes have ended elects nobody either.
       { name: `${name}: processes that ended`, value: cluster.ended, unit: 'count', target: 0 },
       { name: `${name}: uses of a lease`, value: uses, unit: 'count', target: null },

@@ -32,7 +32,7 @@ Five nodes elect a leader after each failure, and five members of etcd do the sa
   --runs R        failures of each kind (default 100)
   --seconds S     how long load and faults last (default 3600)
   --only SYSTEM   mesh or etcd
-  --short         5 runs, 20 s of load, without etcd; skipped where namespaces are not allowed
+  --short         5 runs, 20 s of load, without etcd; judges no speed; skipped where namespaces are not allowed
   --logs FOLDER   keep what every process says
   --check         exit with 1 when a target is missed
   --json`
@@ -84,7 +84,12 @@ export async function runElectLab(args: readonly string[]): Promise<number> {
     names: (positionals.length > 0
       ? positionals
       : Object.keys(electExperiments)) as ExperimentName[],
-    settings: { runs, seconds, progress: (text) => process.stderr.write(`  ${text}\n`) },
+    settings: {
+      runs,
+      seconds,
+      isShort: values.short,
+      progress: (text) => process.stderr.write(`  ${text}\n`),
+    },
     logFolder: values.logs === undefined ? null : resolve(values.logs),
   }
   const figures = new Map<System, readonly ElectFigure[]>()
