@@ -10,6 +10,7 @@ import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { callControlOnce } from '../../src/base/control/control-client.ts'
 import { runningNodes } from '../../src/base/local/running-nodes.ts'
+import type { NodesView } from '../../src/databases/views.ts'
 import type { NodeStatusView } from '../../src/node/status-view.ts'
 import { type CommandResult, runRdb, until } from '../support/processes/nodes.ts'
 
@@ -47,6 +48,15 @@ async function isServed(name: string): Promise<boolean> {
   return (status as NodeStatusView).databases.some((one) => one.name === name && one.ready)
 }
 
+/** A primary that restarts lends its writes only to a follower that it has heard of. */
+async function knowsFollower(): Promise<boolean> {
+  const { stdout } = await succeed('rdb db:nodes sales --json --node one')
+  return (JSON.parse(stdout) as NodesView).nodes.some(
+    ({ name, role, replication }) =>
+      name === 'two' && role !== 'primary' && replication?.part === 'follower',
+  )
+}
+
 beforeAll(async () => {
   folder = await mkdtemp(join(tmpdir(), 'reedbase-copies-guide-'))
   await mkdir(join(folder, 'orders'))
@@ -57,6 +67,7 @@ beforeAll(async () => {
   for (const line of lines) {
     if (line.endsWith('--everywhere'))
       await until('a leader', async () => (await rdb('rdb lease:list')).code === 0)
+    if (line.startsWith('rdb restart')) await until('one to know its follower', knowsFollower)
     results.set(line, await succeed(line))
     const [, command, name = ''] = line.split(' ')
     if (command === 'start') await until('the copy', () => isServed('sales'))

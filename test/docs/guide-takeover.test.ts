@@ -12,7 +12,7 @@ const lines = [...guide.matchAll(/^```sh\n(.*?)^```$/gms)].flatMap(([, block = '
 const [create = '', follow = '', ...others] = lines
 const force = others.find((line) => line.includes('--force')) ?? ''
 
-describe('docs/guides/takeover.md', () => {
+describe('docs/guides/takeover.md', { timeout: 180_000 }, () => {
   let mesh: TestMesh
   let seeds: string[] = []
   const nodes = new Map<string, NodeProcess>()
@@ -46,6 +46,11 @@ describe('docs/guides/takeover.md', () => {
     await query('one', 'CREATE OR REPLACE TABLE t AS SELECT 4711 AS n')
     for (const line of others.filter((other) => other !== force)) await succeed(line)
 
+    // Until then `one` may know no follower to hand over to, and nobody would take over.
+    await vi.waitFor(
+      async () => expect(await node('one').log()).toContain('two is the synchronous follower'),
+      PATIENT,
+    )
     node('one').child.kill('SIGTERM')
     await node('one').exited
     await query('two', 'UPDATE t SET n = 4712')

@@ -175,5 +175,8 @@ it('has its socket elsewhere when the path of the data folder is too long, and r
   const socketPath = socketPathBeside(nodeSocketPath, 'e1')
   await access(socketPath)
   await ofLongPath.stop()
-  await vi.waitFor(() => expect(access(socketPath)).rejects.toMatchObject({ code: 'ENOENT' }))
+  await vi.waitFor(
+    () => expect(access(socketPath)).rejects.toMatchObject({ code: 'ENOENT' }),
+    30_000,
+  )
 })

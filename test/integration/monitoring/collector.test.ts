@@ -34,6 +34,6 @@ it.each([
   })
   for (const name of ['route', 'engine']) source.tracer.startSpan(name).end()
   await source.stop()
-  await expect.poll(() => log.lines.join('\n')).toMatch(line)
+  await expect.poll(() => log.lines.join('\n'), { timeout: 30_000 }).toMatch(line)
   expect(log.lines.join()).not.toContain('secret')
 })

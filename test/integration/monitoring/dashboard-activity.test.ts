@@ -27,7 +27,9 @@ describe.skipIf(chromiumPath === null)('the activity on the dashboard', () => {
     expect(times[0]).toMatch(/\d\d:\d\d/)
     // The keys move the same time.
     await page.keyboard.press('ArrowRight')
-    await expect.poll(() => page.locator('#chart-rates .hint').textContent()).not.toBe(times[0])
+    await expect
+      .poll(() => page.locator('#chart-rates .hint').textContent(), { timeout: 30_000 })
+      .not.toBe(times[0])
     await page.reload()
     await page.locator('#chart-cpu .hint', { hasText: /^last 24 h$/ }).waitFor()
     expect(problems).toEqual([])

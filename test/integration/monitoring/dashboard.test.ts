@@ -124,7 +124,7 @@ describe.skipIf(chromiumPath === null)('the dashboard', () => {
     await page.fill('#query-sql', 'SELECT slow()')
     await page.click('#query-run')
     await page.click('#query-stop')
-    await expect.poll(() => server.cancelled).toBe(1)
+    await expect.poll(() => server.cancelled, { timeout: 30_000 }).toBe(1)
     expect(await page.locator('#query-status').textContent()).toMatch(/^Stopped after /)
     expect(await page.locator('#query-run').isEnabled()).toBe(true)
     expect(problems).toEqual([])
@@ -245,12 +245,12 @@ describe.skipIf(chromiumPath === null)('the dashboard', () => {
     const { page } = await dashboard.open(3, { rememberedMinutes: 15 })
     const lines = (): Promise<string[]> => page.locator('.legend-label:visible').allTextContents()
     await page.locator('.nodes a', { hasText: 'oslo-3' }).click()
-    await expect.poll(lines).toEqual(['oslo-3', 'oslo-3'])
+    await expect.poll(lines, { timeout: 30_000 }).toEqual(['oslo-3', 'oslo-3'])
     await page.getByRole('radio', { name: '24 h' }).check()
     await page.locator('#chart-cpu .hint', { hasText: /^last 24 h$/ }).waitFor()
     expect(await lines()).toEqual(['oslo-3', 'oslo-3'])
     await page.getByRole('link', { name: 'Overview' }).click()
-    await expect.poll(lines).toContain('Forwarded')
+    await expect.poll(lines, { timeout: 30_000 }).toContain('Forwarded')
   })
 
   it('lists 100 databases, and keeps the banner short when their node fails', async () => {

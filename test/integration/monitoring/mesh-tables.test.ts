@@ -88,6 +88,7 @@ describe('the database reedbase', () => {
         dataDir: join(folder, name),
         listen: '127.0.0.1:0',
         overloadDwell: '0ms',
+        latencyThreshold: '60s',
         membership: { preset: 'local' },
         tables: { metricsInterval: '1s' },
         databases: { numbers: join(folder, 'numbers') },

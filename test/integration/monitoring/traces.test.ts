@@ -147,6 +147,7 @@ describe.concurrent('a collector', () => {
       { sql: 'SELECT 1' },
     ])
     await node.stop('done')
+    await until('the spans to arrive', () => asked > 0)
     // The exporter itself would wait for 10 s, and then for as long again at each further try.
     expect([asked, givenUp]).toEqual([1, 0])
     silent.closeAllConnections()
