@@ -33,7 +33,7 @@ let mesh: TestMesh
 
 beforeAll(async () => {
   mesh = await TestMesh.create()
-  const nodes = await mesh.startAll(['db1', 'db2', 'db3'])
+  const nodes = await mesh.startAll(['db1', 'db2', 'db3'], { args: ['--latency-threshold', '10s'] })
   const [first] = nodes
   for (const node of nodes)
     expect((await node.rdb(['drill', '--cpu', '12', '--memory', '40', '--for', '1h'])).code).toBe(0)

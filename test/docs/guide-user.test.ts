@@ -31,6 +31,7 @@ beforeAll(async () => {
   )
   const nodes = await mesh.startAll(['db1', 'db2', 'db3'], {
     databaseArgs: ['--db', `users_prod=${data},threads=1`],
+    args: ['--latency-threshold', '10s'],
   })
   for (const node of nodes) await node.drill(12, 40)
   const [first] = nodes
