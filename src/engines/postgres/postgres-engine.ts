@@ -12,6 +12,7 @@ import type {
 import type { EngineResult } from '../../query-protocol/results/encoded-result.ts'
 import { ClientPool, type PooledConnection } from './connections/client-pool.ts'
 import type { ConnectionTarget } from './connections/connection-target.ts'
+import { clientConfig, MeshClient } from './connections/mesh-client.ts'
 import { type RoleLogin, rolesMismatch } from './connections/role-login.ts'
 import type { LinkReceiver, ServerLink } from './links/server-link.ts'
 import { ServerLife } from './links/server-life.ts'
@@ -106,8 +107,15 @@ export class Engine implements PostgresEngine {
       log,
       primaryPosition: () => this.failover.askPosition(),
       isPrimaryMissing: () => this.failover.isPrimaryMissing,
-      createClient: () =>
-        new ServerSearch({ target, answerTimeoutMs: WATCH_TIMEOUT_MS, random: Math.random, log }),
+      createClient: (purpose) =>
+        purpose === 'login'
+          ? new MeshClient(clientConfig(target))
+          : new ServerSearch({
+              target,
+              answerTimeoutMs: WATCH_TIMEOUT_MS,
+              random: Math.random,
+              log,
+            }),
       onChange: () => {
         this.#forget()
         this.#positions.handleChange()

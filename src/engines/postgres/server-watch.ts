@@ -34,7 +34,8 @@ export interface WatchClient {
 
 export interface ServerWatchDeps {
   readonly database: string
-  readonly createClient: () => WatchClient
+  /** A client for `login` goes to the server that the watch has found, and searches no other. */
+  readonly createClient: (purpose: 'watch' | 'login') => WatchClient
   /** Maximum age of role and lag. Higher: a promotion is noticed later. Lower: more queries. */
   readonly pollIntervalMs: number
   /** Position of the primary in use; null when it cannot be asked. */
@@ -162,10 +163,16 @@ export class ServerWatch {
   /** Returns the error of a new login, or null. Concurrent calls share one. */
   tryLogin(): Promise<unknown> {
     const logIn = async (): Promise<null> => {
-      const client = this.#deps.createClient()
+      const client = this.#deps.createClient('login')
       // The server may end the connection before this side does.
       client.on('error', () => undefined)
-      await client.connect()
+      try {
+        await client.connect()
+      } catch (error) {
+        // A login that fails on this side, as for lack of a password, leaves its socket open.
+        background(client.end())
+        throw error
+      }
       await client.end()
       return null
     }
@@ -267,7 +274,7 @@ export class ServerWatch {
   }
 
   async #connect(): Promise<WatchClient> {
-    const client = this.#deps.createClient()
+    const client = this.#deps.createClient('watch')
     // Notice a closed connection at once, not at the next poll.
     const onLost = (error?: Error): void => {
       if (this.#client !== client) return
