@@ -76,6 +76,7 @@ describe.skipIf(postgresBin === null)('the consistency of reads', { timeout: 60_
         dataDir: join(folder, name),
         listen: '127.0.0.1:0',
         overloadDwell: '0ms',
+        latencyThreshold: '60s',
         labels: { is: name },
         cacheSize: '10MB',
         postgres: { listen: `127.0.0.1:${port}` },
@@ -154,15 +155,16 @@ describe.skipIf(postgresBin === null)('the consistency of reads', { timeout: 60_
   })
 
   it('follows the setting of the database, unless the query has its own', async () => {
-    const query = (route: string): Promise<unknown> =>
-      nodeOf('pg2').query('SELECT 1', { database: 'strict', route, timeoutMs: 1_000 })
+    const query = (route: string, timeoutMs: number): Promise<unknown> =>
+      nodeOf('pg2').query('SELECT 1', { database: 'strict', route, timeoutMs })
+    // This comes first, so that the short timeout below need not cover the engine's first query.
+    await expect(query('consistency=eventual', 30_000)).resolves.toMatchObject({
+      route: { reason: expect.stringContaining('; consistency=eventual') as string },
+    })
     // No node serves the primary under this name.
-    await expect(query('local-only')).rejects.toMatchObject({
+    await expect(query('local-only', 1_000)).rejects.toMatchObject({
       code: 'ERR_TOO_STALE',
       details: { consistency: 'strong' },
-    })
-    await expect(query('consistency=eventual')).resolves.toMatchObject({
-      route: { reason: expect.stringContaining('; consistency=eventual') as string },
     })
   })
 

@@ -1,6 +1,7 @@
 /** PgBouncer between a node and its server: what works in session and in transaction mode. */
 import { join } from 'node:path'
-import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import pg from 'pg'
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
 import type { PostgresEngine } from '../../../../src/engines/postgres/engine-options.ts'
 import { openPostgres } from '../../../../src/engines/postgres/open-postgres.ts'
 import { loadNodeConfiguration } from '../../../../src/node/config/options.ts'
@@ -82,20 +83,23 @@ describe.skipIf(postgresBin === null || pgbouncerBin === null).each(['session', 
     })
 
     it('stops what was cancelled, and nothing else', async () => {
-      const asleep = (seconds: number): Promise<string> =>
-        server.sql(
-          `SELECT count(*) FROM pg_stat_activity WHERE state = 'active' AND query LIKE '%pg_sleep(${seconds})%' AND pid <> pg_backend_pid()`,
-        )
+      const waitingFor = (event: string): Promise<string> =>
+        server.sql(`SELECT count(*) FROM pg_stat_activity WHERE wait_event = '${event}'`)
+      const holder = new pg.Client(server.url())
+      await holder.connect()
+      onTestFinished(() => holder.end())
+      await holder.query('SELECT pg_advisory_lock(7)')
       const caller = new AbortController()
       const write = run(engine, 'INSERT INTO notes SELECT 3 FROM pg_sleep(100)', [], caller.signal)
-      const other = run(engine, 'SELECT 1 FROM pg_sleep(2)').then(collect)
+      const other = run(engine, 'SELECT 1 FROM pg_advisory_xact_lock(7)').then(collect)
       await until(
         'both to run',
-        async () => (await asleep(100)) === '1' && (await asleep(2)) === '1',
+        async () => (await waitingFor('PgSleep')) === '1' && (await waitingFor('advisory')) === '1',
       )
       caller.abort()
       await expect(write).rejects.toMatchObject({ code: 'ERR_QUERY_CANCELLED' })
-      await until('it to end', async () => (await asleep(100)) === '0')
+      await until('it to end', async () => (await waitingFor('PgSleep')) === '0')
+      await holder.query('SELECT pg_advisory_unlock(7)')
       expect((await other).rows).toEqual([[1]])
     })
 

@@ -53,6 +53,13 @@ describe.skipIf(postgresBin === null)('positions of writes', () => {
     await Promise.all(servers.map((server) => server.remove()))
   })
 
+  /** A replica that is held up refuses after a short wait, so ask it until it has the position. */
+  const untilReplayed = (position: string): Promise<unknown> =>
+    until('the replay', async () => {
+      const waiting = replica.awaitPosition?.(position, never)
+      return (await waiting?.catch(() => null)) === position
+    })
+
   it('are reported for each kind of write, and only when wanted', async () => {
     const form = /^\d+\/1\/[0-9A-F]+\/[0-9A-F]+$/
     expect(await write(primary, 'INSERT INTO notes VALUES (1)')).toMatch(form)
@@ -63,9 +70,21 @@ describe.skipIf(postgresBin === null)('positions of writes', () => {
   })
 
   it('tell a replica for how long to wait', async () => {
+    let longestMs = 0
     for (let id = 10; id < 30; id++) {
-      const position = await write(primary, `INSERT INTO notes VALUES (${id})`)
-      await replica.awaitPosition?.(position as string, never)
+      const position = (await write(primary, `INSERT INTO notes VALUES (${id})`)) as string
+      const startedMs = performance.now()
+      const refusal = await replica.awaitPosition?.(position, never).then(
+        () => null,
+        (error: unknown) => error,
+      )
+      longestMs = Math.max(longestMs, performance.now() - startedMs)
+      if (refusal !== null) {
+        // It may refuse only after one wait has lasted 100 ms.
+        expect(refusal).toMatchObject({ code: 'ERR_TOO_STALE' })
+        expect(longestMs).toBeGreaterThanOrEqual(100)
+        await untilReplayed(position)
+      }
       expect(await servers[1].sql(`SELECT count(*) FROM notes WHERE id = ${id}`)).toBe('1')
     }
   })
@@ -82,15 +101,12 @@ describe.skipIf(postgresBin === null)('positions of writes', () => {
     })
     await expect(primary.awaitPosition?.(position, never)).resolves.toBe(position)
     await servers[1].sql('SELECT pg_wal_replay_resume()')
-    await until('the replay', async () => {
-      const waiting = replica.awaitPosition?.(position, never)
-      return (await waiting?.catch(() => null)) === position
-    })
+    await untilReplayed(position)
   })
 
   it('show after a promotion whether the new primary has the write', async () => {
     const received = (await write(primary, 'INSERT INTO notes VALUES (6)')) as string
-    await replica.awaitPosition?.(received, never)
+    await untilReplayed(received)
     await servers[1].sql('ALTER SYSTEM RESET primary_conninfo')
     await servers[1].sql('SELECT pg_reload_conf()')
     await until(

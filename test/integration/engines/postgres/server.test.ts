@@ -381,7 +381,8 @@ describe.skipIf(postgresBin === null)('PostgreSQL, a primary and its replica', (
     await primary.stop('fast')
     await replica.promote()
     await until('the promotion to be noticed', () => onReplica.role === 'primary')
-    expect(roles).toEqual(['primary'])
+    // Before a late promotion, the replica also reports that it has lost its primary.
+    expect(roles.slice(roles.indexOf('primary'))).toEqual(['primary'])
     expect((await collect(await run(onReplica, 'INSERT INTO numbers VALUES (1000)'))).rows).toEqual(
       [[1n]],
     )

@@ -62,6 +62,8 @@ describe.skipIf(postgresBin === null || !existsSync('/usr/bin/psql'))(
       addresses = []
       for (const node of nodes) {
         await node.ready()
+        // The load of the test's host must not move any read.
+        await node.drill(10, 10)
         addresses.push(await until('the listener', async () => (await node.status()).postgres))
       }
       await mesh.untilAllSee(nodes)
@@ -97,7 +99,6 @@ describe.skipIf(postgresBin === null || !existsSync('/usr/bin/psql'))(
     it('report where they run, and follow route hints', async () => {
       const [, beside, entry] = addresses as [string, string, string]
       const isReplica = 'SELECT pg_is_in_recovery()'
-      // However busy the host of the test is.
       const here = '-c reedbase.route=local-only'
       expect(await psql(beside, [isReplica, 'SHOW reedbase.last_route'], here)).toEqual([
         't',
@@ -130,10 +131,15 @@ describe.skipIf(postgresBin === null || !existsSync('/usr/bin/psql'))(
 
     it('go on elsewhere when the replica is lost', async () => {
       const [, beside] = addresses as [string, string]
+      const port = 'SELECT inet_server_port()'
+      await until(
+        'the replica to have the earlier writes',
+        async () => (await psql(beside, [port]))[0] === String(replica.port),
+      )
       const session = psql(beside, [
         "SET application_name = 'survivor'",
         'SELECT pg_is_in_recovery()',
-        'SELECT pg_sleep(1)',
+        `${port} FROM pg_sleep(CASE inet_server_port() WHEN ${replica.port} THEN 60 ELSE 0 END)`,
         'SHOW application_name',
         'SELECT pg_is_in_recovery()',
       ])
@@ -141,7 +147,7 @@ describe.skipIf(postgresBin === null || !existsSync('/usr/bin/psql'))(
         'the session to sleep',
         async () =>
           (await replica.sql(
-            "SELECT count(*) FROM pg_stat_activity WHERE query = 'SELECT pg_sleep(1)'",
+            "SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'PgSleep'",
           )) !== '0',
       )
       await replica.stop()

@@ -88,6 +88,8 @@ describe.skipIf(postgresBin === null)('cached results of a PostgreSQL server', (
       'the setting',
       async () => (await primary.sql('SHOW synchronous_standby_names')) === 'nobody',
     )
+    // Commits wait for a standby only once the checkpointer has read the setting.
+    await primary.sql('CHECKPOINT')
     const committing = primary.sql('INSERT INTO numbers VALUES (-1)')
     await until(
       'the commit to wait for its standby',

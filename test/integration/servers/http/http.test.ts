@@ -1,5 +1,6 @@
 /** Tests the HTTP server of real nodes: responses, slow clients, addresses and shutdown. */
 import { hash } from 'node:crypto'
+import { once } from 'node:events'
 import { readFile, mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { createServer, type IncomingMessage, request as httpRequest } from 'node:http'
 import { request as httpsRequest } from 'node:https'
@@ -240,10 +241,9 @@ describe('responses match docs/openapi.yaml', () => {
     await stream.close()
     await query('rows 2')
     const resumed = await openEvents('/api/v1/events', { 'last-event-id': id })
-    expect((await resumed.until((events) => events.length > 0))[0]).toMatchObject({
-      event: 'query',
-      data: { rows: 2 },
-    })
+    // On a busy host, events of the mesh and alerts may come in between.
+    const missed = await resumed.until((events) => events.some(({ event }) => event === 'query'))
+    expect(missed.find(({ event }) => event === 'query')).toMatchObject({ data: { rows: 2 } })
     await resumed.close()
   })
 })
@@ -371,11 +371,17 @@ describe('the HTTP address', () => {
 
   it('uses a free port if the default one is taken, but never replaces a configured port', async () => {
     const other = createServer()
-    // Either this server or another process uses the default port now.
-    await new Promise<void>((resolve) => {
-      other.once('error', () => resolve()).listen(7480, '127.0.0.1', resolve)
+    const auto = await until('a start while the default port is taken', async () => {
+      const isOwn = await once(other.listen(7480, '127.0.0.1'), 'listening').then(
+        () => true,
+        () => false,
+      )
+      const node = await start('auto', { http: { listen: 'auto' } })
+      if (isOwn || new URL(node.http ?? '').port !== '7480') return node
+      // Another process had the port, and has given it up meanwhile.
+      await node.stop('the port was free')
+      return null
     })
-    const auto = await start('auto', { http: { listen: 'auto' } })
     expect(new URL(auto.http ?? '').port).not.toBe('7480')
     expect((await fetch(new URL('/health/live', auto.http ?? ''))).status).toBe(200)
     await expect(

@@ -76,7 +76,13 @@ describe.skipIf(postgresBin === null)('a client of a mesh', () => {
   })
 
   it.each(NODES)('is warned at %s only if its name is another role of the server', async (node) => {
-    expect((await logIn(node, 'reporter')).notices).toEqual([
+    // After a second without the server's answer, a login goes on unwarned.
+    const warnings = await until('a login that the server answers in time', async () => {
+      const startedMs = performance.now()
+      const { notices } = await logIn(node, 'reporter')
+      return notices.length > 0 || performance.now() - startedMs < 990 ? notices : null
+    })
+    expect(warnings).toEqual([
       `WARNING: this session runs as the node's role "app", not as "reporter"`,
     ])
     expect((await logIn(node, 'app')).notices).toEqual([])

@@ -74,6 +74,7 @@ describe.skipIf(postgresBin === null)('roles=server', () => {
     const passfile = await file('pgpass', lines.join(''))
     const args = [
       ...['--postgres-listen', '127.0.0.1:0', '--log-level', 'debug'],
+      ...['--latency-threshold', '60s'],
       ...['--postgres-tls-cert', await file('tls.crt', CERTIFICATE)],
       ...['--postgres-tls-key', await file('tls.key', CERTIFICATE_KEY)],
     ]
@@ -126,9 +127,11 @@ describe.skipIf(postgresBin === null)('roles=server', () => {
   async function untilWritable(node: Node): Promise<void> {
     await until(`a write at ${node}`, () =>
       logIn(node, 'ann')
-        .then(({ client }) => client.query('UPDATE notes SET body = body'))
-        .catch(() => false)
-        .finally(() => clients.pop()?.end()),
+        // Only a login that has succeeded is in the list.
+        .then(({ client }) =>
+          client.query('UPDATE notes SET body = body').finally(() => clients.pop()?.end()),
+        )
+        .catch(() => false),
     )
   }
 
@@ -273,6 +276,7 @@ describe.skipIf(postgresBin === null)('roles=server', () => {
   })
 
   it('moves reads under overload, with one login at each server', async () => {
+    await until('earlier sessions to end', async () => (await sessionsOf(replica, 'ann')) === 0)
     const { row } = await logIn('primary', 'ann')
     await nodes.primary.drill(99)
     try {

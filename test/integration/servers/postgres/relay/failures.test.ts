@@ -40,14 +40,7 @@ describe.skipIf(postgresBin === null)('a session at the node of a replica', () =
       CREATE FUNCTION next_ticket() RETURNS int8 STABLE LANGUAGE plpgsql AS 'BEGIN RETURN (TABLE ticket); END'`)
     replica = await TestServer.replicaOf(primary, SETTINGS)
     mesh = await TestMesh.create()
-    const args = [
-      '--postgres-listen',
-      '127.0.0.1:0',
-      '--cpu-threshold',
-      '100',
-      '--memory-threshold',
-      '100',
-    ]
+    const args = ['--postgres-listen', '127.0.0.1:0', '--latency-threshold', '60s']
     const first = await mesh.start('pg1', { args, databaseArgs: ['--db', `shop=${primary.url()}`] })
     const seeds = (await first.ready()).tcpMultiaddrs.slice(0, 1)
     const entry = await mesh.start('pg2', {
@@ -56,6 +49,8 @@ describe.skipIf(postgresBin === null)('a session at the node of a replica', () =
       databaseArgs: ['--db', `shop=${replica.url()}`],
     })
     await entry.ready()
+    // The load of the test's host must not move any read.
+    for (const node of [first, entry]) await node.drill(10, 10)
     const address = await until('the address', async () => (await entry.status()).postgres)
     port = Number(address.split(':')[1])
     await mesh.untilAllSee([first, entry])
@@ -119,6 +114,7 @@ describe.skipIf(postgresBin === null)('a session at the node of a replica', () =
   })
 
   it('moves a read-only block with its settings, unless it has one snapshot', async () => {
+    await untilReadsAtReplica()
     const raw = await enter()
     for (const sql of ['BEGIN READ ONLY', "SET LOCAL app.who = 'ann' -- x", 'SAVEPOINT a'])
       await raw.query(sql)
@@ -140,6 +136,7 @@ describe.skipIf(postgresBin === null)('a session at the node of a replica', () =
     expect(await raw.query('TABLE cache; COMMIT')).toContain('DataRow 7')
     expect(await raw.query('SHOW work_mem')).toContain('DataRow 7MB')
 
+    await untilReadsAtReplica()
     const reader = await enter()
     await reader.query('BEGIN READ ONLY; DECLARE c CURSOR FOR TABLE t')
     expect(await reader.query('TABLE cache')).toEqual(['ErrorResponse 40001', 'ReadyForQuery E'])
@@ -171,6 +168,7 @@ describe.skipIf(postgresBin === null)('a session at the node of a replica', () =
   })
 
   it('ends with a terminated statement, and runs it again after a shutdown', async () => {
+    await untilReadsAtReplica()
     const raw = await enter()
     const killed = raw.query('SELECT 1 AS runaway FROM pg_sleep(30)')
     await replica.sql(`SELECT pg_terminate_backend(${await running(replica, 'runaway')})`)

@@ -54,11 +54,11 @@ describe.skipIf(postgresBin === null || !existsSync('/usr/bin/psql'))(
         'SELECT 1/0',
         'SELECT pg_sleep(0.2)',
       )
-      const read = (table: string): Promise<string> =>
+      const read = (table: string, condition = 'true'): Promise<string> =>
         psql(
           'reedbase',
           `SELECT sql, client, application, row_count, coalesce(code, outcome), executed_by
-           FROM ${table} WHERE database = 'store' ORDER BY id`,
+           FROM ${table} WHERE database = 'store' AND ${condition} ORDER BY id`,
         )
       expect((await read('queries')).split('\n')).toEqual([
         'SELECT generate_series(1, 7)|ann|shop|7|ok|pg1',
@@ -66,8 +66,11 @@ describe.skipIf(postgresBin === null || !existsSync('/usr/bin/psql'))(
         'SELECT 1/0|ann|report|0|22012|pg1',
         'SELECT pg_sleep(0.2)|ann|report|1|ok|pg1',
       ])
-      await until('the slow query', async () => (await read('slow_queries')) !== '')
-      expect(await read('slow_queries')).toBe('SELECT pg_sleep(0.2)|ann|report|1|ok|pg1')
+      expect(await until('the slow query', () => read('slow_queries', "sql LIKE '%sleep%'"))).toBe(
+        'SELECT pg_sleep(0.2)|ann|report|1|ok|pg1',
+      )
+      // On a busy host the other statements may be slow, too.
+      expect(await read('slow_queries', 'duration_ms < 100')).toBe('')
     })
   },
 )

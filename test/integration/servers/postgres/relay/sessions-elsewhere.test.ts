@@ -91,5 +91,5 @@ describe.skipIf(postgresBin === null)('open transactions on all connections', ()
       await relay.close()
       await server.remove()
     }
-  }, 20_000)
+  })
 })
