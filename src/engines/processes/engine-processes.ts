@@ -96,6 +96,9 @@ export class EngineProcesses {
       } catch (error) {
         release()
         if (!process.isEnded) throw error
+        // Another attempt would start a process that outlives the node, and locks the file.
+        if (!this.#uses.has(name))
+          throw notStarted('ERR_NOT_SERVING', `${name} is being closed on this node`)
         // Retry: something else may have ended the process, such as a query on another database.
         if (attempt === OPENING_ATTEMPTS_MAX)
           throw notStarted(
@@ -156,6 +159,7 @@ export class EngineProcesses {
 
   async stop(): Promise<void> {
     this.#sweep?.cancel()
+    this.#uses.clear()
     await Promise.all([...this.#processes].map((process) => process.stop()))
   }
 
