@@ -15,6 +15,8 @@ export interface FailedRun {
   readonly isUndone?: boolean
   /** The statement's timeout has passed. */
   readonly isOverdue?: boolean
+  /** The statement belongs to a transaction across databases. */
+  readonly isPart?: boolean
   readonly aborted: boolean
   /** Whether its caller has rows already. */
   readonly delivered: boolean
@@ -180,6 +182,12 @@ export function transactionErrorOf(error: unknown, run: FailedRun): MeshError {
         details: { kind: codeOf(error) },
         cause: error,
       })
+    if (codeOf(error) === '55P03' && run.isPart === true)
+      return new MeshError(
+        'ERR_TRANSACTION_CONFLICT',
+        `${textOf(error)}: the transaction may be in a deadlock across databases`,
+        { details: serverDetails(error, run.sql), cause: error },
+      )
     if (codeOf(error) === '25P02') return abortedError()
     if (codeOf(error) === '25006' && run.access === 'read')
       return readOnlyTransactionError({ kind: '25006' }, error)

@@ -2,7 +2,7 @@
  * Transactions of a PostgreSQL server: each takes a connection out of the pool, and its statements
  * run there.
  */
-import { MeshError } from '../../base/errors.ts'
+import type { MeshError } from '../../base/errors.ts'
 import type { Access, BeginOptions, EngineRequest, EngineTransaction } from '../engine.ts'
 import type { EngineResult } from '../../query-protocol/results/encoded-result.ts'
 import type { ClientPool, PooledConnection } from './connections/client-pool.ts'
@@ -47,6 +47,13 @@ export interface TransactionsDeps {
   readonly finish: (run: StatementRun) => Promise<void>
   /** Clears the catalog caches. */
   readonly forget: () => void
+}
+
+interface StatementLimits {
+  readonly access: Access
+  readonly timeoutMs: number
+  readonly isPooled: boolean
+  readonly isPart: boolean
 }
 
 export class Transactions {
@@ -102,8 +109,7 @@ export class Transactions {
             access,
             timeoutMs: timeoutMs ?? Infinity,
             isPooled: !on.isDirect,
-          }).catch((error: unknown) => {
-            throw isPart ? asConflict(error) : error
+            isPart,
           }),
       })
     } catch (error) {
@@ -126,11 +132,7 @@ export class Transactions {
   async #start(
     statement: TransactionStatement,
     request: EngineRequest,
-    {
-      access: transactionAccess,
-      timeoutMs,
-      isPooled,
-    }: { readonly access: Access; readonly timeoutMs: number; readonly isPooled: boolean },
+    { access: transactionAccess, timeoutMs, isPooled, isPart }: StatementLimits,
   ): Promise<EngineResult> {
     const startedMs = performance.now()
     const inspection = await this.#deps.classifier.inspect(request.sql, true)
@@ -146,6 +148,7 @@ export class Transactions {
         sql: request.sql,
         access: transactionAccess,
         isOverdue,
+        isPart,
         aborted: request.signal.aborted,
         delivered: false,
         isPrimary: this.#deps.isPrimary(),
@@ -174,14 +177,4 @@ export class Transactions {
       throw await fail(error)
     }
   }
-}
-
-/** A part that got no lock in time may be in a deadlock, which a retry resolves. */
-function asConflict(error: unknown): unknown {
-  if (!(error instanceof MeshError) || error.details['kind'] !== '55P03') return error
-  return new MeshError(
-    'ERR_TRANSACTION_CONFLICT',
-    `${error.message}: the transaction may be in a deadlock across databases`,
-    { details: error.details, cause: error },
-  )
 }

@@ -233,6 +233,7 @@ export class PostgresTransaction implements EngineTransaction {
       this.#isBroken = true
       throw transactionErrorOf(error, {
         sql: '',
+        isPart: true,
         access,
         aborted: false,
         delivered: false,

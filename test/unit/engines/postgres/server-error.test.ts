@@ -4,6 +4,7 @@ import {
   isMisjudged,
   meshErrorOf,
   type FailedRun,
+  transactionErrorOf,
   unreachableError,
 } from '../../../../src/engines/postgres/server-error.ts'
 
@@ -17,6 +18,15 @@ describe('errors of the server', () => {
   }
   const failure = (code: string, more: object = {}): Error =>
     Object.assign(new Error(`of ${code}`), { code, ...more })
+
+  it('report a lock timeout as a conflict only in a transaction across databases', () => {
+    const write: FailedRun = { ...read, access: 'write' }
+    expect(transactionErrorOf(failure('55P03'), write).code).toBe('ERR_SQL')
+    expect(transactionErrorOf(failure('55P03'), { ...write, isPart: true })).toMatchObject({
+      code: 'ERR_TRANSACTION_CONFLICT',
+      details: { kind: '55P03' },
+    })
+  })
 
   it('become the mesh’s, by what may have happened', () => {
     const cases: ReadonlyArray<readonly [Error, FailedRun, string]> = [
