@@ -170,9 +170,7 @@ export class Entry {
       try {
         await part.begin(offered, (error) => background(this.#rollBack(open, error)))
       } catch (error) {
-        if (!(error instanceof MeshError)) throw error
-        const details = { ...error.details, part: part.database }
-        throw new MeshError(error.code, error.message, { nextStep: error.nextStep, details })
+        throw part.named(error)
       } finally {
         if (offered !== null) pool.drop(offered)
       }

@@ -71,7 +71,16 @@ export class Part {
 
   /** @param text the name of the prepared transaction; for a DuckDB part, the commit marker */
   async prepare(text: string): Promise<void> {
-    await this.#step('prepare', [text], STEP_TIMEOUT_MS)
+    await this.#step('prepare', [text], STEP_TIMEOUT_MS).catch((error: unknown) => {
+      throw this.named(error, `${this.database} could not prepare its part: `)
+    })
+  }
+
+  /** Adds the database to an error, because the caller cannot tell which part has failed. */
+  named(error: unknown, prefix = ''): unknown {
+    if (!(error instanceof MeshError)) return error
+    const details = { ...error.details, part: this.database }
+    return new MeshError(error.code, prefix + error.message, { nextStep: error.nextStep, details })
   }
 
   async commit(): Promise<void> {
