@@ -9,10 +9,14 @@ export interface Deps {
 
 export const twoPhaseMethods = {
   transactions: method({}, async ({ twoPhase }: Deps) => (await twoPhase.load()).inDoubt.list()),
-  /** Finishes the prepared parts of a transaction, unless its decider knows another outcome. */
+  /**
+   * Finishes the prepared parts of a transaction, unless its decider knows another outcome. Answers
+   * with a stream, because the wait for a silent decider may exceed the timeout of a call.
+   */
   'transactions-resolve': method(
     { id: nameOf('transaction', 64), outcome: oneOf(['commit', 'abort'], 'the outcome') },
-    async ({ twoPhase }: Deps, { id, outcome }) =>
-      (await twoPhase.load()).inDoubt.resolve(id, outcome),
+    async function* ({ twoPhase }: Deps, { id, outcome }) {
+      yield await (await twoPhase.load()).inDoubt.resolve(id, outcome)
+    },
   ),
 }

@@ -202,7 +202,8 @@ export class Recoveries {
 
   #reasonOf({ machine, seen }: Watched, name: string): string {
     const doubt = machine.doubts.find((one) => one.name === name)
-    if (doubt === undefined || doubt.obstacle === null) return 'its coordinator is committing it'
+    if (doubt === undefined || doubt.obstacle === null)
+      return 'its coordinator or recovery is at work'
     const { register, obstacle } = doubt
     const decider = register.decider === LOG ? 'the coordination log' : register.decider
     const failure = seen.get(name)?.failure ?? ''

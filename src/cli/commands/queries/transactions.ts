@@ -50,7 +50,7 @@ export function configureResolve(command: Command, context: CliContext): void {
       const { finished } =
         outcome === null
           ? { finished: [] }
-          : await node.ask('transactions-resolve', { id, outcome })
+          : await answerOf(node.stream('transactions-resolve', { id, outcome }))
       const text =
         outcome === null
           ? 'Nothing was changed. Add --commit or --rollback to act.\n'
@@ -58,6 +58,11 @@ export function configureResolve(command: Command, context: CliContext): void {
       await stdout.write(json === true ? jsonText({ ...transaction, finished }) : text)
     },
   })
+}
+
+async function answerOf<T>(stream: AsyncIterable<T>): Promise<T> {
+  for await (const answer of stream) return answer
+  throw new MeshError('ERR_NO_NODE', 'the node closed the connection without an answer')
 }
 
 function tableOf(transactions: readonly InDoubtView[], context: CliContext): string {
