@@ -121,6 +121,18 @@ describe('the two-hop driver', () => {
     expect(driver.counters.looks).toBe(2)
   })
 
+  it('leaves a relay as soon as it is suspected', () => {
+    const { peers, clock, driver } = setUp({ relay: { rttMs: 10 }, target: { rttMs: 5 } })
+    driver.handleVector('relay', [{ peerId: 'target', rttMs: 20, lossRatio: 0 }])
+    driver.handlePathDown('target')
+    clock.advance(100)
+    expect(driver.routeTo('target')?.via).toBe('relay')
+    peers.set('relay', { rttMs: 10, state: 'suspect' })
+    driver.handleSuspected('relay')
+    clock.advance(100)
+    expect(driver.routeTo('target')).toBeNull()
+  })
+
   it('reacts to the ping that marks a path as broken', () => {
     const { peers, clock, driver } = setUp({
       relay: { rttMs: 10 },
