@@ -30,7 +30,9 @@ export function rivalPrimaries(members: readonly MemberView[]): RivalPrimaries[]
     .map(([database, found]) => ({ database, nodes: found.map(({ node }) => node).sort() }))
 }
 
-/** Whether a copy was last announced as a source of followers, and a later epoch has begun since. */
+/**
+ * Whether a copy was last announced as a source of followers, and a later epoch has begun since.
+ */
 export function isFormerSource(offer: DatabaseOffer, members: readonly MemberView[]): boolean {
   const report = offer.server?.report ?? null
   if (report === null || partOf(offer) !== 'source') return false
