@@ -30,7 +30,7 @@ export interface Habit {
 }
 
 export interface Call {
-  /** Also the value that it writes. */
+  /** The number of the call, which is also the value that it writes. */
   readonly id: number
   readonly host: number
   readonly kind: Kind
@@ -39,7 +39,7 @@ export interface Call {
   returnedAt: number
   /** `refused`: the client was told that nothing was kept, or has not sent its commit. */
   outcome: 'running' | 'done' | 'refused' | 'unknown'
-  /** What the call does to the register `key`; null if nothing. */
+  /** The effect of the call on the register `key`; null without one. */
   input: RegisterInput | null
   output: RegisterOutput
   error: string | null
