@@ -14,7 +14,7 @@ export interface ExplainView {
   readonly tables: readonly string[]
   readonly priority: Priority
   readonly session: string | null
-  /** What the read must see. Absent for a write, and where the copies do not follow a primary. */
+  /** The consistency of a read. Absent for a write, and where copies follow no primary. */
   readonly consistency?: Consistency
   readonly decision: Decision['kind']
   /** Error code of the refusal, or null. */

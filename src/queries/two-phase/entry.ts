@@ -70,7 +70,7 @@ export class Entry {
     deps.signal.addEventListener('abort', () => this.#timer.stop())
   }
 
-  /** @throws MeshError ERR_TRANSACTION_UNSUPPORTED, ERR_NO_COORDINATION, and as any begin */
+  /** @throws MeshError ERR_TRANSACTION_UNSUPPORTED, ERR_NO_COORDINATION, and a part's errors */
   async begin(
     request: QueryRequest,
     id: string,

@@ -46,7 +46,10 @@ export class Part {
     return this.#isOpen
   }
 
-  /** @param onLost called if the part ends by itself @throws MeshError as any begin */
+  /**
+   * @param onLost called if the part ends by itself
+   * @throws MeshError if no transaction can begin on the database
+   */
   async begin(offered: Register | null, onLost: (error: unknown) => void): Promise<void> {
     const parameters = offered === null ? [] : [offered.identity, offered.key, offered.version]
     const { header, route, batches } = await this.#deps.queries.service.handleStep(

@@ -32,7 +32,7 @@ export interface StoredRegister {
 
 /** The registers of a decider at one moment. */
 export interface Decisions {
-  /** Null before the first register. */
+  /** The identity of the decider; null until it has its first register. */
   readonly identity: string | null
   /** No deleted register had a higher version, and every new register gets a higher one. */
   readonly floor: number

@@ -30,10 +30,10 @@ export interface LinkSource {
   readonly servedBy?: string | undefined
   /** Checks that the server of the last connection has what a read must see. Absent: it has. */
   readonly consistency?: {
-    /** As `confirm`, if that is known without waiting; otherwise false. */
+    /** The answer of `confirm` if it is known without waiting; otherwise false. */
     isConfirmed(): boolean
     confirm(): Promise<boolean>
-    /** As `confirm`, with a longer wait. */
+    /** Checks the same as `confirm`, but waits longer for the replica. */
     catchUp(limits: { readonly withinMs?: number; readonly signal: AbortSignal }): Promise<boolean>
   }
   /** Takes the session's settings, as its server has reported them. */
