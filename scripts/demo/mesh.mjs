@@ -55,7 +55,7 @@ export async function startNode({ name, dataDir, args, logPath, detached, execAr
   }
 }
 
-/** Follows membership as one node sees it, by `rdb members --watch --json`. */
+/** Follows the events about members as one node sees them. Other events have no `record`. */
 export function watchEvents(dataDir, onEvent) {
   const child = spawn(
     process.execPath,
@@ -66,7 +66,8 @@ export function watchEvents(dataDir, onEvent) {
   child.stdout.setEncoding('utf8').on('data', (text) => {
     const lines = (rest + text).split('\n')
     rest = lines.pop()
-    for (const line of lines) if (line !== '') onEvent(JSON.parse(line))
+    const events = lines.filter((line) => line !== '').map((line) => JSON.parse(line))
+    for (const event of events) if ('record' in event) onEvent(event)
   })
   return { stop: () => child.kill('SIGKILL') }
 }
