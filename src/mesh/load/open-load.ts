@@ -53,7 +53,7 @@ export interface ReportSources {
 }
 
 export interface LoadPlane extends Stoppable {
-  /** The load of this host. */
+  /** The load of this host. The forecast is given to its `setExpected`. */
   readonly monitor: LoadMonitor
   readonly driver: LoadDriver
   /** The loads that peers have reported. */

@@ -84,7 +84,7 @@ describe('the copies of a database', () => {
   })
 
   it('are asked why they are not ready at most once a second', async () => {
-    const load = { readyDatabases: [], lagsMs: {}, epoch: 1, serviceTimesMs: {} }
+    const load = { readyDatabases: [], lagsMs: {}, expected: null, epoch: 1, serviceTimesMs: {} }
     const figures = {
       cpuPercent: 0,
       memoryPercent: 0,

@@ -17,7 +17,7 @@ import { Deadlines } from '../../../base/core/deadlines.ts'
 import type { LoadDigest } from '../../membership/core/types.ts'
 import { LoadJudge, type PinnedLoad } from './load-judge.ts'
 import { type LoadOptions, parseLoadOptions } from './options.ts'
-import type { LoadReading, LoadSnapshot, LoadThresholds } from './types.ts'
+import type { ExpectedLoad, LoadReading, LoadSnapshot, LoadThresholds, Outlook } from './types.ts'
 
 const smoothingReadings = 3
 /** Delay of the first snapshot, so that it rests on three readings. */
@@ -81,6 +81,7 @@ export class LoadMonitor {
     eventLoopDelayMs: 0,
   }
   #drill: DrillInput | null = null
+  #expected: ExpectedLoad | null = null
   #inFlight = 0
   #relayed = 0
   #readyDatabases: readonly string[] = []
@@ -137,6 +138,17 @@ export class LoadMonitor {
     return this.#drill !== null
   }
 
+  /** Null while there is no trusted forecast. */
+  get expected(): ExpectedLoad | null {
+    return this.#expected
+  }
+
+  /** The expected load as peers see it. */
+  get outlook(): Outlook | null {
+    const expected = this.#expected
+    return expected && { ...expected, overloaded: expected.cpuPercent >= this.options.cpuPercent }
+  }
+
   /** A text such as "CPU 85% exceeds threshold 80%"; null if not overloaded. */
   get overloadReason(): string | null {
     return this.#judge.reason(this, this.#drill)
@@ -177,6 +189,7 @@ export class LoadMonitor {
     this.#servicePublished = this.#serviceTimesMs
     this.#publishedAtMs = nowMs
     const { memoryBytes, processCpuPercent, eventLoopDelayMs } = this.#measured
+    const expected = this.outlook
     return {
       peerId: this.#peerId,
       atWallMs: wallMs,
@@ -186,6 +199,7 @@ export class LoadMonitor {
       readyDatabases: this.#readyDatabases,
       lagsMs: this.#lagsMs,
       serviceTimesMs: this.#serviceTimesMs,
+      ...(expected === null ? {} : { expected }),
       ...this.digest(),
     }
   }
@@ -229,6 +243,23 @@ export class LoadMonitor {
   setReadyDatabases(names: readonly string[], lagsMs: Readonly<Record<string, number>> = {}): void {
     this.#readyDatabases = [...names]
     this.#lagsMs = lagsMs
+    this.#sequence++
+  }
+
+  /**
+   * Sets the forecast for routing and for the next snapshot, rounded to whole percent within 0–100.
+   * It holds until the next call. Pass null if no forecast is trusted.
+   */
+  setExpected(expected: ExpectedLoad | null): void {
+    const whole = (percent: number): number => Math.round(Math.min(100, Math.max(0, percent)))
+    const { cpuPercent = NaN, lowPercent = NaN, highPercent = NaN } = expected ?? {}
+    this.#expected = Number.isNaN(cpuPercent + lowPercent + highPercent)
+      ? null
+      : {
+          cpuPercent: whole(cpuPercent),
+          lowPercent: whole(lowPercent),
+          highPercent: whole(highPercent),
+        }
     this.#sequence++
   }
 

@@ -18,7 +18,7 @@
  * counts from its receipt. Extension.
  */
 import type { LoadDigest } from '../../membership/core/types.ts'
-import type { LoadSnapshot } from './types.ts'
+import type { LoadSnapshot, Outlook } from './types.ts'
 
 export interface PeerLoad extends LoadDigest {
   readonly epoch: number
@@ -30,6 +30,8 @@ export interface PeerLoad extends LoadDigest {
   readonly readyDatabases: readonly string[] | null
   /** Lag behind the primary by database, from the latest snapshot. */
   readonly lagsMs: Readonly<Record<string, number>>
+  /** The forecast in the latest snapshot; null without one. */
+  readonly expected: Outlook | null
 }
 
 /** Longer than any pause between two digests in a healthy mesh. */
@@ -81,7 +83,14 @@ export class PeerLoads {
   /** `epoch` comes from the reporter's current record. Returns false if nothing was new. */
   handleSnapshot(nowMs: number, snapshot: LoadSnapshot, epoch = 0): boolean {
     if (isStraggler(nowMs, this.#entries.get(snapshot.peerId), snapshot, epoch)) return false
-    const { peerId, readyDatabases, lagsMs, serviceTimesMs = {}, sequence } = snapshot
+    const {
+      peerId,
+      readyDatabases,
+      lagsMs,
+      serviceTimesMs = {},
+      expected = null,
+      sequence,
+    } = snapshot
     const entry = this.#entryFor(nowMs, peerId, epoch)
     if (entry === null) return false
     const isNewReady = sequence > entry.readySequence
@@ -97,7 +106,7 @@ export class PeerLoads {
     )
     if (isNewReady) {
       entry.readySequence = sequence
-      entry.load = { ...entry.load, readyDatabases, lagsMs, serviceTimesMs }
+      entry.load = { ...entry.load, readyDatabases, lagsMs, serviceTimesMs, expected }
     }
     return isNewFigures || isNewReady
   }
@@ -144,6 +153,7 @@ export class PeerLoads {
         readyDatabases: epoch === known?.load.epoch ? known.load.readyDatabases : null,
         lagsMs: {},
         serviceTimesMs: {},
+        expected: null,
         cpuPercent: 0,
         memoryPercent: 0,
         inFlight: 0,

@@ -15,6 +15,23 @@ export interface LoadSnapshot extends LoadReading {
   readonly lagsMs: Readonly<Record<string, number>>
   /** Expected time of a query by database, if known. */
   readonly serviceTimesMs?: Readonly<Record<string, number>>
+  /** Absent while the reporter has no trusted forecast. */
+  readonly expected?: Outlook
+}
+
+/** A node's mean CPU usage in the next 30 minutes, 0–100, as its forecast gives it. */
+export interface ExpectedLoad {
+  readonly cpuPercent: number
+  /** The lower end of the forecast's band. */
+  readonly lowPercent: number
+  /** The upper end of the forecast's band. */
+  readonly highPercent: number
+}
+
+/** An expected load in whole percent, judged by the thresholds of its node. */
+export interface Outlook extends ExpectedLoad {
+  /** The expected mean reaches the node's CPU threshold. */
+  readonly overloaded: boolean
 }
 
 export interface LoadThresholds {

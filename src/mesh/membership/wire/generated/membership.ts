@@ -1540,6 +1540,7 @@ export interface LoadSnapshot {
   moreServiceCodes: Uint8Array<ArrayBuffer>
   copies: CopyTables[]
   recipients: number
+  expectedLoad: Uint8Array<ArrayBuffer>
 }
 
 export namespace LoadSnapshot {
@@ -1662,6 +1663,11 @@ export namespace LoadSnapshot {
           w.uint32(obj.recipients)
         }
 
+        if ((obj.expectedLoad != null && obj.expectedLoad.byteLength > 0)) {
+          w.uint32(170)
+          w.bytes(obj.expectedLoad)
+        }
+
         if (opts.lengthDelimited !== false) {
           w.ldelim()
         }
@@ -1686,7 +1692,8 @@ export namespace LoadSnapshot {
           moreLagsMs: [],
           moreServiceCodes: new Uint8Array(0),
           copies: [],
-          recipients: 0
+          recipients: 0,
+          expectedLoad: new Uint8Array(0)
         }
 
         const end = length == null ? reader.len : reader.pos + length
@@ -1795,6 +1802,10 @@ export namespace LoadSnapshot {
             }
             case 20: {
               obj.recipients = reader.uint32()
+              break
+            }
+            case 21: {
+              obj.expectedLoad = reader.bytes()
               break
             }
             default: {
