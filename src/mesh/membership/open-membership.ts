@@ -256,6 +256,7 @@ async function openTable(
       rack: options.rack,
       capacity: options.capacity,
       labels: options.labels,
+      ...(options.prices && { prices: options.prices }),
       alertReceivers,
       databases: offers,
       softwareVersion,

@@ -23,6 +23,7 @@ import {
   parseMembershipOptions,
 } from './core/options.ts'
 import { isMapping } from '../../base/json-fields.ts'
+import { pricesOf } from './price-options.ts'
 
 /** `gpu=a100` in a flag; a mapping or a list in the configuration file. */
 const memberLabel: Form<Label> = {
@@ -123,6 +124,7 @@ export function memberOptionsOf(values: ValuesByKey) {
     ...fields,
     name: fields.name ?? hostName(),
     labels: labelsOf(fields.labels),
+    prices: pricesOf(values),
     membership: parseMembershipOptions(Object.fromEntries(overrides), fields.membershipPreset),
   }
 }

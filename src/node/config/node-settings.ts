@@ -156,6 +156,15 @@ export interface NodeSettings {
   /** Values by key; an empty text for a label without value. */
   readonly labels?: Readonly<Record<string, string | number | boolean>> | readonly string[]
   readonly capacity?: number
+  /** Prices of this node, as plain numbers in the one currency of the mesh. */
+  readonly price?: {
+    /** A GB that this node sends to another datacenter. */
+    readonly gb?: number
+    /** Replaces `gb` for single destinations, by datacenter. */
+    readonly gbTo?: Readonly<Record<string, number>> | readonly string[]
+    /** A second of query time at this node. */
+    readonly second?: number
+  }
   readonly connectionsMax?: number
   readonly seedRetryMax?: Duration
   /** Databases by name; a text is a path. */

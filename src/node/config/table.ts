@@ -14,6 +14,7 @@ import {
   MEMBER_OPTION_SPECS,
   QUORUM_OPTION_SPECS,
 } from '../../mesh/membership/options.ts'
+import { PRICE_OPTION_SPECS } from '../../mesh/membership/price-options.ts'
 import { TRANSPORT_OPTION_SPECS } from '../../mesh/transport/options.ts'
 import { MONITORING_OPTION_SPECS } from '../../monitoring/options.ts'
 import {
@@ -69,6 +70,7 @@ const groups = {
   Databases: [DATABASES_OPTION_SPECS],
   'Health and load': [OVERLOAD_OPTION_SPECS, PING_OPTION_SPECS],
   'Routing and queries': [QUERIES_OPTION_SPECS, QUORUM_OPTION_SPECS, SHUTDOWN_OPTION_SPECS],
+  Prices: [PRICE_OPTION_SPECS],
   Membership: [FAILURE_DETECTION_OPTION_SPECS],
   HTTP: [HTTP_OPTION_SPECS],
   'PostgreSQL clients': [POSTGRES_OPTION_SPECS],

@@ -2,6 +2,7 @@
  * The plane that operators talk to: settings and databases that change at run time, the status, the
  * local socket of the command line, and the shutdown.
  */
+import { isDeepStrictEqual } from 'node:util'
 import type { Ed25519PrivateKey } from '@libp2p/interface'
 import { ConfigFile } from '../config/config-file.ts'
 import { background } from '../../base/background.ts'
@@ -46,6 +47,7 @@ import { controlMethods } from './methods.ts'
 import { controlHandler } from '../../base/control/methods.ts'
 import { servedNodes } from '../../queries/routing/served-nodes.ts'
 import { PEER_OPTION_KEYS } from '../../mesh/membership/access/options.ts'
+import { PRICE_OPTION_KEYS } from '../../mesh/membership/price-options.ts'
 import type { SettingsAtStart } from '../mesh-settings/at-start.ts'
 import { type MeshSettingsPlane, openMeshSettings } from '../mesh-settings/open-mesh-settings.ts'
 import { Reloading } from './reloading.ts'
@@ -294,6 +296,12 @@ function openSettings(
     log,
   } = deps
   reloading.add(PEER_OPTION_KEYS, (changed) => membership.permissions.prepare(changed))
+  reloading.add(PRICE_OPTION_KEYS, ({ prices }) => ({
+    apply: () => {
+      if (!isDeepStrictEqual(prices, membership.members.self.record.prices))
+        membership.driver.updateSelf({ prices })
+    },
+  }))
   // Changing the command needs no action: each restart reads it again.
   reloading.add(['upgradeCommand'], () => ({ apply: () => undefined }))
   const { engines, uses, open } = deps.engines

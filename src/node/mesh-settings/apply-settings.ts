@@ -10,6 +10,7 @@ import { problemWith } from '../../base/options/forms.ts'
 import type { NodeOptions, OwnOptions } from '../config/options.ts'
 import type { ValuesByKey } from '../../base/options/specs.ts'
 import { PEER_OPTION_KEYS } from '../../mesh/membership/access/options.ts'
+import { PRICE_OPTION_KEYS } from '../../mesh/membership/price-options.ts'
 import type { SourcedOptions } from '../config/sources.ts'
 import { didYouMean } from '../../base/options/suggestion.ts'
 import { OPTION_TABLE } from '../config/table.ts'
@@ -24,6 +25,7 @@ export const DATABASE_PREFIX = 'databases.'
 const optionKeys: readonly string[] = [
   ...NODE_ROUTING_KEYS,
   ...PEER_OPTION_KEYS,
+  ...PRICE_OPTION_KEYS,
   'alerts.webhook',
   'alerts.receivers',
 ]

@@ -32,3 +32,11 @@ export interface CandidateExplanation {
   readonly score: number | null
   readonly verdict: 'chosen' | 'fallback' | PassedOver
 }
+
+/** The expectations behind a decision by price, in the currency of the mesh. */
+export interface RoutePrice {
+  /** Cost of the query at the chosen copy: its time there, and its result's way to this node. */
+  readonly expectedCost: number
+  /** Cost at the copy that would have been chosen without prices, minus `expectedCost`. */
+  readonly expectedSaving: number
+}

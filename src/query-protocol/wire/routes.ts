@@ -36,6 +36,7 @@ export function encodeRoute({ decision, executedBy, latencyMs, ...route }: Route
     reason: route.reason,
     strategy: route.strategy,
     decisionUs: route.decisionUs,
+    ...(route.price && { price: route.price }),
     decision: decisions.indexOf(decision),
     executedByPeerId: executedBy.peerId,
     executedByName: executedBy.name,

@@ -1,6 +1,6 @@
 /** The shapes of a query that travel between nodes, and between a client and its node. */
 import type { LoadDigest } from '../../mesh/membership/core/types.ts'
-import type { CandidateExplanation } from '../core/route-explanation.ts'
+import type { CandidateExplanation, RoutePrice } from '../core/route-explanation.ts'
 import type { RouteHints } from '../../sql/hints.ts'
 import type { Priority } from '../../base/core/priority.ts'
 import type { QueryValue } from '../core/query-value.ts'
@@ -84,6 +84,8 @@ export interface RouteReport {
   readonly failedAttempts: readonly FailedAttempt[]
   readonly candidates: readonly CandidateExplanation[]
   readonly decisionUs: number
+  /** Present if prices chose the node that ran the query. */
+  readonly price?: RoutePrice
 }
 
 export interface QueryTrailer {

@@ -1,6 +1,7 @@
 /** The shapes that membership exchanges with its driver and its peers. */
 import type { Coordinate } from '../../latency/core/coordinate.ts'
 import type { Labels } from '../../../base/core/labels.ts'
+import type { Prices } from './prices.ts'
 
 export type MemberState = 'joining' | 'alive' | 'suspect' | 'failed' | 'left'
 
@@ -64,6 +65,8 @@ export interface MemberRecord {
    * Absent without either, and in records of version 0.2.
    */
   readonly coordination?: string
+  /** Absent if the member states none, as in records of version 0.2. */
+  readonly prices?: Prices | undefined
 }
 
 /** A record with the exact bytes that its subject signed; other members pass those bytes on. */

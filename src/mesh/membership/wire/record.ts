@@ -10,6 +10,7 @@ import {
   labelTexts,
   readLabel,
 } from '../../../base/core/labels.ts'
+import { isPrice, PRICED_DATACENTERS_MAX, type Prices } from '../core/prices.ts'
 import type { MemberRecord } from '../core/types.ts'
 import * as wire from './generated/membership.ts'
 import { contain, type Decoded, isCount, refuse } from './decoding.ts'
@@ -103,11 +104,20 @@ export function findFault(record: MemberRecord): string | null {
     return 'a database engine is malformed'
   if (!coordinationForm.test(record.coordination ?? 'etcd'))
     return 'the coordination group is malformed'
+  if (record.prices !== undefined && !arePrices(record.prices)) return 'a price is malformed'
   const names = record.databases.map(({ name }) => name)
   return (
     labelsFault(Object.entries(record.labels)) ??
     databasesFault(names) ??
     (new Set(names).size === names.length ? null : 'a database is offered twice')
+  )
+}
+
+function arePrices({ perGb, perGbTo, perSecond }: Prices): boolean {
+  return (
+    isPrice(perGb ?? 0) &&
+    isPrice(perSecond ?? 0) &&
+    perGbTo.every((to) => labelForm.test(to.datacenter) && isPrice(to.perGb))
   )
 }
 
@@ -136,7 +146,8 @@ export function encodeRecord(record: MemberRecord): Uint8Array {
 }
 
 function encodeWithServers(record: MemberRecord, serversMax: number): Uint8Array {
-  const { peerId, ...fields } = record
+  const { peerId, prices, ...fields } = record
+  const { perGb = null, perGbTo = [], perSecond = null } = prices ?? {}
   const databases = record.databases.map(
     ({ name, role, engine, server, hasServerRoles, hasStrongReads }, index) => ({
       name,
@@ -160,6 +171,9 @@ function encodeWithServers(record: MemberRecord, serversMax: number): Uint8Array
     alertReceivers: [...(record.alertReceivers ?? [])],
     coordination: record.coordination ?? '',
     softwareBuild: record.softwareBuild ?? '',
+    ...(perGb !== null && { pricePerGb: perGb }),
+    pricesTo: [...perGbTo],
+    ...(perSecond !== null && { pricePerSecond: perSecond }),
   })
 }
 
@@ -173,6 +187,7 @@ export function decodeRecord(bytes: Uint8Array): Decoded<MemberRecord> {
         moreDatabases: recordBounds.databasesMax - recordBounds.firstDatabases,
         labels: LABELS_MAX,
         alertReceivers: recordBounds.alertReceiversMax,
+        pricesTo: PRICED_DATACENTERS_MAX,
       },
     }),
   )
@@ -185,6 +200,9 @@ export function decodeRecord(bytes: Uint8Array): Decoded<MemberRecord> {
     alertReceivers,
     coordination,
     softwareBuild,
+    pricePerGb: perGb = null,
+    pricesTo: perGbTo,
+    pricePerSecond: perSecond = null,
     ...fields
   } = message.value
   const peerId = peerIdOfPublicKey(publicKey)
@@ -217,6 +235,9 @@ export function decodeRecord(bytes: Uint8Array): Decoded<MemberRecord> {
     ...(alertReceivers.length === 0 ? {} : { alertReceivers }),
     ...(coordination === '' ? {} : { coordination }),
     ...(softwareBuild === '' ? {} : { softwareBuild }),
+    ...((perGb ?? perSecond ?? perGbTo[0]) !== undefined && {
+      prices: { perGb, perGbTo, perSecond },
+    }),
   }
   const fault = findFault(record)
   return fault === null ? { ok: true, value: record } : refuse(fault)

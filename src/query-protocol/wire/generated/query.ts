@@ -870,6 +870,7 @@ export interface Route {
   failedAttempts: FailedAttempt[]
   candidates: Candidate[]
   decisionUs: number
+  price?: RoutePrice
 }
 
 export namespace Route {
@@ -929,6 +930,11 @@ export namespace Route {
         if ((obj.decisionUs != null && obj.decisionUs !== 0)) {
           w.uint32(73)
           w.double(obj.decisionUs)
+        }
+
+        if (obj.price != null) {
+          w.uint32(82)
+          RoutePrice.codec().encode(obj.price, w)
         }
 
         if (opts.lengthDelimited !== false) {
@@ -1000,6 +1006,12 @@ export namespace Route {
               obj.decisionUs = reader.double()
               break
             }
+            case 10: {
+              obj.price = RoutePrice.codec().decode(reader, reader.uint32(), {
+                limits: opts.limits?.price
+              } as object)
+              break
+            }
             default: {
               reader.skipType(tag & 7)
               break
@@ -1020,6 +1032,69 @@ export namespace Route {
 
   export function decode (buf: Uint8Array | Uint8ArrayList, opts?: DecodeOptions<Route>): Route {
     return decodeMessage(buf, Route.codec(), opts)
+  }
+}
+
+export interface RoutePrice {
+  expectedCost: number
+  expectedSaving: number
+}
+
+export namespace RoutePrice {
+  let _codec: Codec<RoutePrice>
+
+  export const codec = (): Codec<RoutePrice> => {
+    if (_codec == null) {
+      _codec = message<RoutePrice>((obj, w, opts = {}) => {
+        if (opts.lengthDelimited !== false) {
+          w.fork()
+        }
+
+        if ((obj.expectedCost != null && obj.expectedCost !== 0)) {
+          w.uint32(9)
+          w.double(obj.expectedCost)
+        }
+
+        if ((obj.expectedSaving != null && obj.expectedSaving !== 0)) {
+          w.uint32(17)
+          w.double(obj.expectedSaving)
+        }
+
+        if (opts.lengthDelimited !== false) {
+          w.ldelim()
+        }
+      }, (reader, length, opts = {}) => {
+        const obj: any = {
+          expectedCost: 0,
+          expectedSaving: 0
+        }
+
+        const end = length == null ? reader.len : reader.pos + length
+
+        while (reader.pos < end) {
+          const tag = reader.uint32()
+
+          switch (tag >>> 3) {
+            case 1: {
+              obj.expectedCost = reader.double()
+              break
+            }
+            case 2: {
+              obj.expectedSaving = reader.double()
+              break
+            }
+            default: {
+              reader.skipType(tag & 7)
+              break
+            }
+          }
+        }
+
+        return obj
+      }, function * () {})
+    }
+
+    return _codec
   }
 }
 

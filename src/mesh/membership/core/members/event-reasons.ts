@@ -103,6 +103,12 @@ const RECORD_ASPECTS: Readonly<Record<string, (record: MemberRecord) => string>>
   rack: ({ rack }) => rack,
   capacity: ({ capacity }) => String(capacity),
   labels: ({ labels }) => labelTexts(labels).join(', ') || 'none',
+  'price of a GB': ({ prices }) =>
+    [
+      prices?.perGb ?? 'none',
+      ...(prices?.perGbTo ?? []).map((to) => `${to.datacenter}=${to.perGb}`),
+    ].join(', '),
+  'price of a second': ({ prices }) => String(prices?.perSecond ?? 'none'),
   software: ({ softwareVersion, softwareBuild }) => versionText(softwareVersion, softwareBuild),
   'wire version': ({ wireVersion }) => String(wireVersion),
 }

@@ -355,6 +355,9 @@ export interface MemberRecord {
   alertReceivers: number[]
   coordination: string
   softwareBuild: string
+  pricePerGb?: number
+  pricesTo: PriceTo[]
+  pricePerSecond?: number
 }
 
 export namespace MemberRecord {
@@ -477,6 +480,23 @@ export namespace MemberRecord {
           w.string(obj.softwareBuild)
         }
 
+        if (obj.pricePerGb != null) {
+          w.uint32(321)
+          w.double(obj.pricePerGb)
+        }
+
+        if (obj.pricesTo != null && obj.pricesTo.length > 0) {
+          for (const value of obj.pricesTo) {
+            w.uint32(330)
+            PriceTo.codec().encode(value, w)
+          }
+        }
+
+        if (obj.pricePerSecond != null) {
+          w.uint32(337)
+          w.double(obj.pricePerSecond)
+        }
+
         if (opts.lengthDelimited !== false) {
           w.ldelim()
         }
@@ -501,7 +521,8 @@ export namespace MemberRecord {
           labels: [],
           alertReceivers: [],
           coordination: '',
-          softwareBuild: ''
+          softwareBuild: '',
+          pricesTo: []
         }
 
         const end = length == null ? reader.len : reader.pos + length
@@ -614,6 +635,24 @@ export namespace MemberRecord {
               obj.softwareBuild = reader.string()
               break
             }
+            case 40: {
+              obj.pricePerGb = reader.double()
+              break
+            }
+            case 41: {
+              if (opts.limits?.pricesTo != null && obj.pricesTo.length === opts.limits.pricesTo) {
+                throw new MaxLengthError('Decode error - repeated field "pricesTo" had too many elements')
+              }
+
+              obj.pricesTo.push(PriceTo.codec().decode(reader, reader.uint32(), {
+                limits: opts.limits?.pricesTo$
+              } as object))
+              break
+            }
+            case 42: {
+              obj.pricePerSecond = reader.double()
+              break
+            }
             default: {
               reader.skipType(tag & 7)
               break
@@ -634,6 +673,69 @@ export namespace MemberRecord {
 
   export function decode (buf: Uint8Array | Uint8ArrayList, opts?: DecodeOptions<MemberRecord>): MemberRecord {
     return decodeMessage(buf, MemberRecord.codec(), opts)
+  }
+}
+
+export interface PriceTo {
+  datacenter: string
+  perGb: number
+}
+
+export namespace PriceTo {
+  let _codec: Codec<PriceTo>
+
+  export const codec = (): Codec<PriceTo> => {
+    if (_codec == null) {
+      _codec = message<PriceTo>((obj, w, opts = {}) => {
+        if (opts.lengthDelimited !== false) {
+          w.fork()
+        }
+
+        if ((obj.datacenter != null && obj.datacenter !== '')) {
+          w.uint32(10)
+          w.string(obj.datacenter)
+        }
+
+        if ((obj.perGb != null && obj.perGb !== 0)) {
+          w.uint32(17)
+          w.double(obj.perGb)
+        }
+
+        if (opts.lengthDelimited !== false) {
+          w.ldelim()
+        }
+      }, (reader, length, opts = {}) => {
+        const obj: any = {
+          datacenter: '',
+          perGb: 0
+        }
+
+        const end = length == null ? reader.len : reader.pos + length
+
+        while (reader.pos < end) {
+          const tag = reader.uint32()
+
+          switch (tag >>> 3) {
+            case 1: {
+              obj.datacenter = reader.string()
+              break
+            }
+            case 2: {
+              obj.perGb = reader.double()
+              break
+            }
+            default: {
+              reader.skipType(tag & 7)
+              break
+            }
+          }
+        }
+
+        return obj
+      }, function * () {})
+    }
+
+    return _codec
   }
 }
 

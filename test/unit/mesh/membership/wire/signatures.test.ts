@@ -197,6 +197,15 @@ describe('records', () => {
     expect(envelope.length).toBeLessThan(1_100)
   })
 
+  it('carry prices, and tell a price of 0 from none', () => {
+    const prices = { perGb: null, perGbTo: [{ datacenter: 'us', perGb: 0 }], perSecond: 0 }
+    const record = createTestRecord(one.peerId, { prices })
+    expect(decodeRecord(encodeRecord(record))).toEqual({ ok: true, value: record })
+    const genuine = wire.MemberRecord.decode(encodeRecord(record))
+    for (const pricePerGb of [-1, NaN, Infinity])
+      expect(decodeRecord(wire.MemberRecord.encode({ ...genuine, pricePerGb })).ok).toBe(false)
+  })
+
   it('carry the marks of the receivers of alerts', () => {
     const record = createTestRecord(one.peerId, { alertReceivers: [7, 2 ** 32 - 1] })
     expect(decodeRecord(encodeRecord(record))).toEqual({ ok: true, value: record })

@@ -1,0 +1,24 @@
+/**
+ * The prices that members state in their records, all in one currency. Any member's prices are
+ * `record.prices`, this node's included. Null always means "not stated", never "free".
+ */
+import type { MemberRecord } from '../../../mesh/membership/core/types.ts'
+
+export type { Prices } from '../../../mesh/membership/core/prices.ts'
+
+/** Clouds bill by the binary gigabyte. */
+export const GB_BYTES = 2 ** 30
+
+/** A member record, or a view of the router, as far as it concerns prices. */
+export type PricedNode = Pick<MemberRecord, 'datacenter' | 'prices'>
+
+/** The price of a GB that a node sends to a datacenter. Traffic within a datacenter is free. */
+export function pricePerGb({ datacenter, prices }: PricedNode, to: string): number | null {
+  if (datacenter === to) return 0
+  return prices?.perGbTo.find((item) => item.datacenter === to)?.perGb ?? prices?.perGb ?? null
+}
+
+/** The price of a second of query time at a node. */
+export function pricePerSecond({ prices }: Pick<PricedNode, 'prices'>): number | null {
+  return prices?.perSecond ?? null
+}
