@@ -177,6 +177,7 @@ export class DatabaseViews {
     if (local === null) return []
     const self = memberViews.self()
     const { overloaded, reason } = load.monitor.loadFor(database.name)
+    const { reportedForecast } = load.monitor
     const assessed: Assessment = local.ready
       ? (serverProblem(database, self.peerId, database.offer) ?? {
           status: overloaded ? 'degraded' : 'healthy',
@@ -191,6 +192,7 @@ export class DatabaseViews {
         role: local.role,
         lagMs: shownLagMs(database.offer, local.lagMs),
         ...memberViews.localLoad(),
+        ...(reportedForecast && { expected: reportedForecast }),
         status: assessed.status,
         statusReason: assessed.reason,
         latencyMs: null,
@@ -230,6 +232,7 @@ export class DatabaseViews {
       inFlight: load?.inFlight ?? null,
       overloaded: load?.overloaded ?? false,
       drill: load?.drill ?? false,
+      ...(load?.expected && { expected: load.expected }),
       latencyMs: health.latencyTo(peerId),
       lastCheckWallMs: lastCheckMs === null ? null : Math.round(wallOf(clock, lastCheckMs)),
       timedOut: hasFailed || (latency !== null && latency.consecutiveFailures > 0),

@@ -1,5 +1,6 @@
 /** Databases and their copies, as operators see them. */
 import type { PeerStatus } from '../mesh/latency/core/peer-status.ts'
+import type { ReportedForecast } from '../mesh/load/core/types.ts'
 import type { MemberState } from '../mesh/membership/core/types.ts'
 
 export interface CopyProblemView {
@@ -197,6 +198,8 @@ export interface NodeView {
   readonly inFlight: number | null
   readonly overloaded: boolean
   readonly drill: boolean
+  /** The forecast of the next 30 minutes; absent while the node has no trusted one. */
+  readonly expected?: ReportedForecast
   readonly latencyMs: number | null
   /** Time of the peer's last answer or loss, or of the last load reading of the local node. */
   readonly lastCheckWallMs: number | null

@@ -37,6 +37,11 @@ export const QUERIES_OPTION_SPECS = {
     default: false,
     help: 'Send reads of one table to the same peer while it is healthy. Set it if nodes answer faster from memory.',
   },
+  forecast: {
+    form: choice(['show', 'on'] as const),
+    default: 'show',
+    help: 'What to do with forecasts of the load. show: only show them. on: also share reads before an expected overload, and choose peers that expect one later. Set it if the load peaks at regular times.',
+  },
   hotspotRate: { field: 'hotspotPerSecond', ...ofMachine(HOTSPOT_OPTIONS.queriesPerSecond) },
   cacheSize: { field: 'cacheBytes', ...ofMachine(CACHE_OPTIONS.bytesMax) },
   cacheAge: { field: 'cacheAgeMs', ...ofMachine(CACHE_OPTIONS.ageMsMax) },

@@ -22,11 +22,13 @@ export function nodesTable(
   ]
   // Only followers and PostgreSQL replicas report a lag, and older nodes omit the field.
   const hasLags = nodes.some(({ lagMs }) => typeof lagMs === 'number')
+  const hasForecasts = nodes.some(({ expected }) => expected !== undefined)
   const rows = nodes.map((node) => [
     withRole(node),
     node.type,
     `${statusText(node.status, output)}${drillMark(node.drill)}`,
     formatPercent(node.cpuPercent),
+    ...(hasForecasts ? [expectedText(node)] : []),
     formatPercent(node.memoryPercent),
     node.inFlight === null ? '–' : String(node.inFlight),
     node.type === 'local' ? '–' : latencyText(node, output),
@@ -39,6 +41,7 @@ export function nodesTable(
       { title: 'Type', priority: 3 },
       { title: 'Status' },
       { title: 'CPU', align: 'right', priority: 6 },
+      ...(hasForecasts ? [{ title: 'Expected', align: 'right', priority: 2 } as const] : []),
       { title: 'Memory', align: 'right', priority: 5 },
       { title: 'In flight', align: 'right', priority: 1 },
       { title: 'Latency', align: 'right', priority: 7 },
@@ -53,6 +56,10 @@ export function nodesTable(
     return `${statusName(status)}: ${formatShare(length, nodes.length)}`
   })
   return `${header.join('\n')}\n${table}${statusReasons(nodes)}${replicationTable(nodes, output)}Summary: ${counted(nodes.length, 'node')}. ${counts.join(', ')}\n`
+}
+
+function expectedText({ expected }: NodesView['nodes'][number]): string {
+  return `${formatPercent(expected?.cpuPercent ?? null)}${expected?.overloaded === true ? ' (overload)' : ''}`
 }
 
 function latencyText(

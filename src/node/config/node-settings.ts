@@ -189,6 +189,7 @@ export interface NodeSettings {
   readonly strategy?: StrategyChoice
   readonly hedgeAfter?: Duration
   readonly readYourWrites?: Duration
+  readonly forecast?: 'show' | 'on'
   readonly hotspotRate?: number
   readonly tableAffinity?: boolean
   /** Memory for cached results, such as `256MB`. */

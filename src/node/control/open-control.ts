@@ -304,6 +304,11 @@ function openSettings(
   }))
   // Changing the command needs no action: each restart reads it again.
   reloading.add(['upgradeCommand'], () => ({ apply: () => undefined }))
+  reloading.add(['forecast'], ({ forecast }) => ({
+    apply: () => {
+      deps.routing.directory.usesForecasts = forecast === 'on'
+    },
+  }))
   const { engines, uses, open } = deps.engines
   const { monitor, driver: loadDriver } = deps.load
   const { peers: latencies, driver: latencyDriver } = deps.latency

@@ -26,6 +26,7 @@ const optionKeys: readonly string[] = [
   ...NODE_ROUTING_KEYS,
   ...PEER_OPTION_KEYS,
   ...PRICE_OPTION_KEYS,
+  'forecast',
   'alerts.webhook',
   'alerts.receivers',
 ]

@@ -247,7 +247,7 @@ export class Placement {
     } as const
     const obstacle = findObstacle(read, local)
     if (obstacle === null) return false
-    const isLoad = obstacle.kind === 'overload' || obstacle.kind === 'slow'
+    const isLoad = ['overload', 'slow', 'forecast'].includes(obstacle.kind)
     return !isLoad || this.#deps.peerViews(database).some(canRelieve)
   }
 

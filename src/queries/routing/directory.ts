@@ -36,6 +36,8 @@ export interface PeerDirectoryDeps {
 }
 
 export class PeerDirectory {
+  /** True with the option `forecast=on`. */
+  usesForecasts = false
   readonly #deps: PeerDirectoryDeps
 
   constructor(deps: PeerDirectoryDeps) {
@@ -76,6 +78,10 @@ export class PeerDirectory {
       lagMs: local?.lagMs ?? null,
       isOrphaned: local?.isOrphaned ?? false,
       stalenessMs: local?.stalenessMs ?? null,
+      expectedOverload:
+        this.usesForecasts && local?.isPrivate !== true
+          ? monitor.expectedOverload(load.thresholds)
+          : null,
       // The node that forwarded the query has compared already.
       ...(isForwarded
         ? {}
@@ -127,6 +133,7 @@ export class PeerDirectory {
       overloaded: load !== null && health.isOverloaded(load, database),
       cpuPercent: load?.cpuPercent ?? null,
       memoryPercent: load?.memoryPercent ?? null,
+      expected: this.usesForecasts ? (load?.expected ?? null) : null,
       inFlightThere: load?.inFlight ?? 0,
       serviceMs: load === null ? null : serviceMsOf(load, database),
       inFlightFromHere: inFlightTo(peerId),

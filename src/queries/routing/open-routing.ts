@@ -78,6 +78,7 @@ export async function openRouting(deps: RoutingDeps): Promise<RoutingPlane> {
       refusals,
       clock,
     })
+    directory.usesForecasts = options.forecast === 'on'
     return {
       directory,
       admission,

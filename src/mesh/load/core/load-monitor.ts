@@ -17,7 +17,13 @@ import { Deadlines } from '../../../base/core/deadlines.ts'
 import type { LoadDigest } from '../../membership/core/types.ts'
 import { LoadJudge, type PinnedLoad } from './load-judge.ts'
 import { type LoadOptions, parseLoadOptions } from './options.ts'
-import type { ExpectedLoad, LoadReading, LoadSnapshot, LoadThresholds, Outlook } from './types.ts'
+import type {
+  ExpectedLoad,
+  LoadReading,
+  LoadSnapshot,
+  LoadThresholds,
+  ReportedForecast,
+} from './types.ts'
 
 const smoothingReadings = 3
 /** Delay of the first snapshot, so that it rests on three readings. */
@@ -144,9 +150,19 @@ export class LoadMonitor {
   }
 
   /** The expected load as peers see it. */
-  get outlook(): Outlook | null {
+  get reportedForecast(): ReportedForecast | null {
     const expected = this.#expected
-    return expected && { ...expected, overloaded: expected.cpuPercent >= this.options.cpuPercent }
+    return expected && { ...expected, overloaded: this.expectedOverload(this.options) !== null }
+  }
+
+  /**
+   * Returns the forecast if it expects an overload: its band reaches the threshold, and its mean
+   * is at least the level at which an overload ends.
+   */
+  expectedOverload({ cpuPercent, leaveMarginPercent }: LoadThresholds): ExpectedLoad | null {
+    const expected = this.#expected
+    if (expected === null || expected.highPercent < cpuPercent) return null
+    return expected.cpuPercent >= cpuPercent - leaveMarginPercent ? expected : null
   }
 
   /** A text such as "CPU 85% exceeds threshold 80%"; null if not overloaded. */
@@ -189,7 +205,7 @@ export class LoadMonitor {
     this.#servicePublished = this.#serviceTimesMs
     this.#publishedAtMs = nowMs
     const { memoryBytes, processCpuPercent, eventLoopDelayMs } = this.#measured
-    const expected = this.outlook
+    const expected = this.reportedForecast
     return {
       peerId: this.#peerId,
       atWallMs: wallMs,

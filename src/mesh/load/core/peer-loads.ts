@@ -18,7 +18,7 @@
  * counts from its receipt. Extension.
  */
 import type { LoadDigest } from '../../membership/core/types.ts'
-import type { LoadSnapshot, Outlook } from './types.ts'
+import type { LoadSnapshot, ReportedForecast } from './types.ts'
 
 export interface PeerLoad extends LoadDigest {
   readonly epoch: number
@@ -31,7 +31,7 @@ export interface PeerLoad extends LoadDigest {
   /** Lag behind the primary by database, from the latest snapshot. */
   readonly lagsMs: Readonly<Record<string, number>>
   /** The forecast in the latest snapshot; null without one. */
-  readonly expected: Outlook | null
+  readonly expected: ReportedForecast | null
 }
 
 /** Longer than any pause between two digests in a healthy mesh. */

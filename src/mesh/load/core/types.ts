@@ -16,7 +16,7 @@ export interface LoadSnapshot extends LoadReading {
   /** Expected time of a query by database, if known. */
   readonly serviceTimesMs?: Readonly<Record<string, number>>
   /** Absent while the reporter has no trusted forecast. */
-  readonly expected?: Outlook
+  readonly expected?: ReportedForecast
 }
 
 /** A node's mean CPU usage in the next 30 minutes, 0–100, as its forecast gives it. */
@@ -29,8 +29,8 @@ export interface ExpectedLoad {
 }
 
 /** An expected load in whole percent, judged by the thresholds of its node. */
-export interface Outlook extends ExpectedLoad {
-  /** The expected mean reaches the node's CPU threshold. */
+export interface ReportedForecast extends ExpectedLoad {
+  /** The node expects to reach its CPU threshold. */
   readonly overloaded: boolean
 }
 

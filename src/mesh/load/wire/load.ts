@@ -12,7 +12,7 @@
  * from 0.1 ms to more than 10 minutes, in steps of 13 %.
  */
 import { type PathLatency, VECTOR_PATHS_MAX } from '../../latency/core/two-hop.ts'
-import type { LoadSnapshot, CopyReport, Outlook } from '../core/types.ts'
+import type { LoadSnapshot, CopyReport, ReportedForecast } from '../core/types.ts'
 import type { LoadDigest } from '../../membership/core/types.ts'
 import * as wire from '../../membership/wire/generated/membership.ts'
 import { copiesFromWire, copiesToWire } from './copy-tables.ts'
@@ -75,7 +75,7 @@ export function encodeLoadSnapshot(
     paths: encodePaths(paths),
     copies: copiesToWire(copies, readyDatabases),
     recipients,
-    expectedLoad: outlookToWire(expected),
+    expectedLoad: forecastToWire(expected),
   })
 }
 
@@ -118,7 +118,7 @@ export function decodeLoadSnapshot(bytes: Uint8Array): Decoded<LoadReport> {
   const snapshot: LoadSnapshot = {
     peerId,
     ...figures,
-    ...outlookFromWire(expectedLoad),
+    ...forecastFromWire(expectedLoad),
     readyDatabases: names,
     lagsMs: byName(names, (index) => ((lags[index] ?? lagUnknown) < 0 ? null : lags[index])),
     ...(serviceCodes.length === 0
@@ -135,14 +135,14 @@ export function decodeLoadSnapshot(bytes: Uint8Array): Decoded<LoadReport> {
   return { ok: true, value: copies.length === 0 ? report : { ...report, copies } }
 }
 
-function outlookToWire(expected: Outlook | undefined): Uint8Array<ArrayBuffer> {
+function forecastToWire(expected: ReportedForecast | undefined): Uint8Array<ArrayBuffer> {
   if (expected === undefined) return new Uint8Array()
   const { cpuPercent, lowPercent, highPercent, overloaded } = expected
   return Uint8Array.of(cpuPercent, lowPercent, highPercent, Number(overloaded))
 }
 
 /** Skips an invalid forecast, because the rest of the snapshot is useful without it. */
-function outlookFromWire(bytes: Uint8Array): Pick<LoadSnapshot, 'expected'> {
+function forecastFromWire(bytes: Uint8Array): Pick<LoadSnapshot, 'expected'> {
   const [cpuPercent = 0, lowPercent = 0, highPercent = 0, flags] = bytes
   if (flags === undefined || Math.max(cpuPercent, lowPercent, highPercent) > 100) return {}
   return { expected: { cpuPercent, lowPercent, highPercent, overloaded: (flags & 1) === 1 } }

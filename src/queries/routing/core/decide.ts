@@ -9,6 +9,8 @@
  * cannot run here at all, degraded peers are better than none, then ejected ones, then overloaded
  * ones.
  *
+ * A forecast may move reads before an overload begins (foresight.ts).
+ *
  * A replica that has lost its primary answers only if no other copy still follows one.
  *
  * A write runs on the primary of its database, however loaded that is, and warns nobody.
@@ -30,6 +32,7 @@ import {
   type Tiers,
 } from './candidates.ts'
 import { explainCandidates, measuredLatencyMs } from './explain-candidates.ts'
+import { deferExpecting, shareEarly } from './foresight.ts'
 import { forwardedRatio, isRelief } from './load-sharing.ts'
 import { findObstacle, type Obstacle } from './local-obstacle.ts'
 import { parseRoutingOptions, type RoutingOptions } from './options.ts'
@@ -159,7 +162,9 @@ function decideAmongPeers(input: Input, found: Obstacle): Decision {
   const { kind, reason } = obstacle
   const options = complete(input.options)
   const eligibility = eligibilityOf(request, local, options)
-  const usable = tiers(peers, eligibility)
+  const all = tiers(peers, eligibility)
+  const early = kind === 'forecast' ? shareEarly(all, local, options) : null
+  const usable = early?.usable ?? all
   if (kind === 'overload')
     for (const peer of usable.overloaded)
       if (isRelief(peer, local, options)) usable.fresh.push(peer)
@@ -171,12 +176,13 @@ function decideAmongPeers(input: Input, found: Obstacle): Decision {
     explanation: explain(input, reason + because, { peers, chain: [], share }),
   })
 
+  if (early?.ratio === 0) return stay(', but no peer nearby has room')
   const sticky = healthyPeer(usable, request, stickTo)
   if (kind === 'preference' && !preferRemote && sticky === undefined)
     return stay(', which cannot take the query')
   const isShared =
     usable.fresh.length + usable.stale.length > 0 && !preferRemote && sticky === undefined
-  const ratio = isShared ? shareOf(local, kind, options) : null
+  const ratio = isShared ? (early?.ratio ?? shareOf(local, kind, options)) : null
   if (ratio !== null && ratio < 1 && input.random() >= ratio)
     return stay(`; ${Math.round(100 * ratio)}% of the reads go to peers, and this one stays here`, {
       forwardedRatio: ratio,
@@ -184,6 +190,8 @@ function decideAmongPeers(input: Input, found: Obstacle): Decision {
     })
 
   const first = sticky ?? healthyPeer(usable, request, warmAt)
+  const mayDefer = first === undefined && request.access !== 'write'
+  const deferred = mayDefer ? deferExpecting(usable, options, input.random) : ''
   const wanted = kind === 'hard' ? 'any' : kind === 'orphaned' ? 'following' : 'healthy'
   const chain = buildChain(input, usable, { options, wanted, first })
   const [chosen] = chain
@@ -204,7 +212,9 @@ function decideAmongPeers(input: Input, found: Obstacle): Decision {
     lastResort,
     explanation: explain(
       input,
-      isForRelief && kind === 'overload' ? `${reason}; ${describeRelief(chosen, local)}` : reason,
+      (isForRelief && kind === 'overload'
+        ? `${reason}; ${describeRelief(chosen, local)}`
+        : reason) + deferred,
       { peers, chain, share: ratio === null ? null : { forwardedRatio: ratio, isKept: false } },
     ),
   }

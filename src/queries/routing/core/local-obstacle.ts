@@ -1,5 +1,6 @@
 /** Finds the reason not to run a query on the local node, and describes it for people. */
 import { hasLabels } from '../../../base/core/labels.ts'
+import { foreseenOverload } from './foresight.ts'
 import { isInZone, wantedLabels } from './hints.ts'
 import { isTooStale } from '../../../databases/copies/core/staleness.ts'
 import type { LocalView, RefusalCode, RouteRequest } from './types.ts'
@@ -9,9 +10,9 @@ export interface Obstacle {
    * `hard`: the query cannot run here. The others give way if no better node is available:
    * `draining` (the node stops, and refuses queries before they get here: this one was accepted
    * earlier), `orphaned` (the local copy has lost its primary), `overload`, `slow` (other copies
-   * are much faster) and `preference` (of the query or session).
+   * are much faster), `preference` (of the query or session) and `forecast` (of an overload).
    */
-  readonly kind: 'hard' | 'draining' | 'orphaned' | 'overload' | 'slow' | 'preference'
+  readonly kind: 'hard' | 'draining' | 'orphaned' | 'overload' | 'slow' | 'preference' | 'forecast'
   /** Error code if no peer can help either; null if that depends on the peers. */
   readonly code: RefusalCode | null
   readonly reason: string
@@ -20,10 +21,8 @@ export interface Obstacle {
 }
 
 /** The first obstacle that applies, hard ones first; null if the query runs here. */
-export function findObstacle(
-  { database, access, forwarded, hints }: RouteRequest,
-  local: LocalView,
-): Obstacle | null {
+export function findObstacle(request: RouteRequest, local: LocalView): Obstacle | null {
+  const { database, access, forwarded, hints } = request
   const isWrite = access === 'write'
   const { pinnedTo, stickTo, zone, maxStalenessMs, preferRemote } = hints
   if (local.role === null) return hard(`Local node does not serve ${database}`)
@@ -65,7 +64,8 @@ export function findObstacle(
     return { kind: 'preference', code: null, reason: 'The session uses another node' }
   if (preferRemote)
     return { kind: 'preference', code: null, reason: 'The query prefers another node' }
-  return null
+  const foreseen = foreseenOverload(request, local)
+  return foreseen === null ? null : { kind: 'forecast', code: null, reason: foreseen }
 }
 
 function hard(reason: string, code: RefusalCode | null = null): Obstacle {

@@ -1,6 +1,7 @@
 /** The input of the router, its view of the mesh, and its decisions. */
 import type { PeerStatus } from '../../../mesh/latency/core/peer-status.ts'
 import type { Labels } from '../../../base/core/labels.ts'
+import type { ExpectedLoad, ReportedForecast } from '../../../mesh/load/core/types.ts'
 import type { MemberState } from '../../../mesh/membership/core/types.ts'
 import type { Priority } from '../../../base/core/priority.ts'
 import type { RouteHints } from '../../../sql/hints.ts'
@@ -79,6 +80,8 @@ export interface LocalView {
   readonly stalenessMs?: number | null
   /** Absent if there is nothing to compare. */
   readonly comparison?: Comparison
+  /** The forecast, if it expects an overload and the node routes by forecasts. */
+  readonly expectedOverload?: ExpectedLoad | null
 }
 
 export interface PeerView {
@@ -110,6 +113,8 @@ export interface PeerView {
   readonly overloaded: boolean
   readonly cpuPercent: number | null
   readonly memoryPercent: number | null
+  /** The peer's forecast, if it has one and this node routes by forecasts. */
+  readonly expected?: ReportedForecast | null
   /** Queries in flight, as the peer last reported. */
   readonly inFlightThere: number
   /** Time that a query of the database takes, as the peer last reported. */

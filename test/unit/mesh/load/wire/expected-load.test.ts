@@ -1,14 +1,14 @@
 import { describe, expect, it } from 'vitest'
 import { LoadMonitor } from '../../../../../src/mesh/load/core/load-monitor.ts'
 import { PeerLoads } from '../../../../../src/mesh/load/core/peer-loads.ts'
-import type { Outlook } from '../../../../../src/mesh/load/core/types.ts'
+import type { ReportedForecast } from '../../../../../src/mesh/load/core/types.ts'
 import { decodeLoadSnapshot, encodeLoadSnapshot } from '../../../../../src/mesh/load/wire/load.ts'
 import * as wire from '../../../../../src/mesh/membership/wire/generated/membership.ts'
 import { createTestSigner } from '../../../../support/member-records.ts'
 
 const { peerId } = await createTestSigner(1)
 
-function received(bytes: Uint8Array, loads = new PeerLoads()): Outlook | null | undefined {
+function received(bytes: Uint8Array, loads = new PeerLoads()): ReportedForecast | null | undefined {
   const decoded = decodeLoadSnapshot(bytes)
   if (decoded.ok) loads.handleSnapshot(0, decoded.value)
   return loads.get(peerId)?.expected

@@ -1,0 +1,101 @@
+/**
+ * Moves reads away from nodes that expect an overload, this node or its peers. A forecast can be
+ * wrong, so it moves a read only where that costs little: to a healthy peer with room that is about
+ * as near, as fast and as fresh. Without such a peer, it changes nothing. Extension:
+ *
+ *     room  = sum over those peers of (2/3 × expected CPU − the peer's CPU, now or expected)
+ *     share = room / sum of the expected CPU of all nodes that expect an overload
+ *
+ * So the peers are not filled beyond two thirds of the expected load, even if all that load were
+ * reads and all these nodes moved theirs at once.
+ */
+import type { Random } from '../../../base/core/random.ts'
+import type { ExpectedLoad } from '../../../mesh/load/core/types.ts'
+import type { Tiers } from './candidates.ts'
+import type { RoutingOptions } from './options.ts'
+import type { LocalView, PeerView, RouteRequest } from './types.ts'
+
+const FILL_RATIO = 2 / 3
+/** A read may take this much longer at the other node, or `tieRatio` of its time if that is more. */
+const DETOUR_MS = 5
+/** The other copy may lag by this much more. */
+const STALER_MS = 1_000
+
+/** The figures of a node that expects an overload. */
+type Relieved = Pick<PeerView, 'latencyMs' | 'serviceMs' | 'lagMs' | 'expected'>
+
+/** Returns the reason for sharing this query ahead of an overload; null if there is none. */
+export function foreseenOverload(
+  { access, hints }: RouteRequest,
+  { expectedOverload = null }: LocalView,
+): string | null {
+  if (expectedOverload === null || access !== 'read' || hints.localOnly || hints.pinnedTo !== null)
+    return null
+  return `The forecast expects an overload here: ${describe(expectedOverload)}`
+}
+
+/** Returns the peers that can take reads of this node ahead of its overload, and their share. */
+export function shareEarly(
+  { fresh }: Tiers,
+  { expectedOverload = null, comparison, lagMs }: LocalView,
+  options: RoutingOptions,
+): { readonly usable: Tiers; readonly ratio: number } {
+  const expected = expectedOverload && { ...expectedOverload, overloaded: true }
+  const here = { latencyMs: 0, serviceMs: comparison?.hereMs ?? null, lagMs, expected }
+  const { roomy, ratio } = findRoom(fresh, [here, ...fresh.filter(expectsOverload)], options)
+  return {
+    usable: { fresh: roomy, stale: [], degraded: [], ejected: [], overloaded: [], orphaned: [] },
+    ratio: Math.min(options.shareMin, ratio),
+  }
+}
+
+/**
+ * Moves the peers that expect an overload from the first tier to the second, for the share of the
+ * reads that the others have room for. Returns a clause for the explanation, or an empty string.
+ */
+export function deferExpecting(usable: Tiers, options: RoutingOptions, random: Random): string {
+  const { fresh, stale } = usable
+  if (!fresh.some(expectsOverload)) return ''
+  const later = fresh.filter(expectsOverload)
+  later.sort((a, b) => (a.latencyMs ?? Number.MAX_VALUE) - (b.latencyMs ?? Number.MAX_VALUE))
+  if (random() >= findRoom(fresh, later, options).ratio) return ''
+  fresh.splice(0, fresh.length, ...fresh.filter((peer) => !expectsOverload(peer)))
+  stale.push(...later)
+  const others = later.length > 1 ? ` and ${later.length - 1} more` : ''
+  return `; the forecast expects an overload at ${later[0]?.name}${others}, so other peers come first`
+}
+
+/** Compares `peers` with the first of `expecting`. */
+function findRoom(
+  peers: readonly PeerView[],
+  expecting: readonly Relieved[],
+  { tieRatio }: RoutingOptions,
+): { readonly roomy: PeerView[]; readonly ratio: number } {
+  const { latencyMs = null, serviceMs = null, lagMs = null, expected } = expecting[0] ?? {}
+  const fullPercent = FILL_RATIO * (expected?.cpuPercent ?? 0)
+  const ownMs = serviceMs ?? 0
+  const roomAt = (peer: PeerView): number =>
+    fullPercent - Math.max(peer.cpuPercent ?? 100, peer.expected?.cpuPercent ?? 0)
+  const detourMs = (peer: PeerView): number =>
+    (peer.latencyMs ?? Infinity) -
+    (latencyMs ?? 0) +
+    (serviceMs === null ? 0 : (peer.serviceMs ?? ownMs) - ownMs)
+  const roomy = peers.filter(
+    (peer) =>
+      !expectsOverload(peer) &&
+      roomAt(peer) > 0 &&
+      detourMs(peer) <= Math.max(DETOUR_MS, tieRatio * ownMs) &&
+      (peer.lagMs ?? 0) <= (lagMs ?? 0) + STALER_MS,
+  )
+  const room = roomy.reduce((sum, peer) => sum + roomAt(peer), 0)
+  const load = expecting.reduce((sum, node) => sum + (node.expected?.cpuPercent ?? 0), 0)
+  return { roomy, ratio: room / Math.max(1, load) }
+}
+
+function expectsOverload({ expected }: PeerView): boolean {
+  return expected?.overloaded === true
+}
+
+function describe({ cpuPercent, lowPercent, highPercent }: ExpectedLoad): string {
+  return `CPU ${cpuPercent}% (${lowPercent}–${highPercent}%) in the next 30 minutes`
+}
