@@ -3,6 +3,7 @@
  * which of them takes the writes, how far each has got, and which of their tables differ. Routing,
  * placement and the views for operators all ask it.
  */
+import { COORDINATOR_GROUP, isCitus } from '../base/core/clusters.ts'
 import { type Consistency, DEFAULT_CONSISTENCY } from '../base/core/consistency.ts'
 import { type Clock, pause } from '../base/time/clock.ts'
 import { MeshError } from '../base/errors.ts'
@@ -220,6 +221,7 @@ export class Database {
 
   /** Whether the copies follow a primary. Otherwise no copy can wait for a write. */
   get isReplicated(): boolean {
+    if (this.cluster !== null) return false
     return this.#writer.hasServers || this.#local?.engine.currentPosition !== undefined
   }
 
@@ -334,9 +336,35 @@ export class Database {
 
   // The writer
 
-  /** The primary in use, up or not. Null where no server fails over by itself. */
+  /** The primary in use, up or not. Null where no server fails over, or several take writes. */
   get primary(): PrimaryInUse | null {
-    return this.#writer.inUse
+    return this.cluster === null ? this.#writer.inUse : null
+  }
+
+  /** The cluster whose servers all take writes; null if the database has a single primary. */
+  get cluster(): string | null {
+    return this.#writer.cluster
+  }
+
+  /** Whether the server at a node belongs to `cluster`, as a primary or as a standby. */
+  isMemberAt(peerId: string): boolean {
+    return this.#writer.isMember(peerId)
+  }
+
+  /** Whether the server at a node is the coordinator of a Citus cluster, or a standby of it. */
+  isCoordinatorAt(peerId: string): boolean {
+    return isCitus(this.cluster) && this.#writer.groupOf(peerId) === COORDINATOR_GROUP
+  }
+
+  /** Whether the local server is a worker of a Citus cluster, or a standby of one. */
+  get isWorker(): boolean {
+    return (this.#local?.engine.cluster?.group ?? COORDINATOR_GROUP) !== COORDINATOR_GROUP
+  }
+
+  /** Whether only the coordinator may run a statement. False if only a peer can tell. */
+  async needsCoordinator(sql: string): Promise<boolean> {
+    const engine = this.isMemberAt(this.#deps.self.peerId) ? this.#local?.engine : undefined
+    return (await engine?.needsCoordinator?.(sql)) ?? engine?.isReady() ?? false
   }
 
   /** Whether a write would find a primary now, here or at a peer. */
@@ -400,7 +428,7 @@ export class Database {
   /** The position of the primary in use. Null if it is the local server, or does not answer. */
   async askPrimaryPosition(): Promise<AskedPosition | null> {
     const { self, askPosition } = this.#deps
-    const { primary } = this
+    const primary = this.#writer.inUse
     if (primary === null || primary.peerId === self.peerId) return null
     return await askPosition(primary, this.name)
   }
@@ -409,7 +437,7 @@ export class Database {
 
   /** The local copy as this node's record announces it; null if it is absent or private. */
   get offer(): DatabaseOffer | null {
-    const offer = this.#local?.offer(this.primary) ?? null
+    const offer = this.#local?.offer(this.#writer.inUse) ?? null
     return offer && this.#consistency === 'strong' ? { ...offer, hasStrongReads: true } : offer
   }
 

@@ -46,6 +46,8 @@ export interface DatabaseOptions {
    * `node`.
    */
   readonly consistency?: Consistency
+  /** Present if every PostgreSQL server of the database takes writes. */
+  readonly writers?: 'all'
   /** Settings for the tables of data files, by table name. */
   readonly tables: Readonly<Record<string, TableSettings>>
   /** Null: queries wait until changed files are read. */
@@ -91,6 +93,7 @@ const settingForms = {
   memory: inRange({ unit: 'bytes', min: 16_000_000, max: 16_000_000_000_000 }),
   strategy: choice(STRATEGY_NAMES),
   consistency: choice(CONSISTENCIES),
+  writers: choice(['one', 'all']),
   serveStale: inRange({ unit: 'ms', min: 1000, max: 30 * 86_400_000 }),
   strict: onOff,
   tables,
@@ -101,7 +104,7 @@ const settingForms = {
 export const DATABASE_SETTINGS = Object.keys(settingForms)
 
 const oneLine =
-  'name=path[,role=primary|replica][,failover=auto][,sync=1][,withoutFollower=continue|block][,threads=2][,memory=1GB][,strategy=nearest][,consistency=strong|node|eventual][,serveStale=10m][,strict=true][,cpuThreshold=70][,memoryThreshold=85][,overloadLeaveMargin=5][,overloadDwell=10s][,slowAfter=5s][,slowRows=1000000]'
+  'name=path[,role=primary|replica][,failover=auto][,sync=1][,withoutFollower=continue|block][,threads=2][,memory=1GB][,strategy=nearest][,consistency=strong|node|eventual][,writers=all][,serveStale=10m][,strict=true][,cpuThreshold=70][,memoryThreshold=85][,overloadLeaveMargin=5][,overloadDwell=10s][,slowAfter=5s][,slowRows=1000000]'
 
 const database: Form<DatabaseOptions> = {
   placeholder: 'name=path',
@@ -212,6 +215,7 @@ function readDatabase(
     memoryBytes: memory ?? null,
     strategy: strategy ?? null,
     ...(consistency === undefined ? {} : { consistency }),
+    ...(values.writers === 'all' && { writers: values.writers }),
     tables: values.tables ?? {},
     serveStaleMs: serveStale ?? null,
     ...(strict === undefined ? {} : { strict }),
@@ -224,7 +228,8 @@ function readDatabase(
   const serverOwned = ['role', 'threads', 'memory', 'serveStale', 'strict', 'tables'].filter(
     (key) => key in values,
   )
-  const misplaced = followProblem(values) ?? takeoverProblem(values, isUrl(location))
+  const misplaced =
+    followProblem(values) ?? takeoverProblem(values, isUrl(location)) ?? writersProblem(options)
   const problem = !databaseNameForm.test(options.name)
     ? `is ${JSON.stringify(name)}; it takes a database name: a letter or underscore, then up to 62 letters, digits, underscores and hyphens`
     : (given['path'] ?? '') === '' && (values.follow ?? given['follow'] ?? false) === false
@@ -235,6 +240,15 @@ function readDatabase(
           ? `for ${options.name}: remove ${serverOwned.join(', ')}, which a PostgreSQL server does not take`
           : null
   return { options, problem }
+}
+
+function writersProblem({ writers, path: location, consistency }: DatabaseOptions): string | null {
+  if (writers === undefined) return null
+  if (!isUrl(location))
+    return 'remove writers=all, which needs PostgreSQL servers that exchange their writes: copies of a DuckDB file or of data files follow one source, and would differ for good'
+  return consistency === 'strong'
+    ? 'remove consistency=strong: with writers=all, no server is sure to have every commit'
+    : null
 }
 
 /** Names the settings that contradict `follow`, or need it; null if there are none. */

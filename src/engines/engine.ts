@@ -3,6 +3,7 @@
  * bytes on unchanged.
  */
 
+import type { ClusterMembership } from '../base/core/clusters.ts'
 import type { ServerReport } from '../mesh/membership/core/types.ts'
 import type { QueryValue } from '../query-protocol/core/query-value.ts'
 import { MeshError } from '../base/errors.ts'
@@ -103,6 +104,10 @@ export interface QueryEngine {
    * announced, and its queries always run locally.
    */
   readonly isPrivate?: boolean
+  /** The cluster of a server that is one of several which all take writes. See `onChange`. */
+  readonly cluster?: ClusterMembership | null
+  /** Whether a Citus worker would answer otherwise than the coordinator; null while unknown. */
+  needsCoordinator?(sql: string): Promise<boolean | null>
   /** True when PostgreSQL clients must log in to the engine's server as their own roles. */
   readonly hasServerRoles?: boolean
   /**

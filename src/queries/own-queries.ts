@@ -29,7 +29,7 @@ export interface OwnQueriesDeps {
 export const OWN_QUERIES_MAX = 10_000
 
 /** One object for all queries, so that each can continue the program's transactions. */
-const self: StreamRemote = { kind: 'local-client' }
+const self: StreamRemote = { kind: 'local-client', isShared: true }
 
 export class OwnQueries {
   readonly #deps: OwnQueriesDeps

@@ -2,6 +2,7 @@
  * Handles every query that reaches this node, from clients and from peers: relays it, hands it to
  * the transactions, or classifies and places it. Relayed results are passed on undecoded.
  */
+import { ALL_WRITERS } from '../base/core/clusters.ts'
 import { relayDecision } from '../mesh/latency/core/relay-decision.ts'
 import {
   checkAccess,
@@ -116,7 +117,10 @@ export class QueryService {
     const asked = { database, sql, access: 'unknown', visited: [] } as const
     const access = await this.#classify(engine, asked, signal)
     const owner = this.#deps.databases.get(database)
+    const among =
+      owner.cluster === null ? undefined : await this.#placement.narrow({ ...asked, access }, hints)
     return explainRoute(this.#deps, {
+      among,
       database,
       sql,
       parameters,
@@ -170,7 +174,11 @@ export class QueryService {
     if (rights !== null) checkAccess(rights, access)
     const tables = isEntry ? (engine?.tablesOf?.(sql) ?? []) : []
     // Part of the reads of a hot table goes to peers.
-    const isMoved = isEntry && this.#deps.hotspots.handleQuery(database, tables) && !hints.localOnly
+    const isMoved =
+      isEntry &&
+      this.#deps.hotspots.handleQuery(database, tables) &&
+      !hints.localOnly &&
+      this.#deps.databases.get(database).cluster !== ALL_WRITERS
     const placed: PlacedRequest = {
       request: { ...request, access, priority },
       hints: isMoved ? { ...hints, preferRemote: true } : hints,

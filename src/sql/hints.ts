@@ -206,6 +206,16 @@ export interface RouteHints {
   readonly warmAt: string | null
 }
 
+/** Whether the client has chosen where its statements run. */
+export function namesPlace({
+  localOnly,
+  preferRemote,
+  zone,
+  labels,
+}: Partial<RouteHints>): boolean {
+  return localOnly === true || preferRemote === true || (zone ?? labels ?? null) !== null
+}
+
 export const NO_HINTS: RouteHints = Object.freeze({
   localOnly: false,
   preferRemote: false,

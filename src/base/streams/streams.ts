@@ -4,7 +4,9 @@
  */
 
 export type StreamRemote =
-  { readonly kind: 'peer'; readonly peerId: string } | { readonly kind: 'local-client' }
+  | { readonly kind: 'peer'; readonly peerId: string }
+  /** `isShared`: the object stands for many clients, such as all those of the HTTP API. */
+  | { readonly kind: 'local-client'; readonly isShared?: true }
 
 export interface ByteStream {
   readonly remote: StreamRemote

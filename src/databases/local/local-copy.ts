@@ -46,9 +46,14 @@ export class LocalCopy {
   /** Describes the copy for this node's record; null for a private copy. */
   offer(inUse: PrimaryInUse | null): DatabaseOffer | null {
     if (this.isPrivate) return null
-    const { database: name, role, kind: engine, failover, hasServerRoles } = this.engine
+    const { database: name, role, kind: engine, failover, hasServerRoles, cluster } = this.engine
     if (failover === undefined) return { name, role, engine }
-    const server = { report: failover.report(), isOrphaned: this.isOrphaned, inUse }
+    const server = {
+      report: failover.report(),
+      isOrphaned: this.isOrphaned,
+      inUse,
+      ...(cluster && { cluster }),
+    }
     return { name, role, engine, server, ...(hasServerRoles === true && { hasServerRoles }) }
   }
 }

@@ -106,7 +106,7 @@ async function openDatabase(
   if (isUrl(path)) {
     // The library is large, so load it only when a database needs it.
     const { openPostgres } = await import('../../engines/postgres/open-postgres.ts')
-    return await openPostgres({ database: name, url: path, log })
+    return await openPostgres({ database: name, url: path, writers: database.writers, log })
   }
   const replicaDeps: ReplicaDeps = {
     database: name,

@@ -22,6 +22,7 @@ export function describeUnusedSource(
     twin: `it has the identity and epoch of the source at ${name}, as after a data folder was copied`,
     stranger: `it never followed the source at ${name}, and may be a restored copy`,
     'other-system': `it is another database of that name than the one at ${name}`,
+    'other-cluster': 'PostgreSQL servers serve the database of that name',
   }
   const nextStep =
     refusal === 'starting'
@@ -62,11 +63,18 @@ export function describeRefusal(
         reason: `it was never seen as a replica of the server of ${name}, and may be a restored copy`,
         nextStep: `${follow} ${choose}`,
       }
+    case 'other-cluster':
+      return {
+        refusal,
+        reason:
+          'several servers take the writes, and it is not known as one of them: its node lacks writers=all, or it is no member of their Citus cluster with metadata',
+        nextStep: `Check the URL and the setting writers of the database on its node. A Citus worker must reach the first server in pg_dist_node once. ${choose}`,
+      }
     case 'other-system':
       return {
         refusal,
         reason: `it belongs to another database system than the server of ${name}`,
-        nextStep: `Check the URL of the database on its node. ${choose}`,
+        nextStep: `Check the URL of the database on its node. If the servers exchange their writes, set writers=all on every node. ${choose}`,
       }
   }
 }

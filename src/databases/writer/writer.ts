@@ -1,13 +1,27 @@
 /**
  * Knows which copy of one database takes its writes. Where the copies are servers that fail over by
  * themselves, it feeds the choice (core/primary-choice.ts) with their reports and passes the result
- * to the local engine. Other copies have the role that the user gave them.
+ * to the local engine. Other copies have the role that the user gave them. Where several servers take
+ * writes (core/equal-writers.ts), the choice covers only the local server and its standbys.
  */
 import type { Clock, Timer } from '../../base/time/clock.ts'
 import type { Log } from '../../base/log.ts'
 import type { FailoverServer } from '../../engines/engine.ts'
 import type { DatabaseOffer, PrimaryInUse } from '../../mesh/membership/core/types.ts'
-import { PrimaryChoice, type PrimaryMemory } from './core/primary-choice.ts'
+import {
+  type AnnouncedServer,
+  bearsOn,
+  clusterInUse,
+  isClaimOf,
+  isMember,
+  isReplaced,
+} from './core/equal-writers.ts'
+import {
+  PrimaryChoice,
+  type PrimaryMemory,
+  type Refusal,
+  type RoleReport,
+} from './core/primary-choice.ts'
 import { describeRefusal, describeUnusedSource, type RefusedPrimary } from './refused-primary.ts'
 
 interface NamedNode {
@@ -31,7 +45,15 @@ export interface WriterDeps {
 
 export class Writer {
   readonly #deps: WriterDeps
-  readonly #choice: PrimaryChoice
+  #choice: PrimaryChoice
+  /** The last announcement of each server, also of those that are gone. */
+  readonly #announced = new Map<string, AnnouncedServer & { readonly copy: RoleReport }>()
+  #cluster: string | null = null
+  /** The nodes whose server belongs to the cluster, and those among them that were replaced. */
+  #members = new Map<string, { readonly isReplaced: boolean }>()
+  /** Names the servers that `#choice` covers; empty if it covers all. */
+  #scope = ''
+  #hasJoined = false
   /** The nodes whose copy is a server, each with the refusal that was last logged for it. */
   readonly #servers = new Map<string, { loggedReason: string | null; engine: string }>()
   /** The nodes whose copy was a ready primary at their last announcement. */
@@ -47,6 +69,20 @@ export class Writer {
 
   get inUse(): PrimaryInUse | null {
     return this.#choice.inUse
+  }
+
+  /** The cluster whose servers all take writes; null if the database has a single primary. */
+  get cluster(): string | null {
+    return this.#cluster
+  }
+
+  /** The Citus group of a member's server; null for any other. */
+  groupOf(peerId: string): number | null {
+    return this.isMember(peerId) ? (this.#announced.get(peerId)?.cluster?.group ?? null) : null
+  }
+
+  isMember(peerId: string): boolean {
+    return this.#members.has(peerId)
   }
 
   /** Whether any copy is a server that fails over by itself. */
@@ -65,12 +101,13 @@ export class Writer {
 
   /** Whether the node's server calls itself a primary and must get no writes. */
   isRefused(peerId: string): boolean {
-    return this.#choice.refusalOf(peerId) !== null
+    return this.#refusalOf(peerId) !== null
   }
 
   /** Why the node's server gets no writes. Null if it may get some, is no primary, or is down. */
   refused(peerId: string): RefusedPrimary | null {
-    return this.#choice.isUp(peerId) ? this.#describe(peerId) : null
+    const server = this.#announced.get(peerId)
+    return server?.isPresent === true && server.copy.server !== null ? this.#describe(peerId) : null
   }
 
   /** The servers that answer and call themselves primary, but get no writes for good. */
@@ -86,18 +123,73 @@ export class Writer {
    * was a server, so that `settle` must follow.
    */
   handleOffer({ peerId, name }: NamedNode, offer: DatabaseOffer | null): boolean {
+    const last = this.#announced.get(peerId)
     if (offer?.server === undefined) {
       if (!this.#servers.delete(peerId)) return false
+      if (last !== undefined) this.#announced.set(peerId, { ...last, isPresent: false })
       this.#choice.handleGone(this.#wallMs, peerId)
+      this.#regroup()
       return true
     }
     const loggedReason = this.#servers.get(peerId)?.loggedReason ?? null
     this.#servers.set(peerId, { loggedReason, engine: offer.engine })
     const inUse = peerId === this.#deps.self.peerId ? null : offer.server.inUse
     const server = offer.server.report
-    const isTimelineGranted = offer.engine === 'duckdb'
-    this.#choice.handleCopy(this.#wallMs, { peerId, name, server, inUse, isTimelineGranted })
+    const copy = { peerId, name, server, inUse, isTimelineGranted: offer.engine === 'duckdb' }
+    const report = server ?? last?.report ?? null
+    this.#announced.set(peerId, { ...offer.server, report, peerId, name, isPresent: true, copy })
+    this.#regroup()
+    this.#hear(peerId)
     return true
+  }
+
+  /** The local server, if it belongs to the cluster. */
+  get #ownMember(): AnnouncedServer | undefined {
+    const { peerId } = this.#deps.self
+    return this.#members.has(peerId) ? this.#announced.get(peerId) : undefined
+  }
+
+  /** Passes an announcement to the choice, unless it is about another group of the cluster. */
+  #hear(peerId: string): void {
+    const own = this.#ownMember
+    const server = this.#announced.get(peerId)
+    if (server?.isPresent !== true) return
+    if (own === undefined || own === server || (this.isMember(peerId) && bearsOn(own, server)))
+      this.#choice.handleCopy(this.#wallMs, server.copy)
+    else this.#choice.handleGone(this.#wallMs, peerId)
+  }
+
+  /** Finds the cluster and its members. Starts the choice anew if it must cover other servers. */
+  #regroup(): void {
+    const { peerId: self } = this.#deps.self
+    const servers = [...this.#announced.values()]
+    const cluster = (this.#cluster = clusterInUse(servers, this.#announced.get(self)))
+    this.#members = new Map(
+      servers
+        .filter((server) => cluster !== null && isMember(server, cluster, servers))
+        .map((server) => [server.peerId, { isReplaced: isReplaced(server, servers) }]),
+    )
+    const own = this.#ownMember
+    const scope = own ? `${own.report?.system} ${own.report?.state} ${own.cluster?.group}` : ''
+    if (scope === this.#scope) return
+    this.#scope = scope
+    const { memory } = this.#choice
+    if (own && memory !== null && !isClaimOf(own, memory.inUse, servers)) {
+      this.#choice = new PrimaryChoice(self)
+      if (this.#hasJoined) this.handleJoined()
+    }
+    for (const { peerId } of servers) this.#hear(peerId)
+  }
+
+  #refusalOf(peerId: string): Refusal | null {
+    const refusal = this.#choice.refusalOf(peerId)
+    if (this.#cluster === null) return refusal
+    if (this.#announced.get(peerId)?.report?.state !== 'primary') return null
+    const member = this.#members.get(peerId)
+    if (member === undefined) return 'other-cluster'
+    if (member.isReplaced) return 'replaced'
+    const isOwn = peerId === this.#deps.self.peerId
+    return isOwn && (refusal === 'starting' || refusal === 'replaced') ? refusal : null
   }
 
   /**
@@ -109,6 +201,7 @@ export class Writer {
     const { database, isReady, log } = this.#deps
     const wasClaimant = this.#claimants.delete(peerId)
     if (offer?.role !== 'primary' || !isReady(peerId)) return
+    if (this.#cluster !== null || offer.server?.cluster !== undefined) return
     // A DuckDB primary that was taken over acknowledges nothing, so it is no rival.
     const isRival = (other: string): boolean =>
       isReady(other) && (offer.engine !== 'duckdb' || this.#choice.refusalOf(other) !== 'replaced')
@@ -128,6 +221,7 @@ export class Writer {
   /** This node has joined the mesh, or runs alone. */
   handleJoined(): void {
     const { clock, onChange } = this.#deps
+    this.#hasJoined = true
     this.#choice.handleJoined(this.#wallMs)
     const atMs = this.#choice.nextDeadlineMs()
     if (atMs === null) return
@@ -161,7 +255,7 @@ export class Writer {
       if (refused === null || refused.refusal === 'starting') server.loggedReason = null
       else if (server.loggedReason !== refused.reason) {
         server.loggedReason = refused.reason
-        const name = this.#choice.nameOf(peerId) ?? peerId
+        const name = this.#announced.get(peerId)?.name ?? peerId
         const what =
           refused.isSource === true
             ? `source of the database ${database}, which the mesh does not use`
@@ -183,11 +277,13 @@ export class Writer {
   }
 
   #describe(peerId: string): RefusedPrimary | null {
-    const refusal = this.#choice.refusalOf(peerId)
+    const refusal = this.#refusalOf(peerId)
     const isFiles = this.#servers.get(peerId)?.engine === 'duckdb'
     const describe = isFiles ? describeUnusedSource : describeRefusal
+    // The choice of a member covers only its own group.
+    const isCovered = this.#cluster === null || peerId === this.#deps.self.peerId
     return refusal === null
       ? null
-      : describe(refusal, { database: this.#deps.database, inUse: this.inUse })
+      : describe(refusal, { database: this.#deps.database, inUse: isCovered ? this.inUse : null })
   }
 }

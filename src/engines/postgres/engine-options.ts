@@ -1,4 +1,5 @@
 /** Options and public interface of the engine for PostgreSQL servers. */
+import type { WorkerStatements } from './statements/worker-statements.ts'
 import type { Log } from '../../base/log.ts'
 import type { RoleLogin } from './connections/role-login.ts'
 import type { LinkReceiver, ServerLink } from './links/server-link.ts'
@@ -9,6 +10,8 @@ export interface PostgresOptions {
   readonly database: string
   /** `postgres://user@host:port/database`, with `connections` and `passfile` as parameters. */
   readonly url: string
+  /** `all`: the server takes writes beside the other servers of the database. */
+  readonly writers?: 'all' | undefined
   /** Interval for polling role and lag; default 1 s. */
   readonly pollIntervalMs?: number
   readonly log: Log
@@ -31,6 +34,7 @@ export interface PostgresEngine extends QueryEngine {
   tablesOf(sql: string): readonly string[]
   /** The kind of each statement of a text. @throws MeshError when it does not parse */
   kindsOf(sql: string): Promise<readonly StatementKind[]>
+  readonly workerStatements: WorkerStatements
   /** Asks the server about a user name; null if it does not answer. */
   roleOf(name: string): Promise<ServerRole | null>
   /**

@@ -1,5 +1,6 @@
 /** The engine for a database of a PostgreSQL server. The server stores and replicates the data. */
-import type { MeshError } from '../../base/errors.ts'
+import { ALL_WRITERS, type ClusterMembership } from '../../base/core/clusters.ts'
+import { MeshError } from '../../base/errors.ts'
 import { background } from '../../base/background.ts'
 import type { Log } from '../../base/log.ts'
 import type {
@@ -10,6 +11,7 @@ import type {
   EngineTransaction,
 } from '../engine.ts'
 import type { EngineResult } from '../../query-protocol/results/encoded-result.ts'
+import { CitusMember } from './citus.ts'
 import { ClientPool, type PooledConnection } from './connections/client-pool.ts'
 import type { ConnectionTarget } from './connections/connection-target.ts'
 import { clientConfig, MeshClient } from './connections/mesh-client.ts'
@@ -39,6 +41,7 @@ import { CODE_QUERY } from './statements/stored-code.ts'
 import { StatementClassifier, type Inspection } from './statements/classifier.ts'
 import type { StatementKind } from './statements/statement-kinds.ts'
 import { isDoneByFirstRow } from './statements/statement-policy.ts'
+import { WorkerStatements } from './statements/worker-statements.ts'
 import { Transactions } from './transactions.ts'
 
 const POLL_INTERVAL_MS = 1_000
@@ -75,18 +78,26 @@ export class Engine implements PostgresEngine {
   readonly transactionsMax: number
   readonly #transactions: Transactions
   readonly prepared: PostgresPrepared
+  /** The cluster by the setting `writers`. Citus goes before it. */
+  readonly #configured: ClusterMembership | null
+  readonly #citus = new CitusMember(
+    (sql) => this.#askPool(sql),
+    () => this.#notify(),
+  )
+  readonly workerStatements = new WorkerStatements((sql) => this.#askCode(sql))
   readonly failover = new PostgresFailover(
     () => this.#watch,
     () => this.#links.endAll(),
   )
 
   constructor(
-    { database, log, pollIntervalMs = POLL_INTERVAL_MS }: PostgresOptions,
+    { database, writers, log, pollIntervalMs = POLL_INTERVAL_MS }: PostgresOptions,
     target: ConnectionTarget,
   ) {
     this.database = database
     this.hasServerRoles = target.roles === 'server'
     this.#log = log
+    this.#configured = writers === 'all' ? { id: ALL_WRITERS, group: 0 } : null
     this.#pool = new ClientPool(target, log)
     this.#transactionPool = target.connectionsMax === 1 ? new ClientPool(target, log) : this.#pool
     const preparedPool = new ClientPool({ ...target, connectionsMax: 1 }, log)
@@ -105,6 +116,7 @@ export class Engine implements PostgresEngine {
       database,
       pollIntervalMs,
       log,
+      citus: this.#citus,
       primaryPosition: () => this.failover.askPosition(),
       isPrimaryMissing: () => this.failover.isPrimaryMissing,
       createClient: (purpose) =>
@@ -123,7 +135,7 @@ export class Engine implements PostgresEngine {
         const refusal = this.refusal()
         if (refusal !== null) for (const pool of this.#pools) pool.handleServerLost(refusal)
         if (refusal !== null) this.#links.handleServerLost()
-        for (const listener of this.#listeners) listener()
+        this.#notify()
       },
     })
     this.prepared = new PostgresPrepared({
@@ -175,6 +187,19 @@ export class Engine implements PostgresEngine {
     return this.failover.role
   }
 
+  get cluster(): ClusterMembership | null {
+    return this.#citus.membership ?? this.#configured
+  }
+
+  async needsCoordinator(sql: string): Promise<boolean | null> {
+    const fits = await this.workerStatements.fit(await this.#classifier.formsOf(sql))
+    return fits === null ? null : !fits
+  }
+
+  #notify(): void {
+    for (const listener of this.#listeners) listener()
+  }
+
   isReady(): boolean {
     return this.#watch.state.ready && !this.#closing.signal.aborted
   }
@@ -193,7 +218,8 @@ export class Engine implements PostgresEngine {
   }
 
   dataVersion(): Promise<string | null> {
-    return this.#watch.dataVersion()
+    // The snapshot of a Citus server does not change with commits on the other servers.
+    return this.#citus.membership === null ? this.#watch.dataVersion() : Promise.resolve(null)
   }
 
   awaitPosition(position: string, signal: AbortSignal): Promise<string> {
@@ -340,7 +366,12 @@ export class Engine implements PostgresEngine {
 
   async partRefusal(replicas: readonly string[]): Promise<MeshError | null> {
     this.#checkServing('write')
-    return await this.prepared.refusal(replicas)
+    if (this.cluster === null) return await this.prepared.refusal(replicas)
+    return new MeshError(
+      'ERR_TRANSACTION_UNSUPPORTED',
+      `${this.database} cannot take part in a transaction across databases: several servers take its writes, and recovery needs a single primary`,
+      { nextStep: 'Write to it in a transaction of its own.', details: { started: 'no' } },
+    )
   }
 
   async #explain(error: unknown, { request, ...run }: FailedRead): Promise<MeshError> {
@@ -382,7 +413,11 @@ export class Engine implements PostgresEngine {
   /** The watch answers the question for a version. Reading all code would hold it up. */
   async #askCode(sql: string): Promise<string | null> {
     if (sql !== CODE_QUERY) return (await this.#watch.query(sql, []))?.[0]?.[0] ?? null
-    if (this.refusal() !== null) return null
+    return this.refusal() === null ? await this.#askPool(sql) : null
+  }
+
+  /** Returns the first value of a query on the catalog; null if the server does not answer. */
+  async #askPool(sql: string): Promise<string | null> {
     try {
       const on = await this.#pool.acquire(AbortSignal.timeout(CODE_WAIT_MS))
       const rows = await this.#pool
@@ -390,7 +425,7 @@ export class Engine implements PostgresEngine {
         .finally(() => this.#pool.release(on, 'clean'))
       return rows[0]?.[0] ?? null
     } catch (error) {
-      this.#log.debug({ err: error }, `The stored code of ${this.database} could not be read.`)
+      this.#log.debug({ err: error }, `The catalog of ${this.database} could not be read.`)
       return null
     }
   }

@@ -7,6 +7,7 @@ export interface ServerReading extends Omit<ReplicaReading, 'primary'> {
   readonly isPrimary: boolean
   /** False if the server refuses the WAL functions, so that only its role is known. */
   readonly hasPositions: boolean
+  readonly hasCitus: boolean
   /** Null if the server does not expose a control file. */
   readonly lineage: {
     readonly system: string
@@ -34,7 +35,7 @@ export const TIMELINE_QUERY = `SELECT system_identifier::text, CASE WHEN pg_cata
 
 /**
  * A replica has no current WAL file. Its receiver knows the timeline first, the control file only
- * later. The last column only proves that the position of a write can be read.
+ * later. The last column but one only proves that the position of a write can be read.
  */
 const READING_WITH_TIMELINE_QUERY = `SELECT ${COLUMNS},
     (SELECT system_identifier FROM pg_catalog.pg_control_system()),
@@ -44,7 +45,8 @@ const READING_WITH_TIMELINE_QUERY = `SELECT ${COLUMNS},
         (SELECT timeline_id FROM pg_catalog.pg_control_checkpoint()))
       ELSE ${PRIMARY_TIMELINE} END,
     (extract(epoch FROM pg_catalog.pg_postmaster_start_time()) * 1000000)::bigint,
-    CASE WHEN NOT r.recovering THEN pg_catalog.pg_current_wal_insert_lsn() END
+    CASE WHEN NOT r.recovering THEN pg_catalog.pg_current_wal_insert_lsn() END,
+    pg_catalog.to_regclass('pg_catalog.pg_dist_local_group') IS NOT NULL
   ${SOURCE}`
 
 /**
@@ -59,10 +61,11 @@ export const READING_QUERIES = [
 
 export function readServer(row: ReadonlyArray<string | null>): ServerReading {
   const [recovering, replayed, received, commitAgeMs, hasReceiver, silentMs, ...lineage] = row
-  const [system, timeline, startedUs] = lineage
+  const [system, timeline, startedUs, , hasCitus] = lineage
   return {
     isPrimary: recovering === 'f',
     hasPositions: row.length > 1,
+    hasCitus: hasCitus === 't',
     replayed: positionOf(replayed),
     received: positionOf(received),
     commitAgeMs: numberOf(commitAgeMs),

@@ -3,6 +3,7 @@
  * noticed, and reconnects with a growing delay. Cancel requests and catalog queries use this
  * connection, too, since the pool may be full of the queries to cancel.
  */
+import { CITUS_QUERY, type CitusMember } from './citus.ts'
 import { MeshError } from '../../base/errors.ts'
 import { background } from '../../base/background.ts'
 import type { Log } from '../../base/log.ts'
@@ -42,6 +43,7 @@ export interface ServerWatchDeps {
   readonly primaryPosition: () => Promise<AskedPosition | null>
   /** The database has no primary that works, so that this server may be promoted any moment. */
   readonly isPrimaryMissing: () => boolean
+  readonly citus?: Pick<CitusMember, 'membership' | 'handleRow'>
   readonly log: Log
   readonly onChange: () => void
 }
@@ -189,6 +191,7 @@ export class ServerWatch {
       client ??= await this.#connect()
       const primary = await this.#askPrimary()
       const reading = await this.#askServer(client)
+      await this.#askCitus(client, reading)
       this.#failure = null
       this.#setState(this.#read(reading, primary))
       this.#schedule(this.#nextPollMs())
@@ -197,6 +200,15 @@ export class ServerWatch {
       const isRefused = codeOf(error).startsWith('28') || error instanceof MeshError
       this.#schedule(isRefused ? REFUSED_RETRY_MS : this.#quickPollMs())
     }
+  }
+
+  /** Runs before the server counts as ready, so that a worker never passes for a sole primary. */
+  async #askCitus(client: WatchClient, { hasCitus, lineage }: ServerReading): Promise<void> {
+    const { citus } = this.#deps
+    if (citus === undefined || (!hasCitus && citus.membership === null)) return
+    const rows = hasCitus ? await this.#ask(client, CITUS_QUERY, []) : []
+    await citus.handleRow(lineage?.system ?? '', rows[0])
+    if (this.#client !== client) throw new Error('the server closed the connection')
   }
 
   #nextPollMs(): number {

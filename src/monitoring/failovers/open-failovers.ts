@@ -96,6 +96,8 @@ export function openFailovers(
 
 /** The PeerId of a node that takes the writes, as the members announce it; null without one. */
 function writerOf(database: Database, self: string): string | null {
+  // Among equal writers, none takes over from another.
+  if (database.cluster !== null) return null
   const own = { peerId: self, offer: database.offer, state: 'alive' }
   const writers = [own, ...database.candidates()]
     .filter(

@@ -50,6 +50,8 @@ export interface DatabaseSettings {
    * `node`.
    */
   readonly consistency?: 'strong' | 'node' | 'eventual'
+  /** `all`: every PostgreSQL server takes writes, and passes them to the others. Default `one`. */
+  readonly writers?: 'one' | 'all'
   /** Settings for the tables of data files, by table name. */
   readonly tables?: Readonly<Record<string, TableSettings>>
   /**

@@ -21,6 +21,7 @@ import { askPeer, type PeerAttemptDeps, type PeerTarget } from './peer-attempt.t
 import { loggedError } from '../../query-protocol/logged-error.ts'
 import { explainStrictRefusal } from '../strict.ts'
 import { isFoundToWrite } from './found-writes.ts'
+import { isForCoordinator } from './writer-choice.ts'
 
 export interface ForwardingDeps extends PeerAttemptDeps, SilentPeersDeps {
   readonly peerName: (peerId: string) => string
@@ -262,7 +263,7 @@ export class Forwarding {
     const { request, signal, asksAgain } = input
     const { peerId, lastResort } = attempt
     const name = this.#deps.peerName(peerId)
-    const isFinal = signal.aborted || copyBehind(error) !== null
+    const isFinal = signal.aborted || copyBehind(error) !== null || isForCoordinator(error)
     if (!(error instanceof MeshError) || !movesOn.has(error.code) || isFinal) throw error
     const { code, message, details } = error
     // Only the primary can take a part, and its refusal has the remedy.

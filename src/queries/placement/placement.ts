@@ -8,6 +8,7 @@
  *    A replica takes a read only if it has what the read must see (consistent-reads.ts).
  * 4. If no node takes it, it waits for a primary or a returning copy (waits.ts), or is refused.
  */
+import { ALL_WRITERS } from '../../base/core/clusters.ts'
 import { decide } from '../routing/core/decide.ts'
 import type { RoutingOptions } from '../routing/core/options.ts'
 import type { StrategySet } from '../routing/core/strategies/registry.ts'
@@ -30,12 +31,19 @@ import { PassedBatches } from '../../query-protocol/passed-batches.ts'
 import { DEFAULT_CONSISTENCY } from '../../base/core/consistency.ts'
 import { exhaustedError } from './exhausted-error.ts'
 import { type Forwarded, Forwarding, type ForwardingDeps, type ForwardInput } from './forwarding.ts'
-import { behindError, copiesWith, isAfterWrite, OwnWrites } from './own-writes.ts'
+import { behindError, copiesWith, isAfterWrite, NONE_LACKING, OwnWrites } from './own-writes.ts'
 import type { Databases } from '../../databases/databases.ts'
 import { askPeer, askWhyUnready } from './peer-attempt.ts'
 import { type Sessions, withTarget } from './sessions.ts'
 import type { SharedReads } from '../cache/shared-reads.ts'
 import type { Waits } from './waits.ts'
+import {
+  Homes,
+  type Narrowed,
+  WriterChoice,
+  type WriterRequest,
+  type WriterWishes,
+} from './writer-choice.ts'
 
 export interface PlacementDeps extends ForwardingDeps {
   readonly self: { readonly peerId: string; readonly name: string }
@@ -99,6 +107,8 @@ export interface ConnectRequest<Connection> {
   readonly hints: Partial<RouteHints>
   /** Position of the session's own last write, if its consistency does not cover that. */
   readonly after?: string | undefined
+  /** The session's needs where several servers take writes. Absent: any of them will do. */
+  readonly writers?: WriterWishes | undefined
   readonly timeoutMs: number
   readonly signal: AbortSignal
   readonly connectHere: () => Promise<Connection>
@@ -120,6 +130,8 @@ interface Round extends PlacedRequest {
   readonly lacking: ReadonlySet<string>
   /** False while no client sees a refusal, because the write then waits for a primary. */
   readonly isLast: boolean
+  /** Present where several servers take writes. */
+  readonly among?: Narrowed & { readonly choice: WriterChoice }
 }
 
 /** Stands for the answer of a target that has given a connection. */
@@ -132,6 +144,8 @@ const CONNECTED: Omit<QueryResponse, 'route'> = {
   trailer: () => null,
 }
 
+const ANY_WRITER: WriterWishes = { home: null, isSession: true, coordinator: null }
+
 /** Refusals that copies which are not ready may explain. */
 const blameCopies: ReadonlySet<string> = new Set([
   'ERR_NO_HEALTHY_PEER',
@@ -143,6 +157,7 @@ export class Placement {
   readonly #deps: PlacementDeps
   readonly #forwarding: Forwarding
   readonly #ownWrites: OwnWrites
+  readonly #homes = new Homes()
   readonly #counters: PlacementCounters = {
     ofClients: 0,
     local: 0,
@@ -174,12 +189,13 @@ export class Placement {
    */
   place(placed: PlacedRequest): Promise<QueryResponse> {
     const { request, signal, deadlineMs } = placed
+    const owner = this.#deps.databases.get(request.database)
+    if (owner.cluster !== null) return this.#placeAmongWriters(placed)
     const hints = this.#withSession(placed)
     return this.#ownWrites.run({
       request,
       hints,
-      mayBeRefused:
-        request.access !== 'write' && this.#deps.databases.get(request.database).isReplicated,
+      mayBeRefused: request.access !== 'write' && owner.isReplicated,
       signal,
       deadlineMs,
       place: (covered, lacking) => this.#placeWaiting(placed, covered, hints, lacking),
@@ -215,16 +231,19 @@ export class Placement {
       },
     }
     const hints = this.#withSession(placed)
-    const { route } = await this.#ownWrites.run({
-      ...placed,
-      // A connection has no position of its own.
-      hints: { ...hints, session: null },
-      mayBeRefused: asked.access === 'read',
-      place: (request, lacking) => {
-        isDetour = lacking.size > 0
-        return this.#placeWaiting(placed, request, hints, lacking)
-      },
-    })
+    const { route } =
+      database.cluster !== null
+        ? await this.#placeAmongWriters(placed, asked.writers ?? ANY_WRITER)
+        : await this.#ownWrites.run({
+            ...placed,
+            // A connection has no position of its own.
+            hints: { ...hints, session: null },
+            mayBeRefused: asked.access === 'read',
+            place: (request, lacking) => {
+              isDetour = lacking.size > 0
+              return this.#placeWaiting(placed, request, hints, lacking)
+            },
+          })
     if (connection === undefined || route === null)
       throw new Error('a placed session has no connection')
     return { connection, route, isDetour }
@@ -236,6 +255,10 @@ export class Placement {
    */
   isSplit(database: string, hints: Partial<RouteHints>): boolean {
     const local = this.#deps.localView(database)
+    const owner = this.#deps.databases.get(database)
+    // A session stays with one server, which takes its reads and writes.
+    if (owner.cluster === ALL_WRITERS) return hints.localOnly === true && local.role !== 'primary'
+    if (owner.isWorker || (owner.cluster !== null && !local.ready)) return true
     if (local.role !== 'primary') return true
     const read = {
       database,
@@ -249,6 +272,16 @@ export class Placement {
     if (obstacle === null) return false
     const isLoad = ['overload', 'slow', 'forecast'].includes(obstacle.kind)
     return !isLoad || this.#deps.peerViews(database).some(canRelieve)
+  }
+
+  /** Returns the router's input for a query where several servers take writes. @throws MeshError */
+  async narrow(request: WriterRequest, hints: RouteHints): Promise<Narrowed> {
+    const { databases, localView, peerViews } = this.#deps
+    const { database } = request
+    const owner = databases.get(database)
+    const wishes = await this.#homes.wishesOf(owner, request, hints, null)
+    const choice = new WriterChoice(owner, request, hints, wishes)
+    return choice.narrow(localView(database), peerViews(database))
   }
 
   /** Remembers for the session the position that the answer to a commit ends with. */
@@ -275,6 +308,30 @@ export class Placement {
     return waits.run(round, (changed, isLast) =>
       this.#placeOnce(changed === hints && isLast ? round : { ...round, hints: changed, isLast }),
     )
+  }
+
+  /** Positions mean nothing on another server, so the request carries none. */
+  async #placeAmongWriters(placed: PlacedRequest, given?: WriterWishes): Promise<QueryResponse> {
+    const { databases, localView, peerViews, waits } = this.#deps
+    const { hints, remote, signal } = placed
+    const request = { ...placed.request, after: undefined }
+    const { database, visited } = request
+    const owner = databases.get(database)
+    const wishes = given ?? (await this.#homes.wishesOf(owner, request, hints, remote))
+    const round = { ...placed, request, session: null, lacking: NONE_LACKING, isLast: true }
+    const attempt = async (): Promise<QueryResponse> => {
+      const choice = new WriterChoice(owner, request, hints, wishes)
+      for (;;) {
+        const among = choice.narrow(localView(database, visited.length > 0), peerViews(database))
+        try {
+          const narrowed = { ...round, hints: among.hints, among: { ...among, choice } }
+          return await this.#run(narrowed, among.local, null)
+        } catch (error) {
+          if (signal.aborted || !choice.handleFailure(error)) throw error
+        }
+      }
+    }
+    return await (waits?.run(round, attempt) ?? attempt())
   }
 
   async #placeOnce(round: Round): Promise<QueryResponse> {
@@ -306,7 +363,7 @@ export class Placement {
       decision: decision.kind,
       executedBy: self,
       latencyMs: null,
-      reason: this.#describe(round, explanation.reason),
+      reason: this.#describe(round, round.among?.reason ?? explanation.reason),
       strategy: explanation.strategy,
       failedAttempts: lost === null ? [] : [{ ...self, code: lost.code, message: lost.message }],
       candidates: explanation.candidates,
@@ -321,6 +378,7 @@ export class Placement {
         return await this.#run(round, { ...local, ready: false }, error)
       }
     }
+    round.among?.choice.handlePlaced(decision.chain[0] as string)
     const outcome = await this.#forward(decision, round)
     if (outcome.kind === 'answered') return this.#answered(outcome, round, report)
     const failedAttempts = [...report.failedAttempts, ...outcome.failed]
@@ -342,6 +400,7 @@ export class Placement {
     const { self, databases, permissions } = this.#deps
     const { request, remote, signal, runHere } = round
     const { database, access, visited } = request
+    round.among?.choice.handlePlaced(self.peerId)
     if (access !== 'read' && remote !== null) permissions?.check('writes', { remote, visited })
     return this.#consistently(round, self.peerId, request, (covered) => {
       if (!isAfterWrite(covered.after)) return runHere(covered, route)
@@ -398,8 +457,13 @@ export class Placement {
       : `The commits that consistency=${consistency} requires are not known to be at ${names} yet`
   }
 
-  #decide({ request, hints, lacking, tables }: Round, local: LocalView, nowMs: number): Decision {
-    const { database, access, priority, lastResort, visited, explain } = request
+  #decide(
+    { request, hints, lacking, tables, among }: Round,
+    local: LocalView,
+    nowMs: number,
+  ): Decision {
+    const { database, priority, lastResort, visited, explain } = request
+    const { access } = among ?? request
     const { random, routing, sessions, peerViews, requestProbes } = this.#deps
     const forwarded = visited.length > 0
     const strategies = this.#deps.strategies(database)
@@ -411,7 +475,7 @@ export class Placement {
       peers: () => {
         if (!forwarded)
           candidates = sessions.warmed(
-            copiesWith(peerViews(database), request.after, lacking),
+            among?.peers ?? copiesWith(peerViews(database), request.after, lacking),
             database,
             tables,
           )
@@ -446,7 +510,7 @@ export class Placement {
 
   async #refusalError(
     { code, explanation }: Extract<Decision, { kind: 'refuse' }>,
-    { request, hints: { localOnly }, isLast }: Round,
+    { request, hints: { localOnly }, isLast, among }: Round,
   ): Promise<MeshError> {
     this.#countDecision(request, 'refused')
     const unable = this.#withoutTransactions(request)
@@ -465,6 +529,7 @@ export class Placement {
     const why = [...(own === null ? [] : [own.message]), ...elsewhere].map((text) => `. ${text}`)
     const suggestion =
       code === 'ERR_DATABASE_UNKNOWN' ? didYouMean(database, this.#deps.databases.names()) : ''
+    if (among !== undefined && among.reason !== null) why.push(`. ${among.reason}`)
     return new MeshError(code, `${explanation.reason}${suggestion}${why.join('')}`, {
       ...(nextStep === undefined ? {} : { nextStep }),
       ...(own === null ? {} : { nextStep: own.nextStep }),
@@ -518,12 +583,13 @@ export class Placement {
 
   #answered(
     { peerId, via, response, failed, isHedge }: Extract<Forwarded, { kind: 'answered' }>,
-    { request, session, lacking, tables }: Round,
+    { request, session, lacking, tables, among }: Round,
     report: RouteReport,
   ): QueryResponse {
     const { sessions, latencyTo, peerName } = this.#deps
     const { database, transaction } = request
     this.#countDecision(request, 'forwarded')
+    if (failed.length > 0 || isHedge) among?.choice.handlePlaced(peerId)
     if (isWrite(request)) this.handleWritten(database, session, peerId)
     else if (transaction === undefined) {
       // The session returns to the copy that lacked its write.

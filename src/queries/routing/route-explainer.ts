@@ -20,6 +20,7 @@ import type { HotspotDriver } from './hotspots.ts'
 import type { AdmissionDriver } from '../admission/admission-driver.ts'
 import type { PlacementDeps } from '../placement/placement.ts'
 import { type Sessions, withTarget } from '../placement/sessions.ts'
+import type { Narrowed } from '../placement/writer-choice.ts'
 import type { SharedReads } from '../cache/shared-reads.ts'
 
 export interface RouteExplainerDeps extends Pick<
@@ -45,6 +46,8 @@ export interface ExplainInput {
   readonly hints: RouteHints
   readonly consistency?: ExplainView['consistency']
   readonly local: LocalView
+  /** Present where several servers take writes. */
+  readonly among?: Narrowed | undefined
 }
 
 /** Bounds the candidates in the answer, which must fit one line of the control protocol. */
@@ -52,18 +55,26 @@ const candidatesMax = 1_000
 
 /** @throws MeshError ERR_OPTION_INVALID for a strategy that does not exist */
 export function explainRoute(deps: RouteExplainerDeps, input: ExplainInput): ExplainView {
-  const { database, sql, parameters, access, tables, priority, hints: given, local } = input
+  const { database, sql, parameters, access, tables, priority, hints: given, local, among } = input
   const hotspotRatio = deps.hotspots.shareToMove(database, tables)
   const spread = hotspotRatio > 0 && !given.localOnly ? { ...given, preferRemote: true } : given
-  const keptTo = deps.sessions.targetOf(database, given.session, tables)
-  const hints = withTarget(spread, keptTo)
-  const views = deps.peerViews(database)
+  const keptTo =
+    among !== undefined ? null : deps.sessions.targetOf(database, given.session, tables)
+  const hints = among?.hints ?? withTarget(spread, keptTo)
+  const views = among?.peers ?? deps.peerViews(database)
   const peers = deps.sessions.warmed?.(views, database, tables) ?? views
   const { standard, byName } = deps.strategies(database)
   const decision = decide({
     nowMs: deps.clock.nowMs(),
-    request: { database, access, priority, forwarded: false, lastResort: false, hints },
-    local,
+    request: {
+      database,
+      access: among?.access ?? access,
+      priority,
+      forwarded: false,
+      lastResort: false,
+      hints,
+    },
+    local: among?.local ?? local,
     peers: () => peers,
     // Below every share, so that this query is one that leaves.
     random: () => 0,
@@ -93,7 +104,7 @@ export function explainRoute(deps: RouteExplainerDeps, input: ExplainInput): Exp
     node: deps.self,
     decision: refusal === null ? decision.kind : 'refuse',
     code: refusal?.code ?? (decision.kind === 'refuse' ? decision.code : null),
-    reason: refusal?.message ?? `${decision.explanation.reason}${suggestion}`,
+    reason: refusal?.message ?? `${among?.reason ?? decision.explanation.reason}${suggestion}`,
     strategy: decision.explanation.strategy,
     target: refusal === null ? targetOf(deps, decision) : null,
     forwardedRatio: decision.explanation.share?.forwardedRatio ?? null,
@@ -190,13 +201,13 @@ function explainCandidates(
 
 function localCandidate(
   { self }: RouteExplainerDeps,
-  { local }: ExplainInput,
+  { local, among }: ExplainInput,
   { decision, refusal }: Judged,
 ): ExplainCandidateView {
   const isChosen =
     refusal === null && (decision.kind === 'local' || decision.kind === 'local-overloaded')
   const isFallback = refusal === null && decision.kind === 'forward' && decision.ifNobody !== null
-  const reason = refusal?.message ?? decision.explanation.reason
+  const reason = refusal?.message ?? among?.reason ?? decision.explanation.reason
   return {
     ...self,
     isLocal: true,

@@ -24,6 +24,7 @@ import { noSuchTransaction } from './engine-transactions.ts'
 import { TransactionReads } from '../placement/consistent-reads.ts'
 import { type PeerTarget, sendTo } from '../placement/peer-attempt.ts'
 import type { Placement, PlacementDeps } from '../placement/placement.ts'
+import { workerError } from '../placement/writer-choice.ts'
 
 export interface TransactionsDeps
   extends
@@ -108,6 +109,9 @@ export class Transactions {
     refuseHints(request.sql)
     const waiting = step === 'statement' ? pinned.reads?.admit(request, context.signal) : null
     if (waiting) await waiting
+    const owner = this.#deps.databases.get(request.database)
+    const isAtWorker = step === 'statement' && pinned.target === null && owner.isWorker
+    if (isAtWorker && (await owner.needsCoordinator(request.sql))) throw workerError(owner.name)
     const response = await this.#handleStep(id, pinned, step, request, context)
     return step === 'commit'
       ? this.#deps.placement.learning(response, pinned.database, pinned.session)

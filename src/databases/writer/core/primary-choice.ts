@@ -41,6 +41,8 @@ export type Refusal =
   | 'stranger'
   /** The server belongs to another system. */
   | 'other-system'
+  /** Several servers take writes, and this is not one of them (equal-writers.ts). */
+  | 'other-cluster'
 
 /** A server that was seen as a replica. */
 export interface SeenReplica {

@@ -34,6 +34,7 @@ export class StatementClassifier {
   readonly #functions: FunctionCatalog
   readonly #code: CodeCatalog
   readonly #facts = new LruMap<StatementFacts>(CACHE_ENTRIES_MAX)
+  readonly #forms = new LruMap<readonly StatementKind[]>(CACHE_ENTRIES_MAX)
   /** Statements that look like reads but write, for example through a view. */
   readonly #misjudged = new LruMap<true>(MISJUDGED_MAX)
   #long: { readonly sql: string; readonly key: string } | null = null
@@ -65,10 +66,19 @@ export class StatementClassifier {
   async kindsOf(sql: string): Promise<readonly StatementKind[]> {
     const kinds: StatementKind[] = []
     for (const kind of await this.#parser.kinds(sql)) {
-      const { functions, tables } = kind
+      const { functions, tables, uses } = kind
       const isRead = await this.#functions.areReads(functions)
-      kinds.push(await this.#code.place(isRead ? kind : { ...WRITE, functions, tables }))
+      const write = { ...WRITE, functions, tables, ...(uses && { uses }) }
+      kinds.push(await this.#code.place(isRead ? kind : write))
     }
+    return kinds
+  }
+
+  /** Returns the kinds by the parser alone, from a cache. @throws MeshError as `kindsOf` */
+  async formsOf(sql: string): Promise<readonly StatementKind[]> {
+    const key = this.#keyOf(sql)
+    const kinds = this.#forms.get(key) ?? (await this.#parser.kinds(sql))
+    this.#forms.set(key, kinds)
     return kinds
   }
 

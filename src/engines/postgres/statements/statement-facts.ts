@@ -15,6 +15,8 @@ export interface StatementFacts {
   readonly isTemporary: boolean
   /** The statement's setting or temporary table ends with the transaction. */
   readonly isLocal: boolean
+  /** Present if the statement creates a table with INTO, or casts a name to its OID. */
+  readonly usesCatalog?: true
   /** Called functions, `schema.name` where written so; lower case unless quoted. */
   readonly functions: readonly string[]
   /**
@@ -24,6 +26,7 @@ export interface StatementFacts {
 }
 
 const CHANGES = new Set(['InsertStmt', 'UpdateStmt', 'DeleteStmt', 'MergeStmt'])
+const OID_TYPE = /^(?:pg_catalog\.)?reg(?:class|type|proc|procedure|namespace|role|oper|operator)$/
 /** A statement with more functions or tables than this counts as a write. */
 const NAMES_MAX = 1024
 
@@ -39,6 +42,7 @@ export function readFacts(parsed: unknown): StatementFacts {
   const withNames = new Set<string>()
   let writes = false
   let isTemporary = false
+  let usesCatalog = false
   let isLocal = tree?.['is_local'] === true || tree?.['name'] === 'TRANSACTION'
   // Use an explicit stack: a tree can be as deep as its statement is long.
   const open: unknown[] = [tree]
@@ -51,6 +55,11 @@ export function readFacts(parsed: unknown): StatementFacts {
     }
     for (const [key, value] of Object.entries(node)) {
       if (CHANGES.has(key) || key === 'intoClause' || key === 'lockingClause') writes = true
+      if (
+        key === 'intoClause' ||
+        (key === 'names' && Array.isArray(value) && OID_TYPE.test(dotted(value)))
+      )
+        usesCatalog = true
       if (value === 'ONCOMMIT_DROP') isLocal = true
       if (key === 'FuncCall') functions.add(dotted((value as Tree)['funcname']))
       if (key === 'CommonTableExpr') withNames.add(String((value as Tree)['ctename']))
@@ -73,6 +82,7 @@ export function readFacts(parsed: unknown): StatementFacts {
     writes,
     isTemporary,
     isLocal,
+    ...(usesCatalog && { usesCatalog }),
     functions: [...functions].slice(0, NAMES_MAX),
     tables: [...tables].filter((name) => !withNames.has(name)).slice(0, NAMES_MAX),
   }

@@ -1,5 +1,5 @@
 /** Reads from a parse tree what each statement of a PostgreSQL client's text does, and where. */
-import { readFacts, type Tree, unwrap } from './statement-facts.ts'
+import { readFacts, type StatementFacts, type Tree, unwrap } from './statement-facts.ts'
 import { hasFormOfRead, KNOWN_READS } from './statement-policy.ts'
 
 export interface StatementKind {
@@ -25,6 +25,8 @@ export interface StatementKind {
   readonly functions: readonly string[]
   /** The tables and views that a read uses. */
   readonly tables: readonly string[]
+  /** The names in a statement that only reads or changes rows. Absent for any other statement. */
+  readonly uses?: Pick<StatementKind, 'functions' | 'tables'> & { readonly changes: boolean }
 }
 
 const SESSION: StatementKind = {
@@ -49,6 +51,7 @@ const SIZE_FUNCTION = /^(?:pg_catalog\.)?pg_(?:relation|table|indexes|total_rela
 /** Views that a replica shows otherwise, without an error. */
 const PRIMARY_VIEW = /^(?:pg_catalog\.)?pg_(?:prepared_xacts|sequences)$/
 const ROLE_SETTING = /transaction_read_only|in_hot_standby/i
+const ROW_STATEMENT = /^(?:Select|Insert|Update|Delete|Merge)Stmt$/
 const CATALOG_TABLE = /^(?:pg_|information_schema\.)/
 
 export function readKinds(parsed: unknown): StatementKind[] {
@@ -86,8 +89,9 @@ function kindOf(node: unknown): StatementKind {
       if (inner.effect === 'write') return WRITE
       // A session that keeps something on a replica could not write any more.
       const isKept = name === 'PrepareStmt' || (Number(tree['options']) & CURSOR_HOLD) !== 0
+      const { uses: _, ...kept } = inner
       if (isKept || inner.server === 'primary')
-        return { ...inner, effect: 'session', server: 'primary' }
+        return { ...kept, effect: 'session', server: 'primary' }
       // A block with a cursor cannot move to the primary later, so the load must not move it.
       return { ...inner, effect: 'session', server: 'own' }
     }
@@ -100,8 +104,16 @@ function kindOf(node: unknown): StatementKind {
     case 'DeallocateStmt':
     case 'UnlistenStmt':
       return SESSION
-    default:
-      return kindOfQuery(node)
+    default: {
+      const facts = readFacts({ stmts: [{ stmt: node }] })
+      const { tables, functions, writes } = facts
+      const kind = kindOfQuery(node, facts)
+      if (!ROW_STATEMENT.test(facts.kind) || facts.usesCatalog === true) return kind
+      return {
+        ...kind,
+        uses: { tables, functions, changes: writes || facts.kind !== 'SelectStmt' },
+      }
+    }
   }
 }
 
@@ -117,8 +129,7 @@ export function serverFor(
   return isAboutServer ? 'own' : 'any'
 }
 
-function kindOfQuery(node: unknown): StatementKind {
-  const facts = readFacts({ stmts: [{ stmt: node }] })
+function kindOfQuery(node: unknown, facts: StatementFacts): StatementKind {
   if (!hasFormOfRead(facts)) return WRITE
   const { tables } = facts
   // Pools release all locks whenever they take a connection back.

@@ -1,4 +1,5 @@
 /** The shapes that membership exchanges with its driver and its peers. */
+import type { ClusterMembership } from '../../../base/core/clusters.ts'
 import type { Coordinate } from '../../latency/core/coordinate.ts'
 import type { Labels } from '../../../base/core/labels.ts'
 import type { Prices } from './prices.ts'
@@ -26,6 +27,8 @@ export interface CopyServer {
   readonly isOrphaned: boolean
   /** The primary in use, as far as the member knows. */
   readonly inUse: PrimaryInUse | null
+  /** Present if the server is one of several that all take writes. */
+  readonly cluster?: ClusterMembership
 }
 
 /** A node's description of itself. Only its own key can sign it, and so raise its incarnation. */

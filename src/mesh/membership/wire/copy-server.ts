@@ -19,7 +19,7 @@ const systemForm = /^[0-9A-Za-z-]{1,40}$/
 const timelineMax = 0xffff_ffff
 
 export function copyServerToWire(
-  { report, isOrphaned, inUse }: CopyServer,
+  { report, isOrphaned, inUse, cluster }: CopyServer,
   author: Author,
 ): wire.CopyServer {
   return {
@@ -29,6 +29,7 @@ export function copyServerToWire(
     startedUs: report?.startedUs ?? 0,
     orphaned: isOrphaned,
     ...(inUse === null ? {} : { inUse: inUseToWire(inUse, report, author) }),
+    ...(cluster && { cluster: cluster.id, clusterGroup: cluster.group }),
   }
 }
 
@@ -48,7 +49,7 @@ function inUseToWire(
 
 /** Null for a malformed message. */
 export function copyServerFromWire(
-  { state, system, timeline, startedUs, orphaned, inUse: sent }: wire.CopyServer,
+  { state, system, timeline, startedUs, orphaned, inUse: sent, ...member }: wire.CopyServer,
   author: Author,
 ): CopyServer | null {
   const name = states[state]
@@ -58,9 +59,12 @@ export function copyServerFromWire(
     name === undefined || name === '' ? null : { state: name, system, timeline, startedUs }
   if (report !== null && !isValidTimeline(report)) return null
   if (report !== null && !isCount(startedUs)) return null
-  if (sent === undefined) return { report, isOrphaned, inUse: null }
+  const { cluster: id, clusterGroup: group = 0 } = member
+  if (id !== undefined && !systemForm.test(id)) return null
+  const server = { report, isOrphaned, ...(id !== undefined && { cluster: { id, group } }) }
+  if (sent === undefined) return { ...server, inUse: null }
   const inUse = inUseFromWire(sent, system, author)
-  return inUse === null ? null : { report, isOrphaned, inUse }
+  return inUse === null ? null : { ...server, inUse }
 }
 
 function inUseFromWire(

@@ -23,8 +23,10 @@ import {
 } from '../../../engines/postgres/links/server-link.ts'
 import { CodeCatalog } from '../../../engines/postgres/statements/code-catalog.ts'
 import type { StatementClassifier } from '../../../engines/postgres/statements/classifier.ts'
+import { WorkerStatements } from '../../../engines/postgres/statements/worker-statements.ts'
 import type { PartitionDriver } from '../../../mesh/membership/partitions/partitions.ts'
 import type { Placement } from '../../../queries/placement/placement.ts'
+import type { WriterWishes } from '../../../queries/placement/writer-choice.ts'
 import type { RouteReport } from '../../../query-protocol/wire/types.ts'
 import type { RouteHints } from '../../../sql/hints.ts'
 import type { LinkRequest } from '../relay/link-source.ts'
@@ -38,6 +40,7 @@ export interface TakeRequest extends LinkRequest {
   readonly hints: Partial<RouteHints>
   /** Position of the session's own last write, if its consistency does not cover that. */
   readonly after?: string | undefined
+  readonly writers?: WriterWishes | undefined
   readonly timeoutMs?: number
   /** An earlier route to the local server that still holds, so that no placement is needed. */
   readonly localRoute?: RouteReport | null
@@ -76,6 +79,7 @@ const MORE_CONNECTIONS =
 
 export class ServerTargets {
   readonly #deps: ServerTargetsDeps
+  readonly #workerStatements = new WeakMap<Database, WorkerStatements>()
 
   constructor(deps: ServerTargetsDeps) {
     this.#deps = deps
@@ -154,6 +158,7 @@ export class ServerTargets {
         access,
         hints,
         after,
+        writers: asked.writers,
         signal,
         timeoutMs,
         connectHere: () => {
@@ -196,6 +201,21 @@ export class ServerTargets {
         return await Promise.all(kinds.map((kind) => code.place(kind)))
       },
     }
+  }
+
+  /** Returns the judge of what a worker of a Citus cluster may run. It may ask through a peer. */
+  workerStatementsOf(name: string): WorkerStatements {
+    const database = this.ownerOf(name)
+    const engine = database.local?.engine
+    if (engine?.kind === 'postgres' && engine.cluster?.id === database.cluster && engine.isReady())
+      return (engine as PostgresEngine).workerStatements
+    const known =
+      this.#workerStatements.get(database) ??
+      new WorkerStatements(async (sql) =>
+        this.hasServerRoles(name) ? null : await this.#askCatalog(name, sql),
+      )
+    this.#workerStatements.set(database, known)
+    return known
   }
 
   async #askCatalog(database: string, sql: string): Promise<string | null> {

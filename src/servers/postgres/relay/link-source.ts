@@ -1,6 +1,7 @@
 /** Source of the connections of a session on PostgreSQL servers. */
 import type { LinkReceiver, ServerLink } from '../../../engines/postgres/links/server-link.ts'
 import type { PostgresEngine } from '../../../engines/postgres/engine-options.ts'
+import type { WorkerStatements } from '../../../engines/postgres/statements/worker-statements.ts'
 import type { MeshError } from '../../../base/errors.ts'
 import type { Access } from '../../../engines/engine.ts'
 import { StatementAccess } from './statement-access.ts'
@@ -13,6 +14,8 @@ export interface LinkRequest {
    * `server` reads no data, so that lag does not matter.
    */
   readonly about?: 'server' | 'server-and-data'
+  /** Set if a worker of a Citus cluster may run the transaction, and not only the coordinator. */
+  readonly fitsWorker?: true
   readonly receiver: LinkReceiver
   readonly signal: AbortSignal
 }
@@ -22,6 +25,10 @@ export interface LinkSource {
   isSplit(): boolean
   /** Whether the session expects the primary's answers about the server itself. Absent: no. */
   expectsPrimary?(): boolean
+  /** Judges what the workers of a Citus cluster may run. Absent or null: there are none. */
+  workers?(): Pick<WorkerStatements, 'known' | 'fit'> | null
+  /** Whether the server of the last connection is a worker of a Citus cluster. */
+  readonly isAtWorker?: boolean
   /** Why no such transaction may begin now, on any connection. Absent: it may. */
   refusalOf?(access: Access): MeshError | null
   /** @throws MeshError */

@@ -22,6 +22,7 @@ import { greet } from './greetings.ts'
 import type { LinkSource } from './link-source.ts'
 import type { LostBatches } from './batches.ts'
 import {
+  BEGUN_ON_WORKER,
   BLOCK_FAILED,
   FAILED_BLOCK,
   FAILED_ON_PURPOSE,
@@ -269,6 +270,7 @@ export class RelaySession implements ClientSession, LinkReceiver {
   #handleRefusal(report: ReportFields): void {
     const { messages, wasInBlock } = this.#sent
     const { statements } = this.#source
+    if (this.#link.isOnWorker) return this.#passRefusal()
     // The session's default isolation level is no property of its statements.
     if (report['R'] === 'GetSerializableTransactionSnapshot') this.#access.staysAtPrimary = true
     else if (messages !== null && !wasInBlock && !CONFLICT_CODES.has(report['C']))
@@ -278,11 +280,7 @@ export class RelaySession implements ClientSession, LinkReceiver {
     const canMove = wasInBlock
       ? texts !== null && this.#mayMoveBlock(kinds)
       : messages !== null && this.#mayLeaveReplica()
-    if (!canMove) {
-      this.#sent.isAnswered = true
-      this.#pass(this.#replicaAnswer.take())
-      return
-    }
+    if (!canMove) return this.#passRefusal()
     if (wasInBlock) this.#block = this.#replicaBlock.reopen(report, kinds)
     this.#refusal = report
     this.#abandon()
@@ -290,6 +288,11 @@ export class RelaySession implements ClientSession, LinkReceiver {
     this.#runs.handleLost(undefined)
     this.#rerun = messages
     this.#resume()
+  }
+
+  #passRefusal(): void {
+    this.#sent.isAnswered = true
+    this.#pass(this.#replicaAnswer.take())
   }
 
   #mayLeaveReplica(): boolean {
@@ -396,10 +399,12 @@ export class RelaySession implements ClientSession, LinkReceiver {
     if (this.#rerun !== null || this.#recovery !== null) return
     if (need === 'write' && this.#link.isOnReplica && machine.isInTransaction && machine.isQuiet) {
       const kinds = this.#source.statements.known(this.#textsOf(firstBatch(messages)).run)
-      if (this.#mayMoveBlock(kinds)) this.#moveBlock(SNAPSHOT_ON_REPLICA, kinds)
-      else if (!machine.isFailed && kinds?.some(needsPrimary) === true) {
+      const { isOnWorker } = this.#link
+      const refusal = isOnWorker ? BEGUN_ON_WORKER : SNAPSHOT_ON_REPLICA
+      if (this.#mayMoveBlock(kinds)) this.#moveBlock(refusal, kinds)
+      else if (!machine.isFailed && (isOnWorker || kinds?.some(needsPrimary) === true)) {
         this.#access.staysAtPrimary = true
-        throw new ServerRefusal(SNAPSHOT_ON_REPLICA)
+        throw new ServerRefusal(refusal)
       }
     }
     await this.#connect(need)
@@ -575,7 +580,8 @@ export class RelaySession implements ClientSession, LinkReceiver {
       texts: this.#sentTexts(),
       wasInBlock: isEmpty ? isInTransaction : wasInBlock,
       isAnswered,
-      isReadOnly: this.#link.isOnReplica || this.#deps.rights?.writes === false,
+      isReadOnly:
+        (this.#link.isOnReplica && !this.#link.isOnWorker) || this.#deps.rights?.writes === false,
     }
     const batches = this.#detach()
     this.#link.handleFailed(isWithinMessage || end !== null)

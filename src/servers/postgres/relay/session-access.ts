@@ -15,10 +15,20 @@ import { leavesBatchOpen, type MessageTexts } from './client-batches.ts'
 import { FORBIDDEN_TEXT } from './failures/server-errors.ts'
 import type { Kinds } from './statement-access.ts'
 
-export type Need = Access | NonNullable<LinkRequest['about']>
+/** With Citus, `write` is the coordinator, and `read` and `member` are any server of the cluster. */
+export type Need = Access | 'member' | NonNullable<LinkRequest['about']>
 
 export interface SessionAccessDeps {
-  readonly source: Pick<LinkSource, 'isSplit' | 'expectsPrimary' | 'statements' | 'consistency'>
+  readonly source: Pick<
+    LinkSource,
+    | 'isSplit'
+    | 'expectsPrimary'
+    | 'statements'
+    | 'consistency'
+    | 'workers'
+    | 'isAtWorker'
+    | 'refusalOf'
+  >
   readonly rights: ClientRights | null
   /** Returns the SQL that the messages run; a simple query may have several statements. */
   readonly textsOf: (messages: Buffer) => MessageTexts
@@ -47,6 +57,12 @@ export class SessionAccess {
     if (!source.isSplit() || (!isIdle && this.current === 'write')) return true
     if (source.consistency?.isConfirmed() === false) return false
     const kinds = source.statements.valid(this.#deps.textsOf(messages).named)
+    const workers = source.workers?.() ?? null
+    if (workers !== null) {
+      if (!isIdle && source.isAtWorker !== true) return true
+      const fit = kinds === null ? null : workers.known(kinds)
+      return fit === true && this.#needInCluster(messages, true, isIdle) === this.current
+    }
     return (
       kinds !== null &&
       (isIdle ? this.#needOf(messages, kinds) : this.#needInBlock(messages, kinds)) === this.current
@@ -58,10 +74,25 @@ export class SessionAccess {
     const { source, textsOf } = this.#deps
     if (isRefused) return 'write'
     if (!isIdle && this.current === 'write') return 'write'
+    const workers = source.workers?.() ?? null
+    if (workers !== null) {
+      if (!isIdle && source.isAtWorker !== true) return this.current
+      if (isIdle && !source.isSplit()) return 'write'
+      const kinds = await source.statements.find(textsOf(messages).named)
+      const fit = kinds !== null && (await workers.fit(kinds)) === true
+      return this.#needInCluster(messages, fit, isIdle)
+    }
     if (isIdle && !source.isSplit()) return this.#isLimited ? 'read' : 'write'
     // The statements of a block on a replica decide whether it can move to the primary.
     const kinds = await source.statements.find(textsOf(messages).named)
     return isIdle ? this.#needOf(messages, kinds) : this.#needInBlock(messages, kinds)
+  }
+
+  #needInCluster(messages: Buffer, fitsWorker: boolean, isIdle: boolean): Need {
+    if (!fitsWorker || leavesBatchOpen(messages) || (isIdle && this.staysAtPrimary)) return 'write'
+    if (!isIdle) return this.current
+    const mayWrite = !this.#isLimited && (this.#deps.source.refusalOf?.('write') ?? null) === null
+    return mayWrite ? 'member' : 'read'
   }
 
   /**

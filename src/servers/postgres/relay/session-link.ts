@@ -35,6 +35,8 @@ export class SessionLink {
   current: ServerLink | null = null
   /** A replica gets one batch at a time, so that each can still go to the primary instead. */
   isOnReplica = false
+  /** A Citus worker counts as a replica whose primary is the coordinator, but it takes writes. */
+  isOnWorker = false
   #isParked = false
   #isPinned = false
   /** Another caller waits for the connection while the server is asked for the session's state. */
@@ -95,7 +97,9 @@ export class SessionLink {
     }
     this.current = link
     this.updatePin()
-    this.isOnReplica = need !== 'write' && link.state.reported.get(IN_HOT_STANDBY) === 'on'
+    this.isOnWorker = this.#deps.source.isAtWorker === true
+    this.isOnReplica =
+      this.isOnWorker || (need !== 'write' && link.state.reported.get(IN_HOT_STANDBY) === 'on')
     const first = machine.attach(link.state)
     if (first !== null) link.write(first)
     if (this.#failure !== null) this.#report('session-moved', this.#failure.peerId)
@@ -106,9 +110,11 @@ export class SessionLink {
   async #borrow(need: Need, signal: AbortSignal): Promise<ServerLink> {
     const receiver = this.#receiver
     const link = await this.#deps.source.take(
-      need === 'write' || need === 'read'
+      need === 'write'
         ? { access: need, receiver, signal }
-        : { access: 'read', about: need, receiver, signal },
+        : need === 'read' || need === 'member'
+          ? { access: need === 'read' ? need : 'write', fitsWorker: true, receiver, signal }
+          : { access: 'read', about: need, receiver, signal },
     )
     if (!link.isForSession || (need === 'write' && link.mayPin())) return link
     link.release('clean')

@@ -5,8 +5,11 @@
 import type { PostgresEngine } from '../../../engines/postgres/engine-options.ts'
 import type { ServerLink } from '../../../engines/postgres/links/server-link.ts'
 import type { Access } from '../../../engines/engine.ts'
-import type { RouteHints } from '../../../sql/hints.ts'
+import { namesPlace, type RouteHints } from '../../../sql/hints.ts'
 import { MeshError } from '../../../base/errors.ts'
+import { isCitus } from '../../../base/core/clusters.ts'
+import type { WorkerStatements } from '../../../engines/postgres/statements/worker-statements.ts'
+import { type Home, refuseStrongReads } from '../../../queries/placement/writer-choice.ts'
 import type { RoleLinks } from '../links/role-links.ts'
 import type { ServerTargets, TakeRequest } from '../links/server-targets.ts'
 import type { PostgresInspection } from '../inspection.ts'
@@ -38,6 +41,8 @@ const statementsElsewhere = new WeakMap<PostgresInspection, Map<string, Statemen
 
 export class MeshLinks implements LinkSource {
   servedBy: string | undefined
+  isAtWorker = false
+  readonly #home: Home = { peerId: null }
   readonly #deps: MeshLinksDeps
   readonly statements: StatementAccess
   readonly consistency: SessionConsistency
@@ -63,12 +68,20 @@ export class MeshLinks implements LinkSource {
     const nowMs = inspection.clock.nowMs()
     const recheckMs = this.#isSplit ? RECHECK_SPLIT_MS : RECHECK_MS
     if (hints !== this.#hints || nowMs - this.#checkedAtMs > recheckMs) {
+      // A session that asks for another place gives up its server.
+      if (hints !== this.#hints && namesPlace(hints)) this.#home.peerId = null
       this.#hints = hints
       this.#checkedAtMs = nowMs
       this.#localRoute = null
       this.#isSplit = inspection.postgresServers.isSplit(database, hints)
     }
     return this.#isSplit
+  }
+
+  workers(): WorkerStatements | null {
+    const { inspection, database } = this.#deps
+    const servers = inspection.postgresServers
+    return isCitus(servers.ownerOf(database).cluster) ? servers.workerStatementsOf(database) : null
   }
 
   expectsPrimary(): boolean {
@@ -89,11 +102,14 @@ export class MeshLinks implements LinkSource {
   }
 
   /** @throws MeshError */
-  async take({ access, about, receiver, signal }: LinkRequest): Promise<ServerLink> {
+  async take({ access, about, fitsWorker, receiver, signal }: LinkRequest): Promise<ServerLink> {
     const { inspection, database, role, isExplaining, handleRoute } = this.#deps
     const hints = this.#deps.hints()
     const isSplit = this.isSplit()
     const { consistency } = this
+    const owner = inspection.postgresServers.ownerOf(database)
+    if (this.hasGreeted) refuseStrongReads(owner, hints)
+    const needsCoordinator = isCitus(owner.cluster) && fitsWorker !== true
     const asksOwn = about !== undefined && !namesPlace(hints)
     const isDataless = asksOwn && about === 'server'
     const placed: Partial<RouteHints> = isDataless ? { ...hints, consistency: 'eventual' } : hints
@@ -107,6 +123,11 @@ export class MeshLinks implements LinkSource {
       hints: wishes.hints,
       after: wishes.after,
       localRoute: role === undefined && !isExplaining() ? this.#localRoute : null,
+      writers: {
+        home: this.#home,
+        isSession: true,
+        coordinator: needsCoordinator ? 'required' : null,
+      },
       database,
       access,
       receiver,
@@ -117,8 +138,9 @@ export class MeshLinks implements LinkSource {
       : this.#servers.take(request))
     handleRoute(route)
     this.servedBy = route.executedBy.peerId
+    this.isAtWorker = isCitus(owner.cluster) && !owner.isCoordinatorAt(this.servedBy)
     const isLocal = route.decision !== 'forward' && access === 'write'
-    this.#localRoute = isLocal && !this.isSplit() ? route : null
+    this.#localRoute = isLocal && !this.isAtWorker && !this.isSplit() ? route : null
     consistency.handleTaken(
       access === 'read' ? { peerId: route.executedBy.peerId, hints: placed } : null,
     )
@@ -149,11 +171,6 @@ export class MeshLinks implements LinkSource {
       }
     return await servers.take({ ...request, access: 'write' })
   }
-}
-
-/** Whether the client has chosen where its statements run. */
-function namesPlace({ localOnly, preferRemote, zone, labels }: Partial<RouteHints>): boolean {
-  return localOnly === true || preferRemote === true || (zone ?? labels ?? null) !== null
 }
 
 function statementsFor({ inspection, database, role }: MeshLinksDeps): StatementAccess {

@@ -115,6 +115,8 @@ export interface CopyServer {
   startedUs: number
   orphaned: boolean
   inUse?: PrimaryInUse
+  cluster?: string
+  clusterGroup?: number
 }
 
 export namespace CopyServer {
@@ -155,6 +157,16 @@ export namespace CopyServer {
         if (obj.inUse != null) {
           w.uint32(50)
           PrimaryInUse.codec().encode(obj.inUse, w)
+        }
+
+        if (obj.cluster != null) {
+          w.uint32(58)
+          w.string(obj.cluster)
+        }
+
+        if (obj.clusterGroup != null) {
+          w.uint32(64)
+          w.uint32(obj.clusterGroup)
         }
 
         if (opts.lengthDelimited !== false) {
@@ -199,6 +211,14 @@ export namespace CopyServer {
               obj.inUse = PrimaryInUse.codec().decode(reader, reader.uint32(), {
                 limits: opts.limits?.inUse
               } as object)
+              break
+            }
+            case 7: {
+              obj.cluster = reader.string()
+              break
+            }
+            case 8: {
+              obj.clusterGroup = reader.uint32()
               break
             }
             default: {

@@ -49,6 +49,13 @@ export const SNAPSHOT_ON_REPLICA: ReportFields = {
   H: 'Run the whole transaction again. This session now uses the primary.',
 }
 
+/** The error for a block that needs the Citus coordinator, and cannot leave its worker. */
+export const BEGUN_ON_WORKER: ReportFields = {
+  ...SNAPSHOT_ON_REPLICA,
+  M: 'the statement needs the Citus coordinator, but its transaction has begun on a worker',
+  H: 'Run the whole transaction again. This session now uses the coordinator.',
+}
+
 const FAIL_UNLESS_READ_COMMITTED = `SELECT 1 / (pg_catalog.current_setting('transaction_isolation') = 'read committed')::pg_catalog.int4`
 const SETTINGS_MAX = 100
 

@@ -1,0 +1,268 @@
+/**
+ * Places the requests of a database whose servers all take writes. Writes are routed like reads,
+ * among those servers. Positions of two servers cannot be compared, so a session sees its own writes
+ * by staying with one server, its **home**, until that is lost. Citus needs no home, because each
+ * member sees every commit; but only its coordinator can answer some statements.
+ */
+import { ALL_WRITERS, isCitus } from '../../base/core/clusters.ts'
+import { RecentMap } from '../../base/core/recent-map.ts'
+import { MeshError } from '../../base/errors.ts'
+import type { StreamRemote } from '../../base/streams/streams.ts'
+import type { Database } from '../../databases/database.ts'
+import type { QueryRequest } from '../../query-protocol/wire/types.ts'
+import { namesPlace, type RouteHints } from '../../sql/hints.ts'
+import type { LocalView, PeerView } from '../routing/core/types.ts'
+import { ExhaustedError } from './exhausted-error.ts'
+
+/** The node whose server a session uses; null before the first request. */
+export interface Home {
+  peerId: string | null
+}
+
+export interface WriterWishes {
+  readonly home: Home | null
+  /** The client relies on a session, so that only `local-only` takes a request away from it. */
+  readonly isSession: boolean
+  /** `preferred`: the Citus coordinator takes the request unless it is down. */
+  readonly coordinator: 'required' | 'preferred' | null
+}
+
+type Owner = Pick<
+  Database,
+  | 'name'
+  | 'cluster'
+  | 'isMemberAt'
+  | 'isCoordinatorAt'
+  | 'consistencyOf'
+  | 'isWorker'
+  | 'needsCoordinator'
+>
+export type WriterRequest = Pick<
+  QueryRequest,
+  'database' | 'sql' | 'access' | 'visited' | 'transaction'
+>
+
+/** The input of the router for one try. */
+export interface Narrowed {
+  readonly access: QueryRequest['access']
+  readonly hints: RouteHints
+  readonly local: LocalView
+  readonly peers: readonly PeerView[]
+  /** Replaces the router's reason; null if that holds. */
+  readonly reason: string | null
+}
+
+const SESSIONS_MAX = 10_000
+/** Errors of a copy that is down, or no longer takes writes. */
+const LOSSES: ReadonlySet<string> = new Set([
+  'ERR_DRAINING',
+  'ERR_NO_HEALTHY_PEER',
+  'ERR_NO_PRIMARY',
+  'ERR_NOT_PRIMARY',
+  'ERR_NOT_SERVING',
+  'ERR_QUERY_BROKEN',
+])
+
+/** Remembers the homes of named sessions, and of the connections of clients. */
+export class Homes {
+  readonly #named = new RecentMap<string, Home>(SESSIONS_MAX)
+  readonly #ofClients = new WeakMap<StreamRemote, Map<string, Home>>()
+
+  /** Finds what a query, or the begin of a transaction, needs. @throws MeshError */
+  async wishesOf(
+    owner: Owner,
+    request: WriterRequest,
+    hints: RouteHints,
+    remote: StreamRemote | null,
+  ): Promise<WriterWishes> {
+    refuseStrongReads(owner, hints)
+    const { session } = hints
+    return {
+      home: request.visited.length > 0 ? null : this.#homeOf(owner.name, session, remote),
+      isSession: session !== null,
+      coordinator: await coordinatorFor(owner, request),
+    }
+  }
+
+  /** Returns null for a request that belongs to no session. */
+  #homeOf(database: string, session: string | null, remote: StreamRemote | null): Home | null {
+    if (session !== null) return homeIn(this.#named, `${database}/${session}`)
+    if (remote === null || (remote.kind === 'local-client' && remote.isShared === true)) return null
+    const homes = this.#ofClients.get(remote) ?? new Map<string, Home>()
+    this.#ofClients.set(remote, homes)
+    return homeIn(homes, database)
+  }
+}
+
+function homeIn(homes: RecentMap<string, Home> | Map<string, Home>, key: string): Home {
+  const home = homes.get(key) ?? { peerId: null }
+  homes.set(key, home)
+  return home
+}
+
+/** Chooses among the servers for one request, over all its tries. */
+export class WriterChoice {
+  readonly #owner: Owner
+  readonly #request: WriterRequest
+  readonly #hints: RouteHints
+  readonly #home: Home | null
+  readonly #followsHome: boolean
+  readonly #mayUseStandby: boolean
+  #coordinator: WriterWishes['coordinator']
+  /** The node of the current try, and whether another could take the request. */
+  #tried: string | null = null
+  #hasOthers = false
+  #lost: string | null = null
+
+  constructor(owner: Owner, request: WriterRequest, hints: RouteHints, wishes: WriterWishes) {
+    const { home, isSession, coordinator } = wishes
+    const isRead = request.access === 'read'
+    const isEntry = request.visited.length === 0
+    const acceptsOld = isRead && !isSession && owner.consistencyOf(hints) === 'eventual'
+    this.#owner = owner
+    this.#request = request
+    this.#hints = hints
+    this.#coordinator = coordinator
+    this.#mayUseStandby = acceptsOld || (isRead && (hints.localOnly || !isEntry))
+    this.#followsHome = !hints.localOnly && (isSession || !(acceptsOld || namesPlace(hints)))
+    const binds = isEntry && owner.cluster === ALL_WRITERS && (this.#followsHome || !isRead)
+    this.#home = binds ? home : null
+  }
+
+  /** @throws MeshError ERR_NO_PRIMARY if the request needs a coordinator that is down */
+  narrow(view: LocalView, views: readonly PeerView[]): Narrowed {
+    const owner = this.#owner
+    const { access, visited } = this.#request
+    const mayAnswer = ({ peerId, role }: LocalView | PeerView): boolean =>
+      peerId !== this.#lost &&
+      owner.isMemberAt(peerId) &&
+      (role === 'primary' || this.#mayUseStandby)
+    const peers = views.filter(
+      (peer) => mayAnswer(peer) && (access === 'read' || peer.refusal?.action !== 'writes'),
+    )
+    const isHere = mayAnswer(view)
+    const up = [...(isHere && view.ready ? [view] : []), ...peers.filter(isUp)]
+    const writers = up.filter(({ role }) => role === 'primary').map(({ peerId }) => peerId)
+    this.#hasOthers = writers.length > 1 && visited.length === 0
+    const pin = visited.length > 0 ? null : this.#pinAmong(writers)
+    const hints = { ...this.#hints, pinnedTo: pin?.peerId ?? null }
+    // The router refuses a write with the reason why no primary takes it.
+    if (up.length === 0 && access === 'write')
+      return { access, hints, local: view, peers: views.filter(mayAnswer), reason: null }
+    const isPassedOver = !isHere && view.role !== null
+    return {
+      access: 'read',
+      hints,
+      local: isPassedOver ? { ...view, ready: false } : view,
+      peers,
+      reason: pin?.reason ?? (isPassedOver ? this.#whyNotHere(view) : null),
+    }
+  }
+
+  /** Call it with the node that is asked, and again if another one has answered. */
+  handlePlaced(peerId: string): void {
+    this.#tried = peerId
+    if (this.#home !== null) this.#home.peerId = peerId
+  }
+
+  /** Returns whether the request may be placed once more. A write that may have run never is. */
+  handleFailure(error: unknown): boolean {
+    const { access, visited, transaction } = this.#request
+    if (!(error instanceof MeshError) || visited.length > 0) return false
+    if (isForCoordinator(error) && this.#coordinator !== 'required') {
+      this.#coordinator = 'required'
+      return true
+    }
+    const isHarmless =
+      access === 'read' ||
+      transaction !== undefined ||
+      error instanceof ExhaustedError ||
+      error.details['started'] === 'no'
+    const isLost = isHarmless && LOSSES.has(error.code) && this.#tried !== null
+    if (!isLost || this.#lost !== null || !this.#hasOthers || this.#hints.localOnly) return false
+    this.#lost = this.#tried
+    return this.#coordinator !== 'required'
+  }
+
+  #pinAmong(writers: readonly string[]): { peerId: string; reason: string } | null {
+    const owner = this.#owner
+    if (this.#coordinator !== null) {
+      const peerId = writers.find((writer) => owner.isCoordinatorAt(writer))
+      const isRequired = this.#coordinator === 'required'
+      if (peerId === undefined && isRequired) throw noCoordinatorError(owner.name)
+      if (peerId === undefined || (this.#hints.localOnly && !isRequired)) return null
+      const what = isRequired ? 'The statement needs' : 'A transaction begins at'
+      return { peerId, reason: `${what} the Citus coordinator` }
+    }
+    const peerId = this.#followsHome ? (this.#home?.peerId ?? null) : null
+    return peerId !== null && writers.includes(peerId)
+      ? { peerId, reason: 'The session stays with its server' }
+      : null
+  }
+
+  #whyNotHere({ peerId }: LocalView): string {
+    const { name } = this.#owner
+    if (peerId === this.#lost) return `Local server of ${name} does not answer`
+    return this.#owner.isMemberAt(peerId)
+      ? `Local server of ${name} is a standby, which takes only reads with consistency=eventual`
+      : `Local server of ${name} is not one of the servers that take its writes`
+  }
+}
+
+function isUp({ ready, state, status }: PeerView): boolean {
+  return ready && (state === 'alive' || state === 'suspect') && status !== 'unhealthy'
+}
+
+/** @throws MeshError ERR_NOT_PRIMARY at a worker that a peer has sent the coordinator's statement */
+async function coordinatorFor(
+  owner: Owner,
+  { sql, visited, transaction }: WriterRequest,
+): Promise<WriterWishes['coordinator']> {
+  const isForwarded = visited.length > 0
+  if (!isCitus(owner.cluster) || (isForwarded && !owner.isWorker)) return null
+  // The statements of a transaction are unknown at its begin.
+  if (transaction !== undefined) return 'preferred'
+  if (!(await owner.needsCoordinator(sql))) return null
+  if (isForwarded) throw workerError(owner.name)
+  return 'required'
+}
+
+/** @throws MeshError ERR_OPTION_INVALID, because no server knows the commits of all others */
+export function refuseStrongReads(owner: Owner, hints: Partial<RouteHints>): void {
+  if (owner.cluster !== ALL_WRITERS || hints.consistency !== 'strong') return
+  throw new MeshError(
+    'ERR_OPTION_INVALID',
+    `${owner.name} has writers=all, so no server is sure to have every commit, as consistency=strong requires`,
+    {
+      nextStep: 'Leave it out. A session reads its own writes, because it stays with one server.',
+      details: { database: owner.name, started: 'no' },
+    },
+  )
+}
+
+/** The refusal of a Citus worker. */
+export function workerError(database: string): MeshError {
+  return new MeshError(
+    'ERR_NOT_PRIMARY',
+    `only the Citus coordinator of ${database} can run this statement, and it has reached a worker`,
+    {
+      nextStep: 'Run it again without local-only, when the node beside the coordinator is up.',
+      details: { database, started: 'no', coordinator: true },
+    },
+  )
+}
+
+export function isForCoordinator(error: unknown): boolean {
+  return error instanceof MeshError && error.details['coordinator'] === true
+}
+
+function noCoordinatorError(database: string): MeshError {
+  return new MeshError(
+    'ERR_NO_PRIMARY',
+    `only the Citus coordinator of ${database} can run this statement, and no reachable node serves it`,
+    {
+      nextStep: 'Start the coordinator and the node beside it; rdb db:nodes shows them.',
+      details: { database, started: 'no' },
+    },
+  )
+}
