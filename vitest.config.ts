@@ -86,6 +86,7 @@ const long = [
     'dashboard-accessibility',
     'dashboard-activity',
     'dashboard-databases',
+    'forecast',
     'history-packing',
     'member-tables',
     'mesh-tables',

@@ -628,6 +628,25 @@ paths:
                       additionalProperties: false
                 additionalProperties: false
         default: { $ref: '#/components/responses/Problem' }
+  /api/v1/forecast:
+    get:
+      tags: [views]
+      operationId: getForecast
+      summary: Expected CPU and query rates of this node in the next 30 minutes.
+      responses:
+        '200':
+          description: The CPU first, then the databases that the client may see.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [node, series, problem]
+                properties:
+                  node: { type: string }
+                  series: { type: array, items: { $ref: '#/components/schemas/SeriesForecast' } }
+                  problem: { type: [string, 'null'] }
+                additionalProperties: false
+        default: { $ref: '#/components/responses/Problem' }
   /api/v1/load:
     get:
       tags: [views]
@@ -1323,6 +1342,41 @@ components:
             { type: object, required: [ageMs], properties: { ageMs: { type: number } } },
           ],
       }
+    SeriesForecast:
+      type: object
+      required: [database, unit, summary, state, scoredHours, neededHours, next, errors, past]
+      properties:
+        database: { type: [string, 'null'], description: Null for the CPU of the host. }
+        unit: { enum: [percent, per second] }
+        summary: { type: string }
+        state: { enum: [learning, used, naive] }
+        scoredHours: { type: integer }
+        neededHours: { type: integer }
+        next:
+          type: [object, 'null']
+          required: [mean, low, high]
+          properties: { mean: { type: number }, low: { type: number }, high: { type: number } }
+          additionalProperties: false
+        errors:
+          type: [object, 'null']
+          required: [learnt, naive, bestNaive, withinBandRatio]
+          properties:
+            learnt: { type: number }
+            naive: { type: number }
+            bestNaive: { enum: [now, last-30-minutes, yesterday] }
+            withinBandRatio: { type: number }
+          additionalProperties: false
+        past:
+          type: array
+          items:
+            type: object
+            required: [fromWallMs, actual, forecast]
+            properties:
+              fromWallMs: { type: number }
+              actual: { type: [number, 'null'] }
+              forecast: { type: [number, 'null'] }
+            additionalProperties: false
+      additionalProperties: false
     LoadReading:
       type: object
       required: [cpuPercent, memoryPercent, memoryBytes, processCpuPercent, eventLoopDelayMs]

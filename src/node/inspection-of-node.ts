@@ -104,6 +104,7 @@ function inspectMesh({
   serverLinks,
   postgresClients,
   advisoryLocks,
+  forecast,
   control,
   closers,
 }: NodePlanes): Omit<Inspection, keyof QueryInspection> {
@@ -147,6 +148,7 @@ function inspectMesh({
     traffic: (peer) => latencyService.traffic(peer),
     clockOffsets: () => clockOffsets({ members, loads, clock }),
     load: () => memberViews.localLoad(),
+    forecast: () => forecast.view(),
     reading: () => loadDriver.lastReading,
     connectedPeers: () => mesh.connectedPeers(),
     recentEvents: () => recentEvents.list(),

@@ -17,6 +17,7 @@ import { fixedOptions, optionsAtStart } from './mesh-settings/at-start.ts'
 import { createMeshNode, type InspectedNode } from './mesh-node.ts'
 import { receiverMark } from '../monitoring/alerts/receiver-option.ts'
 import { openFailovers } from '../monitoring/failovers/open-failovers.ts'
+import { openForecast } from '../monitoring/forecast/open-forecast.ts'
 import { openObservation } from '../monitoring/open-observation.ts'
 import { createLoadMonitor, openLoad } from '../mesh/load/open-load.ts'
 import { openLatency } from '../mesh/latency/open-latency.ts'
@@ -98,6 +99,7 @@ export async function startNode(given: NodeOptions, deps: StartDeps): Promise<In
     })
     closers.keep('watch of copies', copyWatch)
     closers.keep('failovers', openFailovers({ ...mesh, databases, coordination }))
+    const forecast = closers.keep('forecast', openForecast({ ...mesh, engines, databases }))
     const databaseViews = new DatabaseViews({ ...mesh, databases, copyWatch })
     const routing = closers.keep('routing', await openRouting({ ...mesh, databases }))
     const routed = { ...mesh, engines, databases, databaseViews, copyWatch, routing }
@@ -124,6 +126,7 @@ export async function startNode(given: NodeOptions, deps: StartDeps): Promise<In
       queries,
       twoPhase,
       serverLinks,
+      forecast,
     }
     const restarts = closers.keep('restarts', await openRestarts({ ...planes, identity, origin }))
     const own = { ...start, restarts, close: closers.close }

@@ -5,6 +5,7 @@ import type { NodeStatusView } from './status-view.ts'
 import type { AlertView } from '../monitoring/alerts/views.ts'
 import type { MessagesPlane } from '../mesh/messages/open-messages.ts'
 import type { Queries } from '../queries/open-queries.ts'
+import type { ForecastPlane } from '../monitoring/forecast/open-forecast.ts'
 import type { TwoPhasePlane } from '../queries/two-phase/open-two-phase.ts'
 import type { RoutingPlane } from '../queries/routing/open-routing.ts'
 import type { Databases } from '../databases/databases.ts'
@@ -37,6 +38,7 @@ export interface StatusDeps extends NodeContext {
   readonly messages: Pick<MessagesPlane, 'counters'>
   readonly queries: Queries
   readonly twoPhase: TwoPhasePlane
+  readonly forecast: ForecastPlane
   readonly serverLinks: Pick<ServerLinksPlane, 'counters'>
 }
 

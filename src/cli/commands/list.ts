@@ -65,6 +65,11 @@ export const commandGroups: Readonly<Record<string, readonly CommandEntry[]>> = 
       load: async () => (await import('./node/monitor.ts')).configureMonitor,
     },
     {
+      name: 'forecast',
+      summary: 'show the load that the local node expects, and its recent error',
+      load: async () => (await import('./node/forecast.ts')).configureForecast,
+    },
+    {
       name: 'drill',
       summary: 'simulate load on the local node',
       load: async () => (await import('./node/drill.ts')).configureDrill,

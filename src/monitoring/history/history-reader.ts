@@ -28,6 +28,8 @@ export interface HistoryReaderDeps {
   readonly isRecorded: boolean
 }
 
+export type HistoryRowsDeps = Pick<HistoryReaderDeps, 'engine'> & Pick<NodeInspection, 'clock'>
+
 const UNITS = { latency: 'ms', cpu: 'percent', queries: 'per second' } as const
 const NOT_RECORDED =
   'This node records no history (tables.write is off), so only the last 15 minutes are known.'
@@ -80,11 +82,14 @@ export class HistoryReader {
     steps: TimeSteps,
     selected: string | null,
   ): Promise<HistoryView> {
-    const { inspection, isRecorded } = this.#deps
+    const { engine, inspection, isRecorded } = this.#deps
     const { fromWallMs, stepMs } = steps
     const view = { metric, unit: UNITS[metric], fromWallMs, stepMs }
     if (!isRecorded) return { ...view, lines: [], problem: NOT_RECORDED }
-    const rows = await this.#rows(historyStatement(metric, steps))
+    const rows = await historyRows(historyStatement(metric, steps), {
+      engine,
+      clock: inspection.clock,
+    })
     const members = inspection
       .members()
       .filter(({ state }) => state !== 'left')
@@ -92,32 +97,35 @@ export class HistoryReader {
     const lines = historyLines(metric, rows, { steps, members, selected })
     return { ...view, lines, problem: null }
   }
+}
 
-  async #rows(sql: string): Promise<HistoryRow[]> {
-    const { engine, inspection } = this.#deps
-    const timeout = new AbortController()
-    const timer = inspection.clock.setTimer(TIMEOUT_MS, () => timeout.abort())
-    try {
-      const result = await engine.execute({ sql, parameters: [], signal: timeout.signal })
-      const rows: HistoryRow[] = []
-      for await (const batch of new ClientQueryResult({
-        ...result,
-        route: null,
-        trailer: () => null,
-      }))
-        for (let row = 0; row < batch.rowCount; row++)
-          rows.push({
-            step: Number(batch.value(row, 0)),
-            series: String(batch.value(row, 1)),
-            labels: String(batch.value(row, 2)),
-            value: Number(batch.value(row, 3)),
-            peak: Number(batch.value(row, 4)),
-            last: numberOrNull(batch.value(row, 5)),
-          })
-      return rows
-    } finally {
-      timer.cancel()
-    }
+/** Runs a statement of history-statements.ts. @throws MeshError as the engine does */
+export async function historyRows(
+  sql: string,
+  { engine, clock }: HistoryRowsDeps,
+): Promise<HistoryRow[]> {
+  const timeout = new AbortController()
+  const timer = clock.setTimer(TIMEOUT_MS, () => timeout.abort())
+  try {
+    const result = await engine.execute({ sql, parameters: [], signal: timeout.signal })
+    const rows: HistoryRow[] = []
+    for await (const batch of new ClientQueryResult({
+      ...result,
+      route: null,
+      trailer: () => null,
+    }))
+      for (let row = 0; row < batch.rowCount; row++)
+        rows.push({
+          step: Number(batch.value(row, 0)),
+          series: String(batch.value(row, 1)),
+          labels: String(batch.value(row, 2)),
+          value: Number(batch.value(row, 3)),
+          peak: Number(batch.value(row, 4)),
+          last: numberOrNull(batch.value(row, 5)),
+        })
+    return rows
+  } finally {
+    timer.cancel()
   }
 }
 

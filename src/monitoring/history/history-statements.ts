@@ -40,31 +40,46 @@ function cpuStatement(steps: TimeSteps): string {
     FROM metrics WHERE ${within(steps)} AND metric IN ('${PEER_CPU}', '${PEER_UP}') GROUP BY ALL`
 }
 
-/**
- * Differences of counters. A counter that is lower than before has started again at 0 with its
- * node; one that appears after the others has started at 0, too.
- */
 function queriesStatement(steps: TimeSteps): string {
   const series = `CASE WHEN metric = 'reedbase_queries_total' THEN 'forwarded'
     WHEN metric = 'reedbase_queries_served_for_peers_total' THEN 'served'
     WHEN contains(labels, '"outcome":"error"') THEN 'failed' ELSE 'succeeded' END`
+  const condition = `metric IN ('reedbase_database_queries_total',
+      'reedbase_queries_served_for_peers_total', 'reedbase_queries_total')
+    AND (metric <> 'reedbase_queries_total' OR labels = '{"decision":"forward"}')`
+  return ratesStatement(steps, { series, labels: "''", condition })
+}
+
+/** Returns this node's CPU, and the query rate of each database, whose name is in `labels`. */
+export function loadAndRatesStatement(steps: TimeSteps): string {
+  const labels = `regexp_extract(labels, '"database":"([^"]*)"', 1)`
+  const condition = `metric = 'reedbase_database_queries_total'`
+  return ratesStatement(steps, { series: "'database'", labels, condition })
+}
+
+/**
+ * Differences of counters. A counter that is lower than before has started again at 0 with its
+ * node; one that appears after the others has started at 0, too.
+ */
+function ratesStatement(
+  steps: TimeSteps,
+  { series, labels, condition }: Readonly<Record<'series' | 'labels' | 'condition', string>>,
+): string {
   return `WITH counters AS (
-      SELECT timestamp, ${series} AS series, max_value,
+      SELECT timestamp, ${series} AS series, ${labels} AS subject, max_value,
         lag(max_value) OVER (PARTITION BY metric, labels ORDER BY timestamp) AS before,
         min(timestamp) OVER () AS first
-      FROM metrics WHERE ${within(steps)}
-        AND metric IN ('reedbase_database_queries_total', 'reedbase_queries_served_for_peers_total',
-          'reedbase_queries_total')
-        AND (metric <> 'reedbase_queries_total' OR labels = '{"decision":"forward"}')
+      FROM metrics WHERE ${within(steps)} AND ${condition}
     ), minutes AS (
-      SELECT timestamp, series, sum(CASE
+      SELECT timestamp, series, subject, sum(CASE
         WHEN before IS NULL AND timestamp = first THEN 0
         WHEN before IS NULL OR max_value < before THEN max_value
         ELSE max_value - before END) AS queries
       FROM counters GROUP BY ALL
     )
     ${ownLoad(steps)} UNION ALL
-    SELECT ${stepOf(steps)}, series, '', sum(queries) / ${steps.stepMs / 1000}, max(queries) / 60, NULL
+    SELECT ${stepOf(steps)}, series, subject, sum(queries) / ${steps.stepMs / 1000},
+      max(queries) / 60, NULL
     FROM minutes GROUP BY ALL`
 }
 

@@ -9,6 +9,7 @@ import { membershipMethods } from '../../mesh/membership/control.ts'
 import { joiningMethods } from '../../mesh/membership/joining/control.ts'
 import { keyMethods } from '../../mesh/membership/keys/control.ts'
 import { monitoringMethods } from '../../monitoring/control.ts'
+import { forecastMethods } from '../../monitoring/forecast/control.ts'
 import { routingMethods } from '../../queries/routing/control.ts'
 import { twoPhaseMethods } from '../../queries/two-phase/control.ts'
 import { userMethods } from '../../servers/access/users/control.ts'
@@ -31,6 +32,7 @@ export const controlMethods = {
   ...routingMethods,
   ...twoPhaseMethods,
   ...monitoringMethods,
+  ...forecastMethods,
   ...userMethods,
   ...nodeMethods,
   ...registryMethods,

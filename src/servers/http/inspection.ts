@@ -7,6 +7,7 @@ import type { LoadReading } from '../../mesh/load/core/types.ts'
 import type { ExplainRequest } from '../../query-protocol/types.ts'
 import type { NodesView } from '../../databases/views.ts'
 import type { ExplainView } from '../../queries/routing/views.ts'
+import type { ForecastView } from '../../monitoring/forecast/views.ts'
 import type { NodeInspection } from '../../monitoring/inspection.ts'
 import type { MonitoredStatus } from '../../monitoring/status-view.ts'
 import type { HttpOptions } from './options.ts'
@@ -41,6 +42,7 @@ export interface HttpInspection
   traffic(peerId: string): TrafficSummary | null
   /** Returns the last load reading; null until the first one succeeds. */
   reading(): LoadReading | null
+  forecast(): Promise<ForecastView>
   /** @throws MeshError ERR_SQL, ERR_READ_ONLY, ERR_OPTION_INVALID */
   explain(request: ExplainRequest, signal: AbortSignal): Promise<ExplainView>
   /** Adds the URL of the HTTP server to the status and to the runtime file. */

@@ -143,6 +143,8 @@ export class DashboardServer {
         return json(response, {
           databases: [{ name: MESH_DATABASE, path: null, copies: [] }, ...this.mesh.databases()],
         })
+      case '/api/v1/forecast':
+        return json(response, { node: 'lyon-1', series: [], problem: null })
       case '/api/v1/members':
         return json(response, { members: this.mesh.memberViews(Date.now()) })
       case '/api/v1/nodes':

@@ -80,6 +80,13 @@ export function addViewRoutes(
       load,
     })),
   }))
+  addFiltered('/api/v1/forecast', none, async (_, isSeen) => {
+    const { series, ...view } = await inspection.forecast()
+    return {
+      ...view,
+      series: series.filter(({ database }) => database === null || isSeen(database)),
+    }
+  })
   addView('/api/v1/settings', settingsParameters, ({ mesh }) =>
     mesh === '1' ? inspection.settings.listShared() : inspection.settings.view(),
   )

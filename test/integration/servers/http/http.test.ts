@@ -199,6 +199,7 @@ describe('responses match docs/openapi.yaml', () => {
       '/api/v1/databases',
       '/api/v1/routes',
       '/api/v1/load',
+      '/api/v1/forecast',
       '/api/v1/alerts',
     ])
       expectValid(schemaOf(path, 'get', '200'), await (await fetch(at(path))).json())

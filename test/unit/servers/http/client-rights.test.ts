@@ -43,6 +43,9 @@ describe('a token that is limited to one database', () => {
     expect(await get('/api/v1/routes')).toMatchObject({ body: { queries: [{ id: 2 }] } })
     expect((await get('/api/v1/statements')).body).toMatchObject({ statements: [{ count: 1 }] })
     expect((await get('/api/v1/statements?database=users')).body).toEqual({ statements: [] })
+    expect((await get('/api/v1/forecast')).body).toMatchObject({
+      series: [{ database: null }, { database: 'stock' }],
+    })
     expect((await get('/api/v1/nodes?database=stock')).status).toBe(200)
     expect(await get('/api/v1/nodes?database=users')).toMatchObject({
       status: 404,

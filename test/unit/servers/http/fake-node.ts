@@ -1,4 +1,6 @@
 /** A fake node for tests of the HTTP server, with one scripted database. */
+import { NodeForecasts } from '../../../../src/monitoring/forecast/core/node-forecasts.ts'
+import { seriesView } from '../../../../src/monitoring/forecast/views.ts'
 import type { FastifyInstance } from 'fastify'
 import type { NodeListener } from '../../../../src/monitoring/inspection.ts'
 import { parseNodeOptions } from '../../../../src/node/config/options.ts'
@@ -221,6 +223,11 @@ export function fakeNode(http: object = {}): FakeNode {
       traffic: () => null,
       distances: { nearest: () => [] },
       reading: () => null,
+      forecast: () => {
+        const untrained = new NodeForecasts(() => 0).cpu.describe(1_800_000_000_000)
+        const series = [null, 'stock', 'users'].map((name) => seriesView(name, untrained))
+        return Promise.resolve({ node: 'a', series, problem: null })
+      },
       connectedPeers: () => [],
       recentEvents: () => [],
       recentQueries: () => [queryRecord(1), queryRecord(2)],

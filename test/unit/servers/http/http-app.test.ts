@@ -258,6 +258,7 @@ describe('a server with a token', () => {
     '/api/v1/statements',
     '/api/v1/latency',
     '/api/v1/load',
+    '/api/v1/forecast',
     '/api/v1/alerts',
     '/api/v1/live',
     '/api/v1/events',

@@ -2,6 +2,7 @@
  * The state of the page, and how messages of the node change it. All lists are bounded. Unchanged
  * parts keep their identity, so that views can skip redrawing them.
  */
+import type { SeriesForecastView } from '../../../forecast/views.ts'
 import type { MemberView } from '../../../../mesh/membership/views.ts'
 import type { EventView } from '../../../events/views.ts'
 import type { LiveMemberView, LiveStateView } from '../../../live-views.ts'
@@ -46,6 +47,8 @@ export interface Details {
   /** Null on other pages than that of a database, like `slowest`. */
   readonly statements: Loaded<StatementGroupView> | null
   readonly slowest: Loaded<SlowQueryView> | null
+  /** Forecasts of the node that serves the dashboard. */
+  readonly forecasts: readonly SeriesForecastView[]
   /** Settings of the whole mesh; null on other pages, and if the node gave none. */
   readonly settings: MeshSettingsView | null
 }

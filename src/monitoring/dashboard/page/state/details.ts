@@ -2,6 +2,7 @@
 import type { MemberView } from '../../../../mesh/membership/views.ts'
 import type { DatabaseView, NodeView } from '../../../../databases/views.ts'
 import type { SlowQueryView, StatementGroupView } from '../../../../queries/log/views.ts'
+import type { SeriesForecastView } from '../../../forecast/views.ts'
 import { type Change, databasesCame, type Details } from './dashboard-state.ts'
 import { getSettings, loadList } from './node-requests.ts'
 import type { Route } from './route.ts'
@@ -65,11 +66,19 @@ export function createDatabasesLoader({
   }
 }
 
-const none: Details = { members: [], copies: [], statements: null, slowest: null, settings: null }
+const none: Details = {
+  members: [],
+  copies: [],
+  forecasts: [],
+  statements: null,
+  slowest: null,
+  settings: null,
+}
 
 async function detailsOf(route: DetailsRoute): Promise<Details> {
   if (route.page === 'settings') return { ...none, settings: await getSettings().catch(() => null) }
   const { page, name } = route
+  const forecasts = listOf<SeriesForecastView>('/api/v1/forecast', 'series')
   if (page === 'database') {
     const database = `database=${encodeURIComponent(name)}`
     const [copies, statements, slowest] = await Promise.all([
@@ -80,13 +89,13 @@ async function detailsOf(route: DetailsRoute): Promise<Details> {
         'queries',
       ),
     ])
-    return { ...none, copies, statements, slowest }
+    return { ...none, copies, statements, slowest, forecasts: await forecasts }
   }
   const members = await listOf<MemberView>('/api/v1/members', 'members')
   const member = members.find((other) => other.name === name || other.record.peerId === name)
   const database = member?.record.databases[0]?.name
   const copies = database === undefined ? [] : await copiesOf(database)
-  return { ...none, members, copies }
+  return { ...none, members, copies, forecasts: await forecasts }
 }
 
 async function copiesOf(database: string): Promise<readonly NodeView[]> {

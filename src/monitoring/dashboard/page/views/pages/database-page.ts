@@ -7,6 +7,7 @@ import { type DatabaseSummary, summaryOf } from '../../state/database-summary.ts
 import { hrefOf } from '../../state/route.ts'
 import { asSentence } from '../../state/sentence.ts'
 import { type RowOfTexts, TextTable } from './changing-parts.ts'
+import { ForecastPart } from './forecast-part.ts'
 import { element, emptyNote, setText } from '../elements.ts'
 import { formatBytes, formatMs, formatPercent, formatRate, UNKNOWN } from '../format.ts'
 
@@ -36,6 +37,7 @@ export class DatabasePage {
     ['Problem', 'why'],
   ])
   readonly #replicationHead = element('h3')
+  readonly #forecast = new ForecastPart()
   readonly #takeover = element('p', { class: 'details-why lines' })
   readonly element = element(
     'div',
@@ -47,6 +49,7 @@ export class DatabasePage {
     this.#replicationHead,
     this.#takeover,
     this.#replication.element,
+    this.#forecast.element,
   )
   readonly unknown = emptyNote(
     'No node serves this database',
@@ -78,6 +81,7 @@ export class DatabasePage {
         ),
     )
     this.#drawReplication(details?.copies ?? [])
+    this.#forecast.draw(details?.forecasts.find((series) => series.database === database))
     return true
   }
 

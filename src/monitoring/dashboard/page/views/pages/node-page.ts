@@ -8,6 +8,7 @@ import { type DashboardState, endedWallMs, type ShownQuery } from '../../state/d
 import { hrefOf } from '../../state/route.ts'
 import { asSentence } from '../../state/sentence.ts'
 import { FactSheet, TextTable } from './changing-parts.ts'
+import { ForecastPart } from './forecast-part.ts'
 import { conditionMark, element, emptyNote, setText } from '../elements.ts'
 import { eventItem } from '../events-view.ts'
 import { FeedList } from '../feed-list.ts'
@@ -54,6 +55,7 @@ export class NodePage {
     element('h3', {}, 'Last queries to and from it'),
     this.#queries.element,
   )
+  readonly #forecast = new ForecastPart()
   readonly #eventRegion = element('div', { class: 'details-events' })
   readonly #events = new FeedList(this.#eventRegion, {
     title: 'No events',
@@ -68,6 +70,7 @@ export class NodePage {
     element('h3', {}, 'Databases'),
     this.#databases.element,
     this.#noDatabase,
+    this.#forecast.element,
     this.#exchange,
     element('h3', {}, 'Events'),
     this.#eventRegion,
@@ -100,6 +103,9 @@ export class NodePage {
     this.#why.hidden = this.#why.textContent === ''
     this.#facts.draw(factsOf(member, { live, known, events: own.map(({ event }) => event) }))
     this.#drawDatabases(member, known, databases)
+    this.#forecast.draw(
+      details?.forecasts.find(({ database }) => member.isLocal && database === null),
+    )
     this.#drawQueries(member, queries, live.atWallMs)
     this.#events.draw(
       own.slice(0, eventsShown).map(({ key, event }) => ({
