@@ -1,4 +1,5 @@
 /** Shows operators what the owners of the databases know. */
+import { isCitus } from '../base/core/clusters.ts'
 import { type Clock, wallOf } from '../base/time/clock.ts'
 import type { QueryEngine } from '../engines/engine.ts'
 import type { LatencyPlane } from '../mesh/latency/open-latency.ts'
@@ -190,6 +191,7 @@ export class DatabaseViews {
         type: 'local',
         state: membership.members.selfState,
         role: local.role,
+        ...citusRoleOf(database, self.peerId),
         lagMs: shownLagMs(database.offer, local.lagMs),
         ...memberViews.localLoad(),
         ...(reportedForecast && { expected: reportedForecast }),
@@ -226,6 +228,7 @@ export class DatabaseViews {
       status,
       statusReason: reason,
       role,
+      ...citusRoleOf(database, peerId),
       lagMs: shownLagMs(offer, lagMs),
       cpuPercent: load?.cpuPercent ?? null,
       memoryPercent: load?.memoryPercent ?? null,
@@ -238,6 +241,11 @@ export class DatabaseViews {
       timedOut: hasFailed || (latency !== null && latency.consecutiveFailures > 0),
     }
   }
+}
+
+function citusRoleOf(database: Database, peerId: string): Pick<NodeView, 'citus'> {
+  if (!isCitus(database.cluster) || !database.isMemberAt(peerId)) return {}
+  return { citus: database.isCoordinatorAt(peerId) ? 'coordinator' : 'worker' }
 }
 
 /** Assesses a refused primary or an orphaned replica as degraded; null for other servers. */

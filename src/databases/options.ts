@@ -131,7 +131,7 @@ export const DATABASES_OPTION_SPECS = {
     listMax: 256,
     fromText: databaseOfText,
     fromMapping: databasesOfMapping,
-    help: 'Database to serve, as name=path: a .duckdb file, a folder of data files (CSV, JSON, Excel, Parquet), one such file, or a postgres:// URL. Repeat it for each database. Settings follow after commas, such as role=primary to accept writes, threads=2 or memory=1GB; cpuThreshold and strategy replace those of the node.',
+    help: 'Database to serve, as name=path: a .duckdb file, a folder of data files (CSV, JSON, Excel, Parquet), one such file, or a postgres:// URL. Repeat it for each database. Settings follow after commas, such as role=primary to accept writes, writers=all for PostgreSQL servers that all take writes, threads=2 or memory=1GB; cpuThreshold and strategy replace those of the node.',
   },
   follow: {
     form: { ...database, placeholder: 'name', allowed: followLine },

@@ -191,6 +191,8 @@ export interface NodeView {
   /** Why the status is not healthy; null when it is. */
   readonly statusReason: string | null
   readonly role: string
+  /** Present for a server of a Citus cluster. A standby has the role `replica`. */
+  readonly citus?: 'coordinator' | 'worker' | undefined
   /** How far the copy is behind the primary. Null for a primary, and if unknown. */
   readonly lagMs: number | null
   readonly cpuPercent: number | null

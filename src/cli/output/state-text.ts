@@ -38,8 +38,16 @@ export function drillMark(isDrill: boolean): string {
 }
 
 /** Returns the name, with the role only for a primary. */
-export function withRole({ name, role }: { readonly name: string; readonly role: string }): string {
-  return role === 'primary' ? `${name} (primary)` : name
+export function withRole({
+  name,
+  role,
+  citus,
+}: {
+  readonly name: string
+  readonly role: string
+  readonly citus?: string | undefined
+}): string {
+  return role === 'primary' ? `${name} (${citus ?? role})` : name
 }
 
 export function statusName(status: PeerStatus): string {

@@ -33,6 +33,7 @@ interface TakeoverFlags {
 
 interface RegisterFlags extends RegistryFlags, TakeoverFlags {
   readonly role?: string
+  readonly writers?: string
   readonly threads?: string
   readonly memory?: string
   readonly strategy?: string
@@ -74,6 +75,12 @@ export function configureRegister(command: Command, context: CliContext): void {
         '--role <role>',
         'a primary takes writes (default replica; PostgreSQL servers report their own role)',
       ).choices(['primary', 'replica']),
+    )
+    .addOption(
+      new Option(
+        '--writers <which>',
+        'all: every PostgreSQL server takes writes, as under pglogical (default one)',
+      ).choices(['one', 'all']),
     )
     .option('--threads <n>', 'threads of its engine')
     .option('--memory <size>', 'memory of its engine, such as 1GB')
@@ -216,9 +223,10 @@ export function addFileOptions(command: Command, everywhere: string): void {
 }
 
 function entryOf(path: string, flags: RegisterFlags, cwd: string): DatabaseEntry & DatabaseFields {
-  const { role, threads, memory, strategy } = flags
+  const { role, writers, threads, memory, strategy } = flags
   const settings = {
     role,
+    writers,
     ...takeoverSettingsOf(flags),
     threads: threads === undefined ? undefined : (readNumber(threads) ?? threads),
     memory,
