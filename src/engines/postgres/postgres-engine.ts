@@ -277,7 +277,8 @@ export class Engine implements PostgresEngine {
         sql: request.sql,
         access: run === null ? 'read' : access,
         isConnecting: run === null,
-        isUndone: run?.mayBeCommitted !== true,
+        // Among several writers, a write that has reached one server goes to no other.
+        isUndone: run === null || (!run.mayBeCommitted && this.cluster === null),
         isOverdue,
         aborted: signal.aborted,
         delivered,
