@@ -67,7 +67,11 @@ export type {
 } from './queries/routing/core/strategies/strategy.ts'
 export type { RoutingOptions } from './queries/routing/core/options.ts'
 export type { PeerFeedback, PeerView, Site } from './queries/routing/core/types.ts'
-export type { CandidateExplanation, RoutePrice } from './query-protocol/core/route-explanation.ts'
+export type {
+  CandidateExplanation,
+  CandidatePrice,
+  RoutePrice,
+} from './query-protocol/core/route-explanation.ts'
 export type { Priority } from './base/core/priority.ts'
 export type { Random } from './base/core/random.ts'
 export type { MemberEventType, MemberState } from './mesh/membership/core/types.ts'

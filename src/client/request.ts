@@ -22,6 +22,8 @@ const wishNames = Object.keys({
   maxStalenessMs: 0,
   consistency: 0,
   strategy: 0,
+  withinMs: 0,
+  cheapest: 0,
 } satisfies Record<keyof RouteWishes, 0>)
 
 /** @throws MeshError ERR_OPTION_INVALID */

@@ -72,6 +72,10 @@ export interface RouteWishes {
   readonly consistency?: 'strong' | 'node' | 'eventual'
   /** Strategy to use instead of the database's. */
   readonly strategy?: string
+  /** How much further than the nearest copy a cheaper one may be; 0 ignores prices. */
+  readonly withinMs?: number
+  /** Run on the cheapest copy within that bound, even if the connected node is healthy. */
+  readonly cheapest?: boolean
 }
 
 /** Iterate it once, as batches or as `rows()`. Leaving the loop early cancels the query. */

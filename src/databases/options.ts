@@ -48,6 +48,8 @@ export interface DatabaseOptions {
   readonly consistency?: Consistency
   /** Present if every PostgreSQL server of the database takes writes. */
   readonly writers?: 'all'
+  /** Present if the database has its own settings for routing by price. */
+  readonly price?: { readonly withinMs?: number; readonly cheapest?: boolean }
   /** Settings for the tables of data files, by table name. */
   readonly tables: Readonly<Record<string, TableSettings>>
   /** Null: queries wait until changed files are read. */
@@ -94,6 +96,8 @@ const settingForms = {
   strategy: choice(STRATEGY_NAMES),
   consistency: choice(CONSISTENCIES),
   writers: choice(['one', 'all']),
+  within: inRange({ unit: 'ms', min: 0, max: 60_000 }),
+  cheapest: onOff,
   serveStale: inRange({ unit: 'ms', min: 1000, max: 30 * 86_400_000 }),
   strict: onOff,
   tables,
@@ -104,7 +108,7 @@ const settingForms = {
 export const DATABASE_SETTINGS = Object.keys(settingForms)
 
 const oneLine =
-  'name=path[,role=primary|replica][,failover=auto][,sync=1][,withoutFollower=continue|block][,threads=2][,memory=1GB][,strategy=nearest][,consistency=strong|node|eventual][,writers=all][,serveStale=10m][,strict=true][,cpuThreshold=70][,memoryThreshold=85][,overloadLeaveMargin=5][,overloadDwell=10s][,slowAfter=5s][,slowRows=1000000]'
+  'name=path[,role=primary|replica][,failover=auto][,sync=1][,withoutFollower=continue|block][,threads=2][,memory=1GB][,strategy=nearest][,consistency=strong|node|eventual][,writers=all][,within=20ms][,cheapest=true][,serveStale=10m][,strict=true][,cpuThreshold=70][,memoryThreshold=85][,overloadLeaveMargin=5][,overloadDwell=10s][,slowAfter=5s][,slowRows=1000000]'
 
 const database: Form<DatabaseOptions> = {
   placeholder: 'name=path',
@@ -192,6 +196,8 @@ function readDatabase(
     memory,
     strategy,
     consistency,
+    within,
+    cheapest,
     serveStale,
     strict,
     slowAfter,
@@ -216,6 +222,8 @@ function readDatabase(
     strategy: strategy ?? null,
     ...(consistency === undefined ? {} : { consistency }),
     ...(values.writers === 'all' && { writers: values.writers }),
+    ...((within ?? cheapest) !== undefined && {
+ price: { ...(within !== undefined && { withinMs: within }), ...(cheapest !== undefined && { cheapest }) } }),
     tables: values.tables ?? {},
     serveStaleMs: serveStale ?? null,
     ...(strict === undefined ? {} : { strict }),

@@ -11,6 +11,7 @@ import { QUERY_PROTOCOL } from '../query-protocol/types.ts'
 import { type Closers, openPlane, type Stoppable } from '../base/closers.ts'
 import { DatabaseStrategies } from './routing/database-strategies.ts'
 import { HotspotDriver } from './routing/hotspots.ts'
+import { PriceRouting } from './routing/price-routing.ts'
 import { admissionCounters } from './admission/admission-driver.ts'
 import { QueryLog, type QueryLogDeps } from './log/query-log.ts'
 import type { QueryRecord, SlowQueryView } from './log/views.ts'
@@ -61,6 +62,7 @@ export interface QueriesDeps extends Omit<RoutingDeps, 'options' | 'memberViews'
 export interface Queries extends Stoppable {
   readonly service: QueryService
   readonly strategies: DatabaseStrategies
+  readonly pricing: PriceRouting
   readonly queryLog: QueryLog
   readonly slowQueries: SlowQueries
   /** Statements that PostgreSQL clients send to servers. */
@@ -206,7 +208,7 @@ function openSlowQueries({
 function openPlacement(
   deps: QueriesDeps,
   closers: Closers,
-): Pick<Queries, 'service' | 'strategies' | 'forget' | 'counters'> {
+): Pick<Queries, 'service' | 'strategies' | 'pricing' | 'forget' | 'counters'> {
   const { options, databases, clock } = deps
   const { engines } = deps.engines
   const { admission } = deps.routing
@@ -220,6 +222,11 @@ function openPlacement(
     hotspots.stop()
   })
   const strategies = openStrategies(deps)
+  const pricing = new PriceRouting(
+    options.withinMs,
+    (database) => deps.load.monitor.loadFor(database).thresholds.cpuPercent,
+  )
+  for (const { name, price } of options.databases) pricing.setWishes(name, price)
   const sharedReads = new SharedReads({
     cache: new ResultCache({ bytesMax: options.cacheBytes, ageMsMax: options.cacheAgeMs }),
     coalescer: options.coalesce ? new QueryCoalescer(clock) : null,
@@ -240,6 +247,7 @@ function openPlacement(
     classifyUnserved: unserved.classify,
     hotspots,
     sharedReads,
+    pricing,
     strategies: (database) => strategies.of(database),
   })
   closers.add('transactions', () => {
@@ -248,6 +256,7 @@ function openPlacement(
   return {
     service,
     strategies,
+    pricing,
     forget: (database) => {
       sharedReads.handleWrite(database)
     },

@@ -24,6 +24,12 @@ export const QUERIES_OPTION_SPECS = {
     default: 'nearest',
     help: 'How to choose the node for a query that leaves this one. Set round-robin or least-connections to spread load evenly, locality to keep it within a site. A database or a query can name its own.',
   },
+  within: {
+    field: 'withinMs',
+    form: inRange({ unit: 'ms', min: 0, max: 60_000 }),
+    default: '20ms',
+    help: 'If nodes state prices, a read that leaves this node goes to the cheapest copy that is at most this much further away than the nearest. Set 0ms to ignore prices. A database or a query can name its own.',
+  },
   failoverMax: ofMachine(ROUTING_OPTIONS.failoverMax),
   hedgeAfter: { field: 'hedgeAfterMs', ...ofMachine(HEDGING_OPTIONS.afterMs) },
   readYourWrites: {

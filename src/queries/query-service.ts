@@ -207,7 +207,7 @@ export class QueryService {
     // A write has taken effect, so it only warns. Without a parser here, the peer has judged.
     if (response.warnings !== undefined && ranAs === 'read')
       await refuseDoubts(response, hints, engine)
-    return response
+    return this.#deps.pricing?.learning(response) ?? response
   }
 
   #across(): AcrossDatabases {

@@ -19,7 +19,7 @@ type Word = readonly [name: string, value: string | null]
 
 const priorities: readonly string[] = PRIORITIES
 const forms =
-  'local-only, prefer-remote, zone=…, label=…, max-staleness=…, consistency=…, strategy=…, priority=…, session=…, strict'
+  'local-only, prefer-remote, zone=…, label=…, max-staleness=…, consistency=…, strategy=…, within=…, cheapest, priority=…, session=…, strict'
 
 export function encodeHints(hints: Partial<RouteHints>): string {
   return wordsOf(hints)
@@ -60,6 +60,8 @@ function wordsOf({
   priority,
   session,
   strict,
+  withinMs,
+  cheapest,
 }: Partial<RouteHints>): readonly Word[] {
   const words: Word[] = []
   if (localOnly === true) words.push(['local-only', null])
@@ -72,6 +74,8 @@ function wordsOf({
   addWord(words, 'priority', priority)
   addWord(words, 'session', session)
   if (strict !== undefined) words.push(['strict', strict ? null : 'off'])
+  if (withinMs !== undefined) words.push(['within', millisecondsText(withinMs)])
+  if (cheapest !== undefined) words.push(['cheapest', cheapest ? null : 'off'])
   if (labels !== undefined && labels !== null)
     for (const label of labels) words.push(['label', label])
   return words
@@ -122,10 +126,13 @@ function readWords(words: readonly Word[]): Partial<RouteHints> {
         hints.strategy = requireValue(name, value, /^[\w-]+$/, 'the name of a strategy')
         break
       case 'max-staleness':
-        hints.maxStalenessMs = readDuration(value)
-        if (hints.maxStalenessMs === null)
-          throw invalid('the hint max-staleness takes a duration with its unit (ms, s, m, h)')
+      case 'within': {
+        const ms = readDuration(value)
+        if (ms === null)
+          throw invalid(`the hint ${name} takes a duration with its unit (ms, s, m, h)`)
+        hints[name === 'within' ? 'withinMs' : 'maxStalenessMs'] = ms
         break
+      }
       case 'consistency':
         hints.consistency = readConsistency(value)
         if (hints.consistency === null)
@@ -142,9 +149,10 @@ function readWords(words: readonly Word[]): Partial<RouteHints> {
           throw invalid(`a session's name has at most ${SESSION_CHARACTERS_MAX} characters`)
         break
       case 'strict':
+      case 'cheapest':
         if (value !== null && value !== 'on' && value !== 'off')
-          throw invalid('the hint strict takes no value, or on or off')
-        hints.strict = value !== 'off'
+          throw invalid(`the hint ${name} takes no value, or on or off`)
+        hints[name] = value !== 'off'
         break
       default:
         throw invalid(`"${name.slice(0, 40)}" is no hint`)
@@ -198,6 +206,10 @@ export interface RouteHints {
    * the query.
    */
   readonly strict?: boolean
+  /** How much further than the nearest copy a cheaper one may be; 0 ignores prices. */
+  readonly withinMs?: number
+  /** Leave even a healthy node for a cheaper copy. Absent: as the database is set. */
+  readonly cheapest?: boolean
   /** PeerId of the node where the session wrote: run there, however loaded it is, or fail. */
   readonly pinnedTo: string | null
   /** PeerId of the node that serves the session's reads; used while that node is healthy. */

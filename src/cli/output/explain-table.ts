@@ -1,5 +1,6 @@
 /** Formats the routing decision of `rdb db:explain-route` and the shell's `.explain`. */
 import type { ExplainCandidateView, ExplainView } from '../../queries/routing/views.ts'
+import { candidatePriceText, routePriceText } from '../../query-protocol/core/price-text.ts'
 import type { TextOutput } from '../context.ts'
 import { formatCount, formatLatency, formatPercent } from './format.ts'
 import { formatDuration } from '../../base/duration-text.ts'
@@ -58,6 +59,7 @@ export function explainTable(view: ExplainView, output: TextOutput): string {
     keptTo === null ? null : `Pinned to: ${pinnedText(keptTo)}`,
     view.shared === null ? null : `Shared: ${sharedTexts[view.shared]}`,
     queue === null ? null : `Queue: ${queueText(queue, priority)}`,
+    view.price === undefined ? null : `Price: ${routePriceText(view.price)}`,
     `Strategy: ${view.strategy}`,
   ].filter((line) => line !== null)
   const more = omitted === 0 ? '' : `${formatCount(omitted)} more are not shown.\n`
@@ -130,6 +132,7 @@ function candidateRow(candidate: ExplainCandidateView): string[] {
   ]
 }
 
-function reasonOf({ via, reason }: ExplainCandidateView): string {
-  return via === null ? reason : `${reason}; by way of ${via}`
+function reasonOf({ via, reason, price }: ExplainCandidateView): string {
+  const cost = price === undefined ? '' : `; ${candidatePriceText(price)}`
+  return `${reason}${via === null ? '' : `; by way of ${via}`}${cost}`
 }

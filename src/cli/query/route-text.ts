@@ -1,5 +1,6 @@
 /** Describes where a query ran and why. */
 import type { CandidateExplanation } from '../../query-protocol/core/route-explanation.ts'
+import { candidatePriceText, routePriceText } from '../../query-protocol/core/price-text.ts'
 import type { QueryTrailer, RouteReport } from '../../query-protocol/wire/types.ts'
 import type { NodesView } from '../../databases/views.ts'
 import type { TextOutput } from '../context.ts'
@@ -70,6 +71,7 @@ export function routingDecision(route: RouteReport): string {
     ...(decision === 'forward'
       ? [`Latency: ${latencyMs === null ? 'not measured yet' : formatDuration(latencyMs)}`]
       : []),
+    ...(route.price === undefined ? [] : [`Price: ${routePriceText(route.price)}`]),
     `Strategy: ${route.strategy}, decided in ${formatCount(Math.round(route.decisionUs))}µs`,
     ...failedAttempts.map(
       ({ name, message, code }) => `Failed attempt: ${name}: ${message} (${code})`,
@@ -87,6 +89,7 @@ function candidateLine(candidate: CandidateExplanation): string {
     `${inFlight} in flight`,
     `latency ${formatLatency(latencyMs)}`,
     ...(score === null ? [] : [`score ${Number(score.toPrecision(3))}`]),
+    ...(candidate.price === undefined ? [] : [candidatePriceText(candidate.price)]),
   ]
   return `  ${name}: ${verdict.replaceAll('-', ' ')} (${figures.join(', ')})`
 }

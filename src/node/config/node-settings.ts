@@ -52,6 +52,10 @@ export interface DatabaseSettings {
   readonly consistency?: 'strong' | 'node' | 'eventual'
   /** `all`: every PostgreSQL server takes writes, and passes them to the others. Default `one`. */
   readonly writers?: 'one' | 'all'
+  /** How much further than the nearest copy a cheaper one may be. Default: the node's value. */
+  readonly within?: Duration
+  /** Sends reads to the cheapest copy within that bound, even while this node is healthy. */
+  readonly cheapest?: boolean
   /** Settings for the tables of data files, by table name. */
   readonly tables?: Readonly<Record<string, TableSettings>>
   /**
@@ -189,6 +193,7 @@ export interface NodeSettings {
   readonly overloadDwell?: Duration
   readonly failoverMax?: number
   readonly strategy?: StrategyChoice
+  readonly within?: Duration
   readonly hedgeAfter?: Duration
   readonly readYourWrites?: Duration
   readonly forecast?: 'show' | 'on'

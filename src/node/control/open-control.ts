@@ -296,8 +296,9 @@ function openSettings(
     log,
   } = deps
   reloading.add(PEER_OPTION_KEYS, (changed) => membership.permissions.prepare(changed))
-  reloading.add(PRICE_OPTION_KEYS, ({ prices }) => ({
+  reloading.add([...PRICE_OPTION_KEYS, 'within'], ({ prices, withinMs }) => ({
     apply: () => {
+      queries.pricing.withinMs = withinMs
       if (!isDeepStrictEqual(prices, membership.members.self.record.prices))
         membership.driver.updateSelf({ prices })
     },
@@ -349,6 +350,7 @@ function openSettings(
     log,
     nodeName,
     slowQueries: queries.slowQueries,
+    pricing: queries.pricing,
     forgetResults: (database) => {
       queries.forget(database)
     },

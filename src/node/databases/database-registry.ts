@@ -12,6 +12,7 @@ import type { DatabaseEntry, RegistryProgress, RegistryView } from './views.ts'
 import type { DatabaseView } from '../../databases/views.ts'
 import { openInTime, REGISTER_OPEN_TIMEOUT_MS } from '../../databases/local/opening.ts'
 import type { Databases } from '../../databases/databases.ts'
+import type { PriceRouting } from '../../queries/routing/price-routing.ts'
 import type { SlowQueries } from '../../queries/log/slow-queries.ts'
 import type { EngineUses } from '../../databases/local/uses.ts'
 import type { DatabaseOptions } from '../../databases/options.ts'
@@ -45,6 +46,7 @@ export interface DatabaseRegistryDeps {
   readonly open: (database: DatabaseOptions) => Promise<QueryEngine>
   /** Drops cached results: the name now stands for another database. */
   readonly forgetResults: (database: string) => void
+  readonly pricing?: Pick<PriceRouting, 'setWishes'>
   readonly slowQueries: Pick<SlowQueries, 'setLimits'>
   /** The configuration file; null when a program gave the options. */
   readonly config: Pick<ConfigFile, 'path' | 'change'> | null
@@ -320,6 +322,7 @@ export class DatabaseRegistry {
     routing.adopt(name, { thresholds, strategy })
     forgetResults(name)
     slowQueries.setLimits(name, database.slowQueries)
+    this.#deps.pricing?.setWishes(name, database.price)
     engines.set(name, engine)
     this.#databases.set(name, database)
     owners.handleAdded(engine, database.consistency)
@@ -333,6 +336,7 @@ export class DatabaseRegistry {
     owners.handleRemoved(engine)
     forgetResults(name)
     routing.forget(name)
+    this.#deps.pricing?.setWishes(name, undefined)
     const closing: Closing = {
       engine,
       untilMs: clock.nowMs() + options.drainMs,

@@ -27,6 +27,7 @@ const optionKeys: readonly string[] = [
   ...PEER_OPTION_KEYS,
   ...PRICE_OPTION_KEYS,
   'forecast',
+  'within',
   'alerts.webhook',
   'alerts.receivers',
 ]

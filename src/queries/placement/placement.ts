@@ -22,6 +22,7 @@ import type { PeerPermissions } from '../../mesh/membership/access/peer-permissi
 import { findObstacle } from '../routing/core/local-obstacle.ts'
 import type { Access, QueryEngine } from '../../engines/engine.ts'
 import { forPeer } from '../routing/forwarded-hints.ts'
+import { hasPrices, type PriceRouting, withoutPrice } from '../routing/price-routing.ts'
 import type { QueryResponse, QueryWatch } from '../../query-protocol/types.ts'
 import type { QueryRequest, RouteReport } from '../../query-protocol/wire/types.ts'
 import { didYouMean } from '../../base/options/suggestion.ts'
@@ -63,6 +64,8 @@ export interface PlacementDeps extends ForwardingDeps {
   /** Probes a few of the candidates, for a strategy that uses probes. */
   readonly requestProbes: (candidates: readonly PeerView[]) => void
   readonly sessions: Sessions
+  /** Without it, prices play no part. */
+  readonly pricing?: PriceRouting
   /** Without waits, a request that finds no primary, or no copy, fails at once. */
   readonly waits?: Waits
   /** Without shared reads, every read runs on its own. */
@@ -269,6 +272,9 @@ export class Placement {
       hints: { ...NO_HINTS, ...hints },
     } as const
     const obstacle = findObstacle(read, local)
+    const { pricing, peerViews } = this.#deps
+    if (pricing?.wantsCheapest(database, hints) && hasPrices(local, peerViews(database)))
+      return true
     if (obstacle === null) return false
     const isLoad = ['overload', 'slow', 'forecast'].includes(obstacle.kind)
     return !isLoad || this.#deps.peerViews(database).some(canRelieve)
@@ -368,6 +374,7 @@ export class Placement {
       failedAttempts: lost === null ? [] : [{ ...self, code: lost.code, message: lost.message }],
       candidates: explanation.candidates,
       decisionUs,
+      ...(explanation.price && { price: explanation.price }),
     }
     if (decision.kind !== 'forward') {
       this.#countLocal(request, decision.kind)
@@ -380,7 +387,10 @@ export class Placement {
     }
     round.among?.choice.handlePlaced(decision.chain[0] as string)
     const outcome = await this.#forward(decision, round)
-    if (outcome.kind === 'answered') return this.#answered(outcome, round, report)
+    if (outcome.kind === 'answered') {
+      const isChosen = outcome.peerId === decision.chain[0]
+      return this.#answered(outcome, round, isChosen ? report : withoutPrice(report))
+    }
     const failedAttempts = [...report.failedAttempts, ...outcome.failed]
     const { ifNobody } = decision
     if (ifNobody === null) {
@@ -392,7 +402,12 @@ export class Placement {
     }
     this.#countLocal(request, ifNobody)
     const reason = `${report.reason}; no peer could answer`
-    return await this.#runHere(round, { ...report, decision: ifNobody, reason, failedAttempts })
+    return await this.#runHere(round, {
+      ...withoutPrice(report),
+      decision: ifNobody,
+      reason,
+      failedAttempts,
+    })
   }
 
   /** @throws MeshError ERR_FORBIDDEN, ERR_TOO_STALE, ERR_WRITE_LOST, and what the target throws */
@@ -468,12 +483,12 @@ export class Placement {
     const forwarded = visited.length > 0
     const strategies = this.#deps.strategies(database)
     let candidates: readonly PeerView[] = []
-    const decision = decide({
+    const input = {
       nowMs,
       request: { database, access, priority, forwarded, lastResort, hints },
       local,
       peers: () => {
-        if (!forwarded)
+        if (!forwarded && candidates.length === 0)
           candidates = sessions.warmed(
             among?.peers ?? copiesWith(peerViews(database), request.after, lacking),
             database,
@@ -486,7 +501,9 @@ export class Placement {
       strategy: strategies.standard,
       strategies: strategies.byName,
       explain,
-    })
+    }
+    const usual = decide(input)
+    const decision = this.#deps.pricing?.revise(usual, input, request) ?? usual
     if (
       candidates.length > 0 &&
       strategies.byName.get(decision.explanation.strategy).usesProbes === true

@@ -49,7 +49,7 @@ export class PeerDirectory {
     const { membership, monitor, databases, admission } = this.#deps
     const { running, waitingTotal, limit } = admission
     const { selfState, self } = membership.members
-    const { peerId, datacenter, rack, labels } = self.record
+    const { peerId, datacenter, rack, labels, prices } = self.record
     const isQueueing = waitingTotal > (isForwarded ? limit : 0)
     const { local } = databases.get(database)
     const load = monitor.loadFor(database)
@@ -58,6 +58,7 @@ export class PeerDirectory {
       name: membership.nameOf(peerId),
       site: { datacenter, rack },
       labels,
+      prices,
       role: local?.role ?? null,
       ready: local?.ready ?? false,
       draining: selfState === 'left',
@@ -111,7 +112,7 @@ export class PeerDirectory {
     const { membership, health, loads, clock, inFlightTo, feedback, routeTo, refusals } = this.#deps
     const { peerId, state } = copy
     const { signed } = copy.member
-    const { datacenter, rack, labels, capacity } = signed.record
+    const { datacenter, rack, labels, prices, capacity } = signed.record
     const load = loads.get(peerId)
     const route = routeTo(peerId)
     return {
@@ -122,6 +123,7 @@ export class PeerDirectory {
       hasPositions: copy.hasPositions,
       site: { datacenter, rack },
       labels,
+      prices,
       capacity,
       feedback: feedback(peerId),
       refusal: refusals.of(peerId),

@@ -4,23 +4,29 @@ import type { QueryRequest } from '../../query-protocol/wire/types.ts'
 import { findHintComments } from '../../sql/hint-comments.ts'
 
 /**
- * Returns a request for another node with its hints beside the statement, and without labels and
- * consistency: nodes of released versions refuse these hints, and this node has applied them. They
- * refuse `strict` too, which keeps a strict read from them; a write has no use for it.
+ * Returns a request for another node with its hints beside the statement, and without labels,
+ * consistency and the hints on prices: nodes of released versions refuse these, and this node has
+ * applied them. They refuse `strict` too, which keeps a strict read from them; a write has no use
+ * for it.
  */
 export function forPeer(request: QueryRequest, hints: RouteHints): QueryRequest {
-  const { labels, consistency, strict } = hints
-  if (labels === null && consistency === null && strict === undefined) return request
+  const { labels, consistency, strict, withinMs, cheapest } = hints
+  if ((labels ?? consistency ?? strict ?? withinMs ?? cheapest) === undefined) return request
   let { sql } = request
   // Turn hint comments into ordinary ones of the same length, so that positions in errors stay
   // true.
   for (const at of findHintComments(sql).starts)
     sql = `${sql.slice(0, at + 2)} ${sql.slice(at + 3)}`
-  const { strict: _, ...others } = hints
+  const { strict: _, withinMs: _withinMs, cheapest: _cheapest, ...others } = hints
   const isWrite = request.access === 'write' && request.transaction === undefined
   return {
     ...request,
     sql,
-    hints: { ...(isWrite ? others : hints), labels: null, consistency: null },
+    hints: {
+      ...others,
+      ...(!isWrite && strict !== undefined && { strict }),
+      labels: null,
+      consistency: null,
+    },
   }
 }

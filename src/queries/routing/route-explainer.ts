@@ -25,7 +25,7 @@ import type { SharedReads } from '../cache/shared-reads.ts'
 
 export interface RouteExplainerDeps extends Pick<
   PlacementDeps,
-  'self' | 'peerViews' | 'peerName' | 'routeTo' | 'refusalOf' | 'strategies' | 'routing'
+  'self' | 'peerViews' | 'peerName' | 'routeTo' | 'refusalOf' | 'strategies' | 'routing' | 'pricing'
 > {
   readonly clock: Pick<Clock, 'nowMs'>
   /** Supplies the names to suggest for a misspelt one. */
@@ -64,7 +64,7 @@ export function explainRoute(deps: RouteExplainerDeps, input: ExplainInput): Exp
   const views = among?.peers ?? deps.peerViews(database)
   const peers = deps.sessions.warmed?.(views, database, tables) ?? views
   const { standard, byName } = deps.strategies(database)
-  const decision = decide({
+  const asked = {
     nowMs: deps.clock.nowMs(),
     request: {
       database,
@@ -80,9 +80,12 @@ export function explainRoute(deps: RouteExplainerDeps, input: ExplainInput): Exp
     random: () => 0,
     options: deps.routing,
     strategy: withoutTurns(standard),
-    strategies: { get: (name) => withoutTurns(byName.get(name)) },
+    strategies: { get: (name: string) => withoutTurns(byName.get(name)) },
     explain: true,
-  })
+  }
+  const usual = decide(asked)
+  const decision = deps.pricing?.revise(usual, asked, input) ?? usual
+  const { price } = decision.explanation
   const refusal = deps.refusalOf(access)
   const candidates = explainCandidates(deps, input, { decision, peers, hints, refusal })
   const runsHere =
@@ -106,6 +109,7 @@ export function explainRoute(deps: RouteExplainerDeps, input: ExplainInput): Exp
     code: refusal?.code ?? (decision.kind === 'refuse' ? decision.code : null),
     reason: refusal?.message ?? `${among?.reason ?? decision.explanation.reason}${suggestion}`,
     strategy: decision.explanation.strategy,
+    ...(price && { price }),
     target: refusal === null ? targetOf(deps, decision) : null,
     forwardedRatio: decision.explanation.share?.forwardedRatio ?? null,
     hotspotRatio,
@@ -219,6 +223,7 @@ function localCandidate(
     cpuPercent: local.cpuPercent,
     memoryPercent: local.memoryPercent,
     inFlight: local.inFlight,
+    ...(decision.explanation.localPrice && { price: decision.explanation.localPrice }),
     verdict: isChosen ? 'chosen' : isFallback ? 'fallback' : 'passed-over',
     reason: isFallback ? `${reason}; it runs here if no peer answers` : reason,
   }
@@ -243,7 +248,7 @@ function reasonOf(
   switch (verdict) {
     case 'chosen':
       return refusal === null
-        ? `First by ${decision.explanation.strategy}`
+        ? `First by ${decision.explanation.price?.expectedSaving ? 'price' : decision.explanation.strategy}`
         : 'It would be the first if this node forwarded the query'
     case 'fallback':
       return `Number ${(position ?? 0) + 1}, if those before it fail or refuse`

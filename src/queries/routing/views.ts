@@ -1,7 +1,10 @@
 /** The route of a query and the router's events, as operators see them. */
 import type { QueuePosition } from '../admission/core/admission.ts'
 import type { Decision } from './core/types.ts'
-import type { CandidateExplanation } from '../../query-protocol/core/route-explanation.ts'
+import type {
+  CandidateExplanation,
+  RoutePrice,
+} from '../../query-protocol/core/route-explanation.ts'
 import type { Consistency } from '../../base/core/consistency.ts'
 import type { Priority } from '../../base/core/priority.ts'
 
@@ -21,6 +24,8 @@ export interface ExplainView {
   readonly code: string | null
   readonly reason: string
   readonly strategy: string
+  /** Present if prices take part in the decision. */
+  readonly price?: RoutePrice
   /** The node that explains. */
   readonly node: { readonly peerId: string; readonly name: string }
   /** The node that would run the query. Null if it would be refused. */

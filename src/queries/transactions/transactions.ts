@@ -13,6 +13,7 @@ import { NO_HINTS } from '../../sql/hints.ts'
 import { MeshError, notStarted } from '../../base/errors.ts'
 import { readOnlyError } from '../../engines/engine.ts'
 import type { StreamRemote } from '../../base/streams/streams.ts'
+import { withoutPrice } from '../routing/price-routing.ts'
 import { refuseHints } from '../../sql/hint-comments.ts'
 import { PassedBatches } from '../../query-protocol/passed-batches.ts'
 import { transactionLoss } from '../../query-protocol/transaction-loss.ts'
@@ -318,7 +319,7 @@ export class Transactions {
 function routeOfStep(route: RouteReport | null): RouteReport | null {
   if (route === null) return null
   const reason = 'The transaction began there'
-  return { ...route, reason, failedAttempts: [], candidates: [], decisionUs: 0 }
+  return { ...withoutPrice(route), reason, failedAttempts: [], candidates: [], decisionUs: 0 }
 }
 
 function unknownPartError(node: string, cause: MeshError): MeshError {

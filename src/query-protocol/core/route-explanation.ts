@@ -31,6 +31,17 @@ export interface CandidateExplanation {
   /** The strategy's score, where lower is better; null if the candidate was not scored. */
   readonly score: number | null
   readonly verdict: 'chosen' | 'fallback' | PassedOver
+  /** Absent for a write, and if no node states a price. */
+  readonly price?: CandidatePrice
+}
+
+/** Amounts in the currency of the mesh. A price is null if the node does not state it. */
+export interface CandidatePrice {
+  /** A GB from the candidate to the deciding node; 0 within a datacenter. */
+  readonly perGb: number | null
+  readonly perSecond: number | null
+  /** Cost of this query there. A price that is not stated counts as the highest that is. */
+  readonly expectedCost: number
 }
 
 /** The expectations behind a decision by price, in the currency of the mesh. */

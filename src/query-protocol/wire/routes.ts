@@ -43,7 +43,17 @@ export function encodeRoute({ decision, executedBy, latencyMs, ...route }: Route
     ...(latencyMs === null ? {} : { latencyMs }),
     failedAttempts: [...route.failedAttempts],
     candidates: route.candidates.map(
-      ({ peerId, name, inFlight, verdict, latencyMs, cpuPercent, memoryPercent, score }) => ({
+      ({
+        peerId,
+        name,
+        inFlight,
+        verdict,
+        latencyMs,
+        cpuPercent,
+        memoryPercent,
+        score,
+        price,
+      }) => ({
         peerId,
         name,
         inFlight,
@@ -52,6 +62,9 @@ export function encodeRoute({ decision, executedBy, latencyMs, ...route }: Route
         ...(cpuPercent === null ? {} : { cpuPercent }),
         ...(memoryPercent === null ? {} : { memoryPercent }),
         ...(score === null ? {} : { score }),
+        ...(price && { expectedCost: price.expectedCost }),
+        ...(typeof price?.perGb === 'number' && { pricePerGb: price.perGb }),
+        ...(typeof price?.perSecond === 'number' && { pricePerSecond: price.perSecond }),
       }),
     ),
   }
@@ -66,6 +79,7 @@ export function decodeRoute(wire: Route): RouteReport | null {
   for (const candidate of wire.candidates) {
     const verdict = verdicts[candidate.verdict]
     if (verdict === undefined) return null
+    const { expectedCost, pricePerGb: perGb = null, pricePerSecond: perSecond = null } = candidate
     candidates.push({
       peerId: candidate.peerId,
       name: cleanShownName(candidate.name),
@@ -75,6 +89,7 @@ export function decodeRoute(wire: Route): RouteReport | null {
       inFlight: candidate.inFlight,
       score: candidate.score ?? null,
       verdict,
+      ...(expectedCost !== undefined && { price: { perGb, perSecond, expectedCost } }),
     })
   }
   return {

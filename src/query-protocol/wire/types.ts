@@ -84,7 +84,7 @@ export interface RouteReport {
   readonly failedAttempts: readonly FailedAttempt[]
   readonly candidates: readonly CandidateExplanation[]
   readonly decisionUs: number
-  /** Present if prices chose the node that ran the query. */
+  /** Present if prices took part in choosing the node that ran the query. */
   readonly price?: RoutePrice
 }
 

@@ -39,6 +39,8 @@ const choicesOfFlags: Readonly<Record<string, readonly string[]>> = {
     'max-staleness=',
     'consistency=',
     'strategy=',
+    'within=',
+    'cheapest',
   ],
 }
 const kindsOfFlags: Readonly<Record<string, ValueKind>> = {

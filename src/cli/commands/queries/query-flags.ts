@@ -32,7 +32,7 @@ export function addQueryOptions(command: Command): Command {
     )
     .option(
       '--route <hints>',
-      'routing hints separated by commas: local-only, prefer-remote, zone=…, label=…, max-staleness=…, consistency=…, strategy=…',
+      'routing hints separated by commas: local-only, prefer-remote, zone=…, label=…, max-staleness=…, consistency=…, strategy=…, within=…, cheapest',
     )
     .option('--session <name>', 'keep reads of this session on one node, where they see its writes')
 }

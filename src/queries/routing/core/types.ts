@@ -5,7 +5,12 @@ import type { ExpectedLoad, ReportedForecast } from '../../../mesh/load/core/typ
 import type { MemberState } from '../../../mesh/membership/core/types.ts'
 import type { Priority } from '../../../base/core/priority.ts'
 import type { RouteHints } from '../../../sql/hints.ts'
-import type { CandidateExplanation } from '../../../query-protocol/core/route-explanation.ts'
+import type {
+  CandidateExplanation,
+  CandidatePrice,
+  RoutePrice,
+} from '../../../query-protocol/core/route-explanation.ts'
+import type { Prices } from './prices.ts'
 
 export interface RouteRequest {
   readonly database: string
@@ -59,6 +64,7 @@ export interface LocalView {
   readonly site: Site
   /** Absent without labels. */
   readonly labels?: Labels
+  readonly prices?: Prices | undefined
   /** Null if this node does not serve the database. */
   readonly role: 'primary' | 'replica' | null
   readonly ready: boolean
@@ -90,6 +96,7 @@ export interface PeerView {
   readonly site: Site
   /** Absent without labels. */
   readonly labels?: Labels
+  readonly prices?: Prices | undefined
   /** Relative capacity from the peer's record; above 0. */
   readonly capacity: number
   /** Null if this node never sent a query to the peer. */
@@ -144,6 +151,10 @@ export interface Explanation {
   readonly candidates: readonly CandidateExplanation[]
   /** Null unless the node shares its load with healthy peers. */
   readonly share: LoadShare | null
+  /** Present if prices took part in the decision (price/cheapest.ts). */
+  readonly price?: RoutePrice
+  /** The query's price at this node; present if `candidates` have theirs. */
+  readonly localPrice?: CandidatePrice
 }
 
 export interface LoadShare {

@@ -744,6 +744,9 @@ export interface Candidate {
   inFlight: number
   score?: number
   verdict: number
+  expectedCost?: number
+  pricePerGb?: number
+  pricePerSecond?: number
 }
 
 export namespace Candidate {
@@ -796,6 +799,21 @@ export namespace Candidate {
           w.uint32(obj.verdict)
         }
 
+        if (obj.expectedCost != null) {
+          w.uint32(73)
+          w.double(obj.expectedCost)
+        }
+
+        if (obj.pricePerGb != null) {
+          w.uint32(81)
+          w.double(obj.pricePerGb)
+        }
+
+        if (obj.pricePerSecond != null) {
+          w.uint32(89)
+          w.double(obj.pricePerSecond)
+        }
+
         if (opts.lengthDelimited !== false) {
           w.ldelim()
         }
@@ -843,6 +861,18 @@ export namespace Candidate {
             }
             case 8: {
               obj.verdict = reader.uint32()
+              break
+            }
+            case 9: {
+              obj.expectedCost = reader.double()
+              break
+            }
+            case 10: {
+              obj.pricePerGb = reader.double()
+              break
+            }
+            case 11: {
+              obj.pricePerSecond = reader.double()
               break
             }
             default: {

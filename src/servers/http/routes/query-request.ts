@@ -39,6 +39,8 @@ const routeHints = z.strictObject({
   maxStalenessMs: z.number().nonnegative().optional(),
   consistency: z.enum(CONSISTENCIES).optional(),
   strategy: z.string().optional(),
+  withinMs: z.number().nonnegative().optional(),
+  cheapest: z.boolean().optional(),
 })
 const explainFields = {
   database: z.string().min(1),

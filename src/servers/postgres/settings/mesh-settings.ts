@@ -6,6 +6,7 @@ import { CONSISTENCIES, readConsistency } from '../../../base/core/consistency.t
 import { readDuration } from '../../../base/options/core/quantity.ts'
 import { MeshError } from '../../../base/errors.ts'
 import { findHintComments } from '../../../sql/hint-comments.ts'
+import { routePriceText } from '../../../query-protocol/core/price-text.ts'
 import type { RouteReport } from '../../../query-protocol/wire/types.ts'
 import type { ReportFields } from '../wire/server-messages.ts'
 import { decodeHints, type RouteHints } from '../../../sql/hints.ts'
@@ -17,13 +18,15 @@ import { describeWarning, type QueryWarning } from '../../../query-protocol/core
 export const MESH_PREFIX = 'reedbase.'
 
 const ROWS: ReadonlyArray<readonly [string, string, Parameter['form'], string]> = [
+  ['cheapest', '', optionalFlag, 'Reads at the cheapest copy, even if this node is healthy.'],
   ['consistency', '', consistency, 'What reads must see: strong, node or eventual.'],
   ['explain', 'off', flag, 'Reports in a notice where each query ran, and why.'],
   ['last_route', '', fixed, 'Where the last query ran, and why.'],
-  ['max_staleness', '', staleness, 'Reads only copies that are known to be this fresh, as 5s.'],
+  ['max_staleness', '', duration, 'Reads only copies that are known to be this fresh, as 5s.'],
   ['node', '', fixed, 'Name of the node that this session is connected to.'],
   ['route', '', route, 'Route hints of the session, as zone=eu-west.'],
   ['strict', 'off', flag, 'Fails a query instead of warning if a data file leaves a doubt.'],
+  ['within', '', duration, 'How much further than the nearest copy a cheaper one may be, as 20ms.'],
 ]
 
 const PARAMETERS: ReadonlyMap<string, Parameter> = new Map(
@@ -48,7 +51,12 @@ export function meshParameters(): Iterable<Parameter> {
   return PARAMETERS.values()
 }
 
-function staleness(value: string, name: string): string {
+/** An empty value leaves the choice to the database. */
+function optionalFlag(value: string, name: string): string {
+  return value.trim() === '' ? '' : flag(value, name)
+}
+
+function duration(value: string, name: string): string {
   const text = value.trim()
   if (text === '' || readDuration(text) !== null) return text
   throw invalidValue(name, value, 'Give a duration with its unit, as 500ms or 5s.')
@@ -80,7 +88,7 @@ const NO_HINTS: Partial<RouteHints> = Object.freeze({})
 export class MeshSettings {
   readonly #node: string
   #lastRoute: RouteReport | null = null
-  #texts = { route: '', staleness: '', level: '' }
+  #texts = { route: '', staleness: '', level: '', within: '', cheapest: '' }
   #hints = NO_HINTS
 
   constructor(node: string) {
@@ -95,14 +103,30 @@ export class MeshSettings {
   }
 
   /** Returns the route hints. The object stays the same until the settings change. */
-  hints(wanted: string, maxStaleness: string, level: string): Partial<RouteHints> {
-    const { route: knownRoute, staleness: knownStaleness, level: knownLevel } = this.#texts
-    if (wanted !== knownRoute || maxStaleness !== knownStaleness || level !== knownLevel) {
-      this.#texts = { route: wanted, staleness: maxStaleness, level }
-      const maxStalenessMs = readDuration(maxStaleness)
-      const hints = wanted === '' ? NO_HINTS : readRoute(wanted)
-      this.#hints = maxStalenessMs === null ? hints : { ...hints, maxStalenessMs }
-      if (level !== '') this.#hints = { ...this.#hints, consistency: readConsistency(level) }
+  hints(
+    route: string,
+    staleness: string,
+    level: string,
+    within: string,
+    cheapest: string,
+  ): Partial<RouteHints> {
+    const known = this.#texts
+    if (
+      route !== known.route ||
+      staleness !== known.staleness ||
+      level !== known.level ||
+      within !== known.within ||
+      cheapest !== known.cheapest
+    ) {
+      this.#texts = { route, staleness, level, within, cheapest }
+      const [maxStalenessMs, withinMs] = [readDuration(staleness), readDuration(within)]
+      this.#hints = {
+        ...readRoute(route),
+        ...(maxStalenessMs !== null && { maxStalenessMs }),
+        ...(level !== '' && { consistency: readConsistency(level) }),
+        ...(withinMs !== null && { withinMs }),
+        ...(cheapest !== '' && { cheapest: cheapest === 'on' }),
+      }
     }
     return this.#hints
   }
@@ -126,11 +150,13 @@ function describeRoute({
   latencyMs,
   reason,
   failedAttempts,
+  price,
 }: RouteReport): string {
   const away =
     decision === 'forward' && latencyMs !== null ? ` (${latencyMs.toFixed(1)} ms away)` : ''
   const failed = failedAttempts.map(({ name, code }) => `; ${name} failed with ${code}`).join('')
-  return `${executedBy.name}${away}: ${reason}${failed}`
+  const cost = price === undefined ? '' : `; ${routePriceText(price)}`
+  return `${executedBy.name}${away}: ${reason}${cost}${failed}`
 }
 
 /** Fields of the notice that `reedbase.explain` asks for. */

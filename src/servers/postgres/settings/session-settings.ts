@@ -110,6 +110,8 @@ export class SessionSettings {
       this.#valueOf('reedbase.route') ?? '',
       this.#valueOf('reedbase.max_staleness') ?? '',
       this.#valueOf('reedbase.consistency') ?? '',
+      this.#valueOf('reedbase.within') ?? '',
+      this.#valueOf('reedbase.cheapest') ?? '',
     )
     return sql.includes('/*+') ? withComments(hints, sql) : hints
   }
