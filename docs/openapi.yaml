@@ -1056,6 +1056,8 @@ components:
                   maxStalenessMs: { type: number, minimum: 0 },
                   consistency: { enum: [strong, node, eventual] },
                   strategy: { type: string },
+                  withinMs: { type: number, minimum: 0 },
+                  cheapest: { type: boolean },
                 }
               additionalProperties: false
         session:
@@ -1207,6 +1209,12 @@ components:
         failedAttempts: { type: array, items: { $ref: '#/components/schemas/FailedAttempt' } }
         candidates: { type: array, items: { $ref: '#/components/schemas/Candidate' } }
         decisionUs: { type: number }
+        price: { $ref: '#/components/schemas/RoutePrice' }
+    RoutePrice:
+      type: object
+      description: Present if prices took part in the decision.
+      required: [expectedCost, expectedSaving]
+      properties: { expectedCost: { type: number }, expectedSaving: { type: number } }
     FailedAttempt:
       {
         type: object,
@@ -1231,6 +1239,14 @@ components:
         inFlight: { type: integer }
         score: { type: [number, 'null'], description: Of the strategy; lower is better. }
         verdict: { type: string }
+        price:
+          type: object
+          description: Absent without prices. A price is null if the node does not state it.
+          required: [perGb, perSecond, expectedCost]
+          properties:
+            perGb: { type: [number, 'null'] }
+            perSecond: { type: [number, 'null'] }
+            expectedCost: { type: number }
     Explain:
       type: object
       required:
@@ -1271,6 +1287,7 @@ components:
         hotspotRatio: { type: number }
         hotspots: { type: array }
         consistency: { enum: [strong, node, eventual] }
+        price: { $ref: '#/components/schemas/RoutePrice' }
         keptTo: { type: [object, 'null'] }
         shared: { type: [string, 'null'] }
         queue: { type: [object, 'null'] }

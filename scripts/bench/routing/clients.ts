@@ -11,11 +11,15 @@ import type { SimulatedMesh } from './simulated-mesh.ts'
 import type { SimulatedNode } from './simulated-node.ts'
 
 export interface Sample {
+  /** Number of the query, from 0. */
+  readonly id: number
   readonly startedMs: number
   /** Infinity if the query failed. */
   readonly tookMs: number
   /** The node that ran the query; null if none did. */
   readonly peerId: string | null
+  /** The saving in the route report; 0 without prices. */
+  readonly expectedSaving: number
 }
 
 const TIMEOUT_MS = 30_000
@@ -28,6 +32,7 @@ export class Clients {
   readonly #hints: QueryRequest['hints']
   /** One for each entry, as a node decides for itself. */
   readonly #balancers: ReadonlyMap<SimulatedNode, PlainBalancer> | null
+  readonly #sqlOf: (id: number) => string
   #asked = 0
 
   /** `plain`: no node decides anything. */
@@ -36,10 +41,12 @@ export class Clients {
     {
       hints = {},
       plain = null,
-    }: { readonly hints?: QueryRequest['hints']; readonly plain?: PlainStrategy | null } = {},
+      sqlOf = (id) => `SELECT * FROM flights WHERE id = ${id}`,
+    }: { readonly hints?: QueryRequest['hints']; readonly plain?: PlainStrategy | null; readonly sqlOf?: (id: number) => string } = {},
   ) {
     this.#mesh = mesh
     this.#hints = hints
+    this.#sqlOf = sqlOf
     this.#balancers =
       plain === null
         ? null
@@ -108,17 +115,18 @@ export class Clients {
   async #ask(entry: SimulatedNode): Promise<boolean> {
     const { time } = this.#mesh
     const startedMs = time.nowMs()
+    const sample = { id: this.#asked++, startedMs, expectedSaving: 0 }
     const balancer = this.#balancers?.get(entry)
     if (balancer !== undefined) {
       const peerId = await balancer.run(entry)
-      this.samples.push({ startedMs, tookMs: time.nowMs() - startedMs, peerId })
+      this.samples.push({ ...sample, tookMs: time.nowMs() - startedMs, peerId })
       return true
     }
     try {
       const response = await entry.service.handle(
         {
           database: DATABASE,
-          sql: `SELECT * FROM flights WHERE id = ${this.#asked++}`,
+          sql: this.#sqlOf(sample.id),
           parameters: [],
           access: 'unknown',
           priority: 'normal',
@@ -133,7 +141,8 @@ export class Clients {
       )
       for await (const batch of response.batches) void batch
       this.samples.push({
-        startedMs,
+        ...sample,
+        expectedSaving: response.route?.price?.expectedSaving ?? 0,
         tookMs: time.nowMs() - startedMs,
         peerId: response.route?.executedBy.peerId ?? null,
       })
@@ -144,7 +153,7 @@ export class Clients {
         return false
       }
       this.errors[error.code] = (this.errors[error.code] ?? 0) + 1
-      this.samples.push({ startedMs, tookMs: Infinity, peerId: null })
+      this.samples.push({ ...sample, tookMs: Infinity, peerId: null })
       return false
     }
   }

@@ -15,20 +15,21 @@ import type { VirtualTime } from './virtual-time.ts'
 export const DATABASE = 'flights'
 
 const HEADER = new Uint8Array(0)
-const BATCH: EngineBatch = { bytes: new Uint8Array(100), rows: 1 }
+const SMALL_RESULT = new Uint8Array(100)
 
-async function* oneBatch(): AsyncGenerator<EngineBatch, void, void> {
-  yield BATCH
+async function* oneBatch(bytes: Uint8Array): AsyncGenerator<EngineBatch, void, void> {
+  yield { bytes, rows: 1 }
 }
 
 /** `serviceMs` draws how long a query takes that starts now. */
-export type ServiceTime = (nowMs: number) => number
+export type ServiceTime = (nowMs: number, sql: string) => number
 
 abstract class TimedEngine implements QueryEngine {
   readonly database = DATABASE
   readonly kind = 'test'
   readonly role = 'replica'
   started = 0
+  resultOf: (sql: string) => Uint8Array = () => SMALL_RESULT
   protected readonly time: VirtualTime
   readonly #serviceMs: ServiceTime
 
@@ -45,12 +46,12 @@ abstract class TimedEngine implements QueryEngine {
     return Promise.resolve('read')
   }
 
-  execute({ signal }: EngineRequest): Promise<EngineResult> {
+  execute({ sql, signal }: EngineRequest): Promise<EngineResult> {
     this.started++
     return new Promise((resolve, reject) => {
-      const stop = this.work(this.#serviceMs(this.time.nowMs()), () => {
+      const stop = this.work(this.#serviceMs(this.time.nowMs(), sql), () => {
         signal.removeEventListener('abort', onAbort)
-        resolve({ format: 'raw', header: HEADER, batches: oneBatch() })
+        resolve({ format: 'raw', header: HEADER, batches: oneBatch(this.resultOf(sql)) })
       })
       const onAbort = (): void => {
         stop()

@@ -9,6 +9,7 @@ import { type Figures, isMet, type RoutingBench } from './bench.ts'
 import { fastSlow } from './fast-slow.ts'
 import { herd } from './herd.ts'
 import { lossCase } from './loss-case.ts'
+import { price } from './price.ts'
 import { tail } from './tail.ts'
 
 const BENCHES: Readonly<Record<string, RoutingBench>> = {
@@ -16,6 +17,7 @@ const BENCHES: Readonly<Record<string, RoutingBench>> = {
   'fast-slow': fastSlow,
   'loss-case': lossCase,
   herd,
+  price,
 }
 const SEEDS = 5
 const SEEDS_MAX = 100

@@ -4,6 +4,7 @@
  */
 import type { LoadSnapshot } from '../../../src/mesh/load/core/types.ts'
 import type { LoadDigest } from '../../../src/mesh/membership/core/types.ts'
+import type { Prices } from '../../../src/queries/routing/core/prices.ts'
 import type { Site } from '../../../src/queries/routing/core/types.ts'
 import type { StrategyName } from '../../../src/query-protocol/core/strategy-names.ts'
 import { createRandom, type Random, shuffle } from '../../../src/base/core/random.ts'
@@ -19,6 +20,7 @@ export interface SimulatedMeshDeps {
   readonly seed: number
   readonly nodes: ReadonlyArray<{
     readonly site?: Site
+    readonly prices?: Prices
     readonly createEngine: ((time: VirtualTime, random: Random) => BenchEngine) | null
   }>
   readonly strategy?: StrategyName
@@ -29,6 +31,8 @@ export interface SimulatedMeshDeps {
   readonly digests?: boolean
   /** CPU that carrying a query to a peer costs at each of both ends. */
   readonly carryCpuMs?: number
+  /** One-way delay between two sites, beyond that within a rack. */
+  readonly distanceMs?: (from: Site, to: Site) => number
 }
 
 const ONE_WAY_MS = 0.25
@@ -44,6 +48,7 @@ export class SimulatedMesh implements Surroundings {
   readonly #byId: ReadonlyMap<string, SimulatedNode>
   readonly #hasDigests: boolean
   readonly #carryCpuMs: number
+  readonly #distanceMs: (from: Site, to: Site) => number
 
   constructor({
     seed,
@@ -53,10 +58,12 @@ export class SimulatedMesh implements Surroundings {
     loadIntervalMs,
     digests = true,
     carryCpuMs = 0,
+    distanceMs = () => 0,
   }: SimulatedMeshDeps) {
     this.random = createRandom(seed)
     this.#hasDigests = digests
     this.#carryCpuMs = carryCpuMs
+    this.#distanceMs = distanceMs
     const defaults = parseNodeOptions({}, '/')
     const options = {
       ...defaults,
@@ -65,12 +72,12 @@ export class SimulatedMesh implements Surroundings {
       ...(loadIntervalMs === undefined ? {} : { loadIntervalMs }),
     }
     this.nodes = nodes.map(
-      ({ site = RACK, createEngine }, index) =>
+      ({ site = RACK, prices, createEngine }, index) =>
         new SimulatedNode({
           peerId: `node${index + 1}`,
           site,
           engine: createEngine?.(this.time, this.#stream()) ?? null,
-          options,
+          options: { ...options, prices },
           time: this.time,
           random: this.#stream(),
           surroundings: this,
@@ -109,7 +116,7 @@ export class SimulatedMesh implements Surroundings {
       // Like ClientQuery: the caller fails at once, and the peer cancels after the network delay.
       const stop = (error: MeshError): void => {
         if (!end()) return
-        this.time.setTimer(this.#oneWayMs(), () => {
+        this.time.setTimer(this.#oneWayMs(from, to), () => {
           controller.abort(error)
         })
         reject(error)
@@ -126,11 +133,11 @@ export class SimulatedMesh implements Surroundings {
           ),
         )
       })
-      this.time.setTimer(this.#oneWayMs(), () => {
+      this.time.setTimer(this.#oneWayMs(from, to), () => {
         this.#spend(to)
         this.#serve(to, from.peerId, request, controller.signal).then(
           (response) => {
-            this.time.setTimer(this.#oneWayMs(), () => {
+            this.time.setTimer(this.#oneWayMs(from, to), () => {
               // Like ClientConnection: a small answer comes with its end, which carries the load.
               const load = response.trailer()?.load ?? null
               if (load !== null && this.#hasDigests && !isOver) from.handleDigest(toPeerId, load)
@@ -138,7 +145,7 @@ export class SimulatedMesh implements Surroundings {
             })
           },
           (error: unknown) => {
-            this.time.setTimer(this.#oneWayMs(), () => {
+            this.time.setTimer(this.#oneWayMs(from, to), () => {
               if (end()) reject(error instanceof Error ? error : new Error(String(error)))
             })
           },
@@ -151,16 +158,16 @@ export class SimulatedMesh implements Surroundings {
   async carry(from: SimulatedNode, to: SimulatedNode, work: () => Promise<void>): Promise<void> {
     if (from !== to) {
       this.#spend(from)
-      await this.#pass()
+      await this.#pass(from, to)
       this.#spend(to)
     }
     await work()
-    if (from !== to) await this.#pass()
+    if (from !== to) await this.#pass(from, to)
   }
 
-  #pass(): Promise<void> {
+  #pass(from: SimulatedNode, to: SimulatedNode): Promise<void> {
     return new Promise((resolve) => {
-      this.time.setTimer(this.#oneWayMs(), resolve)
+      this.time.setTimer(this.#oneWayMs(from, to), resolve)
     })
   }
 
@@ -189,8 +196,9 @@ export class SimulatedMesh implements Surroundings {
         })
   }
 
-  ping(): Promise<number> {
-    const rttMs = this.#oneWayMs() + this.#oneWayMs()
+  ping(from: SimulatedNode, toPeerId: string): Promise<number> {
+    const to = this.#node(toPeerId)
+    const rttMs = this.#oneWayMs(from, to) + this.#oneWayMs(from, to)
     return new Promise((resolve) => {
       this.time.setTimer(rttMs, () => {
         resolve(rttMs)
@@ -210,7 +218,7 @@ export class SimulatedMesh implements Surroundings {
         )
       const to = round.pop()
       if (to === undefined) return
-      const [thereMs, backMs] = [this.#oneWayMs(), this.#oneWayMs()]
+      const [thereMs, backMs] = [this.#oneWayMs(node, to), this.#oneWayMs(to, node)]
       const ping = node.datagramLoad
       this.time.setTimer(thereMs, () => {
         this.#tell(to, node, ping)
@@ -238,8 +246,8 @@ export class SimulatedMesh implements Surroundings {
     return node
   }
 
-  #oneWayMs(): number {
-    return ONE_WAY_MS - JITTER_MS * Math.log(1 - this.random())
+  #oneWayMs(from: SimulatedNode, to: SimulatedNode): number {
+    return this.#distanceMs(from.site, to.site) + ONE_WAY_MS - JITTER_MS * Math.log(1 - this.random())
   }
 
   #stream(): Random {

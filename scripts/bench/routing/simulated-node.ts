@@ -23,6 +23,7 @@ import { RetryBudget } from '../../../src/queries/routing/core/retry-budget.ts'
 import { StrategySet } from '../../../src/queries/routing/core/strategies/registry.ts'
 import type { LocalView, PeerView, Site } from '../../../src/queries/routing/core/types.ts'
 import type { Random } from '../../../src/base/core/random.ts'
+import { PriceRouting } from '../../../src/queries/routing/price-routing.ts'
 import { HotspotDriver } from '../../../src/queries/routing/hotspots.ts'
 import { LatencyDriver } from '../../../src/mesh/latency/latency-driver.ts'
 import { LoadDriver } from '../../../src/mesh/load/load-driver.ts'
@@ -220,6 +221,7 @@ export class SimulatedNode {
         warmPeers: this.experience.warmPeers,
         clock: time,
       }),
+      pricing: new PriceRouting(options.withinMs, () => options.cpuThresholdPercent),
       strategies: () => ({ standard, byName }),
       admission: this.#admission,
       routing: parseRoutingOptions({
@@ -289,6 +291,7 @@ export class SimulatedNode {
       peerId: this.peerId,
       name: this.peerId,
       site: this.site,
+      prices: this.options.prices,
       role: this.engine?.role ?? null,
       ready: this.engine !== null,
       draining: false,
@@ -334,7 +337,7 @@ export class SimulatedNode {
   #peerView(
     peerId: string,
     role: 'replica',
-    { site, options: { capacity } }: SimulatedNode,
+    { site, options: { capacity, prices } }: SimulatedNode,
   ): PeerView {
     const load = this.loads.get(peerId)
     return {
@@ -343,6 +346,7 @@ export class SimulatedNode {
       role,
       site,
       capacity,
+      prices,
       lagMs: null,
       feedback: this.experience.feedback(peerId),
       state: 'alive',

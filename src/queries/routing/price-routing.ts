@@ -52,7 +52,7 @@ export class PriceRouting {
     const isOpen =
       decision.kind === 'forward'
         ? !decision.isRelief && !isBound(hints, decision.chain[0])
-        : decision.kind === 'local' &&
+        : decision.kind !== 'refuse' &&
           this.wantsCheapest(database, hints) &&
           !isBound(hints, local.peerId)
     if (!isOpen && !explain) return decision

@@ -76,11 +76,12 @@ export function byPrice(
       chain: order.map(({ peerId }) => peerId),
       latencyMs: cheaper.latencyMs,
       isRelief: false,
-      ifNobody: decision.kind === 'forward' ? decision.ifNobody : 'local',
+      ifNobody: decision.kind === 'forward' ? decision.ifNobody : decision.kind === 'local' ? 'local' : 'local-overloaded',
       lastResort: decision.lastResort,
       explanation: {
         ...decision.explanation,
         reason: `${decision.explanation.reason}; ${cheaper.name} is cheaper than ${usual.name} and within ${input.withinMs} ms of the nearest copy`,
+        share: decision.kind === 'forward' ? decision.explanation.share : null,
         price,
         candidates:
           input.explain === true

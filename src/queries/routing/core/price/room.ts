@@ -40,7 +40,7 @@ export class Room {
     const share = Math.min(1, Math.max(SHARE_MIN, grown))
     this.#shares.set(peer.peerId, { share, atMs: nowMs })
     const isBusy = inFlightAt(peer) >= relieved.inFlight + IN_FLIGHT_MORE_MAX * peer.capacity
-    return isBusy ? 0 : share * warmthOf(peer)
+    return isBusy || peer.expected?.overloaded === true ? 0 : share * warmthOf(peer)
   }
 }
 
