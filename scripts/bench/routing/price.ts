@@ -1,8 +1,11 @@
 /**
  * How much of the possible saving does routing by price find? Each seed draws its own distances,
- * prices and kinds of statements. The same queries run twice, without and with prices. A planner
- * that knows the time and size of every single run then sends each to the cheapest copy within the
- * bound. Learning is part of the run: nodes start without any history.
+ * prices and kinds of statements. The same queries run twice, without and with prices. Learning is
+ * part of the run: nodes start without any history.
+ *
+ * A planner knows all prices and distances and the true mean time and size of every statement, and
+ * sends each to the cheapest copy within the bound. A clairvoyant also knows the chance by which
+ * each single run differs from that mean, which no history can tell.
  */
 import { createRandom, type Random } from '../../../src/base/core/random.ts'
 import { GB_BYTES, pricePerGb, type Prices } from '../../../src/queries/routing/core/prices.ts'
@@ -36,6 +39,7 @@ interface Datacenter {
 }
 
 interface Query {
+  readonly kind: number
   readonly sql: string
   readonly ms: number
   readonly bytes: number
@@ -80,6 +84,7 @@ function drawQueries(random: Random, { bytes, sigma }: PricePlan, count: number)
     const kind = Math.floor(KINDS * random() ** 2)
     const median = kinds[kind] as (typeof kinds)[number]
     return {
+      kind,
       sql: `SELECT * FROM table${kind} WHERE id = ${id}`,
       ms: lognormal(random, median.ms, sigma),
       bytes: Math.min(RESULTS.length, Math.ceil(lognormal(random, median.bytes, sigma))),
@@ -176,6 +181,16 @@ function plannedSaving(runs: readonly Run[], near: readonly Datacenter[], plan: 
   return saved
 }
 
+/** Gives each run the mean time and size of its kind. */
+function withMeans(runs: readonly Run[]): Run[] {
+  return Array.from({ length: KINDS }).flatMap((_, kind) => {
+    const alike = runs.filter(({ query }) => query.kind === kind)
+    const ms = sum(alike.map(({ query }) => query.ms)) / alike.length
+    const bytes = sum(alike.map(({ query }) => query.bytes)) / alike.length
+    return alike.map(({ query, at }) => ({ at, query: { ...query, ms, bytes } }))
+  })
+}
+
 export async function runPrice(plan: PricePlan, seed: number): Promise<Figures> {
   const [without, priced] = [await runMesh(plan, seed, false), await runMesh(plan, seed, true)]
   const healthy = without.datacenters.slice(plan.entry === 'cheapest' ? 0 : 1)
@@ -184,7 +199,10 @@ export async function runPrice(plan: PricePlan, seed: number): Promise<Figures> 
   const [before = 0, after = 0] = [without, priced].map(({ runs }) =>
     sum(runs.map(({ query, at }) => costOf(query, at))),
   )
-  const possible = plannedSaving(without.runs, near, plan)
+  const possible = plannedSaving(withMeans(without.runs), near, plan)
+  // Less than 1 % of the bill is nothing to find: the run then must only not lose as much.
+  const foundOf = (saving: number): number =>
+    saving > 0.01 * before ? (before - after) / saving : Number(after < 1.01 * before)
   const [p99BeforeMs = 0, p99Ms = 0] = [without, priced].map(({ runs }) =>
     quantileOf(
       runs.map(({ tookMs }) => tookMs),
@@ -194,8 +212,8 @@ export async function runPrice(plan: PricePlan, seed: number): Promise<Figures> 
   return {
     possible: possible / before,
     saved: (before - after) / before,
-    // Less than 1 % of the bill is nothing to find: the run then must only not lose as much.
-    found: possible > 0.01 * before ? (before - after) / possible : Number(after < 1.01 * before),
+    found: foundOf(possible),
+    foundOfClairvoyant: foundOf(plannedSaving(without.runs, near, plan)),
     claimed: sum(priced.runs.map(({ expectedSaving }) => expectedSaving)) / before,
     beyond: priced.runs.filter(({ at }) => at.rttMs > farthestMs).length,
     overloaded: priced.overloaded - without.overloaded,
@@ -235,6 +253,7 @@ export const price: RoutingBench = {
   columns: [
     { figure: 'possible', title: 'planner saves', show: percent(1) },
     { figure: 'saved', title: 'saved', show: percent(1) },
+    { figure: 'foundOfClairvoyant', title: 'of clairvoyant', show: percent(1) },
     { figure: 'claimed', title: 'claimed', show: percent(1) },
     { figure: 'beyond', title: 'beyond bound', show: plain(0) },
     { figure: 'overloaded', title: 'more overload, s', show: plain(0) },

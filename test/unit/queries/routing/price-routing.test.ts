@@ -45,9 +45,9 @@ const healthy: LocalView = {
   lagMs: 0,
 }
 const absent: LocalView = { ...healthy, role: null, ready: false }
-const near = peerView('near', { latencyMs: 5, site: healthy.site, prices: prices(0.004) })
+const near = peerView({ peerId: 'near', latencyMs: 5, site: healthy.site, prices: prices(0.004) })
 const away = { datacenter: 'away', rack: '' }
-const cheap = peerView('cheap', { latencyMs: 18, site: away, prices: prices(0.001) })
+const cheap = peerView({ peerId: 'cheap', latencyMs: 18, site: away, prices: prices(0.001) })
 const options = parseRoutingOptions()
 
 interface Asked {
@@ -219,7 +219,7 @@ describe('a healthy node', () => {
 
 describe('prices in explanations', () => {
   it('survive the wire, and say where a price is missing', () => {
-    const peers = [near, cheap, peerView('old', { site: away })]
+    const peers = [near, cheap, peerView({ peerId: 'old', site: away })]
     const report = reportOf(new Router().decide({ peers }).revised)
     expect(decodeRoute(encodeRoute(report))).toEqual(report)
     expect(report.candidates.map(({ price }) => price && candidatePriceText(price))).toEqual(

@@ -12,8 +12,8 @@ import { RecentMap } from '../../../../base/core/recent-map.ts'
 import { warmthOf } from '../strategies/figures.ts'
 import type { PeerView } from '../types.ts'
 
-/** The target as a part of the CPU threshold: 70 % for a threshold of 80 %. */
-const TARGET_RATIO = 0.875
+/** The target as a part of the CPU threshold: 64 % of 80 %, because readings scatter. */
+const TARGET_RATIO = 0.8
 const GAIN_PER_SECOND = 0.25
 const SHARE_MIN = 0.02
 /** A cheap peer of capacity 1 may run this many more queries than the copy that it relieves. */
