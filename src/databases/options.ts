@@ -223,7 +223,11 @@ function readDatabase(
     ...(consistency === undefined ? {} : { consistency }),
     ...(values.writers === 'all' && { writers: values.writers }),
     ...((within ?? cheapest) !== undefined && {
- price: { ...(within !== undefined && { withinMs: within }), ...(cheapest !== undefined && { cheapest }) } }),
+      price: {
+        ...(within !== undefined && { withinMs: within }),
+        ...(cheapest !== undefined && { cheapest }),
+      },
+    }),
     tables: values.tables ?? {},
     serveStaleMs: serveStale ?? null,
     ...(strict === undefined ? {} : { strict }),

@@ -42,7 +42,11 @@ export class Clients {
       hints = {},
       plain = null,
       sqlOf = (id) => `SELECT * FROM flights WHERE id = ${id}`,
-    }: { readonly hints?: QueryRequest['hints']; readonly plain?: PlainStrategy | null; readonly sqlOf?: (id: number) => string } = {},
+    }: {
+      readonly hints?: QueryRequest['hints']
+      readonly plain?: PlainStrategy | null
+      readonly sqlOf?: (id: number) => string
+    } = {},
   ) {
     this.#mesh = mesh
     this.#hints = hints

@@ -247,7 +247,9 @@ export class SimulatedMesh implements Surroundings {
   }
 
   #oneWayMs(from: SimulatedNode, to: SimulatedNode): number {
-    return this.#distanceMs(from.site, to.site) + ONE_WAY_MS - JITTER_MS * Math.log(1 - this.random())
+    return (
+      this.#distanceMs(from.site, to.site) + ONE_WAY_MS - JITTER_MS * Math.log(1 - this.random())
+    )
   }
 
   #stream(): Random {

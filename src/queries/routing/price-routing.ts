@@ -10,7 +10,7 @@ import { byPrice, pricerOf } from './core/price/cheapest.ts'
 import { ExpectedWork, keysOf, type Statement } from './core/price/expected-work.ts'
 import { Room } from './core/price/room.ts'
 import { pricePerSecond } from './core/prices.ts'
-import type { Decision, LocalView, PeerView } from './core/types.ts'
+import type { Decision, LocalView, PeerView, RouteRequest } from './core/types.ts'
 
 /** The settings of a database, which hints override. */
 export type PriceWishes = Pick<RouteHints, 'withinMs' | 'cheapest'>
@@ -44,11 +44,12 @@ export class PriceRouting {
   revise(
     decision: Decision,
     input: DecideInput & { readonly options: RoutingOptions },
-    statement: Statement,
+    statement: Statement & Pick<RouteRequest, 'access'>,
   ): Decision {
     const { request, local, explain = false } = input
     const { database, hints } = request
-    if (request.forwarded || request.access === 'write') return decision
+    // Where several servers take writes, the router sees them as reads; the statement tells.
+    if (request.forwarded || statement.access === 'write') return decision
     const isOpen =
       decision.kind === 'forward'
         ? !decision.isRelief && !isBound(hints, decision.chain[0])

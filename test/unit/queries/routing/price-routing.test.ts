@@ -77,7 +77,7 @@ class Router {
     const random = this.#random
     const input = { nowMs, request, local, peers: () => peers, random, options, explain: true }
     const usual = decide(input)
-    const statement = { database: 'users', sql, parameters: [] }
+    const statement = { database: 'users', sql, parameters: [], access: request.access }
     return { usual, revised: this.pricing.revise(usual, input, statement) }
   }
 

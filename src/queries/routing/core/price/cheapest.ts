@@ -76,7 +76,12 @@ export function byPrice(
       chain: order.map(({ peerId }) => peerId),
       latencyMs: cheaper.latencyMs,
       isRelief: false,
-      ifNobody: decision.kind === 'forward' ? decision.ifNobody : decision.kind === 'local' ? 'local' : 'local-overloaded',
+      ifNobody:
+        decision.kind === 'forward'
+          ? decision.ifNobody
+          : decision.kind === 'local'
+            ? 'local'
+            : 'local-overloaded',
       lastResort: decision.lastResort,
       explanation: {
         ...decision.explanation,
