@@ -15,7 +15,7 @@ import { GB_BYTES, pricePerGb, pricePerSecond } from '../prices.ts'
 import { nearest } from '../strategies/nearest.ts'
 import type { Decision, LocalView, PeerView } from '../types.ts'
 import type { Work } from './expected-work.ts'
-import { inFlightAt, type Room } from './room.ts'
+import type { Room } from './room.ts'
 
 type Copy = LocalView | PeerView
 
@@ -103,19 +103,20 @@ function findCheaper(
   usual: PeerView | undefined,
   costAt: (copy: Copy) => number,
 ): PeerView | undefined {
-  const { fresh } = tiers(peers, eligibilityOf(request, local, options))
+  const { fresh, overloaded } = tiers(peers, eligibilityOf(request, local, options))
   const latencyOf = (peer: PeerView): number => measuredLatencyMs(peer) ?? Infinity
   const nearestMs = usual === undefined ? 0 : Math.min(...fresh.map(latencyOf))
   const relieved = {
-    inFlight: usual === undefined ? local.inFlight : inFlightAt(usual),
+    inFlight: usual?.inFlightThere ?? local.inFlight,
     cpuThresholdPercent: input.cpuThresholdPercent,
   }
   const usualCost = costAt(usual ?? local)
   let lowestCost = usualCost
   let cheapest: PeerView[] = []
-  for (const peer of fresh) {
+  // Overloaded peers have no chance, but their windows must shrink.
+  for (const peer of [...fresh, ...overloaded]) {
     const cost = latencyOf(peer) - nearestMs <= withinMs ? costAt(peer) : Infinity
-    if (cost >= usualCost || random() >= room.shareAt(nowMs, peer, relieved)) continue
+    if (cost >= usualCost || random() >= room.chanceAt(nowMs, peer, relieved)) continue
     if (cost < lowestCost) [lowestCost, cheapest] = [cost, []]
     if (cost === lowestCost) cheapest.push(peer)
   }

@@ -1,12 +1,13 @@
 /**
  * Keeps cheap copies from being driven into overload. Every node sees the same prices, so all would
- * send to the same peer. Each therefore sends it only a share of the reads that would be cheaper
- * there. The share shrinks while the peer's CPU is above a target, and grows while it is below:
+ * send to the same peer. Each therefore has a window of queries in flight there, beyond which it
+ * moves no read for its price. The window grows while the peer's CPU is below a target, and shrinks
+ * while it is above. A window below 1 is the chance that a read moves.
  *
- *     share ← share × e^(GAIN × seconds × (target − CPU) / target)
+ *     window ← window × e^(GAIN × seconds × (target − CPU) / target)
  *
- * CPU reports are two seconds late, so a share that jumped with them would swing. Until they come,
- * a bound on queries in flight stops a burst.
+ * CPU reports are two seconds late, so the window starts small and changes slowly. A bound on the
+ * peer's own queries in flight stops many nodes that begin at once.
  */
 import { RecentMap } from '../../../../base/core/recent-map.ts'
 import { warmthOf } from '../strategies/figures.ts'
@@ -14,37 +15,37 @@ import type { PeerView } from '../types.ts'
 
 /** The target as a part of the CPU threshold: 64 % of 80 %, because readings scatter. */
 const TARGET_RATIO = 0.8
-const GAIN_PER_SECOND = 0.25
-const SHARE_MIN = 0.02
-/** A cheap peer of capacity 1 may run this many more queries than the copy that it relieves. */
-const IN_FLIGHT_MORE_MAX = 16
+const GAIN_PER_SECOND = 0.3
+const WINDOW_START = 2
+const WINDOW_MIN = 0.02
+/** A peer of capacity 1 may run this many queries of other nodes more than the relieved copy. */
+const IN_FLIGHT_MORE_MAX = 8
 const PEERS_MAX = 1_000
 
 export class Room {
-  readonly #shares = new RecentMap<string, { readonly share: number; readonly atMs: number }>(
-    PEERS_MAX,
-  )
+  readonly #windows = new RecentMap<string, { window: number; atMs: number }>(PEERS_MAX)
 
-  /** Returns the share, 0–1, of the reads that may move to a healthy peer for its price. */
-  shareAt(
+  /** Returns the chance, 0–1, that a read may move to a peer for its price. */
+  chanceAt(
     nowMs: number,
     peer: PeerView,
     relieved: { readonly inFlight: number; readonly cpuThresholdPercent: number },
   ): number {
+    const { peerId, overloaded, inFlightFromHere, capacity } = peer
     const targetPercent = TARGET_RATIO * relieved.cpuThresholdPercent
-    const error = (targetPercent - (peer.cpuPercent ?? 100)) / targetPercent
-    const last = this.#shares.get(peer.peerId) ?? { share: error > 0 ? 1 : 0, atMs: nowMs }
-    // A long pause says little about the time between, and must not overflow the exponential.
+    // An overloaded peer is idle while it is left alone, which must not widen its window.
+    const error = overloaded ? -0.2 : (targetPercent - (peer.cpuPercent ?? 100)) / targetPercent
+    const start = Math.max(1, WINDOW_START * capacity)
+    const last = this.#windows.get(peerId) ?? { window: error > 0 ? start : 0, atMs: nowMs }
     const seconds = Math.min(60, (nowMs - last.atMs) / 1000)
-    const grown = last.share * Math.exp(GAIN_PER_SECOND * seconds * error)
-    const share = Math.min(1, Math.max(SHARE_MIN, grown))
-    this.#shares.set(peer.peerId, { share, atMs: nowMs })
-    const isBusy = inFlightAt(peer) >= relieved.inFlight + IN_FLIGHT_MORE_MAX * peer.capacity
-    return isBusy || peer.expected?.overloaded === true ? 0 : share * warmthOf(peer)
+    const grown = last.window * Math.exp(GAIN_PER_SECOND * seconds * error)
+    // A window that is not used does not grow.
+    const ceiling = Math.max(last.window, start, 2 * inFlightFromHere + 1)
+    const window = Math.max(WINDOW_MIN, Math.min(grown, ceiling))
+    this.#windows.set(peerId, { window, atMs: nowMs })
+    const ofOthers = peer.inFlightThere - inFlightFromHere
+    const isBusy = ofOthers >= relieved.inFlight + IN_FLIGHT_MORE_MAX * capacity
+    if (overloaded || isBusy || peer.expected?.overloaded === true) return 0
+    return Math.max(0, Math.min(1, window - inFlightFromHere)) * warmthOf(peer)
   }
-}
-
-/** The peer's report may already contain the queries from this node. */
-export function inFlightAt({ inFlightThere, inFlightFromHere }: PeerView): number {
-  return Math.max(inFlightThere, inFlightFromHere)
 }
