@@ -39,12 +39,12 @@ import { type Sessions, withTarget } from './sessions.ts'
 import type { SharedReads } from '../cache/shared-reads.ts'
 import type { Waits } from './waits.ts'
 import {
-  Homes,
   type Narrowed,
   WriterChoice,
   type WriterRequest,
   type WriterWishes,
 } from './writer-choice.ts'
+import { Homes } from './writer-wishes.ts'
 
 export interface PlacementDeps extends ForwardingDeps {
   readonly self: { readonly peerId: string; readonly name: string }

@@ -4,10 +4,8 @@
  * by staying with one server, its **home**, until that is lost. Citus needs no home, because each
  * member sees every commit; but only its coordinator can answer some statements.
  */
-import { ALL_WRITERS, isCitus } from '../../base/core/clusters.ts'
-import { RecentMap } from '../../base/core/recent-map.ts'
+import { ALL_WRITERS } from '../../base/core/clusters.ts'
 import { MeshError } from '../../base/errors.ts'
-import type { StreamRemote } from '../../base/streams/streams.ts'
 import type { Database } from '../../databases/database.ts'
 import type { QueryRequest } from '../../query-protocol/wire/types.ts'
 import { namesPlace, type RouteHints } from '../../sql/hints.ts'
@@ -27,7 +25,7 @@ export interface WriterWishes {
   readonly coordinator: 'required' | 'preferred' | null
 }
 
-type Owner = Pick<
+export type Owner = Pick<
   Database,
   | 'name'
   | 'cluster'
@@ -52,7 +50,6 @@ export interface Narrowed {
   readonly reason: string | null
 }
 
-const SESSIONS_MAX = 10_000
 /** Errors of a copy that is down, or no longer takes writes. */
 const LOSSES: ReadonlySet<string> = new Set([
   'ERR_DRAINING',
@@ -62,43 +59,6 @@ const LOSSES: ReadonlySet<string> = new Set([
   'ERR_NOT_SERVING',
   'ERR_QUERY_BROKEN',
 ])
-
-/** Remembers the homes of named sessions, and of the connections of clients. */
-export class Homes {
-  readonly #named = new RecentMap<string, Home>(SESSIONS_MAX)
-  readonly #ofClients = new WeakMap<StreamRemote, Map<string, Home>>()
-
-  /** Finds what a query, or the begin of a transaction, needs. @throws MeshError */
-  async wishesOf(
-    owner: Owner,
-    request: WriterRequest,
-    hints: RouteHints,
-    remote: StreamRemote | null,
-  ): Promise<WriterWishes> {
-    refuseStrongReads(owner, hints)
-    const { session } = hints
-    return {
-      home: request.visited.length > 0 ? null : this.#homeOf(owner.name, session, remote),
-      isSession: session !== null,
-      coordinator: await coordinatorFor(owner, request),
-    }
-  }
-
-  /** Returns null for a request that belongs to no session. */
-  #homeOf(database: string, session: string | null, remote: StreamRemote | null): Home | null {
-    if (session !== null) return homeIn(this.#named, `${database}/${session}`)
-    if (remote === null || (remote.kind === 'local-client' && remote.isShared === true)) return null
-    const homes = this.#ofClients.get(remote) ?? new Map<string, Home>()
-    this.#ofClients.set(remote, homes)
-    return homeIn(homes, database)
-  }
-}
-
-function homeIn(homes: RecentMap<string, Home> | Map<string, Home>, key: string): Home {
-  const home = homes.get(key) ?? { peerId: null }
-  homes.set(key, home)
-  return home
-}
 
 /** Chooses among the servers for one request, over all its tries. */
 export class WriterChoice {
@@ -211,20 +171,6 @@ export class WriterChoice {
 
 function isUp({ ready, state, status }: PeerView): boolean {
   return ready && (state === 'alive' || state === 'suspect') && status !== 'unhealthy'
-}
-
-/** @throws MeshError ERR_NOT_PRIMARY at a worker that a peer has sent the coordinator's statement */
-async function coordinatorFor(
-  owner: Owner,
-  { sql, visited, transaction }: WriterRequest,
-): Promise<WriterWishes['coordinator']> {
-  const isForwarded = visited.length > 0
-  if (!isCitus(owner.cluster) || (isForwarded && !owner.isWorker)) return null
-  // The statements of a transaction are unknown at its begin.
-  if (transaction !== undefined) return 'preferred'
-  if (!(await owner.needsCoordinator(sql))) return null
-  if (isForwarded) throw workerError(owner.name)
-  return 'required'
 }
 
 /** @throws MeshError ERR_OPTION_INVALID, because no server knows the commits of all others */

@@ -2,11 +2,11 @@ import { describe, expect, it } from 'vitest'
 import { MeshError, notStarted } from '../../../../src/base/errors.ts'
 import type { StreamRemote } from '../../../../src/base/streams/streams.ts'
 import {
-  Homes,
   WriterChoice,
   workerError,
   type WriterRequest,
 } from '../../../../src/queries/placement/writer-choice.ts'
+import { Homes } from '../../../../src/queries/placement/writer-wishes.ts'
 import type { LocalView, PeerView } from '../../../../src/queries/routing/core/types.ts'
 import { NO_HINTS, type RouteHints } from '../../../../src/sql/hints.ts'
 
