@@ -14,6 +14,7 @@ import type { EngineProcesses } from '../engines/processes/engine-processes.ts'
 import type { DatabaseView, ReplicatedCopyView, TableDifferenceView } from '../databases/views.ts'
 import type { QuerySum } from '../queries/log/relayed-queries.ts'
 import type { QueryRecord, SlowQueryView } from '../queries/log/views.ts'
+import type { CostView } from './cost/views.ts'
 import type { EventView } from './events/views.ts'
 import type { MonitoringOptions } from './options.ts'
 import type { MonitoredStatus } from './status-view.ts'
@@ -54,6 +55,8 @@ export interface NodeInspection extends Configured<
   differences(): TableDifferenceView[]
   /** Asks the members for the state of their sources and followers. Never rejects. */
   copies(): Promise<readonly ReplicatedCopyView[]>
+  /** Asks the members for what they have counted. Never rejects. */
+  cost(): Promise<CostView>
   /** Returns all leases of the mesh; none without a quorum. */
   leases(): Promise<readonly LeaseView[]>
   /** The load that this node reports, which a fire drill sets. */

@@ -9,6 +9,7 @@ import type { MessagesPlane } from '../mesh/messages/open-messages.ts'
 import type { ServerLinksPlane } from '../servers/postgres/links/open-server-links.ts'
 import type { StatusDeps } from './status.ts'
 import type { NodeInspection } from '../monitoring/inspection.ts'
+import type { CostPlane } from '../monitoring/cost/open-cost.ts'
 import type { Configured } from '../base/options/reload.ts'
 import type { LatencySummary } from '../mesh/latency/core/latency-window.ts'
 import type { Coordination } from '../coordination/coordination.ts'
@@ -21,6 +22,7 @@ import type { NodeStatusView } from './status-view.ts'
 
 export interface NodePlanes extends StatusDeps {
   readonly control: Control
+  readonly cost: CostPlane
   readonly closers: Closers
   readonly serverLinks: ServerLinksPlane
   readonly postgresClients: ClientServices
@@ -39,6 +41,7 @@ interface OwnInspection extends Configured<NodeOptions> {
   readonly agreement: Coordination
   status(): NodeStatusView
   latencyTo(peerId: string): LatencySummary | null
+  readonly ownCosts: CostPlane['own']
   /** Adds alerts to the status. */
   announceAlerts(list: () => readonly AlertView[]): void
 }
@@ -101,6 +104,7 @@ function inspectMesh({
   memberViews,
   databaseViews,
   copyWatch,
+  cost,
   serverLinks,
   postgresClients,
   advisoryLocks,
@@ -138,6 +142,8 @@ function inspectMesh({
     databases: () => databaseViews.databasesView(control.registry.list()),
     differences: () => databaseViews.differences(),
     copies: () => copyWatch.copies(),
+    cost: () => cost.view(),
+    ownCosts: () => cost.own(),
     nodes: (database) => copyWatch.describe(servedNodes(databaseViews, database)),
     latency: (database, hours) => latencyService.view(servedNodes(databaseViews, database), hours),
     restoreLatency: (minutes) => {

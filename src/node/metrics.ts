@@ -34,6 +34,8 @@ import { transactionMetrics } from '../queries/transactions/metrics.ts'
 import { twoPhaseMetrics } from '../queries/two-phase/metrics.ts'
 import { alertMetrics } from '../monitoring/alerts/metrics.ts'
 import type { AlertView } from '../monitoring/alerts/views.ts'
+import type { CostRow } from '../monitoring/cost/core/rows.ts'
+import { costMetrics } from '../monitoring/cost/metrics.ts'
 import { eventMetrics, EventMetrics } from '../monitoring/events/metrics.ts'
 import { isMemberEvent } from '../monitoring/events/views.ts'
 import { type CountedRecording, historyMetrics } from '../monitoring/history/metrics.ts'
@@ -66,6 +68,7 @@ interface Snapshot extends NodeStatusView {
   readonly differences: readonly TableDifferenceView[]
   readonly recording: CountedRecording | null
   readonly seriesDropped: number
+  readonly costs: readonly CostRow[]
 }
 
 const identityMetrics: Metrics<Snapshot> = [
@@ -115,6 +118,7 @@ export const METRIC_GROUPS: Readonly<Record<string, Metrics<Snapshot>>> = {
   Databases: databaseMetrics,
   Queries: queryMetrics,
   Routing: routingMetrics,
+  Cost: costMetrics,
   Admission: admissionMetrics,
   'Result cache': cacheMetrics,
   Transactions: [...transactionMetrics, ...twoPhaseMetrics],
@@ -136,6 +140,7 @@ interface NodeMetricsDeps {
     | 'log'
     | 'members'
     | 'differences'
+    | 'ownCosts'
     | 'latencyTo'
     | 'traffic'
     | 'reading'
@@ -227,6 +232,7 @@ export class NodeMetrics {
       rates: this.#rates.read(inspection.clock.nowMs(), status.counters),
       alerts: this.alerts?.list() ?? [],
       differences: inspection.differences(),
+      costs: inspection.ownCosts(),
       recording: this.recording,
       seriesDropped: this.application.seriesDropped,
     }

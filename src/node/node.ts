@@ -16,6 +16,7 @@ import { openMessages } from '../mesh/messages/open-messages.ts'
 import { fixedOptions, optionsAtStart } from './mesh-settings/at-start.ts'
 import { createMeshNode, type InspectedNode } from './mesh-node.ts'
 import { receiverMark } from '../monitoring/alerts/receiver-option.ts'
+import { openCost } from '../monitoring/cost/open-cost.ts'
 import { openFailovers } from '../monitoring/failovers/open-failovers.ts'
 import { openForecast } from '../monitoring/forecast/open-forecast.ts'
 import { openObservation } from '../monitoring/open-observation.ts'
@@ -80,6 +81,7 @@ export async function startNode(given: NodeOptions, deps: StartDeps): Promise<In
     closers.keep('latency', latency)
     const memberViews = new MemberViews({ ...context, membership, load, latency })
     const mesh = { ...context, membership, load, latency, memberViews }
+    const cost = closers.keep('cost', await openCost(mesh))
     const messages = await openMessages({ ...context, membership })
     closers.keep('messages', messages)
     const users = await openUsers({ ...context, membership, identity })
@@ -119,6 +121,7 @@ export async function startNode(given: NodeOptions, deps: StartDeps): Promise<In
     takeover.start()
     const planes = {
       ...routed,
+      cost,
       replication,
       messages,
       users,

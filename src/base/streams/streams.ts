@@ -8,7 +8,19 @@ export type StreamRemote =
   /** `isShared`: the object stands for many clients, such as all those of the HTTP API. */
   | { readonly kind: 'local-client'; readonly isShared?: true }
 
+export type TrafficKind = 'queries' | 'replication' | 'mesh'
+
+/** Tells the count of costs which database the bytes of a stream belong to. */
+export interface StreamMeter {
+  /** Gives all further bytes to one database. */
+  assign(kind: TrafficKind, database: string): void
+  /** Notes a frame on a stream that the queries of several databases share. Side 0 is sent. */
+  weigh(database: string, side: 0 | 1, frameBytes: number): void
+}
+
 export interface ByteStream {
+  /** Present on streams between nodes that `openDirect` has opened. */
+  readonly meter?: StreamMeter
   readonly remote: StreamRemote
   /**
    * True when the stream has its connection to itself, so that a large send delays no other stream.

@@ -122,6 +122,11 @@ export const commandGroups: Readonly<Record<string, readonly CommandEntry[]>> = 
       load: async () => (await import('./queries/shell.ts')).configureShell,
     },
     {
+      name: 'cost',
+      summary: 'show bytes and money by database and pair of datacenters',
+      load: async () => (await import('./cost/cost.ts')).configureCost,
+    },
+    {
       name: 'transactions',
       summary: 'list the transactions across databases that are in doubt',
       load: async () => (await import('./queries/transactions.ts')).configureTransactions,

@@ -12,6 +12,7 @@ import { tcpMultiaddr } from './libp2p/connections/address.ts'
 import { createMesh, type Mesh } from './libp2p/mesh.ts'
 import type { MeshOptions } from './libp2p/network.ts'
 import { readRestartNote } from '../../base/local/restart-note.ts'
+import { TrafficMeter } from './traffic-meter.ts'
 import { openDatagrams } from './udp/datagrams.ts'
 import type { Random } from '../../base/core/random.ts'
 import { MeshError } from '../../base/errors.ts'
@@ -101,7 +102,9 @@ async function openPair(
   { identity, clusterKeys, clock, log, random, metrics }: SocketDeps,
   port: number,
 ): Promise<Sockets> {
+  const traffic = new TrafficMeter(clock)
   const datagrams = await openDatagrams({
+    traffic,
     host,
     port,
     peerId: identity.publicKey.toString(),
@@ -112,6 +115,7 @@ async function openPair(
   try {
     const mesh = await createMesh({
       privateKey: identity,
+      traffic,
       host: datagrams.local.host,
       port: datagrams.local.port,
       clusterKeys,

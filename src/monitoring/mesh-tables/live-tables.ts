@@ -4,6 +4,7 @@
  */
 import { differencesOf } from '../../databases/copies/difference-views.ts'
 import type { ReplicatedCopyView } from '../../databases/views.ts'
+import type { CostView } from '../cost/views.ts'
 import { eventText } from '../events/event-text.ts'
 import type { NodeInspection } from '../inspection.ts'
 import type { LeaseView } from '../../coordination/coordination.ts'
@@ -24,6 +25,8 @@ export interface LiveSources {
   readonly leases?: readonly LeaseView[]
   /** Sources and followers, read before a query of the table `copies`. */
   readonly copies?: readonly ReplicatedCopyView[]
+  /** The counts of all members, read before a query of the table `cost`. */
+  readonly cost?: CostView | undefined
   readonly alerts: Pick<AlertsSource, 'list'> | null
   /** The client whose statements the tables show; absent for those of all clients. */
   readonly reader?: ClientRights | undefined
@@ -283,6 +286,16 @@ export const LIVE_TABLES: readonly LiveTable[] = [
     ['takeover_refusal', 'VARCHAR', ({ takeover }) => takeover?.refusal ?? null],
     ['takeover_obstacle', 'VARCHAR', ({ takeover }) => takeover?.obstacle ?? null],
     ['unmerged_files', 'VARCHAR[]', ({ unmerged = [] }) => unmerged],
+  ]),
+  liveTable('cost', ({ cost }) => cost?.rows.map((row) => ({ ...row, cost })) ?? [], [
+    ['database', 'VARCHAR', ({ database }) => database],
+    ['kind', 'VARCHAR', ({ kind }) => kind],
+    ['from_datacenter', 'VARCHAR', ({ from }) => from],
+    ['to_datacenter', 'VARCHAR', ({ to }) => to],
+    ['bytes', 'BIGINT', ({ bytes }) => bytes],
+    ['query_seconds', 'DOUBLE', ({ seconds }) => seconds],
+    ['money', 'DOUBLE', ({ money }) => money],
+    ['missing_nodes', 'VARCHAR[]', ({ cost }) => cost.silent.map(({ name }) => name)],
   ]),
   liveTable('alerts', ({ alerts }) => alerts?.list() ?? [], [
     ['rule', 'VARCHAR', ({ rule }) => rule],

@@ -31,7 +31,7 @@ import { audienceOf } from '../../queries/log/recorded-statement.ts'
 /** Sources of the tables; available once the node runs. */
 export interface MeshSources extends LiveSources {
   readonly inspection: LiveSources['inspection'] &
-    Pick<NodeInspection, 'askMember' | 'leases' | 'copies'>
+    Pick<NodeInspection, 'askMember' | 'leases' | 'copies' | 'cost'>
   readonly clock: Clock
   readonly dataDir: string
   readonly processes: EngineProcesses
@@ -201,7 +201,8 @@ export class MeshEngine implements QueryEngine {
   ): Promise<void> {
     const leases = tables.includes('leases') ? await sources.inspection.leases() : []
     const copies = tables.includes('copies') ? await sources.inspection.copies() : []
-    const statements = liveStatements(tables, { ...sources, leases, copies })
+    const cost = tables.includes('cost') ? await sources.inspection.cost() : undefined
+    const statements = liveStatements(tables, { ...sources, leases, copies, cost })
     if (readsHistory(tables)) {
       await this.#flushed(sources)
       statements.push(...(await currentHistoryStatements(sources.dataDir, this.#nodeName(sources))))

@@ -39,6 +39,7 @@ export const FOLDER_CONTENTS: Readonly<Record<string, FileClass>> = {
   'load.csv': 'history',
   'metrics/p2p.csv': 'history',
   'history/': 'history',
+  'cost.json': 'history',
   'slow-queries*.jsonl': 'history',
   [`${DATABASES_FOLDER}/`]: 'database',
   'copies/*/source.json': 'state',

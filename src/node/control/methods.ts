@@ -10,6 +10,7 @@ import { joiningMethods } from '../../mesh/membership/joining/control.ts'
 import { keyMethods } from '../../mesh/membership/keys/control.ts'
 import { monitoringMethods } from '../../monitoring/control.ts'
 import { forecastMethods } from '../../monitoring/forecast/control.ts'
+import { costMethods } from '../../monitoring/cost/control.ts'
 import { routingMethods } from '../../queries/routing/control.ts'
 import { twoPhaseMethods } from '../../queries/two-phase/control.ts'
 import { userMethods } from '../../servers/access/users/control.ts'
@@ -33,6 +34,7 @@ export const controlMethods = {
   ...twoPhaseMethods,
   ...monitoringMethods,
   ...forecastMethods,
+  ...costMethods,
   ...userMethods,
   ...nodeMethods,
   ...registryMethods,

@@ -50,6 +50,7 @@ import { PEER_OPTION_KEYS } from '../../mesh/membership/access/options.ts'
 import { PRICE_OPTION_KEYS } from '../../mesh/membership/price-options.ts'
 import type { SettingsAtStart } from '../mesh-settings/at-start.ts'
 import { type MeshSettingsPlane, openMeshSettings } from '../mesh-settings/open-mesh-settings.ts'
+import type { CostPlane } from '../../monitoring/cost/open-cost.ts'
 import { Reloading } from './reloading.ts'
 import { Shutdown } from './shutdown.ts'
 
@@ -71,6 +72,7 @@ export interface NodeOrigin {
 }
 
 interface ControlDeps extends StatusDeps, SettingsAtStart {
+  readonly cost: CostPlane
   readonly replication: Replication
   readonly takeover: Takeover
   readonly restarts: RestartsPlane

@@ -70,6 +70,7 @@ export class BulkReceiver implements QueryBulkStream {
     this.#creditBytes = 0
     this.#grantedBytes = this.#deps.windowBytes
     query.bulk = this
+    this.#stream.meter?.assign('queries', query.request.database)
     this.#writer.push(
       encodeFrame({
         attach: {

@@ -182,6 +182,7 @@ export class ClientConnection implements QueryConnection {
       const reader = new FrameReader((bytes) => {
         if (this.#closed) return
         const frame = decodeFrame(bytes)
+        if (frame !== null && stream.meter !== undefined) this.#weigh(frame, bytes.length)
         if (frame === null || !this.#handleFrame(frame))
           throw new Error('a frame does not decode or is not allowed here')
       })
@@ -274,6 +275,7 @@ export class ClientConnection implements QueryConnection {
     // Register the query first: `push` may send, and find the stream closed.
     this.#queries.set(id, query)
     this.#requests++
+    this.#stream?.meter?.weigh(query.request.database, 0, frame.length)
     query.frameNumber = writer.push(frame)
     // Send at once: no other request is under way that this one could share a send with.
     if (this.#queries.size === 1) writer.flush()
@@ -283,6 +285,11 @@ export class ClientConnection implements QueryConnection {
     do this.#lastId = this.#lastId === idMax ? 1 : this.#lastId + 1
     while (this.#queries.has(this.#lastId))
     return this.#lastId
+  }
+
+  #weigh({ response, end, failure }: Frame, bytes: number): void {
+    const query = this.#queries.get((response ?? end ?? failure)?.id ?? 0)
+    if (query !== undefined) this.#stream?.meter?.weigh(query.request.database, 1, bytes)
   }
 
   #handleFrame(frame: Frame): boolean {

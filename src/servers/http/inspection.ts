@@ -22,6 +22,7 @@ export interface HttpInspection
       | 'dataDir'
       | 'members'
       | 'databases'
+      | 'cost'
       | 'differences'
       | 'recentEvents'
       | 'recentQueries'

@@ -26,8 +26,9 @@ export class SyncLink {
 
   /** @throws Error with the reason, after which the link is closed */
   async ask(question: Question, bytes?: Uint8Array): Promise<Answer> {
-    const { writer } = this.#open ?? (await this.#connect())
+    const { stream, writer } = this.#open ?? (await this.#connect())
     if (this.#failure !== null) throw this.#failure
+    stream.meter?.assign('replication', question.database)
     const timer = this.#mesh.clock.setTimer(ANSWER_MS, () => this.close(silentError()))
     this.#asked = Promise.withResolvers()
     const { promise } = this.#asked
@@ -48,7 +49,7 @@ export class SyncLink {
     return reason
   }
 
-  async #connect(): Promise<{ readonly writer: FrameWriter }> {
+  async #connect(): Promise<{ readonly stream: ByteStream; readonly writer: FrameWriter }> {
     const { streams, clock } = this.#mesh
     const deadline = { clock, timeoutMs: ANSWER_MS, timeoutError: silentError }
     const stream = await withDeadline(deadline, (opening) =>

@@ -63,6 +63,7 @@ export class Link {
   private constructor(deps: LinkDeps, stream: ByteStream) {
     this.#deps = deps
     this.#stream = stream
+    stream.meter?.assign('replication', deps.database)
     this.#writer = new FrameWriter(stream)
     const reader = new FrameReader((frame) => this.#receive(frame))
     stream.onBytes((bytes) => {

@@ -16,6 +16,7 @@ import type { Clock } from '../../../base/time/clock.ts'
 import type { Log } from '../../../base/log.ts'
 import type { ByteStream } from '../../../base/streams/streams.ts'
 import { SocketByteStream } from '../../../base/streams/socket-byte-stream.ts'
+import type { TrafficMeter } from '../traffic-meter.ts'
 import {
   decodeTicket,
   encodeTicket,
@@ -44,6 +45,7 @@ export interface HostPort {
 export interface DirectStreamsDeps {
   readonly clock: Clock
   readonly log: Log
+  readonly meter?: TrafficMeter
   readonly isAllowed: (peerId: string) => boolean
   /** Requests a ticket from the peer on this connection. */
   readonly ask: (
@@ -172,7 +174,8 @@ export class DirectStreams {
         return null
       }
       this.counters.opened++
-      return this.#adopt({ secured, peerId, protocol, isInbound: false, owner: connection })
+      const stream = this.#adopt({ secured, peerId, protocol, isInbound: false, owner: connection })
+      return Object.assign(stream, { meter: this.#deps.meter?.watchDirect(peerId, secured) })
     } catch (error) {
       signal.throwIfAborted()
       this.#notBeforeMs.set(connection, clock.nowMs() + DIRECT_RETRY_MS)

@@ -11,6 +11,7 @@ import { TICKET_BYTES } from '../direct/handshake.ts'
 import { listenError } from '../../../base/streams/listen-error.ts'
 import type { HostPort } from '../../../base/options/values.ts'
 import { announcedHosts, hostAddresses, isWildcard } from '../host-addresses.ts'
+import { TrafficMeter } from '../traffic-meter.ts'
 import { hostPort, parseAddress, tcpMultiaddr } from './connections/address.ts'
 import type { ConnectionEvent } from './connections/connection-table.ts'
 import { Connections, GOODBYE_PROTOCOL, type RemoteEnds } from './connections/connections.ts'
@@ -53,6 +54,7 @@ export async function createMesh(options: MeshOptions): Promise<Mesh> {
 export class Mesh implements PeerStreams {
   readonly peerId: string
   readonly direct: DirectStreams
+  readonly traffic: TrafficMeter
   readonly #deps: MeshDeps
   readonly #connections: Connections
   readonly #streams: Streams
@@ -66,6 +68,7 @@ export class Mesh implements PeerStreams {
     const { options, limits, counters, admission, network } = deps
     this.#deps = deps
     this.peerId = network.peerId.toString()
+    this.traffic = options.traffic ?? new TrafficMeter(options.clock)
     const isRunning = (): boolean => this.#phase === 'started'
     this.#streams = new Streams({
       ...deps,
@@ -75,6 +78,7 @@ export class Mesh implements PeerStreams {
     this.direct = new DirectStreams({
       clock: options.clock,
       log: options.log,
+      meter: this.traffic,
       isAllowed: (peerId) => admission.isAllowed(peerId),
       ask: (connection, question, signal) =>
         this.#streams.requestOn(connection, DIRECT_PROTOCOL, question, {
@@ -117,6 +121,10 @@ export class Mesh implements PeerStreams {
   /** Registers the protocols of the mesh itself. Only `createMesh` calls it. */
   async register(): Promise<void> {
     const { options, limits, counters, network } = this.#deps
+    network.addEventListener(
+      'connection:open',
+      guarded(({ detail }) => this.traffic.watchConnection(detail)),
+    )
     network.addEventListener('transport:listening', (event) => {
       for (const address of event.detail.getAddrs())
         this.#port = hostPort(address)?.port ?? this.#port
@@ -346,7 +354,11 @@ export class Mesh implements PeerStreams {
     return await this.#streams.within(peerId, protocol, signal, async (connection, inner) => {
       const direct = await this.direct.open(connection, protocol, inner)
       if (inner.aborted) direct?.abort(toError(inner.reason))
-      return direct ?? (await this.#streams.openOn(connection, protocol, inner))
+      if (direct !== null) return direct
+      return this.traffic.watchFallback(
+        await this.#streams.openOn(connection, protocol, inner),
+        true,
+      )
     })
   }
 
@@ -358,7 +370,9 @@ export class Mesh implements PeerStreams {
     const accept = (stream: ByteStream): void =>
       guarded(handler, (error) => stream.abort(error))(stream)
     if (isDirect === true) this.direct.offer(protocol, accept, inboundStreamsMax)
-    await this.#streams.handle(protocol, inboundStreamsMax, accept)
+    await this.#streams.handle(protocol, inboundStreamsMax, (stream) =>
+      accept(isDirect === true ? this.traffic.watchFallback(stream, false) : stream),
+    )
   }
 
   /** @throws MeshError ERR_PEER_UNREACHABLE, ERR_PROTOCOL */

@@ -9,6 +9,7 @@ import { yamux } from '@libp2p/yamux'
 import { createLibp2p } from 'libp2p'
 import { MeshError } from '../../../base/errors.ts'
 import { upgradeUnlessDirect } from '../direct/divert.ts'
+import type { TrafficMeter } from '../traffic-meter.ts'
 import { tcpMultiaddr } from './connections/address.ts'
 import { createGossipService } from './gossip.ts'
 import type { EncrypterFactory } from './handshake/invitations.ts'
@@ -60,6 +61,8 @@ export interface MeshOptions {
   /** Randomness for backoff. Default: seeded by the system. */
   readonly random?: Random
   readonly limits?: Partial<MeshLimits>
+  /** Counts the bytes to and from peers. */
+  readonly traffic?: TrafficMeter
   /** Receives libp2p's own measurements. */
   readonly metrics?: (() => Metrics) | undefined
 }

@@ -7,6 +7,7 @@ import { MeshError } from '../../../base/errors.ts'
 import type { Clock } from '../../../base/time/clock.ts'
 import type { DatagramCounters, DatagramHandler, DatagramPeer, Datagrams } from '../datagrams.ts'
 import { listenError } from '../../../base/streams/listen-error.ts'
+import type { TrafficMeter } from '../traffic-meter.ts'
 import { payloadBytesMax } from './datagram-header.ts'
 import { createLocalKeys, type LocalKeys } from './key-agreement.ts'
 import { Sealing } from './sealing.ts'
@@ -23,6 +24,7 @@ export interface OpenDatagramsOptions {
   /** Label of the cluster. Default `reedbase`. */
   readonly cluster?: string
   readonly clock: Pick<Clock, 'wallMs'>
+  readonly traffic?: TrafficMeter
 }
 
 /** Bytes queued in the kernel above which datagrams are dropped. Gossip repeats itself. */
@@ -50,6 +52,7 @@ export async function openDatagrams(options: OpenDatagramsOptions): Promise<Data
       clusterKeys: options.clusterKeys,
       ...(options.cluster === undefined ? {} : { label: options.cluster }),
     }),
+    options.traffic,
   )
 }
 
@@ -101,6 +104,7 @@ class UdpDatagrams implements Datagrams {
   readonly #socket: Socket
   readonly #sealing: Sealing
   readonly #isIpv6: boolean
+  readonly #traffic: TrafficMeter | undefined
   #handler: DatagramHandler = () => false
   #closed: Promise<void> | null = null
   readonly #counters = {
@@ -123,11 +127,12 @@ class UdpDatagrams implements Datagrams {
     },
   } satisfies DatagramCounters
 
-  constructor(socket: Socket, keys: LocalKeys, sealing: Sealing) {
+  constructor(socket: Socket, keys: LocalKeys, sealing: Sealing, traffic?: TrafficMeter) {
     const { address, port, family } = socket.address()
     this.local = { host: address, port, publicKey: keys.publicKey, epoch: keys.epoch }
     this.#socket = socket
     this.#sealing = sealing
+    this.#traffic = traffic
     this.#isIpv6 = family === 'IPv6'
     socket.on(
       'message',
@@ -174,10 +179,11 @@ class UdpDatagrams implements Datagrams {
       return
     }
     for (const sealed of [datagram, ...copies]) {
-      this.#transmit(sealed, peer.port, host)
+      this.#transmit(peerId, sealed, peer.port, host)
       for (const other of peer.alternatives ?? []) {
         const otherHost = this.#reachableHost(other.host)
-        if (otherHost !== null && isPort(other.port)) this.#transmit(sealed, other.port, otherHost)
+        if (otherHost !== null && isPort(other.port))
+          this.#transmit(peerId, sealed, other.port, otherHost)
       }
     }
   }
@@ -195,7 +201,8 @@ class UdpDatagrams implements Datagrams {
     return this.#closed
   }
 
-  #transmit(datagram: Buffer, port: number, host: string): void {
+  #transmit(peerId: string, datagram: Buffer, port: number, host: string): void {
+    this.#traffic?.handleDatagram(peerId, host, datagram.length)
     this.#counters.sent++
     this.#counters.sentBytes += datagram.length
     this.#socket.send(datagram, 0, datagram.length, port, host, this.#countSendError)

@@ -90,6 +90,7 @@ export function addViewRoutes(
   addView('/api/v1/settings', settingsParameters, ({ mesh }) =>
     mesh === '1' ? inspection.settings.listShared() : inspection.settings.view(),
   )
+  addView('/api/v1/cost', none, () => inspection.cost())
   addView('/api/v1/alerts', none, () => ({ alerts: alerts.list() }))
   addView('/api/v1/live', none, () => live.view())
   addView('/api/v1/live/history', none, () => live.history())

@@ -112,6 +112,7 @@ export class Tunnel implements TunnelHandler, Asking {
       this.use = useOf(body)
       this.#asRole =
         body.role === undefined ? null : { database: body.database, user: body.role.user }
+      this.#stream.meter?.assign('queries', body.database)
       this.#stream.send(takeFrame({ ...body, id: ++this.#sessions }))
     }
     try {

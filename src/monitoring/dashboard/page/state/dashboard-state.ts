@@ -13,6 +13,7 @@ import type {
   StatementGroupView,
 } from '../../../../queries/log/views.ts'
 import type { DatabaseView, NodeView } from '../../../../databases/views.ts'
+import type { CostView } from '../../../cost/views.ts'
 import type { MeshSettingsView } from '../../../../node/mesh-settings/views.ts'
 import type { Loaded } from './node-requests.ts'
 import { OVERVIEW, type Route } from './route.ts'
@@ -51,6 +52,8 @@ export interface Details {
   readonly forecasts: readonly SeriesForecastView[]
   /** Settings of the whole mesh; null on other pages, and if the node gave none. */
   readonly settings: MeshSettingsView | null
+  /** Absent on other pages than that of the costs, and if the node gave none. */
+  readonly cost?: CostView | undefined
 }
 
 export interface DashboardState {

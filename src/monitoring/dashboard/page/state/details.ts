@@ -4,12 +4,12 @@ import type { DatabaseView, NodeView } from '../../../../databases/views.ts'
 import type { SlowQueryView, StatementGroupView } from '../../../../queries/log/views.ts'
 import type { SeriesForecastView } from '../../../forecast/views.ts'
 import { type Change, databasesCame, type Details } from './dashboard-state.ts'
-import { getSettings, loadList } from './node-requests.ts'
+import { getCost, getSettings, loadList } from './node-requests.ts'
 import type { Route } from './route.ts'
 
 /** Details change rarely, so they are loaded less often than the live state. */
 const refreshMs = 5_000
-/** The node asks every member for its state of the settings. */
+/** The node asks every member for its state of the settings, or for its costs. */
 const settingsRefreshMs = 15_000
 const slowestMax = 10
 
@@ -33,8 +33,8 @@ export function createDetailsLoader({
         ...state,
         details: { ...details, settings: details.settings ?? state.details?.settings ?? null },
       }))
-    const hasSettings = details !== null && details.settings !== null
-    timer = setTimeout(() => void load(route, turn), hasSettings ? settingsRefreshMs : refreshMs)
+    const asksAll = details !== null && (details.settings !== null || details.cost !== undefined)
+    timer = setTimeout(() => void load(route, turn), asksAll ? settingsRefreshMs : refreshMs)
   }
   return (route) => {
     clearTimeout(timer)
@@ -77,6 +77,7 @@ const none: Details = {
 
 async function detailsOf(route: DetailsRoute): Promise<Details> {
   if (route.page === 'settings') return { ...none, settings: await getSettings().catch(() => null) }
+  if (route.page === 'cost') return { ...none, cost: await getCost().catch(() => undefined) }
   const { page, name } = route
   const forecasts = listOf<SeriesForecastView>('/api/v1/forecast', 'series')
   if (page === 'database') {

@@ -3,6 +3,7 @@ import type { ExplainView } from '../../../../queries/routing/views.ts'
 import type { LatencyView } from '../../../../mesh/latency/views.ts'
 import type { HistoryMetric, HistoryView } from '../../../history/views.ts'
 import type { LiveHistoryView } from '../../../live-views.ts'
+import type { CostView } from '../../../cost/views.ts'
 import type { MeshSettingsView } from '../../../../node/mesh-settings/views.ts'
 
 /** Longest response that a page can handle. */
@@ -78,6 +79,10 @@ export async function loadList<T>(path: string, name: string): Promise<Loaded<T>
 
 export async function getLiveHistory(): Promise<LiveHistoryView> {
   return (await send('/api/v1/live/history')) as LiveHistoryView
+}
+
+export async function getCost(): Promise<CostView> {
+  return (await send('/api/v1/cost')) as CostView
 }
 
 /** Returns the settings of the whole mesh, with their state at every member that answers. */

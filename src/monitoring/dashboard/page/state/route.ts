@@ -6,6 +6,7 @@
 export type Route = (
   | { readonly page: 'overview' }
   | { readonly page: 'settings' }
+  | { readonly page: 'cost' }
   /** `name` is the shown name of a node, or its PeerId. */
   | { readonly page: 'node' | 'database'; readonly name: string }
 ) & {
@@ -17,6 +18,7 @@ export const OVERVIEW: Route = { page: 'overview', query: '' }
 
 /** Hashes of unknown pages show the overview. */
 export function routeOf(hash: string): Route {
+  if (hash === '#/cost') return { page: 'cost', query: '' }
   const settings = /^#\/settings(?:\?(.*))?$/.exec(hash)
   if (settings !== null) return { page: 'settings', query: settings[1] ?? '' }
   const [, page = '', name = '', query = ''] =

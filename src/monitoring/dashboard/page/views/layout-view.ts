@@ -7,11 +7,11 @@ const fewNodesMax = 8
 
 export function createLayoutView(): View {
   const main = byId('main')
-  const settingsLink = byId('settings-link')
   return ({ live, alerts, queries, route }, before) => {
     if (route.page !== before?.route.page) {
       setAttribute(document.body, 'data-page', route.page)
-      setAttribute(settingsLink, 'aria-current', route.page === 'settings' ? 'page' : null)
+      for (const page of ['cost', 'settings'])
+        setAttribute(byId(`${page}-link`), 'aria-current', route.page === page ? 'page' : null)
     }
     const nodes = live?.members.length ?? 0
     setAttribute(main, 'data-nodes', nodes === 1 ? 'one' : nodes <= fewNodesMax ? 'few' : 'many')

@@ -1,7 +1,8 @@
-/** Shows the page that the URL names: the overview, a node, a database or the settings. */
+/** Shows the page that the URL names: the overview, a node, a database, settings or costs. */
 import { type DashboardState, freshnessOf } from '../../state/dashboard-state.ts'
 import { hrefOf, type Route } from '../../state/route.ts'
 import type { View } from '../../state/store.ts'
+import { CostPage } from './cost-page.ts'
 import { DatabasePage } from './database-page.ts'
 import { byId, emptyNote, setAttribute, showOnly } from '../elements.ts'
 import { NodePage } from './node-page.ts'
@@ -12,6 +13,7 @@ export function createPageView(): View {
   const node = new NodePage()
   const database = new DatabasePage()
   const settings = new SettingsPage()
+  const cost = new CostPage()
   const waiting = emptyNote('Waiting for the node', 'The page appears with its first data.')
   const contentOf = (state: DashboardState): HTMLElement => {
     const { route } = state
@@ -19,6 +21,7 @@ export function createPageView(): View {
     if (route.page === 'database')
       return database.draw(state, route.name) ? database.element : database.unknown
     if (route.page === 'settings') return settings.draw(state) ? settings.element : settings.unknown
+    if (route.page === 'cost') return cost.draw(state) ? cost.element : cost.unknown
     return node.draw(state) ? node.element : node.unknown
   }
   return (state, before) => {
@@ -39,7 +42,7 @@ export function createPageView(): View {
     const content = contentOf(state)
     showOnly(region, content)
     // The other cards of a page make sense only for a node or database that exists.
-    const isFound = [node, database, settings].some((page) => page.element === content)
+    const isFound = [node, database, settings, cost].some((page) => page.element === content)
     setAttribute(byId('main'), 'data-subject', isFound ? 'found' : 'missing')
     // Screen readers start at the title, as after the load of a page.
     if (isNewPage && before !== null) content.querySelector('h2')?.focus({ preventScroll: true })

@@ -1,0 +1,168 @@
+/** Counts what this node's traffic and queries cost, and asks the members when somebody looks. */
+import { join } from 'node:path'
+import { background } from '../../base/background.ts'
+import type { Stoppable } from '../../base/closers.ts'
+import { errorMessage } from '../../base/errors.ts'
+import { readJsonFile, writeJsonFile } from '../../base/files/json-file.ts'
+import { type Fields, isListOf, parseFields } from '../../base/json-fields.ts'
+import type { PlaneDeps } from '../../base/plane.ts'
+import { isUnknownProtocol } from '../../base/streams/streams.ts'
+import type { MembershipPlane } from '../../mesh/membership/open-membership.ts'
+import type { MemberView } from '../../mesh/membership/views.ts'
+import type { Observation } from '../open-observation.ts'
+import { type CostRow, isRow, merged, sumOf } from './core/rows.ts'
+import { ENTRIES_MAX, type Entry, Ledger } from './ledger.ts'
+import type { CostView } from './views.ts'
+
+const PROTOCOL = '/reedbase/cost/1.0'
+const BYTES_MAX = 8 << 20
+/** Counts are collected while the datacenter of a peer that has gone is still known. */
+const COLLECT_MS = 60_000
+const COLLECTS_PER_SAVE = 10
+const ASKED_AT_ONCE = 32
+const ANSWER_MS = 3_000
+/** A round must end before the timeout of a command, 10 s. */
+const ROUND_MS = 8_000
+
+export interface CostDeps extends PlaneDeps {
+  readonly membership: MembershipPlane
+  readonly memberViews: { list(): readonly MemberView[] }
+  readonly observation: Pick<Observation, 'listeners'>
+}
+
+export interface CostPlane extends Stoppable {
+  /** The rows that this node has counted. */
+  own(): readonly CostRow[]
+  /** Never rejects. */
+  view(): Promise<CostView>
+}
+
+interface Counts<Row = CostRow> {
+  readonly sinceWallMs: number
+  readonly rows: readonly Row[]
+}
+
+export async function openCost(deps: CostDeps): Promise<CostPlane> {
+  const { membership, clock, log } = deps
+  const { mesh, members, self } = membership
+  const path = join(deps.dataDir, 'cost.json')
+  const form = {
+    bytesMax: BYTES_MAX,
+    read: (fields: Fields) => countsOf(fields, isEntry),
+    nextStep: 'Delete it to count from zero.',
+  }
+  const saved = await readJsonFile(path, form).catch((error: unknown) => {
+    log.warn({}, `Costs are counted from zero: ${errorMessage(error)}`)
+    return null
+  })
+  const sinceWallMs = saved?.sinceWallMs ?? clock.wallMs()
+  const ledger = new Ledger(
+    {
+      self: self.peerId,
+      nodeOf: (peerId) =>
+        (peerId === self.peerId ? members.self : members.member(peerId)?.signed)?.record,
+      nodeIn: (datacenter) =>
+        members.members().find(({ signed }) => signed.record.datacenter === datacenter)?.signed
+          .record,
+    },
+    saved?.rows ?? [],
+  )
+  mesh.traffic.sink = ledger.handleTraffic
+  deps.observation.listeners.add(ledger)
+  const own = (): Counts => {
+    mesh.traffic.collect()
+    return { sinceWallMs, rows: ledger.rows() }
+  }
+  await mesh.onRequest(PROTOCOL, 0, (peerId) => {
+    try {
+      membership.permissions.check('queries', { remote: { kind: 'peer', peerId }, visited: [] })
+    } catch (error) {
+      return Buffer.from(JSON.stringify({ refusal: errorMessage(error) }))
+    }
+    return Buffer.from(JSON.stringify(own()))
+  })
+
+  let saving = Promise.resolve()
+  const save = (): Promise<void> =>
+    (saving = saving
+      .then(() => writeJsonFile(path, { sinceWallMs, rows: ledger.entries() }))
+      .catch((error: unknown) => log.warn({}, `Costs were not saved: ${errorMessage(error)}`)))
+  let collects = 0
+  const collect = (): void => {
+    timer = clock.setTimer(COLLECT_MS, collect)
+    mesh.traffic.collect()
+    ledger.entries()
+    if (++collects % COLLECTS_PER_SAVE === 0) background(save())
+  }
+  let timer = clock.setTimer(COLLECT_MS, collect)
+  let round: Promise<CostView> | null = null
+  return {
+    own: () => own().rows,
+    view: () => (round ??= askAll(deps, own()).finally(() => (round = null))),
+    stop: async () => {
+      timer.cancel()
+      if (own().rows.length > 0) await save()
+    },
+  }
+}
+
+async function askAll(deps: CostDeps, own: Counts): Promise<CostView> {
+  const { membership, clock } = deps
+  const members = deps.memberViews.list()
+  const untilMs = clock.nowMs() + ROUND_MS
+  const ask = async ({ local, state, record }: MemberView): Promise<Counts> => {
+    if (local) return own
+    if (state === 'failed' || state === 'left') throw new Error(`it has ${state}`)
+    const timeoutMs = Math.min(ANSWER_MS, untilMs - clock.nowMs())
+    if (timeoutMs <= 0) throw new Error('no time was left to ask it')
+    const options = { timeoutMs, responseBytesMax: BYTES_MAX }
+    const answer = await membership.mesh.request(record.peerId, PROTOCOL, Buffer.of(), options)
+    const { refusal, ...fields } = parseFields(answer)
+    const counts = countsOf(fields, isRow)
+    if (counts !== null) return counts
+    throw new Error(typeof refusal === 'string' ? refusal.slice(0, 500) : 'its answer is malformed')
+  }
+  const answers: Array<Counts & { readonly name: string }> = []
+  const silent: Array<CostView['silent'][number]> = []
+  const waiting = members.values()
+  const askSome = async (): Promise<void> => {
+    for (const member of waiting) {
+      const { name } = member
+      await ask(member).then(
+        (counts) => answers.push({ ...counts, name }),
+        (error: unknown) =>
+          silent.push({
+            name,
+            reason: isUnknownProtocol(error)
+              ? 'its version does not count costs'
+              : errorMessage(error),
+          }),
+      )
+    }
+  }
+  await Promise.all(Array.from({ length: ASKED_AT_ONCE }, askSome))
+  const rows = merged(answers.flatMap((answer) => answer.rows))
+  return {
+    nodes: answers.map(({ name, sinceWallMs }) => ({ name, sinceWallMs })),
+    silent,
+    withoutPrices: members
+      .filter(({ state, record }) => state !== 'left' && record.prices === undefined)
+      .map(({ name }) => name),
+    total: sumOf(rows),
+    databases: [...new Set(rows.map(({ database }) => database))].map((database) => ({
+      database,
+      ...sumOf(rows.filter((row) => row.database === database)),
+    })),
+    rows,
+  }
+}
+
+function countsOf<Row>(fields: Fields, is: (row: unknown) => row is Row): Counts<Row> | null {
+  const { sinceWallMs, rows } = fields
+  const isValid = typeof sinceWallMs === 'number' && isListOf(rows, is, 20 * ENTRIES_MAX)
+  return isValid ? { sinceWallMs, rows } : null
+}
+
+function isEntry(row: unknown): row is Entry {
+  return isRow(row) && 'payer' in row && typeof row.payer === 'string'
+}
