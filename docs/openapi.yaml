@@ -696,6 +696,27 @@ paths:
               { application/json: { schema: { $ref: '#/components/schemas/MeshSettings' } } },
           }
         default: { $ref: '#/components/responses/Problem' }
+  /api/v1/cost:
+    get:
+      tags: [views]
+      operationId: getCost
+      summary: Bytes, query time and money of the whole mesh, for which every member is asked.
+      responses:
+        '200':
+          description: The answer of `rdb cost --json`.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [nodes, silent, withoutPrices, total, databases, rows]
+                properties:
+                  nodes: { type: array, items: { type: object } }
+                  silent: { type: array, items: { type: object } }
+                  withoutPrices: { type: array, items: { type: string } }
+                  total: { type: object }
+                  databases: { type: array, items: { type: object } }
+                  rows: { type: array, items: { type: object } }
+        default: { $ref: '#/components/responses/Problem' }
   /api/v1/alerts:
     get:
       tags: [views]

@@ -13,6 +13,7 @@ import { postgresBin, TestServer } from '../../test/support/processes/postgres.t
 import { readFlags } from '../flags.ts'
 import { addressOf } from './addresses.ts'
 import { createFile, createHost, eventually, OWN_COPY } from './copies/site.ts'
+import { LabError } from './lab-error.ts'
 import { CHECKOUT, type LabNode } from './lab-node.ts'
 import { LabNetwork } from './network.ts'
 import { checkMachine, runCommand } from './ownership.ts'
@@ -112,7 +113,11 @@ async function measure({
   }
   const ask = async (node: LabNode, sql: string, database = 'big', times = 1): Promise<void> => {
     const client = await node.client()
-    for (let done = 0; done < times; done++) await client.query(sql, { database })
+    for (let done = 0; done < times; done++) {
+      let rows = 0
+      for await (const batch of await client.query(sql, { database })) rows += batch.rowCount
+      if (rows === 0) throw new LabError(`${sql} returned no row`)
+    }
   }
   const file = (name: string): string => join(folder, `${name}.duckdb`)
   createMeshKey(folder)
@@ -162,9 +167,10 @@ async function measure({
     for (let done = 0; done < 100; done++) await Promise.all([ask(entry, 'SELECT 1'), delay(100)])
   })
   if (postgresBin !== null) {
+    const psqlPath = join(postgresBin, 'psql')
     const psql = (statements: readonly string[]): Promise<unknown> => {
       const [program = '', ...args] = network.on(1, [
-        ...[join(postgresBin, 'psql'), '-X', '-o', '/dev/null', 'postgres://127.0.0.1:5433/pg'],
+        ...[psqlPath, '-X', '-o', '/dev/null', 'postgres://127.0.0.1:5433/pg'],
         ...statements.flatMap((sql) => ['-c', sql]),
       ])
       return run(program, args)
@@ -177,7 +183,7 @@ async function measure({
   await phase('a node joins and fetches a copy', async () => {
     const client = await (await start(['--follow', 'big'])).client()
     await eventually('the copy', () =>
-      client.query(`/*+ ${OWN_COPY} */ SELECT 1`, { database: 'big' }),
+      client.query('SELECT 1', { database: 'big', route: OWN_COPY }),
     )
   })
   const [, , third = first] = nodes

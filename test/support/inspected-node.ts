@@ -11,6 +11,7 @@ import type { MemberView } from '../../src/mesh/membership/views.ts'
 import type { QueryRecord } from '../../src/queries/log/views.ts'
 import { differingOrders } from './differing-copies.ts'
 import { createTestRecord } from './member-records.ts'
+import { costView } from './cost-view.ts'
 import { createRecordingLog } from './log.ts'
 
 export function member(
@@ -123,6 +124,7 @@ export class InspectedNode {
         differences: () => [differingOrders],
         latencyTo: (peerId) => this.latencies.get(peerId) ?? null,
         traffic: () => null,
+        ownCosts: () => costView.rows,
         reading: () => this.reading,
         connectedPeers: () => ['b'],
         observe: (observer) => {

@@ -56,6 +56,10 @@ export class Ledger {
     for (const durationMs of durationsMs) this.#addTime(executedBy.peerId, database, durationMs)
   }
 
+  handleSaved(database: string, money: number): void {
+    this.#add(this.#deps.self, { kind: 'saved', database, money })
+  }
+
   entries(): Entry[] {
     for (const [payer, databases] of this.#times)
       for (const [database, { ms }] of databases)

@@ -22,6 +22,7 @@ import { collect } from '../../support/collect.ts'
 import { runRdb, until } from '../../support/processes/nodes.ts'
 import { VirtualClock } from '../../support/clock.ts'
 import { silentLog } from '../../support/log.ts'
+import { costView } from '../../support/cost-view.ts'
 import { memberView } from '../../unit/monitoring/history/recording/measured-node.ts'
 
 type Row = Record<string, unknown>
@@ -358,6 +359,7 @@ describe('the engine of reedbase', () => {
         status: () => ({ coordination: null }),
         leases: () => Promise.resolve([]),
         copies: () => Promise.resolve([]),
+        cost: () => Promise.resolve(costView),
         askMember: () => Promise.reject(new Error('there is no other member')),
       },
       ...changes,
@@ -513,6 +515,7 @@ describe('the engine of reedbase', () => {
         status: () => ({ coordination: null }),
         leases: () => Promise.resolve([]),
         copies: () => Promise.resolve([]),
+        cost: () => Promise.resolve(costView),
         askMember: () => Promise.reject(new Error('there is no other member')),
       },
     })

@@ -3,6 +3,7 @@ import { NodeForecasts } from '../../../../src/monitoring/forecast/core/node-for
 import { seriesView } from '../../../../src/monitoring/forecast/views.ts'
 import type { FastifyInstance } from 'fastify'
 import type { NodeListener } from '../../../../src/monitoring/inspection.ts'
+import { costView } from '../../../support/cost-view.ts'
 import { parseNodeOptions } from '../../../../src/node/config/options.ts'
 import type { EngineBatch } from '../../../../src/query-protocol/results/encoded-result.ts'
 import type { QueryResponse } from '../../../../src/query-protocol/types.ts'
@@ -147,6 +148,7 @@ export function fakeNode(http: object = {}): FakeNode {
       clock,
       log,
       status: () => node.status,
+      cost: () => Promise.resolve(costView),
       members: () => [
         {
           record: {

@@ -873,6 +873,7 @@ describe('views', () => {
       })
       expect(await at('/api/v1/databases')).toMatchObject({ databases: [{ name: 'users' }] })
       expect(await at('/api/v1/nodes?database=users')).toMatchObject({ database: 'users' })
+      expect(await at('/api/v1/cost')).toMatchObject({ silent: [{ name: 'far' }] })
       expect(await at('/api/v1/settings')).toMatchObject({ members: [] })
       expect(await at('/api/v1/settings?mesh=1')).toMatchObject({ members: [{ name: 'far' }] })
       expect(await at('/api/v1/routes')).toMatchObject({ queries: [{ id: 2 }, { id: 1 }] })
