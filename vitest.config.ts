@@ -20,6 +20,7 @@ const long = [
     'backup',
     'compression',
     'configuration',
+    'cost',
     'differing-copies',
     'explain-route',
     'failures',

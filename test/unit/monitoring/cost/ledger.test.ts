@@ -23,7 +23,14 @@ function setUp(entries: readonly Entry[] = []): { ledger: Ledger; nodes: Map<str
 function query(peerId: string | null, changes: Partial<QueryRecord> = {}): QueryRecord {
   const executedBy = peerId === null ? null : { peerId, name: peerId }
   const times = { durationMs: 3_000, engineMs: 1_000, firstAnswerMs: 1, decisionUs: 1 }
-  return { database: 'a', decision: 'local', code: null, executedBy, ...times, ...changes } as QueryRecord
+  return {
+    database: 'a',
+    decision: 'local',
+    code: null,
+    executedBy,
+    ...times,
+    ...changes,
+  } as QueryRecord
 }
 
 describe('the ledger of costs', () => {
@@ -74,7 +81,8 @@ describe('the ledger of costs', () => {
 
   it('bounds its entries without losing a byte', () => {
     const { ledger } = setUp()
-    for (let n = 0; n < 2 * ENTRIES_MAX; n++) ledger.handleTraffic('far', 'queries', `d${n}`, [1, 0])
+    for (let n = 0; n < 2 * ENTRIES_MAX; n++)
+      ledger.handleTraffic('far', 'queries', `d${n}`, [1, 0])
     expect(ledger.rows()).toHaveLength(ENTRIES_MAX + 1)
     expect(sumOf(ledger.rows()).crossBytes).toBe(2 * ENTRIES_MAX)
   })
