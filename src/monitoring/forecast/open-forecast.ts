@@ -25,6 +25,7 @@ import { type ForecastView, seriesView } from './views.ts'
 /** A shorter part of a step, as at the start of the node, says too little about its mean. */
 const MEASURED_MS_MIN = 60_000
 const VIEW_WAIT_MS = 3_000
+const STILL_READING = 'The node is still reading its history. Try again in a moment.'
 
 export interface ForecastDeps extends Pick<PlaneDeps, 'dataDir' | 'clock' | 'log'> {
   readonly options: {
@@ -126,14 +127,15 @@ export function openForecast(deps: ForecastDeps): ForecastPlane {
       return forecasts.cpu.hoursOfDay(clock.wallMs())
     },
     view: async () => {
-      const reading = { problem: 'The node is still reading its history; try again in a moment.' }
-      const restored = tryRestore(Infinity).then(() => (reading.problem = ''))
+      const restored = tryRestore(Infinity).then(() => true)
       await waitAtMost(clock, VIEW_WAIT_MS, restored)
+      if (!(await Promise.race([restored, Promise.resolve(false)])))
+        return { node: options.name, series: [], problem: STILL_READING }
       const series = [null, ...databases.names()].flatMap((name) => {
         const forecaster = name === null ? forecasts.cpu : forecasts.databases.get(name)
         return forecaster ? [seriesView(name, forecaster.describe(clock.wallMs()))] : []
       })
-      return { node: options.name, series, problem: reading.problem || problem }
+      return { node: options.name, series, problem }
     },
     stop: () => {
       unsubscribe()

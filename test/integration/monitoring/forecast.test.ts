@@ -60,3 +60,14 @@ it('says when the history cannot be read, and reads it at the next request', asy
   isBroken = false
   expect(await node.plane.view()).toMatchObject({ problem: null, series: [{ state: 'used' }, {}] })
 })
+
+it('says that it is still reading, instead of claiming too little history', async () => {
+  const silent = { execute: () => new Promise<never>(() => undefined) }
+  const node = new ForecastingNode({ wallMs, databases, dataDir, engine: silent })
+  const view = node.plane.view()
+  node.clock.advance(3_000)
+  expect(await view).toMatchObject({
+    series: [],
+    problem: expect.stringContaining('still reading') as string,
+  })
+})

@@ -11,7 +11,7 @@ export interface HourOfDay {
   readonly cpuPercents: ReadonlyArray<number | null>
 }
 
-/** The plane of forecasts (`forecast` in src/node/node.ts) implements it. */
+/** The daily pattern of this node's load, by which work is planned for a quiet hour. */
 export interface DailyLoad {
   /** Returns 24 hours in order, the running one first. Never rejects. */
   hoursOfDay(): Promise<readonly HourOfDay[]>
