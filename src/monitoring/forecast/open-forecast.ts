@@ -13,11 +13,10 @@ import type { PlaneDeps } from '../../base/plane.ts'
 import { waitAtMost } from '../../base/time/clock.ts'
 import type { LoadMonitor } from '../../mesh/load/core/load-monitor.ts'
 import type { QueryEngine } from '../../engines/engine.ts'
-import { dayOf } from '../history/core/retention.ts'
+import { DAY_MS, dayOf } from '../history/core/retention.ts'
 import { HISTORY_FOLDER } from '../history/recording/columns.ts'
 import { readHistoryName } from '../history/recording/history-names.ts'
 import type { Observation } from '../open-observation.ts'
-import { HOUR_MS } from './core/candidates.ts'
 import { NodeForecasts, STEP_MS } from './core/node-forecasts.ts'
 import type { DailyLoad } from './core/types.ts'
 import { type ForecastView, seriesView } from './views.ts'
@@ -52,6 +51,7 @@ export function openForecast(deps: ForecastDeps): ForecastPlane {
     : 'This node records no history (tables.write is off), so it learns anew after each start.'
   let learning: Promise<void> | null = null
   let retryAtMs = 0
+  let failures = 0
   let running = { step: NaN, sinceMs: 0, readings: 0, cpuSum: 0 }
   const queries = new Map<string, number>()
 
@@ -80,7 +80,8 @@ export function openForecast(deps: ForecastDeps): ForecastPlane {
   const tryRestore = (lastDay: number): Promise<void> =>
     restore(lastDay).catch((error: unknown) => {
       learning = null
-      retryAtMs = clock.nowMs() + HOUR_MS
+      // A read also fails when files are packed under it, so the first retries come soon.
+      retryAtMs = clock.nowMs() + Math.min(DAY_MS, (STEP_MS / 2) * 2 ** failures++)
       problem = `The history on disk could not be read: ${toError(error).message}`
       if (!stopping.signal.aborted) log.warn({ err: error }, 'the forecast cannot read the history')
     })

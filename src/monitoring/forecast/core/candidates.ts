@@ -17,6 +17,8 @@ export const MEMORY_DAYS = 29
 export const NAIVE_FORECASTS: readonly NaiveForecast[] = ['now', 'last-30-minutes', 'yesterday']
 /** A jump is this many times the median difference between two steps. */
 const JUMP_NOISES = 5
+/** Fewer steps do not tell a jump from noise. */
+const NOISE_STEPS_MIN = 12
 
 export interface Calendar {
   readonly stepMs: number
@@ -37,7 +39,8 @@ export function daysBefore(step: number, days: number, { stepMs, offsetMsAt }: C
 /** Returns the forecasts after `step`. One that lacks its history repeats the last 30 minutes. */
 export function candidatesAfter(series: StepSeries, step: number, calendar: Calendar): number[] {
   const horizon = stepsIn(HORIZON_MS, calendar)
-  const steady = stepsSinceJump(series, step, stepsIn(3 * HOUR_MS, calendar))
+  const steadyMax = Math.max(NOISE_STEPS_MIN, stepsIn(3 * HOUR_MS, calendar))
+  const steady = stepsSinceJump(series, step, steadyMax)
   const windows = [1, horizon, steady]
   const [now = NaN, recent = NaN, longer = NaN] = windows.map((count) => series.mean(step, count))
   const hours = [1, 2, 3, 4, 5, 6].map((count) => step - stepsIn(count * HOUR_MS, calendar))

@@ -21,10 +21,13 @@ import type { HourOfDay, NaiveForecast, NextMean, SeriesForecast } from './types
 
 /** Two days, so that the forecast "yesterday" has had a whole day to compete. */
 const SCORED_MS_MIN = 2 * DAY_MS
-/** Time in which an error fades to 1/e: for the weights, the record, and the width of the band. */
-const WEIGHT_MEMORY_MS = DAY_MS
-const RECORD_MEMORY_MS = 3 * DAY_MS
-const BAND_MEMORY_MS = 3 * HOUR_MS
+/**
+ * Scores after which an error has faded to 1/e: for the weights, the record, and the width of the
+ * band. With a node's steps of five minutes, these are a day, three days and three hours.
+ */
+const WEIGHT_MEMORY = 288
+const RECORD_MEMORY = 864
+const BAND_MEMORY = 36
 /** A candidate whose error is 10 % above the lowest gets about a third of the weight. */
 const WEIGHT_POWER = 12
 /** The learnt forecast is used if its error is below this share of the best naive one's. */
@@ -172,22 +175,21 @@ export class Forecaster {
     const actual = this.#series.mean(step + this.#horizon, this.#horizon)
     if (Number.isNaN(actual)) return
     this.#scored++
-    const { stepMs } = this.#calendar
     // Until the memory is full, all scores count alike.
-    const faded = (before: number, value: number, memoryMs: number): number =>
-      before + (value - before) * Math.min(1, Math.max(1 / this.#scored, stepMs / memoryMs))
+    const faded = (before: number, value: number, memory: number): number =>
+      before + (value - before) / Math.min(this.#scored, memory)
     const errors = candidates.map((candidate) => Math.abs(candidate - actual))
     this.#candidateErrors = errors.map((error, index) =>
-      faded(this.#candidateErrors[index] ?? 0, error, WEIGHT_MEMORY_MS),
+      faded(this.#candidateErrors[index] ?? 0, error, WEIGHT_MEMORY),
     )
     this.#naiveErrors = this.#naiveErrors.map((before, index) =>
-      faded(before, errors[index] as number, RECORD_MEMORY_MS),
+      faded(before, errors[index] as number, RECORD_MEMORY),
     )
-    this.#learntError = faded(this.#learntError, Math.abs(learnt - actual), RECORD_MEMORY_MS)
+    this.#learntError = faded(this.#learntError, Math.abs(learnt - actual), RECORD_MEMORY)
     const isWithin = low <= actual && actual <= high
-    this.#withinBandRatio = faded(this.#withinBandRatio, Number(isWithin), RECORD_MEMORY_MS)
+    this.#withinBandRatio = faded(this.#withinBandRatio, Number(isWithin), RECORD_MEMORY)
     const band = this.#band
-    band.error = faded(band.error, Math.abs(mean - actual), BAND_MEMORY_MS)
+    band.error = faded(band.error, Math.abs(mean - actual), BAND_MEMORY)
     band.below = movedEdge(band.below, actual < low)
     band.above = movedEdge(band.above, actual > high)
   }
