@@ -26,7 +26,7 @@ const job = (localMs: number): number => (Math.floor(localMs / HOUR_MS) % 24 ===
 
 describe('against the best naive forecast', () => {
   it.each(kinds)('does not lose on load of the kind "%s", and its band holds', (kind) => {
-    const score = scoreSeries(loadSeries(kind, { days: 12, stepMs: 600_000 }))
+    const score = scoreSeries(loadSeries(kind, { days: 14, stepMs }))
     expect(score?.gain).toBeGreaterThanOrEqual(-0.02)
     expect(score?.withinBandRatio).toBeGreaterThan(0.85)
   })
