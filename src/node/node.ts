@@ -106,6 +106,7 @@ export async function startNode(given: NodeOptions, deps: StartDeps): Promise<In
     const routing = closers.keep('routing', await openRouting({ ...mesh, databases }))
     const routed = { ...mesh, engines, databases, databaseViews, copyWatch, routing }
     const queries = closers.keep('queries', await openQueries({ ...routed, ...measurements }))
+    queries.pricing.onSaved = cost.handleSaved
     const twoPhase = openTwoPhase({ ...routed, messages, coordination, queries })
     closers.keep('transactions across databases', twoPhase)
     const serverLinks = await openServerLinks({ ...routed, queries })

@@ -33,6 +33,7 @@ export interface CostDeps extends PlaneDeps {
 export interface CostPlane extends Stoppable {
   /** The rows that this node has counted. */
   own(): readonly CostRow[]
+  readonly handleSaved: (database: string, money: number) => void
   /** Never rejects. */
   view(): Promise<CostView>
 }
@@ -98,6 +99,7 @@ export async function openCost(deps: CostDeps): Promise<CostPlane> {
   let round: Promise<CostView> | null = null
   return {
     own: () => own().rows,
+    handleSaved: (database, money) => ledger.handleSaved(database, money),
     view: () => (round ??= askAll(deps, own()).finally(() => (round = null))),
     stop: async () => {
       timer.cancel()

@@ -379,7 +379,9 @@ export class Placement {
     if (decision.kind !== 'forward') {
       this.#countLocal(request, decision.kind)
       try {
-        return await this.#runHere(round, report)
+        const response = await this.#runHere(round, report)
+        this.#deps.pricing?.handleAnswered(request.database, report)
+        return response
       } catch (error) {
         if (!mayMoveOn(error, round)) throw error
         return await this.#run(round, { ...local, ready: false }, error)
@@ -389,6 +391,7 @@ export class Placement {
     const outcome = await this.#forward(decision, round)
     if (outcome.kind === 'answered') {
       const isChosen = outcome.peerId === decision.chain[0]
+      if (isChosen) this.#deps.pricing?.handleAnswered(request.database, report)
       return this.#answered(outcome, round, isChosen ? report : withoutPrice(report))
     }
     const failedAttempts = [...report.failedAttempts, ...outcome.failed]

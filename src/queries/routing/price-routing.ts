@@ -18,6 +18,8 @@ export type PriceWishes = Pick<RouteHints, 'withinMs' | 'cheapest'>
 export class PriceRouting {
   /** The bound for databases and queries without their own; 0 turns routing by price off. */
   withinMs: number
+  /** Gets what each choice that has answered is expected to have saved. */
+  onSaved: (database: string, money: number) => void = () => undefined
   readonly #cpuThresholdOf: (database: string) => number
   readonly #ofDatabase = new Map<string, PriceWishes>()
   readonly #work = new ExpectedWork()
@@ -82,6 +84,11 @@ export class PriceRouting {
       return price === undefined ? candidate : { ...candidate, price }
     })
     return { ...revised, explanation: { ...explanation, candidates, localPrice: priceAt(local) } }
+  }
+
+  handleAnswered(database: string, { price }: RouteReport): void {
+    if (price !== undefined && price.expectedSaving !== 0)
+      this.onSaved(database, price.expectedSaving)
   }
 
   /** Learns the time and size of a priced query, once its result is complete. */
