@@ -1,8 +1,8 @@
 /**
  * Knows which copy of one database takes its writes. Where the copies are servers that fail over by
  * themselves, it feeds the choice (core/primary-choice.ts) with their reports and passes the result
- * to the local engine. Other copies have the role that the user gave them. Where several servers take
- * writes (core/equal-writers.ts), the choice covers only the local server and its standbys.
+ * to the local engine. Other copies have the role that the user gave them. Where several servers
+ * take writes (core/equal-writers.ts), the choice covers only the local server and its standbys.
  */
 import type { Clock, Timer } from '../../base/time/clock.ts'
 import type { Log } from '../../base/log.ts'

@@ -1,8 +1,8 @@
 /**
  * Places the requests of a database whose servers all take writes. Writes are routed like reads,
- * among those servers. Positions of two servers cannot be compared, so a session sees its own writes
- * by staying with one server, its **home**, until that is lost. Citus needs no home, because each
- * member sees every commit; but only its coordinator can answer some statements.
+ * among those servers. Positions of two servers cannot be compared, so a session sees its own
+ * writes by staying with one server, its **home**, until that is lost. Citus needs no home, because
+ * each member sees every commit; but only its coordinator can answer some statements.
  */
 import { ALL_WRITERS } from '../../base/core/clusters.ts'
 import { MeshError } from '../../base/errors.ts'

@@ -51,7 +51,7 @@ function homeIn(homes: RecentMap<string, Home> | Map<string, Home>, key: string)
   return home
 }
 
-/** @throws MeshError ERR_NOT_PRIMARY at a worker that a peer has sent the coordinator's statement */
+/** @throws MeshError ERR_NOT_PRIMARY if a peer has sent a worker the coordinator's statement */
 async function coordinatorFor(
   owner: Owner,
   { sql, visited, transaction }: WriterRequest,

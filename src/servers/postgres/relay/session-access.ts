@@ -15,7 +15,7 @@ import { leavesBatchOpen, type MessageTexts } from './client-batches.ts'
 import { FORBIDDEN_TEXT } from './failures/server-errors.ts'
 import type { Kinds } from './statement-access.ts'
 
-/** With Citus, `write` is the coordinator, and `read` and `member` are any server of the cluster. */
+/** With Citus, `write` is the coordinator, and `read` and `member` are any of its servers. */
 export type Need = Access | 'member' | NonNullable<LinkRequest['about']>
 
 export interface SessionAccessDeps {
