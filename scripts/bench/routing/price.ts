@@ -242,6 +242,10 @@ const PLANS: Readonly<Record<string, Partial<PricePlan>>> = {
   'cheapest, small results': { bytes: 2_000 },
   'no copy, large results': { entry: 'no copy', bytes: 2_000_000 },
   'no copy, runs scatter widely': { entry: 'no copy', sigma: 1 },
+}
+
+/** Nodes measure only the machines that they use, and keep a margin to the CPU threshold. */
+const HARD_PLANS: typeof PLANS = {
   'cheapest, cheap machines slower': { slowdown: 2 },
   'cheapest, more than the cheapest can take': { load: 1.3, bytes: 2_000 },
 }
@@ -262,18 +266,28 @@ export const price: RoutingBench = {
     { figure: 'errors', title: 'errors', show: plain(0) },
   ],
   configurations: (isShort) =>
-    Object.entries(PLANS).map(([name, plan]) => ({
+    Object.entries({ ...PLANS, ...HARD_PLANS }).map(([name, plan]) => ({
       name,
       run: (seed) =>
         runPrice({ ...USUAL_PLAN, ...plan, ...(isShort && { measuredMs: 30_000 }) }, seed),
     })),
   verdicts: (figures) =>
-    [...figures].map(([configuration, { found = NaN, errors = 0 }]) => ({
-      configuration,
-      target: `at least ${100 * TARGET} % of the planner's saving`,
-      measured: errors > 0 ? 0 : found,
-      bound: { atLeast: TARGET },
-      show: percent(1),
-      isRequired: true,
-    })),
+    [...figures].flatMap(([configuration, { found = NaN, errors = 0, overloaded = NaN }]) => [
+      {
+        configuration,
+        target: `at least ${100 * TARGET} % of the planner's saving`,
+        measured: found,
+        bound: { atLeast: TARGET },
+        show: percent(1),
+        isRequired: configuration in PLANS,
+      },
+      {
+        configuration,
+        target: 'no errors, no more overload',
+        measured: errors + Math.max(0, overloaded),
+        bound: { atMost: 0 },
+        show: plain(0),
+        isRequired: true,
+      },
+    ]),
 }

@@ -57,6 +57,12 @@ export function writeRoute(writer: ProtobufWriter, route: Route): void {
   }
   for (const candidate of route.candidates) writeCandidate(writer, candidate)
   writer.double(9, route.decisionUs)
+  if (route.price !== undefined) {
+    const price = writer.begin(10)
+    writer.double(1, route.price.expectedCost)
+    writer.double(2, route.price.expectedSaving)
+    writer.end(price)
+  }
   writer.end(nested)
 }
 
@@ -70,5 +76,8 @@ function writeCandidate(writer: ProtobufWriter, candidate: Candidate): void {
   if (candidate.inFlight > 0) writer.uint32(6, candidate.inFlight)
   if (candidate.score !== undefined) writer.double(7, candidate.score)
   if (candidate.verdict > 0) writer.uint32(8, candidate.verdict)
+  if (candidate.expectedCost !== undefined) writer.double(9, candidate.expectedCost)
+  if (candidate.pricePerGb !== undefined) writer.double(10, candidate.pricePerGb)
+  if (candidate.pricePerSecond !== undefined) writer.double(11, candidate.pricePerSecond)
   writer.end(nested)
 }

@@ -188,7 +188,7 @@ describe('a read that leaves its node', () => {
     expect(shareAt(0, 60)).toBe(1)
     expect(shareAt(20_000, 79)).toBeLessThan(0.7)
     expect(shareAt(80_000, 79)).toBeLessThan(0.2)
-    expect(shareAt(100_000, 10)).toBe(1)
+    expect(shareAt(120_000, 10)).toBe(1)
   })
 })
 

@@ -300,6 +300,7 @@ describe('routes', () => {
         memoryPercent: 20,
         inFlight: 3,
         score: 1.5,
+        price: { perGb: 0, perSecond: 0.001, expectedCost: 0.0002 },
         verdict: 'chosen',
       },
       {
@@ -313,6 +314,7 @@ describe('routes', () => {
         verdict: 'stale-load',
       },
     ],
+    price: { expectedCost: 0.0002, expectedSaving: 0.0006 },
   }
 
   it('contain only harmless characters in names sent by a peer', () => {

@@ -15,8 +15,7 @@ import type { PeerView } from '../types.ts'
 
 /** The target as a part of the CPU threshold: 64 % of 80 %, because readings scatter. */
 const TARGET_RATIO = 0.8
-const GAIN_PER_SECOND = 0.3
-const WINDOW_START = 2
+const GAIN_PER_SECOND = 0.15
 const WINDOW_MIN = 0.02
 /** A peer of capacity 1 may run this many queries of other nodes more than the relieved copy. */
 const IN_FLIGHT_MORE_MAX = 8
@@ -34,8 +33,8 @@ export class Room {
     const { peerId, overloaded, inFlightFromHere, capacity } = peer
     const targetPercent = TARGET_RATIO * relieved.cpuThresholdPercent
     // An overloaded peer is idle while it is left alone, which must not widen its window.
-    const error = overloaded ? -0.2 : (targetPercent - (peer.cpuPercent ?? 100)) / targetPercent
-    const start = Math.max(1, WINDOW_START * capacity)
+    const error = overloaded ? -0.5 : (targetPercent - (peer.cpuPercent ?? 100)) / targetPercent
+    const start = Math.max(1, capacity)
     const last = this.#windows.get(peerId) ?? { window: error > 0 ? start : 0, atMs: nowMs }
     const seconds = Math.min(60, (nowMs - last.atMs) / 1000)
     const grown = last.window * Math.exp(GAIN_PER_SECOND * seconds * error)
