@@ -26,7 +26,7 @@ export interface LedgerDeps {
 export class Ledger {
   readonly #deps: LedgerDeps
   readonly #entries = new Map<string, Entry>()
-  /** Query time by node and database since the last `entries`, so that a query allocates nothing. */
+  /** Query time by node and database since the last `entries`: a query must allocate nothing. */
   readonly #times = new Map<string, Map<string, { ms: number }>>()
 
   constructor(deps: LedgerDeps, entries: readonly Entry[]) {
