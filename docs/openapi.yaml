@@ -1758,6 +1758,15 @@ components:
               latencyMs: { type: [number, 'null'] }
               lastCheckWallMs: { type: [number, 'null'] }
               timedOut: { type: boolean, description: The last check got no answer. }
+              expected:
+                description: The mean CPU of the next 30 minutes. Absent without a trusted forecast.
+                type: object
+                required: [cpuPercent, lowPercent, highPercent, overloaded]
+                properties:
+                  cpuPercent: { type: integer }
+                  lowPercent: { type: integer }
+                  highPercent: { type: integer }
+                  overloaded: { type: boolean, description: The node expects an overload. }
               replication: { $ref: '#/components/schemas/Replication' }
               notes:
                 description: Sentences about takeover and unmerged files. Absent without any.

@@ -145,6 +145,10 @@ export const ERRORS = {
     'A node cannot be restarted by a command or by other members, or a rolling restart is running already.',
     'Follow the reason in the message; rdb restart --status shows a rolling restart.',
   ),
+  ERR_NO_QUIET_HOUR: transient(
+    '--when quiet started nothing: the history is too short or shows no reliably quiet hour, or the hour was missed.',
+    'Run the command without --when quiet, at a time of your choice.',
+  ),
   ERR_UPGRADE_FAILED: unsettled(
     'The upgrade command of a node failed. The node was not restarted.',
     'Run the command by hand as the user of the node, or correct upgradeCommand in its configuration file.',

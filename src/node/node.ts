@@ -19,6 +19,7 @@ import { receiverMark } from '../monitoring/alerts/receiver-option.ts'
 import { openCost } from '../monitoring/cost/open-cost.ts'
 import { openFailovers } from '../monitoring/failovers/open-failovers.ts'
 import { openForecast } from '../monitoring/forecast/open-forecast.ts'
+import { serveDailyLoad } from '../monitoring/forecast/quiet-hour/daily-load.ts'
 import { openObservation } from '../monitoring/open-observation.ts'
 import { createLoadMonitor, openLoad } from '../mesh/load/open-load.ts'
 import { openLatency } from '../mesh/latency/open-latency.ts'
@@ -102,6 +103,7 @@ export async function startNode(given: NodeOptions, deps: StartDeps): Promise<In
     closers.keep('watch of copies', copyWatch)
     closers.keep('failovers', openFailovers({ ...mesh, databases, coordination }))
     const forecast = closers.keep('forecast', openForecast({ ...mesh, engines, databases }))
+    serveDailyLoad(messages, forecast)
     const databaseViews = new DatabaseViews({ ...mesh, databases, copyWatch })
     const routing = closers.keep('routing', await openRouting({ ...mesh, databases }))
     const routed = { ...mesh, engines, databases, databaseViews, copyWatch, routing }

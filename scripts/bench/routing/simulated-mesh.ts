@@ -25,6 +25,7 @@ export interface SimulatedMeshDeps {
   }>
   readonly strategy?: StrategyName
   readonly hedgeAfterMs?: number
+  readonly forecast?: 'show' | 'on'
   /** Defaults to a real node's value. */
   readonly loadIntervalMs?: number
   /** False: load travels by snapshots alone, neither on answers nor on datagrams. */
@@ -55,6 +56,7 @@ export class SimulatedMesh implements Surroundings {
     nodes,
     strategy,
     hedgeAfterMs,
+    forecast = 'show',
     loadIntervalMs,
     digests = true,
     carryCpuMs = 0,
@@ -67,6 +69,7 @@ export class SimulatedMesh implements Surroundings {
     const defaults = parseNodeOptions({}, '/')
     const options = {
       ...defaults,
+      forecast,
       ...(strategy === undefined ? {} : { strategy }),
       ...(hedgeAfterMs === undefined ? {} : { hedgeAfterMs }),
       ...(loadIntervalMs === undefined ? {} : { loadIntervalMs }),

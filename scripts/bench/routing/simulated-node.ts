@@ -308,6 +308,8 @@ export class SimulatedNode {
         Math.min(1, waitingTotal / limit),
       ),
       lagMs: null,
+      expectedOverload:
+        this.options.forecast === 'on' ? monitor.expectedOverload(monitor.options) : null,
       ...(isForwarded
         ? {}
         : {
@@ -361,6 +363,7 @@ export class SimulatedNode {
       overloaded: load?.overloaded ?? false,
       cpuPercent: load?.cpuPercent ?? null,
       memoryPercent: load?.memoryPercent ?? null,
+      expected: this.options.forecast === 'on' ? (load?.expected ?? null) : null,
       inFlightThere: load?.inFlight ?? 0,
       serviceMs: load === null ? null : serviceMsOf(load, DATABASE),
       inFlightFromHere: this.#inFlightTo.get(peerId) ?? 0,

@@ -11,6 +11,7 @@ import { keyMethods } from '../../mesh/membership/keys/control.ts'
 import { monitoringMethods } from '../../monitoring/control.ts'
 import { forecastMethods } from '../../monitoring/forecast/control.ts'
 import { costMethods } from '../../monitoring/cost/control.ts'
+import { quietHourMethods } from '../../monitoring/forecast/quiet-hour/control.ts'
 import { routingMethods } from '../../queries/routing/control.ts'
 import { twoPhaseMethods } from '../../queries/two-phase/control.ts'
 import { userMethods } from '../../servers/access/users/control.ts'
@@ -35,6 +36,7 @@ export const controlMethods = {
   ...monitoringMethods,
   ...forecastMethods,
   ...costMethods,
+  ...quietHourMethods,
   ...userMethods,
   ...nodeMethods,
   ...registryMethods,

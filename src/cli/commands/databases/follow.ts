@@ -12,6 +12,7 @@ import type { MeshSettingsView } from '../../../node/mesh-settings/views.ts'
 import { viewCommand } from '../../command.ts'
 import { type CliContext, Exit } from '../../context.ts'
 import type { LocalNode } from '../../local-node.ts'
+import { addWhenOption, untilQuietHour, type WhenFlags } from '../../quiet-hour.ts'
 import { changeDatabaseEverywhere, refuseWithEverywhere } from '../settings/everywhere.ts'
 import { changedSettingExitCode, changedSettingText } from '../settings/settings-text.ts'
 import { showFetching } from './fetch-progress.ts'
@@ -33,7 +34,8 @@ const SETTING_FLAGS = {
   memory: ['<size>', 'memory of its engine, such as 1GB'],
 } as const
 
-interface FollowFlags extends RegistryFlags, Partial<Record<keyof typeof SETTING_FLAGS, string>> {
+interface FollowFlags
+  extends RegistryFlags, WhenFlags, Partial<Record<keyof typeof SETTING_FLAGS, string>> {
   readonly wait: boolean
   readonly reset?: true
 }
@@ -45,24 +47,33 @@ export function configureFollow(command: Command, context: CliContext): void {
   command
     .option('--reset', "discard this copy's data for whatever the source has now")
     .option('--no-wait', 'return at once, while the node fetches the database')
+  addWhenOption(command)
   addFileOptions(command, 'let every node follow it that has no files of its own for it')
   viewCommand(command, context, {
-    notes: `The node fetches the database into its data folder, serves it once it is whole, and keeps it equal. The command saves that in the configuration file, and shows the progress; Ctrl-C ends only the waiting. Run it again to wait again, or to change a setting. If no node is running, only the file changes. With --everywhere, it does not wait for the copies: rdb db:nodes shows them.`,
+    notes: `The node fetches the database into its data folder, serves it once it is whole, and keeps it equal. The command saves that in the configuration file, and shows the progress; Ctrl-C ends only the waiting. Run it again to wait again, or to change a setting. If no node is running, only the file changes. With --everywhere, it does not wait for the copies: rdb db:nodes shows them.\nWith --when quiet, this command first waits for the quietest hour of the nodes that serve the database. Until then, Ctrl-C or closing the terminal starts nothing.`,
     examples: [
       'rdb db:follow sales',
       'rdb db:follow sales --bandwidth 10MB --no-wait',
+      'rdb db:follow sales --when quiet',
       'rdb db:follow sales --everywhere',
       'rdb db:follow sales --reset',
     ],
     look: async (node, flags: FollowFlags, name: string) => {
       const { save, config, reset = false } = flags
       const settings = settingsOf(flags)
-      if (flags.everywhere === true) {
+      if (flags.everywhere === true)
         refuseWithEverywhere({
           '--no-save': !save,
           '--config': config !== undefined,
           '--reset': reset,
         })
+      if (flags.when === 'quiet') {
+        // Refuse wrong settings before the wait. An earlier command may have set `keep`.
+        const { parseNodeOptions } = await import('../../../node/config/options.ts')
+        parseNodeOptions({ databases: { [name]: { follow: true, keep: '24h', ...settings } } }, '/')
+        await untilQuietHour(node, { nodes: null, database: name }, context)
+      }
+      if (flags.everywhere === true) {
         const edit = (fields: DatabaseFields): DatabaseFields => {
           if (fields['path'] !== undefined) throw alreadyServed(name, String(fields['path']))
           return { follow: 'true', ...fields, ...settings }

@@ -1,12 +1,15 @@
 /** `rdb restart`: restarts the local node, or all nodes one after the other. */
 import type { Command } from 'commander'
+import type { ArgumentsOf } from '../../../base/control/methods.ts'
 import { MeshError } from '../../../base/errors.ts'
+import type { ControlMethods } from '../../../node/control/methods.ts'
 import type { RestartStep } from '../../../node/restarts/views.ts'
 import { jsonText, nodeCommand, type ViewFlags } from '../../command.ts'
 import { type CliContext, Exit } from '../../context.ts'
 import { durationFlag } from '../../flag-values.ts'
 import type { LocalNode } from '../../local-node.ts'
 import { counted } from '../../output/format.ts'
+import { addWhenOption, untilQuietHour, type WhenFlags } from '../../quiet-hour.ts'
 import { formatDuration } from '../../../base/duration-text.ts'
 import type { FlagChange } from '../../../node/config/start-flags.ts'
 import { addChangeOptions, flagChangeOf } from './restart-flags.ts'
@@ -14,7 +17,7 @@ import { followRestart, restartText } from './restart-progress.ts'
 
 const waits = { pauseMs: 2_000, awayMs: 120_000 } as const
 
-interface RestartFlags extends ViewFlags {
+interface RestartFlags extends ViewFlags, WhenFlags {
   readonly all?: true
   readonly nodes?: string
   readonly pause?: string
@@ -40,13 +43,15 @@ export function configureRestart(command: Command, context: CliContext): void {
     .option('--status', 'show the last restart of several nodes')
     .option('--cancel', 'restart no further node')
     .option('--json', 'print JSON')
+  addWhenOption(command)
   addChangeOptions(command)
   nodeCommand(command, context, {
-    notes: `Without --all or --nodes it restarts the local node, in the way in which it was started. Clients on its host wait for it, and other copies answer meanwhile. Any option of rdb start changes that option, for this restart and later ones; a repeatable one replaces its whole list. The node keeps running if it would not start with them.\nSeveral nodes restart one after the other, replicas before primaries: each lets its running queries finish, and must be back with all its databases before the next. The first that stays away ends the restart. It needs a coordination group (rdb coordination:init), and goes on without this command: Ctrl-C only stops the display. Exits with 0 only if all of them were restarted.`,
+    notes: `Without --all or --nodes it restarts the local node, in the way in which it was started. Clients on its host wait for it, and other copies answer meanwhile. Any option of rdb start changes that option, for this restart and later ones; a repeatable one replaces its whole list. The node keeps running if it would not start with them.\nSeveral nodes restart one after the other, replicas before primaries: each lets its running queries finish, and must be back with all its databases before the next. The first that stays away ends the restart. It needs a coordination group (rdb coordination:init), and goes on without this command: Ctrl-C only stops the display. Exits with 0 only if all of them were restarted.\nWith --when quiet, this command itself waits for the quietest hour of these nodes. Until then, Ctrl-C or closing the terminal starts nothing.`,
     examples: [
       'rdb restart',
       'rdb restart --cpu-threshold 70 --unset rack',
       'rdb restart --all --pause 30s',
+      'rdb restart --all --when quiet',
       'rdb restart --nodes db1,db2 --upgrade',
       'rdb restart --status --json',
     ],
@@ -55,9 +60,15 @@ export function configureRestart(command: Command, context: CliContext): void {
       checkFlags(flags, change)
       if (flags.status === true) return await showStatus(node, flags, context)
       if (flags.cancel === true) return await cancel(node, flags, context)
+      const isRolling = flags.all === true || flags.nodes !== undefined
+      if (flags.when === 'quiet') {
+        const { nodes } = orderOf(flags)
+        // Fails now, and not after the wait, if there is no coordination group.
+        if (isRolling) await node.ask('restart-status')
+        await untilQuietHour(node, { nodes: isRolling ? nodes : [], database: null }, context)
+      }
       await withInterruptNote(node, context, async () => {
-        if (flags.all === true || flags.nodes !== undefined)
-          await restartNodes(node, flags, context)
+        if (isRolling) await restartNodes(node, flags, context)
         else await restartHere(node, { ...flags, change }, context)
       })
     },
@@ -66,7 +77,7 @@ export function configureRestart(command: Command, context: CliContext): void {
 
 /** @throws MeshError ERR_OPTION_INVALID */
 function checkFlags(
-  { all, nodes, pause, status, cancel: isCancel, upgrade }: RestartFlags,
+  { all, nodes, pause, status, cancel: isCancel, upgrade, when }: RestartFlags,
   change: FlagChange | null,
 ): void {
   const chosen = [
@@ -88,6 +99,10 @@ function checkFlags(
   if (pause !== undefined && !['--all', '--nodes'].includes(only))
     throw new MeshError('ERR_OPTION_INVALID', '--pause is the time between two nodes', {
       nextStep: 'Add --all or --nodes, or leave it out.',
+    })
+  if (when !== undefined && ['--status', '--cancel'].includes(only))
+    throw new MeshError('ERR_OPTION_INVALID', `${only} starts no restart`, {
+      nextStep: 'Leave out --when.',
     })
   if (upgrade === true && ['--status', '--cancel'].includes(only))
     throw new MeshError('ERR_OPTION_INVALID', `${only} upgrades nothing`, {
@@ -162,17 +177,28 @@ async function restartHere(
   }
 }
 
-async function restartNodes(
-  node: LocalNode,
-  { nodes, pause, timeout, upgrade, json }: RestartFlags,
-  context: CliContext,
-): Promise<void> {
-  const view = await node.ask('restart-nodes', {
+/** @throws MeshError ERR_OPTION_INVALID */
+function orderOf({
+  nodes,
+  pause,
+  timeout,
+  upgrade,
+}: RestartFlags): ArgumentsOf<ControlMethods['restart-nodes']>[0] {
+  return {
     nodes: nodes === undefined ? null : nodes.split(',').map((name) => name.trim()),
     pauseMs: pause === undefined ? waits.pauseMs : durationFlag('--pause', pause, { minMs: 0 }),
     awayMsMax: timeout === undefined ? waits.awayMs : durationFlag('--timeout', timeout),
     upgrade: upgrade === true,
-  })
+  }
+}
+
+async function restartNodes(
+  node: LocalNode,
+  flags: RestartFlags,
+  context: CliContext,
+): Promise<void> {
+  const { json } = flags
+  const view = await node.ask('restart-nodes', orderOf(flags))
   const last = await followRestart(node, view, { isSilent: json === true }, context)
   if (json === true) await context.stdout.write(jsonText(last))
   if (last.outcome === 'done') return

@@ -16,7 +16,9 @@ import type { RoutingOptions } from './options.ts'
 import type { LocalView, PeerView, RouteRequest } from './types.ts'
 
 const FILL_RATIO = 2 / 3
-/** A read may take this much longer at the other node, or `tieRatio` of its time if that is more. */
+/** Moving a smaller share of the reads made no query faster in `npm run bench:foresight`. */
+const SHARE_MIN = 0.2
+/** A read may take this much longer at the other node, or else `tieRatio` of its time. */
 const DETOUR_MS = 5
 /** The other copy may lag by this much more. */
 const STALER_MS = 1_000
@@ -58,7 +60,8 @@ export function deferExpecting(usable: Tiers, options: RoutingOptions, random: R
   if (!fresh.some(expectsOverload)) return ''
   const later = fresh.filter(expectsOverload)
   later.sort((a, b) => (a.latencyMs ?? Number.MAX_VALUE) - (b.latencyMs ?? Number.MAX_VALUE))
-  if (random() >= findRoom(fresh, later, options).ratio) return ''
+  const { ratio } = findRoom(fresh, later, options)
+  if (ratio === 0 || random() >= ratio) return ''
   fresh.splice(0, fresh.length, ...fresh.filter((peer) => !expectsOverload(peer)))
   stale.push(...later)
   const others = later.length > 1 ? ` and ${later.length - 1} more` : ''
@@ -89,7 +92,8 @@ function findRoom(
   )
   const room = roomy.reduce((sum, peer) => sum + roomAt(peer), 0)
   const load = expecting.reduce((sum, node) => sum + (node.expected?.cpuPercent ?? 0), 0)
-  return { roomy, ratio: room / Math.max(1, load) }
+  const ratio = room / Math.max(1, load)
+  return { roomy, ratio: ratio < SHARE_MIN ? 0 : ratio }
 }
 
 function expectsOverload({ expected }: PeerView): boolean {

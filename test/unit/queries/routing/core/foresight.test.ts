@@ -79,16 +79,17 @@ describe('a node that expects an overload', () => {
 
   it('shares only its part of the room that is left', () => {
     const { share } = route(foreseeing, [
-      peer('a', { cpuPercent: 42 }),
+      peer('a', { cpuPercent: 15 }),
       peer('b', { expected }),
     ]).explanation
-    expect(share?.forwardedRatio).toBeCloseTo(0.1)
+    expect(share?.forwardedRatio).toBeCloseTo(0.25)
   })
 
   it.each<[string, Partial<PeerView>]>([
     ['expects one too', { expected }],
     ['is busy', { cpuPercent: 65 }],
     ['expects to be busy', { expected: { ...busy, cpuPercent: 65, overloaded: false } }],
+    ['has little room', { cpuPercent: 50 }],
     ['is far', { latencyMs: 30 }],
     ['is unmeasured', { latencyMs: null }],
     ['lags', { lagMs: 5_000 }],
