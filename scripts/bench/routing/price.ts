@@ -236,7 +236,7 @@ export const USUAL_PLAN: PricePlan = {
 const PLANS: Readonly<Record<string, Partial<PricePlan>>> = {
   'entry without a copy': { entry: 'no copy' },
   'overloaded entry': { entry: 'overloaded' },
-  cheapest: {},
+  'cheapest, within 20 ms': {},
   'cheapest, within 12 ms': { withinMs: 12 },
   'cheapest, within 50 ms': { withinMs: 50 },
   'cheapest, small results': { bytes: 2_000 },
