@@ -110,6 +110,8 @@ const long = [
     'no-primary',
     'addresses',
     'pooler',
+    'pglogical',
+    'citus',
     'managed-servers',
     'restrictions',
     'rolling-restart',

@@ -1,0 +1,123 @@
+/** Two servers that replicate to each other under pglogical, served with `writers=all`. */
+import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { TestMesh, until } from '../../../support/processes/nodes.ts'
+import type { TestServer } from '../../../support/processes/postgres.ts'
+import { type Ask, ServedNode, untilAllWrite } from '../../../support/processes/served-nodes.ts'
+import {
+  hasExtension,
+  startPglogical,
+  untilReplicated,
+} from '../../../support/processes/writing-servers.ts'
+
+const SCHEMA = 'CREATE TABLE log (note text, port int DEFAULT inet_server_port())'
+
+/** Resolves with the port of the server that took the write. */
+async function write(ask: Ask, note = 'any'): Promise<number> {
+  return Number(await ask(`INSERT INTO log VALUES ('${note}') RETURNING port`))
+}
+
+/** Waits until the writes of new sessions at the node run on the server. */
+async function untilWritesRun(node: ServedNode, { port }: TestServer): Promise<void> {
+  await until(`writes at ${node.process.name} to run at port ${port}`, async () => {
+    const ports = await Promise.all((await node.sessions()).map((ask) => write(ask)))
+    return ports.every((one) => one === port)
+  })
+}
+
+/**
+ * Sends writes that hang on the server, and would succeed at once on any other. Resolves when all
+ * of them hang, with their outcomes: the code of an error, or `written`.
+ */
+async function hang(asks: readonly Ask[], server: TestServer): Promise<Array<Promise<unknown>>> {
+  const outcomes = asks.map((ask) =>
+    ask(`INSERT INTO log SELECT 'broken'
+      FROM pg_sleep(CASE inet_server_port() WHEN ${server.port} THEN 600 ELSE 0 END)`).then(
+      () => 'written',
+      (error: unknown) => (error as { code: unknown }).code,
+    ),
+  )
+  const sleeping = "SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'PgSleep'"
+  await until('the writes to hang', async () => Number(await server.sql(sleeping)) === asks.length)
+  return outcomes
+}
+
+describe.skipIf(!hasExtension('pglogical'))('two servers under pglogical', () => {
+  let servers: TestServer[]
+  let mesh: TestMesh
+  let east: ServedNode
+  let west: ServedNode
+
+  beforeAll(async () => {
+    servers = await startPglogical(2, SCHEMA)
+    const [first, second] = servers as [TestServer, TestServer]
+    mesh = await TestMesh.create()
+    east = await ServedNode.start(mesh, { name: 'east', server: first, settings: ',writers=all' })
+    west = await ServedNode.start(mesh, { name: 'west', server: second, settings: ',writers=all' })
+    await untilAllWrite([east, west])
+  })
+  afterAll(async () => {
+    await mesh.stop()
+    await Promise.all(servers.map((server) => server.remove()))
+    await Promise.all([east.close(), west.close()])
+  })
+
+  it('runs the writes of each node on its own server, and all arrive once', async () => {
+    for (const node of [east, west]) {
+      await untilWritesRun(node, node.server)
+      for (const ask of await node.sessions()) await write(ask, node.process.name)
+      await node.transaction((transaction) =>
+        transaction.query(`INSERT INTO log VALUES ('${node.process.name}')`),
+      )
+    }
+    await untilReplicated(servers)
+    const counts = "SELECT note, count(*) FROM log WHERE note <> 'any' GROUP BY 1 ORDER BY 1"
+    for (const server of servers) expect(await server.sql(counts)).toBe('east|3\nwest|3')
+  })
+
+  it('moves writes in a drill, but no session that has written', async () => {
+    const stay = async (sessions: readonly Ask[], ports: readonly number[]): Promise<void> => {
+      for (const [at, ask] of sessions.entries()) {
+        expect(await write(ask)).toBe(ports[at])
+        expect(Number(await ask('SELECT inet_server_port() FROM log LIMIT 1'))).toBe(ports[at])
+      }
+    }
+    const early = await east.sessions()
+    const earlyPorts = await Promise.all(early.map((ask) => write(ask)))
+    await east.process.drill(99, 10)
+    await untilWritesRun(east, west.server)
+    await stay(early, earlyPorts)
+    const moved = await east.sessions()
+    const movedPorts = await Promise.all(moved.map((ask) => write(ask)))
+    await east.process.drill(10, 10)
+    await untilWritesRun(east, east.server)
+    await stay(moved, movedPorts)
+  })
+
+  it('calls neither server a second primary', async () => {
+    for (const { process } of [east, west]) {
+      expect((await process.status()).alerts.map(({ rule }) => rule)).not.toContain('primaries')
+      expect(await process.log()).not.toMatch(/second primary/i)
+    }
+  })
+
+  it('repeats no write whose server dies, and goes on with the other server', async () => {
+    const outcomes = await hang([east.library(), await east.port()], east.server)
+    await east.server.stop()
+    expect(await Promise.all(outcomes)).toEqual(['ERR_QUERY_AMBIGUOUS', '08007'])
+    for (const node of [east, west])
+      for (const ask of await node.sessions()) expect(await write(ask)).toBe(west.server.port)
+    expect(await west.server.sql("SELECT count(*) FROM log WHERE note = 'broken'")).toBe('0')
+    await east.server.start()
+    await untilAllWrite([east, west])
+  })
+
+  it('repeats no write whose node dies, and goes on at the other node', async () => {
+    await east.process.drill(99, 10)
+    await untilWritesRun(east, west.server)
+    const outcomes = await hang([east.library(), await east.port()], west.server)
+    await west.kill()
+    expect(await Promise.all(outcomes)).toEqual(['ERR_QUERY_AMBIGUOUS', '08007'])
+    for (const ask of await east.sessions()) expect(await write(ask)).toBe(east.server.port)
+    expect(await east.server.sql("SELECT count(*) FROM log WHERE note = 'broken'")).toBe('0')
+  })
+})
