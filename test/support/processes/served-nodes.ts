@@ -1,6 +1,7 @@
 /** Nodes beside PostgreSQL servers, each with a client of the library and PostgreSQL's port. */
 import pg from 'pg'
-import { type Client, connect, type QueryOptions, type Transaction } from '../../../src/index.ts'
+import { connect } from '../../../src/client/connect.ts'
+import type { Client, QueryOptions, Transaction } from '../../../src/client/types.ts'
 import { type NodeProcess, type TestMesh, until } from './nodes.ts'
 import type { TestServer } from './postgres.ts'
 

@@ -85,7 +85,7 @@ export const CITUS_SETTINGS = [
 ]
 
 /** Starts a Citus in the database `postgres`. Resolves with the coordinator, then the workers. */
-export async function startCitus(workers: number, schema: string): Promise<TestServer[]> {
+export async function startCitus(workers: number, schema: readonly string[]): Promise<TestServer[]> {
   const servers = await Promise.all(
     Array.from({ length: workers + 1 }, () => TestServer.create(CITUS_SETTINGS)),
   )
@@ -94,6 +94,6 @@ export async function startCitus(workers: number, schema: string): Promise<TestS
   await coordinator.sql(`SELECT citus_set_coordinator_host('127.0.0.1', ${coordinator.port})`)
   for (const { port } of others)
     await coordinator.sql(`SELECT citus_add_node('127.0.0.1', ${port})`)
-  await coordinator.sql(schema)
+  for (const statements of schema) await coordinator.sql(statements)
   return servers
 }

@@ -14,18 +14,16 @@ import {
   startCitus,
 } from '../../../support/processes/writing-servers.ts'
 
-const SCHEMA = `
-  CREATE TABLE orders (id bigserial PRIMARY KEY, note text);
-  SELECT create_distributed_table('orders', 'id');
-  CREATE TABLE countries (code text PRIMARY KEY);
-  SELECT create_reference_table('countries');
-  CREATE TABLE tickets (id serial, owner int);
-  SELECT create_distributed_table('tickets', 'owner');
-  CREATE TABLE notes (note text);
-  CREATE VIEW all_notes AS TABLE notes;
-  CREATE FUNCTION count_notes() RETURNS int8 STABLE LANGUAGE plpgsql
-    AS 'BEGIN RETURN (SELECT count(*) FROM notes); END';
-  CREATE SEQUENCE invoices`
+const SCHEMA = [
+  `CREATE TABLE orders (id bigserial PRIMARY KEY, note text);
+    SELECT create_distributed_table('orders', 'id')`,
+  "CREATE TABLE countries (code text PRIMARY KEY); SELECT create_reference_table('countries')",
+  "CREATE TABLE tickets (id serial, owner int); SELECT create_distributed_table('tickets', 'owner')",
+  // Only the coordinator has these, except for the function.
+  `CREATE TABLE notes (note text); CREATE VIEW all_notes AS TABLE notes; CREATE SEQUENCE invoices;
+    CREATE FUNCTION count_notes() RETURNS int8 STABLE LANGUAGE plpgsql
+    AS 'BEGIN RETURN (SELECT count(*) FROM notes); END'`,
+]
 const WAYS = ['the library', 'the PostgreSQL port'] as const
 
 describe.skipIf(!hasExtension('citus'))('a Citus', () => {

@@ -101,7 +101,7 @@ describe.skipIf(!hasExtension('pglogical'))('two servers under pglogical', () =>
   })
 
   it('repeats no write whose server dies, and goes on with the other server', async () => {
-    const outcomes = await hang([east.library(), await east.port()], east.server)
+    const outcomes = await hang(await east.sessions(), east.server)
     await east.server.stop()
     expect(await Promise.all(outcomes)).toEqual(['ERR_QUERY_AMBIGUOUS', '08007'])
     for (const node of [east, west])
@@ -114,7 +114,7 @@ describe.skipIf(!hasExtension('pglogical'))('two servers under pglogical', () =>
   it('repeats no write whose node dies, and goes on at the other node', async () => {
     await east.process.drill(99, 10)
     await untilWritesRun(east, west.server)
-    const outcomes = await hang([east.library(), await east.port()], west.server)
+    const outcomes = await hang(await east.sessions(), west.server)
     await west.kill()
     expect(await Promise.all(outcomes)).toEqual(['ERR_QUERY_AMBIGUOUS', '08007'])
     for (const ask of await east.sessions()) expect(await write(ask)).toBe(east.server.port)

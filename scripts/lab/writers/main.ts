@@ -1,0 +1,183 @@
+/**
+ * `npm run lab -- writers`: kills a node, and a server, of three that all take writes, under load.
+ * docs/LAB.md says what is measured and how.
+ */
+import { writeFile } from 'node:fs/promises'
+import { join, resolve } from 'node:path'
+import { setTimeout as delay } from 'node:timers/promises'
+import { drawTable } from '../../../src/cli/output/table.ts'
+import { hasExtension } from '../../../test/support/processes/writing-servers.ts'
+import { readFlags } from '../../flags.ts'
+import { idAt } from '../postgres/events.ts'
+import { enterFolder } from '../postgres/folder.ts'
+import { Load } from '../postgres/load.ts'
+import { milliseconds, plainOutput } from '../postgres/report.ts'
+import { database, Deployment, type Site } from './deployment.ts'
+import { type Findings, isMet, judge } from './judge.ts'
+import { runPortClient } from './port-client.ts'
+
+const usage = `npm run lab -- writers [flags]
+
+Runs three servers that all take writes, with a node beside each, and kills a node or a server under load. Needs: apt-get install -y postgresql-15-pglogical
+
+  --citus        a coordinator and two workers of Citus instead; kills only nodes
+  --short        wait less at each step
+  --logs FOLDER  keep the logs of nodes and servers, and every statement
+  --check        exit with 1 when a figure is missed
+  --json`
+
+interface Run {
+  readonly victim: 'node' | 'server'
+  /** Index of the site. */
+  readonly at: number
+}
+
+interface Lab {
+  /** Load before the kill, until the repair, and after it. */
+  readonly stepMs: number
+  readonly logFolder: string | null
+}
+
+interface RunReport extends Findings {
+  readonly run: string
+  readonly isMet: boolean
+}
+
+const pglogicalRuns: readonly Run[] = [
+  { victim: 'node', at: 0 },
+  { victim: 'server', at: 1 },
+]
+/** A dead server of Citus takes its shards with it, which no routing can hide. */
+const citusRuns: readonly Run[] = [
+  { victim: 'node', at: 0 },
+  { victim: 'node', at: 1 },
+]
+const writesPerSecond = 20
+const readsPerSecond = 10
+
+/** Resolves with the exit code. */
+export async function runWritersLab(args: readonly string[]): Promise<number> {
+  const { values } = readFlags(usage, {
+    args: [...args],
+    options: {
+      citus: { type: 'boolean', default: false },
+      short: { type: 'boolean', default: false },
+      logs: { type: 'string' },
+      check: { type: 'boolean', default: false },
+      json: { type: 'boolean', default: false },
+    },
+  })
+  const engine = values.citus ? 'citus' : 'pglogical'
+  if (!hasExtension(engine)) {
+    process.stderr.write(`!!! THE LAB WAS SKIPPED: ${engine} is not installed\n`)
+    return 0
+  }
+  const lab: Lab = {
+    stepMs: values.short ? 2000 : 6000,
+    logFolder: values.logs === undefined ? null : resolve(values.logs),
+  }
+  enterFolder()
+  const deployment = await Deployment.create(engine)
+  await deployment.settled()
+  const reports: RunReport[] = []
+  for (const run of values.citus ? citusRuns : pglogicalRuns)
+    reports.push(await measure(deployment, run, lab))
+  await deployment.remove()
+  process.stdout.write(values.json ? `${JSON.stringify(reports)}\n` : draw(reports))
+  return values.check && reports.some((report) => !report.isMet) ? 1 : 0
+}
+
+async function measure(
+  deployment: Deployment,
+  { victim, at }: Run,
+  { stepMs, logFolder }: Lab,
+): Promise<RunReport> {
+  const site = deployment.sites[at] as Site
+  const run = `${victim} ${site.name} killed`
+  process.stderr.write(`${run}\n`)
+  const firstId = idAt(Date.now())
+  const stopClients = await startClients(deployment)
+  await delay(stepMs)
+  const killedAtMs = Date.now()
+  if (victim === 'node') deployment.killNode(site)
+  else deployment.killServer(site)
+  await delay(stepMs)
+  await (victim === 'node' ? deployment.startNode(site) : site.server.start())
+  await delay(stepMs)
+  const stoppedAtMs = Date.now()
+  const { reads, writes } = await stopClients()
+  const failures = [...reads, ...writes].flatMap(({ client, kind, failure }) =>
+    failure === null ? [] : [`${client}, ${kind}: ${failure.code}: ${failure.message}`],
+  )
+  for (const [text, same] of Map.groupBy(failures, (one) => one))
+    process.stderr.write(`  ${same.length} × ${text}\n`)
+  if (logFolder !== null) {
+    const folder = join(logFolder, `${victim}-${site.name}`)
+    await deployment.keepLogs(folder)
+    const events = [{ killedAtMs }, ...reads, ...writes].map((event) => JSON.stringify(event))
+    await writeFile(join(folder, 'statements.jsonl'), `${events.join('\n')}\n`)
+  }
+  await deployment.settled()
+  const findings = judge({
+    reads,
+    writes,
+    ownClients: [`library at ${site.name}`, `port at ${site.name}`],
+    serverIds: await deployment.ids(firstId),
+    killedAtMs,
+    stoppedAtMs,
+  })
+  return { run, ...findings, isMet: isMet(findings) }
+}
+
+/** Starts a client of the library and a PostgreSQL client at each site. Resolves with their stop. */
+async function startClients({
+  sites,
+  mesh,
+}: Deployment): Promise<() => Promise<Pick<Load, 'reads' | 'writes'>>> {
+  const from = (at: number): Site[] => [...sites.slice(at), ...sites.slice(0, at)]
+  const load = new Load()
+  await load.start(
+    sites.map(({ name }, at) => ({
+      name: `library at ${name}`,
+      digit: at,
+      nodes: from(at).map(({ address }) => address),
+      keyringDir: join(mesh.folder, 'key'),
+      database,
+      readsPerSecond,
+      writesPerSecond,
+      maxStalenessMs: 5000,
+    })),
+  )
+  const stop = new AbortController()
+  const portClients = sites.map(({ name }, at) =>
+    runPortClient(
+      {
+        name: `port at ${name}`,
+        digit: sites.length + at,
+        urls: from(at).map((site) => `postgres://mesh@${site.postgresAddress}/${database}`),
+        writesPerSecond,
+      },
+      stop.signal,
+    ),
+  )
+  return async () => {
+    stop.abort()
+    await load.stop()
+    return { reads: load.reads, writes: load.writes.concat(...(await Promise.all(portClients))) }
+  }
+}
+
+function draw(reports: readonly RunReport[]): string {
+  const figures = [
+    ...['statements', 'errors, others', 'errors, own', 'pause, others', 'pause, own'],
+    ...['missing', 'twice'],
+  ].map((title) => ({ title, align: 'right' as const }))
+  const rows = reports.map((report) => [
+    report.run,
+    ...[report.statements, report.otherErrors, report.ownErrors].map(String),
+    ...[report.otherPauseMs, report.ownPauseMs].map(milliseconds),
+    ...[report.missingWrites, report.repeatedWrites].map(String),
+    report.isMet ? 'met' : 'MISSED',
+  ])
+  return drawTable([{ title: 'run' }, ...figures, { title: 'verdict' }], rows, plainOutput)
+}
