@@ -85,7 +85,10 @@ export const CITUS_SETTINGS = [
 ]
 
 /** Starts a Citus in the database `postgres`. Resolves with the coordinator, then the workers. */
-export async function startCitus(workers: number, schema: readonly string[]): Promise<TestServer[]> {
+export async function startCitus(
+  workers: number,
+  schema: readonly string[],
+): Promise<TestServer[]> {
   const servers = await Promise.all(
     Array.from({ length: workers + 1 }, () => TestServer.create(CITUS_SETTINGS)),
   )
