@@ -34,7 +34,8 @@ export function judge(evidence: Evidence): Findings {
   const ownErrors = errors.filter(({ client }) => ownClients.includes(client)).length
   const counts = serverIds.map((ids) => Map.groupBy(ids, (id) => id))
   const timesOf = (id: number): number[] => counts.map((byId) => byId.get(id)?.length ?? 0)
-  const otherClients = new Set(writes.map(({ client }) => client)).difference(new Set(ownClients))
+  const otherClients = new Set(writes.map(({ client }) => client))
+  for (const client of ownClients) otherClients.delete(client)
   return {
     statements: reads.length + writes.length,
     otherErrors: errors.length - ownErrors,
