@@ -13,6 +13,7 @@ import {
 } from './events.ts'
 
 const timeoutMs = 15_000
+const warmUpMs = 120_000
 /** How far back in time a read looks for ids. */
 const windowMs = 15_000
 const freshnesses: readonly Freshness[] = ['default', 'bounded', 'session']
@@ -92,12 +93,15 @@ async function read(): Promise<void> {
 
 /** A node loads its parser at its first statement, which is not what the lab measures. */
 async function warmUp(): Promise<void> {
+  const deadlineMs = performance.now() + warmUpMs
   for (;;) {
     const outcomes = [
       await ask('DELETE FROM log WHERE false', { session: name }),
       ...(await Promise.all(freshnesses.map(() => ask('SELECT NULL AS ids FROM log LIMIT 1', {})))),
     ]
-    if (outcomes.every(({ failure }) => failure === null)) return
+    const [failure] = outcomes.flatMap((outcome) => outcome.failure ?? [])
+    if (failure === undefined) return
+    if (performance.now() > deadlineMs) throw new Error(`${name} cannot begin: ${failure.message}`)
   }
 }
 

@@ -121,7 +121,7 @@ async function measure(
   const findings = judge({
     reads,
     writes,
-    ownClients: [`library at ${site.name}`, `port at ${site.name}`],
+    ownClients: [`library@${site.name}`, `port@${site.name}`],
     serverIds: await deployment.ids(firstId),
     killedAtMs,
     stoppedAtMs,
@@ -138,7 +138,7 @@ async function startClients({
   const load = new Load()
   await load.start(
     sites.map(({ name }, at) => ({
-      name: `library at ${name}`,
+      name: `library@${name}`,
       digit: at,
       nodes: from(at).map(({ address }) => address),
       keyringDir: join(mesh.folder, 'key'),
@@ -152,7 +152,7 @@ async function startClients({
   const portClients = sites.map(({ name }, at) =>
     runPortClient(
       {
-        name: `port at ${name}`,
+        name: `port@${name}`,
         digit: sites.length + at,
         urls: from(at).map((site) => `postgres://mesh@${site.postgresAddress}/${database}`),
         writesPerSecond,

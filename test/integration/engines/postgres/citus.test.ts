@@ -144,6 +144,39 @@ describe.skipIf(!hasExtension('citus'))('a Citus', () => {
     }
   })
 
+  it('keeps locks, settings and temporary tables of sessions at workers', async () => {
+    const [one, other] = await Promise.all(members.slice(1).map((node) => node.port()))
+    if (one === undefined || other === undefined) throw new Error('a worker is missing')
+    await other("SET TimeZone = 'Asia/Tokyo'")
+    expect(await one('SELECT pg_try_advisory_lock(7)')).toBe('true')
+    expect(await other('SELECT pg_try_advisory_lock(7)')).toBe('false')
+    expect(await other("SELECT current_setting('TimeZone') FROM orders LIMIT 1")).toBe('Asia/Tokyo')
+    await other('CREATE TEMPORARY TABLE countries AS SELECT 1 WHERE false')
+    expect(await other('SELECT count(*) FROM countries')).toBe('0')
+  })
+
+  it('follows the search path of a session at a worker', async () => {
+    const ask = await worker.port()
+    await ask('CREATE SCHEMA own')
+    await ask('CREATE TABLE own.orders (id int)')
+    await ask('SET search_path = own, public')
+    await ask('INSERT INTO orders VALUES (-1)')
+    expect(await coordinator.server.sql('SELECT count(*) FROM own.orders')).toBe('1')
+  })
+
+  it('gives the same answers at a node without a server', async () => {
+    const seeds = coordinator.process.runtime?.tcpMultiaddrs.slice(0, 1) ?? []
+    const entry = await mesh.start('entry', { seeds, databaseArgs: [] })
+    await entry.ready()
+    await mesh.untilAllSee([entry, ...members.map(({ process }) => process)])
+    const ask = (sql: string): Promise<unknown> => entry.json(['db:query', DATABASE, sql])
+    await ask('CREATE TABLE entered AS SELECT 7 AS n')
+    await ask("INSERT INTO orders (note) VALUES ('entry')")
+    expect(await ask("SELECT n FROM entered, orders WHERE note = 'entry'")).toMatchObject({
+      rows: [[7]],
+    })
+  })
+
   it('calls no member a second primary', async () => {
     for (const { process } of members) {
       expect((await process.status()).alerts.map(({ rule }) => rule)).not.toContain('primaries')
@@ -163,8 +196,9 @@ describe.skipIf(!hasExtension('citus'))('a Citus', () => {
   })
 
   it('gives no statement to a server of another Citus, and names it', async () => {
-    const [server] = (await startCitus(0, SCHEMA)) as [TestServer]
-    servers.push(server)
+    const others = await startCitus(1, SCHEMA)
+    servers.push(...others)
+    const [, server] = others as [TestServer, TestServer]
     const foreign = await serve('foreign', server)
     await until('the alert', async () =>
       (await worker.process.status()).alerts.some(
@@ -190,6 +224,7 @@ describe.skipIf(!hasExtension('citus'))('a Citus', () => {
     await expect(worker.library({ timeoutMs: 2000 })('CREATE TABLE late (id int)')).rejects.toThrow(
       /coordinator/,
     )
+    await expect((await worker.port())('CREATE TABLE late (id int)')).rejects.toThrow(/coordinator/)
     expect(await worker.server.sql("SELECT to_regclass('late')")).toBe('')
   })
 })
