@@ -57,8 +57,10 @@ export class ServedNode {
   }
 
   /** Opens a session at the node's PostgreSQL port. */
-  async port(): Promise<Ask> {
-    const connection = new pg.Client(`postgres://mesh@127.0.0.1:${this.#port}/${DATABASE}`)
+  async port(parameters = ''): Promise<Ask> {
+    const connection = new pg.Client(
+      `postgres://mesh@127.0.0.1:${this.#port}/${DATABASE}${parameters}`,
+    )
     connection.on('error', () => undefined) // The query reports it.
     await connection.connect()
     this.#connections.push(connection)

@@ -19,6 +19,8 @@ export interface StatementKind {
   readonly server: 'any' | 'own' | 'primary'
   /** A replica would not refuse it, but grant a lock of its own, or tie the session to itself. */
   readonly isGrantedByReplica?: true
+  /** The statement sets `search_path`, so later names may mean other tables. */
+  readonly setsPath?: true
   /** `takes`: reads tables as they are now. `keeps`: the block has only one snapshot. */
   readonly snapshot?: 'takes' | 'keeps'
   /** Called functions. The statement writes if one of them does. */
@@ -181,6 +183,7 @@ function kindOfStep(tree: Tree): StatementKind {
 }
 
 function kindOfSetting(name: string, values: unknown): StatementKind {
+  if (name === 'search_path') return { ...SESSION, effect: 'setting', setsPath: true }
   const modes = modesOf(values, name)
   if (name.endsWith('_read_only') || modes.get('transaction_read_only') === '0') return WRITE
   const isolation = modes.get('transaction_isolation') ?? modes.get('default_transaction_isolation')

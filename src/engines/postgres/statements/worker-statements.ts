@@ -56,7 +56,9 @@ export class WorkerStatements {
 /** Lists the names to ask about as JSON. Empty if there are none; null if no worker can fit. */
 function keyOf(kinds: readonly StatementKind[]): string | null {
   const names: Array<readonly [use: 'read' | 'write' | 'call', name: string]> = []
-  for (const { uses, effect, step, server } of kinds) {
+  for (const { uses, effect, step, server, setsPath } of kinds) {
+    // Names are looked up in the node's own path. In another, a local table may come first.
+    if (setsPath === true) return null
     if (uses === undefined) {
       const isSetting = effect === 'setting' || (effect === 'session' && server === 'any')
       if (step === 'begin' || isSetting) continue

@@ -129,6 +129,7 @@ export class RelaySession implements ClientSession, LinkReceiver {
     const { clock } = deps.inspection
     this.#runs = new StatementRuns(observer === null ? null : { clock, observer })
     const settings = startSettingsOf(deps.login.settings)
+    this.#access.handleSettings(settings)
     this.#listening = new Listening({
       shared: sharedListenerOf(source.statements),
       channels: () => this.#machine.channels,
@@ -146,7 +147,10 @@ export class RelaySession implements ClientSession, LinkReceiver {
       {
         code: source.statements.code,
         mayPin: () => this.#link.isPinned || this.#link.current?.mayPin() !== false,
-        onSettings: (settings) => source.handleSettings?.(settings),
+        onSettings: (settings) => {
+          this.#access.handleSettings(settings)
+          source.handleSettings?.(settings)
+        },
         processId: deps.processId,
         pin: () => this.#link.pinIfAllowed(),
         listening: this.#listening,
@@ -517,8 +521,10 @@ export class RelaySession implements ClientSession, LinkReceiver {
   async #connect(asked: Need): Promise<void> {
     const machine = this.#machine
     const link = this.#link
-    // Only the primary has notifications. The server may reveal a LISTEN as the session leaves.
-    const need = (): Need => (machine.channels.length > 0 ? 'write' : asked)
+    // Only the primary has notifications. The server may reveal a LISTEN, or a search path, as the
+    // session leaves.
+    const need = (): Need =>
+      machine.channels.length > 0 || this.#access.needsCoordinator ? 'write' : asked
     if (link.current !== null && machine.isIdle && !link.updatePin()) {
       const isUnfit = need() !== this.#access.current || link.current.fits?.() === false
       if (isUnfit || (await this.#source.consistency?.confirm()) === false) await this.#leave()

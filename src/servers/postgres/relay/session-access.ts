@@ -41,6 +41,7 @@ export class SessionAccess {
   current: Need = 'read'
   /** Set once replicas have proved unable to serve this session's transactions. */
   staysAtPrimary = false
+  #hasOwnPath = false
 
   constructor(deps: SessionAccessDeps) {
     this.#deps = deps
@@ -69,6 +70,16 @@ export class SessionAccess {
     )
   }
 
+  /** A `search_path` of the session may lead to tables that only the Citus coordinator has. */
+  get needsCoordinator(): boolean {
+    return this.#hasOwnPath && (this.#deps.source.workers?.() ?? null) !== null
+  }
+
+  /** Takes the settings of the startup packet, and those that a server reports later. */
+  handleSettings(settings: ReadonlyMap<string, string>): void {
+    for (const name of settings.keys()) this.#hasOwnPath ||= name.toLowerCase() === 'search_path'
+  }
+
   /** `isRefused` means that a replica has refused the messages. */
   async find(messages: Buffer, isIdle: boolean, isRefused = false): Promise<Need> {
     const { source, textsOf } = this.#deps
@@ -91,6 +102,7 @@ export class SessionAccess {
   #needInCluster(messages: Buffer, fitsWorker: boolean, isIdle: boolean): Need {
     if (!fitsWorker || leavesBatchOpen(messages) || (isIdle && this.staysAtPrimary)) return 'write'
     if (!isIdle) return this.current
+    if (this.#hasOwnPath) return 'write'
     const mayWrite = !this.#isLimited && (this.#deps.source.refusalOf?.('write') ?? null) === null
     return mayWrite ? 'member' : 'read'
   }

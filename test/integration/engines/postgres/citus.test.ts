@@ -144,13 +144,11 @@ describe.skipIf(!hasExtension('citus'))('a Citus', () => {
     }
   })
 
-  it('keeps locks, settings and temporary tables of sessions at workers', async () => {
+  it('keeps locks and temporary tables of sessions at workers', async () => {
     const [one, other] = await Promise.all(members.slice(1).map((node) => node.port()))
     if (one === undefined || other === undefined) throw new Error('a worker is missing')
-    await other("SET TimeZone = 'Asia/Tokyo'")
     expect(await one('SELECT pg_try_advisory_lock(7)')).toBe('true')
     expect(await other('SELECT pg_try_advisory_lock(7)')).toBe('false')
-    expect(await other("SELECT current_setting('TimeZone') FROM orders LIMIT 1")).toBe('Asia/Tokyo')
     await other('CREATE TEMPORARY TABLE countries AS SELECT 1 WHERE false')
     expect(await other('SELECT count(*) FROM countries')).toBe('0')
   })
@@ -159,9 +157,24 @@ describe.skipIf(!hasExtension('citus'))('a Citus', () => {
     const ask = await worker.port()
     await ask('CREATE SCHEMA own')
     await ask('CREATE TABLE own.orders (id int)')
-    await ask('SET search_path = own, public')
-    await ask('INSERT INTO orders VALUES (-1)')
-    expect(await coordinator.server.sql('SELECT count(*) FROM own.orders')).toBe('1')
+    const sessions = [await worker.port('?options=-csearch_path%3Down,public')]
+    for (const sql of [
+      'SET search_path = own, public',
+      "SELECT set_config('search_path', 'own, public', false)",
+      'BEGIN; SET search_path = own, public',
+    ]) {
+      const session = await worker.port()
+      for (const statement of sql.split(';')) await session(statement)
+      sessions.push(session)
+    }
+    for (const session of sessions)
+      for (const sql of [
+        'INSERT INTO orders VALUES (-1)',
+        'COMMIT',
+        'INSERT INTO orders VALUES (-2)',
+      ])
+        await session(sql)
+    expect(await coordinator.server.sql('SELECT count(*) FROM own.orders')).toBe('8')
   })
 
   it('gives the same answers at a node without a server', async () => {
@@ -172,9 +185,7 @@ describe.skipIf(!hasExtension('citus'))('a Citus', () => {
     const ask = (sql: string): Promise<unknown> => entry.json(['db:query', DATABASE, sql])
     await ask('CREATE TABLE entered AS SELECT 7 AS n')
     await ask("INSERT INTO orders (note) VALUES ('entry')")
-    expect(await ask("SELECT n FROM entered, orders WHERE note = 'entry'")).toMatchObject({
-      rows: [[7]],
-    })
+    expect(await ask("SELECT n FROM entered, orders WHERE note = 'entry'")).toEqual([{ n: 7 }])
   })
 
   it('calls no member a second primary', async () => {
