@@ -21,6 +21,7 @@ const usage = `npm run lab -- writers [flags]
 Runs three servers that all take writes, with a node beside each, and kills a node or a server under load. Needs: apt-get install -y postgresql-15-pglogical
 
   --citus        a coordinator and two workers of Citus instead; kills only nodes
+  --writes N     writes a second, of each client (default 20)
   --short        wait less at each step
   --logs FOLDER  keep the logs of nodes and servers, and every statement
   --check        exit with 1 when a figure is missed
@@ -35,6 +36,7 @@ interface Run {
 interface Lab {
   /** Load before the kill, until the repair, and after it. */
   readonly stepMs: number
+  readonly writesPerSecond: number
   readonly logFolder: string | null
 }
 
@@ -52,8 +54,6 @@ const citusRuns: readonly Run[] = [
   { victim: 'node', at: 0 },
   { victim: 'node', at: 1 },
 ]
-const writesPerSecond = 20
-const readsPerSecond = 10
 
 /** Resolves with the exit code. */
 export async function runWritersLab(args: readonly string[]): Promise<number> {
@@ -61,12 +61,18 @@ export async function runWritersLab(args: readonly string[]): Promise<number> {
     args: [...args],
     options: {
       citus: { type: 'boolean', default: false },
+      writes: { type: 'string', default: '20' },
       short: { type: 'boolean', default: false },
       logs: { type: 'string' },
       check: { type: 'boolean', default: false },
       json: { type: 'boolean', default: false },
     },
   })
+  const writesPerSecond = Number(values.writes)
+  if (!(writesPerSecond >= 2 && writesPerSecond <= 1000)) {
+    process.stderr.write('error: --writes takes a number from 2 to 1000\n')
+    return 2
+  }
   const engine = values.citus ? 'citus' : 'pglogical'
   if (!hasExtension(engine)) {
     process.stderr.write(`!!! THE LAB WAS SKIPPED: ${engine} is not installed\n`)
@@ -74,6 +80,7 @@ export async function runWritersLab(args: readonly string[]): Promise<number> {
   }
   const lab: Lab = {
     stepMs: values.short ? 2000 : 6000,
+    writesPerSecond,
     logFolder: values.logs === undefined ? null : resolve(values.logs),
   }
   enterFolder()
@@ -90,13 +97,13 @@ export async function runWritersLab(args: readonly string[]): Promise<number> {
 async function measure(
   deployment: Deployment,
   { victim, at }: Run,
-  { stepMs, logFolder }: Lab,
+  { stepMs, writesPerSecond, logFolder }: Lab,
 ): Promise<RunReport> {
   const site = deployment.sites[at] as Site
   const run = `${victim} ${site.name} killed`
   process.stderr.write(`${run}\n`)
   const firstId = idAt(Date.now())
-  const stopClients = await startClients(deployment)
+  const stopClients = await startClients(deployment, writesPerSecond)
   await delay(stepMs)
   const killedAtMs = Date.now()
   if (victim === 'node') deployment.killNode(site)
@@ -130,10 +137,10 @@ async function measure(
 }
 
 /** Starts a client of the library and a PostgreSQL client at each site. Resolves with their stop. */
-async function startClients({
-  sites,
-  mesh,
-}: Deployment): Promise<() => Promise<Pick<Load, 'reads' | 'writes'>>> {
+async function startClients(
+  { sites, mesh }: Deployment,
+  writesPerSecond: number,
+): Promise<() => Promise<Pick<Load, 'reads' | 'writes'>>> {
   const from = (at: number): Site[] => [...sites.slice(at), ...sites.slice(0, at)]
   const load = new Load()
   await load.start(
@@ -143,7 +150,7 @@ async function startClients({
       nodes: from(at).map(({ address }) => address),
       keyringDir: join(mesh.folder, 'key'),
       database,
-      readsPerSecond,
+      readsPerSecond: writesPerSecond / 2,
       writesPerSecond,
       maxStalenessMs: 5000,
     })),
