@@ -78,6 +78,15 @@ export class Deployment {
     signalAll(processesIn(server.data), 'SIGKILL')
   }
 
+  /** Starts a killed server. pglogical would wait minutes before it subscribes to it again. */
+  async startServer({ server }: Site): Promise<void> {
+    await server.start()
+    for (const other of this.sites)
+      for (const step of ['disable', 'enable'])
+        await other.server.sql(`SELECT pglogical.alter_subscription_${step}(sub_name, true)
+          FROM pglogical.subscription WHERE sub_name LIKE 'from${server.port}to%'`)
+  }
+
   /** Waits until every node knows all servers to take writes, and these have the same rows. */
   async settled(): Promise<void> {
     for (const node of this.#nodes.values())

@@ -109,7 +109,7 @@ async function measure(
   if (victim === 'node') deployment.killNode(site)
   else deployment.killServer(site)
   await delay(stepMs)
-  await (victim === 'node' ? deployment.startNode(site) : site.server.start())
+  await (victim === 'node' ? deployment.startNode(site) : deployment.startServer(site))
   await delay(stepMs)
   const stoppedAtMs = Date.now()
   const { reads, writes } = await stopClients()
