@@ -1,7 +1,8 @@
 // Cost of the mesh for a PostgreSQL client: `pgbench -S` and new connections, against PostgreSQL
-// directly, through PgBouncer and through a node beside the server; a table of a data file copied
-// out as CSV, beside the same table on the server; and the memory of idle clients. Clients connect
-// by TCP on loopback, PgBouncer and the node to the server by its socket, in interleaved rounds.
+// directly, through PgBouncer, through a node beside the server and through a second node; a table
+// of a data file copied out as CSV, beside the same table on the server; and the memory of idle
+// clients. Clients connect by TCP on loopback, PgBouncer and the node to the server by its socket,
+// in interleaved rounds.
 import { execFile } from 'node:child_process'
 import { writeFileSync } from 'node:fs'
 import { connect } from 'node:net'
@@ -17,14 +18,14 @@ import { cpuSeconds, hasProcessFigures, rssBytes } from './node-process-figures.
 const { values: flags } = readFlags(
   `npm run bench:postgres-server [-- options]
 
-  --check        exit with 1 unless the node takes at most 1.5 times PgBouncer's latency for one
-                 client, runs at 0.75 times its rate or more for 32, copies rows at half the rate of
-                 the server or more, accepts a connection in at most 3 ms, and holds 1,000 idle
-                 ones in at most 20 MB
+  --check        exit with 1 unless the node takes at most 1.15 times PgBouncer's latency for one
+                 client, runs at 0.9 times its rate or more for 32 and at 0.5 times through a second
+                 node, copies rows at half the rate of the server or more, accepts a connection in
+                 at most 3 ms, and holds 1,000 idle ones in at most 20 MB
   --short        short rounds and few rows: that it runs to its end, not for figures
   --rounds N     interleaved rounds; the medians count (5)
   --seconds N    length of each run of pgbench (3)
-  --profile DIR  CPU profile of the node
+  --profile DIR  CPU profiles of the nodes
   --json FILE    the figures, for programs`,
   {
     options: {
@@ -181,9 +182,17 @@ try {
   await copyFlights(folder)
   const beside = await mesh.startWith('beside', [], {
     databases: { bank, flights: folder },
-    ...(flags.profile === undefined ? {} : { profile: flags.profile }),
+    profile: flags.profile,
   })
   const meshPort = await portOf(beside)
+  const second = await mesh.startWith('second', [beside.seed], {
+    // A node that waits for a processor must not count as a distant one.
+    args: ['--latency-threshold', '1m'],
+    profile: flags.profile,
+  })
+  await until('the second node to see the first', () => second.seesAlive(beside), { pollMs: 50 })
+  // Both nodes share the busy cores with the clients, and must not refuse each other for that.
+  await Promise.all([beside.drill(5), second.drill(5)])
   await server.sql(
     'CREATE TABLE flights (date timestamp, delay smallint, distance smallint, origin text, destination text)',
     'bank',
@@ -196,7 +205,12 @@ try {
   await run('psql', ['-X', '-c', `\\copy flights FROM '${csv}' CSV`], server.port)
   await server.sql('VACUUM ANALYZE', 'bank')
 
-  const ports = { postgres: server.port, pgbouncer: bouncer.port, mesh: meshPort }
+  const ports = {
+    postgres: server.port,
+    pgbouncer: bouncer.port,
+    mesh: meshPort,
+    second: await portOf(second),
+  }
   const names = Object.keys(ports)
   const samples = Object.fromEntries(names.map((name) => [name, []]))
   for (let round = -1; round < rounds; round++) {
@@ -206,8 +220,9 @@ try {
     for (const name of order)
       sample[name].latencyMs = (await pgbench(ports[name], ['-c', '1', ...time])).latencyMs
     for (const name of order) {
-      const pid = { pgbouncer: bouncer.pid, mesh: beside.pid }[name]
-      const cpu = () => (hasProcessFigures && pid !== undefined ? cpuSeconds(pid) : 0)
+      const relays = { pgbouncer: [bouncer], mesh: [beside], second: [second, beside] }[name] ?? []
+      const cpu = () =>
+        hasProcessFigures ? relays.reduce((sum, { pid }) => sum + cpuSeconds(pid), 0) : 0
       const before = cpu()
       const { perSecond, transactions } = await pgbench(ports[name], [
         ...['-c', String(TOGETHER)],
@@ -218,7 +233,7 @@ try {
     }
     for (const name of order)
       sample[name].connectMs = (await pgbench(ports[name], ['-C', '-t', '200'])).connectMs
-    for (const name of order.filter((name) => name !== 'pgbouncer'))
+    for (const name of order.filter((name) => name === 'postgres' || name === 'mesh'))
       sample[name].copied = await copyRate(ports[name], name === 'mesh' ? 'flights' : 'bank')
     // The first round is warm-up.
     if (round >= 0) for (const name of names) samples[name].push(sample[name])
@@ -228,16 +243,23 @@ try {
       Object.keys(samples[name][0]).map((key) => [key, median(samples[name].map((s) => s[key]))]),
     )
   /** The median of the rounds' ratios: what moves the machine moves both sides of a round. */
-  const ratio = (key, other) =>
-    median(samples.mesh.map((sample, round) => sample[key] / samples[other][round][key]))
+  const ratio = (key, other, ours = 'mesh') =>
+    median(samples[ours].map((sample, round) => sample[key] / samples[other][round][key]))
   figures.checks = [
-    ['latency of 1 client, to PgBouncer', ratio('latencyMs', 'pgbouncer'), '×', 'at most', 1.5],
+    ['latency of 1 client, to PgBouncer', ratio('latencyMs', 'pgbouncer'), '×', 'at most', 1.15],
     [
       `rate of ${TOGETHER} clients, to PgBouncer`,
       ratio('perSecond', 'pgbouncer'),
       '×',
       'at least',
-      0.75,
+      0.9,
+    ],
+    [
+      'the same through a second node',
+      ratio('perSecond', 'pgbouncer', 'second'),
+      '×',
+      'at least',
+      0.5,
     ],
     ['rows copied, to PostgreSQL', ratio('copied', 'postgres'), '×', 'at least', 0.5],
     ['a new connection', figures.mesh.connectMs, 'ms', 'at most', 3],
@@ -257,7 +279,7 @@ const table = new Table({
   colAligns: ['left', 'right', 'right', 'right', 'right', 'right'],
   style: { head: [], border: [] },
 })
-for (const name of ['postgres', 'pgbouncer', 'mesh']) {
+for (const name of ['postgres', 'pgbouncer', 'mesh', 'second']) {
   const { latencyMs, perSecond, cpuUs, connectMs, copied } = figures[name]
   table.push([
     name,

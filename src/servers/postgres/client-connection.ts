@@ -3,6 +3,7 @@ import type { Socket } from 'node:net'
 import { ClientMessages, MessageTooLarge, ProtocolViolation } from './wire/client-messages.ts'
 import { UNEXPECTED } from './unexpected.ts'
 import { background, guarded, reportUnexpected } from '../../base/background.ts'
+import { readFrom, writeTo } from '../../base/streams/direct-socket.ts'
 import { type ReportFields, ServerMessages } from './wire/server-messages.ts'
 import type { ClientServices } from './open-client-services.ts'
 import type { CloseReason } from './connection-metrics.ts'
@@ -60,6 +61,7 @@ export class ClientConnection implements ClientOutput, SlotHolder, MessageHolder
   /** Ends the waits of the login; null after it. */
   #loginWaits: AbortController | null = new AbortController()
   #socket: Socket
+  #stopReading: () => void
   /** Runs the login; null once the login has ended. */
   #machine: LoginMachine | null
   #login: Login | null = null
@@ -79,7 +81,7 @@ export class ClientConnection implements ClientOutput, SlotHolder, MessageHolder
     this.#deps = deps
     this.#machine = new LoginMachine(deps.rules)
     this.#socket = socket
-    this.#follow(socket)
+    this.#stopReading = this.#follow(socket)
     socket.once(
       'close',
       guarded(() => this.#handleClosed()),
@@ -102,7 +104,7 @@ export class ClientConnection implements ClientOutput, SlotHolder, MessageHolder
 
   write(messages: Buffer): boolean {
     // A write after the end would destroy the socket, and the last message with it.
-    return this.#isEnding || this.#socket.write(messages)
+    return this.#isEnding || writeTo(this.#socket, messages)
   }
 
   end(messages: Buffer = NO_BYTES): void {
@@ -166,14 +168,15 @@ export class ClientConnection implements ClientOutput, SlotHolder, MessageHolder
 
   readonly #fail = (): void => this.end(new ServerMessages().error(UNEXPECTED).take())
 
-  #follow(socket: Socket): void {
-    socket.on('data', this.#handleData)
+  /** Returns a function that stops the reading. */
+  #follow(socket: Socket): () => void {
     socket.on(
       'drain',
       guarded(() => this.#session?.handleDrained(), this.#fail),
     )
     // Ignore socket errors: a `close` event follows and cleans up.
     socket.on('error', () => undefined)
+    return readFrom(socket, this.#handleData)
   }
 
   #handleClosed(): void {
@@ -248,14 +251,14 @@ export class ClientConnection implements ClientOutput, SlotHolder, MessageHolder
   /** Starts TLS. `begun` holds the first bytes of a handshake that came without an SSLRequest. */
   async #secure(begun: Buffer | null): Promise<void> {
     const plain = this.#socket
-    plain.off('data', this.#handleData)
+    this.#stopReading()
     plain.pause()
     if (begun !== null) plain.unshift(begun)
     try {
       const { socket, certificateHash } = await this.#deps.secure(plain, begun !== null)
       this.#socket = socket
       this.#machine?.handleSecured(certificateHash)
-      this.#follow(socket)
+      this.#stopReading = this.#follow(socket)
     } catch (error) {
       this.#deps.handleEnd('junk', (error as Error).message)
       plain.destroy()

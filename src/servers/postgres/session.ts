@@ -44,10 +44,7 @@ export interface ClientSession {
    * @throws MeshError which ends the connection
    */
   begin(): Promise<Readonly<Record<string, string>>>
-  /**
-   * Handles whole messages, as `ClientMessages.push` returns them. The bytes are valid only in this
-   * turn of the event loop; copy any that are needed later.
-   */
+  /** Handles whole messages, as `ClientMessages.push` returns them. The session may keep them. */
   receive(messages: Buffer): void
   /** Resumes output after the client has read the buffered messages. */
   handleDrained(): void

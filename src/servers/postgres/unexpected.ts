@@ -1,5 +1,5 @@
 /** Confines a bug to the session in which it occurs. */
-import { type Ending, guarded } from '../../base/background.ts'
+import { type Ending, guarded, reportUnexpected } from '../../base/background.ts'
 import type { LinkReceiver } from '../../engines/postgres/links/server-link.ts'
 import type { ReportFields } from './wire/server-messages.ts'
 
@@ -18,7 +18,14 @@ export const UNEXPECTED: ReportFields = {
  */
 export function guardedReceiver(receiver: LinkReceiver, end: Ending): LinkReceiver {
   return {
-    handleData: guarded((chunk) => receiver.handleData(chunk), end),
+    // All callers of `guarded` share its code, which V8 therefore cannot fit to this frequent one.
+    handleData: (chunk) => {
+      try {
+        receiver.handleData(chunk)
+      } catch (error) {
+        reportUnexpected(error, end)
+      }
+    },
     handleDrained: guarded(() => receiver.handleDrained(), end),
     handleLost: guarded((loss) => receiver.handleLost(loss), end),
     handleUnexpected: end,

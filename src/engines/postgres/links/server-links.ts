@@ -18,12 +18,14 @@ import {
 import { connectionSlots } from '../connections/connection-slots.ts'
 import type { Release, Semaphore } from '../../../base/semaphore.ts'
 import { background, guarded } from '../../../base/background.ts'
+import { writeTo } from '../../../base/streams/direct-socket.ts'
 import { closedError } from '../../engine-errors.ts'
 
 /** Share of the connections reserved for the mesh. */
 const RESERVED_RATIO = 0.25
 /** Share of the server's spare connections that sessions may pin; other programs need some, too. */
 const PINNED_RATIO = 0.75
+const NOT_PARKED = Infinity
 const WAITING_MAX = 10_000
 const IDLE_CHECK_MS = 1_000
 /** Longest idle time on a connection of the pool while others wait. */
@@ -49,8 +51,8 @@ export class ServerLinks {
   readonly #slots: Semaphore
   /** Each open link, with the release of its slot. */
   readonly #open = new Map<Link, Release>()
-  /** Longest parked first. */
-  readonly #parked = new Set<Link>()
+  /** How often links have been parked. */
+  #parkings = 0
   /** Links that have left the pool. */
   readonly #outside = new Set<Link>()
   /** Logins of roles that are under way. */
@@ -142,9 +144,11 @@ export class ServerLinks {
   }
 
   #takeParked(): boolean {
-    const [longest] = this.#parked
-    if (longest === undefined) return false
-    this.#parked.delete(longest)
+    let longest: Link | null = null
+    for (const link of this.#open.keys())
+      if (link.parking < (longest?.parking ?? NOT_PARKED)) longest = link
+    if (longest === null) return false
+    longest.parking = NOT_PARKED
     longest.take()
     return true
   }
@@ -166,11 +170,7 @@ export class ServerLinks {
   park(link: Link): void {
     // A connection that is no longer pinned returns to the pool.
     if (this.isWanted || this.#outside.has(link)) link.take()
-    else this.#parked.add(link)
-  }
-
-  unpark(link: Link): boolean {
-    return this.#parked.delete(link)
+    else if (link.parking === NOT_PARKED) link.parking = this.#parkings++
   }
 
   mayPin(link: Link): boolean {
@@ -210,7 +210,7 @@ export class ServerLinks {
   }
 
   handleEnd(link: Link, on: PooledConnection, state: LeftState | 'ended'): void {
-    this.#parked.delete(link)
+    link.parking = NOT_PARKED
     this.#outside.delete(link)
     const releaseSlot = this.#open.get(link)
     this.#open.delete(link)
@@ -254,6 +254,8 @@ class Link implements ServerLink {
   readonly #socket: Socket
   readonly state: ServerLink['state']
   readonly isForSession: boolean
+  /** Orders the parked links, the longest parked first. A set would allocate for each statement. */
+  parking = NOT_PARKED
   #isPinned = false
   #isOver = false
   #isAskedBack = false
@@ -296,7 +298,7 @@ class Link implements ServerLink {
 
   write(messages: Buffer): boolean {
     this.#quietSinceMs = null
-    return this.#socket.write(messages)
+    return writeTo(this.#socket, messages)
   }
 
   pause(): void {
@@ -317,7 +319,9 @@ class Link implements ServerLink {
   }
 
   unpark(): boolean {
-    return this.#on.isOfRole ? !this.#isOver : this.#links.unpark(this)
+    const wasParked = this.parking !== NOT_PARKED
+    this.parking = NOT_PARKED
+    return this.#on.isOfRole ? !this.#isOver : wasParked
   }
 
   mayPin(): boolean {

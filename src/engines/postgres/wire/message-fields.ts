@@ -6,6 +6,15 @@ export function textAt(bytes: Buffer, start: number): string {
   return bytes.toString('utf8', start, bytes.indexOf(0, start))
 }
 
+/** Does what `textAt` does, but decodes nothing if the string is the `likely` one, in ASCII. */
+export function likelyTextAt(bytes: Buffer, start: number, likely: string): string {
+  for (let at = 0; at < likely.length; at++) {
+    const code = likely.charCodeAt(at)
+    if (code !== bytes[start + at] || code > 0x7f) return textAt(bytes, start)
+  }
+  return bytes[start + likely.length] === 0 ? likely : textAt(bytes, start)
+}
+
 /** Reads the only value of a row. */
 export function valueAt(chunk: Buffer, at: number): string {
   const start = at + MESSAGE_HEAD_BYTES + 6

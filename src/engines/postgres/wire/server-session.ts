@@ -18,6 +18,7 @@ import {
 import { type BoundValue, MessageWriter } from './message-writer.ts'
 import { type PreparedStatement, PreparedStatements } from './prepared-statements.ts'
 import { guarded } from '../../../base/background.ts'
+import { readFrom, writeTo } from '../../../base/streams/direct-socket.ts'
 
 export interface ServerStatement {
   readonly sql: string
@@ -84,7 +85,7 @@ export class ServerSession implements MessageHandler {
     ).connection.stream
     const clientListeners = this.#socket.listeners('data') as Array<(chunk: Buffer) => void>
     this.#socket.removeAllListeners('data')
-    this.#socket.on('data', (chunk: Buffer) => {
+    readFrom(this.#socket, (chunk) => {
       if (this.#borrower !== null) this.#borrower(chunk)
       else if (this.#run === null) for (const listener of clientListeners) listener(chunk)
       else this.#receive(chunk)
@@ -170,7 +171,7 @@ export class ServerSession implements MessageHandler {
         run.syncs++
       }
     }
-    this.#socket.write(writer.take())
+    writeTo(this.#socket, writer.take())
   }
 
   /** Writes a command. If it fails, the server skips everything up to the next Sync. */

@@ -27,8 +27,8 @@ export class MessageMemory {
 
   /** Records how many bytes of an incomplete message the holder now has. */
   hold(holder: MessageHolder, bytes: number): void {
-    const before = this.#holders.get(holder) ?? 0
     const counted = bytes < COUNTED_BYTES ? 0 : bytes
+    const before = this.#bytes === 0 ? 0 : (this.#holders.get(holder) ?? 0)
     if (before === counted) return
     this.#bytes += counted - before
     if (counted === 0) this.#holders.delete(holder)

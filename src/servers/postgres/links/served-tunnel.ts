@@ -25,6 +25,7 @@ import {
   TunnelReader,
 } from '../wire/tunnel-frames.ts'
 import { discardAll, isFresh } from './discard.ts'
+import { messageEnd } from '../../../engines/postgres/wire/message-splitter.ts'
 import { BackendMessage } from '../../../engines/postgres/wire/message-types.ts'
 
 export interface ServedTunnelDeps {
@@ -36,8 +37,13 @@ export interface ServedTunnelDeps {
   readonly handleClosed: () => void
 }
 
-/** The first bytes of ReadyForQuery, which ends the server's response. */
-const READY = Buffer.of(BackendMessage.ready, 0, 0, 0, 5)
+const READY_BYTES = 6
+
+/** Whether the last bytes are a ReadyForQuery, which ends the server's response. */
+function endsWithReady(chunk: Buffer): boolean {
+  const at = chunk.length - READY_BYTES
+  return at >= 0 && chunk[at] === BackendMessage.ready && messageEnd(chunk, at) === chunk.length
+}
 
 export class ServedTunnel implements TunnelHandler {
   readonly #deps: ServedTunnelDeps
@@ -122,7 +128,7 @@ export class ServedTunnel implements TunnelHandler {
         this.#ownReader?.handleData(chunk)
         return
       }
-      this.#isQuiet = READY.equals(chunk.subarray(-1 - READY.length, -1))
+      this.#isQuiet = endsWithReady(chunk)
       if (this.#stream.send(tunnelFrame(TunnelKind.data, chunk))) return
       this.#link?.pause()
       const resumed = this.#stream.drained().then(

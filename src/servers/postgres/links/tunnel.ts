@@ -292,8 +292,10 @@ class TunnelLink implements ServerLink {
   readonly #takenMs: number
   /** The connection goes back as soon as the session has asked the server for its state. */
   #isDue = false
-  /** Gives the connection back when the session does not return in time. */
-  #parked: Pick<Timer, 'cancel'> | null = null
+  /** When the parked connection goes back, unless the session returns; null while it is in use. */
+  #parkedUntilMs: number | null = null
+  /** Outlasts many transactions, since a timer for each would cost more than relaying it. */
+  #timer: Timer | null = null
 
   constructor(deps: TunnelLinkDeps) {
     this.#deps = deps
@@ -334,18 +336,28 @@ class TunnelLink implements ServerLink {
     const parkedMs = this.state.mayHaveTraces ? PARKED_WRITER_MS : PARKED_MS
     if (this.isWanted || this.#isDue || this.wasPinned) this.#giveBack()
     // Nobody else can use the connection of a role, so it stays until the peer asks for it.
-    else if (this.#deps.taken.user !== undefined) this.#parked = { cancel: () => undefined }
+    else if (this.#deps.taken.user !== undefined) this.#parkedUntilMs = Infinity
     else if (this.#deps.isWantedHere()) this.#giveBack()
-    else
-      this.#parked = this.#deps.clock.setTimer(
-        parkedMs,
-        guarded(() => this.#giveBack(), this.#deps.fail),
-      )
+    else {
+      this.#parkedUntilMs = this.#deps.clock.nowMs() + parkedMs
+      if (this.#timer === null) this.#checkAfter(parkedMs)
+    }
+  }
+
+  #checkAfter(delayMs: number): void {
+    const { clock, fail } = this.#deps
+    const check = (): void => {
+      this.#timer = null
+      if (this.#parkedUntilMs === null) return
+      const leftMs = this.#parkedUntilMs - clock.nowMs()
+      if (leftMs > 0) this.#checkAfter(leftMs)
+      else this.#giveBack()
+    }
+    this.#timer = clock.setTimer(delayMs, guarded(check, fail))
   }
 
   unpark(): boolean {
-    this.#parked?.cancel()
-    this.#parked = null
+    this.#parkedUntilMs = null
     return !this.#isOver
   }
 
@@ -375,7 +387,7 @@ class TunnelLink implements ServerLink {
 
   reclaim(): boolean {
     const isOfRole = this.#deps.taken.user !== undefined
-    if (this.#parked === null || (isOfRole && !this.isWanted)) return false
+    if (this.#parkedUntilMs === null || (isOfRole && !this.isWanted)) return false
     this.#giveBack()
     return true
   }
@@ -405,7 +417,7 @@ class TunnelLink implements ServerLink {
   #end(): void {
     this.#isOver = true
     this.#deps.slot.release()
-    this.#parked?.cancel()
-    this.#parked = null
+    this.#timer?.cancel()
+    this.#parkedUntilMs = null
   }
 }

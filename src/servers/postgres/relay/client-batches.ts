@@ -4,8 +4,11 @@ import { textAt } from '../../../engines/postgres/wire/message-fields.ts'
 import { MESSAGE_HEAD_BYTES, messageEnd } from '../../../engines/postgres/wire/message-splitter.ts'
 
 const { parse, bind, describe, execute, close, flush } = FrontendMessage
-/** Messages whose answers the server may keep until a Sync or a Flush. */
-const DEFERRED: ReadonlySet<number | undefined> = new Set([parse, bind, describe, execute, close])
+
+/** Whether the server may keep its answer to a message of this type until a Sync or a Flush. */
+function isDeferred(type: number | undefined): boolean {
+  return type === bind || type === execute || type === describe || type === parse || type === close
+}
 
 /** Whether the server answers a message of this type with ReadyForQuery. */
 export function endsBatch(type: number | undefined): boolean {
@@ -19,8 +22,19 @@ export function endsBatch(type: number | undefined): boolean {
 /** Returns the messages up to the end of the first batch; all of them if it does not end. */
 export function firstBatch(messages: Buffer): Buffer {
   for (let at = 0; at < messages.length; at = messageEnd(messages, at))
-    if (endsBatch(messages[at])) return messages.subarray(0, messageEnd(messages, at))
+    if (endsBatch(messages[at])) return upTo(messages, messageEnd(messages, at))
   return messages
+}
+
+function upTo(messages: Buffer, end: number): Buffer {
+  return end === messages.length ? messages : messages.subarray(0, end)
+}
+
+/** Whether one of the messages is a query, or prepares a statement. */
+export function carriesSql(messages: Buffer): boolean {
+  for (let at = 0; at < messages.length; at = messageEnd(messages, at))
+    if (messages[at] === FrontendMessage.query || messages[at] === parse) return true
+  return false
 }
 
 export function typesIn(messages: Buffer): number[] {
@@ -30,11 +44,17 @@ export function typesIn(messages: Buffer): number[] {
   return types
 }
 
+export function lastTypeIn(messages: Buffer): number | undefined {
+  let type: number | undefined
+  for (let at = 0; at < messages.length; at = messageEnd(messages, at)) type = messages[at]
+  return type
+}
+
 /** Returns the offset of the last messages for which the client cannot expect an answer yet. */
 export function deferredFrom(messages: Buffer): number {
   let from = 0
   for (let at = 0; at < messages.length; at = messageEnd(messages, at))
-    if (!DEFERRED.has(messages[at])) from = messageEnd(messages, at)
+    if (!isDeferred(messages[at])) from = messageEnd(messages, at)
   return from
 }
 
@@ -45,9 +65,10 @@ export function isPreparation(types: readonly number[]): boolean {
 
 /** Whether the messages end within a batch, in whose transaction anything may follow. */
 export function leavesBatchOpen(messages: Buffer): boolean {
+  if (endsBatch(lastTypeIn(messages))) return false
   const types = typesIn(messages)
   const open = types.slice(types.findLastIndex(endsBatch) + 1)
-  return open.some((type) => DEFERRED.has(type)) && !isPreparation(open)
+  return open.some(isDeferred) && !isPreparation(open)
 }
 
 /** Whether the messages bind a named portal, which lasts until the end of its transaction. */

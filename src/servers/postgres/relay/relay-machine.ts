@@ -10,7 +10,7 @@ import type { LinkState } from '../../../engines/postgres/links/server-link.ts'
 import { type ReportFields, ServerMessages } from '../wire/server-messages.ts'
 import { Batches, type LostBatches, type OwnBatch } from './batches.ts'
 import { ClientStatements, type Statement } from './state/client-statements.ts'
-import { textAt, valueAt } from '../../../engines/postgres/wire/message-fields.ts'
+import { likelyTextAt, textAt, valueAt } from '../../../engines/postgres/wire/message-fields.ts'
 import { BackendMessage, FrontendMessage } from '../../../engines/postgres/wire/message-types.ts'
 import { lostWith } from './failures/lost-work.ts'
 import { readReport } from './failures/report.ts'
@@ -87,6 +87,8 @@ export class RelayMachine {
    */
   readonly #added: Buffer[] = []
   #batchStart = -1
+  /** Name of the statement in the last Bind. */
+  #boundName = ''
   #transaction = IDLE
   readonly reportedSettings = new ReportedSettings()
   readonly errors = new ServerErrors()
@@ -355,8 +357,9 @@ export class RelayMachine {
   }
 
   #bind(messages: Buffer, body: number): void {
-    const nameAt = messages.indexOf(0, body) + 1
-    const statement = this.#use(textAt(messages, nameAt))
+    const nameAt = messages[body] === 0 ? body + 1 : messages.indexOf(0, body) + 1
+    this.#boundName = likelyTextAt(messages, nameAt, this.#boundName)
+    const statement = this.#use(this.#boundName)
     if (!this.#handleRun(statement?.marks ?? UNKNOWN_TEXT))
       this.#replacement = new MessageWriter().bind(PIN_REFUSED, []).take()
     const portal = nameAt === body + 1 ? '' : textAt(messages, body)
@@ -469,7 +472,8 @@ export class RelayMachine {
       length - at >= MESSAGE_HEAD_BYTES && this.#mayStream(chunk[at] as number, end - at)
     if (isStreamed) splitter.stream(chunk, end)
     else splitter.hold(chunk, at, end)
-    const passing = chunk.subarray(from, isStreamed ? length : at)
+    const to = isStreamed ? length : at
+    const passing = from === 0 && to === length ? chunk : chunk.subarray(from, to)
     return parts === null ? passing : Buffer.concat([...parts, passing])
   }
 

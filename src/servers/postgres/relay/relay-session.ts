@@ -50,6 +50,7 @@ import {
   deferredFrom,
   endsBatch,
   firstBatch,
+  lastTypeIn,
   type MessageTexts,
   opensPortal,
   textsIn,
@@ -207,14 +208,14 @@ export class RelaySession implements ClientSession, LinkReceiver {
     if (this.#machine.isIdle && this.#block === null) this.hints = hints
   }
 
-  /** Returns the messages to send now, as a copy: the connection reuses its bytes. */
+  /** Returns the messages to send now. */
   #takeDue(received: Buffer): Buffer {
     const deferred = this.#deferred
-    const all = deferred.length === 0 ? Buffer.from(received) : Buffer.concat([deferred, received])
-    const isPlaced = !this.#source.isSplit() || all.length > DEFERRED_BYTES_MAX
-    const end = isPlaced ? all.length : deferredFrom(all)
-    this.#deferred = end === all.length ? NO_BYTES : all.subarray(end)
-    return end === all.length ? all : all.subarray(0, end)
+    const all = deferred.length === 0 ? received : Buffer.concat([deferred, received])
+    const end = deferredFrom(all)
+    const isDue = end === all.length || all.length > DEFERRED_BYTES_MAX || !this.#source.isSplit()
+    this.#deferred = isDue ? NO_BYTES : all.subarray(end)
+    return isDue ? all : all.subarray(0, end)
   }
 
   /** Whether the client's messages have to wait for the server's answer, or for its end. */
@@ -484,7 +485,7 @@ export class RelaySession implements ClientSession, LinkReceiver {
   /** Fails a batch that no server has got. */
   async #refuse(batch: Buffer, report: ReportFields): Promise<void> {
     const kinds = await this.#source.statements.find(this.#textsOf(batch).run)
-    const isOpen = !endsBatch(typesIn(batch).at(-1))
+    const isOpen = !endsBatch(lastTypeIn(batch))
     const wasInBlock = this.#block !== null || this.#machine.isInTransaction
     this.#answerWith(report, isOpen, isInBlockAfter(kinds, wasInBlock))
   }

@@ -7,7 +7,7 @@ import type { RelayedSession } from '../../../queries/log/relayed-queries.ts'
 import { findHintComments } from '../../../sql/hint-comments.ts'
 import type { RouteReport } from '../../../query-protocol/wire/types.ts'
 import { ServerMessages } from '../wire/server-messages.ts'
-import { endsBatch, firstBatch, typesIn } from '../relay/client-batches.ts'
+import { carriesSql, endsBatch, firstBatch, lastTypeIn } from '../relay/client-batches.ts'
 import { RelaySession } from '../relay/relay-session.ts'
 import type { ClientOutput, ClientSession, SessionDeps } from '../session.ts'
 import { MeshLinks } from './mesh-links.ts'
@@ -57,7 +57,7 @@ export class RoutedSession implements ClientSession, RelayedSession {
       inspection,
       database: login.database,
       role: deps.role,
-      hints: () => this.#relay.hints ?? this.#settings.hintsOf(''),
+      hints: () => this.#relay.hints ?? this.#settings.hints,
       handleSettings: (settings) => adoptMeshSettings(settings, this.#settings),
       isExplaining: () => this.#settings.isExplaining,
       handleRoute: (route) => this.#handleRoute(route),
@@ -95,8 +95,7 @@ export class RoutedSession implements ClientSession, RelayedSession {
   }
 
   receive(messages: Buffer): void {
-    const hasHints = this.#commented !== null || this.#hinted.size > 0 || messages.includes(HINT)
-    if (!hasHints && !this.#concernsMesh(messages)) {
+    if (this.#commented === null && this.#hinted.size === 0 && !this.#concernsMesh(messages)) {
       this.#relay.receive(messages)
       return
     }
@@ -107,7 +106,7 @@ export class RoutedSession implements ClientSession, RelayedSession {
       const replaced = replaceTexts(batch, (sql, name) => this.#replace(sql, name))
       this.#commented ??= this.#preparedHints(batch)
       this.#relay.receive(replaced, this.#commented)
-      if (endsBatch(typesIn(batch).at(-1))) this.#commented = null
+      if (endsBatch(lastTypeIn(batch))) this.#commented = null
     }
   }
 
@@ -129,7 +128,8 @@ export class RoutedSession implements ClientSession, RelayedSession {
 
   /** Whether to inspect the messages. Once a setting has changed, any may hold a RESET ALL. */
   #concernsMesh(messages: Buffer): boolean {
-    return this.#settings.hasChanged || namesMeshSetting(messages)
+    if (!carriesSql(messages)) return false
+    return this.#settings.hasChanged || messages.includes(HINT) || namesMeshSetting(messages)
   }
 
   #preparedHints(messages: Buffer): Partial<RouteHints> | null {

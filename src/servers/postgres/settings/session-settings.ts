@@ -54,6 +54,14 @@ interface Savepoint {
   readonly local: Values
 }
 
+/** The settings for routing, and the values that they were read from. */
+interface Routing {
+  readonly session: Values
+  readonly local: Values
+  readonly hints: Partial<RouteHints>
+  readonly isExplaining: boolean
+}
+
 const NONE: Values = new Map()
 const OF_TRANSACTION: ReadonlySet<string> = new Set([
   'transaction_deferrable',
@@ -74,6 +82,7 @@ export class SessionSettings {
   /** States that a rollback restores: the one before the transaction, then its savepoints. */
   #savepoints: Savepoint[] = []
   readonly #reported = new Map<string, string>()
+  #knownRouting: Routing | null = null
 
   /** @throws SettingError on a wrong setting in the startup packet */
   constructor(deps: SessionSettingsDeps) {
@@ -101,11 +110,18 @@ export class SessionSettings {
   }
 
   get isExplaining(): boolean {
-    return this.#valueOf('reedbase.explain') === 'on'
+    return this.#routing.isExplaining
   }
 
-  /** Returns the route hints of the session, and of the comments in a statement. */
-  hintsOf(sql: string): Partial<RouteHints> {
+  /** The route hints of the session. The object stays the same until they change. */
+  get hints(): Partial<RouteHints> {
+    return this.#routing.hints
+  }
+
+  /** Each statement asks for these, so they are read anew only after a change of the values. */
+  get #routing(): Routing {
+    const known = this.#knownRouting
+    if (known?.session === this.#session && known.local === this.#local) return known
     const hints = this.#mesh.hints(
       this.#valueOf('reedbase.route') ?? '',
       this.#valueOf('reedbase.max_staleness') ?? '',
@@ -113,7 +129,14 @@ export class SessionSettings {
       this.#valueOf('reedbase.within') ?? '',
       this.#valueOf('reedbase.cheapest') ?? '',
     )
-    return sql.includes('/*+') ? withComments(hints, sql) : hints
+    const isExplaining = this.#valueOf('reedbase.explain') === 'on'
+    this.#knownRouting = { session: this.#session, local: this.#local, hints, isExplaining }
+    return this.#knownRouting
+  }
+
+  /** Returns the route hints of the session, and of the comments in a statement. */
+  hintsOf(sql: string): Partial<RouteHints> {
+    return sql.includes('/*+') ? withComments(this.hints, sql) : this.hints
   }
 
   /** Returns only the hint `strict`, from the other hints or else from `reedbase.strict`. */

@@ -77,7 +77,8 @@ export class ClientMessages {
       const isTooLarge = length > splitter.lengthMax && length < PLAUSIBLE_BYTES_MAX
       throw isTooLarge ? new MessageTooLarge(length, end - bytes.length) : error
     }
-    return at === 0 ? null : bytes.subarray(0, at)
+    if (at === 0) return null
+    return at === bytes.length ? bytes : bytes.subarray(0, at)
   }
 
   /** Returns the bytes up to `end` if they have all arrived, and holds the others. */

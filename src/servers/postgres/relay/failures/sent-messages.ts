@@ -29,10 +29,10 @@ export class SentMessages {
     if (this.#bytes === 0) {
       this.wasInBlock = isInBlock
       this.isAnswered = false
-    }
+      this.#messages = [messages]
+    } else this.#messages.push(messages)
     this.#bytes += messages.length
-    if (this.#bytes <= RECORDED_BYTES_MAX) this.#messages.push(messages)
-    else this.#messages.length = 0
+    if (this.#bytes > RECORDED_BYTES_MAX) this.#messages = []
   }
 
   /** Whether the client has only asked to prepare and describe one statement. */
@@ -42,7 +42,7 @@ export class SentMessages {
   }
 
   clear(): void {
-    this.#messages.length = 0
+    this.#messages = []
     this.#bytes = 0
   }
 }

@@ -336,7 +336,7 @@ describe('a bug', () => {
     ],
     [
       'while the peer handles an answer of its server',
-      ({ server }) => server.answer(Object.assign(Buffer.from('row'), { subarray: throwBug })),
+      ({ server }) => server.answer(Object.defineProperty(Buffer.from('row'), 'length', { get: throwBug })),
     ],
     [
       'while this node handles a frame',
