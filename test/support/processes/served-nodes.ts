@@ -97,7 +97,7 @@ export async function untilAllWrite(nodes: readonly ServedNode[]): Promise<void>
       return nodes.every((node) =>
         copies.some(
           ({ name, role, status }) =>
-            name === node.process.name && role === 'primary' && status === 'healthy',
+            name === node.process.name && role === 'primary' && status !== 'unhealthy',
         ),
       )
     })

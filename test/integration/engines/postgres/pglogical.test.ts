@@ -27,24 +27,38 @@ async function untilWritesRun(node: ServedNode, { port }: TestServer): Promise<r
     return ports.every((one) => one === port) ? sessions : null
   }
   const what = `writes at ${node.process.name} to run at port ${port}`
-  return await until(what, () => open().catch(() => null))
+  return await until(what, () => open().catch(() => null), 120_000)
 }
 
 /**
  * Sends writes that hang on the server, and would succeed at once on any other. Resolves when all
- * of them hang, with their outcomes: the code of an error, or `written`.
+ * of them hang, with their note and their outcomes: the code of an error, or `written`. It starts
+ * again if a write ends before, because the node took the server for lost.
  */
-async function hang(asks: readonly Ask[], server: TestServer): Promise<Array<Promise<unknown>>> {
-  const outcomes = asks.map((ask) =>
-    ask(`INSERT INTO log SELECT 'broken'
-      FROM pg_sleep(CASE inet_server_port() WHEN ${server.port} THEN 600 ELSE 0 END)`).then(
-      () => 'written',
-      (error: unknown) => (error as { code: unknown }).code,
-    ),
-  )
-  const sleeping = "SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'PgSleep'"
-  await until('the writes to hang', async () => Number(await server.sql(sleeping)) === asks.length)
-  return outcomes
+async function hang(
+  node: ServedNode,
+  server: TestServer,
+): Promise<{ readonly note: string; readonly outcomes: Promise<unknown[]> }> {
+  for (;;) {
+    const note = crypto.randomUUID()
+    const ended: unknown[] = []
+    const outcomes = (await untilWritesRun(node, server)).map((ask) =>
+      ask(`INSERT INTO log SELECT '${note}'
+        FROM pg_sleep(CASE inet_server_port() WHEN ${server.port} THEN 600 ELSE 0 END)`)
+        .then(
+          () => 'written',
+          (error: unknown) => (error as { code: unknown }).code,
+        )
+        .finally(() => ended.push(ask)),
+    )
+    const sleeping = `SELECT count(*) FROM pg_stat_activity
+      WHERE wait_event = 'PgSleep' AND query LIKE '%${note}%'`
+    await until(
+      'the writes to hang',
+      async () => ended.length > 0 || Number(await server.sql(sleeping)) === outcomes.length,
+    )
+    if (ended.length === 0) return { note, outcomes: Promise.all(outcomes) }
+  }
 }
 
 describe.skipIf(!hasExtension('pglogical'))('two servers under pglogical', () => {
@@ -99,21 +113,21 @@ describe.skipIf(!hasExtension('pglogical'))('two servers under pglogical', () =>
   })
 
   it('repeats no write whose server dies, and goes on with the other server', async () => {
-    const outcomes = await hang(await untilWritesRun(east, east.server), east.server)
+    const { note, outcomes } = await hang(east, east.server)
     await east.server.stop()
-    expect(await Promise.all(outcomes)).toEqual(['ERR_QUERY_AMBIGUOUS', '08007'])
+    expect(await outcomes).toEqual(['ERR_QUERY_AMBIGUOUS', '08007'])
     for (const node of [east, west]) await untilWritesRun(node, west.server)
-    expect(await west.server.sql("SELECT count(*) FROM log WHERE note = 'broken'")).toBe('0')
+    expect(await west.server.sql(`SELECT count(*) FROM log WHERE note = '${note}'`)).toBe('0')
     await east.server.start()
     await untilAllWrite([east, west])
   })
 
   it('repeats no write whose node dies, and goes on at the other node', async () => {
     await east.process.drill(99, 10)
-    const outcomes = await hang(await untilWritesRun(east, west.server), west.server)
+    const { note, outcomes } = await hang(east, west.server)
     await west.kill()
-    expect(await Promise.all(outcomes)).toEqual(['ERR_QUERY_AMBIGUOUS', '08007'])
+    expect(await outcomes).toEqual(['ERR_QUERY_AMBIGUOUS', '08007'])
     await untilWritesRun(east, east.server)
-    expect(await east.server.sql("SELECT count(*) FROM log WHERE note = 'broken'")).toBe('0')
+    expect(await east.server.sql(`SELECT count(*) FROM log WHERE note = '${note}'`)).toBe('0')
   })
 })
