@@ -58,6 +58,8 @@ export function readOnlyError({
 
 /** The mesh's choice of the primary, for the engine of a server that fails over by itself. */
 export interface PrimaryState {
+  /** Present if several servers take the writes of the database. */
+  readonly hasEquals?: true
   /**
    * Why the local server gets no write although it calls itself a primary; null when it may get
    * some.

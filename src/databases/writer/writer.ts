@@ -136,8 +136,10 @@ export class Writer {
     const inUse = peerId === this.#deps.self.peerId ? null : offer.server.inUse
     const server = offer.server.report
     const copy = { peerId, name, server, inUse, isTimelineGranted: offer.engine === 'duckdb' }
-    const report = server ?? last?.report ?? null
-    this.#announced.set(peerId, { ...offer.server, report, peerId, name, isPresent: true, copy })
+    // A server that does not answer keeps its last report and its cluster.
+    const known =
+      server === null ? { ...last, ...offer.server, report: last?.report ?? null } : offer.server
+    this.#announced.set(peerId, { ...known, peerId, name, isPresent: true, copy })
     this.#regroup()
     this.#hear(peerId)
     return true
@@ -249,6 +251,7 @@ export class Writer {
       refusal: this.#describe(self.peerId)?.reason ?? null,
       inUse,
       isUp: inUse === null || this.#choice.isPrimaryUp,
+      ...(this.#cluster !== null && { hasEquals: true }),
     })
     for (const [peerId, server] of this.#servers) {
       const refused = this.refused(peerId)

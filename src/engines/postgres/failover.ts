@@ -36,6 +36,10 @@ export class PostgresFailover implements FailoverServer {
     return this.#primary.inUse
   }
 
+  get hasEquals(): boolean {
+    return this.#primary.hasEquals === true
+  }
+
   get isPrimaryMissing(): boolean {
     return !this.#primary.isUp
   }

@@ -278,7 +278,7 @@ export class Engine implements PostgresEngine {
         access: run === null ? 'read' : access,
         isConnecting: run === null,
         // Among several writers, a write that has reached one server goes to no other.
-        isUndone: run === null || (!run.mayBeCommitted && this.cluster === null),
+        isUndone: run === null || (!run.mayBeCommitted && !this.failover.hasEquals),
         isOverdue,
         aborted: signal.aborted,
         delivered,
@@ -367,7 +367,7 @@ export class Engine implements PostgresEngine {
 
   async partRefusal(replicas: readonly string[]): Promise<MeshError | null> {
     this.#checkServing('write')
-    if (this.cluster === null) return await this.prepared.refusal(replicas)
+    if (!this.failover.hasEquals) return await this.prepared.refusal(replicas)
     return new MeshError(
       'ERR_TRANSACTION_UNSUPPORTED',
       `${this.database} cannot take part in a transaction across databases: several servers take its writes, and recovery needs a single primary`,

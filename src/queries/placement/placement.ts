@@ -32,7 +32,7 @@ import { PassedBatches } from '../../query-protocol/passed-batches.ts'
 import { DEFAULT_CONSISTENCY } from '../../base/core/consistency.ts'
 import { exhaustedError } from './exhausted-error.ts'
 import { type Forwarded, Forwarding, type ForwardingDeps, type ForwardInput } from './forwarding.ts'
-import { behindError, copiesWith, isAfterWrite, NONE_LACKING, OwnWrites } from './own-writes.ts'
+import { behindError, copiesWith, isAfterWrite, OwnWrites } from './own-writes.ts'
 import type { Databases } from '../../databases/databases.ts'
 import { askPeer, askWhyUnready } from './peer-attempt.ts'
 import { type Sessions, withTarget } from './sessions.ts'
@@ -94,6 +94,8 @@ export interface PlacedRequest extends Pick<ForwardInput, 'signal' | 'deadlineMs
   /** The sender, whose permission to write is checked. Null for a session at this node. */
   readonly remote: StreamRemote | null
   readonly watch?: QueryWatch | undefined
+  /** The needs of a connection where several servers take writes. */
+  readonly writers?: WriterWishes
   /** `position` is the session's position for the caller, if it has changed. */
   readonly runHere: (
     request: QueryRequest,
@@ -192,13 +194,12 @@ export class Placement {
    */
   place(placed: PlacedRequest): Promise<QueryResponse> {
     const { request, signal, deadlineMs } = placed
-    const owner = this.#deps.databases.get(request.database)
-    if (owner.cluster !== null) return this.#placeAmongWriters(placed)
     const hints = this.#withSession(placed)
     return this.#ownWrites.run({
       request,
       hints,
-      mayBeRefused: request.access !== 'write' && owner.isReplicated,
+      mayBeRefused:
+        request.access !== 'write' && this.#deps.databases.get(request.database).isReplicated,
       signal,
       deadlineMs,
       place: (covered, lacking) => this.#placeWaiting(placed, covered, hints, lacking),
@@ -220,6 +221,7 @@ export class Placement {
       hints: { ...NO_HINTS, ...asked.hints },
       tables: [],
       remote: null,
+      writers: asked.writers ?? ANY_WRITER,
       signal,
       deadlineMs: this.#deps.clock.nowMs() + asked.timeoutMs,
       ask: async ({ peerId }, { after = '' }, { controller }) => {
@@ -234,19 +236,16 @@ export class Placement {
       },
     }
     const hints = this.#withSession(placed)
-    const { route } =
-      database.cluster !== null
-        ? await this.#placeAmongWriters(placed, asked.writers ?? ANY_WRITER)
-        : await this.#ownWrites.run({
-            ...placed,
-            // A connection has no position of its own.
-            hints: { ...hints, session: null },
-            mayBeRefused: asked.access === 'read',
-            place: (request, lacking) => {
-              isDetour = lacking.size > 0
-              return this.#placeWaiting(placed, request, hints, lacking)
-            },
-          })
+    const { route } = await this.#ownWrites.run({
+      ...placed,
+      // A connection has no position of its own.
+      hints: { ...hints, session: null },
+      mayBeRefused: asked.access === 'read',
+      place: (request, lacking) => {
+        isDetour = lacking.size > 0
+        return this.#placeWaiting(placed, request, hints, lacking)
+      },
+    })
     if (connection === undefined || route === null)
       throw new Error('a placed session has no connection')
     return { connection, route, isDetour }
@@ -316,32 +315,35 @@ export class Placement {
     )
   }
 
-  /** Positions mean nothing on another server, so the request carries none. */
-  async #placeAmongWriters(placed: PlacedRequest, given?: WriterWishes): Promise<QueryResponse> {
-    const { databases, localView, peerViews, waits } = this.#deps
-    const { hints, remote, signal } = placed
-    const request = { ...placed.request, after: undefined }
-    const { database, visited } = request
+  async #placeAmongWriters(given: Round): Promise<QueryResponse> {
+    const { databases, localView, peerViews } = this.#deps
+    const { hints, remote, signal } = given
+    const { database, visited } = given.request
+    const isForwarded = visited.length > 0
+    // Positions mean nothing on another server. A peer that sends one knows only a single primary.
+    const request = isForwarded ? given.request : { ...given.request, after: undefined }
     const owner = databases.get(database)
-    const wishes = given ?? (await this.#homes.wishesOf(owner, request, hints, remote))
-    const round = { ...placed, request, session: null, lacking: NONE_LACKING, isLast: true }
-    const attempt = async (): Promise<QueryResponse> => {
-      const choice = new WriterChoice(owner, request, hints, wishes)
-      for (;;) {
-        const among = choice.narrow(localView(database, visited.length > 0), peerViews(database))
-        try {
-          const narrowed = { ...round, hints: among.hints, among: { ...among, choice } }
-          return await this.#run(narrowed, among.local, null)
-        } catch (error) {
-          if (signal.aborted || !choice.handleFailure(error)) throw error
-        }
+    const wishes = given.writers ?? (await this.#homes.wishesOf(owner, request, hints, remote))
+    const choice = new WriterChoice(owner, request, hints, wishes)
+    for (;;) {
+      const among = {
+        ...choice.narrow(localView(database, isForwarded), peerViews(database)),
+        choice,
+      }
+      try {
+        const round = { ...given, request, session: null, hints: among.hints, among }
+        return await this.#run(round, among.local, null)
+      } catch (error) {
+        if (signal.aborted || !choice.handleFailure(error)) throw error
       }
     }
-    return await (waits?.run(round, attempt) ?? attempt())
   }
 
   async #placeOnce(round: Round): Promise<QueryResponse> {
     const { request } = round
+    // The node may learn of the cluster while the request waits.
+    if (this.#deps.databases.get(request.database).cluster !== null)
+      return await this.#placeAmongWriters(round)
     const isForwarded = request.visited.length > 0
     const view = this.#deps.localView(request.database, isForwarded)
     // A copy in an engine of another kind may support transactions.

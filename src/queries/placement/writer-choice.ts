@@ -4,7 +4,7 @@
  * writes by staying with one server, its **home**, until that is lost. Citus needs no home, because
  * each member sees every commit; but only its coordinator can answer some statements.
  */
-import { ALL_WRITERS } from '../../base/core/clusters.ts'
+import { ALL_WRITERS, isCitus } from '../../base/core/clusters.ts'
 import { MeshError } from '../../base/errors.ts'
 import type { Database } from '../../databases/database.ts'
 import type { QueryRequest } from '../../query-protocol/wire/types.ts'
@@ -82,7 +82,7 @@ export class WriterChoice {
     this.#owner = owner
     this.#request = request
     this.#hints = hints
-    this.#coordinator = coordinator
+    this.#coordinator = isCitus(owner.cluster) ? coordinator : null
     this.#mayUseStandby = acceptsOld || (isRead && (hints.localOnly || !isEntry))
     this.#followsHome = !hints.localOnly && (isSession || !(acceptsOld || namesPlace(hints)))
     const binds = isEntry && owner.cluster === ALL_WRITERS && (this.#followsHome || !isRead)
@@ -105,7 +105,15 @@ export class WriterChoice {
     const writers = up.filter(({ role }) => role === 'primary').map(({ peerId }) => peerId)
     this.#hasOthers = writers.length > 1 && visited.length === 0
     const pin = visited.length > 0 ? null : this.#pinAmong(writers)
-    const hints = { ...this.#hints, pinnedTo: pin?.peerId ?? null }
+    // A write that has only one target goes there whatever its zone and labels.
+    const isBound = access === 'write' && (pin !== null || visited.length > 0)
+    const hints = {
+      ...this.#hints,
+      ...(isBound && { zone: null, labels: null }),
+      pinnedTo: pin?.peerId ?? null,
+      stickTo: null,
+      warmAt: null,
+    }
     // The router refuses a write with the reason why no primary takes it.
     if (up.length === 0 && access === 'write')
       return { access, hints, local: view, peers: views.filter(mayAnswer), reason: null }

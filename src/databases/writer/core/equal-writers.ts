@@ -7,7 +7,7 @@
  *
  * A primary and its standbys form a **group**. Timelines and positions compare only within one.
  */
-import { UNKNOWN_CLUSTER } from '../../../base/core/clusters.ts'
+import { COORDINATOR_GROUP, isCitus, UNKNOWN_CLUSTER } from '../../../base/core/clusters.ts'
 import type { CopyServer, PrimaryInUse } from '../../../mesh/membership/core/types.ts'
 import { isNewer } from './primary-choice.ts'
 
@@ -21,8 +21,18 @@ export interface AnnouncedServer extends CopyServer {
 
 type Servers = readonly AnnouncedServer[]
 
-/** Returns the cluster whose servers take writes; null if the database has a single primary. */
+/**
+ * Returns the cluster whose servers take writes; null if the database has a single primary. A Citus
+ * coordinator is such a primary until a node serves one of its workers.
+ */
 export function clusterInUse(servers: Servers, own: AnnouncedServer | undefined): string | null {
+  const id = claimedCluster(servers, own)
+  const isWorker = ({ cluster }: AnnouncedServer): boolean =>
+    (cluster?.id === id || cluster?.id === UNKNOWN_CLUSTER) && cluster.group !== COORDINATOR_GROUP
+  return isCitus(id) && !servers.some(isWorker) ? null : id
+}
+
+function claimedCluster(servers: Servers, own: AnnouncedServer | undefined): string | null {
   const present = servers.filter(({ isPresent }) => isPresent)
   const member = present.find((server) => knownCluster(server) !== null)
   if (member === undefined) return null
@@ -31,7 +41,9 @@ export function clusterInUse(servers: Servers, own: AnnouncedServer | undefined)
     .sort((one, other) => (isNewer(one, other) ? -1 : 1))
   for (const claim of claims) {
     const holder = holderOf(claim, servers)
-    if (holder !== undefined && holder.cluster?.id !== UNKNOWN_CLUSTER) return knownCluster(holder)
+    // A node knows nothing of Citus before its server has answered.
+    const isKnown = holder !== undefined && (holder.cluster ?? holder.report) !== null
+    if (isKnown && holder.cluster?.id !== UNKNOWN_CLUSTER) return knownCluster(holder)
   }
   // No known member holds a claim. A server that has bowed to another system must not take over.
   const judge = own ?? member

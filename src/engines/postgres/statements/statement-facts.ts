@@ -15,8 +15,10 @@ export interface StatementFacts {
   readonly isTemporary: boolean
   /** The statement's setting or temporary table ends with the transaction. */
   readonly isLocal: boolean
-  /** Present if the statement creates a table with INTO, or casts a name to its OID. */
-  readonly usesCatalog?: true
+  /** Present if `tables` may be incomplete: the statement has INTO, or a WITH hides a table. */
+  readonly hidesTables?: true
+  /** The types of its casts, `schema.name` where written so. Absent without any. */
+  readonly types?: readonly string[]
   /** Called functions, `schema.name` where written so; lower case unless quoted. */
   readonly functions: readonly string[]
   /**
@@ -26,7 +28,6 @@ export interface StatementFacts {
 }
 
 const CHANGES = new Set(['InsertStmt', 'UpdateStmt', 'DeleteStmt', 'MergeStmt'])
-const OID_TYPE = /^(?:pg_catalog\.)?reg(?:class|type|proc|procedure|namespace|role|oper|operator)$/
 /** A statement with more functions or tables than this counts as a write. */
 const NAMES_MAX = 1024
 
@@ -40,14 +41,19 @@ export function readFacts(parsed: unknown): StatementFacts {
   const functions = new Set<string>()
   const tables = new Set<string>()
   const withNames = new Set<string>()
+  /** The WITH queries whose text is being read, and the tables that the statement changes. */
+  const within = new Set<string>()
+  const targets = new Set<string>()
+  const types = new Set<string>()
   let writes = false
   let isTemporary = false
-  let usesCatalog = false
+  let hidesTables = false
   let isLocal = tree?.['is_local'] === true || tree?.['name'] === 'TRANSACTION'
   // Use an explicit stack: a tree can be as deep as its statement is long.
   const open: unknown[] = [tree]
   while (open.length > 0) {
     const node = open.pop()
+    if (typeof node === 'string') within.delete(node)
     if (typeof node !== 'object' || node === null) continue
     if (Array.isArray(node)) {
       for (const item of node as readonly unknown[]) open.push(item)
@@ -55,15 +61,19 @@ export function readFacts(parsed: unknown): StatementFacts {
     }
     for (const [key, value] of Object.entries(node)) {
       if (CHANGES.has(key) || key === 'intoClause' || key === 'lockingClause') writes = true
-      if (
-        key === 'intoClause' ||
-        (key === 'names' && Array.isArray(value) && OID_TYPE.test(dotted(value)))
-      )
-        usesCatalog = true
+      if (key === 'intoClause') hidesTables = true
+      if (key === 'typeName') types.add(dotted((value as Tree)['names'] ?? []))
       if (value === 'ONCOMMIT_DROP') isLocal = true
       if (key === 'FuncCall') functions.add(dotted((value as Tree)['funcname']))
-      if (key === 'CommonTableExpr') withNames.add(String((value as Tree)['ctename']))
+      if (key === 'CommonTableExpr') {
+        const name = String((value as Tree)['ctename'])
+        withNames.add(name)
+        within.add(name)
+        open.push(name)
+      }
       if (isRelation(value)) {
+        if (value.schemaname === undefined && within.has(value.relname)) hidesTables = true
+        if (key === 'relation') targets.add(value.relname)
         tables.add(
           value.schemaname === undefined ? value.relname : `${value.schemaname}.${value.relname}`,
         )
@@ -73,6 +83,7 @@ export function readFacts(parsed: unknown): StatementFacts {
     }
   }
   if (functions.size > NAMES_MAX || tables.size > NAMES_MAX) writes = true
+  hidesTables ||= [...targets].some((name) => withNames.has(name))
   return {
     statements: statements.length,
     kind,
@@ -82,7 +93,8 @@ export function readFacts(parsed: unknown): StatementFacts {
     writes,
     isTemporary,
     isLocal,
-    ...(usesCatalog && { usesCatalog }),
+    ...(hidesTables && { hidesTables }),
+    ...(types.size > 0 && { types: [...types].slice(0, NAMES_MAX) }),
     functions: [...functions].slice(0, NAMES_MAX),
     tables: [...tables].filter((name) => !withNames.has(name)).slice(0, NAMES_MAX),
   }

@@ -28,7 +28,9 @@ export interface StatementKind {
   /** The tables and views that a read uses. */
   readonly tables: readonly string[]
   /** The names in a statement that only reads or changes rows. Absent for any other statement. */
-  readonly uses?: Pick<StatementKind, 'functions' | 'tables'> & { readonly changes: boolean }
+  readonly uses?: Pick<StatementFacts, 'functions' | 'tables' | 'types'> & {
+    readonly changes: boolean
+  }
 }
 
 const SESSION: StatementKind = {
@@ -108,12 +110,12 @@ function kindOf(node: unknown): StatementKind {
       return SESSION
     default: {
       const facts = readFacts({ stmts: [{ stmt: node }] })
-      const { tables, functions, writes } = facts
+      const { tables, functions, types = [], writes } = facts
       const kind = kindOfQuery(node, facts)
-      if (!ROW_STATEMENT.test(facts.kind) || facts.usesCatalog === true) return kind
+      if (!ROW_STATEMENT.test(facts.kind) || facts.hidesTables === true) return kind
       return {
         ...kind,
-        uses: { tables, functions, changes: writes || facts.kind !== 'SelectStmt' },
+        uses: { tables, functions, types, changes: writes || facts.kind !== 'SelectStmt' },
       }
     }
   }

@@ -1,7 +1,7 @@
 /**
  * Finds the statements that a Citus worker answers like the coordinator: those that read or change
- * only distributed and reference tables, and call only built-in functions. Everything else goes to
- * the coordinator, which alone has local tables and may change the schema.
+ * only distributed and reference tables, and use only built-in functions and types. Everything else
+ * goes to the coordinator, which alone has local tables and may change the schema.
  */
 import { LruMap } from '../../../base/core/lru-map.ts'
 import { sqlString } from '../../../sql/quoting.ts'
@@ -12,9 +12,9 @@ import type { StatementKind } from './statement-kinds.ts'
 const VALID_MS = 1_000
 const ENTRIES_MAX = 1024
 const KEY_CHARACTERS_MAX = 1 << 20
-/** Built-in functions that use the catalog, sequences, locks or other state of one server. */
+/** Built-in functions and types that use the catalog, sequences or locks of one server. */
 const OF_ONE_SERVER =
-  /^(?:pg_(?!sleep)|lo_|lo(?:read|write)$|txid_|to_reg|has_|(?:next|curr|set|last)val$|format_type$|ts_stat$|set_config$)|_description$|_to_xml/
+  /^(?:pg_(?!sleep)|lo_|lo(?:read|write)$|txid_|to_reg|reg(?!exp|r_)|has_|(?:next|curr|set|last)val$|format_type$|ts_stat$|set_config$)|_description$|_to_xml/
 
 export class WorkerStatements {
   readonly #query: CodeQuery
@@ -55,7 +55,7 @@ export class WorkerStatements {
 
 /** Lists the names to ask about as JSON. Empty if there are none; null if no worker can fit. */
 function keyOf(kinds: readonly StatementKind[]): string | null {
-  const names: Array<readonly [use: 'read' | 'write' | 'call', name: string]> = []
+  const names: Array<readonly [use: 'read' | 'write' | 'builtin', name: string]> = []
   for (const { uses, effect, step, server, setsPath } of kinds) {
     // Names are looked up in the node's own path. In another, a local table may come first.
     if (setsPath === true) return null
@@ -65,10 +65,10 @@ function keyOf(kinds: readonly StatementKind[]): string | null {
       return null
     }
     for (const table of uses.tables) names.push([uses.changes ? 'write' : 'read', table])
-    for (const called of uses.functions) {
+    for (const called of [...uses.functions, ...(uses.types ?? [])]) {
       const name = called.replace(/^pg_catalog\./, '')
       if (OF_ONE_SERVER.test(name)) return null
-      names.push(['call', name])
+      names.push(['builtin', name])
     }
   }
   return names.length === 0 ? '' : JSON.stringify(names)
@@ -80,8 +80,10 @@ function keyOf(kinds: readonly StatementKind[]): string | null {
  */
 function questionOf(key: string): string {
   const hex = Buffer.from(key).toString('hex')
-  return `SELECT pg_catalog.bool_and(CASE WHEN used ->> 0 = 'call' THEN
-    (SELECT pg_catalog.bool_and(oid < 16384) IS TRUE FROM pg_catalog.pg_proc WHERE proname = (used ->> 1)::name)
+  return `SELECT pg_catalog.bool_and(CASE WHEN used ->> 0 = 'builtin' THEN
+    (SELECT pg_catalog.bool_and(oid < 16384) IS TRUE FROM (
+      SELECT oid FROM pg_catalog.pg_proc WHERE proname = (used ->> 1)::name UNION ALL
+      SELECT oid FROM pg_catalog.pg_type WHERE typname = (used ->> 1)::name) named)
   ELSE EXISTS (
     SELECT FROM pg_catalog.pg_dist_partition JOIN pg_catalog.pg_class c ON c.oid = logicalrelid
       JOIN pg_catalog.pg_namespace n ON n.oid = relnamespace

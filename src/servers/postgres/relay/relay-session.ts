@@ -406,8 +406,12 @@ export class RelaySession implements ClientSession, LinkReceiver {
       const kinds = this.#source.statements.known(this.#textsOf(firstBatch(messages)).run)
       const { isOnWorker } = this.#link
       const refusal = isOnWorker ? BEGUN_ON_WORKER : SNAPSHOT_ON_REPLICA
+      // A failed block refuses a single statement, but runs what follows a ROLLBACK.
+      const mustNotRun = machine.isFailed
+        ? isOnWorker && (kinds?.length ?? 0) > 1
+        : isOnWorker || kinds?.some(needsPrimary) === true
       if (this.#mayMoveBlock(kinds)) this.#moveBlock(refusal, kinds)
-      else if (!machine.isFailed && (isOnWorker || kinds?.some(needsPrimary) === true)) {
+      else if (mustNotRun) {
         this.#access.staysAtPrimary = true
         throw new ServerRefusal(refusal)
       }

@@ -55,7 +55,9 @@ export class SessionAccess {
   fits(messages: Buffer, isIdle: boolean): boolean {
     if (this.#isLimited) return false
     const { source } = this.#deps
-    if (!source.isSplit() || (!isIdle && this.current === 'write')) return true
+    // A worker refuses nothing, so its statements are judged even after a split has ended.
+    const takesAll = !source.isSplit() && source.isAtWorker !== true
+    if (takesAll || (!isIdle && this.current === 'write')) return true
     if (source.consistency?.isConfirmed() === false) return false
     const kinds = source.statements.valid(this.#deps.textsOf(messages).named)
     const workers = source.workers?.() ?? null

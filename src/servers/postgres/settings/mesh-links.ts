@@ -69,7 +69,8 @@ export class MeshLinks implements LinkSource {
     const recheckMs = this.#isSplit ? RECHECK_SPLIT_MS : RECHECK_MS
     if (hints !== this.#hints || nowMs - this.#checkedAtMs > recheckMs) {
       // A session that asks for another place gives up its server.
-      if (hints !== this.#hints && namesPlace(hints)) this.#home.peerId = null
+      if (hints !== this.#hints && namesPlace(hints) && placeOf(hints) !== placeOf(this.#hints))
+        this.#home.peerId = null
       this.#hints = hints
       this.#checkedAtMs = nowMs
       this.#localRoute = null
@@ -109,7 +110,7 @@ export class MeshLinks implements LinkSource {
     const { consistency } = this
     const owner = inspection.postgresServers.ownerOf(database)
     if (this.hasGreeted) refuseStrongReads(owner, hints)
-    const needsCoordinator = isCitus(owner.cluster) && fitsWorker !== true
+    const { cluster } = owner
     const asksOwn = about !== undefined && !namesPlace(hints)
     const isDataless = asksOwn && about === 'server'
     const placed: Partial<RouteHints> = isDataless ? { ...hints, consistency: 'eventual' } : hints
@@ -126,7 +127,7 @@ export class MeshLinks implements LinkSource {
       writers: {
         home: this.#home,
         isSession: true,
-        coordinator: needsCoordinator ? 'required' : null,
+        coordinator: isCitus(cluster) && fitsWorker === true ? null : 'required',
       },
       database,
       access,
@@ -148,7 +149,7 @@ export class MeshLinks implements LinkSource {
     return new RoutedLink(link, this, () => {
       // The replica that was behind may have caught up.
       if (isDetour && inspection.clock.nowMs() - takenMs > DETOUR_MS) return false
-      if (isExplaining() || hints !== this.#deps.hints()) return false
+      if (isExplaining() || hints !== this.#deps.hints() || cluster !== owner.cluster) return false
       if (!inspection.postgresServers.partitions.allows(access)) return false
       // Once the split ends, statements are not classified, so writes would reach this server.
       return !isSplit || this.isSplit()
@@ -171,6 +172,11 @@ export class MeshLinks implements LinkSource {
       }
     return await servers.take({ ...request, access: 'write' })
   }
+}
+
+function placeOf(hints: Partial<RouteHints> | null): string {
+  const { localOnly = false, preferRemote = false, zone = null, labels = null } = hints ?? {}
+  return JSON.stringify([localOnly, preferRemote, zone, labels])
 }
 
 function statementsFor({ inspection, database, role }: MeshLinksDeps): StatementAccess {

@@ -95,6 +95,8 @@ describe.skipIf(!hasExtension('citus'))('a Citus', () => {
       await expectEverywhere('SELECT count(*) FROM notes')
       await expectEverywhere('SELECT count(*) FROM all_notes CROSS JOIN countries')
       await expectEverywhere('SELECT count_notes()')
+      await expectEverywhere('WITH notes AS (SELECT * FROM notes) SELECT count(*) FROM notes')
+      await expectEverywhere(`SELECT note FROM json_populate_record(NULL::notes, '{"note":"a"}')`)
     })
 
     it('a sequence gives no number twice', async () => {
@@ -142,6 +144,20 @@ describe.skipIf(!hasExtension('citus'))('a Citus', () => {
       expect(await worker.server.sql(exists)).toBe('f')
       expect(await coordinator.server.sql(exists)).toBe(status === 'fulfilled' ? 't' : 'f')
     }
+  })
+
+  it('creates no table on a worker after the rollback of a failed block', async () => {
+    const ask = await worker.port()
+    await ask('BEGIN')
+    await order(ask)
+    await expect(ask('SELECT 1 / 0')).rejects.toThrow('division')
+    await Promise.allSettled([ask('ROLLBACK; CREATE TABLE afterwards (id int)')])
+    expect(await worker.server.sql("SELECT to_regclass('afterwards')")).toBe('')
+  })
+
+  it('sends DDL to the coordinator whatever the zone', async () => {
+    await worker.library()('/*+ rdb: zone=nowhere */ CREATE TABLE zoned (id int)')
+    expect(await coordinator.server.sql("SELECT to_regclass('zoned')")).toBe('zoned')
   })
 
   it('keeps locks and temporary tables of sessions at workers', async () => {

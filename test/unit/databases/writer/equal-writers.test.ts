@@ -15,6 +15,7 @@ interface Server {
   readonly group?: number
   readonly isStandby?: boolean
   readonly timeline?: number
+  readonly isDown?: boolean
 }
 
 /** Nodes that start one after the other, and hear each other's announcements. */
@@ -31,7 +32,10 @@ function createMesh() {
       engine: 'postgres',
       role: isStandby || writer.isRefused(name) ? 'replica' : 'primary',
       server: {
-        report: { state, system, timeline, startedUs: name.charCodeAt(0) },
+        report:
+          server.isDown === true
+            ? null
+            : { state, system, timeline, startedUs: name.charCodeAt(0) },
         isOrphaned: false,
         inUse: writer.inUse,
         ...(cluster !== undefined && { cluster: { id: cluster, group } }),
@@ -103,6 +107,26 @@ describe('servers that all take writes', () => {
     expect(mesh.views()).toEqual([`${cluster}, x other-cluster`])
     mesh.stop('a')
     expect(mesh.views()).toEqual([`${cluster}, x other-cluster`])
+  })
+
+  it('are a single primary while only the Citus coordinator and its standbys have nodes', async () => {
+    const mesh = createMesh()
+    await mesh.serve('a', { system: '1', cluster: 'citus-1' })
+    await mesh.serve('s', { system: '1', cluster: 'citus-1', isStandby: true })
+    expect([mesh.views(), mesh.at('s')?.inUse?.name]).toEqual([['null'], 'a'])
+    await mesh.serve('b', { system: '2', cluster: 'citus-1', group: 1 })
+    mesh.stop('b')
+    expect(mesh.views()).toEqual(['citus-1'])
+  })
+
+  it('go on when the first node restarts beside a Citus server that is down', async () => {
+    const mesh = createMesh()
+    await mesh.serve('a', { system: '1', cluster: 'citus-1', group: 1 })
+    await mesh.serve('b', { system: '2', cluster: 'citus-1' })
+    await mesh.serve('c', { system: '3', cluster: 'citus-1', group: 2 })
+    await mesh.serve('a', { system: '1', isDown: true })
+    await mesh.serve('gateway', null)
+    expect(mesh.views()).toEqual(['citus-1'])
   })
 
   it('count only once the first node has the setting, too', async () => {

@@ -46,6 +46,8 @@ describe('a worker whose catalog approves of every name', () => {
     'SELECT 1; TRUNCATE orders',
     'SELECT id INTO copied FROM orders',
     "SELECT 'orders'::regclass",
+    'WITH notes AS (SELECT * FROM notes) TABLE notes',
+    'WITH notes AS (SELECT 1) INSERT INTO notes TABLE notes',
     "SELECT nextval('ids')",
     'SELECT pg_advisory_xact_lock(1)',
     'PREPARE one AS SELECT 1',

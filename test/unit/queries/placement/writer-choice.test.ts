@@ -102,6 +102,12 @@ describe('with Citus', () => {
     await expect(choose({ sql: 'DDL', visited: ['gateway'] })).rejects.toThrow('reached a worker')
   })
 
+  it('no zone keeps DDL from the coordinator', async () => {
+    const zoneOf = async (sql: string): Promise<string | null> =>
+      (await choose({ sql }, { zone: 'east' })).narrow(local, peers).hints.zone
+    expect([await zoneOf('DDL'), await zoneOf('INSERT')]).toEqual([null, 'east'])
+  })
+
   it('a statement that a worker refuses goes to the coordinator', async () => {
     const choice = await choose()
     expect(choice.handleFailure(workerError('shop'))).toBe(true)

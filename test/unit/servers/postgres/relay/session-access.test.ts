@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest'
+import { WorkerStatements } from '../../../../../src/engines/postgres/statements/worker-statements.ts'
 import type { ClientRights } from '../../../../../src/query-protocol/core/client-rights.ts'
 import {
   type Need,
@@ -121,5 +122,21 @@ describe('a user who may only read', () => {
     const { access, find } = open({ isSplit: false, rights: READER })
     expect(await access.withoutWrites(client.query(sql))).toEqual(client.query(sql))
     expect(await find(sql)).toBe('read')
+  })
+})
+
+describe('a block on a Citus worker', () => {
+  it('takes no DDL after the overload that moved it there has ended', async () => {
+    const workers = new WorkerStatements(() => Promise.resolve('t'))
+    const statements = parsedStatements()
+    const access = new SessionAccess({
+      source: { isSplit: () => false, isAtWorker: true, workers: () => workers, statements },
+      rights: null,
+      textsOf: (messages) => textsIn(messages, () => undefined),
+    })
+    access.current = 'member'
+    const ddl = client.query('CREATE TABLE t (a int)')
+    expect(await access.find(ddl, false)).toBe('write')
+    expect(access.fits(ddl, false)).toBe(false)
   })
 })
