@@ -4,6 +4,9 @@
  * Every step, all candidates (candidates.ts) forecast, and 30 minutes later each is compared with
  * what came. The learnt forecast is a mean of the candidates, weighted by their recent errors. It
  * is scored in the same way, and gives way to the best naive forecast unless it has been better.
+ *
+ * A record from calm times says nothing about the first burst or shift of level. So a forecast that
+ * is much further from the present value than any scored one gives way to the present value.
  */
 import {
   type Calendar,
@@ -34,12 +37,16 @@ const WEIGHT_POWER = 12
 const ERROR_RATIO_MAX = 0.98
 /** Share of the means that may fall beyond each edge of the band. */
 const MISS_RATIO = 0.05
+/** A forecast may expect a change of this many times the largest one that has been scored. */
+const CHANGE_RATIO_MAX = 2
 const COMPARED_DAYS = 14
 
 interface Made {
   readonly step: number
   readonly candidates: readonly number[]
   readonly learnt: number
+  /** The distance between the chosen forecast and the value of its step. */
+  readonly change: number
   readonly outlook: NextMean
 }
 
@@ -52,6 +59,8 @@ export class Forecaster {
   /** Forecasts whose 30 minutes have not ended, oldest first. */
   #open: Made[] = []
   #scored = 0
+  /** The largest change that a scored forecast has expected; it fades over the memory's weeks. */
+  #changeMax = 0
   #candidateErrors: number[] = []
   #naiveErrors: number[] = NAIVE_FORECASTS.map(() => 0)
   #learntError = 0
@@ -84,13 +93,15 @@ export class Forecaster {
     const learnt = this.#combine(candidates)
     const chosen = this.#isBetter() ? learnt : (candidates[this.#bestNaive()] as number)
     const { error, below, above } = this.#band
-    const mean = Math.min(this.#valueMax, chosen)
+    const change = Math.abs(chosen - value)
+    const isUntried = change > CHANGE_RATIO_MAX * this.#changeMax
+    const mean = Math.min(this.#valueMax, isUntried ? value : chosen)
     const outlook = {
       mean,
       low: Math.max(0, mean - below * error),
       high: Math.min(this.#valueMax, mean + above * error),
     }
-    this.#open.push({ step, candidates, learnt, outlook })
+    this.#open.push({ step, candidates, learnt, change, outlook })
     if (this.state !== 'learning') this.#forecasts.set(step, mean)
   }
 
@@ -171,10 +182,12 @@ export class Forecaster {
     return sum / weights
   }
 
-  #score({ step, candidates, learnt, outlook: { mean, low, high } }: Made): void {
+  #score({ step, candidates, learnt, change, outlook: { mean, low, high } }: Made): void {
     const actual = this.#series.mean(step + this.#horizon, this.#horizon)
     if (Number.isNaN(actual)) return
     this.#scored++
+    const keptRatio = 1 - this.#calendar.stepMs / (MEMORY_DAYS * DAY_MS)
+    this.#changeMax = Math.max(change, keptRatio * this.#changeMax)
     // Until the memory is full, all scores count alike.
     const faded = (before: number, value: number, memory: number): number =>
       before + (value - before) / Math.min(this.#scored, memory)

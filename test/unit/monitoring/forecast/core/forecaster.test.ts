@@ -35,6 +35,12 @@ describe('against the best naive forecast', () => {
     expect(scoreSeries(loadSeries('office', { days: 21, stepMs: ms }))?.gain).toBeGreaterThan(0.15)
   })
 
+  it.each([stepMs, HOUR_MS])('does not lose at the first burst, with steps of %i ms', (ms) => {
+    const calm = loadSeries('flat', { days: 10, stepMs: ms })
+    const values = calm.values.map((value, step) => value / 30 + (step * ms > 9 * DAY_MS ? 90 : 0))
+    expect(scoreSeries({ ...calm, values })?.gain).toBeGreaterThanOrEqual(-0.02)
+  })
+
   it('gives way where it is no better', () => {
     const { values } = loadSeries('random walk', { days: 10, stepMs })
     const walk = feed(new Forecaster(utc), [0, 10 * DAY_MS], (ms) => values[ms / stepMs]!)
