@@ -102,11 +102,11 @@ export async function startNode(given: NodeOptions, deps: StartDeps): Promise<In
     })
     closers.keep('watch of copies', copyWatch)
     closers.keep('failovers', openFailovers({ ...mesh, databases, coordination }))
-    const forecast = closers.keep('forecast', openForecast({ ...mesh, engines, databases }))
-    serveDailyLoad(messages, forecast)
     const databaseViews = new DatabaseViews({ ...mesh, databases, copyWatch })
     const routing = closers.keep('routing', await openRouting({ ...mesh, databases }))
     const routed = { ...mesh, engines, databases, databaseViews, copyWatch, routing }
+    const forecast = closers.keep('forecast', openForecast(routed))
+    serveDailyLoad(messages, forecast)
     const queries = closers.keep('queries', await openQueries({ ...routed, ...measurements }))
     queries.pricing.onSaved = cost.handleSaved
     const twoPhase = openTwoPhase({ ...routed, messages, coordination, queries })

@@ -73,6 +73,7 @@ export class ForecastingNode {
   readonly clock = new VirtualClock()
   readonly listeners = new Listeners<NodeListener>(silentLog)
   readonly plane: ForecastPlane
+  readonly directory = { usesForecasts: false }
   expected: ExpectedLoad | null = null
 
   /** Without an engine the node records no history. */
@@ -96,6 +97,7 @@ export class ForecastingNode {
       load: { monitor: { setExpected: (expected) => void (this.expected = expected) } },
       engines: { engines: new Map(engine === undefined ? [] : [['reedbase', engine]]) },
       databases: { names: () => [...databases] },
+      routing: { directory: this.directory },
     })
   }
 

@@ -1,6 +1,7 @@
 /**
  * The plane that forecasts the load of this node. It has no timer and no file: the readings of the
- * load end its steps, and a node that starts learns the earlier ones from the history on disk.
+ * load end its steps, and a node learns the earlier ones from the history on disk once somebody
+ * has use for them.
  */
 import { readdir } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -23,6 +24,8 @@ import { type ForecastView, seriesView } from './views.ts'
 
 /** A shorter part of a step, as at the start of the node, says too little about its mean. */
 const MEASURED_MS_MIN = 60_000
+/** From this CPU on, peers that route by forecasts have use for this node's. */
+const BUSY_PERCENT = 50
 const VIEW_WAIT_MS = 3_000
 const STILL_READING = 'The node is still reading its history. Try again in a moment.'
 
@@ -35,6 +38,7 @@ export interface ForecastDeps extends Pick<PlaneDeps, 'dataDir' | 'clock' | 'log
   readonly load: { readonly monitor: Pick<LoadMonitor, 'setExpected'> }
   readonly engines: { readonly engines: ReadonlyMap<string, Pick<QueryEngine, 'execute'>> }
   readonly databases: { names(): string[] }
+  readonly routing: { readonly directory: { readonly usesForecasts: boolean } }
 }
 
 export interface ForecastPlane extends DailyLoad, Stoppable {
@@ -71,6 +75,7 @@ export function openForecast(deps: ForecastDeps): ForecastPlane {
       const learnt = new NodeForecasts(offsetMsAt)
       const hasRates = options.tables.metricsIntervalMs <= STEP_MS
       await learnHistory(learnt, { engine, clock, hasRates, signal: stopping.signal })
+      if (!hasRates) for (const [name, one] of forecasts.databases) learnt.databases.set(name, one)
       forecasts = learnt
       problem = null
       announce()
@@ -96,7 +101,8 @@ export function openForecast(deps: ForecastDeps): ForecastPlane {
         cpuPercent: cpuSum / readings,
         queriesPerSecond: new Map(rates),
       })
-      if (clock.nowMs() >= retryAtMs) background(tryRestore(dayOf(clock.wallMs()) - 1))
+      const isWanted = deps.routing.directory.usesForecasts || cpuSum / readings >= BUSY_PERCENT
+      if (isWanted && clock.nowMs() >= retryAtMs) background(tryRestore(dayOf(clock.wallMs()) - 1))
     }
     queries.clear()
     announce()

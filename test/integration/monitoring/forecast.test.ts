@@ -27,8 +27,23 @@ afterAll(async () => {
   await rm(dataDir, { recursive: true })
 })
 
-it('reads the history by itself after its first step, and forecasts from it', async () => {
+it('reads no history while it is idle and nobody has use for a forecast', async () => {
+  const reads = { idle: 0, busy: 0 }
+  for (const [name, cpuPercent] of [
+    ['idle', 10],
+    ['busy', 60],
+  ] as const) {
+    const execute = (): Promise<never> => new Promise(() => void reads[name]++)
+    const node = new ForecastingNode({ wallMs, databases, dataDir, engine: { execute } })
+    node.run(300_000, () => cpuPercent)
+  }
+  await until('the read of the busy node', () => reads.busy)
+  expect(reads.idle).toBe(0)
+})
+
+it('reads the history after its first step with forecast=on, and forecasts from it', async () => {
   const node = new ForecastingNode({ wallMs, databases, dataDir, engine })
+  node.directory.usesForecasts = true
   node.run(300_000, dailyWave)
   await until('the expected load', () => Promise.resolve(node.expected !== null))
   const { series, problem } = await node.plane.view()
