@@ -145,6 +145,10 @@ describe('a read that leaves its node', () => {
     ['without its primary', { isOrphaned: true }],
     ['busy with queries from here', { inFlightFromHere: 2 }],
     ['busy with queries of other nodes', { inFlightThere: 8 }],
+    [
+      'about to be overloaded',
+      { expected: { cpuPercent: 90, lowPercent: 85, highPercent: 95, overloaded: true } },
+    ],
     ['without a price', { prices: undefined }],
     ['too stale', { lagMs: 9_000 }, { maxStalenessMs: 100 }],
     ['in another zone', {}, { zone: 'home' }],
@@ -155,6 +159,11 @@ describe('a read that leaves its node', () => {
       { ...cheap, ...change },
     ]
     expect(new Router().target({ peers, hints })).toBe('near')
+  })
+
+  it('says why it did not go to a cheaper copy that is near enough', () => {
+    const { revised } = new Router().decide({ peers: [near, { ...cheap, inFlightFromHere: 2 }] })
+    expect(revised.explanation.reason).toContain('; cheap is cheaper, but busy or still warming up')
   })
 
   it('is placed by the time and size that its kind of statement had', async () => {

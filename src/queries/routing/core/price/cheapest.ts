@@ -59,12 +59,18 @@ export function byPrice(
   const chain = before.flatMap((peerId) => peers.find((peer) => peer.peerId === peerId) ?? [])
   const priceAt = pricerOf(input)
   const usual = chain[0] ?? local
-  const cheaper = findCheaper(input, chain[0], (copy) => priceAt(copy).expectedCost)
+  const { cheaper, full } = findCheaper(input, chain[0], (copy) => priceAt(copy).expectedCost)
   const chosen = cheaper ?? usual
   const { expectedCost } = priceAt(chosen)
   const price = { expectedCost, expectedSaving: priceAt(usual).expectedCost - expectedCost }
-  if (cheaper === undefined)
-    return { chosen, decision: { ...decision, explanation: { ...decision.explanation, price } } }
+  if (cheaper === undefined) {
+    const why = full && `; ${full.name} is cheaper, but busy or still warming up`
+    const reason = decision.explanation.reason + (why ?? '')
+    return {
+      chosen,
+      decision: { ...decision, explanation: { ...decision.explanation, reason, price } },
+    }
+  }
   const order = [cheaper, ...chain.filter((peer) => peer !== cheaper)]
   order.length = Math.min(order.length, 1 + options.failoverMax)
   const context = { nowMs, site: local.site, options }
@@ -97,12 +103,15 @@ export function byPrice(
   }
 }
 
-/** `usual` is the peer that the router has chosen; undefined for this node. */
+/**
+ * `usual` is the peer that the router has chosen; undefined for this node. `full` is a cheaper peer
+ * that has no room for this read.
+ */
 function findCheaper(
   { request, local, peers, options, nowMs, random, withinMs, room, ...input }: PriceInput,
   usual: PeerView | undefined,
   costAt: (copy: Copy) => number,
-): PeerView | undefined {
+): { readonly cheaper: PeerView | undefined; readonly full: PeerView | undefined } {
   const { fresh, overloaded } = tiers(peers, eligibilityOf(request, local, options))
   const latencyOf = (peer: PeerView): number => measuredLatencyMs(peer) ?? Infinity
   const nearestMs = usual === undefined ? 0 : Math.min(...fresh.map(latencyOf))
@@ -113,20 +122,19 @@ function findCheaper(
   const usualCost = costAt(usual ?? local)
   let lowestCost = usualCost
   let cheapest: PeerView[] = []
+  let full: PeerView | undefined
   // Overloaded peers have no chance, but their windows must shrink.
   for (const peer of [...fresh, ...overloaded]) {
     const cost = latencyOf(peer) - nearestMs <= withinMs ? costAt(peer) : Infinity
-    if (cost >= usualCost || random() >= room.chanceAt(nowMs, peer, relieved)) continue
+    if (cost >= usualCost) continue
+    if (random() >= room.chanceAt(nowMs, peer, relieved)) {
+      full ??= peer
+      continue
+    }
     if (cost < lowestCost) [lowestCost, cheapest] = [cost, []]
     if (cost === lowestCost) cheapest.push(peer)
   }
-  if (cheapest.length <= 1) return cheapest[0]
-  const [index = 0] = nearest.rank(cheapest, {
-    options,
-    random,
-    nowMs,
-    site: local.site,
-    places: 1,
-  }).order
-  return cheapest[index]
+  const context = { options, random, nowMs, site: local.site, places: 1 }
+  const [index = 0] = cheapest.length > 1 ? nearest.rank(cheapest, context).order : []
+  return { cheaper: cheapest[index], full }
 }
