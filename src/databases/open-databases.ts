@@ -38,7 +38,10 @@ export async function openDatabases(deps: OpenDatabasesDeps): Promise<Databases>
   const { options, engines, membership, load, latency, dataDir, clock, log } = deps
   const { mesh } = membership
   const memories = await loadPrimaryMemories(dataDir, log)
-  const positions = new PositionRequests({ mesh, clock, log })
+  // The written position tells the lag of a replica; the other questions serve reads.
+  const count = (peerId: string, { database, about }: PositionRequest, bytes: number): void =>
+    mesh.traffic.handleRequest(peerId, about === null ? 'replication' : 'queries', database, bytes)
+  const positions = new PositionRequests({ mesh, count, clock, log })
   const databases = new Databases({
     self: membership.self,
     members: membership.members,
@@ -79,9 +82,12 @@ export async function openDatabases(deps: OpenDatabasesDeps): Promise<Databases>
     },
   })
   databases.listeners.add({ handleReadiness: load.publish })
-  await mesh.onRequest(POSITION_PROTOCOL, POSITION_BYTES_MAX, async (_from, bytes) => {
+  await mesh.onRequest(POSITION_PROTOCOL, POSITION_BYTES_MAX, async (from, bytes) => {
     const request = decodePositionRequest(bytes)
-    return Buffer.from(request === null ? '' : await answer(databases, request))
+    if (request === null) return Buffer.of()
+    const position = await answer(databases, request)
+    count(from, request, position.length)
+    return Buffer.from(position)
   })
   databases.start()
   return databases

@@ -21,6 +21,8 @@ const SHARED_FOR_MS = 100
 
 interface PositionRequestsDeps {
   readonly mesh: Pick<Mesh, 'request' | 'connectedPeers'>
+  /** Counts the bytes of a request for its database. */
+  readonly count?: (peerId: string, request: PositionRequest, bytes: number) => void
   readonly clock: Clock
   readonly log: Log
 }
@@ -76,10 +78,12 @@ export class PositionRequests {
   }
 
   async #request(peerId: string, request: PositionRequest): Promise<Uint8Array | null> {
-    const { mesh, log } = this.#deps
+    const { mesh, count, log } = this.#deps
     if (!mesh.connectedPeers().includes(peerId)) return null
+    const bytes = encodePositionRequest(request)
+    count?.(peerId, request, bytes.length)
     try {
-      return await mesh.request(peerId, POSITION_PROTOCOL, encodePositionRequest(request), {
+      return await mesh.request(peerId, POSITION_PROTOCOL, bytes, {
         timeoutMs: REQUEST_TIMEOUT_MS,
         responseBytesMax: POSITION_BYTES_MAX,
       })

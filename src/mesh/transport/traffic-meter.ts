@@ -17,6 +17,8 @@ const UDP_HEADER_BYTES = 28
 const IPV6_EXTRA_BYTES = 20
 /** A small message also pays for a packet, and for a TLS record or the frames of libp2p. */
 const MESSAGE_EXTRA_BYTES = 80
+/** A side of a request also opens, negotiates and closes a stream of libp2p. */
+const REQUEST_EXTRA_BYTES = 250
 /** Linux waits this long for data that can carry an acknowledgement. */
 const DELAYED_ACK_MS = 40
 
@@ -49,6 +51,13 @@ export class TrafficMeter {
 
   handleDatagram(peerId: string, host: string, bytes: number): void {
     this.#addShared(peerId, bytes + UDP_HEADER_BYTES + extraBytes(host))
+  }
+
+  /** Gives a database the bytes that this node sends for one request, or for its response. */
+  handleRequest(peerId: string, kind: TrafficKind, database: string, bytes: number): void {
+    const sent = bytes + REQUEST_EXTRA_BYTES
+    this.#addShared(peerId, -sent)
+    this.sink(peerId, kind, database, [sent, 0])
   }
 
   watchConnection(connection: Connection): void {

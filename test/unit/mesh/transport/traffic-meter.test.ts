@@ -47,6 +47,14 @@ describe('the traffic meter', () => {
     expect(collect()).toEqual({ a: [204, 252] })
   })
 
+  it('moves the bytes of a request from the mesh to its database', () => {
+    const { traffic, counts, collect } = setUp()
+    traffic.handleDatagram('far', '10.0.0.1', 972)
+    traffic.handleRequest('far', 'queries', 'a', 50)
+    expect(counts()['a']).toEqual([300, 0])
+    expect(collect()).toEqual({ mesh: [700, 0] })
+  })
+
   it('reports the bytes of a stream when its database changes and when it ends', () => {
     const { tcp, meter, exchange, collect, counts } = setUp()
     meter.assign('replication', 'a')
