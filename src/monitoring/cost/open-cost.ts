@@ -7,10 +7,11 @@ import { readJsonFile, writeJsonFile } from '../../base/files/json-file.ts'
 import { type Fields, isListOf, parseFields } from '../../base/json-fields.ts'
 import type { PlaneDeps } from '../../base/plane.ts'
 import { isUnknownProtocol } from '../../base/streams/streams.ts'
+import { collectAnswers, REQUEST_TIMEOUT_MS } from '../../mesh/membership/ask-members.ts'
 import type { MembershipPlane } from '../../mesh/membership/open-membership.ts'
 import type { MemberView } from '../../mesh/membership/views.ts'
 import type { Observation } from '../open-observation.ts'
-import { type CostRow, isRow, merged, sumOf } from './core/rows.ts'
+import { type CostRow, isAmount, isRow, merged, sumOf } from './core/rows.ts'
 import { ENTRIES_MAX, type Entry, Ledger } from './ledger.ts'
 import type { CostView } from './views.ts'
 
@@ -19,10 +20,6 @@ const BYTES_MAX = 8 << 20
 /** Counts are collected while the datacenter of a peer that has gone is still known. */
 const COLLECT_MS = 60_000
 const COLLECTS_PER_SAVE = 10
-const ASKED_AT_ONCE = 32
-const ANSWER_MS = 3_000
-/** A round must end before the timeout of a command, 10 s. */
-const ROUND_MS = 8_000
 
 export interface CostDeps extends PlaneDeps {
   readonly membership: MembershipPlane
@@ -108,52 +105,41 @@ export async function openCost(deps: CostDeps): Promise<CostPlane> {
   }
 }
 
-async function askAll(deps: CostDeps, own: Counts): Promise<CostView> {
-  const { membership, clock } = deps
-  const members = deps.memberViews.list()
-  const untilMs = clock.nowMs() + ROUND_MS
-  const ask = async ({ local, state, record }: MemberView): Promise<Counts> => {
-    if (local) return own
-    if (state === 'failed' || state === 'left') throw new Error(`it has ${state}`)
-    const timeoutMs = Math.min(ANSWER_MS, untilMs - clock.nowMs())
-    if (timeoutMs <= 0) throw new Error('no time was left to ask it')
-    const options = { timeoutMs, responseBytesMax: BYTES_MAX }
-    const answer = await membership.mesh.request(record.peerId, PROTOCOL, Buffer.of(), options)
-    const { refusal, ...fields } = parseFields(answer)
-    const counts = countsOf(fields, isRow)
-    if (counts !== null) return counts
-    throw new Error(typeof refusal === 'string' ? refusal.slice(0, 500) : 'its answer is malformed')
-  }
-  const answers: Array<Counts & { readonly name: string }> = []
-  const silent: Array<CostView['silent'][number]> = []
-  const waiting = members.values()
-  const askSome = async (): Promise<void> => {
-    for (const member of waiting) {
-      const { name } = member
-      await ask(member).then(
-        (counts) => answers.push({ ...counts, name }),
-        (error: unknown) =>
-          silent.push({
-            name,
-            reason: isUnknownProtocol(error)
-              ? 'its version does not count costs'
-              : errorMessage(error),
-          }),
-      )
-    }
-  }
-  await Promise.all(Array.from({ length: ASKED_AT_ONCE }, askSome))
-  const rows = merged(answers.flatMap((answer) => answer.rows))
+async function askAll({ membership, memberViews }: CostDeps, own: Counts): Promise<CostView> {
+  const members = memberViews.list()
+  const asked = await collectAnswers(
+    members.map(({ record: { peerId }, name, local, state }) => ({
+      peerId,
+      name,
+      isUp: local || (state !== 'failed' && state !== 'left'),
+    })),
+    async (peerId, signal) => {
+      if (peerId === membership.self.peerId) return own
+      const options = { timeoutMs: REQUEST_TIMEOUT_MS, responseBytesMax: BYTES_MAX, signal }
+      const answer = await membership.mesh.request(peerId, PROTOCOL, Buffer.of(), options)
+      const { refusal, ...fields } = parseFields(answer)
+      const counts = countsOf(fields, isRow)
+      if (counts !== null) return counts
+      throw new Error(typeof refusal === 'string' ? refusal.slice(0, 500) : 'a malformed answer')
+    },
+    (error) =>
+      isUnknownProtocol(error) ? 'its version does not count costs' : errorMessage(error),
+  )
+  const rows = merged(asked.flatMap(({ answer }) => answer?.rows ?? []))
   return {
-    nodes: answers.map(({ name, sinceWallMs }) => ({ name, sinceWallMs })),
-    silent,
+    nodes: asked.flatMap(({ member: { name }, answer }) =>
+      answer === null ? [] : { name, sinceWallMs: answer.sinceWallMs },
+    ),
+    silent: asked.flatMap(({ member: { name }, problem }) =>
+      problem === null ? [] : { name, reason: problem },
+    ),
     withoutPrices: members
       .filter(({ state, record }) => state !== 'left' && record.prices === undefined)
       .map(({ name }) => name),
     total: sumOf(rows),
-    databases: [...new Set(rows.map(({ database }) => database))].map((database) => ({
+    databases: [...Map.groupBy(rows, ({ database }) => database)].map(([database, some]) => ({
       database,
-      ...sumOf(rows.filter((row) => row.database === database)),
+      ...sumOf(some),
     })),
     rows,
   }
@@ -161,7 +147,7 @@ async function askAll(deps: CostDeps, own: Counts): Promise<CostView> {
 
 function countsOf<Row>(fields: Fields, is: (row: unknown) => row is Row): Counts<Row> | null {
   const { sinceWallMs, rows } = fields
-  const isValid = typeof sinceWallMs === 'number' && isListOf(rows, is, 20 * ENTRIES_MAX)
+  const isValid = isAmount(sinceWallMs) && isListOf(rows, is, 20 * ENTRIES_MAX)
   return isValid ? { sinceWallMs, rows } : null
 }
 

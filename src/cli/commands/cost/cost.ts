@@ -2,6 +2,7 @@
 import type { Command } from 'commander'
 import { formatBytes } from '../../../base/byte-text.ts'
 import type { CostView } from '../../../monitoring/cost/views.ts'
+import { moneyText } from '../../../query-protocol/core/price-text.ts'
 import { viewCommand, type ViewFlags } from '../../command.ts'
 import type { CliContext } from '../../context.ts'
 import { formatMoment } from '../../output/format.ts'
@@ -21,6 +22,7 @@ export function configureCost(command: Command, context: CliContext): void {
 
 function costText(view: CostView, { stdout }: CliContext): string {
   const { nodes, silent, withoutPrices, databases, total, rows } = view
+  const worth = (money: number | null): string => moneyText(money, '-')
   const columns = (left: string[], right: string[]): TableColumn[] =>
     [...left, ...right].map((title) => ({ title, align: left.includes(title) ? 'left' : 'right' }))
   const traffic = rows.flatMap(({ database, kind, from, to, bytes, money }) =>
@@ -51,9 +53,4 @@ function costText(view: CostView, { stdout }: CliContext): string {
     ),
     ...notes.filter(Boolean).map((note) => `${escapeControls(note)}\n`),
   ].join('')
-}
-
-function worth(money: number | null): string {
-  const digits = { maximumFractionDigits: 2, maximumSignificantDigits: 3 }
-  return money?.toLocaleString('en', { ...digits, roundingPriority: 'morePrecision' }) ?? '-'
 }

@@ -68,6 +68,11 @@ export function isRow(value: unknown): value is CostRow {
     [row.database === null ? '' : row.database, row.from, row.to === null ? '' : row.to].every(
       (name) => typeof name === 'string' && name.length <= 256,
     ) &&
-    [row.bytes, row.seconds, row.money === null ? 0 : row.money].every(Number.isFinite)
+    [row.bytes, row.seconds, row.money === null ? 0 : row.money].every(isAmount)
   )
+}
+
+/** The bound keeps the sum over a thousand nodes within a BIGINT, and a time within a Date. */
+export function isAmount(value: unknown): value is number {
+  return typeof value === 'number' && value >= 0 && value <= 8e15
 }

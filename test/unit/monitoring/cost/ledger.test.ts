@@ -89,7 +89,14 @@ describe('the ledger of costs', () => {
 
   it('refuses malformed rows', () => {
     const row = { database: null, kind: 'mesh', from: 'a', to: 'b', bytes: 1, seconds: 0, money: 0 }
-    const wrong = [{ kind: 'x' }, { from: null }, { bytes: '1' }, { money: undefined }]
+    const wrong = [
+      { kind: 'x' },
+      { from: null },
+      { bytes: '1' },
+      { money: undefined },
+      { bytes: 1e300 },
+      { seconds: -1 },
+    ]
     expect(isRow(row)).toBe(true)
     expect([null, 1, ...wrong.map((part) => ({ ...row, ...part }))].filter(isRow)).toEqual([])
   })
