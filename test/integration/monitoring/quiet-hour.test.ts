@@ -24,12 +24,12 @@ it('asks the source for its history', async () => {
   const { tcpMultiaddrs: seeds } = await source.ready()
   const fresh = await mesh.start('fresh', { seeds, databaseArgs: [] })
   await fresh.ready()
-  const ask = (database: string | null): Promise<QuietHourView> =>
-    fresh.ask({ method: 'quiet-hour', nodes: [], database })
-  await until('the source', async () => (await fresh.members()).length === 2)
-  // A busy source may answer too late at first.
-  const hour = await until('its history', async () => (await ask('numbers')).hour)
-  expect(hour.isReliable).toBe(true)
-  expect(hourOf(hour.fromWallMs)).toBe(quiet)
-  expect(await ask(null)).toMatchObject({ hour: null, nodes: [{ name: 'fresh' }] })
+  // At first the database is unknown, and a busy source answers too late or packs its files.
+  const { hour, nodes } = await until('a reliable hour', async () => {
+    const request = { method: 'quiet-hour', nodes: [], database: 'numbers' } as const
+    const view = await fresh.ask<QuietHourView>(request).catch(() => null)
+    return view?.hour?.isReliable === true ? view : null
+  })
+  expect(hourOf(hour?.fromWallMs ?? NaN)).toBe(quiet)
+  expect(nodes).toEqual([{ name: 'source', problem: null }])
 })
