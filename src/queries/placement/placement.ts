@@ -10,34 +10,22 @@
  */
 import { ALL_WRITERS } from '../../base/core/clusters.ts'
 import { decide } from '../routing/core/decide.ts'
-import type { RoutingOptions } from '../routing/core/options.ts'
-import type { StrategySet } from '../routing/core/strategies/registry.ts'
-import type { RoutingStrategy } from '../routing/core/strategies/strategy.ts'
 import type { Decision, LocalView, PeerView } from '../routing/core/types.ts'
 import { NO_HINTS, type RouteHints } from '../../sql/hints.ts'
-import type { Random } from '../../base/core/random.ts'
-import { ERRORS, MeshError } from '../../base/errors.ts'
-import type { StreamRemote } from '../../base/streams/streams.ts'
-import type { PeerPermissions } from '../../mesh/membership/access/peer-permissions.ts'
+import { MeshError } from '../../base/errors.ts'
 import { findObstacle } from '../routing/core/local-obstacle.ts'
-import type { Access, QueryEngine } from '../../engines/engine.ts'
 import { forPeer } from '../routing/forwarded-hints.ts'
-import { hasPrices, type PriceRouting, withoutPrice } from '../routing/price-routing.ts'
-import type { QueryResponse, QueryWatch } from '../../query-protocol/types.ts'
+import { hasPrices, withoutPrice } from '../routing/price-routing.ts'
+import type { QueryResponse } from '../../query-protocol/types.ts'
 import type { QueryRequest, RouteReport } from '../../query-protocol/wire/types.ts'
-import { didYouMean } from '../../base/options/suggestion.ts'
-import { unsupportedError } from '../transactions/engine-transactions.ts'
 import { atPrimary, withPosition } from './consistent-reads.ts'
 import { PassedBatches } from '../../query-protocol/passed-batches.ts'
 import { DEFAULT_CONSISTENCY } from '../../base/core/consistency.ts'
 import { exhaustedError } from './exhausted-error.ts'
-import { type Forwarded, Forwarding, type ForwardingDeps, type ForwardInput } from './forwarding.ts'
+import { type Forwarded, Forwarding } from './forwarding.ts'
 import { behindError, copiesWith, isAfterWrite, OwnWrites } from './own-writes.ts'
-import type { Databases } from '../../databases/databases.ts'
-import { askPeer, askWhyUnready } from './peer-attempt.ts'
-import { type Sessions, withTarget } from './sessions.ts'
-import type { SharedReads } from '../cache/shared-reads.ts'
-import type { Waits } from './waits.ts'
+import { askPeer } from './peer-attempt.ts'
+import { withTarget } from './sessions.ts'
 import {
   type Narrowed,
   WriterChoice,
@@ -45,99 +33,9 @@ import {
   type WriterWishes,
 } from './writer-choice.ts'
 import { Homes } from './writer-wishes.ts'
-
-export interface PlacementDeps extends ForwardingDeps {
-  readonly self: { readonly peerId: string; readonly name: string }
-  /** Without permissions, peers may do everything. */
-  readonly permissions?: Pick<PeerPermissions, 'check'>
-  readonly databases: Pick<Databases, 'get' | 'names'>
-  readonly localView: (database: string, isForwarded?: boolean) => LocalView
-  readonly peerViews: (database: string) => PeerView[]
-  /** Why a node in a minority partition must refuse such a query; null when it may run it. */
-  readonly refusalOf: (access: QueryRequest['access']) => MeshError | null
-  readonly routing: RoutingOptions
-  /** The strategy of a database, and those that hints may name. */
-  readonly strategies: (database: string) => {
-    readonly standard: RoutingStrategy
-    readonly byName: StrategySet
-  }
-  /** Probes a few of the candidates, for a strategy that uses probes. */
-  readonly requestProbes: (candidates: readonly PeerView[]) => void
-  readonly sessions: Sessions
-  /** Without it, prices play no part. */
-  readonly pricing?: PriceRouting
-  /** Without waits, a request that finds no primary, or no copy, fails at once. */
-  readonly waits?: Waits
-  /** Without shared reads, every read runs on its own. */
-  readonly sharedReads?: SharedReads
-  readonly random: Random
-}
-
-export interface PlacementCounters {
-  /** Decisions about queries that entered the mesh at this node. */
-  ofClients: number
-  local: number
-  forwarded: number
-  localOverloaded: number
-  refused: number
-  /** Queries that found only peers ejected for their errors, or only overloaded peers. */
-  allEjected: number
-  allOverloaded: number
-}
-
-/** A request with a known access, and what to do with it at its target. */
-export interface PlacedRequest extends Pick<ForwardInput, 'signal' | 'deadlineMs' | 'ask'> {
-  readonly request: QueryRequest
-  readonly hints: RouteHints
-  /** The tables that a statement reads, if the local engine knows them. */
-  readonly tables: readonly string[]
-  /** The sender, whose permission to write is checked. Null for a session at this node. */
-  readonly remote: StreamRemote | null
-  readonly watch?: QueryWatch | undefined
-  /** The needs of a connection where several servers take writes. */
-  readonly writers?: WriterWishes
-  /** `position` is the session's position for the caller, if it has changed. */
-  readonly runHere: (
-    request: QueryRequest,
-    route: RouteReport,
-    position?: string,
-  ) => Promise<QueryResponse>
-}
-
-/** The session of a client that speaks the database's own protocol, and needs a connection. */
-export interface ConnectRequest<Connection> {
-  readonly database: string
-  /** `write`: the next transaction may write. */
-  readonly access: Access
-  readonly hints: Partial<RouteHints>
-  /** Position of the session's own last write, if its consistency does not cover that. */
-  readonly after?: string | undefined
-  /** The session's needs where several servers take writes. Absent: any of them will do. */
-  readonly writers?: WriterWishes | undefined
-  readonly timeoutMs: number
-  readonly signal: AbortSignal
-  readonly connectHere: () => Promise<Connection>
-  readonly connectAt: (peerId: string, signal: AbortSignal) => Promise<Connection>
-}
-
-export interface Connected<Connection> {
-  readonly connection: Connection
-  readonly route: RouteReport
-  /** Whether a better copy was passed over because it was behind. */
-  readonly isDetour: boolean
-}
-
-/** One try to place a request. */
-interface Round extends PlacedRequest {
-  /** The session that the client named; null except at the entry node. */
-  readonly session: string | null
-  /** PeerIds of the copies that do not have what the request must see. */
-  readonly lacking: ReadonlySet<string>
-  /** False while no client sees a refusal, because the write then waits for a primary. */
-  readonly isLast: boolean
-  /** Present where several servers take writes. */
-  readonly among?: Narrowed & { readonly choice: WriterChoice }
-}
+import { type PlacementCounters, PlacementCounts } from './placement-counts.ts'
+import { refusalError, withoutTransactions } from './refusal-error.ts'
+import type { Connected, ConnectRequest, PlacedRequest, PlacementDeps, Round } from './types.ts'
 
 /** Stands for the answer of a target that has given a connection. */
 const CONNECTED: Omit<QueryResponse, 'route'> = {
@@ -151,27 +49,12 @@ const CONNECTED: Omit<QueryResponse, 'route'> = {
 
 const ANY_WRITER: WriterWishes = { home: null, isSession: true, coordinator: null }
 
-/** Refusals that copies which are not ready may explain. */
-const blameCopies: ReadonlySet<string> = new Set([
-  'ERR_NO_HEALTHY_PEER',
-  'ERR_NO_PRIMARY',
-  'ERR_NOT_SERVING',
-])
-
 export class Placement {
   readonly #deps: PlacementDeps
   readonly #forwarding: Forwarding
   readonly #ownWrites: OwnWrites
   readonly #homes = new Homes()
-  readonly #counters: PlacementCounters = {
-    ofClients: 0,
-    local: 0,
-    forwarded: 0,
-    localOverloaded: 0,
-    refused: 0,
-    allEjected: 0,
-    allOverloaded: 0,
-  }
+  readonly #counts = new PlacementCounts()
 
   constructor(deps: PlacementDeps) {
     this.#deps = deps
@@ -180,7 +63,7 @@ export class Placement {
   }
 
   get counters(): Readonly<PlacementCounters & Forwarding['counters'] & OwnWrites['counters']> {
-    return { ...this.#counters, ...this.#forwarding.counters, ...this.#ownWrites.counters }
+    return { ...this.#counts.counters, ...this.#forwarding.counters, ...this.#ownWrites.counters }
   }
 
   /** Moves the queries that wait for this peer's first row on to the next peer. */
@@ -349,7 +232,7 @@ export class Placement {
     // A copy in an engine of another kind may support transactions.
     const isElsewhere =
       round.lacking.has(this.#deps.self.peerId) ||
-      (!isForwarded && this.#withoutTransactions(request) !== null)
+      (!isForwarded && withoutTransactions(this.#deps, request) !== null)
     const local = isElsewhere ? { ...view, role: null } : view
     return await this.#run(round, local, null)
   }
@@ -363,10 +246,14 @@ export class Placement {
     const { lastResort, explanation } = decision
     const decisionUs = Math.round((clock.nowMs() - startedMs) * 1000)
     if (lastResort !== null)
-      this.#count(request, lastResort === 'all-ejected' ? 'allEjected' : 'allOverloaded')
+      this.#counts.count(request, lastResort === 'all-ejected' ? 'allEjected' : 'allOverloaded')
     watch?.handleDecision(decision.kind, decisionUs, explanation)
     this.#checkPartition(decision, request)
-    if (decision.kind === 'refuse') throw lost ?? (await this.#refusalError(decision, round))
+    if (decision.kind === 'refuse') {
+      if (lost !== null) throw lost
+      this.#counts.countDecision(request, 'refused')
+      throw await refusalError(this.#deps, decision, round)
+    }
     const report: RouteReport = {
       decision: decision.kind,
       executedBy: self,
@@ -379,7 +266,7 @@ export class Placement {
       ...(explanation.price && { price: explanation.price }),
     }
     if (decision.kind !== 'forward') {
-      this.#countLocal(request, decision.kind)
+      this.#counts.countLocal(request, decision.kind, this.#isPrivate(request))
       try {
         const response = await this.#runHere(round, report)
         this.#deps.pricing?.handleAnswered(request.database, report)
@@ -399,13 +286,13 @@ export class Placement {
     const failedAttempts = [...report.failedAttempts, ...outcome.failed]
     const { ifNobody } = decision
     if (ifNobody === null) {
-      this.#countDecision(request, 'refused')
+      this.#counts.countDecision(request, 'refused')
       const hasTime = Math.floor(round.deadlineMs - clock.nowMs()) > 0
       // The local server has already failed under the query, so it gets no further try.
       const breaks = lost === null ? outcome.breaks : null
       throw exhaustedError(request, { failed: failedAttempts, breaks }, hasTime)
     }
-    this.#countLocal(request, ifNobody)
+    this.#counts.countLocal(request, ifNobody, this.#isPrivate(request))
     const reason = `${report.reason}; no peer could answer`
     return await this.#runHere(round, {
       ...withoutPrice(report),
@@ -521,51 +408,12 @@ export class Placement {
   #checkPartition({ kind }: Decision, request: QueryRequest): void {
     const { refusalOf } = this.#deps
     // A node in a minority partition still answers questions about itself.
-    const isPrivate = this.#engineOf(request.database)?.isPrivate === true
-    const refusal = isPrivate ? null : refusalOf(request.access)
+    const refusal = this.#isPrivate(request) ? null : refusalOf(request.access)
     // A replica in a minority still refuses a forwarded write as a replica, so that the policy of
     // the primary decides.
     if (refusal === null || (kind === 'refuse' && request.visited.length > 0)) return
-    this.#countDecision(request, 'refused')
+    this.#counts.countDecision(request, 'refused')
     throw refusal
-  }
-
-  async #refusalError(
-    { code, explanation }: Extract<Decision, { kind: 'refuse' }>,
-    { request, hints: { localOnly }, isLast, among }: Round,
-  ): Promise<MeshError> {
-    this.#countDecision(request, 'refused')
-    const unable = this.#withoutTransactions(request)
-    if (unable !== null) return unsupportedError(unable)
-    const { database, transaction } = request
-    const nextStep = localOnly
-      ? 'Leave out the hint local-only, which keeps the query on this node.'
-      : transaction !== undefined && code === 'ERR_NO_PRIMARY'
-        ? `${ERRORS.ERR_NO_PRIMARY.nextStep} A transaction that only reads can begin on any copy: readOnly, or --read-only.`
-        : undefined
-    const own = this.#engineOf(database)?.refusal?.() ?? null
-    const elsewhere =
-      blameCopies.has(code) && !localOnly && request.visited.length === 0 && isLast
-        ? await this.#unreadyReasons(request)
-        : []
-    const why = [...(own === null ? [] : [own.message]), ...elsewhere].map((text) => `. ${text}`)
-    const suggestion =
-      code === 'ERR_DATABASE_UNKNOWN' ? didYouMean(database, this.#deps.databases.names()) : ''
-    if (among !== undefined && among.reason !== null) why.push(`. ${among.reason}`)
-    return new MeshError(code, `${explanation.reason}${suggestion}${why.join('')}`, {
-      ...(nextStep === undefined ? {} : { nextStep }),
-      ...(own === null ? {} : { nextStep: own.nextStep }),
-      details: { ...own?.details, database, node: this.#deps.self.name, started: 'no' },
-    })
-  }
-
-  /** `NAME: reason` for the copies at peers that are not ready and say why. */
-  #unreadyReasons(request: QueryRequest): Promise<readonly string[]> {
-    const { databases, peerName } = this.#deps
-    return databases.get(request.database).unreadyReasons(async (peerId) => {
-      const reason = await askWhyUnready(this.#deps, peerId, request)
-      return reason === null ? null : `${peerName(peerId)}: ${reason}`
-    })
   }
 
   async #forward(
@@ -610,7 +458,7 @@ export class Placement {
   ): QueryResponse {
     const { sessions, latencyTo, peerName } = this.#deps
     const { database, transaction } = request
-    this.#countDecision(request, 'forwarded')
+    this.#counts.countDecision(request, 'forwarded')
     if (failed.length > 0 || isHedge) among?.choice.handlePlaced(peerId)
     if (isWrite(request)) this.handleWritten(database, session, peerId)
     else if (transaction === undefined) {
@@ -644,34 +492,8 @@ export class Placement {
     return owner.isReplicated && (access === 'write' || owner.isPrimaryAt(peerId))
   }
 
-  /** The local engine, if the request begins a transaction and the engine has none. */
-  #withoutTransactions({ database, transaction }: QueryRequest): QueryEngine | null {
-    const engine = transaction === undefined ? undefined : this.#engineOf(database)
-    return engine === undefined || engine.begin !== undefined ? null : engine
-  }
-
-  #engineOf(database: string): QueryEngine | undefined {
-    return this.#deps.databases.get(database).local?.engine
-  }
-
-  /** Transactions have counters of their own. */
-  #count({ transaction }: QueryRequest, counter: keyof PlacementCounters): void {
-    if (transaction === undefined) this.#counters[counter]++
-  }
-
-  #countDecision(
-    request: QueryRequest,
-    decision: 'local' | 'forwarded' | 'localOverloaded' | 'refused',
-  ): void {
-    this.#count(request, decision)
-    if (request.visited.length === 0) this.#count(request, 'ofClients')
-  }
-
-  #countLocal(request: QueryRequest, decision: 'local' | 'local-overloaded'): void {
-    if (decision === 'local-overloaded') this.#countDecision(request, 'localOverloaded')
-    // A query on a private engine had no choice.
-    else if (this.#engineOf(request.database)?.isPrivate !== true)
-      this.#countDecision(request, 'local')
+  #isPrivate({ database }: QueryRequest): boolean {
+    return this.#deps.databases.get(database).local?.engine.isPrivate === true
   }
 }
 

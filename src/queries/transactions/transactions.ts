@@ -24,7 +24,8 @@ import { OpenTransactions, type OpenTransactionsDeps } from './open-transactions
 import { noSuchTransaction } from './engine-transactions.ts'
 import { TransactionReads } from '../placement/consistent-reads.ts'
 import { type PeerTarget, sendTo } from '../placement/peer-attempt.ts'
-import type { Placement, PlacementDeps } from '../placement/placement.ts'
+import type { Placement } from '../placement/placement.ts'
+import type { PlacementDeps } from '../placement/types.ts'
 import { workerError } from '../placement/writer-choice.ts'
 
 export interface TransactionsDeps

@@ -1,0 +1,63 @@
+/** Turns the router's refusal into an error that says why no copy takes the request. */
+import type { Decision } from '../routing/core/types.ts'
+import { ERRORS, MeshError } from '../../base/errors.ts'
+import type { QueryEngine } from '../../engines/engine.ts'
+import type { QueryRequest } from '../../query-protocol/wire/types.ts'
+import { didYouMean } from '../../base/options/suggestion.ts'
+import { unsupportedError } from '../transactions/engine-transactions.ts'
+import { askWhyUnready } from './peer-attempt.ts'
+import type { PlacementDeps, Round } from './types.ts'
+
+/** Refusals that copies which are not ready may explain. */
+const blameCopies: ReadonlySet<string> = new Set([
+  'ERR_NO_HEALTHY_PEER',
+  'ERR_NO_PRIMARY',
+  'ERR_NOT_SERVING',
+])
+
+export async function refusalError(
+  deps: PlacementDeps,
+  { code, explanation }: Extract<Decision, { kind: 'refuse' }>,
+  { request, hints: { localOnly }, isLast, among }: Round,
+): Promise<MeshError> {
+  const unable = withoutTransactions(deps, request)
+  if (unable !== null) return unsupportedError(unable)
+  const { database, transaction } = request
+  const nextStep = localOnly
+    ? 'Leave out the hint local-only, which keeps the query on this node.'
+    : transaction !== undefined && code === 'ERR_NO_PRIMARY'
+      ? `${ERRORS.ERR_NO_PRIMARY.nextStep} A transaction that only reads can begin on any copy: readOnly, or --read-only.`
+      : undefined
+  const own = deps.databases.get(database).local?.engine.refusal?.() ?? null
+  const elsewhere =
+    blameCopies.has(code) && !localOnly && request.visited.length === 0 && isLast
+      ? await unreadyReasons(deps, request)
+      : []
+  const why = [...(own === null ? [] : [own.message]), ...elsewhere].map((text) => `. ${text}`)
+  const suggestion =
+    code === 'ERR_DATABASE_UNKNOWN' ? didYouMean(database, deps.databases.names()) : ''
+  if (among !== undefined && among.reason !== null) why.push(`. ${among.reason}`)
+  return new MeshError(code, `${explanation.reason}${suggestion}${why.join('')}`, {
+    ...(nextStep === undefined ? {} : { nextStep }),
+    ...(own === null ? {} : { nextStep: own.nextStep }),
+    details: { ...own?.details, database, node: deps.self.name, started: 'no' },
+  })
+}
+
+/** `NAME: reason` for the copies at peers that are not ready and say why. */
+function unreadyReasons(deps: PlacementDeps, request: QueryRequest): Promise<readonly string[]> {
+  const { databases, peerName } = deps
+  return databases.get(request.database).unreadyReasons(async (peerId) => {
+    const reason = await askWhyUnready(deps, peerId, request)
+    return reason === null ? null : `${peerName(peerId)}: ${reason}`
+  })
+}
+
+/** The local engine, if the request begins a transaction and the engine has none. */
+export function withoutTransactions(
+  { databases }: PlacementDeps,
+  { database, transaction }: QueryRequest,
+): QueryEngine | null {
+  const engine = transaction === undefined ? undefined : databases.get(database).local?.engine
+  return engine === undefined || engine.begin !== undefined ? null : engine
+}
