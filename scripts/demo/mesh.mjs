@@ -1,5 +1,4 @@
-// Real node processes for the demo: each with a data folder, a copy of the files and a log of its
-// own.
+// Real node processes and sample data, for the demo and the benches.
 import { spawn } from 'node:child_process'
 import { copyFile, mkdir, open } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -9,10 +8,12 @@ const rdbPath = fileURLToPath(new URL('../../bin/rdb.js', import.meta.url))
 // The package exports its code only; its data lie where it is installed.
 const dataPath = fileURLToPath(new URL('../../node_modules/vega-datasets/data', import.meta.url))
 
+export const flightsPath = join(dataPath, 'flights-3m.parquet')
+
 /** Copies the two files of the database `flights` to a folder, as a replica would hold them. */
 export async function copyFlights(folder) {
   await mkdir(folder, { recursive: true })
-  await copyFile(join(dataPath, 'flights-3m.parquet'), join(folder, 'flights.parquet'))
+  await copyFile(flightsPath, join(folder, 'flights.parquet'))
   await copyFile(join(dataPath, 'airports.csv'), join(folder, 'airports.csv'))
 }
 
@@ -53,21 +54,4 @@ export async function startNode({ name, dataDir, args, logPath, detached, execAr
   } finally {
     await log.close()
   }
-}
-
-/** Follows the events about members as one node sees them. Other events have no `record`. */
-export function watchEvents(dataDir, onEvent) {
-  const child = spawn(
-    process.execPath,
-    [rdbPath, 'members', '--watch', '--json', '--data-dir', dataDir],
-    { stdio: ['ignore', 'pipe', 'ignore'] },
-  )
-  let rest = ''
-  child.stdout.setEncoding('utf8').on('data', (text) => {
-    const lines = (rest + text).split('\n')
-    rest = lines.pop()
-    const events = lines.filter((line) => line !== '').map((line) => JSON.parse(line))
-    for (const event of events) if ('record' in event) onEvent(event)
-  })
-  return { stop: () => child.kill('SIGKILL') }
 }
