@@ -40,6 +40,7 @@ const pictures: readonly Picture[] = [
     isFullPage: true,
     prepare: ask,
   },
+  { name: 'dashboard-overview', nodes: 3, ...wide, height: 538, scheme: 'light', isCalm: true },
   { name: 'dashboard-narrow', nodes: 3, ...phone, scheme: 'light', isCalm: true },
   {
     name: 'dashboard-disconnected',

@@ -3,10 +3,11 @@
  * program, against the built `dist`. What is changed in them:
  *
  * - `npm` commands are not run, their scripts only have to exist. `npm run package` installs `rdb`.
- * - A drill pins the load of each node, and round trips may be long, so that the load of the
- *   machine that runs the tests decides nothing.
+ * - `psql` gets the free port that the node has taken, and is left out where it is not installed.
+ * - Each command waits until the nodes know each other's copies, round trips may be long, and a
+ *   query that should move is repeated, as the README says for a busy machine.
  */
-import { spawn } from 'node:child_process'
+import { spawn, spawnSync } from 'node:child_process'
 import { mkdir, mkdtemp, readFile, rm, symlink, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -15,7 +16,6 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { runningNodes } from '../../src/base/local/running-nodes.ts'
 import { callControlOnce } from '../../src/base/control/control-client.ts'
 import type { DatabaseView } from '../../src/databases/views.ts'
-import type { MemberView } from '../../src/mesh/membership/views.ts'
 import { type CommandResult, until } from '../support/processes/nodes.ts'
 
 const root = fileURLToPath(new URL('../..', import.meta.url))
@@ -29,6 +29,10 @@ const lines = blocks('sh')
   .filter((line) => line !== '' && !line.startsWith('#'))
 const isNpm = (line: string): boolean => line.startsWith('npm ')
 
+const hasPsql = spawnSync('psql', ['--version']).status === 0
+if (!hasPsql)
+  process.stderr.write('\nSKIPPED: the psql line of the README needs postgresql-client\n')
+
 let folder: string
 const results: Array<{ readonly line: string; readonly result: CommandResult }> = []
 
@@ -41,6 +45,7 @@ async function shell(command: string): Promise<CommandResult> {
       ...process.env,
       NO_COLOR: '1',
       REEDBASE_LATENCY_THRESHOLD: '1m',
+      REEDBASE_POSTGRES_LISTEN: '127.0.0.1:0',
       PATH: `${join(folder, 'bin')}:${process.env['PATH'] ?? ''}`,
     },
   })
@@ -59,32 +64,37 @@ async function shell(command: string): Promise<CommandResult> {
   )
 }
 
-/** Pins the loads of the running nodes, and waits until all know them and all ready copies. */
-async function pinLoads(dataDirs: readonly string[]): Promise<void> {
-  for (const dataDir of dataDirs)
-    await callControlOnce(
-      { dataDir },
-      { method: 'drill-start', cpuPercent: 5, memoryPercent: 5, forMs: 3_600_000 },
-    )
-  for (const dataDir of dataDirs) {
-    await until('the nodes to see, measure and hear each other', async () => {
-      const members = (await callControlOnce({ dataDir }, { method: 'members' })) as MemberView[]
+/** Waits until every running node knows a ready copy at each of them. */
+async function untilCopiesAreReady(): Promise<void> {
+  const nodes = await runningNodes()
+  for (const { dataDir } of nodes)
+    await until('the nodes to know all copies', async () => {
       const databases = (await callControlOnce(
         { dataDir },
         { method: 'databases' },
       )) as DatabaseView[]
-      return (
-        databases.every(
-          ({ copies }) => copies.length === dataDirs.length && copies.every(({ ready }) => ready),
-        ) &&
-        members.length === dataDirs.length &&
-        members.every(
-          ({ state, local, latency, load }) =>
-            state === 'alive' && load?.drill === true && (local || latency !== null),
-        )
+      return databases.every(
+        ({ copies }) => copies.length === nodes.length && copies.every(({ ready }) => ready),
       )
     })
-  }
+}
+
+/** Repeats a command until its output matches, because a busy node may suspect its peer. */
+async function shellUntil(command: string, expected: RegExp): Promise<CommandResult> {
+  return await until(`"${command}" to print ${String(expected)}`, async () => {
+    const result = await shell(command)
+    return result.code !== 0 || expected.test(result.stdout + result.stderr) ? result : null
+  })
+}
+
+async function runLine(line: string): Promise<CommandResult> {
+  if (line.includes('--verbose')) return await shellUntil(line, /Forwarded to two\n/)
+  if (line === 'rdb db:nodes') return await shellUntil(line, /two.*remote.*Healthy/)
+  if (!line.startsWith('psql ')) return await shell(line)
+  const [node] = await runningNodes()
+  const port = node?.runtime.postgres?.split(':')[1]
+  if (port === undefined) throw new Error('no node listens for PostgreSQL clients')
+  return await shell(line.replace('7432', port))
 }
 
 beforeAll(async () => {
@@ -96,12 +106,11 @@ beforeAll(async () => {
     { mode: 0o755 },
   )
   for (const line of lines) {
-    if (isNpm(line)) continue
-    const result = await shell(line)
+    if (isNpm(line) || (line.startsWith('psql ') && !hasPsql)) continue
+    const result = await runLine(line)
     if (result.code !== 0) throw new Error(`"${line}" ended with ${result.code}: ${result.stderr}`)
     results.push({ line, result })
-    if (line.startsWith('rdb start '))
-      await pinLoads((await runningNodes()).map(({ dataDir }) => dataDir))
+    if (line.startsWith('rdb start ')) await untilCopiesAreReady()
   }
 })
 
@@ -135,13 +144,15 @@ describe('README.md', () => {
     expect(second.stderr).toContain(blocks('text')[0])
   })
 
-  it('the tables show both nodes and the drill', () => {
+  it.skipIf(!hasPsql)('psql gets the same sums', () => {
+    const psql = results.find(({ line }) => line.startsWith('psql '))
+    expect(psql?.result.stdout).toMatch(/north +\| +180\n +south +\| +80\n/)
+  })
+
+  it('the table shows both nodes and the drill', () => {
     const [nodes] = ran('db:nodes') as [CommandResult]
     expect(nodes.stdout).toMatch(/local.*degraded.*95/is)
     expect(nodes.stdout).toMatch(/two.*remote.*healthy/is)
-    const [members] = ran('members') as [CommandResult]
-    expect(members.stdout).toContain('(this node)')
-    expect(members.stdout).toContain('2 members')
   })
 
   it('the program prints its rows and where they came from', async () => {
@@ -149,7 +160,7 @@ describe('README.md', () => {
     await symlink(root, join(folder, 'node_modules', 'reedbase-mesh'), 'dir')
     const [program] = blocks('ts') as [string]
     await writeFile(join(folder, 'program.mts'), program)
-    const result = await shell(`exec '${process.execPath}' program.mts`)
+    const result = await shellUntil(`exec '${process.execPath}' program.mts`, /forward/)
     expect(result).toMatchObject({ code: 0, stderr: '' })
     expect(result.stdout).toMatch(
       /region: 'north', amount: 120n .*region: 'south', amount: 80n .*forward/s,
