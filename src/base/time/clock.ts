@@ -7,8 +7,11 @@ export interface Clock {
   /**
    * Calls back once, after `delayMs` or 24 days, whichever is less. The timer does not keep the
    * process alive. An error of the callback is reported as unexpected.
+   *
+   * Pass `on-beat` for periodic work that need not be exact. The clock may then move the call by up
+   * to half a second, to run it together with other such work.
    */
-  setTimer(delayMs: number, callback: () => void): Timer
+  setTimer(delayMs: number, callback: () => void, timing?: 'on-beat'): Timer
 }
 
 export interface Timer {

@@ -1,4 +1,5 @@
 import { performance } from 'node:perf_hooks'
+import { Beat } from './beat.ts'
 import type { Clock } from './clock.ts'
 import { guarded } from '../background.ts'
 
@@ -38,7 +39,8 @@ export function watchTimerDelays(): TimerDelays {
 export const systemClock: Clock = {
   nowMs: () => performance.now(),
   wallMs: () => Date.now(),
-  setTimer(delayMs, callback) {
+  setTimer(delayMs, callback, timing) {
+    if (timing === 'on-beat') return beat.setTimer(delayMs, callback)
     // Node cuts off fractions and counts from the start of the turn, so its timers fire up to a
     // millisecond early. The caller would have to wait again, and the process to wake up twice.
     const waitMs = delayMs > 0 ? Math.min(delayMsMax, Math.ceil(delayMs) + 1) : 1
@@ -52,3 +54,5 @@ export const systemClock: Clock = {
     return { cancel: () => clearTimeout(timer) }
   },
 }
+
+const beat: Beat = new Beat(systemClock)

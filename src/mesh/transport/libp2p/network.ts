@@ -18,6 +18,8 @@ import { type MeshLimits, STREAM_OPTIONS } from './limits.ts'
 import { silentLogger } from './silent-logger.ts'
 import { closeWithMuxer } from './transport/close-with-muxer.ts'
 import { joinWrites } from './transport/joined-writes.ts'
+import { keepAlive } from './transport/keep-alive.ts'
+import { readLengthsQuietly } from './transport/noise-lengths.ts'
 import { PendingShare } from './transport/pending-share.ts'
 import { thinWindowUpdates } from './transport/thin-window-updates.ts'
 import { wrapTransport } from './transport/wrapped-transport.ts'
@@ -36,10 +38,10 @@ export const ADDRESSES_PER_PEER_MAX = 8
 /** Keeps firewalls from dropping the connections of clients, which send nothing while idle. */
 const clientKeepAliveMs = 30_000
 /**
- * Nodes ping each other anyway, to measure the latency. This is for long ping intervals: libp2p
- * closes a connection after 120 s of silence.
+ * Nodes keep their connections alive otherwise (keep-alive.ts). yamux still needs a ping of its own
+ * now and then, because it sizes its windows by the round trip.
  */
-const nodeKeepAliveMs = 100_000
+const nodeKeepAliveMs = 600_000
 
 export interface MeshOptions {
   /** Ed25519 key: the node's identity. */
@@ -127,7 +129,9 @@ export async function createNetwork(
     addresses: { listen },
     transports: [transport],
     connectionEncrypters: encrypters,
-    streamMuxers: [closeWithMuxer(thinWindowUpdates(muxer))],
+    streamMuxers: [
+      closeWithMuxer(thinWindowUpdates(readLengthsQuietly(keepAlive(muxer, options.clock)))),
+    ],
     connectionGater: {
       denyDialPeer: (peerId) => admission.isDenied(peerId.toString()),
       denyInboundEncryptedConnection: (peerId) => admission.isDenied(peerId.toString()),

@@ -11,8 +11,14 @@ import { createLibp2p } from 'libp2p'
 import { afterEach, describe, expect, it, vi } from 'vitest'
 import { closeWithMuxer } from '../../../../src/mesh/transport/libp2p/transport/close-with-muxer.ts'
 import { joinWrites } from '../../../../src/mesh/transport/libp2p/transport/joined-writes.ts'
+import {
+  keepAlive,
+  SILENCE_CHECK_MS,
+} from '../../../../src/mesh/transport/libp2p/transport/keep-alive.ts'
+import { readLengthsQuietly } from '../../../../src/mesh/transport/libp2p/transport/noise-lengths.ts'
 import { thinWindowUpdates } from '../../../../src/mesh/transport/libp2p/transport/thin-window-updates.ts'
 import { wrapTransport } from '../../../../src/mesh/transport/libp2p/transport/wrapped-transport.ts'
+import { VirtualClock } from '../../../support/clock.ts'
 
 const echo = '/test/echo/1.0'
 const nodes: Libp2p[] = []
@@ -25,11 +31,15 @@ afterEach(async () => {
   )
 })
 
-async function start(tuned: boolean): Promise<Libp2p> {
+async function start(tuned: boolean, clock = new VirtualClock()): Promise<Libp2p> {
   const node = await createLibp2p({
     addresses: { listen: ['/ip4/127.0.0.1/tcp/0'] },
     transports: [tuned ? wrapTransport(tcp(), { connection: joinWrites }) : tcp()],
-    streamMuxers: [tuned ? closeWithMuxer(thinWindowUpdates(yamux())) : yamux()],
+    streamMuxers: [
+      tuned
+        ? closeWithMuxer(thinWindowUpdates(readLengthsQuietly(keepAlive(yamux(), clock))))
+        : yamux(),
+    ],
     connectionEncrypters: [noise()],
     connectionMonitor: { enabled: false },
   })
@@ -150,4 +160,35 @@ it('aborts a stream whose connection ends before the stream is announced', async
   await vi.waitFor(() => expect(tuned.getConnections()).toEqual([]), 20_000)
   const again = await tuned.dialProtocol(stock.getMultiaddrs(), echo)
   expect(await echoed(again, 65_536)).toBe(true)
+})
+
+describe("hooks into libp2p's private fields", () => {
+  interface Internals {
+    readonly muxer: {
+      readonly maConn: { readonly decoder: { lengthDecoder(buffered: Uint8Array): number } }
+      ping(): Promise<number>
+    }
+  }
+
+  async function connect(clock?: VirtualClock) {
+    const [tuned, stock] = await Promise.all([start(true, clock), start(false)])
+    const connection = await tuned.dial(stock.getMultiaddrs())
+    return { connection, muxer: (connection as unknown as Internals).muxer }
+  }
+
+  it('let Noise look for a length without an exception', async () => {
+    const { decoder } = (await connect()).muxer.maConn
+    expect(decoder.lengthDecoder(Uint8Array.of(1))).toBe(0)
+    expect(decoder.lengthDecoder(Uint8Array.of(1, 2))).toBe(258)
+  })
+
+  it('ping a silent connection until it closes', async () => {
+    const clock = new VirtualClock()
+    const { connection, muxer } = await connect(clock)
+    const ping = vi.spyOn(muxer, 'ping')
+    clock.advance(2 * SILENCE_CHECK_MS)
+    await expect(ping.mock.results[0]?.value).resolves.toBeGreaterThanOrEqual(0)
+    await connection.close()
+    await vi.waitUntil(() => clock.pending === 0, { timeout: 20_000 })
+  })
 })
