@@ -7,6 +7,11 @@
  * the next ping forward: it is the cheapest first sign of trouble. At most `concurrentPingsMax`
  * pings run at once; the others wait in a queue.
  *
+ * With many peers, regular pings run in rounds, in which each answer starts the next ping. A
+ * process that has just woken up needs more CPU for a ping, and pings sent all at once would
+ * measure one another. A slow peer holds up nobody, because each peer also has a deadline of its
+ * own. Each node has a random phase, so that the rounds of a mesh do not coincide.
+ *
  * The driver bounds each ping and reports its end. If a report is missing, the machine counts a
  * loss itself one second after the timeout, too late to compete with the report.
  */
@@ -19,11 +24,17 @@ export type LatencyEffect = { readonly kind: 'ping'; readonly peerId: string }
 
 const reportGraceMs = 1_000
 const intervalJitter = 0.1
+/** Share of the interval within which all pings of a round start. */
+const roundShare = 0.1
+/** Fewest peers for which rounds pay. */
+const roundPeersMin = 8
 
 interface Peer {
   readonly window: LatencyWindow
   phase: 'resting' | 'queued' | 'pinging'
   lastPingAtMs: number
+  /** Start of the round that the peer waits for; Infinity if it waits for none. */
+  roundMs: number
 }
 
 export class PeerLatencies {
@@ -34,6 +45,8 @@ export class PeerLatencies {
   readonly #deadlines = new Deadlines<string>()
   /** Peers whose ping is due, first come first served. */
   readonly #queue = new Set<string>()
+  /** Offset of the rounds, as a share of the interval. */
+  #roundPhase: number | null = null
   #pinging = 0
 
   /** @throws MeshError ERR_OPTION_UNKNOWN, ERR_OPTION_INVALID */
@@ -70,6 +83,7 @@ export class PeerLatencies {
     peer.window.handleRtt(nowMs, rttMs, source)
     if (source !== 'ping') return []
     this.#rest(nowMs, peerId, peer)
+    if (this.#pinging === 0) this.#continueRound(nowMs)
     return this.#startDue(nowMs)
   }
 
@@ -91,7 +105,12 @@ export class PeerLatencies {
     let peer = this.#peers.get(peerId)
     if (peer === undefined) {
       if (this.#peers.size >= this.#options.peersMax) return []
-      peer = { window: new LatencyWindow(), phase: 'resting', lastPingAtMs: -Infinity }
+      peer = {
+        window: new LatencyWindow(),
+        phase: 'resting',
+        lastPingAtMs: -Infinity,
+        roundMs: Infinity,
+      }
       this.#peers.set(peerId, peer)
     }
     if (peer.phase === 'resting')
@@ -122,6 +141,7 @@ export class PeerLatencies {
     this.#options = parseLatencyOptions({ ...this.#options, pingIntervalMs })
     for (const [peerId, peer] of this.#peers) {
       if (peer.phase !== 'resting' || this.#isNewOrFailing(peer)) continue
+      peer.roundMs = Infinity
       const atMs = peer.lastPingAtMs + this.#jittered(pingIntervalMs)
       this.#deadlines.set(peerId, Math.max(nowMs, atMs))
     }
@@ -150,10 +170,27 @@ export class PeerLatencies {
     this.#pinging--
     peer.phase = 'resting'
     const { pingIntervalMs, retryPingMs } = this.#options
-    const pauseMs = this.#isNewOrFailing(peer)
-      ? Math.min(pingIntervalMs, retryPingMs * 2 ** Math.max(0, peer.window.failures('ping') - 1))
-      : pingIntervalMs
+    const isRegular = !this.#isNewOrFailing(peer)
+    if (isRegular && this.#peers.size >= roundPeersMin) return this.#joinRound(nowMs, peerId, peer)
+    const pauseMs = isRegular
+      ? pingIntervalMs
+      : Math.min(pingIntervalMs, retryPingMs * 2 ** Math.max(0, peer.window.failures('ping') - 1))
     this.#deadlines.set(peerId, nowMs + this.#jittered(pauseMs))
+  }
+
+  #joinRound(nowMs: number, peerId: string, peer: Peer): void {
+    const { pingIntervalMs } = this.#options
+    this.#roundPhase ??= this.#random()
+    const round = Math.floor(nowMs / pingIntervalMs - this.#roundPhase) + 1
+    // A round that starts soon is left out. One ping in between keeps the gaps below the interval.
+    peer.roundMs = Math.max((round + this.#roundPhase) * pingIntervalMs, nowMs + pingIntervalMs / 2)
+    this.#deadlines.set(peerId, peer.roundMs + this.#random() * roundShare * pingIntervalMs)
+  }
+
+  /** Makes the next ping of a running round due. O(N). */
+  #continueRound(nowMs: number): void {
+    for (const [peerId, { roundMs }] of this.#peers)
+      if (roundMs <= nowMs) return this.#bringForward(peerId, nowMs)
   }
 
   #isNewOrFailing({ window }: Peer): boolean {
@@ -173,6 +210,7 @@ export class PeerLatencies {
         this.#rest(nowMs, due, peer)
       } else {
         peer.phase = 'queued'
+        peer.roundMs = Infinity
         this.#queue.add(due)
       }
     }

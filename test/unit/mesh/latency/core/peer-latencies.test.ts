@@ -82,6 +82,44 @@ describe('rounds', () => {
     expect(new Set(times).size).toBe(20)
   })
 
+  it('pings settled peers one after the other, and each once an interval', () => {
+    const latencies = create({ firstAnswers: 1 })
+    for (let i = 0; i < 20; i++) latencies.addPeer(0, `peer${i}`, i * 200)
+    const pings = run(latencies, 375_000, () => 1).filter(({ atMs }) => atMs > 75_000)
+    const gapsMs = pings.slice(1).map(({ atMs }, index) => atMs - (pings[index]?.atMs ?? 0))
+    expect(pings).toHaveLength(10 * 20)
+    expect(gapsMs.filter((gapMs) => gapMs > 1.001)).toHaveLength(9)
+  })
+
+  it('gives nodes that meet at the same moment rounds at different times', () => {
+    const seconds = Array.from({ length: 30 }, (_, seed) => {
+      const latencies = create({}, createRandom(seed + 1))
+      for (let i = 0; i < 10; i++) latencies.addPeer(0, `peer${i}`)
+      return Math.floor((run(latencies, 120_000, () => 1).at(-1)?.atMs ?? 0) / 1_000)
+    })
+    expect(new Set(seconds).size).toBeGreaterThan(12)
+  })
+
+  it('lets no silent peer hold up a round', () => {
+    const latencies = create({ firstAnswers: 1 })
+    for (let i = 0; i < 20; i++) latencies.addPeer(0, `peer${i}`)
+    run(latencies, 1_000, () => 1)
+    const pings = run(latencies, 34_000, (peerId) => (peerId === 'peer0' ? 1 : 'lost'))
+    expect(new Set(pings.map(({ peerId }) => peerId)).size).toBe(20)
+  })
+
+  it('pings each peer at least once an interval while it joins the rounds', () => {
+    for (let seed = 1; seed <= 20; seed++) {
+      const latencies = create({}, createRandom(seed))
+      for (let i = 0; i < 10; i++) latencies.addPeer(0, `peer${i}`, i * 3_000)
+      const lastMs = new Map<string, number>()
+      for (const { peerId, atMs } of run(latencies, 150_000, () => 1)) {
+        expect(atMs - (lastMs.get(peerId) ?? atMs)).toBeLessThanOrEqual(33_002)
+        lastMs.set(peerId, atMs)
+      }
+    }
+  })
+
   it('repeats a failed ping after a growing pause that starts at one second', () => {
     const latencies = create({ pingTimeoutMs: 500 })
     latencies.addPeer(0, 'a')
