@@ -5,7 +5,13 @@
  */
 import type { Membership, RecordPatch } from './core/membership.ts'
 import { background } from '../../base/background.ts'
-import type { LoadDigest, MemberEvent, MemberRecord, MembershipEffect } from './core/types.ts'
+import type {
+  LoadDigest,
+  MemberEvent,
+  MemberRecord,
+  MembershipEffect,
+  Packet,
+} from './core/types.ts'
 import type { GossipVerdict } from '../transport/libp2p/gossip.ts'
 import type { Mesh } from '../transport/libp2p/mesh.ts'
 import type { Coordinate } from '../latency/core/coordinate.ts'
@@ -229,13 +235,17 @@ export class MembershipDriver {
   #perform(effects: readonly MembershipEffect[]): void {
     const { listeners, datagrams, addresses } = this.#deps
     let isTableChanged = false
+    // Urgent news is one packet for many members, so it is encoded once.
+    let packet: Packet | null = null
+    let payload: Uint8Array = new Uint8Array(0)
     for (const effect of effects) {
       switch (effect.kind) {
         case 'send':
-          datagrams.send(
-            effect.to,
-            encodePacket(withoutDeniedInPacket(effect.packet, this.#deps.isAllowed)),
-          )
+          if (packet !== effect.packet) {
+            packet = effect.packet
+            payload = encodePacket(withoutDeniedInPacket(packet, this.#deps.isAllowed))
+          }
+          datagrams.send(effect.to, payload)
           break
         case 'event':
           this.#handleEvent(effect.event)

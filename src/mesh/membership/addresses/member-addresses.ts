@@ -91,7 +91,7 @@ export class MemberAddresses {
     const former = this.#entries.get(peerId)
     // A member that has restarted may have moved.
     const kept = former?.record.datagramEpoch === record.datagramEpoch ? former : undefined
-    const announced = announcedIn(record)
+    const announced = former?.record === record ? former.announced : announcedIn(record)
     const entry: Entry = {
       routes: routesOf(announced, NO_EVIDENCE, this.#local),
       evidence: NO_EVIDENCE,

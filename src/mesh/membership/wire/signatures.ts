@@ -29,9 +29,8 @@ const leaveLabel = Buffer.from('reedbase-member-leave-v1')
 const signatureBytes = 64
 const envelopeBytesMax = recordBounds.recordBytesMax + signatureBytes + 8
 
-/** The bytes before the raw key in PKCS #8 and in SubjectPublicKeyInfo (RFC 8410). */
+/** The bytes before the raw key in PKCS #8 (RFC 8410). */
 const pkcs8Prefix = Buffer.from('302e020100300506032b657004220420', 'hex')
-const spkiPrefix = Buffer.from('302a300506032b6570032100', 'hex')
 
 export interface RecordSigner {
   readonly peerId: string
@@ -53,11 +52,9 @@ export function signingKeyOf({ raw }: Pick<Ed25519PrivateKey, 'raw'>): KeyObject
 /** Returns whether the node with this PeerId signed the bytes; false for a malformed PeerId. */
 export function isSignedBy(peerId: string, bytes: Uint8Array, signature: Uint8Array): boolean {
   const genuine = contain(() => {
-    const key = createPublicKey({
-      key: Buffer.concat([spkiPrefix, publicKeyOfPeerId(peerId)]),
-      format: 'der',
-      type: 'spki',
-    })
+    // A JWK takes the raw key. For DER, OpenSSL's decoders cost more than the signature.
+    const x = Buffer.from(publicKeyOfPeerId(peerId)).toString('base64url')
+    const key = createPublicKey({ key: { kty: 'OKP', crv: 'Ed25519', x }, format: 'jwk' })
     return verify(null, bytes, key, signature)
   })
   return genuine.ok && genuine.value

@@ -79,16 +79,14 @@ function derive(secret: Uint8Array, salt: Uint8Array, info: Uint8Array): Datagra
 
 /**
  * Returns the shared secret; null for an invalid key. OpenSSL rejects points of low order, whose
- * secret anybody could compute. Takes about 1.7 ms.
+ * secret anybody could compute.
  */
 export function agree(privateKey: KeyObject, publicKey: Uint8Array): Buffer | null {
   if (publicKey.length !== publicKeyBytes) return null
   try {
-    const key = createPublicKey({
-      key: Buffer.concat([spkiPrefix, publicKey]),
-      format: 'der',
-      type: 'spki',
-    })
+    // A JWK takes the raw key. For DER, OpenSSL's decoders cost more than the agreement.
+    const x = Buffer.from(publicKey).toString('base64url')
+    const key = createPublicKey({ key: { kty: 'OKP', crv: 'X25519', x }, format: 'jwk' })
     return diffieHellman({ privateKey, publicKey: key })
   } catch {
     // The peer chose these bytes, and the caller counts invalid ones.
