@@ -335,7 +335,7 @@ const idle: Experiment = async (fleet, { seconds }) => {
     values.reduce((sum, value) => sum + value, 0) / values.length
   const name = `idle for ${seconds} s, a node of ${fleet.network.size}`
   return [
-    { name: `${name}: CPU, mean`, value: 100 * mean(rates('cpuSeconds')), unit: '%', target: 1 },
+    { name: `${name}: CPU, mean`, value: 100 * mean(rates('cpuSeconds')), unit: '%', target: 0.7 },
     { name: `${name}: CPU, worst node`, value: 100 * worst(rates('cpuSeconds')), unit: '%' },
     {
       name: `${name}: datagrams sent`,

@@ -115,10 +115,14 @@ export class Databases {
   /** Begins to compare the tables of the copies. */
   start(): void {
     const { clock, reportIntervalMs } = this.#deps
-    this.#comparisonTimer = clock.setTimer(reportIntervalMs, () => {
-      for (const database of this.#byName.values()) database.compareTables()
-      this.start()
-    })
+    this.#comparisonTimer = clock.setTimer(
+      reportIntervalMs,
+      () => {
+        for (const database of this.#byName.values()) database.compareTables()
+        this.start()
+      },
+      'on-beat',
+    )
   }
 
   async stop(): Promise<void> {

@@ -53,10 +53,14 @@ export async function registerRunningNode(
   }
   let writing = write()
   const renewLater = (): void => {
-    timer = clock.setTimer(renewalMs, () => {
-      writing = write()
-      renewLater()
-    })
+    timer = clock.setTimer(
+      renewalMs,
+      () => {
+        writing = write()
+        renewLater()
+      },
+      'on-beat',
+    )
   }
   renewLater()
   await writing

@@ -110,8 +110,10 @@ export class LoadDriver {
 
   #armReading(): void {
     if (this.#isStopped) return
-    this.#readingTimer = this.#deps.clock.setTimer(readingIntervalMs, () =>
-      background(this.#read().finally(() => this.#armReading())),
+    this.#readingTimer = this.#deps.clock.setTimer(
+      readingIntervalMs,
+      () => background(this.#read().finally(() => this.#armReading())),
+      'on-beat',
     )
   }
 

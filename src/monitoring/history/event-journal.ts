@@ -35,7 +35,7 @@ const KINDS: readonly string[] = [
 export interface EventJournalDeps {
   readonly inspection: Pick<
     NodeInspection,
-    'name' | 'clock' | 'log' | 'dataDir' | 'observe' | 'onClose' | 'status'
+    'name' | 'clock' | 'log' | 'dataDir' | 'observe' | 'onClose' | 'load'
   >
   readonly alerts: Pick<AlertsSource, 'changes'>
   /** False if the node records no history. */
@@ -106,11 +106,11 @@ export class EventJournal {
   }
 
   #checkDrill(): void {
-    const { clock, status } = this.#deps.inspection
+    const { clock, load } = this.#deps.inspection
     const nowMs = clock.nowMs()
     if (nowMs < this.#drillCheckMs) return
     this.#drillCheckMs = nowMs + DRILL_CHECK_MS
-    const isDrill = status().load.drill
+    const isDrill = load().drill
     if (isDrill === this.#isDrill) return
     this.#isDrill = isDrill
     this.#add(clock.wallMs(), 'drill', isDrill ? 'Drill started' : 'Drill ended')

@@ -21,6 +21,7 @@ export interface HttpInspection
       NodeInspection,
       | 'dataDir'
       | 'members'
+      | 'load'
       | 'databases'
       | 'cost'
       | 'differences'

@@ -10,7 +10,8 @@ const absentCodes: ReadonlySet<string> = new Set(['ENOENT', 'ENOTDIR', 'ENODEV',
 /** Null when the file does not exist. Throws any other error. */
 export function readPseudoFile(path: string): string | null {
   try {
-    return readFileSync(path, 'latin1')
+    // With this encoding, Node reads the file in one native call.
+    return readFileSync(path, 'utf8')
   } catch (error) {
     if (error instanceof Error && 'code' in error && absentCodes.has(String(error.code)))
       return null

@@ -189,9 +189,13 @@ export class Seeds {
 
   #armAloneCheck(): void {
     if (this.#stop.signal.aborted) return
-    this.#aloneCheck = this.#deps.clock.setTimer(aloneCheckMs, () => {
-      background(this.#checkAlone().finally(() => this.#armAloneCheck()))
-    })
+    this.#aloneCheck = this.#deps.clock.setTimer(
+      aloneCheckMs,
+      () => {
+        background(this.#checkAlone().finally(() => this.#armAloneCheck()))
+      },
+      'on-beat',
+    )
   }
 
   async #checkAlone(): Promise<void> {

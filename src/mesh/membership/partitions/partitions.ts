@@ -209,9 +209,13 @@ export class PartitionDriver {
   #armCensus(afterMs: number): void {
     this.#censusTimer?.cancel()
     if (!this.#isStopped)
-      this.#censusTimer = this.#deps.clock.setTimer(afterMs, () => {
-        this.#takeCensus()
-      })
+      this.#censusTimer = this.#deps.clock.setTimer(
+        afterMs,
+        () => {
+          this.#takeCensus()
+        },
+        'on-beat',
+      )
   }
 }
 

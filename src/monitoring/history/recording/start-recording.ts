@@ -224,10 +224,14 @@ class Recorder implements Recording {
     if (this.#isEnded) return
     this.#timers.set(
       name,
-      this.#deps.inspection.clock.setTimer(intervalMs, () => {
-        // Start the next interval after this write, so that a slow disk gets no more work.
-        background(work().finally(() => this.#every(name, intervalMs, work)))
-      }),
+      this.#deps.inspection.clock.setTimer(
+        intervalMs,
+        () => {
+          // Start the next interval after this write, so that a slow disk gets no more work.
+          background(work().finally(() => this.#every(name, intervalMs, work)))
+        },
+        'on-beat',
+      ),
     )
   }
 

@@ -28,7 +28,7 @@ const historyPointsMax = 90
 
 export type LiveInspection = Pick<
   HttpInspection,
-  'peerId' | 'clock' | 'members' | 'differences' | 'status' | 'observe' | 'distances'
+  'peerId' | 'clock' | 'members' | 'differences' | 'status' | 'load' | 'observe' | 'distances'
 >
 
 export class LiveState {
@@ -70,9 +70,9 @@ export class LiveState {
   #addPoint(nowMs: number): void {
     if (nowMs < this.#nextPointMs) return
     this.#nextPointMs = nowMs + historyStepMs
-    const { clock, status } = this.#inspection
+    const { clock, load } = this.#inspection
     // Use the reported load, which includes the load of a drill.
-    const { cpuPercent, memoryPercent } = status().load
+    const { cpuPercent, memoryPercent } = load()
     this.#history.push({
       atWallMs: Math.round(clock.wallMs()),
       cpuPercent: Math.round(cpuPercent),

@@ -42,7 +42,7 @@ function open(isRecorded = true): EventJournal {
         return () => undefined
       },
       onClose: (_what: string, close: () => Promise<void>) => closers.push(close),
-      status: () => ({ load: { drill: isDrill } }),
+      load: () => ({ drill: isDrill }),
     } as unknown as EventJournalDeps['inspection'],
     alerts: { changes: (signal) => alerts.subscribe([], signal) },
     isRecorded,

@@ -148,6 +148,7 @@ export function fakeNode(http: object = {}): FakeNode {
       clock,
       log,
       status: () => node.status,
+      load: () => node.status.load,
       cost: () => Promise.resolve(costView),
       members: () => [
         {

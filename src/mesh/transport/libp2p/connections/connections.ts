@@ -141,14 +141,18 @@ export class Connections {
 
   start(): void {
     const { options, limits } = this.#deps
-    this.#sweepTimer = options.clock.setTimer(sweepIntervalMs, () => {
-      const isChosen = (peerId: string): boolean => this.#redial.isChosen(peerId)
-      for (const peerId of this.#table.idlePeers(limits.idleMs))
-        if (this.#members !== null && !isChosen(peerId))
-          this.#hangUpSoon(peerId, 'Hanging up an idle connection.')
-      this.#gossipRepair.check(this.peers, isChosen)
-      this.start()
-    })
+    this.#sweepTimer = options.clock.setTimer(
+      sweepIntervalMs,
+      () => {
+        const isChosen = (peerId: string): boolean => this.#redial.isChosen(peerId)
+        for (const peerId of this.#table.idlePeers(limits.idleMs))
+          if (this.#members !== null && !isChosen(peerId))
+            this.#hangUpSoon(peerId, 'Hanging up an idle connection.')
+        this.#gossipRepair.check(this.peers, isChosen)
+        this.start()
+      },
+      'on-beat',
+    )
   }
 
   /** Stops dialling and says goodbye to every peer. */

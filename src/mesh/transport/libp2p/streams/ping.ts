@@ -159,11 +159,15 @@ export function answerPings(
   let heardMs = clock.nowMs()
   let timer: Timer
   const watch = (delayMs: number): void => {
-    timer = clock.setTimer(delayMs, () => {
-      const silentMs = clock.nowMs() - heardMs
-      if (silentMs >= idleMs) stream.abort(new Error('No ping came for a long time.'))
-      else watch(idleMs - silentMs)
-    })
+    timer = clock.setTimer(
+      delayMs,
+      () => {
+        const silentMs = clock.nowMs() - heardMs
+        if (silentMs >= idleMs) stream.abort(new Error('No ping came for a long time.'))
+        else watch(idleMs - silentMs)
+      },
+      'on-beat',
+    )
   }
   watch(idleMs)
   let pendingBytes = 0
