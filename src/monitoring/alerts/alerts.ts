@@ -20,6 +20,8 @@ const intervalMs = 10_000
 const firingIntervalMs = 5_000
 /** One evaluation covers all events of a burst. */
 const burstMs = 100
+/** Delay after a suspicion, so that one evaluation also covers a verdict that follows at once. */
+const suspicionMs = 300
 
 export class Alerts implements AlertsSource {
   readonly #inspection: NodeInspection
@@ -44,6 +46,7 @@ export class Alerts implements AlertsSource {
     this.#unlisten = inspection.observe({
       handleEvent: ({ type }) => {
         if (type.startsWith('quorum-') || type.startsWith('partition-')) this.#evaluate()
+        else if (type === 'member-suspected') this.#arm(suspicionMs)
         else if (type.startsWith('member-')) this.#arm(burstMs)
       },
     })

@@ -44,6 +44,8 @@ const parallelDialsMax = 16
  */
 const firstDialSpreadMsPerMember = 25
 const firstDialSpreadMsMax = 2_000
+/** Spread dials begin after this time, in which the news of the member reaches everybody. */
+const firstDialPauseMs = 100
 /** Largest number of members for which first dials are not spread. */
 const dialledAtOnceMax = 8
 
@@ -119,7 +121,8 @@ export class Redial {
         : Math.min(firstDialSpreadMsMax, firstDialSpreadMsPerMember * members)
     const firstMs = this.#firstDelayMs(peer.peerId)
     // The larger PeerId dials only after the time over which the smaller one spreads its dials.
-    this.#schedule(target, firstMs + spreadMs * ((firstMs > 0 ? 1 : 0) + this.#deps.random()))
+    const turnMs = spreadMs * ((firstMs > 0 ? 1 : 0) + this.#deps.random())
+    this.#schedule(target, firstMs + (spreadMs > 0 ? Math.max(firstDialPauseMs, turnMs) : 0))
   }
 
   #update(target: Target, peer: PeerAddresses): void {
