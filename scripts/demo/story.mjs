@@ -102,8 +102,9 @@ async function killThePrimary(mesh, bookings) {
     )
   const { acknowledged, sent } = bookings
   confirm(`all ${acknowledged.length} acknowledged bookings are there, each once`)
-  if (sent > acknowledged.length)
-    note(`Writes that got an error in place of an acknowledgement: ${sent - acknowledged.length}.`)
+  const failed = sent - acknowledged.length
+  if (failed > 0)
+    note(`${failed} more got an error, which tells the application to check the outcome.`)
 }
 
 async function hasGroup(mesh, node) {
