@@ -19,7 +19,7 @@ export class Bookings {
     return write
   }
 
-  /** Returns the ids. They must hold each acknowledged write once, and nothing that was not sent. */
+  /** Returns the ids, after checking them against the writes that were sent and acknowledged. */
   async read(client) {
     const expected = this.acknowledged.map(({ id }) => id)
     const ids = (await client.query(READ_BOOKINGS)).rows.map(({ id }) => id)
