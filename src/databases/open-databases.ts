@@ -5,6 +5,8 @@ import type { LoadPlane } from '../mesh/load/open-load.ts'
 import type { OverloadOptions } from '../mesh/load/options.ts'
 import type { MemberEvent } from '../mesh/membership/core/types.ts'
 import type { MembershipPlane } from '../mesh/membership/open-membership.ts'
+import type { MessagesPlane } from '../mesh/messages/open-messages.ts'
+import type { ReceivedMessage } from '../mesh/messages/types.ts'
 import { Databases } from './databases.ts'
 import type { Engines } from './local/open-engines.ts'
 import type { DatabasesOptions } from './options.ts'
@@ -17,6 +19,7 @@ import {
   type PositionRequest,
   POSITION_BYTES_MAX,
   POSITION_PROTOCOL,
+  POSITION_TYPE,
 } from './writer/wire/position.ts'
 
 const WITH_NEW_RECORD: ReadonlySet<MemberEvent['type']> = new Set([
@@ -30,18 +33,20 @@ export interface OpenDatabasesDeps extends PlaneDeps {
   readonly options: Pick<OverloadOptions, 'loadIntervalMs'> & Pick<DatabasesOptions, 'databases'>
   readonly engines: Pick<Engines, 'engines'>
   readonly membership: MembershipPlane
+  readonly messages: Pick<MessagesPlane, 'product'>
   readonly load: LoadPlane
   readonly latency: Pick<LatencyPlane, 'health' | 'twoHop'>
 }
 
 export async function openDatabases(deps: OpenDatabasesDeps): Promise<Databases> {
   const { options, engines, membership, load, latency, dataDir, clock, log } = deps
-  const { mesh } = membership
+  const { mesh, nameOf } = membership
+  const messages = deps.messages.product
   const memories = await loadPrimaryMemories(dataDir, log)
   // The written position tells the lag of a replica; the other questions serve reads.
   const count = (peerId: string, { database, about }: PositionRequest, bytes: number): void =>
     mesh.traffic.handleRequest(peerId, about === null ? 'replication' : 'queries', database, bytes)
-  const positions = new PositionRequests({ mesh, count, clock, log })
+  const positions = new PositionRequests({ mesh, messages, nameOf, count, clock, log })
   const databases = new Databases({
     self: membership.self,
     members: membership.members,
@@ -82,13 +87,19 @@ export async function openDatabases(deps: OpenDatabasesDeps): Promise<Databases>
     },
   })
   databases.listeners.add({ handleReadiness: load.publish })
-  await mesh.onRequest(POSITION_PROTOCOL, POSITION_BYTES_MAX, async (from, bytes) => {
+  const respond = async (from: string, bytes: Uint8Array): Promise<Uint8Array> => {
     const request = decodePositionRequest(bytes)
     if (request === null) return Buffer.of()
     const position = await answer(databases, request)
     count(from, request, position.length)
     return Buffer.from(position)
-  })
+  }
+  await mesh.onRequest(POSITION_PROTOCOL, POSITION_BYTES_MAX, respond)
+  messages.handle(POSITION_TYPE, ({ from, body }: ReceivedMessage) =>
+    body instanceof Uint8Array && body.length <= POSITION_BYTES_MAX
+      ? respond(from.peerId, body)
+      : Buffer.of(),
+  )
   databases.start()
   return databases
 }

@@ -11,6 +11,7 @@ import { QUERY_PROTOCOL } from '../query-protocol/types.ts'
 import { type Closers, openPlane, type Stoppable } from '../base/closers.ts'
 import { DatabaseStrategies } from './routing/database-strategies.ts'
 import { HotspotDriver } from './routing/hotspots.ts'
+import { SessionBalance } from './routing/session-balance.ts'
 import { PriceRouting } from './routing/price-routing.ts'
 import { admissionCounters } from './admission/admission-driver.ts'
 import { QueryLog, type QueryLogDeps } from './log/query-log.ts'
@@ -67,6 +68,7 @@ export interface Queries extends Stoppable {
   readonly slowQueries: SlowQueries
   /** Statements that PostgreSQL clients send to servers. */
   readonly relayed: RelayedQueries
+  readonly sessionBalance: SessionBalance
   /** Queries of the program that runs the node. */
   readonly ownQueries: OwnQueries
   /** Queries of clients and peers. */
@@ -116,8 +118,15 @@ export async function openQueries(deps: QueriesDeps): Promise<Queries> {
       defer: setImmediate,
     } satisfies QueryLogDeps
     const queryLog = new QueryLog(logDeps)
+    const sessionBalance = new SessionBalance({
+      localView: (database) => routing.directory.localView(database),
+      peerViews: (database) => routing.directory.peerViews(database),
+      strategyOf: (database) => placement.strategies.nameOf(database),
+      options: options.routing.decision,
+    })
     const relayed = new RelayedQueries({
       ...logDeps,
+      statementsAt: (peerId) => sessionBalance.at(peerId),
       keep: (query) => queryLog.keep(query),
       onSum: onQuerySum,
       inFlightChanged: (inFlight) => load.monitor.setRelayed(inFlight),
@@ -143,6 +152,7 @@ export async function openQueries(deps: QueriesDeps): Promise<Queries> {
       queryLog,
       slowQueries,
       relayed,
+      sessionBalance,
       server,
       ownQueries: new OwnQueries({ handler, clock, log }),
       counters: () => ({ ...placement.counters(), queryServer: server.counters() }),

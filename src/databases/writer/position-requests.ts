@@ -2,10 +2,13 @@
  * Asks peers about the logs of their copies: how far the primary has written and committed, and
  * whether a replica has reached a position.
  */
+import { RecentMap } from '../../base/core/recent-map.ts'
+import { MeshError } from '../../base/errors.ts'
 import type { Clock } from '../../base/time/clock.ts'
 import type { Log } from '../../base/log.ts'
 import type { AskedPosition } from '../../engines/engine.ts'
 import type { PrimaryInUse } from '../../mesh/membership/core/types.ts'
+import type { MessagesPlane } from '../../mesh/messages/open-messages.ts'
 import type { Mesh } from '../../mesh/transport/libp2p/mesh.ts'
 import {
   COMMITTED,
@@ -13,14 +16,20 @@ import {
   encodePositionRequest,
   POSITION_BYTES_MAX,
   POSITION_PROTOCOL,
+  POSITION_TYPE,
   type PositionRequest,
 } from './wire/position.ts'
 
 const REQUEST_TIMEOUT_MS = 1_000
 const SHARED_FOR_MS = 100
+/** After a message has failed, its peer is asked on streams for this long. */
+const STREAMS_FOR_MS = 10_000
+const PEERS_MAX = 1_024
 
 interface PositionRequestsDeps {
   readonly mesh: Pick<Mesh, 'request' | 'connectedPeers'>
+  readonly messages: Pick<MessagesPlane['product'], 'request'>
+  readonly nameOf: (peerId: string) => string
   /** Counts the bytes of a request for its database. */
   readonly count?: (peerId: string, request: PositionRequest, bytes: number) => void
   readonly clock: Clock
@@ -34,6 +43,8 @@ export class PositionRequests {
     string,
     { readonly atMs: number; readonly answer: Promise<string | null> }
   >()
+  /** Peers that did not answer a message, and until when they get none. */
+  readonly #streamsUntilMs = new RecentMap<string, number>(PEERS_MAX)
 
   constructor(deps: PositionRequestsDeps) {
     this.#deps = deps
@@ -83,6 +94,9 @@ export class PositionRequests {
     const bytes = encodePositionRequest(request)
     count?.(peerId, request, bytes.length)
     try {
+      // Reads wait for these answers, and a stream for each costs more than a small read.
+      const answer = request.about === null ? null : await this.#askByMessage(peerId, bytes)
+      if (answer !== null) return answer
       return await mesh.request(peerId, POSITION_PROTOCOL, bytes, {
         timeoutMs: REQUEST_TIMEOUT_MS,
         responseBytesMax: POSITION_BYTES_MAX,
@@ -91,6 +105,23 @@ export class PositionRequests {
       // Members of version 0.2 do not know the protocol.
       log.debug({ peerId, ...request, err: error }, 'the position of a copy is unknown')
       return null
+    }
+  }
+
+  /** Returns null if the peer must be asked on a stream. @throws MeshError */
+  async #askByMessage(peerId: string, bytes: Uint8Array): Promise<Uint8Array | null> {
+    const { messages, nameOf, clock } = this.#deps
+    if (clock.nowMs() < (this.#streamsUntilMs.get(peerId) ?? -Infinity)) return null
+    const to = { peerId, name: nameOf(peerId) }
+    try {
+      const options = { timeoutMs: REQUEST_TIMEOUT_MS }
+      const answer = await messages.request(to, POSITION_TYPE, bytes, options)
+      return answer instanceof Uint8Array ? answer : null
+    } catch (error) {
+      this.#streamsUntilMs.set(peerId, clock.nowMs() + STREAMS_FOR_MS)
+      // An older node has no handler, or no messages at all.
+      if (error instanceof MeshError && error.details['handled'] === 'no') return null
+      throw error
     }
   }
 }

@@ -6,6 +6,7 @@ import { toRequest } from '../../client/request.ts'
 import type { ClientRights } from '../../query-protocol/core/client-rights.ts'
 import type { Clock } from '../../base/time/clock.ts'
 import type { QueryRequest, RouteReport } from '../../query-protocol/wire/types.ts'
+import { addDuration, type NodeStatements } from '../routing/session-balance.ts'
 import type { QueryRecord } from './views.ts'
 import { LOGGED_SQL_CHARS_MAX, recordedSql } from './recorded-statement.ts'
 
@@ -59,6 +60,8 @@ export interface RelayedQueriesDeps {
   readonly onSum: (sum: QuerySum) => void
   /** Called with the number of statements that run on this node's own servers. */
   readonly inFlightChanged: (inFlight: number) => void
+  /** Returns the figures by which routing compares a node with the others. */
+  readonly statementsAt: (peerId: string) => NodeStatements
 }
 
 interface OpenSum extends QuerySum {
@@ -83,6 +86,7 @@ export class RelayedQueries {
         this.#deps.inFlightChanged(this.#inFlight)
       },
       isHere: ({ executedBy }) => executedBy.peerId === this.#deps.self.peerId,
+      statementsAt: this.#deps.statementsAt,
       handleEnd: (query) => this.#handleEnd(query),
     })
   }
@@ -133,7 +137,7 @@ export class RelayedQueries {
   }
 }
 
-interface FollowedDeps {
+interface FollowedDeps extends Pick<RelayedQueriesDeps, 'statementsAt'> {
   readonly countRunning: (change: 1 | -1) => void
   readonly isHere: (route: RouteReport) => boolean
   readonly handleEnd: (query: RelayedQuery) => void
@@ -143,6 +147,8 @@ interface FollowedDeps {
 export class FollowedSession {
   readonly #session: RelayedSession
   readonly #deps: FollowedDeps
+  /** The node where the session's statements run; null while it has none. */
+  #busyAt: NodeStatements | null = null
   #isCounted = false
 
   constructor(session: RelayedSession, deps: FollowedDeps) {
@@ -150,21 +156,27 @@ export class FollowedSession {
     this.#deps = deps
   }
 
-  /** Counts the session as a running query, if it runs on the local server. */
+  /** Counts the session at its server's node, and as a running query if that is the local one. */
   handleBusy(): void {
     const { route } = this.#session
-    if (this.#isCounted || route === null || !this.#deps.isHere(route)) return
+    if (this.#busyAt !== null || route === null) return
+    this.#busyAt = this.#deps.statementsAt(route.executedBy.peerId)
+    this.#busyAt.count++
+    if (!this.#deps.isHere(route)) return
     this.#isCounted = true
     this.#deps.countRunning(1)
   }
 
   handleQuiet(): void {
+    if (this.#busyAt !== null) this.#busyAt.count--
+    this.#busyAt = null
     if (!this.#isCounted) return
     this.#isCounted = false
     this.#deps.countRunning(-1)
   }
 
   handleEnd(run: StatementRun): void {
+    if (this.#busyAt !== null) addDuration(this.#busyAt, run.durationMs)
     this.#deps.handleEnd(new RelayedQuery(this.#session, run))
   }
 }

@@ -105,11 +105,14 @@ export class Placement {
       tables: [],
       remote: null,
       writers: asked.writers ?? ANY_WRITER,
+      revise: asked.revise,
       signal,
       deadlineMs: this.#deps.clock.nowMs() + asked.timeoutMs,
       ask: async ({ peerId }, { after = '' }, { controller }) => {
         if (!(await database.reaches(peerId, after)))
           throw behindError(database.name, peerId, database.consistencyOf(asked.hints))
+        // The peer may have been given up during the question. That reason lets the next one try.
+        controller.signal.throwIfAborted()
         connection = await connectAt(peerId, AbortSignal.any([signal, controller.signal]))
         return { ...CONNECTED, route: null }
       },
@@ -159,7 +162,12 @@ export class Placement {
       return true
     if (obstacle === null) return false
     const isLoad = ['overload', 'slow', 'forecast'].includes(obstacle.kind)
-    return !isLoad || this.#deps.peerViews(database).some(canRelieve)
+    if (!isLoad) return true
+    // Overloaded copies share the reads of sessions among themselves (routing/core/less-busy.ts).
+    const isShared = obstacle.kind === 'overload' && owner.cluster === null
+    return peerViews(database).some(
+      (peer) => canRelieve(peer) || (isShared && peer.ready && peer.state === 'alive'),
+    )
   }
 
   /** Returns the router's input for a query where several servers take writes. @throws MeshError */
@@ -365,7 +373,7 @@ export class Placement {
   }
 
   #decide(
-    { request, hints, lacking, tables, among }: Round,
+    { request, hints, lacking, tables, among, revise }: Round,
     local: LocalView,
     nowMs: number,
   ): Decision {
@@ -395,7 +403,8 @@ export class Placement {
       explain,
     }
     const usual = decide(input)
-    const decision = this.#deps.pricing?.revise(usual, input, request) ?? usual
+    const priced = this.#deps.pricing?.revise(usual, input, request) ?? usual
+    const decision = among === undefined ? (revise?.(priced, input) ?? priced) : priced
     if (
       candidates.length > 0 &&
       strategies.byName.get(decision.explanation.strategy).usesProbes === true

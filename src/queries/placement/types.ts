@@ -10,6 +10,7 @@ import type { StreamRemote } from '../../base/streams/streams.ts'
 import type { PeerPermissions } from '../../mesh/membership/access/peer-permissions.ts'
 import type { Access } from '../../engines/engine.ts'
 import type { PriceRouting } from '../routing/price-routing.ts'
+import type { SessionClaim } from '../routing/session-balance.ts'
 import type { QueryResponse, QueryWatch } from '../../query-protocol/types.ts'
 import type { QueryRequest, RouteReport } from '../../query-protocol/wire/types.ts'
 import type { ForwardingDeps, ForwardInput } from './forwarding.ts'
@@ -57,6 +58,7 @@ export interface PlacedRequest extends Pick<ForwardInput, 'signal' | 'deadlineMs
   readonly watch?: QueryWatch | undefined
   /** The needs of a connection where several servers take writes. */
   readonly writers?: WriterWishes
+  readonly revise?: SessionClaim['revise'] | undefined
   /** `position` is the session's position for the caller, if it has changed. */
   readonly runHere: (
     request: QueryRequest,
@@ -75,6 +77,8 @@ export interface ConnectRequest<Connection> {
   readonly after?: string | undefined
   /** The session's needs where several servers take writes. Absent: any of them will do. */
   readonly writers?: WriterWishes | undefined
+  /** May replace the router's decision, unless several servers take writes. */
+  readonly revise?: SessionClaim['revise'] | undefined
   readonly timeoutMs: number
   readonly signal: AbortSignal
   readonly connectHere: () => Promise<Connection>

@@ -328,6 +328,12 @@ describe('a session that needs a connection', () => {
       [{ peerId: 'a' }],
       true,
     ],
+    [
+      'an overloaded primary with an overloaded peer',
+      { ...primary, ...overloaded },
+      [{ peerId: 'a', overloaded: true }],
+      true,
+    ],
     ['an overloaded primary alone', { ...primary, ...overloaded }, [], false],
   ] as const)('knows at %s whether reads and writes may part', (_where, local, peers, expected) => {
     expect(setUp({ local, peers }).service.placement.isSplit('db', {})).toBe(expected)

@@ -12,6 +12,8 @@ import { readPosition } from '../../../query-protocol/core/position.ts'
 import { databaseNameForm } from '../../../base/name-forms.ts'
 
 export const POSITION_PROTOCOL = '/reedbase/position/1.0'
+/** The same questions as requests of the product, which need no new stream each. */
+export const POSITION_TYPE = 'reedbase.position'
 /** Maximum size of a request and of a response. */
 export const POSITION_BYTES_MAX = 128
 export const COMMITTED = 'committed'

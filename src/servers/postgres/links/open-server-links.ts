@@ -52,6 +52,7 @@ export async function openServerLinks(deps: ServerLinksDeps): Promise<ServerLink
     const targets = new ServerTargets({
       databases,
       placement: queries.service.placement,
+      balance: queries.sessionBalance,
       classifier,
       tunnels,
       nameOf,

@@ -27,6 +27,7 @@ import { WorkerStatements } from '../../../engines/postgres/statements/worker-st
 import type { PartitionDriver } from '../../../mesh/membership/partitions/partitions.ts'
 import type { Placement } from '../../../queries/placement/placement.ts'
 import type { WriterWishes } from '../../../queries/placement/writer-choice.ts'
+import type { SessionBalance } from '../../../queries/routing/session-balance.ts'
 import type { RouteReport } from '../../../query-protocol/wire/types.ts'
 import type { RouteHints } from '../../../sql/hints.ts'
 import type { LinkRequest } from '../relay/link-source.ts'
@@ -61,6 +62,7 @@ export interface Target {
 export interface ServerTargetsDeps {
   readonly databases: Pick<Databases, 'get'>
   readonly placement: Pick<Placement, 'connect' | 'isSplit'>
+  readonly balance: Pick<SessionBalance, 'claim' | 'shouldLeave'>
   /** Classifies statements for databases without a local server. */
   readonly classifier: Pick<StatementClassifier, 'kindsOf'>
   readonly tunnels: Pick<Tunnels, 'take'>
@@ -114,6 +116,11 @@ export class ServerTargets {
     return !this.partitions.allows('write') || this.#deps.placement.isSplit(database, hints)
   }
 
+  /** Whether a session's next read should leave the server at a node for a less busy one. */
+  shouldLeave(peerId: string, database: string, hints: Partial<RouteHints>): boolean {
+    return this.#deps.balance.shouldLeave(peerId, database, hints)
+  }
+
   /** The minority policy. It also holds for a session that has a connection already. */
   get partitions(): ServerTargetsDeps['partitions'] {
     return this.#deps.partitions
@@ -125,7 +132,7 @@ export class ServerTargets {
     readonly route: RouteReport
     readonly isDetour: boolean
   }> {
-    const { clock, placement } = this.#deps
+    const { clock, placement, balance } = this.#deps
     const { database, access, hints, after, receiver, role, timeoutMs = TAKE_TIMEOUT_MS } = asked
     const { connect = ({ open }) => open(receiver, access) } = asked
     const limit = new AbortController()
@@ -143,6 +150,8 @@ export class ServerTargets {
     const abort = (): void => limit.abort(asked.signal.reason)
     if (asked.signal.aborted) abort()
     asked.signal.addEventListener('abort', abort)
+    // A role would have to log in at each server that it moves to.
+    const claim = role === undefined ? balance.claim() : null
     try {
       const route = asked.localRoute ?? null
       if (route !== null)
@@ -159,6 +168,7 @@ export class ServerTargets {
         hints,
         after,
         writers: asked.writers,
+        revise: claim?.revise,
         signal,
         timeoutMs,
         connectHere: () => {
@@ -182,6 +192,7 @@ export class ServerTargets {
       if (signal.aborted && !asked.signal.aborted) throw signal.reason
       throw isRoleRefusal(error) ? refusedLogin(error) : error
     } finally {
+      claim?.end()
       timer.cancel()
       asked.signal.removeEventListener('abort', abort)
     }

@@ -146,11 +146,16 @@ export class MeshLinks implements LinkSource {
       access === 'read' ? { peerId: route.executedBy.peerId, hints: placed } : null,
     )
     const takenMs = isDetour ? inspection.clock.nowMs() : 0
+    const isBalanced = access === 'read' && !asksOwn && role === undefined && cluster === null
+    const { peerId } = route.executedBy
     return new RoutedLink(link, this, () => {
       // The replica that was behind may have caught up.
       if (isDetour && inspection.clock.nowMs() - takenMs > DETOUR_MS) return false
       if (isExplaining() || hints !== this.#deps.hints() || cluster !== owner.cluster) return false
       if (!inspection.postgresServers.partitions.allows(access)) return false
+      // A session that has written keeps its connection, for `currval()`.
+      if (isBalanced && !link.state.mayHaveTraces)
+        if (inspection.postgresServers.shouldLeave(peerId, database, hints)) return false
       // Once the split ends, statements are not classified, so writes would reach this server.
       return !isSplit || this.isSplit()
     })

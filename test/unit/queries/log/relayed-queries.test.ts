@@ -26,10 +26,12 @@ function open(mode: 'full' | 'redacted' | 'off' = 'full') {
     },
   }
   const log = new QueryLog(deps)
+  const node = { count: 0, recentMs: 0 }
   const relayed = new RelayedQueries({
     ...deps,
     keep: (query) => log.keep(query),
     onSum: (sum) => sums.push(sum),
+    statementsAt: () => node,
     inFlightChanged: (count) => inFlight.push(count),
   })
   const session = {
@@ -38,7 +40,8 @@ function open(mode: 'full' | 'redacted' | 'off' = 'full') {
     route: localRoute(),
     application: 'shop',
   }
-  return { reported, sums, asked, inFlight, log, relayed, session, client: relayed.follow(session) }
+  const client = relayed.follow(session)
+  return { reported, sums, asked, inFlight, node, log, relayed, session, client }
 }
 
 function run(changes: Partial<StatementRun> = {}): StatementRun {
@@ -55,6 +58,19 @@ function run(changes: Partial<StatementRun> = {}): StatementRun {
 }
 
 describe('relayed statements', () => {
+  it('count once at the node of their server while they run, also at a peer', () => {
+    const { client, session, node, inFlight } = open()
+    session.route = { ...session.route, executedBy: { peerId: 'far', name: 'far' } }
+    client.handleBusy()
+    client.handleBusy()
+    expect(node.count).toBe(1)
+    client.handleEnd(run({ durationMs: 80 }))
+    client.handleQuiet()
+    client.handleQuiet()
+    expect(node).toEqual({ count: 0, recentMs: 10 })
+    expect(inFlight).toEqual([])
+  })
+
   it('are in the query log with their client and route', () => {
     const { log, client, session, reported } = open()
     client.handleEnd(run())

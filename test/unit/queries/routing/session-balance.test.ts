@@ -1,0 +1,121 @@
+import { describe, expect, it } from 'vitest'
+import { decide } from '../../../../src/queries/routing/core/decide.ts'
+import { parseRoutingOptions } from '../../../../src/queries/routing/core/options.ts'
+import type { LocalView, PeerView } from '../../../../src/queries/routing/core/types.ts'
+import { SessionBalance } from '../../../../src/queries/routing/session-balance.ts'
+import { NO_HINTS, type RouteHints } from '../../../../src/sql/hints.ts'
+import { peerView } from '../../../contract/strategy.ts'
+
+const gateway: LocalView = {
+  peerId: 'self',
+  name: 'self',
+  role: null,
+  ready: false,
+  draining: false,
+  overloaded: false,
+  overloadReason: null,
+  site: { datacenter: '', rack: '' },
+  cpuPercent: 10,
+  memoryPercent: 20,
+  inFlight: 0,
+  inFlightMax: Infinity,
+  excessRatio: 0,
+  lagMs: 0,
+}
+const calm = { role: 'primary', ready: true } as const
+const hot = { overloaded: true }
+
+interface Setup {
+  /** Statements at `a`, `b` and the local node. */
+  readonly counts: readonly [number, number, number?]
+  readonly a?: Partial<PeerView>
+  readonly b?: Partial<PeerView>
+  readonly local?: Partial<LocalView>
+  readonly hints?: Partial<RouteHints>
+  readonly recentMs?: number
+  readonly strategy?: string
+}
+
+/** The router prefers `a`, which is nearer than `b`. */
+function open({ counts, a, b, hints = {}, recentMs = 30, strategy = 'nearest', ...rest }: Setup) {
+  const local = { ...gateway, ...rest.local }
+  const peers = [
+    peerView({ peerId: 'a', role: 'primary', latencyMs: 1, ...a }),
+    peerView({ peerId: 'b', role: 'replica', latencyMs: 4, ...b }),
+  ]
+  const options = parseRoutingOptions()
+  const balance = new SessionBalance({
+    localView: () => local,
+    peerViews: () => peers,
+    strategyOf: () => strategy,
+    options,
+  })
+  for (const [at, peerId] of ['a', 'b', 'self'].entries())
+    Object.assign(balance.at(peerId), { count: counts[at] ?? 0, recentMs })
+  const place = (access: 'read' | 'write' = 'read', claim = balance.claim()): string => {
+    const request = {
+      database: 'db',
+      access,
+      priority: 'normal',
+      forwarded: false,
+      lastResort: false,
+      hints: { ...NO_HINTS, ...hints },
+    } as const
+    const input = { nowMs: 0, request, local, peers: () => peers, random: () => 0, options }
+    const decision = claim.revise(decide(input), input)
+    return decision.kind === 'forward' ? decision.chain.join() : decision.kind
+  }
+  return { balance, place, leaves: (peerId: string) => balance.shouldLeave(peerId, 'db', hints) }
+}
+
+describe('the reads of sessions', () => {
+  it.each<[string, Setup, string]>([
+    ['the nearest copy while it is not busy', { counts: [1, 0] }, 'a,b'],
+    ['the copy with fewer statements', { counts: [3, 2] }, 'b,a'],
+    ['no copy that is far away', { counts: [9, 0], b: { latencyMs: 40 } }, 'a,b'],
+    ['no copy that is not ready', { counts: [9, 0], b: { ready: false } }, 'a'],
+    ['no copy without a primary', { counts: [9, 0], b: { isOrphaned: true } }, 'a,b'],
+    ['no overloaded copy', { counts: [7, 0], b: hot }, 'a,b'],
+    ['an overloaded copy when the others are crowded', { counts: [8, 0], b: hot }, 'b,a'],
+    ['the least busy of overloaded copies', { counts: [2, 0], a: hot, b: hot }, 'b,a'],
+    ['the choice of another strategy', { counts: [9, 0], strategy: 'locality' }, 'a,b'],
+    ['a local copy that is not overloaded', { counts: [0, 0, 30], local: calm }, 'local'],
+    [
+      'a peer when all copies are overloaded and the local one is the busiest',
+      { counts: [3, 1, 4], a: hot, b: hot, local: { ...calm, ...hot } },
+      'b',
+    ],
+    [
+      'an overloaded local copy when the peers are crowded',
+      { counts: [9, 9, 0], local: { ...calm, ...hot } },
+      'local-overloaded',
+    ],
+    [
+      'the local copy with local-only',
+      { counts: [0, 0, 9], local: { ...calm, ...hot }, hints: { localOnly: true } },
+      'local-overloaded',
+    ],
+  ])('go to %s', (_where, setup, expected) => {
+    expect(open(setup).place()).toBe(expected)
+  })
+
+  it('give up a connection only if that halves their wait, and is worth a move', () => {
+    expect(open({ counts: [4, 1] }).leaves('a')).toBe(true)
+    expect(open({ counts: [4, 2] }).leaves('a')).toBe(false)
+    expect(open({ counts: [4, 0], recentMs: 1 }).leaves('a')).toBe(false)
+  })
+
+  it('count at their copy until they have a connection, and at one copy only', () => {
+    const { balance, place } = open({ counts: [2, 1] })
+    const claim = balance.claim()
+    place('read', claim)
+    expect(place('read', claim)).toBe('b,a')
+    expect([balance.at('a').count, balance.at('b').count]).toEqual([2, 2])
+    claim.end()
+    expect([balance.at('a').count, balance.at('b').count]).toEqual([2, 1])
+  })
+
+  it('leave writes at the primary', () => {
+    expect(open({ counts: [9, 0] }).place('write')).toBe('a')
+  })
+})
