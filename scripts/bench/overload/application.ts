@@ -1,0 +1,117 @@
+/**
+ * The application: pools of `pg` that know one address and nothing of what is behind it. Requests
+ * arrive at random times, whether or not earlier ones have been answered.
+ */
+import { setTimeout as delay } from 'node:timers/promises'
+import pg from 'pg'
+import { createRandom, randomInteger } from '../../../src/base/core/random.ts'
+
+export const DATABASE = 'shop'
+const CUSTOMERS = 10_000
+const WRITE_RATIO = 0.05
+const CONNECTIONS = 32
+const CHECK_CONNECTIONS = 4
+const TIMEOUT_MS = 15_000
+const READ = 'SELECT count(*), avg(amount) FROM orders WHERE customer BETWEEN $1 AND $2'
+
+/** Creates the tables, in PostgreSQL or DuckDB. Each read scans all orders. */
+export function schema(orders: number): string {
+  return `CREATE TABLE orders AS
+      SELECT (n::bigint * 7919 % ${CUSTOMERS})::int AS customer, (n % 997)::int AS amount
+      FROM generate_series(1, ${orders}) AS numbers (n);
+    CREATE TABLE payments (id int PRIMARY KEY)`
+}
+
+export interface Answer {
+  readonly dueMs: number
+  readonly endedMs: number
+  /** `stale`: the check of a write did not find its row. */
+  readonly outcome: 'ok' | 'stale' | Error
+  readonly isCheck: boolean
+}
+
+/** The tables outlive an application, so ids continue. */
+let lastPayment = 0
+
+export class Application {
+  readonly #pool: pg.Pool
+  /** Checks have a pool of their own, so that none runs on the connection of its write. */
+  readonly #checks: pg.Pool
+  /** Every system gets the same sequence of requests. */
+  readonly #random = createRandom(1)
+  /** Requests that have arrived and have no answer yet. */
+  pending = 0
+
+  constructor(port: number) {
+    const open = (max: number): pg.Pool =>
+      new pg.Pool({
+        connectionString: `postgres://mesh@127.0.0.1:${port}/${DATABASE}`,
+        max,
+        connectionTimeoutMillis: TIMEOUT_MS,
+        query_timeout: TIMEOUT_MS,
+        // The pool replaces an idle connection that has ended, and no request fails.
+      }).on('error', () => undefined)
+    this.#pool = open(CONNECTIONS)
+    this.#checks = open(CHECK_CONNECTIONS)
+  }
+
+  /** Reads back to back on a few connections, and returns the reads a second. */
+  async saturate(seconds: number): Promise<number> {
+    const startedMs = performance.now()
+    let reads = 0
+    const readAll = async (): Promise<void> => {
+      for (; performance.now() < startedMs + 1000 * seconds; reads++) await this.#read()
+    }
+    await Promise.all([readAll(), readAll(), readAll()])
+    return (1000 * reads) / (performance.now() - startedMs)
+  }
+
+  /** Sends requests at a rate. Resolves when the last is sent; `answers` resolves later. */
+  async offer(
+    perSecond: number,
+    seconds: number,
+  ): Promise<{ readonly answers: Promise<Answer[]> }> {
+    const startedMs = performance.now()
+    // Sorted random times are the arrivals of a Poisson process with exactly this count.
+    const times = Array.from(
+      { length: Math.round(perSecond * seconds) },
+      () => startedMs + 1000 * seconds * this.#random(),
+    ).sort((a, b) => a - b)
+    const requests: Array<Promise<Answer[]>> = []
+    for (const dueMs of times) {
+      if (dueMs > performance.now()) await delay(Math.ceil(dueMs - performance.now()))
+      requests.push(this.#request(dueMs))
+    }
+    await delay(Math.max(0, startedMs + 1000 * seconds - performance.now()))
+    return { answers: Promise.all(requests).then((all) => all.flat()) }
+  }
+
+  async close(): Promise<void> {
+    await Promise.all([this.#pool.end(), this.#checks.end()])
+  }
+
+  async #request(dueMs: number): Promise<Answer[]> {
+    if (this.#random() >= WRITE_RATIO) return [await this.#timed(dueMs, false, this.#read())]
+    const id = ++lastPayment
+    const insert = this.#pool.query('INSERT INTO payments VALUES ($1)', [id])
+    const write = await this.#timed(dueMs, false, insert)
+    if (write.outcome !== 'ok') return [write]
+    const check = this.#checks.query('SELECT id FROM payments WHERE id = $1', [id])
+    return [write, await this.#timed(write.endedMs, true, check)]
+  }
+
+  #read(): Promise<pg.QueryResult> {
+    const first = randomInteger(this.#random, CUSTOMERS)
+    return this.#pool.query(READ, [first, first + CUSTOMERS / 100])
+  }
+
+  async #timed(dueMs: number, isCheck: boolean, query: Promise<pg.QueryResult>): Promise<Answer> {
+    this.pending++
+    const outcome = await query.then(
+      ({ rows }) => (isCheck && rows.length === 0 ? 'stale' : 'ok'),
+      (error: unknown) => error as Error,
+    )
+    this.pending--
+    return { dueMs, endedMs: performance.now(), outcome, isCheck }
+  }
+}

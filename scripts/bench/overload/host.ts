@@ -1,0 +1,84 @@
+/**
+ * Imitates a small machine with a control group that has a CPU quota, in version 1 or 2. A node
+ * inside it reports its load against that quota, as it does in a container.
+ */
+import { existsSync, mkdirSync, readFileSync, rmdirSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { until } from '../../../test/support/processes/nodes.ts'
+import { ownPrefix } from '../../lab/ownership.ts'
+import { signalAll } from '../../lab/postgres/folder.ts'
+
+/** The share of a core that each host has. */
+export const CORES = 1 / 3
+/** With the usual 100 ms, a host would run at full speed and then stand still for 67 ms. */
+const PERIOD_US = 20_000
+const ROOT = '/sys/fs/cgroup'
+const isVersion2 = existsSync(join(ROOT, 'cgroup.controllers'))
+
+export class Host {
+  /** Version 1 may have separate trees for the quota and for the count of CPU time. */
+  readonly #quotaFolder: string
+  readonly #usageFolder: string
+
+  /** @throws Error if this user or system cannot limit the CPU of a group */
+  constructor(name: string) {
+    const quotaUs = Math.round(CORES * PERIOD_US)
+    this.#quotaFolder = join(ROOT, isVersion2 ? '' : 'cpu', ownPrefix + name)
+    this.#usageFolder = join(ROOT, isVersion2 ? '' : 'cpuacct', ownPrefix + name)
+    const limits = isVersion2
+      ? { 'cpu.max': `${quotaUs} ${PERIOD_US}` }
+      : { 'cpu.cfs_period_us': `${PERIOD_US}`, 'cpu.cfs_quota_us': `${quotaUs}` }
+    try {
+      for (const folder of this.#folders) if (!existsSync(folder)) mkdirSync(folder)
+      for (const [file, text] of Object.entries(limits))
+        writeFileSync(join(this.#quotaFolder, file), text, { flag: 'r+' })
+    } catch (error) {
+      this.#removeFolders()
+      throw error
+    }
+  }
+
+  /** Moves a process here, with its children. Later children start here. */
+  add(pid: number): void {
+    try {
+      for (const folder of this.#folders) writeFileSync(join(folder, 'cgroup.procs'), `${pid}`)
+      for (const child of numbersIn(`/proc/${pid}/task/${pid}/children`)) this.add(child)
+    } catch (error) {
+      // A child may end at any moment.
+      if (existsSync(`/proc/${pid}`)) throw error
+    }
+  }
+
+  /** CPU time that the processes of this host have used. */
+  cpuMs(): number {
+    if (!isVersion2) return (numbersIn(join(this.#usageFolder, 'cpuacct.usage'))[0] ?? NaN) / 1e6
+    const stat = readFileSync(join(this.#usageFolder, 'cpu.stat'), 'utf8')
+    return Number(/usage_usec (\d+)/.exec(stat)?.[1]) / 1e3
+  }
+
+  /** Kills every process of this host, and waits until all have ended. */
+  async kill(): Promise<void> {
+    await until('the processes of a host to end', () => {
+      const pids = numbersIn(join(this.#quotaFolder, 'cgroup.procs'))
+      signalAll(pids, 'SIGKILL')
+      return pids.length === 0
+    })
+  }
+
+  async remove(): Promise<void> {
+    await this.kill()
+    this.#removeFolders()
+  }
+
+  get #folders(): readonly string[] {
+    return [this.#quotaFolder, this.#usageFolder]
+  }
+
+  #removeFolders(): void {
+    for (const folder of this.#folders) if (existsSync(folder)) rmdirSync(folder)
+  }
+}
+
+function numbersIn(path: string): number[] {
+  return (readFileSync(path, 'utf8').match(/\d+/g) ?? []).map(Number)
+}

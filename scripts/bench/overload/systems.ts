@@ -1,0 +1,170 @@
+/**
+ * The systems that are compared. A host's limit holds its database server and the node beside it.
+ * The application's host has no limit, and runs PgBouncer, Pgpool-II or a node without a copy.
+ */
+import { readFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import { DuckDBInstance } from '@duckdb/node-api'
+import { freePort } from '../../../test/support/processes/free-port.ts'
+import { type NodeProcess, TestMesh, until } from '../../../test/support/processes/nodes.ts'
+import { TestBouncer } from '../../../test/support/processes/pgbouncer.ts'
+import { TestServer } from '../../../test/support/processes/postgres.ts'
+import { DATABASE, schema } from './application.ts'
+import type { Host } from './host.ts'
+import { startPgpool } from './pgpool.ts'
+
+/** With these sizes a read takes about 5 ms of CPU in PostgreSQL, and 25 ms in DuckDB. */
+const POSTGRES_ORDERS = 80_000
+const DUCKDB_ORDERS = 2_000_000
+/** Nodes start outside their limit, and would otherwise count the cores of the whole machine. */
+const THREADS = 'threads=1'
+
+/** The address that the application connects to. */
+export interface Entrance {
+  readonly port: number
+  readonly stop: () => Promise<void>
+}
+
+/** Takes a step that undoes something. The steps run in reverse order. */
+export type Defer = (undo: () => Promise<void>) => void
+
+export interface System {
+  readonly title: string
+  readonly engine: 'postgres' | 'duckdb'
+  /** Number of hosts that it uses. */
+  readonly hosts: 1 | 3
+  /** Returns the application's port. `hosts` are as many as the system uses. */
+  readonly start: (hosts: readonly Host[], defer: Defer) => Promise<number>
+}
+
+/** One server alone, whose rate of reads sets the steps of all systems with that engine. */
+export const ALONE = {
+  postgres: async (hosts, defer) => (await startServers(hosts, defer))[0].port,
+  duckdb: (hosts, defer) => startDuckdb(hosts, defer),
+} as const satisfies Record<System['engine'], System['start']>
+
+export const SYSTEMS = {
+  pgbouncer: {
+    title: 'PgBouncer before the primary',
+    engine: 'postgres',
+    hosts: 1,
+    start: async (hosts, defer) => {
+      const bouncer = await TestBouncer.start((await startServers(hosts, defer))[0])
+      defer(() => bouncer.remove())
+      return bouncer.port
+    },
+  },
+  pgpool: {
+    title: 'Pgpool-II',
+    engine: 'postgres',
+    hosts: 3,
+    start: async (hosts, defer) => {
+      const { port, stop } = await startPgpool(await startServers(hosts, defer))
+      defer(stop)
+      return port
+    },
+  },
+  mesh: {
+    title: "mesh, node at the application's host",
+    engine: 'postgres',
+    hosts: 3,
+    start: (hosts, defer) => startPostgresMesh(hosts, defer, 'application'),
+  },
+  'mesh-primary': {
+    title: "mesh, the primary's node",
+    engine: 'postgres',
+    hosts: 3,
+    start: (hosts, defer) => startPostgresMesh(hosts, defer, 'primary'),
+  },
+  'duckdb-one': { title: 'DuckDB, one node', engine: 'duckdb', hosts: 1, start: startDuckdb },
+  duckdb: { title: 'DuckDB, with two followers', engine: 'duckdb', hosts: 3, start: startDuckdb },
+} as const satisfies Record<string, System>
+
+/** Starts a primary on the first host, and a streaming replica on each other one. */
+async function startServers(
+  hosts: readonly Host[],
+  defer: Defer,
+): Promise<[TestServer, ...TestServer[]]> {
+  const settings = ['max_connections = 100']
+  const primary = await TestServer.create(settings)
+  defer(() => primary.remove())
+  await primary.sql(`CREATE DATABASE ${DATABASE}`)
+  await primary.sql(schema(POSTGRES_ORDERS), DATABASE)
+  await primary.sql('VACUUM (FREEZE, ANALYZE)', DATABASE)
+  const servers: [TestServer, ...TestServer[]] = [primary]
+  while (servers.length < hosts.length) {
+    const replica = await TestServer.replicaOf(primary, settings)
+    defer(() => replica.remove())
+    servers.push(replica)
+  }
+  for (const [at, { data }] of servers.entries())
+    hosts[at]?.add(Number.parseInt(await readFile(join(data, 'postmaster.pid'), 'utf8')))
+  return servers
+}
+
+async function startPostgresMesh(
+  hosts: readonly Host[],
+  defer: Defer,
+  entry: 'application' | 'primary',
+): Promise<number> {
+  const copies = (await startServers(hosts, defer)).map(({ folder, port }) => [
+    '--db',
+    `${DATABASE}=postgres://mesh@/${DATABASE}?host=${folder}&port=${port}`,
+  ])
+  const mesh = await TestMesh.create()
+  defer(() => mesh.stop())
+  const ports = await startNodes(mesh, hosts, entry === 'primary' ? copies : [...copies, []])
+  return ports.at(entry === 'primary' ? 0 : -1) as number
+}
+
+/** The application connects to the primary's node, with or without followers. */
+async function startDuckdb(hosts: readonly Host[], defer: Defer): Promise<number> {
+  const mesh = await TestMesh.create()
+  defer(() => mesh.stop())
+  const path = join(mesh.folder, `${DATABASE}.duckdb`)
+  const instance = await DuckDBInstance.create(path)
+  const connection = await instance.connect()
+  await connection.run(`${schema(DUCKDB_ORDERS)}; CHECKPOINT`)
+  connection.closeSync()
+  instance.closeSync()
+  const copies = hosts.map((_, at) =>
+    at === 0
+      ? ['--db', `${DATABASE}=${path},role=primary,${THREADS}`]
+      : ['--follow', `${DATABASE},${THREADS}`],
+  )
+  return (await startNodes(mesh, hosts, copies))[0] as number
+}
+
+/**
+ * Starts a node for each list of arguments, inside the host of the same index if there is one.
+ * Returns their ports for PostgreSQL clients, once every node knows all copies to be ready.
+ */
+async function startNodes(
+  mesh: TestMesh,
+  hosts: readonly Host[],
+  copies: ReadonlyArray<readonly string[]>,
+): Promise<number[]> {
+  const ports: number[] = []
+  const seeds: string[] = []
+  for (const [at, databaseArgs] of copies.entries()) {
+    const port = await freePort()
+    const args = ['--postgres-listen', `127.0.0.1:${port}`, '--http-listen', 'auto']
+    const node = await mesh.start(`node${at + 1}`, { databaseArgs, args, seeds })
+    const { tcpMultiaddrs, pid } = await node.ready()
+    // Within the limit, its start alone would count as an overload for ten seconds.
+    hosts[at]?.add(pid)
+    ports.push(port)
+    if (at === 0) seeds.push(...tcpMultiaddrs.slice(0, 1))
+  }
+  await mesh.untilAllSee(mesh.nodes)
+  for (const node of mesh.nodes)
+    await until(`${node.name} to know all copies`, () => isSettled(node, hosts.length), 60_000)
+  return ports
+}
+
+async function isSettled(node: NodeProcess, copies: number): Promise<boolean> {
+  // A node that has not heard of any copy yet answers with an error.
+  const { nodes } = await node.nodes(DATABASE).catch(() => ({ nodes: [] }))
+  const isWell = nodes.length === copies && nodes.every(({ status }) => status !== 'unhealthy')
+  return isWell && (await node.status()).postgres !== null
+}
