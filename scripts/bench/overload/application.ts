@@ -79,7 +79,8 @@ export class Application {
     ).sort((a, b) => a - b)
     const requests: Array<Promise<Answer[]>> = []
     for (const dueMs of times) {
-      if (dueMs > performance.now()) await delay(Math.ceil(dueMs - performance.now()))
+      const waitMs = Math.ceil(dueMs - performance.now())
+      if (waitMs > 0) await delay(waitMs)
       requests.push(this.#request(dueMs))
     }
     await delay(Math.max(0, startedMs + 1000 * seconds - performance.now()))

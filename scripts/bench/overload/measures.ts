@@ -71,7 +71,8 @@ export async function ramp(application: Application, plan: Plan): Promise<Ramp> 
       Math.round((host.cpuMs() - (before[at] ?? NaN)) / (10 * stepSeconds * CORES)),
     )
     offered.push({ perSecond, cpuPercents, answers })
-    if (application.pending > BACKLOG_SECONDS * perSecond) break
+    // Below what one server carries, a backlog is a stall that passes.
+    if (perSecond >= capacity && application.pending > BACKLOG_SECONDS * perSecond) break
   }
   const answers = await Promise.all(offered.map((step) => step.answers))
   const steps = offered.map(({ perSecond, cpuPercents }, at) => ({

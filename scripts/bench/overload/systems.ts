@@ -13,9 +13,9 @@ import { DATABASE, schema } from './application.ts'
 import type { Host } from './host.ts'
 import { startPgpool } from './pgpool.ts'
 
-/** With these sizes a read takes about 5 ms of CPU in PostgreSQL, and 25 ms in DuckDB. */
+/** With these sizes a read takes some milliseconds of CPU in either engine. */
 const POSTGRES_ORDERS = 80_000
-const DUCKDB_ORDERS = 2_000_000
+const DUCKDB_ORDERS = 300_000
 /** Nodes start outside their limit, and would otherwise count the cores of the whole machine. */
 const THREADS = 'threads=1'
 
