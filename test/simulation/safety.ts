@@ -174,8 +174,12 @@ export class SafetyChecker {
   }
 
   #checkAfterLeave(effect: MembershipEffect): void {
-    assert(effect.kind === 'send', `a ${effect.kind} effect after leave`)
-    const { probe, updates } = effect.packet
+    // In a small mesh gossipsub gets the leave with the next gossip tick.
+    assert(
+      effect.kind === 'send' || effect.kind === 'announce',
+      `a ${effect.kind} effect after leave`,
+    )
+    const { probe, updates } = effect.kind === 'send' ? effect.packet : { ...effect, probe: null }
     assert(probe === null || probe.kind === 'ack' || probe.kind === 'nack', 'a probe after leave')
     assert(
       updates.every((update) => update.kind === 'left' && update.leave.peerId === this.#selfId),

@@ -234,6 +234,14 @@ export class Membership {
     return this.#finish(nowMs)
   }
 
+  /** Probes a member out of turn, unless it is unknown or gone. */
+  probe(nowMs: number, peerId: string): MembershipEffect[] {
+    const entry = this.#shared.table.get(peerId)
+    if (!this.#shared.isJudging || entry === undefined) return []
+    this.#components.prober.startOnEvidence(nowMs, entry, 'probe')
+    return this.#finish(nowMs)
+  }
+
   // --- inputs
 
   /** A datagram from an authenticated sender. */
@@ -338,7 +346,7 @@ export class Membership {
     relays.clear()
     watches.clear()
     this.#shared.deadlines.clear()
-    outbox.queue.clear()
+    outbox.clear()
   }
 
   #finish(nowMs: number): MembershipEffect[] {

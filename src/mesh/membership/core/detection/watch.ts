@@ -76,7 +76,7 @@ export class Watch {
   readonly subject: MemberEntry
   readonly startedMs: number
   readonly evidence: Evidence
-  readonly observers: readonly string[]
+  observers: readonly string[]
   /** The latest verdict of each other observer. */
   readonly reports = new Map<string, Report['verdict']>()
   /** The last WATCH_PINGS_MAX pings. */
@@ -191,6 +191,11 @@ export class Watch {
     const share = fault === 'dead' ? HIGH_SHARE : LOSSY_SHARE
     const quorum = Math.max(Math.min(2, live.length), Math.ceil(share * live.length))
     return agreeing.length >= quorum ? agreeing : null
+  }
+
+  /** The live observers that have found the subject dead, in their rank. */
+  findingDead(live: readonly string[], selfId: string): readonly string[] {
+    return this.#observersWith(['dead'], live, selfId, this.reported)
   }
 
   /** Counts pings without an answer in time as lost, and returns their number. */

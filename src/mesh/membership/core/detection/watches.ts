@@ -80,9 +80,8 @@ export class Watches {
   start(nowMs: number, subject: MemberEntry, evidence: Evidence): boolean {
     const { peerId } = subject
     if (this.#watches.has(peerId)) return true
-    const { selfId, table, options, counters } = this.#shared
-    const self = { peerId: selfId, hash: this.#selfHash }
-    const observers = observersOf(subject, self, table.active.items, options.observers)
+    const { selfId, counters } = this.#shared
+    const observers = this.#observersOf(subject)
     if (!observers.includes(selfId)) return false
     if (this.#watches.size >= WATCHES_MAX) {
       this.#waiting.set(peerId, evidence)
@@ -103,6 +102,15 @@ export class Watches {
     watch.fastUntil = watch.sent + FAST_PINGS
     this.#check(nowMs, watch)
     return true
+  }
+
+  /** Whether this node is among the first observers that have found the member dead. */
+  isAnnouncer(peerId: string): boolean {
+    const { selfId } = this.#shared
+    const watch = this.#watches.get(peerId)
+    return (
+      watch?.findingDead(this.#live(watch), selfId).slice(0, ANNOUNCERS).includes(selfId) === true
+    )
   }
 
   /** Returns whether the ack answers a ping of a watch. */
@@ -194,6 +202,7 @@ export class Watches {
       if (this.#watches.get(peerId) !== watch) return
     }
     if (nowMs >= watch.nextPingMs) {
+      if (watch.connect === 'refused') this.#replaceFailedObservers(watch)
       // Repeats the report with each ping: a lost one would leave the other observers one short.
       if (isActive(watch.subject) && watch.reported !== null && watch.reported !== 'well')
         this.#report(watch, watch.reported)
@@ -256,6 +265,21 @@ export class Watches {
   }
 
   // --- one watch
+
+  #observersOf(subject: MemberEntry): string[] {
+    const { selfId, table, options } = this.#shared
+    const self = { peerId: selfId, hash: this.#selfHash }
+    return observersOf(subject, self, table.active.items, options.observers)
+  }
+
+  /**
+   * When many members die at once, some lose most of their observers. The next in rank take over,
+   * and start their own watch when they get this node's report.
+   */
+  #replaceFailedObservers(watch: Watch): void {
+    const observers = this.#observersOf(watch.subject)
+    if (observers.includes(this.#shared.selfId)) watch.observers = observers
+  }
 
   #check(nowMs: number, watch: Watch): void {
     this.#connect(nowMs, watch)

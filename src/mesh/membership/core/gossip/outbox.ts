@@ -31,8 +31,14 @@ import {
   updateSubject,
 } from './dissemination.ts'
 
-/** Most members that are sent a verdict, a leave or a newcomer by datagram at once. */
-export const URGENT_FANOUT_MAX = 32
+/**
+ * Most members that are sent a verdict, a leave or a newcomer by datagram at once. A datagram costs
+ * its receiver far less than gossipsub, where each message has a signature.
+ */
+export const URGENT_FANOUT_MAX = 128
+
+/** Most updates in one announcement, well below the bounds of its codec. */
+const FOLLOW_UPS_MAX = 8
 
 export class Outbox {
   readonly queue = new BroadcastQueue()
@@ -95,7 +101,15 @@ export class Outbox {
 
   /** Publishes the news that waits for a gossip tick. */
   announceFollowUps(): void {
-    for (const update of this.#followUps.values()) this.announce(update)
+    const updates = [...this.#followUps.values()]
+    for (let first = 0; first < updates.length; first += FOLLOW_UPS_MAX)
+      this.#shared.emit({ kind: 'announce', updates: updates.slice(first, first + FOLLOW_UPS_MAX) })
+    this.#followUps.clear()
+  }
+
+  /** Drops all news that waits. */
+  clear(): void {
+    this.queue.clear()
     this.#followUps.clear()
   }
 

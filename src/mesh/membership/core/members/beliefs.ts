@@ -168,10 +168,15 @@ export class Beliefs {
     }
   }
 
-  /** Accepts a verdict of others. */
+  /**
+   * Accepts a verdict of others. An observer that was about to announce the same verdict still does
+   * so, because the other members wait for a second source.
+   */
   believe(nowMs: number, entry: MemberEntry, update: FailedUpdate): void {
+    const announces = this.#deps.watches.isAnnouncer(entry.peerId)
     this.#deps.lifecycle.fail(nowMs, entry, update)
     this.#accepted(update)
+    if (announces) this.#deps.outbox.announceUrgently(update)
   }
 
   applyRemoved(nowMs: number, claim: Omit<RemovedUpdate, 'kind'>): void {

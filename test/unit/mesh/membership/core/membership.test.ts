@@ -82,12 +82,12 @@ describe('life', () => {
   })
 
   it.each([
-    { members: 32, atOnce: false, firstTickMs: 60_100 },
-    { members: 33, atOnce: true, firstTickMs: 60_000 },
+    { members: 128, atOnce: false, firstTickMs: 60_100 },
+    { members: 129, atOnce: true, firstTickMs: 60_000 },
   ])('publishes urgent news at once among $members members: $atOnce', (mesh) => {
     const machine = createAlive(Array.from({ length: mesh.members }, (_, index) => `m${index}`))
     const effects = machine.leave(60_000)
-    expect(sendsIn(effects)).toHaveLength(32)
+    expect(sendsIn(effects)).toHaveLength(128)
     expect(effects.some(({ kind }) => kind === 'announce')).toBe(mesh.atOnce)
     expect(machine.nextDeadlineMs()).toBe(mesh.firstTickMs)
     const tick = machine.handleTimeout(mesh.firstTickMs)

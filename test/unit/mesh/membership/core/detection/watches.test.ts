@@ -193,6 +193,37 @@ describe('a watch', () => {
     expect(bench.machine.counters.earlyVerdicts).toBe(1)
   })
 
+  it('announces a verdict that another observer reached first, as its second source', () => {
+    bench.answers.set('b', () => 'silence')
+    bench.port = 'refused'
+    bench.closed()
+    bench.runUntil(12_100)
+    const updates = [{ ...claim('failed', 'b', 1, 'a'), evidence: 'refused' as const }]
+    bench.perform(bench.machine.handleUpdates(bench.nowMs, { from: 'a', updates }))
+    const told = bench.effects.flatMap(({ effect }) =>
+      effect.kind === 'send' && effect.packet.updates.some(({ kind }) => kind === 'failed')
+        ? [effect.to]
+        : [],
+    )
+    expect(told.sort()).toEqual(['a', 'c', 'd', 'e', 'f'])
+  })
+
+  it('replaces observers that have failed, so that a dead member is still declared early', () => {
+    const members = Array.from({ length: 12 }, (_, index) => `m${index}`)
+    bench = new Bench(['b', ...members])
+    bench.answers.set('b', () => 'silence')
+    bench.port = 'refused'
+    bench.closed()
+    bench.runUntil(12_100)
+    const observers = bench.reports().map(({ to }) => to)
+    expect(observers).toHaveLength(9)
+    const gone = observers.slice(0, 6)
+    for (const peerId of gone) bench.perform(bench.machine.removeMember(bench.nowMs, peerId))
+    bench.runUntil(12_300)
+    for (const from of members) if (!gone.includes(from)) bench.report(from, 'dead')
+    expect(bench.machine.stateOf('b')).toBe('failed')
+  })
+
   it('one success anywhere stops the early verdict', () => {
     bench.answers.set('b', () => 'silence')
     bench.port = 'refused'
