@@ -14,6 +14,8 @@ export interface LatencyDriverDeps {
   readonly isConnected: (peerId: string) => boolean
   /** Returns the round trip; rejects when no answer came in time. */
   readonly ping: (peerId: string) => Promise<number>
+  /** Sends a datagram, whose outcome arrives by `handleRtt` or `handleLost`. */
+  readonly probe?: (peerId: string) => void
   /** Called after `latencies` has recorded the outcome, also for peers that it does not measure. */
   readonly onRtt: (peerId: string, rttMs: number, source: LatencySource) => void
   readonly onLost: (peerId: string, source: LatencySource) => void
@@ -68,7 +70,10 @@ export class LatencyDriver {
   }
 
   #perform(effects: readonly LatencyEffect[]): void {
-    for (const { peerId } of effects) background(this.#ping(peerId))
+    for (const { kind, peerId } of effects) {
+      if (kind === 'ping') background(this.#ping(peerId))
+      else this.#deps.probe?.(peerId)
+    }
     this.#timer.rearm()
   }
 

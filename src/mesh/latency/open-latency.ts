@@ -43,7 +43,8 @@ export async function openLatency(deps: LatencyDeps): Promise<LatencyPlane> {
   const { pingIntervalMs, pingTimeoutMs, latencyThresholdMs, unhealthyAfterFailures } = options
   const { mesh } = membership
   return await openPlane(log, (closers) => {
-    const latencies = new PeerLatencies({ pingIntervalMs, pingTimeoutMs }, random)
+    const isLeftOut = (peerId: string): boolean => mesh.isLeftOut(peerId)
+    const latencies = new PeerLatencies({ pingIntervalMs, pingTimeoutMs }, random, isLeftOut)
     const twoHop = new TwoHopDriver({
       routes: new TwoHopRoutes({ selfPeerId: mesh.peerId, options: options.routing.twoHop }),
       membership,
@@ -66,6 +67,7 @@ export async function openLatency(deps: LatencyDeps): Promise<LatencyPlane> {
       log,
       isConnected: (peerId) => mesh.connectedPeers().includes(peerId),
       ping: (peerId) => mesh.ping(peerId),
+      probe: (peerId) => membership.driver.probe(peerId),
       onRtt: (peerId, rttMs, source) => {
         service.handleRtt(peerId, rttMs, source)
         onRtt(peerId, rttMs, source)

@@ -12,6 +12,24 @@ import { ROUND_MS_MAX } from './ask-members.ts'
 /** Interval of the comparisons that repair differences missed at the start of a connection. */
 const intervalMs = 30_000
 
+/** Connections up to which each new one starts a comparison. */
+export const COMPARED_CONNECTIONS = 16
+
+/**
+ * Whether this node compares its state with a peer that has just connected. The smaller PeerId
+ * starts. In a large mesh only a random share does, because a member that joins or returns connects
+ * to all others, and learns nothing more from the hundredth comparison than from the first few.
+ */
+export function comparesOnConnect(
+  selfId: string,
+  peerId: string,
+  { mesh, random }: { readonly mesh: Pick<Mesh, 'connectedPeers'>; readonly random: Random },
+): boolean {
+  if (selfId >= peerId) return false
+  const connections = mesh.connectedPeers().length
+  return connections <= COMPARED_CONNECTIONS || random() * connections < COMPARED_CONNECTIONS
+}
+
 export interface ComparisonDeps {
   readonly self: { readonly peerId: string }
   readonly mesh: Pick<Mesh, 'onConnection' | 'connectedPeers'>
@@ -44,8 +62,8 @@ export class Comparisons {
   start(): void {
     const { mesh, self } = this.#deps
     mesh.onConnection(({ peerId, kind }) => {
-      // The node with the smaller PeerId starts the comparison.
-      if (kind === 'opened' && self.peerId < peerId) background(this.compare(peerId))
+      if (kind === 'opened' && comparesOnConnect(self.peerId, peerId, this.#deps))
+        background(this.compare(peerId))
     })
     this.#arm()
   }

@@ -22,6 +22,7 @@ import type { Listeners } from '../../base/listeners.ts'
 import { MachineTimer } from '../../base/time/machine-timer.ts'
 import { withoutDeniedInPacket, withoutDeniedUpdates } from './access/denied-peer-filter.ts'
 import type { MemberAddresses } from './addresses/member-addresses.ts'
+import { comparesOnConnect } from './comparisons.ts'
 import { countRecipients, relayVerdict } from './relaying.ts'
 import { permittedUpdates } from './access/removals.ts'
 import { SyncDriver, type SyncDriverDeps } from './sync.ts'
@@ -127,14 +128,14 @@ export class MembershipDriver {
       return true
     })
     await this.#syncs.start()
+    const selfId = this.#membership.self.record.peerId
     mesh.onConnection(({ peerId, kind, clean }) => {
       if (this.#isStopped) return
       if (kind === 'opened') addresses.handleConnection(peerId)
       if (kind === 'refused' || (kind === 'closed' && !clean))
         this.#perform(this.#membership.handleEvidence(this.#nowMs, peerId, kind))
       // After a partition heals, a new connection is the moment to exchange what each side missed.
-      // The node with the smaller PeerId starts the sync.
-      else if (kind === 'opened' && this.#membership.self.record.peerId < peerId)
+      else if (kind === 'opened' && comparesOnConnect(selfId, peerId, this.#deps))
         background(this.sync(peerId))
     })
     this.#perform(this.#membership.start(this.#nowMs))
@@ -153,6 +154,11 @@ export class MembershipDriver {
   /** Removes a member that an operator does not expect back. */
   removeMember(peerId: string): void {
     this.#perform(this.#membership.removeMember(this.#nowMs, peerId))
+  }
+
+  /** Probes a member out of turn. */
+  probe(peerId: string): void {
+    if (!this.#isStopped) this.#perform(this.#membership.probe(this.#nowMs, peerId))
   }
 
   handlePartition(isOpen: boolean): void {

@@ -20,7 +20,11 @@ import type { Random } from '../../../base/core/random.ts'
 import { type LatencySource, type LatencySummary, LatencyWindow } from './latency-window.ts'
 import { type LatencyOptions, parseLatencyOptions } from './options.ts'
 
-export type LatencyEffect = { readonly kind: 'ping'; readonly peerId: string }
+/**
+ * A `probe` is a datagram to a peer that is not pinged. Its answer is the first round trip, and
+ * shows the address at which observers can try the peer's port after a crash.
+ */
+export type LatencyEffect = { readonly kind: 'ping' | 'probe'; readonly peerId: string }
 
 const reportGraceMs = 1_000
 const intervalJitter = 0.1
@@ -40,6 +44,7 @@ interface Peer {
 export class PeerLatencies {
   #options: LatencyOptions
   readonly #random: Random
+  readonly #isLeftOut: (peerId: string) => boolean
   readonly #peers = new Map<string, Peer>()
   /** The next ping of a resting peer, or the missing report of a pinged one. */
   readonly #deadlines = new Deadlines<string>()
@@ -49,8 +54,17 @@ export class PeerLatencies {
   #roundPhase: number | null = null
   #pinging = 0
 
-  /** @throws MeshError ERR_OPTION_UNKNOWN, ERR_OPTION_INVALID */
-  constructor(options: Readonly<Partial<LatencyOptions>>, random: Random) {
+  /**
+   * @param isLeftOut whether a ping would open a connection beyond the bound of the node. Datagrams
+   * alone measure such a peer, unless its pings were failing.
+   * @throws MeshError ERR_OPTION_UNKNOWN, ERR_OPTION_INVALID
+   */
+  constructor(
+    options: Readonly<Partial<LatencyOptions>>,
+    random: Random,
+    isLeftOut: (peerId: string) => boolean = () => false,
+  ) {
+    this.#isLeftOut = isLeftOut
     this.#options = parseLatencyOptions(options)
     this.#random = random
   }
@@ -202,19 +216,23 @@ export class PeerLatencies {
   }
 
   #startDue(nowMs: number): LatencyEffect[] {
+    const effects: LatencyEffect[] = []
     for (const due of this.#deadlines.takeAllDue(nowMs)) {
       const peer = this.#peers.get(due)
       if (peer === undefined) continue
       if (peer.phase === 'pinging') {
         peer.window.handleLost(nowMs, 'ping')
         this.#rest(nowMs, due, peer)
+      } else if (peer.window.failures('ping') === 0 && this.#isLeftOut(due)) {
+        if (peer.window.answers === 0) effects.push({ kind: 'probe', peerId: due })
+        peer.roundMs = Infinity
+        this.#deadlines.set(due, nowMs + this.#options.pingIntervalMs)
       } else {
         peer.phase = 'queued'
         peer.roundMs = Infinity
         this.#queue.add(due)
       }
     }
-    const effects: LatencyEffect[] = []
     for (const peerId of this.#queue) {
       if (this.#pinging >= this.#options.concurrentPingsMax) break
       this.#queue.delete(peerId)

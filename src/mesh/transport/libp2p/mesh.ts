@@ -267,6 +267,11 @@ export class Mesh implements PeerStreams {
     return this.#connections.peers
   }
 
+  /** Whether the peer is a member beyond `limits.connectionsMax`, and not connected. */
+  isLeftOut(peerId: string): boolean {
+    return this.#connections.isLeftOut(peerId)
+  }
+
   onConnection(handler: (event: ConnectionEvent) => void): void {
     this.#connections.onConnection(handler)
   }

@@ -168,6 +168,11 @@ export class Connections {
     this.#handlers.push(handler)
   }
 
+  isLeftOut(peerId: string): boolean {
+    const isMember = this.#redial.addresses(peerId) !== null
+    return isMember && !this.#redial.isChosen(peerId) && this.#table.best(peerId) === null
+  }
+
   handleGoodbye(peerId: string): void {
     this.#table.handleGoodbye(peerId)
   }

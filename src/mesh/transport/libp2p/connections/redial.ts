@@ -101,7 +101,7 @@ export class Redial {
   handleClosed(peerId: string): void {
     const target = this.#targets.get(peerId)
     if (target !== undefined)
-      this.#schedule(target, this.#firstDelayMs(peerId) + this.#deps.baseMs * this.#deps.random())
+      this.#schedule(target, this.#firstDelayMs(peerId) + this.#baseMs * this.#deps.random())
   }
 
   stop(): void {
@@ -110,15 +110,26 @@ export class Redial {
     this.#targets.clear()
   }
 
+  get #spreadMs(): number {
+    const members = this.#known.size
+    return members <= dialledAtOnceMax
+      ? 0
+      : Math.min(firstDialSpreadMsMax, firstDialSpreadMsPerMember * members)
+  }
+
+  /**
+   * Redials are spread like first dials. When many members die at once, dialling them all again and
+   * again would take the CPU that reporting their failure needs.
+   */
+  get #baseMs(): number {
+    return Math.max(this.#deps.baseMs, this.#spreadMs)
+  }
+
   #add(peer: PeerAddresses): void {
     const target: Target = { peer, failures: 0, timer: null, dialling: false }
     this.#targets.set(peer.peerId, target)
     if (this.#deps.isConnected(peer.peerId)) return
-    const members = this.#known.size
-    const spreadMs =
-      members <= dialledAtOnceMax
-        ? 0
-        : Math.min(firstDialSpreadMsMax, firstDialSpreadMsPerMember * members)
+    const spreadMs = this.#spreadMs
     const firstMs = this.#firstDelayMs(peer.peerId)
     // The larger PeerId dials only after the time over which the smaller one spreads its dials.
     const turnMs = spreadMs * ((firstMs > 0 ? 1 : 0) + this.#deps.random())
@@ -171,7 +182,7 @@ export class Redial {
     target.dialling = false
     if (!this.#isWanted(target)) return
     target.failures += 1
-    const delayMs = backoffMs(target.failures, this.#deps)
+    const delayMs = backoffMs(target.failures, { ...this.#deps, baseMs: this.#baseMs })
     if (failure !== null)
       this.#deps.log.debug(
         {

@@ -187,6 +187,26 @@ describe('datagrams', () => {
 })
 
 describe('which peers are measured', () => {
+  it('sends a peer beyond the bound of connections datagrams until one is answered', () => {
+    const latencies = new PeerLatencies({}, createRandom(7), () => true)
+    latencies.addPeer(0, 'a')
+    expect(latencies.handleTimeout(250)).toEqual([{ kind: 'probe', peerId: 'a' }])
+    latencies.handleRtt(251, 'a', 1, 'datagram')
+    expect(latencies.handleTimeout(100_000)).toEqual([])
+  })
+
+  it('pings a peer beyond that bound until its failed pings are cleared', () => {
+    let isLeftOut = false
+    const latencies = new PeerLatencies({}, createRandom(7), () => isLeftOut)
+    latencies.addPeer(0, 'a')
+    const pings = run(latencies, 200_000, () => {
+      const outcome = isLeftOut ? 1 : 'lost'
+      isLeftOut = true
+      return outcome
+    })
+    expect(pings).toHaveLength(2)
+  })
+
   it('ignores strangers and impossible times', () => {
     const latencies = create()
     expect(latencies.handleRtt(0, 'x', 1, 'datagram')).toEqual([])

@@ -61,6 +61,16 @@ describe('redial', () => {
     expect(new Set(waits.slice(8)).size).toBeGreaterThan(5)
   })
 
+  it('redials more slowly in a large mesh', async () => {
+    const { clock, dials, redial } = setUp()
+    redial.setMembers(Array.from({ length: 60 }, (_, index) => peer(`m${index}`)))
+    await clock.pass(20_000)
+    const [first = NaN, second = NaN] = dials
+      .filter(({ peerId }) => peerId === 'm0')
+      .map(({ atMs }) => atMs)
+    expect(second - first).toBeGreaterThanOrEqual(750)
+  })
+
   it('dials at once from the smaller PeerId and later from the larger', async () => {
     const smaller = setUp({ self: 'a' })
     const larger = setUp({ self: 'b' })
