@@ -121,7 +121,7 @@ export function createSerfProgram(folder: string): Program {
   }
 }
 
-function nameOf(host: number): string {
+export function nameOf(host: number): string {
   return `host${host}`
 }
 

@@ -19,7 +19,7 @@ const CONSENSUS_SEEDS_MAX = 1_000_000
 
 const USAGE = `npm run sim -- <experiment> [--nodes 2–${NODES_MAX}] [--seed integer] [--quick | --full] [--no-gossipsub] [--json]
 npm run sim -- consensus | copies | takeover | transactions [--seeds 1–${CONSENSUS_SEEDS_MAX}] [--seed integer]
-npm run sim -- report [--quick] [--seeds 1–${SEEDS_MAX}] [--only experiment,…] [--check] [--write] [--json]
+npm run sim -- report [--quick [--large]] [--seeds 1–${SEEDS_MAX}] [--only experiment,…] [--check] [--write] [--json]
 
 Experiments (default nodes):
 ${Object.entries(EXPERIMENTS)
@@ -36,6 +36,7 @@ copies does the same for followers of a database that is restored, replaced and 
 takeover does the same for a primary whose followers may take over its writes
 transactions does the same for transactions across databases
 report runs every experiment that has a target under several seeds (5; with --quick 1) and prints one table of medians;
+  --large         adds growth and bootstrap with up to 2,000 nodes, under one seed
   --check         exits 1 when a figure is missed
   --write         writes docs/EXPERIMENTS.md`
 
@@ -74,6 +75,7 @@ async function main(): Promise<number> {
       seeds: { type: 'string' },
       only: { type: 'string' },
       quick: { type: 'boolean', default: false },
+      large: { type: 'boolean', default: false },
       full: { type: 'boolean', default: false },
       'no-gossipsub': { type: 'boolean', default: false },
       json: { type: 'boolean', default: false },
@@ -104,6 +106,7 @@ async function main(): Promise<number> {
       seeds,
       only,
       isQuick: values.quick,
+      isLarge: values.large,
       check: values.check,
       write: values.write,
       json: values.json,

@@ -10,10 +10,14 @@ import { maximaOf, mediansOf, type Figures } from './statistics.ts'
 
 const PAGE = new URL('../../docs/EXPERIMENTS.md', import.meta.url)
 
+/** Experiments that `--large` runs at their own sizes. More would take hours. */
+const LARGE = ['growth', 'bootstrap']
+
 export interface ReportOptions {
   readonly seeds: number
   readonly only: readonly string[] | null
   readonly isQuick: boolean
+  readonly isLarge: boolean
   readonly check: boolean
   readonly write: boolean
   readonly json: boolean
@@ -23,8 +27,13 @@ export interface Reported extends Finding {
   readonly experiment: string
 }
 
-/** Exit code: 1 when a target is missed and `check` is set. */
-export function report(options: ReportOptions): number {
+interface Measured {
+  readonly findings: readonly Reported[]
+  readonly medians: Readonly<Record<string, Figures>>
+  readonly worst: Readonly<Record<string, Figures>>
+}
+
+function measure(options: Pick<ReportOptions, 'seeds' | 'only' | 'isQuick'>): Measured {
   const findings: Reported[] = []
   const medians: Record<string, Figures> = {}
   const worst: Record<string, Figures> = {}
@@ -60,6 +69,14 @@ export function report(options: ReportOptions): number {
       ...experiment.findings(median, nodes).map((finding) => ({ experiment: name, ...finding })),
     )
   }
+  return { findings, medians, worst }
+}
+
+/** Exit code: 1 when a target is missed and `check` is set. */
+export function report(options: ReportOptions): number {
+  const { findings: usual, medians, worst } = measure(options)
+  const large = options.isLarge ? measure({ seeds: 1, only: LARGE, isQuick: false }).findings : []
+  const findings = [...usual, ...large]
   const missed = findings.filter(({ isMet }) => isMet === false)
   process.stdout.write(
     options.json
@@ -73,7 +90,8 @@ export function report(options: ReportOptions): number {
         findings,
         seeds: options.seeds,
         isQuick: options.isQuick,
-        table: tableOf(findings),
+        table: tableOf(usual),
+        largeTable: options.isLarge ? tableOf(large) : null,
       }),
     )
   return options.check && missed.length > 0 ? 1 : 0

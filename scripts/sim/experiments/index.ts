@@ -3,6 +3,7 @@ import { crash, crashThird, cut, hang, idle, join, loss, partition, pause } from
 import { bootstrap } from './bootstrap.ts'
 import { bytes } from './bytes.ts'
 import { coordinates } from './coordinates.ts'
+import { growth } from './growth.ts'
 import { heal } from './heal.ts'
 import { lifeguard } from './lifeguard.ts'
 import { overload } from './overload.ts'
@@ -17,6 +18,7 @@ export const EXPERIMENTS: Readonly<Record<string, Experiment>> = {
   bootstrap,
   heal,
   bytes,
+  growth,
   coordinates,
   join,
   idle,
