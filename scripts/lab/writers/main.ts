@@ -136,7 +136,7 @@ async function measure(
   return { run, ...findings, isMet: isMet(findings) }
 }
 
-/** Starts a client of the library and a PostgreSQL client at each site. Resolves with their stop. */
+/** Starts a library client and a PostgreSQL client at each site. Resolves with their stop. */
 async function startClients(
   { sites, mesh }: Deployment,
   writesPerSecond: number,

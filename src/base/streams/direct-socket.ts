@@ -53,7 +53,7 @@ class DirectSocket extends Socket {
     try {
       return writeSync(this.#descriptor, bytes, 0, bytes.length)
     } catch {
-      // The stream writes them instead: it waits for a full buffer, and reports a broken connection.
+      // The stream tries instead: it waits for a full buffer, and reports a broken connection.
       return 0
     }
   }

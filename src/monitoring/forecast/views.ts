@@ -3,7 +3,7 @@ import type { SeriesForecast } from './core/types.ts'
 
 export interface ForecastView {
   readonly node: string
-  /** The CPU first, then each database that has had queries here; none while the history is read. */
+  /** The CPU first, then each database with queries here; none while the history is read. */
   readonly series: readonly SeriesForecastView[]
   /** Why the history on disk is not part of the forecasts; null if it is. */
   readonly problem: string | null

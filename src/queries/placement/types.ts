@@ -5,7 +5,6 @@ import type { RoutingStrategy } from '../routing/core/strategies/strategy.ts'
 import type { LocalView, PeerView } from '../routing/core/types.ts'
 import type { RouteHints } from '../../sql/hints.ts'
 import type { Random } from '../../base/core/random.ts'
-import { MeshError } from '../../base/errors.ts'
 import type { StreamRemote } from '../../base/streams/streams.ts'
 import type { PeerPermissions } from '../../mesh/membership/access/peer-permissions.ts'
 import type { Access } from '../../engines/engine.ts'
@@ -18,7 +17,7 @@ import type { Databases } from '../../databases/databases.ts'
 import type { Sessions } from './sessions.ts'
 import type { SharedReads } from '../cache/shared-reads.ts'
 import type { Waits } from './waits.ts'
-import { type Narrowed, WriterChoice, type WriterWishes } from './writer-choice.ts'
+import type { Narrowed, WriterChoice, WriterWishes } from './writer-choice.ts'
 
 export interface PlacementDeps extends ForwardingDeps {
   readonly self: { readonly peerId: string; readonly name: string }

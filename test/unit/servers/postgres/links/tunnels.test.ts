@@ -336,7 +336,8 @@ describe('a bug', () => {
     ],
     [
       'while the peer handles an answer of its server',
-      ({ server }) => server.answer(Object.defineProperty(Buffer.from('row'), 'length', { get: throwBug })),
+      ({ server }) =>
+        server.answer(Object.defineProperty(Buffer.from('row'), 'length', { get: throwBug })),
     ],
     [
       'while this node handles a frame',
