@@ -136,10 +136,16 @@ it.each(['/api/v1/routes', '/api/v1/slow-queries'])('filters %s', async (path) =
 
 it('filters the event stream, and ends it with its token', async () => {
   const stream = await request(tokens.ann, '/api/v1/events?recent=1000')
+  let text = ''
+  const ended = (async () => {
+    for await (const chunk of stream.body ?? []) text += Buffer.from(chunk).toString()
+  })()
   await query(tokens.ops, 'numbers', "SELECT 'of-later'")
   await query(tokens.ann, 'numbers', "SELECT 'of-live'")
+  await until('the live query', () => text.includes('of-live'))
   await node.rdb(['tokens:remove', 'ann'])
-  expect(sendersIn(await stream.text())).toEqual(['of-live', 'of-token'])
+  await ended
+  expect(sendersIn(text)).toEqual(['of-live', 'of-token'])
 })
 
 it('shows the escapes in an error as text, and keeps those of CSV for a pipe', async () => {

@@ -73,10 +73,14 @@ describe.skipIf(postgresBin === null)('the URL of a PostgreSQL database', () => 
     expect(await portOf(engine)).toBe(former.port)
     await former.sql('ALTER SYSTEM SET default_transaction_read_only = on')
     await former.sql('SELECT pg_reload_conf()')
-    // The connection of the query stays. The watch's last statement may have been another one.
+    await until('the setting', async () =>
+      (await former.sql('SHOW transaction_read_only')).startsWith('on'),
+    )
+    // The connection of the query stays. The watch's last statement may have been another one, and
+    // the server shows only its first 1,024 bytes.
     await until('the end of the watch', () =>
       former.sql(
-        "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE application_name = 'reedbase-mesh' AND query LIKE '%pg_is_in_recovery%'",
+        "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE application_name = 'reedbase-mesh' AND query LIKE 'SELECT r.recovering%'",
       ),
     )
     await until('the other host to be used', async () => {
