@@ -137,3 +137,14 @@ it('gives a reader what came before it, and chunks that stay as they are', async
   expect(Buffer.concat(chunks).toString()).toBe('earlyonetwo')
   client.destroy()
 })
+
+it('does not overtake what the stream has queued', async () => {
+  const accepted = Promise.withResolvers<Socket>()
+  const client = connect(await serve(accepted.resolve), '127.0.0.1')
+  const socket = await accepted.promise
+  socket.cork()
+  socket.write('first ')
+  writeTo(socket, Buffer.from('second'))
+  socket.end()
+  expect((await read(client, 12)).toString()).toBe('first second')
+})
