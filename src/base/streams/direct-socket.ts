@@ -53,7 +53,7 @@ class DirectSocket extends Socket {
     try {
       return writeSync(this.#descriptor, bytes, 0, bytes.length)
     } catch {
-      // The stream tries instead: it waits for a full buffer, and reports a broken connection.
+      // `socket.write` takes over: it waits for room in the buffer, and reports a lost connection.
       return 0
     }
   }

@@ -22,7 +22,7 @@ import { NodeForecasts, STEP_MS } from './core/node-forecasts.ts'
 import type { DailyLoad } from './core/types.ts'
 import { type ForecastView, seriesView } from './views.ts'
 
-/** A shorter part of a step, as at the start of the node, says too little about its mean. */
+/** Least part of a step that must be measured for its mean to count. */
 const MEASURED_MS_MIN = 60_000
 /** From this CPU on, peers that route by forecasts have use for this node's. */
 const BUSY_PERCENT = 50

@@ -46,7 +46,7 @@ export interface Narrowed {
   readonly hints: RouteHints
   readonly local: LocalView
   readonly peers: readonly PeerView[]
-  /** Replaces the router's reason; null if that holds. */
+  /** The reason to report in place of the router's; null to keep the router's. */
   readonly reason: string | null
 }
 

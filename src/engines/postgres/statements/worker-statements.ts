@@ -57,7 +57,7 @@ export class WorkerStatements {
 function keyOf(kinds: readonly StatementKind[]): string | null {
   const names: Array<readonly [use: 'read' | 'write' | 'builtin', name: string]> = []
   for (const { uses, effect, step, server, setsPath } of kinds) {
-    // Names are looked up in the node's own path. In another, a local table may come first.
+    // Tables are judged by the node's search_path. Another path may lead to a local table.
     if (setsPath === true) return null
     if (uses === undefined) {
       const isSetting = effect === 'setting' || (effect === 'session' && server === 'any')

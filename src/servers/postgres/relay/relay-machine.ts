@@ -58,7 +58,7 @@ const OWN_STATEMENT = 'reedbase_own'
 const STATE_LOST = lostWith('what a function may have left there')
 
 export interface RelayMachineDeps {
-  /** What is known of the database's functions. All its sessions share it. */
+  /** The known facts about the database's functions. All its sessions share them. */
   readonly code: StoredCode
   /** The process ID that the client got at its login. */
   readonly processId: number
