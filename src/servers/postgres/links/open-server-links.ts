@@ -1,5 +1,5 @@
 /** Opens the plane that joins PostgreSQL clients' sessions with servers, here and at peers. */
-import { TUNNEL_PROTOCOL } from '../wire/tunnel-frames.ts'
+import { MULTIPLEXED_TUNNELS_PROTOCOL, TUNNEL_PROTOCOL } from '../wire/tunnel-frames.ts'
 import { openPlane, type Stoppable } from '../../../base/closers.ts'
 import type { PlaneDeps } from '../../../base/plane.ts'
 import type { Databases } from '../../../databases/databases.ts'
@@ -8,9 +8,9 @@ import { StatementClassifier } from '../../../engines/postgres/statements/classi
 import type { MembershipPlane } from '../../../mesh/membership/open-membership.ts'
 import type { Queries } from '../../../queries/open-queries.ts'
 import type { RoutingPlane } from '../../../queries/routing/open-routing.ts'
-import { ServedTunnels } from './served-tunnels.ts'
+import { SERVED_PER_PEER_MAX, ServedTunnels } from './served-tunnels.ts'
 import { ServerTargets } from './server-targets.ts'
-import { Tunnels, TUNNELS_MAX } from './tunnels.ts'
+import { Tunnels } from './tunnels.ts'
 
 export interface ServerLinksDeps extends PlaneDeps {
   readonly engines: Engines
@@ -42,11 +42,9 @@ export async function openServerLinks(deps: ServerLinksDeps): Promise<ServerLink
     })
     closers.add('sessions of other nodes', () => served.stop())
     databases.listeners.add({ handleOffers: () => served.recheck() })
-    await mesh.handle(TUNNEL_PROTOCOL, (stream) => served.accept(stream), {
-      // A peer may have two connections while keys change.
-      inboundStreamsMax: 2 * TUNNELS_MAX,
-      isDirect: true,
-    })
+    const limits = { inboundStreamsMax: SERVED_PER_PEER_MAX, isDirect: true }
+    await mesh.handle(TUNNEL_PROTOCOL, (stream) => served.accept(stream), limits)
+    await mesh.handle(MULTIPLEXED_TUNNELS_PROTOCOL, (stream) => served.acceptMany(stream), limits)
     const classifier = new StatementClassifier(() => Promise.resolve(null))
     closers.add('the parser of sessions', () => classifier.close())
     const targets = new ServerTargets({

@@ -19,7 +19,7 @@ import {
 import { cancelledError } from '../../../engines/engine-errors.ts'
 import { ServerRefusal } from '../relay/failures/report.ts'
 import type { ServerTargets, TakeRequest, Target } from './server-targets.ts'
-import { REROUTE_MS } from './tunnel.ts'
+import { REROUTE_MS } from './tunnel-link.ts'
 
 /** Both tries of a login must end before the connection's own timeout of 10 s closes it. */
 const LOGIN_TIMEOUT_MS = { strong: 7_000, eventual: 2_500 } as const

@@ -1,12 +1,17 @@
 /** Lets sessions at peers borrow connections to the local PostgreSQL servers, if permitted. */
 import type { PostgresEngine } from '../../../engines/postgres/engine-options.ts'
-import { type MeshError, notStarted, toMeshError } from '../../../base/errors.ts'
+import { MeshError, notStarted, toMeshError } from '../../../base/errors.ts'
 import type { Clock } from '../../../base/time/clock.ts'
+import { Multiplexer } from '../../../base/streams/multiplexer/multiplexer.ts'
 import type { ByteStream } from '../../../base/streams/streams.ts'
 import type { QueryEngine } from '../../../engines/engine.ts'
 import type { TakeBody } from '../wire/tunnel-frames.ts'
 import type { PeerPermissions } from '../../../mesh/membership/access/peer-permissions.ts'
 import { ServedTunnel } from './served-tunnel.ts'
+import { TUNNELS_MAX } from './tunnels.ts'
+
+/** Limit for the tunnels of one peer, which may have two connections while keys change. */
+export const SERVED_PER_PEER_MAX = 2 * TUNNELS_MAX
 
 export interface ServedTunnelsDeps {
   readonly engines: ReadonlyMap<string, QueryEngine>
@@ -32,6 +37,15 @@ export class ServedTunnels {
     let borrowed = 0
     for (const tunnel of this.#open.keys()) if (tunnel.taken !== null) borrowed++
     return borrowed
+  }
+
+  /** Takes a stream that carries many tunnels. */
+  acceptMany(carrier: ByteStream): void {
+    new Multiplexer(carrier, (stream) => {
+      const others = [...this.#open.values()].filter((other) => isSamePeer(other, stream))
+      if (others.length < SERVED_PER_PEER_MAX) this.accept(stream)
+      else stream.abort(new MeshError('ERR_PROTOCOL', 'the peer has opened too many tunnels'))
+    })
   }
 
   accept(stream: ByteStream): void {
@@ -90,4 +104,8 @@ export class ServedTunnels {
     if (this.#isDraining) throw notStarted('ERR_DRAINING', `${selfName} is shutting down`)
     return engine as PostgresEngine
   }
+}
+
+function isSamePeer({ remote: one }: ByteStream, { remote: other }: ByteStream): boolean {
+  return one.kind === 'peer' && other.kind === 'peer' && one.peerId === other.peerId
 }

@@ -7,18 +7,18 @@ import { connectionSlots } from '../../../engines/postgres/connections/connectio
 
 /** Slots for sessions that ask for a connection, or have one of the peer's pool. */
 export const SLOTS = 100
-/** Limit for pinned sessions whose streams are TCP connections of their own. */
+/** Limit for pinned sessions. */
 export const PINNED_MAX = 400
 /** Streams on the libp2p connection are few, so a pinned one keeps its slot. This many may. */
 const PINNED_IN_SLOTS_MAX = 75
 const WAITING_MAX = 10_000
 
-/** One session's share. `isAlone` means that its stream has a TCP connection to itself. */
+/** One session's share. `isScarce` means that its stream is one of the libp2p connection. */
 export interface TunnelSlot {
   /** Whether other sessions wait for a slot. */
   isWanted(): boolean
-  mayPin(isAlone: boolean): boolean
-  pin(isAlone: boolean): void
+  mayPin(isScarce: boolean): boolean
+  pin(isScarce: boolean): void
   release(): void
 }
 
@@ -37,9 +37,9 @@ export class TunnelSlots {
     const pinned = this.#pinned
     const slot: TunnelSlot = {
       isWanted: () => this.#slots.waiting > 0,
-      mayPin: (isAlone) => pinned.size < (isAlone ? PINNED_MAX : PINNED_IN_SLOTS_MAX),
-      pin: (isAlone) => {
-        if (isAlone && pinned.size < PINNED_MAX) release()
+      mayPin: (isScarce) => pinned.size < (isScarce ? PINNED_IN_SLOTS_MAX : PINNED_MAX),
+      pin: (isScarce) => {
+        if (!isScarce && pinned.size < PINNED_MAX) release()
         pinned.add(slot)
       },
       release: () => {

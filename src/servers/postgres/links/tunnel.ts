@@ -4,8 +4,6 @@
  */
 import {
   freshState,
-  type LinkLoss,
-  type LinkReceiver,
   type LinkState,
   type ServerLink,
 } from '../../../engines/postgres/links/server-link.ts'
@@ -14,9 +12,9 @@ import {
   rolesMismatch,
   TOO_MANY_CONNECTIONS,
 } from '../../../engines/postgres/connections/role-login.ts'
-import { background, type Ending, guarded, reportUnexpected } from '../../../base/background.ts'
+import { guarded, reportUnexpected } from '../../../base/background.ts'
 import { MeshError } from '../../../base/errors.ts'
-import type { Clock, Timer } from '../../../base/time/clock.ts'
+import type { Clock } from '../../../base/time/clock.ts'
 import type { ByteStream } from '../../../base/streams/streams.ts'
 import {
   readFailure,
@@ -29,7 +27,8 @@ import {
   TunnelKind,
   TunnelReader,
 } from '../wire/tunnel-frames.ts'
-import type { TunnelSlot } from './tunnel-slots.ts'
+import { TunnelLink } from './tunnel-link.ts'
+import type { TunnelStream } from './tunnel-streams.ts'
 import {
   type Asking,
   useOf,
@@ -37,17 +36,12 @@ import {
   type WaitingSessions,
 } from './waiting-sessions.ts'
 
-/** A session keeps its connection for this long between transactions, unless others wait for it. */
-const PARKED_MS = 1_000
-/** The same for a session that has written: `currval()` works only on the same connection. */
-const PARKED_WRITER_MS = 10_000
-/** After this time a session that only reads is placed anew, so that it follows the load. */
-export const REROUTE_MS = 5_000
 /** Local sessions pass a connection among themselves at most this long while the peer wants it. */
 const TURN_MS = 50
 
 export class Tunnel implements TunnelHandler, Asking {
   readonly #stream: ByteStream
+  readonly #isScarce: boolean
   readonly #clock: Clock
   readonly #reader = new TunnelReader()
   readonly #handleIdle: (tunnel: Tunnel) => void
@@ -66,12 +60,13 @@ export class Tunnel implements TunnelHandler, Asking {
 
   /** `handleIdle` is called when the stream is free for another session, or closed. */
   constructor(
-    stream: ByteStream,
+    { stream, isScarce }: TunnelStream,
     { clock, others }: { readonly clock: Clock; readonly others: WaitingSessions<Tunnel> },
     handleIdle: (tunnel: Tunnel) => void,
   ) {
     this.#others = others
     this.#stream = stream
+    this.#isScarce = isScarce
     this.#clock = clock
     this.#handleIdle = handleIdle
     stream.onClose((error) => this.#close(error))
@@ -168,15 +163,14 @@ export class Tunnel implements TunnelHandler, Asking {
 
   /** Counts the connection of a role as pinned. Returns why the session cannot have it, or null. */
   #pinForRole({ user }: TakenBody): MeshError | null {
-    const { isAlone } = this.#stream
     if (this.#asRole === null) return null
     // An older peer ignores the role, and offers a connection of its own role.
     if (user !== this.#asRole.user) return rolesMismatch(this.#asRole.database, 'the peer', true)
-    if (this.#request?.slot.mayPin(isAlone) === false)
+    if (this.#request?.slot.mayPin(this.#isScarce) === false)
       return roleRefusal(TOO_MANY_CONNECTIONS, 'sorry, too many clients already', {
         hint: 'Close connections that are not used, or connect to the node beside the server.',
       })
-    this.#request?.slot.pin(isAlone)
+    this.#request?.slot.pin(this.#isScarce)
     return null
   }
 
@@ -199,6 +193,7 @@ export class Tunnel implements TunnelHandler, Asking {
       state,
       isWanted,
       stream: this.#stream,
+      isScarce: this.#isScarce,
       clock: this.#clock,
       release: (isClean) => this.#release(link, isClean),
       giveBack: () => this.#giveBack(link, taken),
@@ -258,166 +253,5 @@ export class Tunnel implements TunnelHandler, Asking {
         : new MeshError('ERR_PEER_UNREACHABLE', message, { details }),
     )
     link?.handleLost('failed')
-  }
-}
-
-interface TunnelLinkDeps {
-  readonly receiver: LinkReceiver
-  readonly slot: TunnelSlot
-  readonly taken: TakenBody
-  readonly state: LinkState
-  readonly stream: ByteStream
-  readonly clock: Clock
-  /** Whether other sessions wait for the connection at the peer. */
-  readonly isWanted: boolean
-  readonly release: (isClean: boolean) => void
-  readonly giveBack: () => void
-  /** Ends the session and the stream after an unexpected error. */
-  readonly fail: Ending
-  /** Whether another session here waits for such a connection. */
-  readonly isWantedHere: () => boolean
-}
-
-class TunnelLink implements ServerLink {
-  readonly #deps: TunnelLinkDeps
-  readonly state: LinkState
-  readonly receiver: LinkReceiver
-  #isOver = false
-  isWanted: boolean
-  /** A cancel request may be in flight, so the connection must not pass to another session. */
-  isCancelled = false
-  /** The connection has left the peer's pool, and returns to it only by a release. */
-  wasPinned = false
-  readonly isForSession: boolean
-  readonly #takenMs: number
-  /** The connection goes back as soon as the session has asked the server for its state. */
-  #isDue = false
-  /** When the parked connection goes back, unless the session returns; null while it is in use. */
-  #parkedUntilMs: number | null = null
-  /** Outlasts many transactions, since a timer for each would cost more than relaying it. */
-  #timer: Timer | null = null
-
-  constructor(deps: TunnelLinkDeps) {
-    this.#deps = deps
-    this.state = deps.state
-    this.isForSession = deps.taken.isForSession === true
-    this.receiver = deps.receiver
-    this.isWanted = deps.isWanted
-    this.#takenMs = deps.clock.nowMs()
-  }
-
-  write(messages: Buffer): boolean {
-    const { stream } = this.#deps
-    if (stream.send(tunnelFrame(TunnelKind.data, messages))) return true
-    const resumed = stream.drained().then(
-      () => {
-        if (!this.#isOver) this.receiver.handleDrained()
-      },
-      () => undefined, // The stream is closed, which `handleLost` reports to the session.
-    )
-    background(resumed, this.#deps.fail)
-    return false
-  }
-
-  pause(): void {
-    this.#deps.stream.pause()
-  }
-
-  resume(): void {
-    this.#deps.stream.resume()
-  }
-
-  cancel(): void {
-    this.isCancelled = true
-    this.#deps.stream.send(tunnelFrame(TunnelKind.cancel))
-  }
-
-  park(): void {
-    const parkedMs = this.state.mayHaveTraces ? PARKED_WRITER_MS : PARKED_MS
-    if (this.isWanted || this.#isDue || this.wasPinned) this.#giveBack()
-    // Nobody else can use the connection of a role, so it stays until the peer asks for it.
-    else if (this.#deps.taken.user !== undefined) this.#parkedUntilMs = Infinity
-    else if (this.#deps.isWantedHere()) this.#giveBack()
-    else {
-      this.#parkedUntilMs = this.#deps.clock.nowMs() + parkedMs
-      if (this.#timer === null) this.#checkAfter(parkedMs)
-    }
-  }
-
-  #checkAfter(delayMs: number): void {
-    const { clock, fail } = this.#deps
-    const check = (): void => {
-      this.#timer = null
-      if (this.#parkedUntilMs === null) return
-      const leftMs = this.#parkedUntilMs - clock.nowMs()
-      if (leftMs > 0) this.#checkAfter(leftMs)
-      else this.#giveBack()
-    }
-    this.#timer = clock.setTimer(delayMs, guarded(check, fail))
-  }
-
-  unpark(): boolean {
-    this.#parkedUntilMs = null
-    return !this.#isOver
-  }
-
-  fits(): boolean {
-    return this.state.mayHaveTraces || this.#deps.clock.nowMs() - this.#takenMs <= REROUTE_MS
-  }
-
-  mayPin(): boolean {
-    const { taken, slot, stream } = this.#deps
-    return this.wasPinned || (taken.mayPin !== false && slot.mayPin(stream.isAlone))
-  }
-
-  pin(): void {
-    this.wasPinned = true
-    if (!this.#isOver) this.#deps.slot.pin(this.#deps.stream.isAlone)
-    this.#deps.stream.send(tunnelFrame(TunnelKind.pin, Buffer.of(1)))
-  }
-
-  unpin(): void {
-    this.#deps.stream.send(tunnelFrame(TunnelKind.pin, Buffer.of(0)))
-  }
-
-  handleWanted(): void {
-    this.isWanted = true
-    this.reclaim()
-  }
-
-  reclaim(): boolean {
-    const isOfRole = this.#deps.taken.user !== undefined
-    if (this.#parkedUntilMs === null || (isOfRole && !this.isWanted)) return false
-    this.#giveBack()
-    return true
-  }
-
-  handleLost(loss: LinkLoss): void {
-    if (this.#isOver) return
-    this.#end()
-    this.receiver.handleLost(loss)
-  }
-
-  release(state: 'clean' | 'dirty' | 'broken'): void {
-    if (this.#isOver) return
-    this.#end()
-    // The peer resets the connection anyway.
-    this.#deps.release(state !== 'broken')
-  }
-
-  #giveBack(): void {
-    this.unpark()
-    this.#isDue = true
-    if (this.#isOver || this.receiver.letGo?.() === false) return
-    this.#end()
-    this.#deps.giveBack()
-    this.receiver.handleLost('taken')
-  }
-
-  #end(): void {
-    this.#isOver = true
-    this.#deps.slot.release()
-    this.#timer?.cancel()
-    this.#parkedUntilMs = null
   }
 }

@@ -1,22 +1,16 @@
 /** Streams to the PostgreSQL servers of peers. Idle streams are pooled for the next session. */
 import type { LinkReceiver, ServerLink } from '../../../engines/postgres/links/server-link.ts'
 import { MeshError, notStarted } from '../../../base/errors.ts'
-import type { Clock, Timer } from '../../../base/time/clock.ts'
-import type { PeerStreams } from '../../../base/streams/streams.ts'
-import { type TakeBody, TUNNEL_PROTOCOL } from '../wire/tunnel-frames.ts'
+import type { Timer } from '../../../base/time/clock.ts'
+import type { TakeBody } from '../wire/tunnel-frames.ts'
 import { Tunnel } from './tunnel.ts'
 import { PINNED_MAX, SLOTS, TunnelSlots } from './tunnel-slots.ts'
+import { TunnelStreams, type TunnelStreamsDeps } from './tunnel-streams.ts'
 import { useOf, WaitingSessions } from './waiting-sessions.ts'
 
 /** Limit for the streams to one peer. Some wait for a connection that no session needs any more. */
 export const TUNNELS_MAX = 2 * SLOTS + PINNED_MAX
 const IDLE_MS = 60_000
-
-export interface TunnelsDeps {
-  readonly streams: Pick<PeerStreams, 'open' | 'openDirect'>
-  readonly nameOf: (peerId: string) => string
-  readonly clock: Clock
-}
 
 interface Peer {
   readonly open: Set<Tunnel>
@@ -24,19 +18,18 @@ interface Peer {
   readonly idle: Tunnel[]
   readonly waiting: WaitingSessions<Tunnel>
   readonly slots: TunnelSlots
+  readonly streams: TunnelStreams
   /** Number of streams that are being opened. */
   opening: number
-  /** Resolves when the peer has shown that it knows the protocol. */
-  speaks: Promise<void> | null
   timer: Timer | null
 }
 
 export class Tunnels {
-  readonly #deps: TunnelsDeps
+  readonly #deps: TunnelStreamsDeps
   readonly #peers = new Map<string, Peer>()
   readonly counters = { opened: 0, taken: 0 }
 
-  constructor(deps: TunnelsDeps) {
+  constructor(deps: TunnelStreamsDeps) {
     this.#deps = deps
   }
 
@@ -92,14 +85,15 @@ export class Tunnels {
       const slots = new TunnelSlots(() => {
         for (const tunnel of open) if (tunnel.reclaim()) return
       })
-      peer = { open, idle: [], waiting, slots, opening: 0, speaks: null, timer: null }
+      const streams = new TunnelStreams(this.#deps, peerId)
+      peer = { open, idle: [], waiting, slots, streams, opening: 0, timer: null }
       this.#peers.set(peerId, peer)
     }
     return peer
   }
 
   async #open(peerId: string, peer: Peer, signal: AbortSignal): Promise<Tunnel> {
-    const { streams, clock, nameOf } = this.#deps
+    const { clock, nameOf } = this.#deps
     if (peer.open.size + peer.opening >= TUNNELS_MAX)
       throw notStarted(
         'ERR_OVERLOADED',
@@ -107,8 +101,7 @@ export class Tunnels {
       )
     peer.opening++
     try {
-      await (peer.speaks ??= this.#checkProtocol(peerId))
-      const stream = await streams.openDirect(peerId, TUNNEL_PROTOCOL, signal)
+      const stream = await peer.streams.open(signal)
       this.counters.opened++
       const others = peer.waiting
       const tunnel: Tunnel = new Tunnel(stream, { clock, others }, () =>
@@ -116,29 +109,8 @@ export class Tunnels {
       )
       peer.open.add(tunnel)
       return tunnel
-    } catch (error) {
-      peer.speaks = null
-      throw error
     } finally {
       peer.opening--
-    }
-  }
-
-  /**
-   * Checks for the protocol on an ordinary stream. If a direct stream were refused, that would
-   * count as a failure, and queries would avoid direct streams for a while.
-   */
-  async #checkProtocol(peerId: string): Promise<void> {
-    const { streams, nameOf } = this.#deps
-    try {
-      await (await streams.open(peerId, TUNNEL_PROTOCOL)).close()
-    } catch (error) {
-      const cause = error instanceof Error ? error.cause : undefined
-      if (!(cause instanceof Error) || cause.name !== 'UnsupportedProtocolError') throw error
-      throw notStarted(
-        'ERR_NOT_SERVING',
-        `${nameOf(peerId)} runs an older version, which does not lend its PostgreSQL server to other nodes`,
-      )
     }
   }
 

@@ -559,7 +559,9 @@ export class RelaySession implements ClientSession, LinkReceiver {
     const link = this.#link
     await this.#untilReady()
     if (link.current !== null && link.askBeforeLeaving()) await this.#untilReady()
-    if (!link.updatePin()) link.release('clean')
+    if (link.updatePin()) return
+    link.release('clean')
+    this.#resumeClient()
   }
 
   /** Reports to the client the settings that differ on its new connection, but not its role. */
@@ -614,7 +616,7 @@ export class RelaySession implements ClientSession, LinkReceiver {
   /** Forgets the connection. Returns the batches that the client still waits for. */
   #detach(): LostBatches {
     this.#link.forget()
-    this.#isClientPaused = false
+    this.#resumeClient()
     this.#sent.clear()
     this.#replicaAnswer.clear()
     return this.#machine.handleLost()
@@ -670,11 +672,14 @@ export class RelaySession implements ClientSession, LinkReceiver {
 
   handleDrained(): void {
     this.#listening.handleDrained()
-    if (this.#isClientPaused) {
-      this.#isClientPaused = false
-      if (!this.#isPumping) this.#deps.output.setReading(true)
-    }
+    this.#resumeClient()
     this.#link.current?.resume()
+  }
+
+  /** Reads the client again, because the connection that was full has room, or is gone. */
+  #resumeClient(): void {
+    if (this.#isClientPaused && !this.#isPumping) this.#deps.output.setReading(true)
+    this.#isClientPaused = false
   }
 
   cancel(): void {

@@ -13,6 +13,8 @@ import { decodeFailure, encodeFailure } from '../../../query-protocol/wire/failu
 import { decodeFrame } from '../../../query-protocol/wire/messages.ts'
 
 export const TUNNEL_PROTOCOL = '/reedbase/postgres/1.0'
+/** Carries many streams of `TUNNEL_PROTOCOL` on one (base/streams/multiplexer). */
+export const MULTIPLEXED_TUNNELS_PROTOCOL = '/reedbase/postgres/2.0'
 
 export const TunnelKind = {
   /** Both sides send PostgreSQL's messages in these frames. */

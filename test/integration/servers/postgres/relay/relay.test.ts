@@ -3,7 +3,7 @@
  * sessions get the same answers as on connections of their own.
  */
 import fc from 'fast-check'
-import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
 import { client } from '../../../../support/postgres-messages.ts'
 import {
   type RelayServer,
@@ -152,6 +152,25 @@ describe.skipIf(postgresBin === null)('sessions of PostgreSQL clients', () => {
       { numRuns: Number(process.env['RELAY_RUNS'] ?? 10), endOnFailure: true },
     )
   }, 60_000)
+
+  it('are read again when they lose a connection that has never drained', async () => {
+    const narrow = await startRelayServer(direct.url('postgres', '?connections=2'))
+    const borrow = narrow.engine.borrow.bind(narrow.engine)
+    vi.spyOn(narrow.engine, 'borrow').mockImplementation(async (...args) => {
+      const link = await borrow(...args)
+      const write = link.write.bind(link)
+      // A stream that other sessions have filled takes the statement, but asks for a pause.
+      return Object.assign(link, { write: (messages: Buffer) => write(messages) && false })
+    })
+    const enter = async (): Promise<RawClient> =>
+      (await RawClient.open(narrow.port, { user: 'mesh', database: 'test' })).raw
+    const first = await enter()
+    const answer = await first.query('SELECT 1')
+    // The pool has one connection for sessions, so the second takes that of the first.
+    await enter()
+    expect(await first.query('SELECT 1')).toEqual(answer)
+    await narrow.close()
+  }, 10_000)
 
   it('outlive their server', async () => {
     await direct.sql('CREATE TABLE kept (n int)')

@@ -4,7 +4,11 @@ import { MeshError } from '../../../../../src/base/errors.ts'
 import { ServedTunnels } from '../../../../../src/servers/postgres/links/served-tunnels.ts'
 import { PINNED_MAX, SLOTS } from '../../../../../src/servers/postgres/links/tunnel-slots.ts'
 import { Tunnels } from '../../../../../src/servers/postgres/links/tunnels.ts'
-import { readTake, takenFrame } from '../../../../../src/servers/postgres/wire/tunnel-frames.ts'
+import {
+  readTake,
+  takenFrame,
+  TUNNEL_PROTOCOL,
+} from '../../../../../src/servers/postgres/wire/tunnel-frames.ts'
 import { ServerMessages } from '../../../../../src/servers/postgres/wire/server-messages.ts'
 import { settle, VirtualClock } from '../../../../support/clock.ts'
 import { HeldReceiver, type LentLink, lentServer } from '../../../../support/lent-server.ts'
@@ -13,12 +17,17 @@ import { takeUnexpected } from '../../../../support/unexpected-errors.ts'
 
 const READY = new ServerMessages().readyForQuery('I').take()
 
-/** Sessions at one node and the server of another. */
-function open(pieceBytes = 1 << 20, isAlone = true) {
+const UNKNOWN_PROTOCOL = new MeshError('ERR_PEER_UNREACHABLE', 'no stream', {
+  cause: Object.assign(new Error('no'), { name: 'UnsupportedProtocolError' }),
+})
+
+/** Sessions at one node and the server of another. An older peer takes a stream for each tunnel. */
+function open(pieceBytes = 1 << 20, way: 'multiplexed' | 'direct' | 'libp2p' = 'multiplexed') {
   const clock = new VirtualClock()
   const engine = lentServer({ database: 'sales' })
   const forbidden = new Set<string>()
   const streams: MemoryByteStream[] = []
+  const path = { isDirect: way !== 'libp2p' }
   const served = new ServedTunnels({
     engines: new Map([['sales', engine]]),
     permissions: {
@@ -30,10 +39,13 @@ function open(pieceBytes = 1 << 20, isAlone = true) {
     selfName: 'db2',
     clock,
   })
-  const openStream = (): Promise<MemoryByteStream> => {
+  const openStream = (_peerId: string, protocol: string): Promise<MemoryByteStream> => {
+    if (protocol !== TUNNEL_PROTOCOL && way !== 'multiplexed')
+      return Promise.reject(UNKNOWN_PROTOCOL)
     const { a, b } = memoryStreamPair({ windowBytes: 1_000, pieceBytes })
-    served.accept(b)
-    streams.push(Object.assign(a, { isAlone }))
+    if (protocol === TUNNEL_PROTOCOL) served.accept(b)
+    else served.acceptMany(b)
+    streams.push(Object.assign(a, { isAlone: path.isDirect }))
     return Promise.resolve(a)
   }
   const tunnels = new Tunnels({
@@ -48,7 +60,7 @@ function open(pieceBytes = 1 << 20, isAlone = true) {
     const link = await tunnels.take('db2', { database: 'sales', access: 'read' }, receiver, signal)
     return { link, receiver, server: engine.links.at(-1) as LentLink }
   }
-  return { clock, engine, forbidden, served, streams, tunnels, take }
+  return { clock, engine, forbidden, served, streams, tunnels, take, path }
 }
 
 describe('a session with its own role', () => {
@@ -83,7 +95,8 @@ describe('a session with its own role', () => {
   })
 
   it('refuses the connection of an older peer, which ignores the role', async () => {
-    const openStream = (): Promise<MemoryByteStream> => {
+    const openStream = (_peerId: string, protocol: string): Promise<MemoryByteStream> => {
+      if (protocol !== TUNNEL_PROTOCOL) return Promise.reject(UNKNOWN_PROTOCOL)
       const { a, b } = memoryStreamPair({ windowBytes: 1_000, pieceBytes: 1_000 })
       b.onBytes(() => void b.send(takenFrame({ id: 1, reported: new Map() })))
       return Promise.resolve(a)
@@ -126,7 +139,7 @@ describe('a session with the PostgreSQL server of a peer', () => {
   })
 
   it('holds back whoever sends too fast', async () => {
-    const { take, streams } = open()
+    const { take, streams } = open(undefined, 'direct')
     const { link, receiver, server } = await take()
     server.takesMore = false
     expect(link.write(Buffer.alloc(5_000, 'x'))).toBe(false)
@@ -409,10 +422,11 @@ describe('a session that finds all slots in use', () => {
 
 describe('tunnels', () => {
   it.each([
-    [PINNED_MAX, true],
-    [75, false],
-  ])('let %i sessions pin, and leave slots for others (direct: %s)', async (max, isAlone) => {
-    const { take } = open(undefined, isAlone)
+    [PINNED_MAX, 'multiplexed'],
+    [PINNED_MAX, 'direct'],
+    [75, 'libp2p'],
+  ] as const)('let %i sessions pin, and leave slots for others (%s)', async (max, way) => {
+    const { take } = open(undefined, way)
     let pinned = 0
     for (let { link } = await take(); link.mayPin(); { link } = await take()) {
       link.pin()
@@ -420,6 +434,43 @@ describe('tunnels', () => {
     }
     expect(pinned).toBe(max)
     expect((await take()).link.mayPin()).toBe(false)
+  })
+
+  it.each([
+    ['multiplexed', 1],
+    ['direct', 20],
+  ] as const)('of 20 sessions take connections: %s, %i', async (way, connections) => {
+    const { take, streams } = open(undefined, way)
+    await Promise.all(Array.from({ length: 20 }, () => take()))
+    await settle()
+    expect(streams.filter(({ isClosed }) => !isClosed)).toHaveLength(connections)
+  })
+
+  it('take a new connection after theirs has broken', async () => {
+    const { take, streams } = open()
+    const sessions = [await take(), await take()]
+    streams.at(-1)?.abort(new Error('cut'))
+    await settle()
+    expect(sessions.map(({ receiver }) => receiver.losses)).toEqual([['failed'], ['failed']])
+    const { link, server } = await take()
+    link.write(Buffer.from('select 1'))
+    await settle()
+    expect(server.sent).toBe('select 1')
+  })
+
+  it('leave a stream of libp2p for a direct one, but not for another of libp2p', async () => {
+    const { take, streams, clock, path } = open()
+    const carriers = () => streams.filter(({ isClosed }) => !isClosed).map(({ isAlone }) => isAlone)
+    path.isDirect = false
+    await take()
+    clock.advance(61_000)
+    await take()
+    await settle()
+    expect(carriers()).toEqual([false])
+    path.isDirect = true
+    clock.advance(61_000)
+    await take()
+    expect(carriers()).toEqual([false, true])
   })
 
   it('close when no session needs them', async () => {
@@ -432,11 +483,10 @@ describe('tunnels', () => {
   })
 
   it('are not opened to a node that does not know them', async () => {
-    const cause = Object.assign(new Error('no'), { name: 'UnsupportedProtocolError' })
     let directs = 0
     const tunnels = new Tunnels({
       streams: {
-        open: () => Promise.reject(new MeshError('ERR_PEER_UNREACHABLE', 'no stream', { cause })),
+        open: () => Promise.reject(UNKNOWN_PROTOCOL),
         openDirect: () => Promise.reject(new Error(`direct ${++directs}`)),
       },
       nameOf: () => 'db9',
