@@ -119,6 +119,13 @@ export async function openQueries(deps: QueriesDeps): Promise<Queries> {
     } satisfies QueryLogDeps
     const queryLog = new QueryLog(logDeps)
     const sessionBalance = new SessionBalance({
+      selfPeerId: deps.membership.self.peerId,
+      // Sessions take no detour, so a peer that queries reach by one is not near for them.
+      distanceMsTo: (peerId) =>
+        deps.latency.twoHop.routeTo(peerId) === null
+          ? (deps.latency.peers.summary(peerId)?.minMs ?? null)
+          : null,
+      clock: deps.clock,
       localView: (database) => routing.directory.localView(database),
       peerViews: (database) => routing.directory.peerViews(database),
       strategyOf: (database) => placement.strategies.nameOf(database),

@@ -94,8 +94,8 @@ export class PositionRequests {
     const bytes = encodePositionRequest(request)
     count?.(peerId, request, bytes.length)
     try {
-      // Reads wait for these answers, and a stream for each costs more than a small read.
-      const answer = request.about === null ? null : await this.#askByMessage(peerId, bytes)
+      // A stream for each request costs more than a small read.
+      const answer = await this.#askByMessage(peerId, bytes)
       if (answer !== null) return answer
       return await mesh.request(peerId, POSITION_PROTOCOL, bytes, {
         timeoutMs: REQUEST_TIMEOUT_MS,

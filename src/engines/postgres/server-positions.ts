@@ -43,6 +43,8 @@ export const POSITION_QUERY = `SELECT pg_catalog.pg_current_wal_insert_lsn()::te
  * snapshot is taken first, so the position covers every commit in it.
  */
 const COMMITTED_QUERY = `${POSITION_QUERY}, pg_catalog.txid_current_snapshot()::text`
+/** Costs the server a fraction of `COMMITTED_QUERY`, and is enough while no transaction ends. */
+const SNAPSHOT_QUERY = 'SELECT pg_catalog.txid_current_snapshot()'
 
 const REPLAYED_QUERY =
   'SELECT pg_catalog.pg_last_wal_replay_lsn()::text, (SELECT received_tli FROM pg_catalog.pg_stat_wal_receiver)'
@@ -67,6 +69,8 @@ export class ServerPositions {
   #skipWaitUntilMs = 0
   /** The primary's last snapshot, and its position when that snapshot was first seen. */
   #committed: { readonly snapshot: string; readonly position: string | null } | null = null
+  /** Whether the last two questions have found the same snapshot. */
+  #isSnapshotSteady = false
 
   constructor(deps: ServerPositionsDeps) {
     this.#deps = deps
@@ -96,6 +100,11 @@ export class ServerPositions {
     const lineage = lineageOf(watch.state)
     if (lineage === null) return null
     const isPrimary = watch.state.role === 'primary'
+    if (isPrimary && this.#isSnapshotSteady) {
+      const snapshot = (await watch.query(SNAPSHOT_QUERY, []))?.[0]?.[0]
+      if (this.#committed !== null && this.#committed.snapshot === snapshot)
+        return this.#committed.position
+    }
     const row = (await watch.query(isPrimary ? COMMITTED_QUERY : REPLAYED_QUERY, []))?.[0] ?? []
     const [lsnText, , , , snapshot] = row
     if (typeof snapshot !== 'string') {
@@ -104,6 +113,7 @@ export class ServerPositions {
     }
     // While no transaction ends, the log grows only by records that no read needs, such as those of
     // open transactions. The server may not send them to its replicas for many seconds.
+    this.#isSnapshotSteady = this.#committed?.snapshot === snapshot
     if (this.#committed?.snapshot !== snapshot)
       this.#committed = { snapshot, position: this.#positionIn(row) }
     return this.#committed.position

@@ -4,8 +4,9 @@
  * keep their own choice.
  */
 import { RecentMap } from '../../base/core/recent-map.ts'
+import type { Clock } from '../../base/time/clock.ts'
 import { NO_HINTS, type RouteHints } from '../../sql/hints.ts'
-import { lessBusy, type LessBusyInput } from './core/less-busy.ts'
+import { lessBusy, type LessBusyInput, type SessionFigures } from './core/less-busy.ts'
 import type { RoutingOptions } from './core/options.ts'
 import { nearest } from './core/strategies/nearest.ts'
 import type { Decision, LocalView, PeerView } from './core/types.ts'
@@ -16,13 +17,21 @@ const WORTH_MOVING_MS = 5
 /** Weight of the latest statement in the recent duration. */
 const LATEST_WEIGHT = 1 / 8
 const NODES_MAX = 4_096
+/**
+ * Sharing ends an overload, but not its cause, and all reads would return at once. So it goes on
+ * for this long after the last read has left a queue at the local copy, unless the CPU is calm.
+ */
+const SHARING_MS = 30_000
+const CALM_CPU_PERCENT = 30
 
-export interface SessionBalanceDeps {
+export interface SessionBalanceDeps extends Pick<SessionFigures, 'distanceMsTo'> {
+  readonly selfPeerId: string
   readonly localView: (database: string) => LocalView
   readonly peerViews: (database: string) => readonly PeerView[]
   /** Name of the database's strategy. */
   readonly strategyOf: (database: string) => string
   readonly options: RoutingOptions
+  readonly clock: Pick<Clock, 'nowMs'>
 }
 
 /** The statements of this node's sessions at one node. */
@@ -42,6 +51,8 @@ export interface SessionClaim {
 export class SessionBalance {
   readonly #deps: SessionBalanceDeps
   readonly #nodes = new RecentMap<string, NodeStatements>(NODES_MAX)
+  /** The end of sharing, by the databases that have a local copy. */
+  readonly #sharingUntilMs = new Map<string, number>()
 
   constructor(deps: SessionBalanceDeps) {
     this.#deps = deps
@@ -52,6 +63,13 @@ export class SessionBalance {
     let node = this.#nodes.get(peerId)
     if (node === undefined) this.#nodes.set(peerId, (node = { count: 0, recentMs: 0 }))
     return node
+  }
+
+  /** Whether the reads of sessions may leave the local copy, although its overload has ended. */
+  isSharing(database: string): boolean {
+    const { clock, localView } = this.#deps
+    const untilMs = this.#sharingUntilMs.get(database) ?? -Infinity
+    return clock.nowMs() < untilMs && localView(database).cpuPercent >= CALM_CPU_PERCENT
   }
 
   /** Whether a session that has read at a node should be placed anew for its next read. */
@@ -66,8 +84,9 @@ export class SessionBalance {
       lastResort: false,
       hints: { ...NO_HINTS, ...hints },
     } as const
-    const all = peerViews(database)
-    const input = { request, local: localView(database), peers: () => all, options }
+    let all: readonly PeerView[] | undefined
+    const peers = (): readonly PeerView[] => (all ??= peerViews(database))
+    const input = { request, local: localView(database), peers, options }
     return this.#lessBusy(peerId, true, input) !== null
   }
 
@@ -93,7 +112,7 @@ export class SessionBalance {
 
   #isBusy(peerId: string): boolean {
     const { count, recentMs } = this.at(peerId)
-    return count > 1 && recentMs >= WORTH_MOVING_MS
+    return recentMs >= WORTH_MOVING_MS && (count > 1 || peerId === this.#deps.selfPeerId)
   }
 
   #lessBusy(
@@ -103,9 +122,18 @@ export class SessionBalance {
   ): LocalView | PeerView | null {
     const { request, local, peers } = input
     const strategy = request.hints.strategy ?? this.#deps.strategyOf(request.database)
-    if (strategy !== nearest.name || hasPrices(local, peers())) return null
+    if (strategy !== nearest.name) return null
     const from = { peerId, isConnected, statementMs: this.at(peerId).recentMs }
-    return lessBusy(from, (one) => this.at(one).count, input)
+    const figures = {
+      statementsAt: (one: string) => this.at(one).count,
+      distanceMsTo: this.#deps.distanceMsTo,
+      isSharing: !local.overloaded && this.isSharing(request.database),
+    }
+    const better = lessBusy(from, figures, input)
+    if (better === null || hasPrices(local, peers())) return null
+    if (peerId === local.peerId && this.at(peerId).count > 0)
+      this.#sharingUntilMs.set(request.database, this.#deps.clock.nowMs() + SHARING_MS)
+    return better
   }
 }
 

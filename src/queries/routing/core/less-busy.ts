@@ -8,16 +8,23 @@
  *
  * A session that needs a new connection anyway takes the copy with the fewest statements.
  *
- * An overloaded copy takes such reads only from another overloaded one, or from a crowded one.
+ * All statements pass through the entry node, so a queue at its own copy delays those at the peers,
+ * too. While it shares its load, that copy therefore counts as two to four times as busy.
+ *
+ * An overloaded copy takes such reads only from one that is overloaded, crowded or more loaded.
  * Otherwise the last copy below its threshold would get the whole load.
  */
 import { eligibilityOf, tiers } from './candidates.ts'
+import { forwardedRatio } from './load-sharing.ts'
 import { findObstacle } from './local-obstacle.ts'
 import type { RoutingOptions } from './options.ts'
 import type { LocalView, PeerView, RouteRequest } from './types.ts'
 
 /** From this many statements on, sessions wait for a connection of a default pool. */
 const CROWDED = 8
+const LOCAL_WEIGHT_MAX = 4
+/** After a read at the primary, the next one at a replica must ask the primary for its position. */
+const PRIMARY_WEIGHT = 1.5
 
 export interface LessBusyInput {
   readonly request: RouteRequest
@@ -35,34 +42,62 @@ export interface BusyCopy {
   readonly isConnected: boolean
 }
 
+export interface SessionFigures {
+  readonly statementsAt: (peerId: string) => number
+  /**
+   * The shortest recent round trip, because a busy host inflates the others. Null if unmeasured.
+   */
+  readonly distanceMsTo: (peerId: string) => number | null
+  /** Whether the local copy has relieved an overload by sharing its reads, and still needs to. */
+  readonly isSharing: boolean
+}
+
 /** Returns the copy that should take the read instead; null if there is none. */
 export function lessBusy(
   from: BusyCopy,
-  statementsAt: (peerId: string) => number,
+  figures: SessionFigures,
   { request, local, peers, options }: LessBusyInput,
 ): LocalView | PeerView | null {
   const { localOnly, preferRemote, pinnedTo, stickTo } = request.hints
   if (request.access !== 'read' || localOnly || (pinnedTo ?? stickTo) !== null) return null
   const obstacle = findObstacle(request, local)?.kind
+  const isShared = obstacle === 'overload' || (obstacle === undefined && figures.isSharing)
   const isLocal = from.peerId === local.peerId
-  if (isLocal && obstacle !== 'overload') return null
-  const all = peers()
-  const peer = all.find(({ peerId }) => peerId === from.peerId)
-  const statements = statementsAt(from.peerId)
-  const { fresh, stale, overloaded } = tiers(all, eligibilityOf(request, local, options))
-  const takesOverloaded = isLocal || peer?.overloaded === true || statements >= CROWDED
+  if (isLocal && !isShared) return null
+  const source = isLocal ? local : peers().find(({ peerId }) => peerId === from.peerId)
+  if (source === undefined) return null
+  const statementsAt = ({ peerId, role }: LocalView | PeerView): number => {
+    const peerWeight = role === 'primary' ? PRIMARY_WEIGHT : 1
+    const ownWeight = isShared ? localWeight(local, options) : 1
+    return (
+      (figures.statementsAt(peerId) + 1) * (peerId === local.peerId ? ownWeight : peerWeight) - 1
+    )
+  }
+  const statements = statementsAt(source)
+  if (statements <= 1) return null
+  const isPressed = source.overloaded || figures.statementsAt(from.peerId) >= CROWDED
+  const takesRead = ({ cpuPercent, memoryPercent }: LocalView | PeerView): boolean =>
+    isPressed || Math.max(cpuPercent ?? 100, memoryPercent ?? 100) < (source.cpuPercent ?? 0)
+  const { fresh, stale, overloaded } = tiers(peers(), eligibilityOf(request, local, options))
   // A longer way must not use up the time that the move saves.
-  const withinMs = (peer?.latencyMs ?? 0) + Math.min(options.tieMsMax, from.statementMs / 2)
+  const withinMs =
+    (isLocal ? 0 : (figures.distanceMsTo(from.peerId) ?? 0)) +
+    Math.min(options.tieMsMax, from.statementMs / 2)
   const copies: Array<LocalView | PeerView> = [
     ...fresh,
     ...stale,
-    ...(takesOverloaded ? overloaded.filter(({ state }) => state === 'alive') : []),
-  ].filter(({ latencyMs }) => latencyMs !== null && latencyMs <= withinMs)
+    ...overloaded.filter((peer) => peer.state === 'alive' && takesRead(peer)),
+  ].filter(({ peerId }) => (figures.distanceMsTo(peerId) ?? Infinity) <= withinMs)
   if (obstacle === undefined) copies.unshift(local)
-  else if (obstacle === 'overload' && takesOverloaded && !preferRemote) copies.push(local)
+  else if (obstacle === 'overload' && takesRead(local) && !preferRemote) copies.push(local)
   let best: LocalView | PeerView | null = null
   for (const copy of copies)
-    if (best === null || statementsAt(copy.peerId) < statementsAt(best.peerId)) best = copy
+    if (best === null || statementsAt(copy) < statementsAt(best)) best = copy
   const ratio = from.isConnected ? options.reliefRatio : 1
-  return best !== null && ratio * (statementsAt(best.peerId) + 1) <= statements ? best : null
+  return best !== null && ratio * (statementsAt(best) + 1) <= statements ? best : null
+}
+
+/** The weight rises with the share of reads that should leave the local copy. */
+function localWeight({ excessRatio }: LocalView, options: RoutingOptions): number {
+  return Math.min(LOCAL_WEIGHT_MAX, 1 / (1 - forwardedRatio(excessRatio, options)))
 }

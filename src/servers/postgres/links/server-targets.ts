@@ -62,7 +62,7 @@ export interface Target {
 export interface ServerTargetsDeps {
   readonly databases: Pick<Databases, 'get'>
   readonly placement: Pick<Placement, 'connect' | 'isSplit'>
-  readonly balance: Pick<SessionBalance, 'claim' | 'shouldLeave'>
+  readonly balance: Pick<SessionBalance, 'claim' | 'shouldLeave' | 'isSharing'>
   /** Classifies statements for databases without a local server. */
   readonly classifier: Pick<StatementClassifier, 'kindsOf'>
   readonly tunnels: Pick<Tunnels, 'take'>
@@ -113,7 +113,9 @@ export class ServerTargets {
 
   /** Whether reads and writes may need different servers. */
   isSplit(database: string, hints: Partial<RouteHints>): boolean {
-    return !this.partitions.allows('write') || this.#deps.placement.isSplit(database, hints)
+    const { partitions, placement, balance } = this.#deps
+    if (!partitions.allows('write') || placement.isSplit(database, hints)) return true
+    return this.ownerOf(database).cluster === null && balance.isSharing(database)
   }
 
   /** Whether a session's next read should leave the server at a node for a less busy one. */

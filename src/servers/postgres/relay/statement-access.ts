@@ -2,6 +2,7 @@
  * Caches what the statements of a client's text do. Sessions ask only if their reads and writes go
  * to different servers, if their user may only read, or after a failure.
  */
+import { background } from '../../../base/background.ts'
 import { LruMap } from '../../../base/core/lru-map.ts'
 import { MeshError } from '../../../base/errors.ts'
 import type { StatementKind } from '../../../engines/postgres/statements/statement-kinds.ts'
@@ -13,6 +14,7 @@ import { marksOf } from './state/statement-text.ts'
 const VALID_MS = 5_000
 const ENTRIES_MAX = 1024
 const CACHED_CHARACTERS_MAX = 8 << 20
+const WARM_UP_SQL = 'SELECT count(*) FROM pg_catalog.pg_class WHERE oid BETWEEN $1 AND $2'
 
 /** The statements of a text, in order. Null if they are unknown, and so may do anything. */
 export type Kinds = readonly StatementKind[] | null
@@ -27,10 +29,19 @@ export class StatementAccess {
   readonly #known = new LruMap<Known>(ENTRIES_MAX, CACHED_CHARACTERS_MAX)
   /** What the sessions have read about the database's stored code. */
   readonly code = new StoredCode()
+  #isWarm = false
 
   /** `parse` throws a MeshError for a text that it cannot parse. */
   constructor(parse: (sql: string) => Promise<readonly StatementKind[]>) {
     this.#parse = parse
+  }
+
+  /**
+   * Starts the parser and reads the catalog in advance. On an overloaded host that takes seconds.
+   */
+  warmUp(): void {
+    if (!this.#isWarm) background(this.find([WARM_UP_SQL]))
+    this.#isWarm = true
   }
 
   /** Returns the statements of the texts if all have been found, however long ago. */

@@ -60,6 +60,10 @@ export class MeshLinks implements LinkSource {
     this.consistency = new SessionConsistency(() =>
       deps.inspection.postgresServers.ownerOf(deps.database),
     )
+    const engine = deps.inspection.engineOf(deps.database)
+    const peers = deps.inspection.postgresServers.ownerOf(deps.database).candidates()
+    if (engine?.kind === 'postgres' && peers.length > 0)
+      localLinks(engine as PostgresEngine).statements.warmUp()
   }
 
   isSplit(): boolean {

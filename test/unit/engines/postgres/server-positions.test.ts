@@ -185,3 +185,21 @@ it('refuses a garbled position', async () => {
     code: 'ERR_OPTION_INVALID',
   })
 })
+
+it('asks a primary only for its snapshot while that stays the same', async () => {
+  const log = { lsn: '0/B0', snapshot: '5:5:' }
+  const columns: number[] = []
+  server.state = { ...server.state, role: 'primary' }
+  server.query = (text) => {
+    const row = text.includes('insert_lsn')
+      ? [log.lsn, '000000010000000000000001', '16777216', '8192', log.snapshot]
+      : [log.snapshot]
+    columns.push(row.length)
+    return Promise.resolve([row])
+  }
+  for (let question = 0; question < 4; question++)
+    expect(await positions.current()).toBe('7/1/0/B0')
+  Object.assign(log, { lsn: '0/F0', snapshot: '6:6:' })
+  expect(await positions.current()).toBe('7/1/0/F0')
+  expect(columns).toEqual([5, 5, 1, 1, 1, 5])
+})

@@ -5,6 +5,7 @@ import type { LocalView, PeerView } from '../../../../src/queries/routing/core/t
 import { SessionBalance } from '../../../../src/queries/routing/session-balance.ts'
 import { NO_HINTS, type RouteHints } from '../../../../src/sql/hints.ts'
 import { peerView } from '../../../contract/strategy.ts'
+import { VirtualClock } from '../../../support/clock.ts'
 
 const gateway: LocalView = {
   peerId: 'self',
@@ -23,7 +24,7 @@ const gateway: LocalView = {
   lagMs: 0,
 }
 const calm = { role: 'primary', ready: true } as const
-const hot = { overloaded: true }
+const hot = { overloaded: true, cpuPercent: 90 }
 
 interface Setup {
   /** Statements at `a`, `b` and the local node. */
@@ -33,6 +34,8 @@ interface Setup {
   readonly local?: Partial<LocalView>
   readonly hints?: Partial<RouteHints>
   readonly recentMs?: number
+  /** The shortest round trip to each peer; by default its usual one. */
+  readonly distanceMs?: number
   readonly strategy?: string
 }
 
@@ -44,7 +47,12 @@ function open({ counts, a, b, hints = {}, recentMs = 30, strategy = 'nearest', .
     peerView({ peerId: 'b', role: 'replica', latencyMs: 4, ...b }),
   ]
   const options = parseRoutingOptions()
+  const clock = new VirtualClock()
   const balance = new SessionBalance({
+    selfPeerId: 'self',
+    distanceMsTo: (peerId) =>
+      rest.distanceMs ?? peers.find((peer) => peer.peerId === peerId)?.latencyMs ?? null,
+    clock,
     localView: () => local,
     peerViews: () => peers,
     strategyOf: () => strategy,
@@ -65,7 +73,13 @@ function open({ counts, a, b, hints = {}, recentMs = 30, strategy = 'nearest', .
     const decision = claim.revise(decide(input), input)
     return decision.kind === 'forward' ? decision.chain.join() : decision.kind
   }
-  return { balance, place, leaves: (peerId: string) => balance.shouldLeave(peerId, 'db', hints) }
+  return {
+    balance,
+    place,
+    local,
+    clock,
+    leaves: (peerId: string) => balance.shouldLeave(peerId, 'db', hints),
+  }
 }
 
 describe('the reads of sessions', () => {
@@ -73,6 +87,16 @@ describe('the reads of sessions', () => {
     ['the nearest copy while it is not busy', { counts: [1, 0] }, 'a,b'],
     ['the copy with fewer statements', { counts: [3, 2] }, 'b,a'],
     ['no copy that is far away', { counts: [9, 0], b: { latencyMs: 40 } }, 'a,b'],
+    [
+      'a near copy whose round trips a busy host has inflated',
+      { counts: [9, 0], b: { latencyMs: 40 }, distanceMs: 1 },
+      'b,a',
+    ],
+    [
+      'a copy that still counts as overloaded, but has less load',
+      { counts: [3, 0], a: { cpuPercent: 75 }, b: { ...hot, cpuPercent: 40, memoryPercent: 20 } },
+      'b,a',
+    ],
     ['no copy that is not ready', { counts: [9, 0], b: { ready: false } }, 'a'],
     ['no copy without a primary', { counts: [9, 0], b: { isOrphaned: true } }, 'a,b'],
     ['no overloaded copy', { counts: [7, 0], b: hot }, 'a,b'],
@@ -100,9 +124,42 @@ describe('the reads of sessions', () => {
   })
 
   it('give up a connection only if that halves their wait, and is worth a move', () => {
-    expect(open({ counts: [4, 1] }).leaves('a')).toBe(true)
-    expect(open({ counts: [4, 2] }).leaves('a')).toBe(false)
+    const a = { role: 'replica' } as const
+    expect(open({ counts: [4, 1], a }).leaves('a')).toBe(true)
+    expect(open({ counts: [4, 2], a }).leaves('a')).toBe(false)
+    // The primary counts as busier.
+    expect(open({ counts: [4, 2] }).leaves('a')).toBe(true)
     expect(open({ counts: [4, 0], recentMs: 1 }).leaves('a')).toBe(false)
+  })
+
+  it('leave an overloaded local copy sooner, the higher its load is', () => {
+    const leaves = (excessRatio: number, counts: Setup['counts']): boolean =>
+      open({ counts, local: { ...calm, ...hot, excessRatio } }).leaves('self')
+    expect([leaves(0, [0, 0, 0]), leaves(0, [0, 0, 1]), leaves(0, [2, 2, 1])]).toEqual([
+      false,
+      true,
+      false,
+    ])
+    expect([leaves(1, [0, 0, 0]), leaves(1, [2, 2, 1])]).toEqual([true, true])
+  })
+
+  it('stay shared after the overload, while reads queue and the CPU is not calm', () => {
+    const { balance, leaves, local, clock } = open({
+      counts: [0, 0, 3],
+      local: { ...calm, ...hot },
+    })
+    expect([balance.isSharing('db'), leaves('self')]).toEqual([false, true])
+    Object.assign(local, { overloaded: false, cpuPercent: 60 })
+    for (let round = 0; round < 3; round++) {
+      clock.advance(20_000)
+      expect([balance.isSharing('db'), leaves('self')]).toEqual([true, true])
+    }
+    expect(balance.isSharing('other')).toBe(false)
+    Object.assign(local, { cpuPercent: 10 })
+    expect([balance.isSharing('db'), leaves('self')]).toEqual([false, false])
+    Object.assign(local, { cpuPercent: 60 })
+    clock.advance(30_000)
+    expect([balance.isSharing('db'), leaves('self')]).toEqual([false, false])
   })
 
   it('count at their copy until they have a connection, and at one copy only', () => {
