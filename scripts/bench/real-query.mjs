@@ -12,6 +12,7 @@ const usage = `npm run bench:real-query [-- options]
   --short        3 rounds of 3 pairs: that it runs to its end, not for figures
   --rounds N     rounds (30); each has as many pairs as --pairs says
   --pairs N      queries each way in a round, in turns (10)
+  --warm N       small queries each way beforehand, so that V8 has compiled the nodes' code (0)
   --sql TEXT     another query over flights
   --json FILE    the figures, for programs
   --help`
@@ -21,14 +22,18 @@ const { values: flags } = readFlags(usage, {
     short: { type: 'boolean' },
     rounds: { type: 'string' },
     pairs: { type: 'string' },
+    warm: { type: 'string' },
     sql: { type: 'string' },
     json: { type: 'string' },
   },
 })
 const rounds = Number(flags.rounds ?? (flags.short === true ? 3 : 30))
 const pairs = Number(flags.pairs ?? (flags.short === true ? 3 : 10))
-if (![rounds, pairs].every((count) => Number.isInteger(count) && count >= 1)) {
-  process.stderr.write(`error: --rounds and --pairs take whole numbers from 1 on\n${usage}\n`)
+const warm = Number(flags.warm ?? 0)
+if (![rounds, pairs, warm + 1].every((count) => Number.isInteger(count) && count >= 1)) {
+  process.stderr.write(
+    `error: --rounds and --pairs take whole numbers from 1 on, --warm from 0 on\n${usage}\n`,
+  )
   process.exit(2)
 }
 const sql =
@@ -44,9 +49,9 @@ const median = (values) => quantile(values, 0.5)
 /**
  * One query to its last row, in milliseconds; and what the engine took of it, as the answer says.
  */
-async function run({ client, decision }) {
+async function run({ client, decision }, text = sql) {
   const startedMs = performance.now()
-  const result = await client.query(sql, { database: 'flights', timeoutMs: 60_000 })
+  const result = await client.query(text, { database: 'flights', timeoutMs: 60_000 })
   let rows = 0
   for await (const batch of result) rows += batch.rowCount
   const tookMs = performance.now() - startedMs
@@ -86,6 +91,10 @@ try {
       }),
     { pollMs: 50 },
   )
+  const warmUp = async (way) => {
+    for (let done = 0; done < warm; done++) await run(way, `SELECT ${done % 100}, 'a', 0.5::double`)
+  }
+  await Promise.all(Object.values(ways).map(warmUp))
   // The first round is warm-up. Who goes first changes with every pair, since the second of two
   // finds warmer caches.
   for (let round = -1; round < rounds; round++) {

@@ -16,7 +16,7 @@ import type { NodeOrder } from './worker.ts'
 
 const workerPath = fileURLToPath(new URL('worker.ts', import.meta.url))
 /** Many nodes make much garbage, and the machine has no spare core to help with collecting it. */
-const v8Flags = ['--max-semi-space-size=64', '--single-threaded-gc']
+const v8Flags = ['--max-semi-space-size=64', '--single-threaded-gc', '--expose-gc']
 const firstPort = 7400
 /** Sightings carry their own times, so looking rarely costs no precision. */
 const lookMs = 25
@@ -89,6 +89,14 @@ export class Crowd {
     }
     nodes.push(node)
     child.stdin.write(`${JSON.stringify(order)}\n`)
+  }
+
+  /**
+   * Makes all processes collect their garbage now. A heap of many nodes stops them all for seconds,
+   * which no node with a process of its own would suffer.
+   */
+  collectGarbage(): void {
+    for (const { child } of this.#workers.values()) child.stdin.write('\n')
   }
 
   /** Sends SIGKILL to the process of a host, and returns the nodes that were in it. */

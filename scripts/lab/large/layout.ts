@@ -14,11 +14,14 @@ export interface Layout {
  * holds nodes of both the last third and the others.
  */
 export function layOut(nodes: number, perProcess: number): Layout {
-  const split = (first: number, end: number): number[][] =>
-    Array.from({ length: Math.ceil((end - first) / perProcess) }, (_, index) => {
-      const from = first + index * perProcess
-      return Array.from({ length: Math.min(perProcess, end - from) }, (_, step) => from + step)
+  const split = (first: number, end: number): number[][] => {
+    const length = Math.ceil((end - first) / perProcess)
+    const size = Math.ceil((end - first) / length)
+    return Array.from({ length }, (_, index) => {
+      const from = first + index * size
+      return Array.from({ length: Math.min(size, end - from) }, (_, step) => from + step)
     })
+  }
   const survivors = nodes - Math.floor(nodes / 3)
   const surviving = split(0, survivors)
   const shared = [...surviving, ...split(survivors, nodes - 1)]

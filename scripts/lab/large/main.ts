@@ -119,6 +119,8 @@ async function grow(crowd: Crowd, { starts }: Layout, size: number): Promise<Fig
       )
   }
   const value = performance.now() - sinceMs
+  await untilCoresHaveTime()
+  crowd.collectGarbage()
   await delay(settleMs)
   return { name: `growth from ${from} to ${size}: all see all`, value, unit: 'ms' }
 }
@@ -157,6 +159,7 @@ async function idle(crowd: Crowd, seconds: number): Promise<Figure[]> {
 
 /** Kills these processes at once, and measures until every survivor has reported every victim. */
 async function kill(crowd: Crowd, hosts: readonly number[]): Promise<number> {
+  await untilCoresHaveTime()
   const sinceMs = performance.now()
   const victims = hosts.flatMap((host) => crowd.kill(host))
   const survivors = crowd.nodes

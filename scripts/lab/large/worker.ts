@@ -1,7 +1,7 @@
 /**
  * Runs several nodes in one process, each with its own identity, ports and data folder. It starts a
- * node for each line of JSON on stdin. All nodes log to stdout as `rdb start` does, with their
- * number as `by`.
+ * node for each line of JSON on stdin, and collects garbage at an empty line. All nodes log to
+ * stdout as `rdb start` does, with their number as `by`.
  */
 import { enableCompileCache } from 'node:module'
 import { createInterface } from 'node:readline'
@@ -26,8 +26,9 @@ const { createLogger } =
 
 const log = await createLogger({ level: 'info', format: 'json', isTerminal: false, color: false })
 for await (const line of createInterface({ input: process.stdin })) {
-  const { node, settings } = JSON.parse(line) as NodeOrder
-  await createNode(settings, { log: log.child({ by: node }) })
+  const order = line === '' ? null : (JSON.parse(line) as NodeOrder)
+  if (order === null) globalThis.gc?.()
+  else await createNode(order.settings, { log: log.child({ by: order.node }) })
 }
 // The lab has ended without killing this process.
 process.exit(0)

@@ -25,7 +25,8 @@ export function connectOnce(
       resolve(outcome)
     }
     socket.once('connect', () => end('open'))
-    socket.once('timeout', () => end('silent'))
+    // A busy process runs its timers before it reads the answer that has long been there.
+    socket.once('timeout', () => setImmediate(end, 'silent'))
     socket.once('error', (error: NodeJS.ErrnoException) => end(outcomeOf(error.code)))
   })
 }

@@ -64,6 +64,12 @@ export class LatencyDriver {
     this.#deps.onLost(peerId, source)
   }
 
+  /** Something has arrived on the connection to the peer. */
+  handleHeard(peerId: string): void {
+    this.#deps.latencies.handleHeard(this.#deps.clock.nowMs(), peerId)
+    this.#timer.rearm()
+  }
+
   stop(): void {
     this.#isStopped = true
     this.#timer.stop()

@@ -44,7 +44,14 @@ export async function openLatency(deps: LatencyDeps): Promise<LatencyPlane> {
   const { mesh } = membership
   return await openPlane(log, (closers) => {
     const isLeftOut = (peerId: string): boolean => mesh.isLeftOut(peerId)
-    const latencies = new PeerLatencies({ pingIntervalMs, pingTimeoutMs }, random, isLeftOut)
+    const hasCopy = (peerId: string): boolean =>
+      membership.members.member(peerId)?.signed.record.databases.length !== 0
+    const latencies = new PeerLatencies(
+      { pingIntervalMs, pingTimeoutMs },
+      random,
+      isLeftOut,
+      hasCopy,
+    )
     const twoHop = new TwoHopDriver({
       routes: new TwoHopRoutes({ selfPeerId: mesh.peerId, options: options.routing.twoHop }),
       membership,
@@ -129,7 +136,10 @@ function followMembers(
     paths: () => twoHop.vector(),
     reachable: (peerIds) => twoHop.reachable(peerIds),
   })
-  load.listeners.add({ handleReport: ({ peerId, paths }) => twoHop.handleVector(peerId, paths) })
+  load.listeners.add({
+    handleReport: ({ peerId, paths }) => twoHop.handleVector(peerId, paths),
+    handleHeard: (peerId) => driver.handleHeard(peerId),
+  })
   listeners.add({
     handleEvent: ({ type, record: { peerId } }) => {
       if (type === 'member-joined') driver.addPeer(peerId)

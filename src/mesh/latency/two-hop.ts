@@ -184,6 +184,7 @@ export class TwoHopDriver {
           lossRatio: latency?.lossRatio ?? 0,
           isBroken: this.#isBroken(peerId, unheard),
           relays: state !== 'alive' ? 'no' : isOverloaded ? 'if-needed' : 'yes',
+          hasCopy: record.databases.length > 0,
         }
       })
   }

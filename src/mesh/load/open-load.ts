@@ -8,6 +8,7 @@ import { countRecipients, relayVerdict } from '../membership/relaying.ts'
 import { decodeLoadSnapshot, encodeLoadSnapshot, type LoadReport } from './wire/load.ts'
 import { LoadMonitor } from './core/load-monitor.ts'
 import { PeerLoads } from './core/peer-loads.ts'
+import { slowdownOf } from './core/slow-pace.ts'
 import type { CopyReport, LoadSnapshot, LoadThresholds, LoadReading } from './core/types.ts'
 import { createSystemLoadProbe } from './host/system-load-probe.ts'
 import { LoadDriver } from './load-driver.ts'
@@ -38,6 +39,8 @@ export interface LoadListener {
   handleJudged?(): void
   /** A peer's report arrived. `isLatest` is false if a later one has overtaken it. */
   handleReport?(report: LoadReport, isLatest: boolean): void
+  /** A report arrived on the connection to this peer, whoever wrote it. */
+  handleHeard?(peerId: string): void
 }
 
 /** Data that later planes add to the load reports of this node, and to its log of overloads. */
@@ -90,6 +93,7 @@ export async function openLoad(deps: LoadDeps): Promise<LoadPlane> {
         log.debug({ err: error }, 'load snapshot not published; datagrams carry its digest')
       })
     }
+    const followed = followPeers(deps, listeners)
     const driver = new LoadDriver({
       monitor,
       clock,
@@ -104,6 +108,9 @@ export async function openLoad(deps: LoadDeps): Promise<LoadPlane> {
         listeners.notify((listener) => listener.handleJudged?.())
       },
       onReading: (reading) => {
+        const slowdown = slowdownOf(members.aliveCount + 1)
+        monitor.setSlowdown(members.self.record.databases.length === 0 ? slowdown : 1)
+        followed.peers.slowdown = slowdown
         members.setLoopDelay(reading.eventLoopDelayMs)
         listeners.notify((listener) => listener.handleReading?.(reading))
         onReading(reading)
@@ -114,7 +121,7 @@ export async function openLoad(deps: LoadDeps): Promise<LoadPlane> {
       monitor,
       driver,
       listeners,
-      ...followPeers(deps, listeners),
+      ...followed,
       reportFrom: (added: Partial<ReportSources>) => {
         Object.assign(sources, added)
       },
@@ -157,12 +164,13 @@ function followPeers(
   const handleDigest = (peerId: string, digest: LoadDigest): void => {
     peers.handleDigest(clock.nowMs(), peerId, digest, epochOf(peerId))
   }
-  mesh.onGossip('load', (from, bytes) => {
+  mesh.onGossip('load', (from, bytes, via) => {
     const decoded = decodeLoadSnapshot(bytes)
     if (!decoded.ok || decoded.value.peerId !== from) return 'reject'
     if ((members.stateOf(from) ?? 'left') === 'left') return 'ignore'
     const isLatest = peers.handleSnapshot(clock.nowMs(), decoded.value, epochOf(from))
     listeners.notify((listener) => listener.handleReport?.(decoded.value, isLatest))
+    listeners.notify((listener) => listener.handleHeard?.(via))
     return relayVerdict(members, from, decoded.value.recipients)
   })
   membership.listeners.add({

@@ -48,6 +48,8 @@ import type { PartitionEventView, QuorumEventView } from './partitions/views.ts'
 import type { MemberEventView, NameConflictEventView } from './views.ts'
 
 const wireVersion = 1
+/** Probes share the wake-up of the beat. They follow its work, which would delay their acks. */
+const AFTER_BEAT_MS = 1
 
 interface MembershipDeps extends PlaneDeps {
   readonly options: MemberOptions & JoiningOptions & AccessOptions & SocketOptions
@@ -268,6 +270,7 @@ async function openTable(
     random,
     packetBudgetBytes: datagrams.payloadBytesMax,
     wallOffsetMs: clock.wallMs() - clock.nowMs(),
+    probePhaseMs: AFTER_BEAT_MS,
     signRecord: (unsigned) => signer.signRecord(unsigned),
     signLeave: (_peerId, incarnation) => signer.signLeave(incarnation),
   })

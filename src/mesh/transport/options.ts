@@ -25,8 +25,8 @@ export const TRANSPORT_OPTION_SPECS = {
   },
   connectionsMax: {
     form: inRange({ unit: 'count', min: 4, max: 4096 }),
-    default: '64',
-    help: 'Maximum number of nodes that this one stays connected to. Raise it in large meshes to avoid new connections; each takes memory and a file descriptor.',
+    default: '128',
+    help: 'Maximum number of nodes that this one stays connected to. Raise it in larger meshes, where gossip is otherwise relayed and arrives several times; each takes memory and a file descriptor.',
   },
 } as const satisfies OptionSpecs
 

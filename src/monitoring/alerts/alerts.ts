@@ -22,6 +22,9 @@ const firingIntervalMs = 5_000
 const burstMs = 100
 /** Delay after a suspicion, so that one evaluation also covers a verdict that follows at once. */
 const suspicionMs = 300
+/** While events keep coming, evaluations take this share of the time, with a bounded pause. */
+const busyShare = 0.002
+const pauseMsMax = 3_000
 
 export class Alerts implements AlertsSource {
   readonly #inspection: NodeInspection
@@ -33,6 +36,7 @@ export class Alerts implements AlertsSource {
   readonly #unlisten: () => void
   #timer: Timer | null = null
   #dueMs = 0
+  #pausedUntilMs = -Infinity
 
   /** Starts evaluating at once. */
   constructor(sources: SignalSources, incidents?: IncidentStore) {
@@ -84,15 +88,16 @@ export class Alerts implements AlertsSource {
   /** Evaluates after the delay, unless that happens earlier anyway. */
   #arm(delayMs: number): void {
     const { clock } = this.#inspection
-    const dueMs = clock.nowMs() + delayMs
+    const dueMs = Math.max(clock.nowMs() + delayMs, this.#pausedUntilMs)
     if (this.#timer !== null && this.#dueMs <= dueMs) return
     this.#timer?.cancel()
     this.#dueMs = dueMs
-    this.#timer = clock.setTimer(delayMs, () => {
+    this.#timer = clock.setTimer(dueMs - clock.nowMs(), () => {
       this.#timer = null
       const evaluatedMs = clock.nowMs()
       this.#evaluate()
       const nowMs = clock.nowMs()
+      this.#pausedUntilMs = nowMs + Math.min(pauseMsMax, (nowMs - evaluatedMs) / busyShare)
       const pendingMs = (this.#book.nextDeadlineMs(evaluatedMs) ?? Infinity) - nowMs
       const isFiring = this.#book.list(nowMs).some(({ state }) => state === 'firing')
       this.#arm(Math.min(isFiring ? firingIntervalMs : intervalMs, Math.max(burstMs, pendingMs)))

@@ -6,7 +6,7 @@ export const LATENCY_OPTIONS = {
   pingIntervalMs: duration(
     30_000,
     [100, HOUR_MS],
-    'Time between two latency measurements of each peer. Lower it if latencies change quickly; raise it to save traffic.',
+    'Time between two latency measurements of each peer; among more than 32 members, longer for those without a copy. Lower it if latencies change quickly; raise it to save traffic.',
   ),
   pingTimeoutMs: duration(
     5_000,

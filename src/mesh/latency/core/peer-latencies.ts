@@ -7,6 +7,9 @@
  * the next ping forward: it is the cheapest first sign of trouble. At most `concurrentPingsMax`
  * pings run at once; the others wait in a queue.
  *
+ * A regular ping measures the round trip, and shows that the connection works. It is not needed
+ * while datagrams do the first and load reports the second, each at least once per interval.
+ *
  * With many peers, regular pings run in rounds, in which each answer starts the next ping. A
  * process that has just woken up needs more CPU for a ping, and pings sent all at once would
  * measure one another. A slow peer holds up nobody, because each peer also has a deadline of its
@@ -17,6 +20,7 @@
  */
 import { Deadlines } from '../../../base/core/deadlines.ts'
 import type { Random } from '../../../base/core/random.ts'
+import { slowdownOf } from '../../load/core/slow-pace.ts'
 import { type LatencySource, type LatencySummary, LatencyWindow } from './latency-window.ts'
 import { type LatencyOptions, parseLatencyOptions } from './options.ts'
 
@@ -37,6 +41,11 @@ interface Peer {
   readonly window: LatencyWindow
   phase: 'resting' | 'queued' | 'pinging'
   lastPingAtMs: number
+  /** When a datagram was last answered, and when the connection last delivered a report. */
+  ackedAtMs: number
+  heardAtMs: number
+  /** True from a lost datagram or a new connection until the next ping. */
+  isPingRequired: boolean
   /** Start of the round that the peer waits for; Infinity if it waits for none. */
   roundMs: number
 }
@@ -45,6 +54,7 @@ export class PeerLatencies {
   #options: LatencyOptions
   readonly #random: Random
   readonly #isLeftOut: (peerId: string) => boolean
+  readonly #hasCopy: (peerId: string) => boolean
   readonly #peers = new Map<string, Peer>()
   /** The next ping of a resting peer, or the missing report of a pinged one. */
   readonly #deadlines = new Deadlines<string>()
@@ -57,13 +67,16 @@ export class PeerLatencies {
   /**
    * @param isLeftOut whether a ping would open a connection beyond the bound of the node. Datagrams
    * alone measure such a peer, unless its pings were failing.
+   * @param hasCopy whether a peer serves any database. A large mesh pings the others less often.
    * @throws MeshError ERR_OPTION_UNKNOWN, ERR_OPTION_INVALID
    */
   constructor(
     options: Readonly<Partial<LatencyOptions>>,
     random: Random,
     isLeftOut: (peerId: string) => boolean = () => false,
+    hasCopy: (peerId: string) => boolean = () => true,
   ) {
+    this.#hasCopy = hasCopy
     this.#isLeftOut = isLeftOut
     this.#options = parseLatencyOptions(options)
     this.#random = random
@@ -95,10 +108,22 @@ export class PeerLatencies {
     const peer = this.#peers.get(peerId)
     if (peer === undefined || !(rttMs >= 0 && rttMs < Infinity)) return []
     peer.window.handleRtt(nowMs, rttMs, source)
-    if (source !== 'ping') return []
+    if (source !== 'ping') {
+      peer.ackedAtMs = nowMs
+      this.#postpone(peerId, peer)
+      return []
+    }
     this.#rest(nowMs, peerId, peer)
     if (this.#pinging === 0) this.#continueRound(nowMs)
     return this.#startDue(nowMs)
+  }
+
+  /** Records that something has arrived on the connection to a peer. */
+  handleHeard(nowMs: number, peerId: string): void {
+    const peer = this.#peers.get(peerId)
+    if (peer === undefined) return
+    peer.heardAtMs = nowMs
+    this.#postpone(peerId, peer)
   }
 
   handleLost(nowMs: number, peerId: string, source: LatencySource = 'ping'): LatencyEffect[] {
@@ -108,7 +133,11 @@ export class PeerLatencies {
     if (source === 'ping') this.#rest(nowMs, peerId, peer)
     // While pings fail, their own schedule goes on.
     else if (peer.phase === 'resting' && peer.window.failures('ping') === 0)
-      this.#bringForward(peerId, Math.max(nowMs, peer.lastPingAtMs + this.#options.retryPingMs))
+      this.#requirePing(
+        peerId,
+        peer,
+        Math.max(nowMs, peer.lastPingAtMs + this.#options.retryPingMs),
+      )
     return this.#startDue(nowMs)
   }
 
@@ -123,13 +152,17 @@ export class PeerLatencies {
         window: new LatencyWindow(),
         phase: 'resting',
         lastPingAtMs: -Infinity,
+        ackedAtMs: -Infinity,
+        heardAtMs: -Infinity,
+        isPingRequired: false,
         roundMs: Infinity,
       }
       this.#peers.set(peerId, peer)
     }
     if (peer.phase === 'resting')
-      this.#bringForward(
+      this.#requirePing(
         peerId,
+        peer,
         nowMs + waitMs + this.#random() * this.#options.firstPingDelayMsMax,
       )
     return this.#startDue(nowMs)
@@ -172,6 +205,30 @@ export class PeerLatencies {
     return this.#startDue(nowMs)
   }
 
+  /** Brings a ping forward that no other sign of life replaces. */
+  #requirePing(peerId: string, peer: Peer, atMs: number): void {
+    peer.isPingRequired = true
+    this.#bringForward(peerId, atMs)
+  }
+
+  /** Lets the peer rest for an interval after the older of its two signs of life. */
+  #postpone(peerId: string, peer: Peer): void {
+    if (peer.phase !== 'resting' || peer.isPingRequired || this.#isNewOrFailing(peer)) return
+    const sinceMs = Math.min(peer.ackedAtMs, peer.heardAtMs)
+    const untilMs = sinceMs + this.#restMsMax(peerId)
+    if (untilMs <= (this.#deadlines.atMs(peerId) ?? Infinity)) return
+    peer.roundMs = Infinity
+    this.#deadlines.set(peerId, untilMs)
+  }
+
+  #restMsMax(peerId: string): number {
+    return (1 + intervalJitter) * this.#options.pingIntervalMs * this.#slowdownOf(peerId)
+  }
+
+  #slowdownOf(peerId: string): number {
+    return this.#hasCopy(peerId) ? 1 : slowdownOf(this.#peers.size + 1)
+  }
+
   #bringForward(peerId: string, atMs: number): void {
     this.#deadlines.set(peerId, Math.min(atMs, this.#deadlines.atMs(peerId) ?? Infinity))
   }
@@ -185,6 +242,8 @@ export class PeerLatencies {
     peer.phase = 'resting'
     const { pingIntervalMs, retryPingMs } = this.#options
     const isRegular = !this.#isNewOrFailing(peer)
+    if (isRegular && this.#slowdownOf(peerId) > 1)
+      return this.#deadlines.set(peerId, nowMs + this.#restMsMax(peerId))
     if (isRegular && this.#peers.size >= roundPeersMin) return this.#joinRound(nowMs, peerId, peer)
     const pauseMs = isRegular
       ? pingIntervalMs
@@ -239,6 +298,7 @@ export class PeerLatencies {
       const peer = this.#peers.get(peerId) as Peer
       peer.phase = 'pinging'
       peer.lastPingAtMs = nowMs
+      peer.isPingRequired = false
       this.#pinging++
       this.#deadlines.set(peerId, nowMs + this.#options.pingTimeoutMs + reportGraceMs)
       effects.push({ kind: 'ping', peerId })

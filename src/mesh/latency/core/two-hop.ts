@@ -17,6 +17,7 @@
  * by claiming to be near to everybody.
  */
 import { Deadlines } from '../../../base/core/deadlines.ts'
+import { slowdownOf } from '../../load/core/slow-pace.ts'
 import { parseTwoHopOptions, type TwoHopOptions } from './two-hop-options.ts'
 
 /** One path of the node that reports it. */
@@ -37,6 +38,8 @@ export interface OwnPath {
   readonly isBroken: boolean
   /** `if-needed`: the peer is loaded, so it relays only queries without another way. */
   readonly relays: 'yes' | 'if-needed' | 'no'
+  /** False if the peer serves no database. A large mesh then seeks no route to it. */
+  readonly hasCopy?: boolean
 }
 
 export interface TwoHopRoute {
@@ -62,6 +65,8 @@ export const VECTOR_PATHS_MIN = 16
 const vectorPathsOfMesh = 3_200
 /** Minimum time between recomputations, so that a burst of failures causes only one. */
 const failureGapMs = 100
+/** A recomputation takes longer in a larger mesh, where bursts of failures are longer, too. */
+const failureGapMsPerMember = 10
 
 interface Vector {
   readonly costsMs: ReadonlyMap<string, number>
@@ -151,15 +156,20 @@ export class TwoHopRoutes {
       if (untilMs <= nowMs || !this.#own.has(peerId)) this.#downUntilMs.delete(peerId)
     for (const [key, untilMs] of this.#routeDownUntilMs)
       if (untilMs <= nowMs) this.#routeDownUntilMs.delete(key)
+    const slowdown = slowdownOf(this.#own.size + 1)
+    const ageMsMax = this.options.vectorAgeMsMax * slowdown
     for (const [peerId, { receivedAtMs }] of this.#vectors)
-      if (nowMs - receivedAtMs > this.options.vectorAgeMsMax) this.#vectors.delete(peerId)
+      if (nowMs - receivedAtMs > ageMsMax) this.#vectors.delete(peerId)
     this.#recomputedAtMs = nowMs
     const best = this.#bestRelays()
     const effects: TwoHopEffect[] = []
     for (const target of this.#routes.keys())
       if (!this.#own.has(target)) effects.push(...this.#set(target, null))
     for (const [target, path] of this.#own) {
-      const route = this.#choose(target, this.#directMs(path), best.get(target) ?? null)
+      const isNeeded = path.hasCopy !== false || slowdown === 1
+      const route = isNeeded
+        ? this.#choose(target, this.#directMs(path), best.get(target) ?? null)
+        : null
       effects.push(...this.#set(target, route))
     }
     return effects
@@ -223,7 +233,8 @@ export class TwoHopRoutes {
   }
 
   #recomputeSoon(nowMs: number): void {
-    const atMs = Math.max(nowMs, this.#recomputedAtMs + failureGapMs)
+    const gapMs = Math.max(failureGapMs, failureGapMsPerMember * this.#own.size)
+    const atMs = Math.max(nowMs, this.#recomputedAtMs + gapMs)
     this.#deadlines.set('recompute', Math.min(atMs, this.#deadlines.atMs('recompute') ?? Infinity))
   }
 

@@ -97,6 +97,7 @@ export class LoadMonitor {
   #servicePublished: Readonly<Record<string, number>> = {}
   #publishedAtMs = -Infinity
   #sequence = 0
+  #slowdown = 1
 
   // Routing reads these for each query, so they are plain fields that every input updates.
   #cpuPercent = 0
@@ -255,6 +256,11 @@ export class LoadMonitor {
     this.#sequence++
   }
 
+  /** Sets the number of intervals between two regular reports (slow-pace.ts). */
+  setSlowdown(factor: number): void {
+    this.#slowdown = factor
+  }
+
   /** Sets the databases that are ready and their known lags, for the next snapshot. */
   setReadyDatabases(names: readonly string[], lagsMs: Readonly<Record<string, number>> = {}): void {
     this.#readyDatabases = [...names]
@@ -371,7 +377,10 @@ export class LoadMonitor {
     }
     if (isPublishDue) {
       this.#deadlines.set('publish', nowMs + this.options.intervalMs)
-      if (!effects.some(({ kind }) => kind === 'publish')) effects.push({ kind: 'publish' })
+      const restsUntilMs = this.#publishedAtMs + (this.#slowdown - 0.5) * this.options.intervalMs
+      const rests = this.#slowdown > 1 && nowMs < restsUntilMs
+      if (!rests && !effects.some(({ kind }) => kind === 'publish'))
+        effects.push({ kind: 'publish' })
     }
     return effects
   }
@@ -419,7 +428,8 @@ export class LoadMonitor {
         reason: this.#describeRelief(this.options),
         database: null,
       })
-    if (effects.length > 0 || isDrillChange) {
+    // Nodes that share a host cross a threshold together, and would load it with their reports.
+    if ((effects.length > 0 && this.#slowdown === 1) || isDrillChange) {
       effects.push({ kind: 'publish' })
       this.#deadlines.set('publish', nowMs + this.options.intervalMs)
     }

@@ -59,6 +59,8 @@ interface Entry {
 }
 
 export class PeerLoads {
+  /** The factor by which reports of some members may be rarer (slow-pace.ts). */
+  slowdown = 1
   readonly #entries = new Map<string, Entry>()
   readonly #peersMax: number
 
@@ -134,7 +136,8 @@ export class PeerLoads {
   /** The entry to update, a new one for a new epoch; null for an earlier epoch or without room. */
   #entryFor(nowMs: number, peerId: string, epoch: number): Entry | null {
     const known = this.#entries.get(peerId)
-    const isCurrent = known !== undefined && nowMs - known.receivedAtMs < supersededAfterMs
+    const isCurrent =
+      known !== undefined && nowMs - known.receivedAtMs < this.slowdown * supersededAfterMs
     if (isCurrent && epoch === known.load.epoch) return known
     if (isCurrent && epoch < known.load.epoch) return null
     if (known === undefined && this.#entries.size >= this.#peersMax) return null

@@ -58,6 +58,8 @@ export class MemberAddresses {
   readonly #deps: MemberAddressesDeps
   /** One entry for each member of the member table. */
   readonly #entries = new Map<string, Entry>()
+  /** Whether the mesh has yet to hear of a change of the members or their addresses. */
+  #isMeshOutdated = true
   #ownHosts = { hosts: new Set<string>(), readMs: -Infinity }
   readonly #local: LocalHost = {
     isOwn: (host) => isLoopback(host) || this.#currentOwnHosts().has(host),
@@ -105,6 +107,8 @@ export class MemberAddresses {
     }
     this.#entries.set(peerId, entry)
     this.#route(entry, this.#deps.mesh.remoteEnds(peerId))
+    this.#isMeshOutdated ||=
+      former?.hasLeft !== hasLeft || former.multiaddrs.join() !== entry.multiaddrs.join()
   }
 
   /** Catches up with the member table, which also changes without events, and updates the mesh. */
@@ -115,10 +119,11 @@ export class MemberAddresses {
       if (entry?.record !== signed.record || entry.hasLeft !== hasLeft)
         this.handleRecord(signed.record, { hasLeft })
     }
-    this.#updateMesh()
+    if (this.#isMeshOutdated) this.#updateMesh()
   }
 
   forget(peerId: string): void {
+    this.#isMeshOutdated = true
     this.#entries.delete(peerId)
     this.#deps.datagrams.removePeer(peerId)
   }
@@ -146,6 +151,7 @@ export class MemberAddresses {
 
   /** Gives the mesh the members to stay connected to. */
   #updateMesh(): void {
+    this.#isMeshOutdated = false
     this.#deps.mesh.setMembers(
       [...this.#entries]
         .filter(([, { hasLeft }]) => !hasLeft)

@@ -28,6 +28,11 @@ export interface MembershipMachineDeps extends Signer {
    * 0 is right when all machines share one clock.
    */
   readonly wallOffsetMs?: number
+  /**
+   * Time from each multiple of the probe interval to the probe, for a process that wakes up then
+   * anyway. By default it is random, so that machines with one clock do not probe in step.
+   */
+  readonly probePhaseMs?: number
   /** All features, unless an experiment switches some off. */
   readonly features?: Partial<MembershipFeatures>
 }

@@ -23,7 +23,9 @@ export class Inbox {
     if (from === selfId) return
     const { updates, probe, load, reports, coordinate } = packet
     const hasLeft = shared.phase === 'left'
-    if (table.get(from) !== undefined) {
+    const known = table.get(from)
+    if (known !== undefined) {
+      known.doubtedUntilMs = -Infinity
       shared.noteHeard(nowMs)
       if (!hasLeft) pings.paths.noteHeard(nowMs, from)
     }

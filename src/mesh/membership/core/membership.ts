@@ -55,7 +55,7 @@ export class Membership {
     this.#components = new Components(deps)
     this.#shared = this.#components.shared
     this.#inbox = new Inbox(this.#components)
-    this.#timeouts = new Timeouts(this.#components, deps.wallOffsetMs ?? 0)
+    this.#timeouts = new Timeouts(this.#components, deps)
   }
 
   // --- getters
@@ -287,6 +287,7 @@ export class Membership {
     const { table, features, isJudging } = this.#shared
     const entry = table.get(peerId)
     if (!isJudging || !features.evidence || entry === undefined || !isActive(entry)) return []
+    watches.doubt(nowMs, entry)
     if (!features.observers) prober.startOnEvidence(nowMs, entry, evidence)
     else if (!watches.startAnew(nowMs, entry, evidence)) prober.startLater(nowMs, entry, evidence)
     return this.#finish(nowMs)

@@ -1,22 +1,31 @@
 /** Handles the deadlines that have passed. */
-import type { Components } from './components.ts'
+import type { Components, MembershipMachineDeps } from './components.ts'
+import { isDoubted } from './members/member-table.ts'
 import type { DeadlineName } from './shared-state.ts'
+
+/** In a mesh of this size or more, follow-ups wait while several members are in doubt. */
+const HOLDING_MEMBERS_MIN = 32
+/** Longest wait of a follow-up, in probe periods. */
+const HOLD_PERIODS = 10
 
 export class Timeouts {
   readonly #components: Components
   readonly #wallOffsetMs: number
+  readonly #probePhaseMs: number | null
   #lastGossipMs = -Infinity
+  #heldSinceMs: number | null = null
+  #busyUntilMs = -Infinity
 
-  constructor(components: Components, wallOffsetMs: number) {
+  constructor(components: Components, { wallOffsetMs = 0, probePhaseMs }: MembershipMachineDeps) {
     this.#components = components
     this.#wallOffsetMs = wallOffsetMs
+    this.#probePhaseMs = probePhaseMs ?? null
   }
 
   /** Starts the periodic work. */
   start(nowMs: number): void {
     const { deadlines, random, options } = this.#components.shared
-    // A random phase, so that nodes started by one script do not probe in step for ever.
-    deadlines.set('period', nowMs + random() * options.probeIntervalMs)
+    deadlines.set('period', this.#inPhase(nowMs + random() * options.probeIntervalMs, Math.ceil))
     deadlines.set('reconnect', nowMs + random() * options.reconnectIntervalMs)
   }
 
@@ -47,10 +56,12 @@ export class Timeouts {
     const { deadlines, options, health } = shared
     const [kind = '', subject = ''] = name.split(':')
     switch (kind) {
-      case 'period':
-        deadlines.set('period', nowMs + options.probeIntervalMs * health.intervalMultiplier)
-        prober.probeNext(nowMs, nowMs + this.#wallOffsetMs)
+      case 'period': {
+        const periodMs = this.#inPhase(nowMs, Math.round)
+        deadlines.set('period', periodMs + options.probeIntervalMs * health.intervalMultiplier)
+        prober.probeNext(nowMs, periodMs + this.#wallOffsetMs)
         break
+      }
       case 'gossip':
         this.#gossip(nowMs)
         break
@@ -88,17 +99,42 @@ export class Timeouts {
     }
   }
 
+  /** Rounds a time to one at which this node probes. */
+  #inPhase(atMs: number, round: (periods: number) => number): number {
+    const { probeIntervalMs } = this.#components.shared.options
+    const phaseMs = this.#probePhaseMs
+    return phaseMs === null
+      ? atMs
+      : phaseMs + round((atMs - phaseMs) / probeIntervalMs) * probeIntervalMs
+  }
+
   /** Sends queued news to a few random members (memberlist's gossip tick). */
   #gossip(nowMs: number): void {
     const { shared, outbox } = this.#components
     const { table, random, options, counters } = shared
     this.#lastGossipMs = nowMs
-    outbox.announceFollowUps()
+    if (!this.#holdsFollowUps(nowMs)) outbox.announceFollowUps()
     for (const { peerId } of table.active.sample(random, options.gossipFanout)) {
       if (outbox.queue.size === 0) break
       counters.gossipPacketsSent++
       outbox.send(peerId, null)
     }
+  }
+
+  /**
+   * A follow-up costs every member a signature check, and only makes up for lost datagrams. When
+   * many members of a large mesh die, that time is needed for the verdicts.
+   */
+  #holdsFollowUps(nowMs: number): boolean {
+    const { table, options, isJudging } = this.#components.shared
+    if (!isJudging || table.active.size < HOLDING_MEMBERS_MIN) return false
+    const doubted = table.active.items.filter((member) => isDoubted(nowMs, member))
+    if (doubted.length > 1) this.#busyUntilMs = nowMs + options.probeIntervalMs
+    const sinceMs = this.#heldSinceMs ?? nowMs
+    const holds =
+      nowMs < Math.min(this.#busyUntilMs, sinceMs + HOLD_PERIODS * options.probeIntervalMs)
+    this.#heldSinceMs = holds ? sinceMs : null
+    return holds
   }
 
   /**

@@ -13,9 +13,9 @@ export type GossipTopic = 'members' | 'load'
 export type GossipVerdict = 'accept' | 'keep' | 'ignore' | 'reject'
 /**
  * Judges a message before it is passed on, so it must answer at once. `from` is the PeerId whose
- * signature was verified.
+ * signature was verified, and `via` the peer on whose connection the message arrived.
  */
-export type GossipHandler = (from: string, bytes: Uint8Array) => GossipVerdict
+export type GossipHandler = (from: string, bytes: Uint8Array, via: string) => GossipVerdict
 
 /** gossipsub topics by their short names. */
 export const GOSSIP_TOPICS: Readonly<Record<GossipTopic, string>> = Object.freeze({
@@ -45,7 +45,7 @@ export function createGossipService(): (components: GossipSubComponents) => Goss
     globalSignaturePolicy: StrictSign,
     fallbackToFloodsub: false,
     doPX: false,
-    // An author sends to all its peers at once, so in a mesh of up to 65 nodes every member has a
+    // An author sends to all its peers at once, so in a mesh of up to 129 nodes every member has a
     // message after one hop. Forwarding only makes up for broken connections. With the default of 6
     // to 12 peers, each node would handle every message about ten times.
     D: 3,
@@ -125,8 +125,8 @@ export class Gossip {
     const { service, counters } = this.#deps
     if (service === null) return
     for (const topic of ['members', 'load'] as const) {
-      service.topicValidators.set(GOSSIP_TOPICS[topic], (_propagator, message) => {
-        const verdict = this.#judge(topic, message)
+      service.topicValidators.set(GOSSIP_TOPICS[topic], (via, message) => {
+        const verdict = this.#judge(topic, message, via.toString())
         counters.gossipReceived += 1
         if (verdict === 'ignore') counters.gossipIgnored += 1
         if (verdict === 'reject') counters.gossipRejected += 1
@@ -158,13 +158,13 @@ export class Gossip {
     }
   }
 
-  #judge(topic: GossipTopic, message: Message): GossipVerdict {
+  #judge(topic: GossipTopic, message: Message, via: string): GossipVerdict {
     const { admission, bytesMax } = this.#deps
     if (message.type !== 'signed' || message.data.length > bytesMax) return 'reject'
     const from = message.from.toString()
     const handler = this.handlers.get(topic)
     return handler === undefined || admission.isDenied(from)
       ? 'ignore'
-      : handler(from, message.data)
+      : handler(from, message.data, via)
   }
 }

@@ -1,10 +1,10 @@
 /** Bounds and timers of the mesh adapter. `createMesh({ limits })` can override each. */
 export const MESH_LIMITS = Object.freeze({
   /**
-   * Members that this node stays connected to. More cost memory (0.2 MB each) and gossip work;
-   * fewer make gossip paths longer.
+   * Members that this node stays connected to. Each costs 0.2 MB. In a larger mesh gossip is
+   * relayed, so that a node handles each message about four times.
    */
-  connectionsMax: 64,
+  connectionsMax: 128,
   /** Connections in both directions, to members and clients; further ones are refused. */
   connectionsTotalMax: 512,
   /** Inbound connections a second from one host. Raise it where many nodes share an address. */

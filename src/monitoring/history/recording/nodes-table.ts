@@ -1,12 +1,11 @@
 /** Writes `nodes.csv`: the current state of all members. */
-import { stringify } from 'csv-stringify/sync'
 import type { MemberView } from '../../../mesh/membership/views.ts'
 import { NODES_COLUMNS } from './columns.ts'
-import type { Cell } from './table-writer.ts'
+import { type Cell, csvLines } from './csv-lines.ts'
 
 export function nodesTable(members: readonly MemberView[], wallMs: number): string {
   const timestamp = timestampText(wallMs)
-  return stringify([
+  return csvLines([
     [...NODES_COLUMNS],
     ...members.map(({ name, record, state, status, latency, load }): Cell[] => [
       name,

@@ -16,6 +16,7 @@ import type { NodeInspection } from '../../inspection.ts'
 import type { Timer } from '../../../base/time/clock.ts'
 import type { MetricSample, MetricsSource } from '../../../base/metrics/exporter.ts'
 import { NODES_FILE, TABLE_FILES, type TableName } from './columns.ts'
+import type { Cell } from './csv-lines.ts'
 import { DayFile } from './day-file.ts'
 import { DiskHealth, type RecordingState } from './disk-health.ts'
 import { HistoryPruner } from './history-pruner.ts'
@@ -34,7 +35,7 @@ import {
   type MetricRow,
   seriesOf,
 } from './table-rows.ts'
-import { type Cell, type TableRow, TableWriter } from './table-writer.ts'
+import { type TableRow, TableWriter } from './table-writer.ts'
 
 export interface RecordingCounters {
   readonly rowsWritten: number

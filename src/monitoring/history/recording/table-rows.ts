@@ -1,7 +1,8 @@
 /** The rows of the history and their conversion to cells. */
 import type { AggregateFigures, MinuteAggregate } from '../core/minute-aggregates.ts'
+import type { Cell } from './csv-lines.ts'
 import { percent, roundedMs, timestampText } from './nodes-table.ts'
-import type { Cell, TableRow } from './table-writer.ts'
+import type { TableRow } from './table-writer.ts'
 
 export interface LatencyRow extends TableRow {
   readonly peerId: string

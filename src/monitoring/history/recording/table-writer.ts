@@ -1,15 +1,13 @@
 /**
  * Buffers the rows of one table, within a limit, until they are written to the file of their day.
  */
-import { stringify } from 'csv-stringify/sync'
 import { dayOf } from '../core/retention.ts'
+import { type Cell, csvLines } from './csv-lines.ts'
 import type { DayFile } from './day-file.ts'
 
 export interface TableRow {
   readonly wallMs: number
 }
-
-export type Cell = string | number | null
 
 /** Maximum number of buffered rows: some megabytes, or minutes of a busy mesh. */
 export const PENDING_ROWS_MAX = 20_000
@@ -57,7 +55,7 @@ export class TableWriter<Row extends TableRow> {
   async write(nowWallMs: number): Promise<void> {
     for (let batch = this.#takeBatch(); batch.rows.length > 0; batch = this.#takeBatch()) {
       try {
-        await this.file.append(batch.day, stringify(batch.rows.map((row) => this.#cells(row))))
+        await this.file.append(batch.day, csvLines(batch.rows.map((row) => this.#cells(row))))
         this.#written += batch.rows.length
       } catch (error) {
         this.#pending = [...batch.rows, ...this.#pending]

@@ -38,7 +38,7 @@ function setUp(initial: Readonly<Record<string, Peer>>) {
   const log = createRecordingLog()
   const members = () =>
     Array.from(peers, ([peerId, { state = 'alive' }]) => ({
-      signed: { record: { peerId } },
+      signed: { record: { peerId, databases: [] } },
       state,
     }))
   const driver = new TwoHopDriver({

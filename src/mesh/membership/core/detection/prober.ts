@@ -21,7 +21,7 @@
  *   network it lasts the whole period, so that streams can repeat what was lost.
  * - Evidence against a member, such as a closed connection, starts a probe out of turn. Members
  *   that this node does not observe are probed one to two ack timeouts later, if they still count
- *   as alive, so that a crash costs K pings and not N.
+ *   as alive, so that a crash costs K pings and not N. If there are many, they are spread further.
  */
 import type { Coordinate } from '../../../latency/core/coordinate.ts'
 import type { Outbox } from '../gossip/outbox.ts'
@@ -103,11 +103,12 @@ export class Prober {
     this.#startWaiting(nowMs)
   }
 
-  /** Probes out of turn one to two ack timeouts from now, if the member is still up then. */
+  /** Probes out of turn after an ack timeout or more, if the member is still up then. */
   startLater(nowMs: number, { peerId }: MemberEntry, evidence: Evidence): void {
     const { options, random, deadlines } = this.#shared
     this.#postponed.set(peerId, evidence)
-    deadlines.set(`evidence:${peerId}`, nowMs + options.ackTimeoutMs * (1 + random()))
+    const spread = Math.max(1, this.#postponed.size / 2)
+    deadlines.set(`evidence:${peerId}`, nowMs + options.ackTimeoutMs * (1 + spread * random()))
   }
 
   /** The deadline `evidence:` of a member has passed. */

@@ -94,10 +94,14 @@ export class Watch {
   heardMs: number
   /** True if the subject was pinged over its connection since its last sign of life. */
   isStreamPinged = false
+  /** True once a stall of this node has voided the pings. */
+  hasRestarted = false
   nextPingMs: number
   nextCheckMs = Infinity
   /** The verdict last sent to the other observers. */
   reported: Report['verdict'] | null = null
+  /** When that verdict was last sent again; at first the start of the watch. */
+  repeatedMs: number
 
   constructor({
     subject,
@@ -108,7 +112,7 @@ export class Watch {
     this.subject = subject
     this.evidence = evidence
     this.observers = observers
-    this.startedMs = this.connectedMs = this.heardMs = this.nextPingMs = startedMs
+    this.startedMs = this.connectedMs = this.heardMs = this.nextPingMs = this.repeatedMs = startedMs
   }
 
   get lostInARow(): number {

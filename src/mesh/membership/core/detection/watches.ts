@@ -19,6 +19,10 @@
  * of the subject's observers, decides nothing: it may be the one that is cut off. A lone accuser
  * that is cut off thus cannot get a member declared failed.
  *
+ * When many members die at once, some lose most of their observers. So for a subject whose port
+ * refuses, the next in rank replace the observers that are suspected or whose connection has
+ * broken.
+ *
  * Pings follow one another after max(2.5 · `ackTimeoutFloorMs`, ack timeout) until FAST_PINGS are
  * sent and a silent host would be found, then each period. The TCP connect is repeated after a
  * refutation, after another broken connection, and while a host that accepts answers no ping,
@@ -29,7 +33,7 @@
  */
 import type { Coordinate } from '../../../latency/core/coordinate.ts'
 import type { Outbox } from '../gossip/outbox.ts'
-import { isActive, type MemberEntry } from '../members/member-table.ts'
+import { isActive, isDoubted, type MemberEntry } from '../members/member-table.ts'
 import type { SharedState } from '../shared-state.ts'
 import type { Evidence, Report } from '../types.ts'
 import { ackTimeoutMs, type DirectPings } from './direct-pings.ts'
@@ -45,6 +49,7 @@ import {
 } from './watch.ts'
 
 export const WATCHES_MAX = 16
+const MANY_WATCHES = 2
 /** Longest time from the start of a probe to the suspicion, in ping periods. */
 const HUNG_LEAD = 1
 /** TCP connects of one watch between two answered pings. */
@@ -56,6 +61,8 @@ export const LOSSY_CONNECTS = 3
  * The findings of the others travel by piggyback.
  */
 export const ANNOUNCERS = 3
+/** Ping periods for which a broken connection keeps a silent member from observing. */
+const DOUBT_PERIODS = 5
 
 export class Watches {
   readonly #shared: SharedState
@@ -81,7 +88,9 @@ export class Watches {
     const { peerId } = subject
     if (this.#watches.has(peerId)) return true
     const { selfId, counters } = this.#shared
-    const observers = this.#observersOf(subject)
+    let observers = this.#observersOf(subject)
+    if (evidence === 'refused' && !observers.includes(selfId))
+      observers = this.#soundObserversOf(nowMs, subject)
     if (!observers.includes(selfId)) return false
     if (this.#watches.size >= WATCHES_MAX) {
       this.#waiting.set(peerId, evidence)
@@ -102,6 +111,11 @@ export class Watches {
     watch.fastUntil = watch.sent + FAST_PINGS
     this.#check(nowMs, watch)
     return true
+  }
+
+  /** Notes that a member's connection has broken. Its next datagram ends the doubt. */
+  doubt(nowMs: number, member: MemberEntry): void {
+    member.doubtedUntilMs = nowMs + DOUBT_PERIODS * this.#shared.options.probeIntervalMs
   }
 
   /** Whether this node is among the first observers that have found the member dead. */
@@ -194,6 +208,7 @@ export class Watches {
   handleTimeout(nowMs: number, peerId: string): void {
     const watch = this.#watches.get(peerId)
     if (watch === undefined) return
+    if (watch.connect === 'refused') this.#replaceLostObservers(nowMs, watch)
     if (nowMs >= watch.nextCheckMs) {
       for (let lost = watch.takeLost(nowMs, this.#timeoutMs(watch)); lost > 0; lost--)
         this.#pings.noteLost(nowMs, watch.subject)
@@ -202,10 +217,7 @@ export class Watches {
       if (this.#watches.get(peerId) !== watch) return
     }
     if (nowMs >= watch.nextPingMs) {
-      if (watch.connect === 'refused') this.#replaceFailedObservers(watch)
-      // Repeats the report with each ping: a lost one would leave the other observers one short.
-      if (isActive(watch.subject) && watch.reported !== null && watch.reported !== 'well')
-        this.#report(watch, watch.reported)
+      this.#repeatReport(nowMs, watch)
       if (watch.isDone(this.#context(nowMs, watch), this.#live(watch), this.#shared.selfId)) {
         this.drop(nowMs, peerId)
         return
@@ -230,9 +242,15 @@ export class Watches {
     this.#connect(nowMs, watch)
   }
 
-  /** Forgets all pings after a stall of this node: their answers may be waiting unread. */
+  /**
+   * Forgets all pings after a stall of this node: their answers may be waiting unread. If the port
+   * refuses, only the first stall counts. Otherwise a node that is busy with many deaths would
+   * never reach a verdict.
+   */
   restartAfterStall(nowMs: number): void {
     for (const watch of this.#watches.values()) {
+      if (watch.connect === 'refused' && watch.hasRestarted) continue
+      watch.hasRestarted = true
       for (const ping of watch.pings) this.#bySequence.delete(ping.sequence)
       watch.pings.length = 0
       watch.reported = null
@@ -266,19 +284,38 @@ export class Watches {
 
   // --- one watch
 
-  #observersOf(subject: MemberEntry): string[] {
-    const { selfId, table, options } = this.#shared
-    const self = { peerId: selfId, hash: this.#selfHash }
-    return observersOf(subject, self, table.active.items, options.observers)
+  #observersOf(subject: MemberEntry, among = this.#shared.table.active.items): string[] {
+    const { selfId, options } = this.#shared
+    return observersOf(subject, { peerId: selfId, hash: this.#selfHash }, among, options.observers)
+  }
+
+  /** The observers among the members that seem alive. A node that doubts half may be cut off. */
+  #soundObserversOf(nowMs: number, subject: MemberEntry): string[] {
+    const { items } = this.#shared.table.active
+    const sound = items.filter((member) => !isDoubted(nowMs, member))
+    return this.#observersOf(subject, 2 * sound.length > items.length ? sound : items)
+  }
+
+  /** The new observers start their own watch when they get this node's report. */
+  #replaceLostObservers(nowMs: number, watch: Watch): void {
+    const observers = this.#soundObserversOf(nowMs, watch.subject)
+    if (!observers.includes(this.#shared.selfId)) return
+    const added = observers.filter((peerId) => !watch.observers.includes(peerId))
+    watch.observers = observers
+    if (watch.reported === 'dead') for (const peerId of added) this.#send(peerId, watch, 'dead')
   }
 
   /**
-   * When many members die at once, some lose most of their observers. The next in rank take over,
-   * and start their own watch when they get this node's report.
+   * A lost report would leave the other observers one short, so it is repeated with each ping. With
+   * many watches that would cost more time than it saves, and happens once a period.
    */
-  #replaceFailedObservers(watch: Watch): void {
-    const observers = this.#observersOf(watch.subject)
-    if (observers.includes(this.#shared.selfId)) watch.observers = observers
+  #repeatReport(nowMs: number, watch: Watch): void {
+    const { subject, reported, repeatedMs } = watch
+    if (!isActive(subject) || reported === null || reported === 'well') return
+    const isDue = nowMs >= repeatedMs + this.#shared.options.probeIntervalMs
+    if (this.#watches.size >= MANY_WATCHES && !isDue) return
+    watch.repeatedMs = nowMs
+    this.#report(watch, reported)
   }
 
   #check(nowMs: number, watch: Watch): void {

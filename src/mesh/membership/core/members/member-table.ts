@@ -40,6 +40,8 @@ export interface MemberEntry {
   flapping: boolean
   /** Time until which the member counts as busy, after an overload or a refuted suspicion. */
   busyUntilMs: number
+  /** Time until which the member may be gone, because its connection has broken. */
+  doubtedUntilMs: number
   /** Smoothed round trip and its mean deviation (RFC 6298 §2); null before the first sample. */
   rtt: { readonly smoothedMs: number; readonly deviationMs: number } | null
   /**
@@ -58,6 +60,11 @@ export interface MemberEntry {
 /** A suspect counts as active until it is declared failed (SWIM §4.2). */
 export function isActive({ state }: { readonly state: MemberState | undefined }): boolean {
   return state === 'alive' || state === 'suspect'
+}
+
+/** Whether an active member is suspected, or silent since its connection broke a moment ago. */
+export function isDoubted(nowMs: number, { state, doubtedUntilMs }: MemberEntry): boolean {
+  return state === 'suspect' || nowMs < doubtedUntilMs
 }
 
 export class MemberPool {
@@ -177,6 +184,7 @@ export class MemberTable {
       probationUntilMs: null,
       flapping: false,
       busyUntilMs: -Infinity,
+      doubtedUntilMs: -Infinity,
       rtt: null,
       silent: false,
       ringRound: -1,

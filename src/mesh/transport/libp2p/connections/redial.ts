@@ -31,6 +31,8 @@ export interface RedialDeps {
 interface Target {
   peer: PeerAddresses
   failures: number
+  /** False until the member has been connected. */
+  isRedial: boolean
   timer: Timer | null
   dialling: boolean
 }
@@ -54,6 +56,8 @@ export class Redial {
   readonly #targets = new Map<string, Target>()
   #known = new Map<string, PeerAddresses>()
   #dialling = 0
+  /** Redials wait until then, because a dial has just found another member gone. */
+  #pausedUntilMs = -Infinity
   #stopped = false
 
   constructor(deps: RedialDeps) {
@@ -100,8 +104,9 @@ export class Redial {
 
   handleClosed(peerId: string): void {
     const target = this.#targets.get(peerId)
-    if (target !== undefined)
-      this.#schedule(target, this.#firstDelayMs(peerId) + this.#baseMs * this.#deps.random())
+    if (target === undefined) return
+    target.isRedial = true
+    this.#schedule(target, this.#firstDelayMs(peerId) + this.#baseMs * this.#deps.random())
   }
 
   stop(): void {
@@ -126,7 +131,7 @@ export class Redial {
   }
 
   #add(peer: PeerAddresses): void {
-    const target: Target = { peer, failures: 0, timer: null, dialling: false }
+    const target: Target = { peer, failures: 0, isRedial: false, timer: null, dialling: false }
     this.#targets.set(peer.peerId, target)
     if (this.#deps.isConnected(peer.peerId)) return
     const spreadMs = this.#spreadMs
@@ -170,6 +175,10 @@ export class Redial {
       this.#schedule(target, this.#deps.baseMs * (0.5 + this.#deps.random()))
       return
     }
+    if (target.isRedial && this.#deps.clock.nowMs() < this.#pausedUntilMs) {
+      this.#schedule(target, this.#baseMs * (1 + this.#deps.random()))
+      return
+    }
     target.dialling = true
     this.#dialling += 1
     let failure: unknown = null
@@ -181,6 +190,7 @@ export class Redial {
     this.#dialling -= 1
     target.dialling = false
     if (!this.#isWanted(target)) return
+    if (target.failures === 0) this.#pausedUntilMs = this.#deps.clock.nowMs() + this.#spreadMs
     target.failures += 1
     const delayMs = backoffMs(target.failures, { ...this.#deps, baseMs: this.#baseMs })
     if (failure !== null)

@@ -249,3 +249,59 @@ describe('which peers are measured', () => {
     )
   })
 })
+
+describe('other signs of life', () => {
+  /** Counts the pings of five minutes in which the peer gives signs every 29 s. */
+  function pingsBeside(signs: (latencies: PeerLatencies, nowMs: number) => void): number {
+    const latencies = create()
+    latencies.addPeer(0, 'a')
+    run(latencies, 10_000, () => 1)
+    let pings = 0
+    for (let nowMs = 10_000; nowMs < 300_000; nowMs += 29_000) {
+      signs(latencies, nowMs)
+      pings += run(latencies, nowMs + 29_000, () => 1).length
+    }
+    return pings
+  }
+  const ack = (latencies: PeerLatencies, nowMs: number): void =>
+    void latencies.handleRtt(nowMs, 'a', 1, 'datagram')
+  const report = (latencies: PeerLatencies, nowMs: number): void =>
+    latencies.handleHeard(nowMs, 'a')
+  const both = (latencies: PeerLatencies, nowMs: number): void => {
+    ack(latencies, nowMs)
+    report(latencies, nowMs)
+  }
+
+  it('replace pings only if both datagrams and the connection give them', () => {
+    expect(pingsBeside(both)).toBe(0)
+    expect(pingsBeside(ack)).toBeGreaterThanOrEqual(9)
+    expect(pingsBeside(report)).toBeGreaterThanOrEqual(9)
+  })
+
+  it('do not replace the ping of a new connection', () => {
+    const pings = pingsBeside((latencies, nowMs) => {
+      latencies.addPeer(nowMs, 'a')
+      both(latencies, nowMs)
+    })
+    expect(pings).toBeGreaterThanOrEqual(10)
+  })
+
+  it('are followed by a ping within an interval when the connection falls silent', () => {
+    const latencies = create()
+    latencies.addPeer(0, 'a')
+    run(latencies, 20_000, () => 1)
+    both(latencies, 20_000)
+    ack(latencies, 25_000)
+    expect(run(latencies, 60_000, () => 1)).toEqual([{ atMs: 53_000, peerId: 'a' }])
+  })
+})
+
+it('pings members without a copy less often among 100', () => {
+  const latencies = new PeerLatencies({}, createRandom(7), undefined, (peerId) => peerId === 'p0')
+  for (let index = 0; index < 99; index++) latencies.addPeer(0, `p${index}`)
+  run(latencies, 10_000, () => 1)
+  const pings = run(latencies, 610_000, () => 1)
+  const countOf = (wanted: string): number => pings.filter(({ peerId }) => peerId === wanted).length
+  expect(countOf('p0')).toBeGreaterThanOrEqual(19)
+  expect(countOf('p1')).toBe(4)
+})

@@ -4,6 +4,7 @@ import {
   type LoadEffect,
   type LoadMonitorSettings,
 } from '../../../../../src/mesh/load/core/load-monitor.ts'
+import { slowdownOf } from '../../../../../src/mesh/load/core/slow-pace.ts'
 
 const quiet = {
   cpuPercent: 10,
@@ -392,5 +393,31 @@ describe('service times', () => {
     expect(told(monitor, 12_000, { flights: 100 })).toBe(true)
     // Of a database that is not ready nobody wants to know.
     expect(told(monitor, 20_000, { flights: 100, users: 5 })).toBe(false)
+  })
+})
+
+describe('the slow pace of a node without a copy', () => {
+  it.each([
+    [32, 20],
+    [64, 10],
+    [100, 5],
+  ])('gives %i members %i reports in ten minutes', (members, expected) => {
+    const bench = new Bench()
+    bench.monitor.setSlowdown(slowdownOf(members))
+    let reports = 0
+    while (bench.nowMs < 600_000) {
+      const effects = [...bench.read(10), ...bench.monitor.handleTimeout(bench.nowMs)]
+      if (!effects.some(({ kind }) => kind === 'publish')) continue
+      bench.monitor.snapshot(bench.nowMs, 0)
+      reports++
+    }
+    expect(reports).toBe(expected)
+  })
+
+  it('leaves an overload to the digests', () => {
+    const bench = new Bench()
+    bench.monitor.setSlowdown(2)
+    expect(bench.reads(90, 90, 90)).toEqual(['overload-entered'])
+    expect(bench.monitor.digest().overloaded).toBe(true)
   })
 })

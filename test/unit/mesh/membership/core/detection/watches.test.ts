@@ -224,6 +224,33 @@ describe('a watch', () => {
     expect(bench.machine.stateOf('b')).toBe('failed')
   })
 
+  it.each([
+    ['a few', ['a', 'c'], true],
+    ['half', ['a', 'c', 'd'], false],
+  ])('does not wait for observers whose connections broke, if they are %s', (_, lost, fails) => {
+    const big = new Bench([...MEMBERS, 'g'])
+    big.port = 'refused'
+    for (const peerId of ['b', ...lost]) big.answers.set(peerId, () => 'silence')
+    for (const peerId of ['b', ...lost]) big.closed(peerId)
+    big.runUntil(12_099)
+    for (const from of ['e', 'f', 'g']) big.report(from, 'dead')
+    // Reports that come before this node's own finding count as soon as it has one.
+    big.runUntil(12_100)
+    expect(big.machine.stateOf('b')).toBe(fails ? 'failed' : 'suspect')
+  })
+
+  it('finds a refused port dead although this node stalls again and again', () => {
+    bench.answers.set('b', () => 'silence')
+    bench.port = 'refused'
+    bench.closed()
+    for (let stall = 0; stall < 2; stall++) {
+      expect(bench.machine.stateOf('b')).toBe('alive')
+      bench.nowMs += 2_000
+      bench.perform(bench.machine.handleTimeout(bench.nowMs))
+    }
+    expect(bench.machine.stateOf('b')).toBe('suspect')
+  })
+
   it('one success anywhere stops the early verdict', () => {
     bench.answers.set('b', () => 'silence')
     bench.port = 'refused'

@@ -61,6 +61,21 @@ describe('redial', () => {
     expect(new Set(waits.slice(8)).size).toBeGreaterThan(5)
   })
 
+  it('redials few of many members that are gone at once, and in the end all', async () => {
+    const { clock, dials, redial, connected } = setUp({ connectionsMax: 128 })
+    const members = Array.from({ length: 99 }, (_, index) => `m${index}`)
+    for (const peerId of members) connected.add(peerId)
+    redial.setMembers(members.map((peerId) => peer(peerId)))
+    for (const peerId of members.slice(66)) {
+      connected.delete(peerId)
+      redial.handleClosed(peerId)
+    }
+    await clock.pass(5_000)
+    expect(dials.length).toBeLessThan(6)
+    await clock.pass(120_000)
+    expect(new Set(dials.map(({ peerId }) => peerId)).size).toBe(33)
+  })
+
   it('redials more slowly in a large mesh', async () => {
     const { clock, dials, redial } = setUp()
     redial.setMembers(Array.from({ length: 60 }, (_, index) => peer(`m${index}`)))
