@@ -120,7 +120,7 @@ export class Membership {
     return this.#components.pushPull.next(nowMs, request, answer)
   }
 
-  /** True when the leave was sent as often as any update, or nobody is there to hear it. */
+  /** True once this node has finished gossiping its leave, or has left with no member to tell. */
   get isLeaveTransmitted(): boolean {
     const { ownLeave, table, selfId } = this.#shared
     return (

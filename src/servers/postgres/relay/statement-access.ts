@@ -27,7 +27,7 @@ interface Known {
 export class StatementAccess {
   readonly #parse: (sql: string) => Promise<readonly StatementKind[]>
   readonly #known = new LruMap<Known>(ENTRIES_MAX, CACHED_CHARACTERS_MAX)
-  /** What the sessions have read about the database's stored code. */
+  /** The database's stored code, as far as the sessions have read it from the catalog. */
   readonly code = new StoredCode()
   #isWarm = false
 
@@ -49,7 +49,7 @@ export class StatementAccess {
     return this.#cached(texts, -Infinity)
   }
 
-  /** As `find`, if that needs no wait; otherwise null. */
+  /** Returns the statements of the texts if all are cached and none has expired; otherwise null. */
   valid(texts: readonly string[] | null): Kinds {
     return this.#cached(texts, performance.now())
   }
