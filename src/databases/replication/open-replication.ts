@@ -8,6 +8,8 @@ import type { PlaneDeps } from '../../base/plane.ts'
 import type { ByteStream } from '../../base/streams/streams.ts'
 import { waitAtMost } from '../../base/time/clock.ts'
 import type { LatencyPlane } from '../../mesh/latency/open-latency.ts'
+import { serviceMsOf } from '../../mesh/load/core/peer-loads.ts'
+import type { LoadPlane } from '../../mesh/load/open-load.ts'
 import type { MembershipPlane } from '../../mesh/membership/open-membership.ts'
 import type { Database, RemoteCopy } from '../database.ts'
 import type { Databases } from '../databases.ts'
@@ -58,13 +60,17 @@ const QUESTION_BYTES_MAX = 1_024
 const TAKING_BACK_MS = 20_000
 /** Service managers allow a stop 30 s, of which running queries get ten. */
 const LEAVING_MS = 10_000
+/** From this load of a primary's host on, reads may soon move to its followers. */
+const BUSY_CPU_PERCENT = 50
 
 export function replicaOf({ local }: Pick<Database, 'local'>): Replica | null {
   return local?.engine instanceof ReplicatedEngine ? local.engine.replica : null
 }
 
-export async function openReplication(deps: ReplicationDeps): Promise<Replication> {
-  const { membership, databases, clock } = deps
+export async function openReplication(
+  deps: ReplicationDeps & { readonly load: Pick<LoadPlane, 'peers' | 'listeners'> },
+): Promise<Replication> {
+  const { membership, databases, load, clock } = deps
   const counters = { dropped: 0 }
   const links = new Set<ServedLink>()
 
@@ -137,10 +143,22 @@ export async function openReplication(deps: ReplicationDeps): Promise<Replicatio
       )
     }
   }
+  /** Otherwise the first reads that leave an overloaded primary would wait for an engine. */
+  const warmUpFollowers = (): void => {
+    for (const replica of replicas()) {
+      if ((replica.part?.follower?.served ?? null) === null) continue
+      const { primary } = databases.get(replica.database)
+      const there = primary === null ? null : load.peers.get(primary.peerId)
+      if (there === null || there.cpuPercent < BUSY_CPU_PERCENT) continue
+      const answersReads = serviceMsOf(there, replica.database) !== null
+      if (answersReads) replica.warmUp()
+    }
+  }
   return {
     counters,
     start: () => {
       databases.listeners.add({ handleOffers: startAll })
+      load.listeners.add({ handleReading: warmUpFollowers })
       startAll()
     },
     promote: async (...asked) => await (await handovers()).promote(...asked),

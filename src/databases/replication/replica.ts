@@ -335,7 +335,7 @@ export class Replica implements Publisher {
   /** Opens the database, or keeps it open. Starting an engine process takes most of a second. */
   warmUp(): void {
     const { database, log } = this.#deps
-    this.engine?.open().catch((error: unknown) => {
+    this.engine?.warmUp().catch((error: unknown) => {
       log.debug({ database, err: error }, 'the database did not open; its next query reports why')
     })
   }

@@ -115,6 +115,14 @@ export class EngineProcesses {
     return process === undefined || process.isEnded ? null : process
   }
 
+  /** Counts an open database as used now. Returns false if it is closed. */
+  keepOpen(database: string): boolean {
+    const use = this.#uses.get(database)
+    if (use === undefined || use.process.isEnded) return false
+    use.lastMs = this.#deps.clock.nowMs()
+    return true
+  }
+
   isRunning(database: string): boolean {
     return (this.#uses.get(database)?.running.size ?? 0) > 0
   }

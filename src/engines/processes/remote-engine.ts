@@ -53,6 +53,7 @@ const CACHED_CHARACTERS_MAX = 8_192
 /** Maximum time that new queries wait for the retries after a crash. */
 const RETRY_WAIT_MS = 1_000
 const RETRIES_MAX = 4_096
+const WARM_UP_RETRY_MS = 10_000
 /** The engine times out a little later than the node, so that the node reports the timeout. */
 const DEADLINE_ALLOWANCE_MS = 5_000
 
@@ -114,6 +115,7 @@ export class RemoteEngine implements QueryEngine {
   #retriesEnded: PromiseWithResolvers<void> | null = null
   #writes = 0
   #openings = 0
+  #nextWarmUpMs = -Infinity
   #isClosed = false
 
   constructor(
@@ -243,10 +245,16 @@ export class RemoteEngine implements QueryEngine {
     )
   }
 
-  /** Opens the database ahead of its queries, so that none waits for the start of a process. */
-  async open(): Promise<void> {
-    const { release } = await this.#enter(noSignal)
-    release()
+  /**
+   * Opens the database ahead of its queries, or keeps it open, so that none waits for the start of
+   * a process. It may be called often.
+   */
+  async warmUp(): Promise<void> {
+    const { processes, clock } = this.#deps
+    if (processes.keepOpen(this.#key) || clock.nowMs() < this.#nextWarmUpMs) return
+    this.#nextWarmUpMs = clock.nowMs() + WARM_UP_RETRY_MS
+    // The first statement of a process also loads the list of DuckDB's functions.
+    await this.#ask('classify', { database: this.#key, sql: 'SELECT 1' })
   }
 
   /** Makes later queries see the new state of a followed database. */

@@ -82,4 +82,10 @@ export class PeerHealth {
       ? overloaded
       : cpuPercent >= thresholds.cpuPercent || memoryPercent >= thresholds.memoryPercent
   }
+
+  /** Whether the CPU is below half of its threshold, and the memory below its own. */
+  isCalm({ cpuPercent, memoryPercent }: LoadView, database: string): boolean {
+    const thresholds = this.#deps.monitor.thresholdsFor(database)
+    return cpuPercent < thresholds.cpuPercent / 2 && memoryPercent < thresholds.memoryPercent
+  }
 }

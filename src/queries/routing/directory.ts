@@ -133,6 +133,7 @@ export class PeerDirectory {
       ready: copy.ready,
       latencyMs: route?.totalMs ?? health.latencyTo(peerId),
       overloaded: load !== null && health.isOverloaded(load, database),
+      isCalm: load !== null && health.isCalm(load, database),
       cpuPercent: load?.cpuPercent ?? null,
       memoryPercent: load?.memoryPercent ?? null,
       expected: this.usesForecasts ? (load?.expected ?? null) : null,

@@ -23,8 +23,6 @@ import type { TakeoverMesh } from './types.ts'
 import type { Answer, Question } from './wire.ts'
 
 const RETRY_MS = 1_000
-/** The synchronous follower keeps its engine open, so that a takeover need not start one. */
-const WARM_UP_MS = 10_000
 
 export interface SuccessorDeps {
   readonly replica: Replica
@@ -45,7 +43,6 @@ export class Successor {
   /** The promotion, or the copying of unmerged commits. */
   #work: Promise<void> | null = null
   #loggedFailure = ''
-  #warmUpAtMs = -Infinity
   #sparing: Promise<void> | null = null
   #isPromoting = false
 
@@ -121,10 +118,8 @@ export class Successor {
     if (!this.follower.store.hasSpare) await this.#makeSpare()
     const answer = await this.#receiver.receive(message, bytes)
     this.#checkFence()
-    if (mesh.clock.nowMs() >= this.#warmUpAtMs) {
-      this.#warmUpAtMs = mesh.clock.nowMs() + WARM_UP_MS
-      this.#deps.replica.warmUp()
-    }
+    // The synchronous follower keeps its engine open, so that a takeover need not start one.
+    this.#deps.replica.warmUp()
     return answer
   }
 

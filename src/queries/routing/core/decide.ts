@@ -220,7 +220,8 @@ function decideAmongPeers(input: Input, found: Obstacle): Decision {
   }
 }
 
-function describeRelief({ name, serviceMs }: PeerView, { comparison }: LocalView): string {
+function describeRelief({ name, serviceMs, isCalm }: PeerView, { comparison }: LocalView): string {
+  if (isCalm === true) return `${name} was overloaded too, but its load has fallen`
   return `${name} is overloaded too, but needs ${Math.round(serviceMs ?? 0)} ms for a query that takes ${Math.round(comparison?.hereMs ?? 0)} ms here`
 }
 

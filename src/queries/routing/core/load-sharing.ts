@@ -51,19 +51,20 @@ export function forwardedRatio(
  * fewer queries: reported times are old, and the engine may be idle by now. Queries in flight count
  * from their dispatch, so that a peer with a short reported time never receives more queries than
  * run here.
+ *
+ * A peer that has calmed down still counts as overloaded for some seconds, and reports the times of
+ * its overload. It only needs to have fewer queries.
  */
 export function isRelief(
-  { serviceMs = null, latencyMs, inFlightThere, inFlightFromHere }: PeerView,
+  { serviceMs = null, latencyMs, inFlightThere, inFlightFromHere, isCalm }: PeerView,
   { comparison, inFlight }: LocalView,
   { reliefRatio }: RoutingOptions,
 ): boolean {
+  const there = Math.max(inFlightThere, inFlightFromHere) + 1
+  if (there > inFlight) return false
+  if (isCalm === true) return true
   const hereMs = comparison?.hereMs ?? null
   if (hereMs === null || serviceMs === null) return false
   const thereMs = serviceMs + (latencyMs ?? 0)
-  const there = Math.max(inFlightThere, inFlightFromHere) + 1
-  return (
-    thereMs <= hereMs &&
-    there <= inFlight &&
-    (reliefRatio * thereMs <= hereMs || reliefRatio * there <= inFlight)
-  )
+  return thereMs <= hereMs && (reliefRatio * thereMs <= hereMs || reliefRatio * there <= inFlight)
 }

@@ -118,6 +118,8 @@ export interface PeerView {
   /** Null if unmeasured. */
   readonly latencyMs: number | null
   readonly overloaded: boolean
+  /** Whether its load is far below the thresholds, even if it still counts as overloaded. */
+  readonly isCalm?: boolean
   readonly cpuPercent: number | null
   readonly memoryPercent: number | null
   /** The peer's forecast, if it has one and this node routes by forecasts. */

@@ -646,6 +646,19 @@ describe('copies when all are overloaded', () => {
     )
   })
 
+  it('take queries as soon as their load has fallen, up to as many as the sender has', () => {
+    const calm = { ...busy, isCalm: true, serviceMs: 5_000, inFlightThere: 0 }
+    expect(ask(queueing, [calm])).toMatchObject({
+      kind: 'forward',
+      explanation: {
+        reason:
+          'Local CPU 85% exceeds threshold 80%; busy was overloaded too, but its load has fallen',
+      },
+    })
+    expect(outcome(ask(queueing, [{ ...calm, isCalm: false }]))).toBe('local-overloaded')
+    expect(outcome(ask(queueing, [{ ...calm, inFlightFromHere: 60 }]))).toBe('local-overloaded')
+  })
+
   it('keep their queries while times are unknown', () => {
     expect(outcome(ask(queueing, [{ ...busy, serviceMs: null }]))).toBe('local-overloaded')
     expect(outcome(ask(overloaded, [busy]))).toBe('local-overloaded')
