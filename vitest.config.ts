@@ -74,6 +74,7 @@ const long = [
   'test/integration/engines/duckdb/served-file.test.ts',
   'test/integration/databases/replication/*.test.ts',
   'test/integration/engines/processes.test.ts',
+  'test/integration/monitoring/certificate-alert.test.ts',
   'test/integration/monitoring/quiet-hour.test.ts',
   'test/integration/coordination/etcd/failures.test.ts',
   'test/integration/coordination/etcd/nodes.test.ts',

@@ -138,9 +138,14 @@ async function operate(
       }),
     )
   let protectionInUse = (): Protection | null => protection
+  let postgresTlsInUse = (): TlsFiles | null => null
   const certificates = (): ServedCertificate[] => {
-    const tls = protectionInUse()?.tls ?? null
-    return tls === null ? [] : [{ path: tls.certPath, pem: tls.cert }]
+    const served = [protectionInUse()?.tls ?? null, postgresTlsInUse()].filter(
+      (tls) => tls !== null,
+    )
+    // Both servers may present the same certificate.
+    const byPath = new Map(served.map(({ certPath, cert }) => [certPath, cert]))
+    return [...byPath].map(([path, pem]) => ({ path, pem }))
   }
   const incidents = await openIncidentsFile(inspection.dataDir, inspection.log)
   const alerts = new Alerts({ inspection, recording, certificates }, incidents)
@@ -180,7 +185,12 @@ async function operate(
     const { startPostgresServer } = await import('../servers/postgres/start-postgres-server.ts')
     const { usersOfMesh } = await import('../servers/postgres/login/users.ts')
     const users = usersOfMesh(inspection.users)
-    await startPostgresServer({ inspection, tls: postgresTls, users, observer: postgres })
+    postgresTlsInUse = await startPostgresServer({
+      inspection,
+      tls: postgresTls,
+      users,
+      observer: postgres,
+    })
   }
   return { ...node, http: inspection.status().http, metrics: application }
 }

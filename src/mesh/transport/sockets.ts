@@ -9,6 +9,7 @@ import { lookup } from 'node:dns/promises'
 import { isIP } from 'node:net'
 import { announcedHosts, hostAddresses, isLoopback, isWildcard } from './host-addresses.ts'
 import { tcpMultiaddr } from './libp2p/connections/address.ts'
+import { MESH_LIMITS } from './libp2p/limits.ts'
 import { createMesh, type Mesh } from './libp2p/mesh.ts'
 import type { MeshOptions } from './libp2p/network.ts'
 import { readRestartNote } from '../../base/local/restart-note.ts'
@@ -123,7 +124,11 @@ async function openPair(
       ...(advertise === null
         ? {}
         : { announce: [tcpMultiaddr(advertise.host, advertise.port ?? 0).toString()] }),
-      limits: { connectionsMax, pingTimeoutMs },
+      limits: {
+        connectionsMax,
+        connectionsTotalMax: Math.max(MESH_LIMITS.connectionsTotalMax, 4 * connectionsMax),
+        pingTimeoutMs,
+      },
       log,
       clock,
       random,

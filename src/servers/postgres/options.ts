@@ -4,7 +4,10 @@ import type { Fields, OptionSpecs } from '../../base/options/specs.ts'
 
 export const POSTGRES_OPTION_SPECS = {
   'postgres.listen': {
-    form: httpListen,
+    form: {
+      ...httpListen,
+      allowed: 'auto, off, or an IP address of this host and a port, such as 127.0.0.1:7432',
+    },
     default: 'auto',
     help: 'Address for PostgreSQL clients, such as psql, drivers and BI tools. auto: 127.0.0.1:7432, or a free port if that is taken. Set off to close it, or an address to open it to other hosts, which needs a TLS certificate and users (rdb users:add).',
   },

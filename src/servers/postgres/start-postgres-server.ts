@@ -30,13 +30,16 @@ export interface PostgresServerDeps {
   readonly observer: ConnectionMetrics
 }
 
-/** @throws MeshError ERR_PORT_BUSY, ERR_ADDRESS_UNAVAILABLE, ERR_POSTGRES_UNPROTECTED */
+/**
+ * Returns a function that gives the certificate in use, which a reload may replace.
+ * @throws MeshError ERR_PORT_BUSY, ERR_ADDRESS_UNAVAILABLE, ERR_POSTGRES_UNPROTECTED
+ */
 export async function startPostgresServer({
   inspection,
   tls,
   users,
   observer,
-}: PostgresServerDeps): Promise<void> {
+}: PostgresServerDeps): Promise<() => TlsFiles | null> {
   const { log } = inspection
   const { listen } = inspection.options.postgres
   checkUsers(inspection, users)
@@ -93,6 +96,7 @@ export async function startPostgresServer({
   const address = writeHostPort(bound)
   await inspection.announcePostgres(address)
   log.info({ address }, `Serving PostgreSQL clients on ${address}`)
+  return () => tlsInUse
 }
 
 /**

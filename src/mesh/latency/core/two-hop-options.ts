@@ -41,7 +41,7 @@ export const TWO_HOP_OPTIONS = {
   vectorAgeMsMax: duration(
     90_000,
     [100, 3 * HOUR_MS],
-    'Ignore latencies reported by a peer after this time. The default is three times loadInterval; it counts up to eight times in meshes of more than 32. Raise it if reports are often lost.',
+    'Ignore latencies reported by a peer after this time. The default is three times loadInterval. In meshes of more than 32 the time is up to eight times as long. Raise it if reports are often lost.',
   ),
   vectorsMax: count(
     1_000,
