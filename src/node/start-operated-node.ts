@@ -17,7 +17,7 @@ import { Alerts } from '../monitoring/alerts/alerts.ts'
 import { openIncidentsFile } from '../monitoring/alerts/incidents-file.ts'
 import type { ServedCertificate } from '../monitoring/alerts/certificate-signals.ts'
 import { loadProtection, type Protection } from '../servers/http/protection/protection.ts'
-import type { TlsFiles } from '../servers/listening/tls-files.ts'
+import type { LoadedTls } from '../servers/listening/tls-files.ts'
 import type { MeshEngine } from '../monitoring/mesh-tables/mesh-engine.ts'
 import { withMeshDatabase } from './with-mesh-database.ts'
 import type { ApplicationMetrics } from '../monitoring/metrics/program-metrics.ts'
@@ -120,7 +120,7 @@ async function operate(
     readonly libp2pMetrics: Libp2pMetrics
     readonly meshEngine: MeshEngine
     readonly protection: Protection | null
-    readonly postgresTls: TlsFiles | null
+    readonly postgresTls: LoadedTls | null
     readonly tracing: Tracing | null
   },
 ): Promise<OperatedNode> {
@@ -138,7 +138,7 @@ async function operate(
       }),
     )
   let protectionInUse = (): Protection | null => protection
-  let postgresTlsInUse = (): TlsFiles | null => null
+  let postgresTlsInUse = (): LoadedTls | null => null
   const certificates = (): ServedCertificate[] => {
     const served = [protectionInUse()?.tls ?? null, postgresTlsInUse()].filter(
       (tls) => tls !== null,

@@ -5,7 +5,7 @@ import type { PreparedReload } from '../../base/options/reload.ts'
 import type { Log } from '../../base/log.ts'
 import type { HttpOptions } from '../http/options.ts'
 import { isLoopback } from '../listening/client-address.ts'
-import { loadTls, type TlsFiles, type TlsPaths } from '../listening/tls-files.ts'
+import { loadTls, type LoadedTls, type TlsPaths } from '../listening/tls-files.ts'
 import type { PostgresServerOptions } from './options.ts'
 
 export const RELOADED_TLS = ['postgres.tlsCert', 'postgres.tlsKey', 'http.tlsCert', 'http.tlsKey']
@@ -21,7 +21,7 @@ export interface TlsOptions {
  * @throws MeshError ERR_POSTGRES_UNPROTECTED beyond loopback without one; ERR_OPTION_INVALID for an
  * unusable file
  */
-export async function loadPostgresTls(options: TlsOptions, log: Log): Promise<TlsFiles | null> {
+export async function loadPostgresTls(options: TlsOptions, log: Log): Promise<LoadedTls | null> {
   const { listen } = options.postgres
   const tls = await loadTls(...namedFiles(options), log)
   if (tls === null && typeof listen === 'object' && !isLoopback(listen.host))
@@ -39,8 +39,8 @@ export async function loadPostgresTls(options: TlsOptions, log: Log): Promise<Tl
 /** @throws MeshError ERR_POSTGRES_UNPROTECTED, ERR_OPTION_INVALID */
 export async function prepareTls(
   next: TlsOptions,
-  inUse: TlsFiles | null,
-  { log, apply }: { readonly log: Log; readonly apply: (tls: TlsFiles | null) => void },
+  inUse: LoadedTls | null,
+  { log, apply }: { readonly log: Log; readonly apply: (tls: LoadedTls | null) => void },
 ): Promise<PreparedReload> {
   const tls = await loadPostgresTls(next, log)
   const [group] = namedFiles(next)

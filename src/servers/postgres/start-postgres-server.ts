@@ -10,7 +10,7 @@ import { type HostPort, writeHostPort } from '../../base/options/values.ts'
 import type { PostgresInspection } from './inspection.ts'
 import { isLoopback } from '../listening/client-address.ts'
 import { listenForClients } from '../listening/listen.ts'
-import type { TlsFiles } from '../listening/tls-files.ts'
+import type { LoadedTls } from '../listening/tls-files.ts'
 import type { Clients } from './clients.ts'
 import type { ConnectionMetrics } from './connection-metrics.ts'
 import type { PostgresUsers } from './login/users.ts'
@@ -25,7 +25,7 @@ const KEEP_ALIVE_MS = 60_000
 export interface PostgresServerDeps {
   readonly inspection: PostgresInspection
   /** Certificate and key; null if connections are not encrypted. */
-  readonly tls: TlsFiles | null
+  readonly tls: LoadedTls | null
   readonly users: PostgresUsers
   readonly observer: ConnectionMetrics
 }
@@ -39,7 +39,7 @@ export async function startPostgresServer({
   tls,
   users,
   observer,
-}: PostgresServerDeps): Promise<() => TlsFiles | null> {
+}: PostgresServerDeps): Promise<() => LoadedTls | null> {
   const { log } = inspection
   const { listen } = inspection.options.postgres
   checkUsers(inspection, users)
