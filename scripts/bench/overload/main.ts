@@ -22,12 +22,13 @@ const TARGETS = [
 
 const usage = `npm run bench:overload [-- options]
 
-Raises the rate of an application past what one server carries, then kills a replica. Takes about
-6 minutes. Needs root, control groups, PostgreSQL, PgBouncer and Pgpool-II.
+Raises the rate of an application past what one server carries, then kills a replica. A round
+takes about 6 minutes. Needs root, control groups, PostgreSQL, PgBouncer and Pgpool-II.
 
   --check       exit with 1 unless the mesh reaches 2 times PgBouncer's rate and Pgpool-II's rate,
                 and gives no stale read
   --only NAMES  some of ${NAMES.join(',')}
+  --rounds N    rounds over the systems; of each, the round with the median rate counts (3)
   --seconds N   length of a step (2.5)
   --from N      the first step, as a multiple of what one server carries (0.5)
   --json FILE   the figures of every step, for programs`
@@ -35,16 +36,19 @@ const { values: flags } = readFlags(usage, {
   options: {
     check: { type: 'boolean', default: false },
     only: { type: 'string', default: NAMES.join() },
+    rounds: { type: 'string', default: '3' },
     seconds: { type: 'string', default: '2.5' },
     from: { type: 'string', default: '0.5' },
     json: { type: 'string' },
   },
 })
 const chosen = flags.only.split(',') as Name[]
+const rounds = Number(flags.rounds)
 const [stepSeconds, from] = [Number(flags.seconds), Number(flags.from)]
-if (!chosen.every((name) => NAMES.includes(name)) || !(stepSeconds > 0) || !(from <= 3)) {
+const areNumbers = Number.isInteger(rounds) && rounds > 0 && stepSeconds > 0 && from <= 3
+if (!chosen.every((name) => NAMES.includes(name)) || !areNumbers) {
   process.stderr.write(
-    `error: --only takes names of systems, --seconds a number above 0, --from one up to 3\n${usage}\n`,
+    `error: --only takes names of systems, --rounds and --seconds numbers above 0, --from one up to 3\n${usage}\n`,
   )
   process.exit(2)
 }
@@ -53,6 +57,29 @@ interface Result {
   readonly ramp: Ramp
   /** Null for a system without replicas. */
   readonly kill: Kill | null
+}
+
+/** The rounds of one system. */
+interface Summary extends Result {
+  /** The rates of all rounds, the lowest first. `ramp` and `kill` are of the median round. */
+  readonly rates: readonly number[]
+  /** Counts over all rounds. */
+  readonly stale: number
+  readonly checks: number
+}
+
+function summarize(results: readonly Result[]): Summary {
+  const sorted = results.toSorted((a, b) => a.ramp.perSecond - b.ramp.perSecond)
+  const tallies = results.flatMap(({ ramp, kill }) => [
+    ramp.total,
+    ...(kill === null ? [] : [kill]),
+  ])
+  return {
+    ...(sorted[(sorted.length - 1) >> 1] as Result),
+    rates: sorted.map(({ ramp }) => ramp.perSecond),
+    stale: tallies.reduce((sum, { stale }) => sum + stale, 0),
+    checks: tallies.reduce((sum, { checks }) => sum + checks, 0),
+  }
 }
 
 const undos: Array<() => Promise<void>> = []
@@ -104,9 +131,10 @@ async function findLack(): Promise<string | null> {
 
 const ms = (value: number): string => (Number.isNaN(value) ? '' : `${Math.round(value)} ms`)
 
-function drawResults(results: ReadonlyMap<Name, Result>): string {
+function drawResults(results: ReadonlyMap<Name, Summary>): string {
   const titles = [
     'rate',
+    'all rounds',
     'p99 up to it',
     'stale reads',
     'errors',
@@ -116,11 +144,12 @@ function drawResults(results: ReadonlyMap<Name, Result>): string {
   ]
   return drawTable(
     [{ title: 'through' }, ...titles.map((title) => ({ title, align: 'right' as const }))],
-    [...results].map(([name, { ramp, kill }]) => [
+    [...results].map(([name, { ramp, kill, rates, stale, checks }]) => [
       SYSTEMS[name].title,
       `${ramp.perSecond}/s`,
+      rates.join(', '),
       ms(ramp.p99Ms),
-      `${ramp.total.stale + (kill?.stale ?? 0)} of ${ramp.total.checks + (kill?.checks ?? 0)}`,
+      `${stale} of ${checks}`,
       `${ramp.total.errors}`,
       ...(kill === null ? ['', '', ''] : [`${kill.errors}`, ms(kill.pauseMs), ms(kill.slowestMs)]),
     ]),
@@ -129,7 +158,7 @@ function drawResults(results: ReadonlyMap<Name, Result>): string {
 }
 
 /** Judges the targets whose systems have run. */
-function judge(results: ReadonlyMap<Name, Result>): Array<{ what: string; isMet: boolean }> {
+function judge(results: ReadonlyMap<Name, Summary>): Array<{ what: string; isMet: boolean }> {
   const rates = TARGETS.flatMap(([name, other, target]) => {
     const [own, theirs] = [results.get(name)?.ramp, results.get(other)?.ramp]
     if (own === undefined || theirs === undefined) return []
@@ -139,10 +168,10 @@ function judge(results: ReadonlyMap<Name, Result>): Array<{ what: string; isMet:
   })
   const fresh = [...results]
     .filter(([name]) => name !== 'pgbouncer' && name !== 'pgpool')
-    .map(([name, { ramp, kill }]) => {
-      const stale = ramp.total.stale + (kill?.stale ?? 0)
-      return { what: `${name} has ${stale} stale reads (target: 0)`, isMet: stale === 0 }
-    })
+    .map(([name, { stale }]) => ({
+      what: `${name} has ${stale} stale reads (target: 0)`,
+      isMet: stale === 0,
+    }))
   return [...rates, ...fresh]
 }
 
@@ -153,8 +182,9 @@ if (lack !== null) {
 }
 
 const capacities: Partial<Record<System['engine'], number>> = {}
-const results = new Map<Name, Result>()
-for (const name of chosen) {
+
+/** Runs one round of a system, and reports its steps. */
+async function measure(name: Name): Promise<Result> {
   const system: System = SYSTEMS[name]
   const { engine } = system
   const capacity = (capacities[engine] ??= await withSystem(
@@ -172,14 +202,19 @@ for (const name of chosen) {
       kill: hosts.length > 1 ? await kill(application, plan) : null,
     }
   })
-  results.set(name, result)
   for (const { perSecond, p50Ms, p99Ms, cpuPercents } of result.ramp.steps)
     process.stderr.write(
       `  ${perSecond}/s: p50 ${ms(p50Ms)}, p99 ${ms(p99Ms)}, CPU ${cpuPercents.join(', ')} %\n`,
     )
   const error = result.ramp.total.firstError ?? result.kill?.firstError ?? null
   if (error !== null) process.stderr.write(`  first error: ${error}\n`)
+  return result
 }
+
+const measured = new Map(chosen.map((name) => [name, [] as Result[]]))
+for (let round = 0; round < rounds; round++)
+  for (const [name, all] of measured) all.push(await measure(name))
+const results = new Map([...measured].map(([name, all]) => [name, summarize(all)]))
 
 const checks = judge(results)
 process.stdout.write(`The highest rate with a p99 of at most ${BOUND_MS} ms:\n`)
