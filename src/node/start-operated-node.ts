@@ -143,7 +143,7 @@ async function operate(
     const served = [protectionInUse()?.tls ?? null, postgresTlsInUse()].filter(
       (tls) => tls !== null,
     )
-    // Both servers may present the same certificate.
+    // The servers for HTTP and PostgreSQL may present the same certificate.
     const byPath = new Map(served.map(({ certPath, cert }) => [certPath, cert]))
     return [...byPath].map(([path, pem]) => ({ path, pem }))
   }

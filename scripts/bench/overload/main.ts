@@ -28,7 +28,7 @@ takes about 6 minutes. Needs root, control groups, PostgreSQL, PgBouncer and Pgp
   --check       exit with 1 unless the mesh reaches 2 times PgBouncer's rate and Pgpool-II's rate,
                 and gives no stale read
   --only NAMES  some of ${NAMES.join(',')}
-  --rounds N    rounds over the systems; of each, the round with the median rate counts (3)
+  --rounds N    how often each system runs; its round with the median rate counts (3)
   --seconds N   length of a step (2.5)
   --from N      the first step, as a multiple of what one server carries (0.5)
   --json FILE   the figures of every step, for programs`
@@ -63,7 +63,7 @@ interface Result {
 interface Summary extends Result {
   /** The rates of all rounds, the lowest first. `ramp` and `kill` are of the median round. */
   readonly rates: readonly number[]
-  /** Counts over all rounds. */
+  /** Stale reads, and checks of a write, in all rounds together. */
   readonly stale: number
   readonly checks: number
 }

@@ -60,7 +60,7 @@ const QUESTION_BYTES_MAX = 1_024
 const TAKING_BACK_MS = 20_000
 /** Service managers allow a stop 30 s, of which running queries get ten. */
 const LEAVING_MS = 10_000
-/** From this load of a primary's host on, reads may soon move to its followers. */
+/** A primary with this CPU load or more counts as busy: its reads may soon move to followers. */
 const BUSY_CPU_PERCENT = 50
 
 export function replicaOf({ local }: Pick<Database, 'local'>): Replica | null {
@@ -143,14 +143,14 @@ export async function openReplication(
       )
     }
   }
-  /** Otherwise the first reads that leave an overloaded primary would wait for an engine. */
+  /** Starts the engines of followers whose primary is busy, so that moved reads need not wait. */
   const warmUpFollowers = (): void => {
     for (const replica of replicas()) {
       if ((replica.part?.follower?.served ?? null) === null) continue
       const { primary } = databases.get(replica.database)
-      const there = primary === null ? null : load.peers.get(primary.peerId)
-      if (there === null || there.cpuPercent < BUSY_CPU_PERCENT) continue
-      const answersReads = serviceMsOf(there, replica.database) !== null
+      const report = primary === null ? null : load.peers.get(primary.peerId)
+      if (report === null || report.cpuPercent < BUSY_CPU_PERCENT) continue
+      const answersReads = serviceMsOf(report, replica.database) !== null
       if (answersReads) replica.warmUp()
     }
   }

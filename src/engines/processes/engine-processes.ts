@@ -115,7 +115,12 @@ export class EngineProcesses {
     return process === undefined || process.isEnded ? null : process
   }
 
-  /** Counts an open database as used now. Returns false if it is closed. */
+  /** Whether another database can open without closing one. */
+  get hasRoom(): boolean {
+    return this.#uses.size < OPEN_DATABASES_MAX
+  }
+
+  /** Postpones the closing of an idle database. Returns false if it is not open. */
   keepOpen(database: string): boolean {
     const use = this.#uses.get(database)
     if (use === undefined || use.process.isEnded) return false

@@ -53,6 +53,7 @@ const CACHED_CHARACTERS_MAX = 8_192
 /** Maximum time that new queries wait for the retries after a crash. */
 const RETRY_WAIT_MS = 1_000
 const RETRIES_MAX = 4_096
+/** Least time between two attempts to open a database ahead of its queries. */
 const WARM_UP_RETRY_MS = 10_000
 /** The engine times out a little later than the node, so that the node reports the timeout. */
 const DEADLINE_ALLOWANCE_MS = 5_000
@@ -247,13 +248,14 @@ export class RemoteEngine implements QueryEngine {
 
   /**
    * Opens the database ahead of its queries, or keeps it open, so that none waits for the start of
-   * a process. It may be called often.
+   * a process. It closes no other database for that, and is cheap enough to call each second.
    */
   async warmUp(): Promise<void> {
     const { processes, clock } = this.#deps
-    if (processes.keepOpen(this.#key) || clock.nowMs() < this.#nextWarmUpMs) return
+    if (processes.keepOpen(this.#key)) return
+    if (!processes.hasRoom || clock.nowMs() < this.#nextWarmUpMs) return
     this.#nextWarmUpMs = clock.nowMs() + WARM_UP_RETRY_MS
-    // The first statement of a process also loads the list of DuckDB's functions.
+    // Classifying a statement opens the database, and also loads the list of DuckDB's functions.
     await this.#ask('classify', { database: this.#key, sql: 'SELECT 1' })
   }
 

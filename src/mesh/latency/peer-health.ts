@@ -83,7 +83,7 @@ export class PeerHealth {
       : cpuPercent >= thresholds.cpuPercent || memoryPercent >= thresholds.memoryPercent
   }
 
-  /** Whether the CPU is below half of its threshold, and the memory below its own. */
+  /** Whether a peer's CPU is below half of its threshold, and its memory below the threshold. */
   isCalm({ cpuPercent, memoryPercent }: LoadView, database: string): boolean {
     const thresholds = this.#deps.monitor.thresholdsFor(database)
     return cpuPercent < thresholds.cpuPercent / 2 && memoryPercent < thresholds.memoryPercent

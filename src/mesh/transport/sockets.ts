@@ -126,6 +126,7 @@ async function openPair(
         : { announce: [tcpMultiaddr(advertise.host, advertise.port ?? 0).toString()] }),
       limits: {
         connectionsMax,
+        // The total also counts clients, and members that have connected by their own choice.
         connectionsTotalMax: Math.max(MESH_LIMITS.connectionsTotalMax, 4 * connectionsMax),
         pingTimeoutMs,
       },

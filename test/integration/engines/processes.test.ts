@@ -180,3 +180,19 @@ it('has its socket elsewhere when the path of the data folder is too long, and r
     30_000,
   )
 })
+
+describe('a warm-up', () => {
+  it('opens a database, but closes no other to make room for it', async () => {
+    const engines: RemoteEngine[] = []
+    while (processes.hasRoom) {
+      const engine = await open(`warm${engines.length}`, 'replica', [])
+      engines.push(engine)
+      await engine.warmUp()
+      expect(processes.openIn(engine.database)).not.toBeNull()
+    }
+    const late = await open('late', 'replica', [])
+    await late.warmUp()
+    expect(processes.openIn('late')).toBeNull()
+    await Promise.all([...engines, late].map((engine) => engine.close()))
+  })
+})

@@ -30,7 +30,7 @@ export const LOAD_OPTIONS = {
   intervalMs: duration(
     30_000,
     [100, HOUR_MS],
-    'Time between two load reports to the other nodes. They learn of an overload at once, except that among more than 32 members, those without a copy only report at longer intervals. Raise it to save traffic.',
+    'Time between two load reports to the other nodes. An overload is reported at once. Among more than 32 members, a node without a copy reports less often, and an overload only with its next report. Raise it to save traffic.',
   ),
 }
 

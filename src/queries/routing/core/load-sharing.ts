@@ -53,7 +53,7 @@ export function forwardedRatio(
  * run here.
  *
  * A peer that has calmed down still counts as overloaded for some seconds, and reports the times of
- * its overload. It only needs to have fewer queries.
+ * its overload. Such a peer is a relief as soon as it has fewer queries than this node.
  */
 export function isRelief(
   { serviceMs = null, latencyMs, inFlightThere, inFlightFromHere, isCalm }: PeerView,
