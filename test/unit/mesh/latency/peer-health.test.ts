@@ -10,7 +10,7 @@ it.each([
   [39, 89, true],
   [40, 10, false],
   [10, 90, false],
-])('at %i %% CPU and %i %% memory, a peer is calm: %s', (cpuPercent, memoryPercent, isCalm) => {
+])('at CPU %i and memory %i, a peer is calm: %s', (cpuPercent, memoryPercent, isCalm) => {
   const load = { cpuPercent, memoryPercent, overloaded: true } as LoadView
   expect(health.isCalm(load, 'sales')).toBe(isCalm)
 })
