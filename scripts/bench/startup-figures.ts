@@ -6,6 +6,10 @@ export const targetHelpBeyondMs = 150
 export const targetQueryTimes = 1.5
 export const targetQueryBeyondMs = 250
 
+/** The three commands of a new user: start a node, join a second, and query that one. */
+export const firstAnswer = 'first answer'
+const targetFirstAnswerMs = 5_000
+
 export function median(numbers: readonly number[]): number {
   const sorted = [...numbers].sort((left, right) => left - right)
   const middle = Math.floor(sorted.length / 2)
@@ -43,6 +47,7 @@ export function judge(
 }
 
 function targetOf(name: string, bareMs: number): number | null {
+  if (name === firstAnswer) return targetFirstAnswerMs
   if (name === 'rdb --help') return bareMs + targetHelpBeyondMs
   return name === 'rdb db:query' ? targetQueryTimes * bareMs + targetQueryBeyondMs : null
 }

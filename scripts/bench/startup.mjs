@@ -1,6 +1,6 @@
 /**
  * How long commands take from their start to their end, beside a bare `node -e 0`: the help, the
- * version, and a small query of a running node.
+ * version, a small query of a running node, and the first answer of a new mesh of two nodes.
  *
  *   node scripts/bench/startup.mjs [--json] [--check] [--short]
  *
@@ -17,7 +17,8 @@ import { fileURLToPath } from 'node:url'
 import { callControlOnce } from '../../dist/base/control/control-client.js'
 import { startNode } from '../demo/mesh.mjs'
 import { readFlags } from '../flags.ts'
-import { judge } from './startup-figures.ts'
+import { timeFirstAnswer } from './first-answer.ts'
+import { firstAnswer, judge } from './startup-figures.ts'
 
 const { values: flags } = readFlags(
   'npm run bench:startup [-- --json] [--check] [--short]\n\n  --json   figures as JSON\n  --check  exit 1 when a target is missed\n  --short  fewer rounds and runs',
@@ -78,7 +79,7 @@ async function measureRound() {
   for (let index = 0; index < runsOfRound; index++) {
     for (const [name, args] of Object.entries(commands)) times[name].push(await run(args))
   }
-  return times
+  return { ...times, [firstAnswer]: [await timeFirstAnswer(rdbPath)] }
 }
 
 const node = await startNode({

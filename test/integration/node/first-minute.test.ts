@@ -9,7 +9,6 @@ import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 import { afterEach, beforeEach, expect, it } from 'vitest'
 
-const waitMsMax = 5_000
 const rdbPath = fileURLToPath(new URL('../../../bin/rdb.js', import.meta.url))
 const run = promisify(execFile)
 let folder: string
@@ -49,35 +48,11 @@ async function stop(names: readonly string[], cwd: string): Promise<void> {
   for (const name of names) await type(`rdb stop --node ${name}`, cwd)
 }
 
-/**
- * How many times longer a program takes here because others use the processors: the duration of a
- * computation by its processor time.
- */
-function slowdown(): number {
-  const [startedMs, before] = [performance.now(), process.cpuUsage()]
-  let used = 0
-  while (used < 100_000) {
-    const { user, system } = process.cpuUsage(before)
-    used = user + system
-  }
-  return Math.max(1, ((performance.now() - startedMs) * 1_000) / used)
-}
-
-it('gets the first answer of a second node with three commands, in 5 s', async () => {
-  const waitsMs: number[] = []
-  const typeTimed = async (line: string, cwd: string): Promise<string> => {
-    const before = slowdown()
-    const startedMs = performance.now()
-    const output = await type(line, cwd)
-    // Do not count the time that other programs use the processors.
-    const tookMs = performance.now() - startedMs
-    waitsMs.push(tookMs / ((before + slowdown()) / 2))
-    return output
-  }
+it('gets the first answer of a second node with three commands', async () => {
   const cwd = await createData('here')
-  const first = nameIn(await typeTimed('rdb start ./sales --background', cwd))
-  const second = nameIn(await typeTimed('rdb start ./sales --join local --background', cwd))
-  const answer = await typeTimed(
+  const first = nameIn(await type('rdb start ./sales --background', cwd))
+  const second = nameIn(await type('rdb start ./sales --join local --background', cwd))
+  const answer = await type(
     `rdb db:query "SELECT sum(amount) AS total FROM orders" --node ${second}`,
     cwd,
   )
@@ -85,7 +60,6 @@ it('gets the first answer of a second node with three commands, in 5 s', async (
   const members = JSON.parse(await type(`rdb members --json --node ${second}`, cwd)) as unknown[]
   expect(members).toHaveLength(2)
   await stop([second, first], cwd)
-  expect(waitsMs.reduce((sum, ms) => sum + ms, 0)).toBeLessThanOrEqual(waitMsMax)
 })
 
 it('joins with the printed line, and again after a restart', async () => {

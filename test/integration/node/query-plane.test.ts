@@ -202,7 +202,9 @@ describe('a failing engine', () => {
     expect(event).toMatchObject({ peerId: p2.peerId, database: null })
     expect(nodes).not.toContain('p2')
     const { failed } = await p2.engine()
-    expect(failed).toBe(5)
+    // A failure does not count if a hedge was answered before it, as happens on a busy machine.
+    expect(failed).toBeGreaterThanOrEqual(5)
+    expect(failed).toBeLessThanOrEqual(5 + (await gateway.counter('queriesHedges')))
     await inTurn(9, () => gateway.ask('/*+ rdb: strategy=round-robin */ SELECT * FROM sick'))
     expect((await p2.engine({ isFailing: false })).failed).toBe(failed)
     expect(await gateway.counter('experienceEjected')).toBe(1)
