@@ -106,6 +106,7 @@ export class Placement {
       remote: null,
       writers: asked.writers ?? ANY_WRITER,
       revise: asked.revise,
+      reportedHints: asked.reportedHints,
       signal,
       deadlineMs: this.#deps.clock.nowMs() + asked.timeoutMs,
       ask: async ({ peerId }, { after = '' }, { controller }) => {
@@ -359,10 +360,10 @@ export class Placement {
   }
 
   /** Adds to the router's reason what the read had to see, unless that changed nothing. */
-  #describe({ request, hints, lacking }: Round, reason: string): string {
+  #describe({ request, hints, reportedHints, lacking }: Round, reason: string): string {
     if (request.access === 'write') return reason
     const database = this.#deps.databases.get(request.database)
-    const consistency = database.consistencyOf(hints)
+    const consistency = database.consistencyOf(reportedHints ?? hints)
     const isUsual = consistency === DEFAULT_CONSISTENCY || !database.isReplicated
     const suffix = isUsual ? '' : `; consistency=${consistency}`
     if (lacking.size === 0) return reason + suffix

@@ -59,6 +59,8 @@ export interface PlacedRequest extends Pick<ForwardInput, 'signal' | 'deadlineMs
   /** The needs of a connection where several servers take writes. */
   readonly writers?: WriterWishes
   readonly revise?: SessionClaim['revise'] | undefined
+  /** The hints whose consistency the route names, if the placement need not check it. */
+  readonly reportedHints?: Partial<RouteHints> | undefined
   /** `position` is the session's position for the caller, if it has changed. */
   readonly runHere: (
     request: QueryRequest,
@@ -68,7 +70,7 @@ export interface PlacedRequest extends Pick<ForwardInput, 'signal' | 'deadlineMs
 }
 
 /** The session of a client that speaks the database's own protocol, and needs a connection. */
-export interface ConnectRequest<Connection> {
+export interface ConnectRequest<Connection> extends Pick<PlacedRequest, 'reportedHints'> {
   readonly database: string
   /** `write`: the next transaction may write. */
   readonly access: Access

@@ -39,6 +39,8 @@ import type { Tunnels } from './tunnels.ts'
 export interface TakeRequest extends LinkRequest {
   readonly database: string
   readonly hints: Partial<RouteHints>
+  /** The session's own hints, if `hints` accept old data because no data is read yet. */
+  readonly reportedHints?: Partial<RouteHints> | undefined
   /** Position of the session's own last write, if its consistency does not cover that. */
   readonly after?: string | undefined
   readonly writers?: WriterWishes | undefined
@@ -168,6 +170,7 @@ export class ServerTargets {
         database,
         access,
         hints,
+        reportedHints: asked.reportedHints,
         after,
         writers: asked.writers,
         revise: claim?.revise,

@@ -126,6 +126,7 @@ export class MeshLinks implements LinkSource {
         : { hints: placed }
     const request: TakeRequest = {
       hints: wishes.hints,
+      reportedHints: !this.hasGreeted || isDataless ? hints : undefined,
       after: wishes.after,
       localRoute: role === undefined && !isExplaining() ? this.#localRoute : null,
       writers: {

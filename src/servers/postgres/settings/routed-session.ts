@@ -177,7 +177,8 @@ export class RoutedSession implements ClientSession, RelayedSession {
   #handleRoute(route: RouteReport): void {
     this.#route = route
     const notice = this.#settings.handleRoute(route)
-    if (notice !== null) this.#deps.output.write(new ServerMessages().notice(notice).take())
+    if (notice !== null && this.#links.hasGreeted)
+      this.#deps.output.write(new ServerMessages().notice(notice).take())
   }
 
   /** Wraps the output to track whether a transaction is open, and to note commits in time. */

@@ -168,6 +168,38 @@ describe.skipIf(postgresBin === null)('the consistency of reads', { timeout: 60_
     })
   })
 
+  it.each([
+    ['', /^pg2: [^;]*$/],
+    ['-c reedbase.consistency=strong', /^pg2: .*; consistency=strong$/],
+    ['-c reedbase.consistency=eventual', /^pg2: .*; consistency=eventual$/],
+  ])('reports the consistency of a session with the options "%s"', async (options, route) => {
+    await until('a session that stays on the connection of its login', async () => {
+      const session = await open('pg2', options)
+      await countIn(session)
+      const { rows } = await session.query<[string]>({
+        text: 'SHOW reedbase.last_route',
+        rowMode: 'array',
+      })
+      await session.end()
+      if (rows[0]?.[0].startsWith('pg2') !== true) return false
+      expect(rows[0][0]).toMatch(route)
+      return true
+    })
+  })
+
+  it('explains the queries of a session, but not its login', async () => {
+    const port = nodes.get('pg2')?.port as number
+    const options = '-c reedbase.explain=on'
+    const session = new pg.Client({ host: '127.0.0.1', port, database, user: 'mesh', options })
+    sessions.push(session)
+    const notices: unknown[] = []
+    session.on('notice', ({ message }) => notices.push(message))
+    await session.connect()
+    expect(notices).toEqual([])
+    await countIn(session)
+    expect(notices).toContainEqual(expect.stringMatching(/^ran on pg/))
+  })
+
   it('shows a session that accepts old data its own writes', async () => {
     const session = await open('pg2', '-c reedbase.consistency=eventual')
     await pause()
