@@ -23,6 +23,8 @@ interface Savepoint {
 const SAVEPOINTS_MAX = 1_000
 /** Levels at which all statements see one state of the data. */
 const SNAPSHOT_LEVELS: ReadonlySet<string> = new Set(['repeatable read', 'serializable'])
+const READ_ONLY_HINT =
+  'The user may not write, or the database takes no writes, as a folder of files. rdb db:create makes one that does.'
 
 export class TransactionBlock {
   readonly locks = new HeldLocks()
@@ -106,7 +108,11 @@ export class TransactionBlock {
       ? isReadOnly
       : this.#settings.get('default_transaction_read_only') === 'on'
     if (mayWrite && mode)
-      throw new SessionError('25006', `cannot execute ${tag} in a read-only transaction`)
+      throw new SessionError(
+        '25006',
+        `cannot execute ${tag} in a read-only transaction`,
+        this.#settings.asksReadOnly ? {} : { hint: READ_ONLY_HINT },
+      )
     if (this.#kind === 'none') return
     const needsSnapshot = isExplicit && SNAPSHOT_LEVELS.has(isolation)
     // A read-only transaction needs no lock, because no write can follow.

@@ -74,6 +74,16 @@ it.each(sampleDatabases)('lets a read-only user read %s, and not write', async (
   expect((await reader.query(count)).rows).toEqual([{ count: 3 }])
 })
 
+it('says why a session is read-only, unless its client has asked for that', async () => {
+  const insert = "INSERT INTO customers VALUES (9, 'Ann')"
+  await expect((await connect('reader', 'shop')).query(insert)).rejects.toMatchObject({
+    hint: expect.stringContaining('The user may not write') as string,
+  })
+  const owner = await connect('owner', 'shop')
+  await owner.query('BEGIN READ ONLY')
+  await expect(owner.query(insert)).rejects.toMatchObject({ code: '25006', hint: undefined })
+})
+
 it.runIf(sampleDatabases.includes('store'))(
   'keeps a read-only user from writing by functions, whatever he sets',
   async () => {
