@@ -1,5 +1,6 @@
 /** Opens the planes of a node in order. Each uses only those before it. */
 import { type DataFolder, openDataFolder } from '../base/files/data-folder.ts'
+import { hideFromGit } from './git-ignore.ts'
 import { loadOrCreateIdentity } from '../mesh/identity.ts'
 import { systemClock } from '../base/time/system-clock.ts'
 import { createRandom } from '../base/core/random.ts'
@@ -143,6 +144,7 @@ export async function startNode(given: NodeOptions, deps: StartDeps): Promise<In
     control.shutdown.onDrain(() => coordination.retire())
     await control.meshSettings.start()
     await membership.join()
+    await hideFromGit(folder.path, log)
     isStarted = true
     messages.handleStarted()
     return createMeshNode({ ...planes, postgresClients, advisoryLocks, control, closers })

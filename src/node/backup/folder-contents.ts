@@ -49,6 +49,7 @@ export const FOLDER_CONTENTS: Readonly<Record<string, FileClass>> = {
   'copies/*/synced.log': 'recreated',
   'copies/*/*/': 'recreated',
   'nodes.csv': 'recreated',
+  '.gitignore': 'recreated',
   'coordination/log.damaged': 'recreated',
   'node.json': 'recreated',
   'node.json.spare': 'recreated',

@@ -62,6 +62,31 @@ it('gets the first answer of a second node with three commands', async () => {
   await stop([second, first], cwd)
 })
 
+it('says why a database does not answer, at the start and in the status', async () => {
+  const cwd = await createData('here')
+  // No server has its socket in this folder.
+  const url = `postgres://mesh@/users?host=${folder}`
+  const started = await type(`rdb start ./sales --db 'users=${url}' --background 2>&1`, cwd)
+  const status = await type('rdb status', cwd)
+  await stop([nameIn(started)], cwd)
+  expect(started).toMatch(
+    /^warning: users: The database server of users does not answer: .*\n {2}next: /m,
+  )
+  expect(status).toMatch(/users: The database server of users does not answer: .*\. Start the /)
+})
+
+it('keeps a data folder of the default name out of git, and no other', async () => {
+  const cwd = await createData('here')
+  const first = nameIn(await type('rdb start ./sales --background', cwd))
+  const second = nameIn(await type('rdb start ./sales --join local --background', cwd))
+  const third = nameIn(
+    await type('rdb start ./sales --name third --data-dir own --background', cwd),
+  )
+  await stop([third, second, first], cwd)
+  const untracked = await type('git init -q && git status --porcelain', cwd)
+  expect(untracked).toBe('?? own/\n?? sales/\n')
+})
+
 it('joins with the printed line, and again after a restart', async () => {
   const [one, two] = [await createData('one'), await createData('two')]
   await type('rdb keys:generate', one)

@@ -515,6 +515,14 @@ describe('drill', () => {
     )
   })
 
+  it('says how to end the drill of the node that was named', async () => {
+    const process = new FakeProcess({ control: () => load })
+    await process.run('drill', '--cpu', '95', '--data-dir', 'my node')
+    expect(process.stdout.text()).toContain(
+      "End it early with rdb drill --end --data-dir 'my node'.",
+    )
+  })
+
   it.each([
     [['drill'], 'a drill needs --cpu, --memory or both'],
     [['drill', '--cpu', '101'], '--cpu "101" is not a percentage from 0 to 100'],

@@ -7,7 +7,7 @@ import { readStartFile } from '../../../node/restarts/start-file.ts'
 import { jsonText, nodeCommand, type ViewFlags } from '../../command.ts'
 import type { CliContext } from '../../context.ts'
 import { counted } from '../../output/format.ts'
-import { shellWord } from '../doctor/finding.ts'
+import { shellWord } from '../../output/shell-word.ts'
 
 interface Flags extends ViewFlags {
   readonly force?: true

@@ -20,8 +20,3 @@ export function warn(area: string, text: string, remedy: string): Finding {
 export function fail(area: string, text: string, remedy: string): Finding {
   return { area, level: 'fail', text, remedy }
 }
-
-/** Quotes a word for a shell command, if it needs quotes. */
-export function shellWord(text: string): string {
-  return /^[\w@%+=:,./-]+$/.test(text) ? text : `'${text.replaceAll("'", `'\\''`)}'`
-}

@@ -11,7 +11,8 @@ import { connectOnce } from '../../../base/streams/connect-once.ts'
 import { MeshError } from '../../../base/errors.ts'
 import { fetchedCopies, unmergedFiles } from '../../../databases/replication/copy-folders.ts'
 import { counted } from '../../output/format.ts'
-import { fail, type Finding, ok, shellWord, warn } from './finding.ts'
+import { fail, type Finding, ok, warn } from './finding.ts'
+import { shellWord } from '../../output/shell-word.ts'
 
 const secretFiles = ['keyring', 'identity.key'] as const
 const socketWaitMs = 2_000

@@ -2,7 +2,8 @@
 import { readFile, statfs } from 'node:fs/promises'
 import { untestedSystem } from '../../../base/process/platform.ts'
 import { formatBytes, formatCount } from '../../output/format.ts'
-import { fail, type Finding, ok, shellWord, warn } from './finding.ts'
+import { fail, type Finding, ok, warn } from './finding.ts'
+import { shellWord } from '../../output/shell-word.ts'
 import { errorMessage } from '../../../base/errors.ts'
 
 /** A clock outside of these years is wrong. */

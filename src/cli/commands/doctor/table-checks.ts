@@ -3,7 +3,8 @@ import { open, opendir, stat } from 'node:fs/promises'
 import { join, relative, sep } from 'node:path'
 import { formatOf } from '../../../engines/files/tables/table-files.ts'
 import type { TableReport } from '../../../engines/file-tables.ts'
-import { fail, type Finding, shellWord } from './finding.ts'
+import { fail, type Finding } from './finding.ts'
+import { shellWord } from '../../output/shell-word.ts'
 
 /** Magic bytes at both ends of a Parquet file. PARE marks an encrypted file. */
 const parquetMagics = ['PAR1', 'PARE']

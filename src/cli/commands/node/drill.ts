@@ -7,6 +7,7 @@ import { jsonText, nodeCommand, type ViewFlags } from '../../command.ts'
 import type { CliContext } from '../../context.ts'
 import { durationFlag, percentFlag } from '../../flag-values.ts'
 import { formatPercent } from '../../output/format.ts'
+import { shellWord } from '../../output/shell-word.ts'
 import { formatDuration } from '../../../base/duration-text.ts'
 
 interface Flags extends ViewFlags {
@@ -55,10 +56,16 @@ export function configureDrill(command: Command, context: CliContext): void {
       const load = await node.ask('drill-start', { cpuPercent, memoryPercent, forMs })
       if (flags.json === true) return await context.stdout.write(jsonText(load))
       await context.stdout.write(
-        `Drill for ${formatDuration(forMs)}: this node reports ${loadText(load)}\nEnd it early with rdb drill --end.\n`,
+        `Drill for ${formatDuration(forMs)}: this node reports ${loadText(load)}\nEnd it early with ${endCommand(flags)}.\n`,
       )
     },
   })
+}
+
+/** The command that ends the drill of the node that these flags chose. */
+function endCommand({ node, dataDir }: Flags): string {
+  if (dataDir !== undefined) return `rdb drill --end --data-dir ${shellWord(dataDir)}`
+  return node === undefined ? 'rdb drill --end' : `rdb drill --end --node ${shellWord(node)}`
 }
 
 function loadText({ cpuPercent, memoryPercent, overloaded }: LoadView): string {

@@ -41,14 +41,16 @@ export async function startBackground(
     const fetching = followed.filter((_, index) => remarks[index] !== '').map(({ name }) => name)
     if (fetching.length > 0) await stderr.write(remarks.join(''))
     const status = await node.ask('status')
-    for (const { name, problem } of status.databases)
-      if (problem && options.databases.some((one) => one.name === name && one.takeover))
+    // The remarks have said why a followed database is not ready.
+    const own = status.databases.filter(({ name }) => !fetching.includes(name))
+    for (const { name, problem } of own)
+      if (problem)
         await stderr.write(`warning: ${name}: ${problem.reason}\n  next: ${problem.nextStep}\n`)
     if (isJson) return await stdout.write(jsonText(status))
-    const { name, databases, http, pid } = status
-    const served = databases
+    const { name, http, pid } = status
+    const served = own
+      .filter(({ ready, problem }) => ready || !problem)
       .map((database) => database.name)
-      .filter((one) => !fetching.includes(one))
     const what = served.length === 0 ? 'runs' : `serves ${listed(served, databasesShown)}`
     await stdout.write(
       `${name} ${what} in the background (process ${pid}, log ${dataDir}/${nodeLogName}).\n${http === null ? '' : `Dashboard: ${http}\n`}`,

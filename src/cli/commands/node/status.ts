@@ -47,10 +47,11 @@ function nodeFields(status: NodeStatusView, output: TextOutput): Field[] {
     const part = replication ? `, ${isServing ? 'source' : activityText(replication)}` : ''
     return `${database.name} (${role}, ${engine}${ready ? '' : ', not ready'}${part}${lag})`
   })
-  const problems = status.databases.flatMap(({ name: database, replication }) => {
-    const problem = replication?.problem ?? null
+  const problems = status.databases.flatMap((database) => {
+    const problem = database.replication?.problem ?? database.problem ?? null
     if (problem === null) return []
-    return `\n${output.style('yellow', database)}: ${problem.reason}. ${problem.nextStep}`
+    const reason = problem.reason.replace(/\.$/, '')
+    return `\n${output.style('yellow', database.name)}: ${reason}. ${problem.nextStep}`
   })
   const overload = load.overloaded ? `, ${output.style('yellow', 'overloaded')}` : ''
   return [
