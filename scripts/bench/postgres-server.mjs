@@ -42,7 +42,7 @@ if (postgresBin === null || pgbouncerBin === null) {
   console.log(
     `SKIPPED: ${postgresBin === null ? 'PostgreSQL' : 'PgBouncer'} is not installed (apt-get install postgresql pgbouncer)`,
   )
-  process.exit(0)
+  process.exit(flags.check ? 1 : 0)
 }
 const rounds = Number(flags.rounds ?? (flags.short ? 1 : 5))
 const seconds = Number(flags.seconds ?? (flags.short ? 1 : 3))

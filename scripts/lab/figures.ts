@@ -60,18 +60,23 @@ function verdictOf({ mesh, serf, target }: Pick<Row, 'mesh' | 'serf' | 'target'>
 }
 
 export function drawRows(rows: readonly Row[]): string {
+  const hasSerf = rows.some(({ serf }) => serf !== null)
   const columns = [
     { title: 'figure' },
     { title: 'target', align: 'right' },
     { title: 'this project', align: 'right' },
-    { title: 'serf', align: 'right' },
+    ...(hasSerf ? [{ title: 'serf', align: 'right' } as const] : []),
     { title: 'verdict' },
   ] as const
   const cells = rows.map(({ name, unit, target, mesh, serf, verdict }) => [
     name,
-    target === null ? '' : target === 'serf' ? "at most serf's" : `at most ${text(target, unit)}`,
-    text(mesh, unit),
-    text(serf, unit),
+    target === null
+      ? ''
+      : target === 'serf'
+        ? "at most serf's"
+        : `at most ${figureText(target, unit)}`,
+    figureText(mesh, unit),
+    ...(hasSerf ? [figureText(serf, unit)] : []),
     verdict,
   ])
   return drawTable(columns, cells, plainOutput)
@@ -86,7 +91,7 @@ export const plainOutput: TextOutput = {
   style: (_style, value) => value,
 }
 
-function text(value: number | null, unit: Unit): string {
+export function figureText(value: number | null, unit: Unit): string {
   if (value === null) return ''
   if (!Number.isFinite(value)) return 'never'
   const digits = unit === '%' ? 2 : unit === 'MB' ? 1 : 0

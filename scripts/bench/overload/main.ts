@@ -25,8 +25,9 @@ const usage = `npm run bench:overload [-- options]
 Raises the rate of an application past what one server carries, then kills a replica. A round
 takes about 6 minutes. Needs root, control groups, PostgreSQL, PgBouncer and Pgpool-II.
 
-  --check       exit with 1 unless the mesh reaches 2 times PgBouncer's rate and Pgpool-II's rate,
-                and gives no stale read
+  --check       exit with 1 unless mesh and mesh-primary reach 2 times PgBouncer's rate, mesh
+                reaches Pgpool-II's, and no read of a node is stale
+  --short       one round with steps of 1 s: that it runs to its end, not for figures
   --only NAMES  some of ${NAMES.join(',')}
   --rounds N    how often each system runs; its round with the median rate counts (3)
   --seconds N   length of a step (2.5)
@@ -36,15 +37,17 @@ const { values: flags } = readFlags(usage, {
   options: {
     check: { type: 'boolean', default: false },
     only: { type: 'string', default: NAMES.join() },
-    rounds: { type: 'string', default: '3' },
-    seconds: { type: 'string', default: '2.5' },
+    short: { type: 'boolean', default: false },
+    rounds: { type: 'string' },
+    seconds: { type: 'string' },
     from: { type: 'string', default: '0.5' },
     json: { type: 'string' },
   },
 })
 const chosen = flags.only.split(',') as Name[]
-const rounds = Number(flags.rounds)
-const [stepSeconds, from] = [Number(flags.seconds), Number(flags.from)]
+const rounds = Number(flags.rounds ?? (flags.short ? 1 : 3))
+const stepSeconds = Number(flags.seconds ?? (flags.short ? 1 : 2.5))
+const from = Number(flags.from)
 const areNumbers = Number.isInteger(rounds) && rounds > 0 && stepSeconds > 0 && from <= 3
 if (!chosen.every((name) => NAMES.includes(name)) || !areNumbers) {
   process.stderr.write(
@@ -135,6 +138,7 @@ function drawResults(results: ReadonlyMap<Name, Summary>): string {
   const titles = [
     'rate',
     'all rounds',
+    'lower steps missed',
     'p99 up to it',
     'stale reads',
     'errors',
@@ -148,6 +152,7 @@ function drawResults(results: ReadonlyMap<Name, Summary>): string {
       SYSTEMS[name].title,
       `${ramp.perSecond}/s`,
       rates.join(', '),
+      `${ramp.missedSteps}`,
       ms(ramp.p99Ms),
       `${stale} of ${checks}`,
       `${ramp.total.errors}`,
@@ -204,10 +209,13 @@ async function measure(name: Name): Promise<Result> {
   })
   for (const { perSecond, p50Ms, p99Ms, cpuPercents } of result.ramp.steps)
     process.stderr.write(
-      `  ${perSecond}/s: p50 ${ms(p50Ms)}, p99 ${ms(p99Ms)}, CPU ${cpuPercents.join(', ')} %\n`,
+      `  ${perSecond}/s: p50 ${ms(p50Ms)}, p99 ${ms(p99Ms)}, CPU of the hosts ${cpuPercents.join(', ')} %\n`,
     )
-  const error = result.ramp.total.firstError ?? result.kill?.firstError ?? null
-  if (error !== null) process.stderr.write(`  first error: ${error}\n`)
+  for (const [when, tally] of [
+    ['in the steps', result.ramp.total],
+    ['after the kill', result.kill],
+  ] as const)
+    if (tally?.firstError) process.stderr.write(`  first error ${when}: ${tally.firstError}\n`)
   return result
 }
 
@@ -217,8 +225,11 @@ for (let round = 0; round < rounds; round++)
 const results = new Map([...measured].map(([name, all]) => [name, summarize(all)]))
 
 const checks = judge(results)
-process.stdout.write(`The highest rate with a p99 of at most ${BOUND_MS} ms:\n`)
+process.stdout.write(`The highest step with a p99 of at most ${BOUND_MS} ms:\n`)
 process.stdout.write(drawResults(results))
+process.stdout.write(
+  'After the kill: pause is the longest time without an answer, slowest the longest request.\n',
+)
 for (const { what, isMet } of checks) process.stdout.write(`${isMet ? 'met' : 'MISSED'}: ${what}\n`)
 if (flags.json !== undefined) {
   const systems = Object.fromEntries(results)

@@ -32,6 +32,8 @@ export interface Step extends Tally {
 export interface Ramp {
   /** The highest step within the bound; 0 if there is none. */
   readonly perSecond: number
+  /** How many lower steps missed the bound. */
+  readonly missedSteps: number
   /** The 99th percentile of all requests up to that step, also of steps that missed the bound. */
   readonly p99Ms: number
   /** Counts over all steps. */
@@ -80,13 +82,18 @@ export async function ramp(application: Application, plan: Plan): Promise<Ramp> 
     cpuPercents,
     ...tally(answers[at] ?? []),
   }))
-  const best = steps.findLastIndex(({ p99Ms, errors }) => p99Ms <= BOUND_MS && errors === 0)
+  const best = steps.findLastIndex(isWithinBound)
   return {
     perSecond: steps[best]?.perSecond ?? 0,
+    missedSteps: steps.slice(0, best + 1).filter((step) => !isWithinBound(step)).length,
     p99Ms: tally(answers.slice(0, best + 1).flat()).p99Ms,
     total: tally(answers.flat()),
     steps,
   }
+}
+
+function isWithinBound({ p99Ms, errors }: Tally): boolean {
+  return p99Ms <= BOUND_MS && errors === 0
 }
 
 /** Kills all processes of the last host, and judges the requests that end after that. */

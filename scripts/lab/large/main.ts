@@ -5,7 +5,7 @@
 import { cpus } from 'node:os'
 import { setTimeout as delay } from 'node:timers/promises'
 import { readFlags } from '../../flags.ts'
-import { compare, drawRows, type Figure, median, worst } from '../figures.ts'
+import { compare, drawRows, type Figure, figureText, median, worst } from '../figures.ts'
 import { LabError } from '../lab-error.ts'
 import { LabNetwork } from '../network.ts'
 import {
@@ -28,7 +28,7 @@ Grows a mesh of real nodes, several in a process, and measures what an idle node
   --seconds S      how long each size is idle (default 30); 0 leaves that out
   --runs R         kills of a single node (default 5); 0 leaves out all kills
   --logs FOLDER    keep the output of every process
-  --check          exit with 1 when a target is missed
+  --check          exit with 1 unless all know of one kill within 1 s and of the third within 5 s
   --json           print the figures as JSON`
 
 const detectionMs = 60_000
@@ -152,8 +152,7 @@ async function idle(crowd: Crowd, seconds: number): Promise<Figure[]> {
     { name: `${name}: datagrams among them`, value: 60 * rate('sentDatagrams'), unit: 'count' },
     { name: `${name}: TCP connections`, value: after.connectionEnds / size, unit: 'count' },
   ]
-  for (const figure of figures)
-    progress(`${figure.name}: ${figure.value.toFixed(2)} ${figure.unit}`)
+  for (const figure of figures) progress(`${figure.name}: ${figureText(figure.value, figure.unit)}`)
   return figures
 }
 
