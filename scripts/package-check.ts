@@ -119,6 +119,16 @@ async function installFromFile(): Promise<Sizes> {
   const everywhere = await run(join(folder, 'global/bin/rdb'), ['--help'], { cwd: '/', env })
   expect('rdb from any folder', everywhere.stdout.includes('Usage: rdb'))
 
+  say('linking the checkout')
+  const linked = join(folder, 'linked')
+  await mkdir(join(linked, 'lib'), { recursive: true })
+  await run('npm', ['link', '--ignore-scripts'], {
+    cwd: repository,
+    env: { ...env, npm_config_prefix: linked, npm_config_global_prefix: linked },
+  })
+  const ofCheckout = await run(join(linked, 'bin/rdb'), ['--help'], { cwd: '/', env })
+  expect('the linked rdb', ofCheckout.stdout.includes('Usage: rdb'))
+
   say('the command')
   const { version } = JSON.parse(await readFile(join(repository, 'package.json'), 'utf8')) as {
     readonly version: string

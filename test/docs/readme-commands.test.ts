@@ -129,7 +129,7 @@ describe('README.md', () => {
     }
     const commands = lines.filter(isNpm).flatMap((line) => line.split(' && '))
     expect(commands).toContain('npm ci')
-    for (const command of commands.filter((name) => !/^npm (?:ci$|install -g )/.test(name))) {
+    for (const command of commands.filter((name) => !/^npm (?:ci$|link )/.test(name))) {
       expect(Object.keys(scripts), command).toContain(/^npm (?:run )?([\w:-]+)$/.exec(command)?.[1])
     }
   })

@@ -1,0 +1,9 @@
+// Exits with 0 if the last build is newer than all its sources, as right after `npm ci`.
+import { globSync, statSync } from 'node:fs'
+
+const changedMs = (path) => statSync(path, { throwIfNoEntry: false })?.mtimeMs ?? -Infinity
+
+// A folder changes when a file in it is deleted.
+const sources = globSync(['src/**', 'scripts/*.mjs', 'tsconfig*.json', 'package*.json'])
+const builtMs = changedMs('dist/bundle/LICENSES.txt')
+process.exit(sources.every((path) => changedMs(path) < builtMs) ? 0 : 1)
