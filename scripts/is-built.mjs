@@ -3,7 +3,8 @@ import { globSync, statSync } from 'node:fs'
 
 const changedMs = (path) => statSync(path, { throwIfNoEntry: false })?.mtimeMs ?? -Infinity
 
-// A folder changes when a file in it is deleted.
+// The pattern also matches folders, whose time changes when a source file is deleted.
 const sources = globSync(['src/**', 'scripts/*.mjs', 'tsconfig*.json', 'package*.json'])
+// The bundler writes this file last.
 const builtMs = changedMs('dist/bundle/LICENSES.txt')
 process.exit(sources.every((path) => changedMs(path) < builtMs) ? 0 : 1)

@@ -7,7 +7,7 @@ import type { Log } from '../base/log.ts'
 /** The names that `rdb start` chooses. Any other folder may hold the user's own files. */
 const DEFAULT_NAME = /^\.reedbase(?:-\d+)?$/
 
-/** Makes git ignore a data folder with a default name. The node runs without that, too. */
+/** Makes git ignore a data folder with a default name. A failure is only logged. */
 export async function hideFromGit(folderPath: string, log: Log): Promise<void> {
   const path = join(folderPath, '.gitignore')
   if (!DEFAULT_NAME.test(basename(folderPath)) || existsSync(path)) return

@@ -27,7 +27,7 @@ takes about 6 minutes. Needs root, control groups, PostgreSQL, PgBouncer and Pgp
 
   --check       exit with 1 unless mesh and mesh-primary reach 2 times PgBouncer's rate, mesh
                 reaches Pgpool-II's, and no read of a node is stale
-  --short       one round with steps of 1 s: that it runs to its end, not for figures
+  --short       one round with steps of 1 s, to see that the bench runs; too short for figures
   --only NAMES  some of ${NAMES.join(',')}
   --rounds N    how often each system runs; its round with the median rate counts (3)
   --seconds N   length of a step (2.5)

@@ -28,7 +28,8 @@ Grows a mesh of real nodes, several in a process, and measures what an idle node
   --seconds S      how long each size is idle (default 30); 0 leaves that out
   --runs R         kills of a single node (default 5); 0 leaves out all kills
   --logs FOLDER    keep the output of every process
-  --check          exit with 1 unless all know of one kill within 1 s and of the third within 5 s
+  --check          exit with 1 unless all know of one killed node within 1 s and of a killed third
+                   within 5 s, and no living node is reported as failed
   --json           print the figures as JSON`
 
 const detectionMs = 60_000

@@ -59,7 +59,7 @@ export interface PlacedRequest extends Pick<ForwardInput, 'signal' | 'deadlineMs
   /** The needs of a connection where several servers take writes. */
   readonly writers?: WriterWishes
   readonly revise?: SessionClaim['revise'] | undefined
-  /** The hints whose consistency the route names, if the placement need not check it. */
+  /** If set, the reported route names the consistency of these hints instead of `hints`. */
   readonly reportedHints?: Partial<RouteHints> | undefined
   /** `position` is the session's position for the caller, if it has changed. */
   readonly runHere: (

@@ -41,7 +41,7 @@ export async function startBackground(
     const fetching = followed.filter((_, index) => remarks[index] !== '').map(({ name }) => name)
     if (fetching.length > 0) await stderr.write(remarks.join(''))
     const status = await node.ask('status')
-    // The remarks have said why a followed database is not ready.
+    // Leave out the databases that are still being fetched: each has got its note above.
     const own = status.databases.filter(({ name }) => !fetching.includes(name))
     for (const { name, problem } of own)
       if (problem)

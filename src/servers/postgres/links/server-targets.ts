@@ -39,7 +39,7 @@ import type { Tunnels } from './tunnels.ts'
 export interface TakeRequest extends LinkRequest {
   readonly database: string
   readonly hints: Partial<RouteHints>
-  /** The session's own hints, if `hints` accept old data because no data is read yet. */
+  /** The hints to report in the route, where `hints` were relaxed for a step that reads no data. */
   readonly reportedHints?: Partial<RouteHints> | undefined
   /** Position of the session's own last write, if its consistency does not cover that. */
   readonly after?: string | undefined

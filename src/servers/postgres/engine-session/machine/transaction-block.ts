@@ -24,7 +24,7 @@ const SAVEPOINTS_MAX = 1_000
 /** Levels at which all statements see one state of the data. */
 const SNAPSHOT_LEVELS: ReadonlySet<string> = new Set(['repeatable read', 'serializable'])
 const READ_ONLY_HINT =
-  'The user may not write, or the database takes no writes, as a folder of files. rdb db:create makes one that does.'
+  'The user may not write, or the database is read-only, as a folder of files is. See rdb users:list, or create a writable database with rdb db:create.'
 
 export class TransactionBlock {
   readonly locks = new HeldLocks()
