@@ -365,3 +365,68 @@ describe('the data folder of ebb01667, whose node was killed', () => {
     await expectTablesOf('ebb01667', node)
   })
 })
+
+describe('the data folder of 18325b4b, whose node was killed after a takeover', () => {
+  const own = '12D3KooWJxA7aRTonD1jt41L73HmYvhJgf4qCzxKiQMRvumzB5yS'
+  const totals = 'SELECT count(*) AS n, sum(amount)::VARCHAR AS sum FROM orders'
+  let node: UnpackedFolder
+  let place: EmptyPlace
+  let status: NodeStatusView
+
+  beforeAll(async () => {
+    node = await UnpackedFolder.unpack('18325b4b', '2026-12-27')
+    place = await EmptyPlace.open()
+    await replaceInFile(join(node.dataDir, 'members.json'), { '/tcp/7680/': `/tcp/${place.port}/` })
+    // Kept states are thinned out as they age, so the last one is made a recent one.
+    const kept = join(node.dataDir, 'copies/shop/kept')
+    const shiftMs = Date.now() - 1_798_364_731_057
+    for (const name of await readdir(kept)) {
+      const recent = name.replace(/^\d+/, (ms) => String(Number(ms) + shiftMs))
+      await rename(join(kept, name), join(kept, recent))
+    }
+    const listeners = ['--listen', '--http-listen', '--postgres-listen']
+    const freePorts = listeners.flatMap((flag) => [flag, '127.0.0.1:0'])
+    const start = ['start', '--background', '--data-dir', node.dataDir, '--name', 'riga-b']
+    expect(await runRdb([...start, ...freePorts], { cwd: node.dataDir })).toMatchObject({
+      code: 0,
+      stderr: expect.stringContaining('no member serves sales') as string,
+    })
+    status = (await node.json('status')) as NodeStatusView
+  })
+  afterAll(async () => {
+    await Promise.all([node.close(), place.close()])
+  })
+
+  it('gives the node its identity', () => {
+    expect(status.peerId).toBe(own)
+  })
+
+  it('has the primary shop, with the order that was still in its log', async () => {
+    expect(await node.rows('shop', totals)).toEqual([{ n: 102n, sum: '8050.00' }])
+    await until('shop to take writes', async () =>
+      ((await node.json('status')) as NodeStatusView).databases.some(
+        ({ name, role }) => name === 'shop' && role === 'primary',
+      ),
+    )
+  })
+
+  it('has four earlier states of shop, each of which can be served', async () => {
+    const states = (await node.json('db:states', 'shop')) as Array<{ readonly sequence: number }>
+    expect(states.map(({ sequence }) => sequence)).toEqual([1, 2, 3, 5])
+    for (const { sequence } of states) {
+      await node.json('db:recover', 'shop', `shop${sequence}`, '--state', String(sequence))
+      await node.rows(`shop${sequence}`, 'SHOW TABLES')
+    }
+    expect(await node.rows('shop5', totals)).toMatchObject([{ n: 101n }])
+  })
+
+  it('has the followed folder sales, whose source is gone', async () => {
+    expect(await node.rows('sales', 'SELECT sum(amount)::INTEGER AS sum FROM orders')).toEqual([
+      { sum: 260 },
+    ])
+  })
+
+  it('has every table and column that queries of 18325b4b name', async () => {
+    await expectTablesOf('18325b4b', node)
+  })
+})

@@ -2,6 +2,11 @@
 import { generateKeyPairFromSeed } from '@libp2p/crypto/keys'
 import * as commands from '../../src/coordination/wire/commands.ts'
 import * as consensus from '../../src/coordination/wire/frames.ts'
+import * as takeover from '../../src/databases/replication/takeover/wire.ts'
+import { SYNC_PROTOCOL } from '../../src/databases/replication/takeover/types.ts'
+import { COPIES_PROTOCOL, HANDOVER_PROTOCOL } from '../../src/databases/replication/types.ts'
+import * as handover from '../../src/databases/replication/wire/handover.ts'
+import * as copies from '../../src/databases/replication/wire/messages.ts'
 import * as position from '../../src/databases/writer/wire/position.ts'
 import { MeshError } from '../../src/index.ts'
 import * as invitation from '../../src/mesh/membership/joining/wire/invitation.ts'
@@ -17,6 +22,8 @@ import * as settings from '../../src/node/mesh-settings/wire/mesh-settings.ts'
 import * as restartPlan from '../../src/node/restarts/wire/restart-plan.ts'
 import * as restarts from '../../src/node/restarts/wire/restarts.ts'
 import * as users from '../../src/servers/access/users/wire/users.ts'
+import * as locks from '../../src/servers/postgres/advisory-locks/lock-messages.ts'
+import * as clients from '../../src/servers/postgres/wire/peer-questions.ts'
 import * as tunnel from '../../src/servers/postgres/wire/tunnel-frames.ts'
 
 export { FakeProcess } from '../unit/cli/fake-context.ts'
@@ -51,6 +58,7 @@ function present<Value>(value: Value | null): Decoded<Value> {
 }
 
 const text = (bytes: Uint8Array): string => Buffer.from(bytes).toString('utf8')
+const json = (value: unknown): Uint8Array => Buffer.from(JSON.stringify(value))
 const verifier = signatures.createRecordVerifier()
 /** The key of `createTestSigner(1)`. Ed25519 gives the same signature each time. */
 const privateKey = await generateKeyPairFromSeed('Ed25519', new Uint8Array(32).fill(1))
@@ -107,6 +115,16 @@ function encodeMessagesFrame(frame: messages.MessagesFrame): Uint8Array {
     case 'unknown':
       throw new Error('the kind of the frame is unknown')
   }
+}
+
+/** A frame between copies: a JSON text, and the bytes of a block. */
+function copyFrame<Message extends object>(
+  decode: (bytes: Uint8Array) => copies.Frame<Message> | null,
+): Codec<copies.Frame<Message>> {
+  return codec(
+    (bytes) => present(decode(bytes)),
+    ({ message, bytes }) => Uint8Array.of(...copies.encodeHead(message), ...bytes),
+  )
 }
 
 type TunnelFrame =
@@ -234,6 +252,38 @@ export const CODECS = {
     ({ head, body }) => localMessages.encodeLocalFrame(head, body),
   ),
   'tunnel frame': codec(decodeTunnelFrame, encodeTunnelFrame),
+  'copy request': copyFrame(copies.decodeRequest),
+  'copy answer': copyFrame(copies.decodeAnswer),
+  'takeover question': copyFrame((bytes) => copies.decodeFrame(bytes, takeover.questionSchema)),
+  'takeover answer': copyFrame((bytes) => copies.decodeFrame(bytes, takeover.answerSchema)),
+  'writer record': codec(
+    (bytes) => present(takeover.recordSchema.parse(JSON.parse(text(bytes)))),
+    (value) => json(value),
+  ),
+  'handover question': codec(
+    (bytes) => present(handover.decodeQuestion(bytes)),
+    (value) => handover.encode(value),
+  ),
+  'handover answer': codec(
+    (bytes) => present(handover.decodeAnswer(bytes)),
+    (value) => handover.encode(value),
+  ),
+  'lock request': codec(
+    (bytes) => present(locks.decodeRequest(bytes)),
+    (value) => json(value),
+  ),
+  'lock answer': codec(
+    (bytes) => present(locks.decodeAnswer(bytes)),
+    (value) => json(value),
+  ),
+  'client question': codec(
+    (bytes) => present(clients.decodeQuestion(bytes)),
+    (value) => clients.encodeExchange(value),
+  ),
+  'client answer': codec(
+    (bytes) => present(clients.decodeAnswer(bytes)),
+    (value) => clients.encodeExchange(value),
+  ),
   'protocol name': codec(
     (bytes) => present(PROTOCOLS.find((name) => name === text(bytes)) ?? null),
     (name) => Buffer.from(name),
@@ -252,4 +302,10 @@ export const PROTOCOLS: readonly string[] = [
   messages.MESSAGES_PROTOCOL,
   localMessages.LOCAL_MESSAGES_PROTOCOL,
   tunnel.TUNNEL_PROTOCOL,
+  tunnel.MULTIPLEXED_TUNNELS_PROTOCOL,
+  COPIES_PROTOCOL,
+  HANDOVER_PROTOCOL,
+  SYNC_PROTOCOL,
+  locks.LOCKS_PROTOCOL,
+  clients.CLIENTS_PROTOCOL,
 ]

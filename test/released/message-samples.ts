@@ -101,6 +101,18 @@ const part = {
 } as const
 const id = { run, line: 2, sequence: 5 }
 
+const database = 'shop'
+const mark = { checkpoints: 5, logBytes: 287 }
+const stamp = { identity: system, epoch: 2, sequence: 7, run: plan, mark }
+const hash = `${'A'.repeat(43)}=`
+const place = { run: plan, head: hash, logBytes: 287 }
+const block = { file: 'shop.duckdb', index: 1 }
+const lock = { key: '42', isShared: false }
+const framed = <const Message>(message: Message): { message: Message; bytes: Uint8Array } => ({
+  message,
+  bytes: body,
+})
+
 export const SAMPLES: Samples = {
   'keys question': [
     { ring, keys: [key], wanted: ['fedcba9876543210'] },
@@ -269,5 +281,92 @@ export const SAMPLES: Samples = {
     { kind: 'wanted', body: new Uint8Array(0) },
     { kind: 'pin', body: Uint8Array.of(1) },
   ],
+  'copy request': [
+    framed({ id: 1, database, type: 'state', held: stamp, holdMs: 500, missed: [{ ...block }] }),
+    framed({
+      id: 2,
+      database,
+      ...block,
+      type: 'block',
+      hash,
+      sequence: 7,
+      mayWait: true,
+      from: 0,
+      mayCompress: true,
+    }),
+  ],
+  'copy answer': [
+    {
+      message: {
+        id: 1,
+        type: 'changes',
+        changes: [{ file: block.file, size: 3, blocks: [[0, hash]] }],
+      },
+      bytes: body,
+    },
+    framed({
+      id: 1,
+      type: 'state',
+      stamp,
+      description: { kind: 'duckdb', root: block.file, tables: {}, strict: false, duckdb: '2.0.0' },
+      digest,
+      relation: 'follows',
+      freshMs: 3,
+      mayTakeOver: true,
+    }),
+    framed({ id: 2, type: 'block', isCompressed: false }),
+    framed({ id: 2, type: 'missing' }),
+    framed({ id: 2, type: 'working' }),
+    framed({ id: 2, type: 'error', code: 'ERR_FOLLOW', message: 'busy', nextStep: 'Try again.' }),
+  ],
+  'takeover question': [
+    framed({ type: 'log', database, place }),
+    framed({ type: 'state', database, run: plan, sequence: 7 }),
+    framed({ type: 'poll', database }),
+  ],
+  'takeover answer': [
+    framed({ type: 'held', sequence: 7, place }),
+    framed({ type: 'rival', epoch: 2, sequence: 7, capacity: 1, roundTripMs: 0.5 }),
+    framed({ type: 'refused', reason: 'another epoch' }),
+  ],
+  'writer record': [
+    {
+      epoch: 3,
+      writer: { peerId: one.peerId, name: 'db1' },
+      follower: { peerId: two.peerId, name: 'db2' },
+      policy: { isAutomatic: true, isSynchronous: true, blocksAlone: false },
+      isChallenged: false,
+      cuts: [{ epoch: 2, run: plan, sequence: 7, mark, nextEpoch: 3, isLossless: true }],
+    },
+  ],
+  'handover question': [
+    { database, ask: 'prepare' },
+    { database, ask: 'pause' },
+    { database, ask: 'cancel' },
+    { database, ask: 'commit', id: plan },
+    { database, ask: 'take', isRepeat: false },
+  ],
+  'handover answer': [
+    { type: 'working' },
+    { type: 'done' },
+    { type: 'refused' },
+    { type: 'prepared', stamp },
+    { type: 'paused', stamp, id: plan },
+  ],
+  'lock request': [
+    { id: 1, session: 2, ask: 'lock', database, lock },
+    { id: 1, session: 2, ask: 'try', database, lock },
+    { id: 1, session: 2, ask: 'unlock', locks: [lock] },
+    { id: 1, session: 2, ask: 'check' },
+  ],
+  'lock answer': [
+    { id: 1, session: 2, outcome: 'done', reason: '' },
+    { id: 1, session: 2, outcome: 'refused', reason: 'the writes move', mayRetry: true },
+  ],
+  'client question': [
+    { ask: 'cancel', processId: 7, key: plan },
+    { ask: 'role', database, name: 'reports' },
+  ],
+  'client answer': [{ isCancelled: true, role: { nodeRole: 'mesh', isOtherRole: true } }],
   'protocol name': PROTOCOLS,
 }

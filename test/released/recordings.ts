@@ -7,6 +7,7 @@ import type { NodeSettings } from '../../src/index.ts'
 export const RELEASED_COMMITS: Readonly<Record<string, string>> = {
   '0.2.0': '240a9c54505e6eb2c9ce9fe4f37f95a254bd7073',
   ebb01667: 'ebb01667636079957f4bacc0f9c53a00ba4882a9',
+  '18325b4b': '18325b4be9cb210ea02f43e41dacec20a5809acc',
 }
 export const RELEASED_VERSIONS = Object.keys(RELEASED_COMMITS)
 

@@ -111,12 +111,27 @@ describe.each(RELEASED_VERSIONS)('settings of %s', async (version) => {
 
   it('are all keys of the configuration file', () => {
     const keys = recordedText(version, 'option-keys.txt').trim().split('\n')
-    expect(settings.map(([key]) => key).toSorted()).toEqual(keys.toSorted())
+    // The file has `follow` as a setting of a database.
+    const inFile = keys.filter((key) => key !== 'follow')
+    expect(settings.map(([key]) => key).toSorted()).toEqual(inFile.toSorted())
   })
+
+  it.runIf(recordedFlags(version)['start']?.includes('--follow'))(
+    '--follow and --database have the same effect as the configuration file',
+    async () => {
+      const shop = { follow: true, bandwidth: '10MB', keep: '24h', keepSize: '5GB' }
+      const follow = 'shop,bandwidth=10MB,keep=24h,keepSize=5GB'
+      const expected = await startedWithFile({ databases: { users: './users', shop } })
+      const database = ['--database', 'users=./users']
+      expect(await startedWith([...database, '--follow', follow])).toEqual(expected)
+      expect(await startedWith(database, { REEDBASE_FOLLOW: follow })).toEqual(expected)
+    },
+  )
 
   it('are all flags of `rdb start`, beside those that set no option', () => {
     const { start = [] } = recordedFlags(version)
     const others = ['--background', '--config', '--help', '--help-all', '--no-color']
+    others.push('--json', '--database', '--follow')
     expect(named.map(([, , { flag }]) => flag).toSorted()).toEqual(
       start.filter((flag) => !others.includes(flag)).toSorted(),
     )
