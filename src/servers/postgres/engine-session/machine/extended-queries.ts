@@ -7,6 +7,7 @@ import { describePortal, runPortal } from './portal-runner.ts'
 import { SessionError } from '../session-error.ts'
 import type { SessionState } from './session-state.ts'
 import { describe } from './statement-description.ts'
+import { mayWrite } from '../statements/commands.ts'
 import { readStatements } from '../statements/statements.ts'
 import { peekMessageType, type Steps } from './work.ts'
 
@@ -113,8 +114,9 @@ export function* execute(state: SessionState, body: MessageBody): Steps<void> {
   const { block } = state
   const command = portal.statement?.command
   // Writes up to the next Sync succeed or fail together. A single write needs no transaction.
-  if (command?.kind === 'query' && command.mayWrite && block.isNone)
-    if ((yield* peekMessageType()) !== 'S') block.beginImplicit()
+  // COPY ignores a Sync that comes before the end of its data.
+  if (command !== undefined && mayWrite(command) && block.isNone)
+    if (command.kind === 'copy' || (yield* peekMessageType()) !== 'S') block.beginImplicit()
   yield* runPortal(state, portal, rowsMax <= 0 ? Infinity : rowsMax)
 }
 

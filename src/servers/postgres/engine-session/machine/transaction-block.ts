@@ -104,6 +104,7 @@ export class TransactionBlock {
   *enter(tag: string, mayWrite: boolean, locksRows = false): Steps<void> {
     const isExplicit = this.#kind === 'explicit'
     const { isReadOnly = false, isolation = '' } = this.modes
+    // Outside of an explicit block a standby reports read-only, but passes writes to the primary.
     const mode = isExplicit
       ? isReadOnly
       : this.#settings.get('default_transaction_read_only') === 'on'
@@ -119,7 +120,7 @@ export class TransactionBlock {
     const needsLock = locksRows && !mode
     if (this.#engineWrites === null && (mayWrite || needsLock || needsSnapshot)) {
       const isRequired = isExplicit && (mayWrite || needsSnapshot)
-      yield* this.#beginAtEngine(!isReadOnly, mayWrite, isRequired)
+      yield* this.#beginAtEngine(!mode, mayWrite, isRequired)
     }
     if (this.#engineWrites !== null && mayWrite) this.#engineWrites++
   }

@@ -69,6 +69,12 @@ export function readCommand(sql: string, tokens: readonly SqlToken[]): Command {
   return read === undefined ? readQuery(tokens) : read(reader)
 }
 
+/** Whether a command may write. EXECUTE counts, because its statement may not be prepared yet. */
+export function mayWrite(command: Command): boolean {
+  if (command.kind === 'copy') return command.copy.direction === 'in'
+  return command.kind === 'execute' || (command.kind === 'query' && command.mayWrite)
+}
+
 class CommandReader extends TokenReader {
   /** @throws SessionError */
   name(): string {

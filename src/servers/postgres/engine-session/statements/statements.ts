@@ -28,7 +28,9 @@ export function readStatements(text: string): Statement[] {
       const command = readCommand(sql, tokens)
       const own = splitSettings(sql) ?? { sql }
       const lockCalls = command.kind === 'query' ? readLockCalls(own.sql, tokens) : []
-      statements.push({ ...own, offset, command, lockCalls, parameters: countParameters(tokens) })
+      // The parameters in PREPARE get their values from EXECUTE.
+      const parameters = command.kind === 'prepare' ? 0 : countParameters(tokens)
+      statements.push({ ...own, offset, command, lockCalls, parameters })
     }
     offset += sql.length + 1
   }
