@@ -151,14 +151,29 @@ function isValue(part: Part | undefined): boolean {
   )
 }
 
-/** Returns the names that an opening parenthesis follows, in lower case. */
+/** Returns the names that may be calls of functions, in lower case. */
 export function calledNames(tokens: readonly SqlToken[]): Set<string> {
   const names = new Set<string>()
-  tokens.forEach(({ kind, text }, index) => {
-    if ((kind === 'word' || kind === 'name') && isMark(tokens[index + 1], '('))
-      names.add(text.toLowerCase())
+  tokens.forEach((token, index) => {
+    if (!isName(token) || !isMark(tokens[index + 1], '(')) return
+    if (!followsTableName(tokens, index + 1)) names.add(token.text.toLowerCase())
   })
   return names
+}
+
+/** Matches the words before the name of a table that has a list of columns. */
+const BEFORE_COLUMN_LIST =
+  /(?:^| )(?:INSERT(?: OR \w+)? INTO|REFERENCES|^CREATE(?: OR REPLACE)? (?:TABLE|VIEW)(?: IF NOT EXISTS)?|^CREATE(?: UNIQUE)? INDEX(?: IF NOT EXISTS)? \S+ ON|^WITH(?: RECURSIVE)?)$/
+
+/** Whether the parenthesis at `index` certainly opens a table's columns: `INSERT INTO s.t (`. */
+export function followsTableName(tokens: readonly SqlToken[], index: number): boolean {
+  let first = index - 1
+  while (isName(tokens[first]) && isMark(tokens[first - 1], '.')) first -= 2
+  if (!isName(tokens[first]) || tokens[index - 1]?.text === 'AS') return false
+  const words = tokens.slice(Math.max(0, first - 9), first)
+  return BEFORE_COLUMN_LIST.test(
+    words.map(({ kind, text }) => (kind === 'word' ? text : '?')).join(' '),
+  )
 }
 
 /** Counts the statements between semicolons, except empty ones. */
@@ -167,6 +182,10 @@ export function statementCount(tokens: readonly SqlToken[]): number {
     const before = tokens[index - 1]
     return !isMark(token, ';') && (before === undefined || isMark(before, ';'))
   }).length
+}
+
+function isName(token: SqlToken | undefined): boolean {
+  return token?.kind === 'word' || token?.kind === 'name'
 }
 
 function isMark(token: SqlToken | undefined, mark: string): boolean {

@@ -43,6 +43,8 @@ const LISTED: ReadonlyArray<readonly [kind: string, message: RegExp, statement: 
 /** Matches statements whose rows depend on chance, the clock, the instance or the plan. */
 const VARIES =
   /random|uuid|\bnow\b|today|current_|localtime|_timestamp\(\)|\bage\(|sample|reservoir|^explain|duckdb_|pragma_|pg_|txid|\bstats\(|vector_type/i
+/** DuckDB 2.0.0 returns an uninitialized count if the index exists. */
+const ANY_COUNT = /\bindex if not exists\b/i
 const WRITES = /^(?:insert|update|create|alter|merge|delete|with)\b/i
 /** Matches statements that make a million rows or more. */
 const HUGE = /\b(?:range|generate_series|repeat)\s*\([^)]*(?:\d[\d_]{6}|\de\d|\d{3}\s*\*)/i
@@ -66,7 +68,12 @@ export async function* compareFile(
       for (const sql of statementsOf(record.sql)) {
         const bare = withoutComments(sql, 'duckdb').trim()
         hasVaryingData ||= VARIES.test(bare) && WRITES.test(bare)
-        const verdict = await compare(pair, sql, bare, hasVaryingData || VARIES.test(bare))
+        const verdict = await compare(
+          pair,
+          sql,
+          bare,
+          hasVaryingData || VARIES.test(bare) || ANY_COUNT.test(bare),
+        )
         const isConcurrent = [...pairs.values()].some(
           (other) => other !== pair && other.library.isInTransaction,
         )
@@ -102,6 +109,9 @@ async function compare(
   const [refusal] = LISTED.find(([, message, text]) => message.test(error) && text.test(bare)) ?? []
   // A refused statement does not run in plain DuckDB either, so that both keep the same data.
   const plain = refusal === undefined ? await runPlain(pair.plain, sql) : undefined
+  // A node takes the snapshot at BEGIN, DuckDB with the first statement.
+  if (pair.library.isInTransaction && /^(?:begin|start)\b/i.test(bare))
+    await runPlain(pair.plain, 'SELECT txid_current()')
   // Every error ends a transaction of the library. DuckDB goes on after some.
   if (library.error !== undefined && pair.library.isInTransaction) {
     await pair.library.end(false)

@@ -116,5 +116,6 @@ try {
 } finally {
   await rm(root, { recursive: true })
 }
-for (const kind of [...counts.keys()].sort()) print(`${String(counts.get(kind)).padStart(7)} ${kind}`)
+for (const kind of [...counts.keys()].sort())
+  print(`${String(counts.get(kind)).padStart(7)} ${kind}`)
 process.exitCode = [...counts.keys()].some((kind) => kind.startsWith('differs')) ? 1 : 0

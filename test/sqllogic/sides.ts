@@ -22,7 +22,9 @@ export async function runPlain(connection: DuckDBConnection, sql: string): Promi
     const rows = await result.getRows().catch(() => null)
     if (rows === null || rows.length === 0) return { rows }
     const types = result.columnTypes()
-    return { rows: rows.map((row) => types.map((type, at) => expectedValue(row[at] ?? null, type))) }
+    return {
+      rows: rows.map((row) => types.map((type, at) => expectedValue(row[at] ?? null, type))),
+    }
   } catch (error) {
     return failure(error)
   } finally {

@@ -12,6 +12,14 @@ export function expectedValue(value: api.DuckDBValue, type: api.DuckDBType): unk
     case id.ARRAY:
       return (value as api.DuckDBListValue).items.map((item) => expectedValue(item, type.valueType))
     case id.STRUCT:
+      // The binding reads a struct without names as a list.
+      if ('items' in Object(value))
+        return Object.fromEntries(
+          (value as api.DuckDBListValue).items.map((item, at) => [
+            at === 0 ? '' : `_${at}`,
+            expectedValue(item, type.entryTypes[at] as api.DuckDBType),
+          ]),
+        )
       return Object.fromEntries(
         Object.entries((value as api.DuckDBStructValue).entries).map(([name, entry]) => [
           name,
@@ -39,6 +47,7 @@ export function expectedValue(value: api.DuckDBValue, type: api.DuckDBType): unk
     case id.TIMESTAMP_MS:
     case id.TIMESTAMP_NS:
     case id.TIMESTAMP_TZ:
+    case id.TIMESTAMP_TZ_NS:
     case id.TIME:
     case id.TIME_NS:
       return /^\d\d(?:\d\d-|:)[^(]*$/.test(String(value)) ? new Moment(String(value)) : ANY

@@ -30,7 +30,7 @@ import { QueryRun } from './connections/query-run.ts'
 import { type CallerRules, useCallerRules } from './connections/caller-rules.ts'
 import type { TableDigest, TableReport } from '../file-tables.ts'
 import type { DuckDbEngine, DuckDbOptions } from './duckdb-options.ts'
-import { type NamedSql, writtenPositionBytes } from './names/released-names.ts'
+import { type NamedSql, prepareNamed, writtenPositionBytes } from './names/released-names.ts'
 import { bindParameters } from './parameters/bind-parameters.ts'
 import { findFailureReason } from './results/failure-reason.ts'
 import { OpenResult, StreamBrokenError } from './results/open-result.ts'
@@ -188,7 +188,7 @@ export class Engine implements DuckDbEngine {
     const run = this.#runOn(await this.#pool.acquire(signal), signal)
     const fail = (error: unknown): Promise<MeshError> => this.#fail(run, request, error)
     try {
-      if (isDescription) return await this.#describe(run, request.sql)
+      if (isDescription) return await this.#describe(run, request)
       if (access === 'read' && this.#writeRefusal === null) await run.begin()
       const result = await this.#open(run, request, isWhole, onBegun)
       const encoder = new ResultEncoder(result, run)
@@ -263,7 +263,7 @@ export class Engine implements DuckDbEngine {
       return this.#fail(statement, request, isWrite ? readOnlyTransactionError({}, error) : error)
     }
     try {
-      if (inspection.isDescription === true) return await this.#describe(statement, request.sql)
+      if (inspection.isDescription === true) return await this.#describe(statement, request)
       const result = await this.#open(statement, request, access === 'write')
       const encoder = new ResultEncoder(result, statement)
       const start = await encoder.start()
@@ -288,7 +288,7 @@ export class Engine implements DuckDbEngine {
     isWhole: boolean,
     onBegun: () => void = () => undefined,
   ): Promise<duckdb.Result> {
-    const { statement, type } = await this.#prepare(run, request.sql, request)
+    const { statement, type } = await this.#prepare(run, request, request)
     try {
       bindParameters(statement, request.parameters)
       const result = await run.call(() => {
@@ -310,22 +310,24 @@ export class Engine implements DuckDbEngine {
    */
   async #prepare(
     run: Pick<QueryRun, 'call'>,
-    sql: string,
+    text: Pick<NamedSql, 'sql'> & Partial<NamedSql>,
     rules?: CallerRules,
   ): Promise<{ statement: duckdb.PreparedStatement; type: duckdb.StatementType }> {
     // The classifier and the engine both refuse more than one statement.
     const statement = await run.call(async (connection) => {
       // Apply the settings first: DuckDB evaluates constants while it prepares.
       await useCallerRules(connection, rules)
-      return await duckdb.prepare(connection, sql)
+      return await prepareNamed(text, (sql) => duckdb.prepare(connection, sql))
     })
     const type = duckdb.prepared_statement_type(statement)
     checkStatementType(type)
     return { statement, type }
   }
 
-  async #describe(run: Pick<QueryRun, 'call' | 'end'>, sql: string): Promise<EngineResult> {
-    const described = await describeStatement(sql, (asked) => this.#prepare(run, asked))
+  async #describe(run: Pick<QueryRun, 'call' | 'end'>, text: NamedSql): Promise<EngineResult> {
+    const described = await describeStatement(text.sql, (sql) =>
+      this.#prepare(run, sql === text.sql ? text : { sql }),
+    )
     await run.end()
     return described
   }
@@ -358,7 +360,7 @@ export class Engine implements DuckDbEngine {
   async #findReason(request: EngineRequest, signal: AbortSignal): Promise<EngineFailure | null> {
     const run = this.#runOn(await this.#pool.acquire(signal), signal)
     return await findFailureReason(run, request, async (sql) => {
-      return (await this.#prepare(run, sql, request)).statement
+      return (await this.#prepare(run, { sql }, request)).statement
     })
   }
 

@@ -7,6 +7,7 @@ import { LruMap } from '../../../base/core/lru-map.ts'
 import { isMapping } from '../../../base/json-fields.ts'
 import { sqlIdentifier } from '../../../sql/quoting.ts'
 import { blankUnicodeSpaces } from '../../../sql/unicode-spaces.ts'
+import { readFailure } from '../sql-error.ts'
 import { ReleasedExpression, treeText } from './released-expression.ts'
 import { unnamedItems } from './select-items.ts'
 
@@ -22,6 +23,11 @@ interface Alias {
   /** UTF-16 position in the written statement. */
   readonly at: number
   readonly text: string
+}
+
+interface ItemName {
+  readonly released: string
+  readonly current: string
 }
 
 export interface NamedSql {
@@ -60,8 +66,8 @@ const NAMES_ITSELF = /"class":"STAR"|"function_name":"alias"/
 export class ReleasedNames {
   readonly #syntax: Syntax
   readonly #statements = new LruMap<NamedSql>(CACHE_ENTRIES_MAX)
-  /** The former name of each item; null if it needs none. */
-  readonly #items = new LruMap<string | null>(CACHE_ENTRIES_MAX)
+  /** The names of each item; null if it needs no alias. */
+  readonly #items = new LruMap<ItemName | null>(CACHE_ENTRIES_MAX)
 
   constructor(syntax: Syntax) {
     this.#syntax = syntax
@@ -91,12 +97,14 @@ export class ReleasedNames {
         name = await this.#nameOf(item, parametersBefore)
         this.#items.set(key, name)
       }
-      if (name !== null) aliases.push({ at: end, text: ` AS ${sqlIdentifier(name)}` })
+      // The statement may refer to the column by the name that DuckDB 2.0 gives it.
+      if (name !== null && !sql.includes(sqlIdentifier(name.current)))
+        aliases.push({ at: end, text: ` AS ${sqlIdentifier(name.released)}` })
     }
     return aliases
   }
 
-  async #nameOf(item: string, parametersBefore: number): Promise<string | null> {
+  async #nameOf(item: string, parametersBefore: number): Promise<ItemName | null> {
     const source = SELECT + item
     const tree: unknown = JSON.parse(await this.#syntax.parse(source))
     if (!takesName(tree)) return null
@@ -104,8 +112,29 @@ export class ReleasedNames {
     const converted = treeText(expression.convert(tree))
     const printed = (await this.#syntax.print(converted))?.slice(SELECT.length)
     if (printed === undefined) return null
-    const name = expression.spell(printed)
-    return name === printed && converted === treeText(tree) ? null : name
+    const released = expression.spell(printed)
+    const original = treeText(tree)
+    if (released === printed && converted === original) return null
+    const current = (await this.#syntax.print(original))?.slice(SELECT.length) ?? printed
+    return { released, current }
+  }
+}
+
+/**
+ * Prepares a statement, or its written text if it does not parse with the added names. Any other
+ * error has ended the transaction.
+ * @throws the engine's own error
+ */
+export async function prepareNamed<T>(
+  { sql, written = sql }: { readonly sql: string; readonly written?: string },
+  prepare: (sql: string) => Promise<T>,
+): Promise<T> {
+  try {
+    return await prepare(sql)
+  } catch (error) {
+    if (written === sql || readFailure(error).kind !== 'Parser') throw error
+    // The caller maps the position in an error as one in `sql`.
+    return await prepare(written).catch(() => Promise.reject(error as Error))
   }
 }
 

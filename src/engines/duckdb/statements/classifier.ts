@@ -3,7 +3,7 @@
  * `json_serialize_sql` turns SELECT-like statements into a tree and refuses the rest, which are
  * writes. A call to a function with side effects also makes a write, as does anything unknown. The
  * parser gets a statement's outline (sql/outline.ts), so its result holds for all statements with
- * that outline.
+ * that outline. An outline never refuses a statement: where it fails, the written text decides.
  */
 import duckdb from '@duckdb/node-bindings'
 import { MeshError } from '../../../base/errors.ts'
@@ -17,6 +17,7 @@ import { readFailure, sqlError } from '../sql-error.ts'
 import { blankUnicodeSpaces } from '../../../sql/unicode-spaces.ts'
 import { descriptionPrefix } from './description.ts'
 import type { FunctionLookup } from './function-lookup.ts'
+import { withoutPivotColumns } from './pivot.ts'
 import {
   calledNames,
   outlineSql,
@@ -32,8 +33,6 @@ import {
   emptyStatement,
   explainPrefix,
   oneStatementOnly,
-  isQuery,
-  pivotNeedsValues,
 } from './statement-policy.ts'
 import type { TableReferences } from './table-references.ts'
 import { readTree, type StatementTree } from './statement-tree.ts'
@@ -60,6 +59,9 @@ const OTHER_STATEMENT: Inspection = {
   yieldsOneRow: false,
   isLimited: false,
 }
+
+/** Returns the text that the parser gets for a statement, or for its part after a prefix. */
+type Shorten = (sql: string) => string
 
 const SHORT_LIMIT = /\blimit\s+\d{1,3}\s*;?\s*$/i
 
@@ -148,8 +150,11 @@ export class StatementClassifier implements Classifier {
   readonly #serialize: duckdb.PreparedStatement
   readonly #own: OwnFunctions
   readonly #bySql = new LruMap<Inspection>(CACHE_ENTRIES_MAX)
-  /** Callers of one outline share the inspection, also while it is under way. */
-  readonly #byOutline = new LruMap<Promise<Inspection>>(CACHE_ENTRIES_MAX)
+  /**
+   * Callers of one outline share the inspection, also while it is under way. It is null if the
+   * outline does not decide.
+   */
+  readonly #byOutline = new LruMap<Promise<Inspection | null>>(CACHE_ENTRIES_MAX)
   /** Counts catalog changes. An inspection that began before the latest change is not cached. */
   #changes = 0
   readonly #queue = new Semaphore({
@@ -206,7 +211,9 @@ export class StatementClassifier implements Classifier {
     try {
       const outline = outlineSql(sql)
       const changes = this.#changes
-      const inspection = await this.#shared(outline, sql)
+      const inspection =
+        (await this.#shared(outline, sql)) ??
+        (await this.#inspect(outline.tokens, sql, (text) => text))
       if (signal?.aborted === true) throw cancelledError()
       if (sql.length <= CACHED_CHARACTERS_MAX && changes === this.#changes)
         this.#bySql.set(sql, inspection)
@@ -245,55 +252,56 @@ export class StatementClassifier implements Classifier {
     })
   }
 
-  async #shared(outline: SqlOutline, sql: string): Promise<Inspection> {
+  async #shared(outline: SqlOutline, sql: string): Promise<Inspection | null> {
     const known = this.#byOutline.get(outline.text)
     if (known !== undefined) return await known
-    const inspecting = this.#inspect(outline, sql)
-    if (outline.text.length > CACHED_CHARACTERS_MAX) return await inspecting
-    this.#byOutline.set(outline.text, inspecting)
-    try {
-      return await inspecting
-    } catch (error) {
-      // Do not cache the error: its position is wrong for other statements with this outline.
-      this.#byOutline.delete(outline.text)
-      throw error
-    }
+    const shorten: Shorten = (text) => (text === sql ? outline : outlineSql(text)).text
+    const inspecting = this.#inspect(outline.tokens, sql, shorten).then(
+      // The outline has emptied a string that turns out to name a table.
+      (found) => (found.references?.names.includes('') === true ? null : found),
+      (error: unknown) => {
+        // The parser judges values, such as the number of them in each row of VALUES.
+        if (error instanceof MeshError && error.code === 'ERR_SQL') return null
+        this.#byOutline.delete(outline.text)
+        throw error
+      },
+    )
+    if (outline.text.length <= CACHED_CHARACTERS_MAX) this.#byOutline.set(outline.text, inspecting)
+    return await inspecting
   }
 
-  async #inspect(outline: SqlOutline, sql: string): Promise<Inspection> {
-    const described = descriptionPrefix(outline.tokens)
-    if (described === 0) return await this.#inspectRun(outline, sql)
-    const body = sql.slice(outline.tokens[described]?.start ?? sql.length)
-    const found = await this.#inspectRun(outlineSql(body), body)
+  async #inspect(tokens: readonly SqlToken[], sql: string, shorten: Shorten): Promise<Inspection> {
+    const described = descriptionPrefix(tokens)
+    if (described === 0) return await this.#inspectRun(tokens, sql, shorten)
+    const body = sql.slice(tokens[described]?.start ?? sql.length)
+    const found = await this.#inspectRun(outlineSql(body).tokens, body, shorten)
     return { ...found, access: 'read', isDescription: true }
   }
 
-  async #inspectRun({ tokens, text }: SqlOutline, sql: string): Promise<Inspection> {
+  async #inspectRun(
+    tokens: readonly SqlToken[],
+    sql: string,
+    shorten: Shorten,
+  ): Promise<Inspection> {
     const statements = statementCount(tokens)
     if (statements === 0) throw emptyStatement()
     checkNestedCopy(tokens)
     checkEngineLog(tokens)
     const explained = explainPrefix(tokens)
     const body = tokens.slice(explained)
-    const from = body[0]?.start ?? sql.length
+    const from = explained === 0 ? 0 : (body[0]?.start ?? sql.length)
     // The text after EXPLAIN is parsed alone, where DuckDB may replace other Unicode spaces.
     if (
       explained > 0 &&
       blankUnicodeSpaces(sql).slice(from) !== blankUnicodeSpaces(sql.slice(from))
     )
-      return await this.#inspectOther(text, statements, body)
-    let tree = await this.#queue.run(() =>
-      this.#parse(explained === 0 ? text : outlineSql(sql.slice(from)).text),
-    )
-    // Parse the original text: a literal may matter, and the error needs its true position.
-    if (tree.error && tree.error_type === 'parser')
-      tree = await this.#queue.run(() => this.#parse(sql.slice(from)))
-    if (tree.error) {
-      if (tree.error_type === 'parser') throw parserError(tree, sql, from)
-      // DuckDB's parser judges the numbers of a definition, such as the range of a sequence.
-      const isDefinition = body[0]?.text === 'CREATE' || body[0]?.text === 'ALTER'
-      return await this.#inspectOther(isDefinition ? sql : text, statements, body)
-    }
+      return await this.#inspectOther(shorten(sql), statements, body)
+    const text = shorten(sql.slice(from))
+    let tree = await this.#queue.run(() => this.#parse(text))
+    if (tree.error_type === 'parser') throw parserError(tree, sql, from)
+    const isPivot = tree.error && body.some(({ text: word }) => word.startsWith('PIVOT'))
+    if (isPivot) tree = await this.#queue.run(() => this.#parse(withoutPivotColumns(text)))
+    if (tree.error) return await this.#inspectOther(shorten(sql), statements, body)
     const count = tree.statements?.length ?? 0
     if (count === 0) throw emptyStatement()
     if (count > 1) throw oneStatementOnly()
@@ -301,13 +309,13 @@ export class StatementClassifier implements Classifier {
       tree,
       this.#own.aggregates,
     )
-    checkFunctions(functions)
+    this.#checkFunctions(functions)
     const tables = references.names.filter((name) => !references.defined.has(name))
     return {
       access: changesRows || (await this.#areWriting(functions, 0)) ? 'write' : 'read',
       tables: tables.slice(0, TABLES_MAX),
       references,
-      yieldsOneRow,
+      yieldsOneRow: yieldsOneRow && !isPivot,
       isLimited: tokens.findLast(({ kind }) => kind === 'word')?.text === 'LIMIT',
     }
   }
@@ -329,12 +337,14 @@ export class StatementClassifier implements Classifier {
       throw error instanceof MeshError ? error : sqlError(readFailure(error), text)
     }
     if (parsed > 1 || statements > 1) throw oneStatementOnly()
-    // The only query without a syntax tree is one that DuckDB expands to several statements.
-    if (isQuery(body) && body.some(({ kind, text }) => kind === 'word' && text.startsWith('PIVOT')))
-      throw pivotNeedsValues()
     checkKeywords(body)
-    checkFunctions(calledNames(body))
+    this.#checkFunctions(calledNames(body))
     return OTHER_STATEMENT
+  }
+
+  /** A table or a macro may have a name such as `read_receipts`. @throws MeshError ERR_SQL */
+  #checkFunctions(names: Iterable<string>): void {
+    checkFunctions([...names].filter((name) => this.#own.known.has(name)))
   }
 
   async #areWriting(functions: Iterable<string>, depth: number): Promise<boolean> {
@@ -353,7 +363,7 @@ export class StatementClassifier implements Classifier {
       const tree = await this.#queue.run(() => this.#parse(body))
       if (tree.error) return true
       const { functions, changesRows } = readTree(tree)
-      checkFunctions(functions)
+      this.#checkFunctions(functions)
       if (changesRows || (await this.#areWriting(functions, depth + 1))) return true
     }
     return false

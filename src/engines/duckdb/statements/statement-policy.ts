@@ -6,7 +6,7 @@
  */
 import duckdb from '@duckdb/node-bindings'
 import { MeshError } from '../../../base/errors.ts'
-import type { SqlToken } from '../../../sql/outline.ts'
+import { followsTableName, type SqlToken } from '../../../sql/outline.ts'
 
 const SESSION =
   'Connections are shared: settings and prepared statements of a session are not kept. Send one complete statement.'
@@ -132,8 +132,11 @@ export function checkKeywords(tokens: readonly SqlToken[]): void {
   if (first === undefined) throw emptyStatement()
   const position = first.start
   const nextStep = first.kind === 'word' ? REFUSED_KEYWORDS[first.text] : undefined
+  if (first.text === 'FORCE' && tokens[1]?.text === 'CHECKPOINT') return
   if (nextStep !== undefined) throw refusal(`${first.text} is not allowed here`, nextStep, position)
-  if (first.text === 'UPDATE' && tokens[1]?.text === 'EXTENSIONS' && tokens[2]?.text !== 'SET')
+  // A table may be called extensions.
+  const isSet = ({ kind, text }: SqlToken): boolean => kind === 'word' && text === 'SET'
+  if (first.text === 'UPDATE' && tokens[1]?.text === 'EXTENSIONS' && !tokens.some(isSet))
     throw refusal('UPDATE EXTENSIONS is not allowed here', FILES, position)
   if (first.text === 'CREATE' || first.text === 'DROP' || first.text === 'ALTER') {
     const object = objectKind(tokens)
@@ -148,19 +151,21 @@ export function checkKeywords(tokens: readonly SqlToken[]): void {
  * @throws MeshError ERR_SQL
  */
 export function checkNestedCopy(tokens: readonly SqlToken[]): void {
-  /** The first token inside of each open parenthesis. */
-  const openings: Array<SqlToken | undefined> = []
+  /** The index of each open parenthesis. */
+  const openings: number[] = []
   for (const [index, { kind, text }] of tokens.entries()) {
-    if (kind === 'mark' && text === '(') openings.push(tokens[index + 1])
+    if (kind === 'mark' && text === '(') openings.push(index)
     if (kind === 'mark' && text === ')') openings.pop()
-    const first = openings.at(-1)
+    const opening = openings.at(-1) ?? tokens.length
+    const first = tokens[opening + 1]
     if (kind !== 'word' || text !== 'TO' || first?.kind !== 'word' || first.text !== 'COPY')
       continue
     // A column may be called copy: `(copy SIMILAR TO 'a%')`.
     const before = tokens[index - 1]
     const isPattern =
       before?.kind === 'word' && before.text === 'SIMILAR' && tokens[index - 2]?.text !== '.'
-    if (!isPattern) throw refusal('COPY is not allowed here', FILES, first.start)
+    if (!isPattern && !followsTableName(tokens, opening))
+      throw refusal('COPY is not allowed here', FILES, first.start)
   }
 }
 
@@ -198,32 +203,6 @@ export function oneStatementOnly(): MeshError {
   })
 }
 
-const WRITING_KEYWORDS: ReadonlySet<string> = new Set([
-  'ALTER',
-  'CREATE',
-  'DELETE',
-  'INSERT',
-  'MERGE',
-  'UPDATE',
-])
-
-/** Whether no keyword outside of parentheses makes the statement a write. */
-export function isQuery(tokens: readonly SqlToken[]): boolean {
-  let depth = 0
-  return tokens.every(({ kind, text }) => {
-    if (kind === 'mark') depth += Number(text === '(') - Number(text === ')')
-    return depth > 0 || kind !== 'word' || !WRITING_KEYWORDS.has(text)
-  })
-}
-
-export function pivotNeedsValues(): MeshError {
-  return new MeshError(
-    'ERR_SQL',
-    'PIVOT without the values of its column is two statements: one statement only',
-    { details: { kind: 'Parser' }, nextStep: 'Name the values: PIVOT … ON column IN (value, …).' },
-  )
-}
-
 /** The kind of object after CREATE, DROP or ALTER and their modifiers. */
 function objectKind(tokens: readonly SqlToken[]): { kind: string; temporary: boolean } {
   let temporary = false
@@ -242,15 +221,15 @@ function objectKind(tokens: readonly SqlToken[]): { kind: string; temporary: boo
   return { kind: '', temporary }
 }
 
+/** Tokens that begin a query in parentheses, and no option of EXPLAIN. */
+const QUERY_START =
+  /^(?:\(|SELECT|WITH|FROM|VALUES|TABLE|DESC(?:RIBE)?|SHOW|SUMMARIZE|UNPIVOT|PIVOT(?:_WIDER|_LONGER)?)$/
+
 /** How many tokens `EXPLAIN [ANALYZE] [(options)]` takes at the front; 0 when it is not there. */
 export function explainPrefix(tokens: readonly SqlToken[]): number {
   if (tokens[0]?.text !== 'EXPLAIN' || tokens[0].kind !== 'word') return 0
-  let at = 1
-  if (tokens[at]?.text === 'ANALYZE') at++
-  if (
-    tokens[at]?.text === '(' &&
-    !['SELECT', 'WITH', 'FROM', 'VALUES', '('].includes(tokens[at + 1]?.text ?? '')
-  ) {
+  let at = /^ANALY[SZ]E$/.test(tokens[1]?.text ?? '') ? 2 : 1
+  if (tokens[at]?.text === '(' && !QUERY_START.test(tokens[at + 1]?.text ?? '')) {
     while (at < tokens.length && tokens[at]?.text !== ')') at++
     at++
   }

@@ -87,8 +87,6 @@ export class ReferenceReader {
   }
 
   #add(name: string): void {
-    // The outline has emptied a string that turns out to name a table.
-    if (name === '') this.#computesName = true
     // A name inside a string may have quotes of its own: query_table('"Orders"').
     this.#names.add(name.toLowerCase().replace(/^"(.*)"$/, '$1'))
     if (/[./\\]/.test(name)) this.#file ??= name

@@ -28,6 +28,7 @@ const READS = [
   'SELECT random(), uuid(), now(), count(*) FILTER (WHERE a > 1), sum(a) OVER (PARTITION BY b) FROM t',
   'SELECT * FROM t USING SAMPLE 10%',
   'UNPIVOT t ON a',
+  'PIVOT t ON b USING sum(a)',
   "PIVOT t ON b IN ('x') USING sum(a)",
   'SELECT a FROM t WHERE b = $1 ORDER BY ALL LIMIT $2',
   "SELECT [x + 1 for x in [1, 2]], {'a': 1}.a, a[1:2], b LIKE 'x%', a BETWEEN 1 AND 2, a IN (1), CAST(a AS VARCHAR), a::DATE, EXTRACT(year FROM d), x -> '$.a' FROM t",
@@ -136,13 +137,6 @@ describe('classify', () => {
     await collect(await run(engine, "CREATE OR REPLACE MACRO plus(a, b) AS nextval('s')"))
     await expect(engine.classify('SELECT plus(3, 4)')).resolves.toBe('write')
     await collect(await run(engine, 'CREATE OR REPLACE MACRO plus(a, b) AS a + b'))
-  })
-
-  it('refuses a PIVOT that DuckDB expands to two statements, and suggests an alternative', async () => {
-    await expect(alone.classify('PIVOT t ON b USING sum(a)')).rejects.toMatchObject({
-      code: 'ERR_SQL',
-      nextStep: expect.stringContaining('IN (') as string,
-    })
   })
 
   it('serves many callers at once', async () => {
