@@ -66,6 +66,7 @@ async function openPlain(path: string): Promise<DuckDBInstance> {
     memory_limit: '1GB',
     autoinstall_known_extensions: 'false',
     autoload_known_extensions: 'false',
+    allow_persistent_secrets: 'false',
     enable_external_access: 'false',
   })
 }

@@ -33,6 +33,7 @@ import {
   emptyStatement,
   explainPrefix,
   oneStatementOnly,
+  pivotNeedsValues,
 } from './statement-policy.ts'
 import type { TableReferences } from './table-references.ts'
 import { readTree, type StatementTree } from './statement-tree.ts'
@@ -50,6 +51,8 @@ export interface Inspection {
   readonly isLimited: boolean
   /** The statement is to be described instead of run: see description.ts. */
   readonly isDescription?: boolean
+  /** The statement is a PIVOT that takes its columns from the data. */
+  readonly isPivot?: boolean
 }
 
 const OTHER_STATEMENT: Inspection = {
@@ -275,6 +278,7 @@ export class StatementClassifier implements Classifier {
     if (described === 0) return await this.#inspectRun(tokens, sql, shorten)
     const body = sql.slice(tokens[described]?.start ?? sql.length)
     const found = await this.#inspectRun(outlineSql(body).tokens, body, shorten)
+    if (found.isPivot === true) throw pivotNeedsValues()
     return { ...found, access: 'read', isDescription: true }
   }
 
@@ -316,6 +320,7 @@ export class StatementClassifier implements Classifier {
       tables: tables.slice(0, TABLES_MAX),
       references,
       yieldsOneRow: yieldsOneRow && !isPivot,
+      isPivot,
       isLimited: tokens.findLast(({ kind }) => kind === 'word')?.text === 'LIMIT',
     }
   }

@@ -203,6 +203,14 @@ export function oneStatementOnly(): MeshError {
   })
 }
 
+export function pivotNeedsValues(): MeshError {
+  return new MeshError(
+    'ERR_SQL',
+    'PIVOT without the values of its column cannot be described: its columns depend on the data',
+    { details: { kind: 'Parser' }, nextStep: 'Name the values: PIVOT … ON column IN (value, …).' },
+  )
+}
+
 /** The kind of object after CREATE, DROP or ALTER and their modifiers. */
 function objectKind(tokens: readonly SqlToken[]): { kind: string; temporary: boolean } {
   let temporary = false

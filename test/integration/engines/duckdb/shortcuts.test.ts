@@ -3,6 +3,7 @@ import { mkdir, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import type { DuckDbEngine } from '../../../../src/engines/duckdb/duckdb-options.ts'
+import { toDescription } from '../../../../src/query-protocol/description.ts'
 import { collect, run } from '../../../contract/query-engine.ts'
 import { openEngine, prepareFile, temporaryFolder } from './fixtures.ts'
 
@@ -100,6 +101,10 @@ describe('DuckDB engine', () => {
 
   it('sees a write in a PIVOT that takes its columns from the data', async () => {
     expect(await engine.classify("PIVOT t ON b USING sum(nextval('s'))")).toBe('write')
+  })
+
+  it('refuses to describe such a PIVOT, because DuckDB reports one unknown column', async () => {
+    await expect(rows(toDescription('PIVOT t ON b'))).rejects.toThrow('cannot be described')
   })
 
   it('runs such a PIVOT on data files', async () => {

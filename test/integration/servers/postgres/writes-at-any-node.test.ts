@@ -135,6 +135,11 @@ describe.each(NAMES)('at the %s node', (name) => {
     expect([errors, await takeRows()]).toEqual([error ? [`ErrorResponse ${error}`] : [], rows])
   })
 
+  it.each(['PIVOT', 'PIVOT_WIDER'])('%s takes its columns from the data', async (word) => {
+    const sql = `${word} (VALUES ('a', 1), ('b', 2)) v(k, n) ON k USING max(n)`
+    expect(await ask(name, simple(sql))).toContain('DataRow 1 | 2')
+  })
+
   it('db:import, db:query --transaction and shell write at the primary', async () => {
     const node = nodes.get(name) as NodeProcess
     const file = join(mesh.folder, 'ids.csv')

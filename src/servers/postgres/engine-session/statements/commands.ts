@@ -262,7 +262,9 @@ const READS: ReadonlySet<string> = new Set([
   'DESC',
   'SUMMARIZE',
   'PIVOT',
+  'PIVOT_WIDER',
   'UNPIVOT',
+  'PIVOT_LONGER',
 ])
 export const CHANGES: ReadonlySet<string> = new Set(['INSERT', 'UPDATE', 'DELETE', 'MERGE'])
 /** Words between CREATE, ALTER or DROP and the kind of object. */
@@ -285,7 +287,7 @@ function readQuery(tokens: readonly SqlToken[]): Command {
     first === 'WITH' ? (top.find((word) => READS.has(word) || CHANGES.has(word)) ?? '') : first
   if (READS.has(verb)) {
     const tag = verb === 'EXPLAIN' ? verb : 'SELECT'
-    const isRun = verb !== 'EXPLAIN' || top.includes('ANALYZE')
+    const isRun = verb !== 'EXPLAIN' || top.includes('ANALYZE') || top.includes('ANALYSE')
     const changes =
       isRun && ((verb === 'EXPLAIN' && top.some((w) => CHANGES.has(w))) || changesInWith(tokens))
     const query = { kind: 'query', tag, returnsRows: true, mayWrite: changes } as const
