@@ -3,7 +3,6 @@ import { MeshError } from '../base/errors.ts'
 import { setField } from '../query-protocol/core/query-value.ts'
 import type { QueryResponse } from '../query-protocol/types.ts'
 import type { QueryTrailer, RouteReport } from '../query-protocol/wire/types.ts'
-import { uniqueNames } from '../query-protocol/results/column-field.ts'
 import { createResultDecoder, toArrowStream } from '../query-protocol/results/decoder.ts'
 import type {
   DecimalForm,
@@ -78,4 +77,19 @@ export class ClientQueryResult implements QueryResult {
     this.#taken = true
     return this.#response.batches
   }
+}
+
+/** `a, a, b` becomes `a, a_1, b`. Never makes a name that another column has. */
+export function uniqueNames(columns: readonly ResultColumn[]): string[] {
+  const given = new Set(columns.map(({ name }) => name))
+  const seen = new Set<string>()
+  return columns.map(({ name }) => {
+    let unique = name
+    for (let suffix = 1; seen.has(unique); suffix++) {
+      const candidate = `${name}_${suffix}`
+      if (!given.has(candidate)) unique = candidate
+    }
+    seen.add(unique)
+    return unique
+  })
 }

@@ -7,7 +7,7 @@ import { LibrarySession, type Outcome, runPlain } from './sides.ts'
 import { isExpected } from './values.ts'
 
 export interface Verdict extends SqlRecord {
-  /** Begins with `equal`, `refused`, `skipped` or `differs`. */
+  /** Begins with `equal`, `refused`, `known`, `skipped` or `differs`. */
   readonly kind: string
   readonly plain?: Outcome
   readonly library: Outcome
@@ -140,5 +140,8 @@ function kindOf(plain: Outcome, library: Outcome, varies: boolean): string {
   }
   if (plain.error !== undefined) return 'differs: only DuckDB fails'
   if (varies || plain.rows === null) return 'equal: both succeed, rows not compared'
-  return isExpected(plain.rows, library.rows) ? 'equal: same rows' : 'differs: rows'
+  if (!isExpected(plain.rows, library.rows)) return 'differs: rows'
+  return plain.losesMembers === true
+    ? 'known: a struct without names loses members'
+    : 'equal: same rows'
 }

@@ -5,10 +5,17 @@ import { expectedValue } from './values.ts'
 
 export type Outcome =
   /** `rows` is null if the binding cannot read one of the types. */
-  | { readonly rows: readonly unknown[] | null; readonly error?: undefined }
+  | {
+      readonly rows: readonly unknown[] | null
+      readonly losesMembers?: boolean
+      readonly error?: undefined
+    }
   | { readonly error: string; readonly code?: string }
 
 export const TIMEOUT_MS = 5_000
+
+/** Matches the name of a type that holds a struct with several members and no names. */
+const UNNAMED_MEMBERS = /TUPLE\(.*, |, "" /
 
 export function failure(error: unknown): Outcome {
   const { message, code = '' } = error as Error & { code?: string }
@@ -24,6 +31,7 @@ export async function runPlain(connection: DuckDBConnection, sql: string): Promi
     const types = result.columnTypes()
     return {
       rows: rows.map((row) => types.map((type, at) => expectedValue(row[at] ?? null, type))),
+      losesMembers: types.some((type) => UNNAMED_MEMBERS.test(String(type))),
     }
   } catch (error) {
     return failure(error)

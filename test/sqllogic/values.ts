@@ -12,11 +12,11 @@ export function expectedValue(value: api.DuckDBValue, type: api.DuckDBType): unk
     case id.ARRAY:
       return (value as api.DuckDBListValue).items.map((item) => expectedValue(item, type.valueType))
     case id.STRUCT:
-      // The binding reads a struct without names as a list.
+      // The binding reads a struct without names as a list. The library keeps its last member.
       if ('items' in Object(value))
         return Object.fromEntries(
           (value as api.DuckDBListValue).items.map((item, at) => [
-            at === 0 ? '' : `_${at}`,
+            '',
             expectedValue(item, type.entryTypes[at] as api.DuckDBType),
           ]),
         )

@@ -1,5 +1,5 @@
 /** Results as JSON and CSV, for programs. */
-import { uniqueNames } from '../../query-protocol/results/column-field.ts'
+import { uniqueNames } from '../../client/query-result.ts'
 import type { QueryResult } from '../../client/types.ts'
 import type { ResultValue } from '../../query-protocol/results/types.ts'
 import { csvLine, escapeFormula, toJson, toText } from '../../query-protocol/results/value-text.ts'

@@ -122,18 +122,3 @@ export function variableWidthColumn(
   })
   return { ...base, offsets, data }
 }
-
-/** `a, a, b` becomes `a, a_1, b`. Never makes a name that another column has. */
-export function uniqueNames(columns: ReadonlyArray<{ readonly name: string }>): string[] {
-  const given = new Set(columns.map(({ name }) => name))
-  const seen = new Set<string>()
-  return columns.map(({ name }) => {
-    let unique = name
-    for (let suffix = 1; seen.has(unique); suffix++) {
-      const candidate = `${name}_${suffix}`
-      if (!given.has(candidate)) unique = candidate
-    }
-    seen.add(unique)
-    return unique
-  })
-}

@@ -1,6 +1,6 @@
 /** Reads decoded columns value by value, as `ResultValue` defines. */
 import { dateText, timestampText, timeText } from './calendar.ts'
-import { type ColumnData, type ColumnField, type Layout, uniqueNames } from './column-field.ts'
+import type { ColumnData, ColumnField, Layout } from './column-field.ts'
 import { createPrintedReader } from './printed-numbers.ts'
 import { type DecimalForm, ExactNumber, type ResultValue, type ValueReader } from './types.ts'
 import { setField } from '../core/query-value.ts'
@@ -93,8 +93,7 @@ function structReader(
   column: ColumnData,
   decimals: DecimalForm | null,
 ): ValueReader {
-  // The members of `(1, 2)` all have an empty name.
-  const members = uniqueNames(field.children).map((name, index) => ({
+  const members = field.children.map(({ name }, index) => ({
     name,
     read: childReader(field, column, index, decimals),
   }))

@@ -1,7 +1,6 @@
 /** Formats of query results. Writers produce a chunk only when the client can take it. */
 import { setImmediate as nextTurn } from 'node:timers/promises'
-import type { ClientQueryResult } from '../../../client/query-result.ts'
-import { uniqueNames } from '../../../query-protocol/results/column-field.ts'
+import { type ClientQueryResult, uniqueNames } from '../../../client/query-result.ts'
 import {
   csvLine,
   escapeFormula,

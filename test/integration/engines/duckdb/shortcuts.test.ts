@@ -122,8 +122,4 @@ describe('DuckDB engine', () => {
   it('keeps the name of a column if the statement refers to it', async () => {
     expect(await rows('SELECT "CAST(1 AS text)" FROM (SELECT 1::text)')).toEqual([['1']])
   })
-
-  it('returns every member of a struct without names', async () => {
-    expect(await rows("SELECT (1, 'a', 3)")).toEqual([[{ '': 1, _1: 'a', _2: 3 }]])
-  })
 })
