@@ -1,4 +1,4 @@
-/** Writes that need a transaction give the same answers at a primary, a follower and a third node. */
+/** Writes that need a transaction work alike at a primary, a follower and a third node. */
 import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
