@@ -12,7 +12,7 @@ export type Outcome =
     }
   | { readonly error: string; readonly code?: string }
 
-export const TIMEOUT_MS = 5_000
+const PLAIN_TIMEOUT_MS = 5_000
 
 /** Matches the name of a type that holds a struct with several members and no names. */
 const UNNAMED_MEMBERS = /TUPLE\(.*, |, "" /
@@ -23,7 +23,7 @@ export function failure(error: unknown): Outcome {
 }
 
 export async function runPlain(connection: DuckDBConnection, sql: string): Promise<Outcome> {
-  const timer = setTimeout(() => connection.interrupt(), TIMEOUT_MS)
+  const timer = setTimeout(() => connection.interrupt(), PLAIN_TIMEOUT_MS)
   try {
     const result = await connection.run(sql)
     const rows = await result.getRows().catch(() => null)
@@ -56,7 +56,7 @@ export class LibrarySession {
   }
 
   async run(sql: string): Promise<Outcome> {
-    const options = { database: this.#database, timeoutMs: TIMEOUT_MS }
+    const options = { database: this.#database, timeoutMs: 4 * PLAIN_TIMEOUT_MS }
     try {
       const result = await (this.#open?.transaction ?? this.#node).query(sql, options)
       const rows: unknown[] = []
