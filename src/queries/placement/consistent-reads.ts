@@ -47,7 +47,12 @@ export async function atPrimary(
   run: (request: QueryRequest) => Promise<QueryResponse>,
 ): Promise<QueryResponse> {
   const confirm = database.local?.engine.confirmRead
-  const response = await run(request)
+  const response = await run(request).catch(async (error: unknown) => {
+    // An error may show a commit, too: a dropped table, or a value that cannot be converted.
+    const showsData = error instanceof MeshError && error.code === 'ERR_SQL'
+    if (!showsData || confirm === undefined || (await confirm(signal))) throw error
+    throw behindError(database.name, peerId, consistency)
+  })
   if (confirm === undefined || (await confirm(signal))) return response
   await response.batches[Symbol.asyncIterator]().return?.()
   throw behindError(database.name, peerId, consistency)

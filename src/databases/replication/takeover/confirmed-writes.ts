@@ -1,5 +1,10 @@
-/** Runs writes at a primary that may be taken over: none is acknowledged before it is confirmed. */
-import { errorMessage, notStarted } from '../../../base/errors.ts'
+/**
+ * Runs writes at a primary that may be taken over: none is acknowledged before it is confirmed, and
+ * no error or statement of a write transaction shows a commit that a takeover could still undo.
+ */
+import { errorMessage, MeshError, notStarted } from '../../../base/errors.ts'
+import { unlessAborted } from '../../../base/unless-aborted.ts'
+import { cancelledError } from '../../../engines/engine-errors.ts'
 import type { BeginOptions, EngineRequest, EngineTransaction } from '../../../engines/engine.ts'
 import type { RemoteEngine } from '../../../engines/processes/remote-engine.ts'
 import { type EngineResult, readToEnd } from '../../../query-protocol/results/encoded-result.ts'
@@ -11,6 +16,9 @@ const BEGIN_WAIT_MS = 250
 const COMMIT_WAIT_MS = 10_000
 /** DuckDB takes the snapshot of a transaction when a statement first looks into the catalogue. */
 const TAKES_SNAPSHOT = 'SELECT count(*) FROM duckdb_schemas()'
+
+/** Errors that may depend on the commits of others, such as a duplicate key. */
+const SHOWS_DATA: ReadonlySet<string> = new Set(['ERR_SQL', 'ERR_TRANSACTION_CONFLICT'])
 
 interface Primary {
   readonly engine: RemoteEngine
@@ -32,6 +40,8 @@ export async function confirmedResult(
     return await confirmed(primary, async () => (result = await engine.execute(request)))
   } catch (error) {
     await result?.batches[Symbol.asyncIterator]().return?.()
+    // Nothing was kept, so the write may run again at the next primary.
+    if (showsData(error)) await confirmShown(tenure, 'ERR_NOT_PRIMARY', signal)
     throw error
   }
 }
@@ -40,19 +50,38 @@ export async function confirmedTransaction(
   primary: Primary,
   options: BeginOptions,
 ): Promise<EngineTransaction> {
-  const { engine, tenure } = primary
+  const { engine, tenure, gate } = primary
   if (options.access === 'read') return await withSnapshot(await engine.begin(options), options)
   await tenure.admit(BEGIN_WAIT_MS)
   const transaction = await engine.begin(options)
+  // The transaction may end without a commit, so its snapshot needs a confirmation of its own.
+  let isSnapshotSafe = gate.unconfirmed === 0
+  const confirmStatement = ({ signal }: EngineRequest): Promise<void> =>
+    confirmShown(tenure, 'ERR_TRANSACTION_LOST', AbortSignal.any([signal, options.signal]))
   return {
-    execute: (request) => transaction.execute(request),
+    execute: async (request) => {
+      let result: EngineResult | undefined
+      try {
+        result = await transaction.execute(request)
+        if (!isSnapshotSafe) await confirmStatement(request)
+        isSnapshotSafe = true
+        return result
+      } catch (error) {
+        await result?.batches[Symbol.asyncIterator]().return?.()
+        if (showsData(error)) await confirmStatement(request)
+        throw error
+      }
+    },
     rollback: () => transaction.rollback(),
     commit: async () => {
       await tenure.admit(COMMIT_WAIT_MS).catch(async (error: unknown) => {
         await transaction.rollback()
         throw notStarted('ERR_TRANSACTION_LOST', errorMessage(error))
       })
-      await confirmed(primary, () => transaction.commit())
+      await confirmed(primary, () => transaction.commit()).catch(async (error: unknown) => {
+        if (showsData(error)) await confirmShown(tenure, 'ERR_TRANSACTION_LOST')
+        throw error
+      })
     },
   }
 }
@@ -66,6 +95,28 @@ async function confirmed<T>({ tenure, gate }: Primary, commit: () => Promise<T>)
   } finally {
     gate.unconfirmed--
   }
+}
+
+function showsData(error: unknown): boolean {
+  return error instanceof MeshError && SHOWS_DATA.has(error.code)
+}
+
+/**
+ * Waits until the commits that a statement has seen are confirmed. The statement itself has
+ * committed nothing, so a cancel ends the wait.
+ * @throws MeshError with `code` if they are not; ERR_QUERY_CANCELLED
+ */
+async function confirmShown(
+  tenure: Tenure,
+  code: 'ERR_NOT_PRIMARY' | 'ERR_TRANSACTION_LOST',
+  signal?: AbortSignal,
+): Promise<void> {
+  const confirming = tenure.confirmWrite().catch((cause: unknown) => {
+    const message =
+      'the statement has seen commits that the primary could not get confirmed, and nothing of it was kept'
+    throw new MeshError(code, message, { details: { started: 'no' }, cause })
+  })
+  await (signal === undefined ? confirming : unlessAborted(confirming, signal, cancelledError))
 }
 
 /** The begin of a strong transaction is confirmed, so it must see no later commit. */
