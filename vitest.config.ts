@@ -41,6 +41,7 @@ const long = [
     'slow-node',
     'transactions',
     'warnings',
+    'write-outcomes',
   ].map((name) => `test/integration/node/${name}.test.ts`),
   ...[
     'across-databases',

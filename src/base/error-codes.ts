@@ -194,7 +194,7 @@ export const ERRORS = {
     'unsafe',
     4,
   )(
-    'The result was not complete before the timeout.',
+    'The result was not complete before the timeout. An INSERT or other write was rolled back; a SELECT of a function that writes may not be.',
     'Allow more time with --timeout, or timeoutMs in a program, or ask for less data.',
   ),
   ERR_QUERY_CANCELLED: entry(
@@ -202,11 +202,11 @@ export const ERRORS = {
     'unsafe',
     130,
   )(
-    'The caller cancelled the query.',
-    'Check whether a write took effect before you send it again.',
+    'The caller cancelled the query. An INSERT or other write was rolled back; a SELECT of a function that writes may not be.',
+    'Send the query again if you still need it.',
   ),
   ERR_QUERY_BROKEN: transient(
-    'The connection to the node broke after the first rows.',
+    'The connection to the node broke after the first rows of a read.',
     'Discard the rows received and send the query again.',
   ),
   ERR_QUERY_AMBIGUOUS: entry(
@@ -214,7 +214,7 @@ export const ERRORS = {
     'unsafe',
     3,
   )(
-    'The connection broke during a write, which may have taken effect.',
+    'A write may have taken effect: its connection broke, it was not confirmed in time, or its rows were cut off.',
     'Check whether the write took effect before you send it again.',
   ),
   ERR_TRANSACTION_LOST: transient(

@@ -110,7 +110,7 @@ export async function interruptible<T>(
     return await work(controller.signal)
   } catch (error) {
     // The work may fail in many ways once it is aborted. The user only expects the exit code.
-    if (controller.signal.aborted) throw controller.signal.reason
+    if (controller.signal.aborted && !(error instanceof Exit)) throw controller.signal.reason
     throw error
   } finally {
     release()

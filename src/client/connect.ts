@@ -2,6 +2,7 @@
 import { MeshError } from '../base/errors.ts'
 import type { QueryResponse } from '../query-protocol/types.ts'
 import type { QueryRequest } from '../query-protocol/wire/types.ts'
+import { isUnanswered, mayCommit, unknownOutcome } from '../query-protocol/write-outcome.ts'
 import {
   type LocalMessages,
   messagesOfLocalNode,
@@ -120,9 +121,14 @@ class NodeClient implements Client {
   }
 
   async #send(request: QueryRequest, signal: AbortSignal | undefined): Promise<QueryResponse> {
-    return await this.#positions.send(request, (positioned) =>
-      this.#sender.send(positioned, signal),
-    )
+    try {
+      return await this.#positions.send(request, (positioned) =>
+        this.#sender.send(positioned, signal),
+      )
+    } catch (error) {
+      const isInDoubt = error instanceof MeshError && isUnanswered(error) && mayCommit(request)
+      throw isInDoubt ? unknownOutcome(error) : error
+    }
   }
 
   async close(): Promise<void> {

@@ -104,12 +104,15 @@ export class SeveralNodes implements RequestSender {
         const ask = mayHaveStarted ? this.#retryAsRead : this.#askUnlessSilent
         return await ask.call(this, connection, { ...request, timeoutMs }, signal)
       } catch (error) {
-        if (connection === null || signal?.aborted === true) throw loss ?? error
+        if (connection === null) throw loss ?? error
+        if (signal?.aborted === true) throw mayHaveStarted ? loss : error
         if (!isLoss(error)) throw mayHaveStarted && loss !== null ? withRepeat(loss, error) : error
         this.#retire(connection)
         // An unanswered `begin` has committed nothing.
-        mayHaveStarted ||= error.details['started'] !== 'no' && transaction === undefined
-        loss ??= error
+        const isStarted = error.details['started'] !== 'no' && transaction === undefined
+        // Report the first loss that may have had an effect, rather than an earlier refusal.
+        if (loss === null || (isStarted && !mayHaveStarted)) loss = error
+        mayHaveStarted ||= isStarted
         if (mayHaveStarted && isCertainWrite(request.sql)) throw loss
       }
     }

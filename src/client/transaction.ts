@@ -12,6 +12,8 @@ import { writeParts } from '../query-protocol/across-databases.ts'
 import { transactionLoss } from '../query-protocol/transaction-loss.ts'
 import type { QueryResponse } from '../query-protocol/types.ts'
 import type { QueryRequest, RouteReport, TransactionStep } from '../query-protocol/wire/types.ts'
+import { isStop } from '../query-protocol/write-outcome.ts'
+import { firstWord, looksLikeRead } from '../sql/statements.ts'
 import { openResult } from './open-result.ts'
 import { toRequest } from './request.ts'
 import type {
@@ -79,6 +81,8 @@ class OpenTransaction implements Transaction {
   readonly #begin: AsyncIterator<EngineBatch>
   /** Why the transaction has ended; null while it is open. */
   #over: unknown = null
+  /** Databases in which a write was reported as stopped. The engine may have finished it. */
+  readonly #stoppedIn = new Set<string>()
   /** The result of the last statement in each database. */
   readonly #batches = new Map<string, AsyncIterator<EngineBatch>>()
 
@@ -152,13 +156,26 @@ class OpenTransaction implements Transaction {
     const database = this.#databaseOf(options)
     const { timeoutMs = stepTimeoutMsDefault, signal, ...rest } = options
     const { parameters } = toRequest(sql, { ...rest, timeoutMs })
+    const noteStop = (error: unknown): unknown => {
+      if (error instanceof MeshError && isStop(error) && !looksLikeRead(sql))
+        this.#stoppedIn.add(database)
+      return error
+    }
     return await openResult(
-      this.#step('statement', { database, sql, parameters, timeoutMs }, signal).then((response) => {
-        const explain = (error: unknown): unknown => this.#failed(error, 'statement')
-        const batches = new PassedBatches(response.batches, { explain })
-        this.#batches.set(database, batches)
-        return { ...response, batches }
-      }),
+      this.#step('statement', { database, sql, parameters, timeoutMs }, signal).then(
+        (response) => {
+          // ROLLBACK TO a savepoint has undone the stopped write.
+          if (this.#stoppedIn.has(database) && firstWord(sql, 'unknown') === 'ROLLBACK')
+            this.#stoppedIn.delete(database)
+          const explain = (error: unknown): unknown => noteStop(this.#failed(error, 'statement'))
+          const batches = new PassedBatches(response.batches, { explain })
+          this.#batches.set(database, batches)
+          return { ...response, batches }
+        },
+        (error: unknown) => {
+          throw noteStop(error)
+        },
+      ),
     )
   }
 
@@ -182,6 +199,13 @@ class OpenTransaction implements Transaction {
   async commit(): Promise<void> {
     if (this.#over !== null) throw this.#over
     for (const batches of this.#batches.values()) await batches.return?.()
+    if (this.#stoppedIn.size > 0) {
+      await this.rollback()
+      throw notStarted(
+        'ERR_TRANSACTION_ABORTED',
+        'a write of the transaction timed out or was cancelled, so nothing was kept',
+      )
+    }
     const committing = this.#step('commit', { sql: 'COMMIT' })
     // Whatever the outcome, the program can't use the transaction any more.
     this.#over = endedError()

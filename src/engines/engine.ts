@@ -178,8 +178,10 @@ export interface QueryEngine {
    */
   tableDigests?(): Promise<readonly TableDigest[] | null>
   /**
+   * Runs a statement. A write whose signal aborts rejects only if nothing is kept; otherwise it
+   * resolves, or rejects with ERR_QUERY_AMBIGUOUS.
    * @throws MeshError ERR_SQL, ERR_READ_ONLY, ERR_NOT_PRIMARY, ERR_QUERY_CANCELLED,
-   * ERR_TRANSACTION_CONFLICT
+   * ERR_TRANSACTION_CONFLICT, ERR_QUERY_AMBIGUOUS
    */
   execute(request: EngineRequest): Promise<EngineResult>
   /** Transactions that the engine can hold at once. Absent: as many as the node allows. */

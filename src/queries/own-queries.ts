@@ -18,6 +18,7 @@ import type { QueryRequest } from '../query-protocol/wire/types.ts'
 import { encodeValue } from '../query-protocol/wire/values.ts'
 import { guarded } from '../base/background.ts'
 import { loggedError } from '../query-protocol/logged-error.ts'
+import { PendingWrite } from '../query-protocol/write-outcome.ts'
 
 export interface OwnQueriesDeps {
   readonly handler: QueryHandler
@@ -57,6 +58,7 @@ export class OwnQueries {
     signal: AbortSignal,
     rights: ClientRights | null = null,
   ): Promise<QueryResponse> {
+    if (signal.aborted) throw notStarted('ERR_QUERY_CANCELLED', 'the caller cancelled the query')
     return await this.#admit(request, signal).start(rights)
   }
 
@@ -107,14 +109,16 @@ export class OwnQueries {
         }
       })
     }
-    for (const query of [...this.#running])
+    const running = [...this.#running]
+    for (const query of running)
       query.stop(
         new MeshError('ERR_DRAINING', 'the node is shutting down and gave the query no more time'),
       )
+    await Promise.all(running.map((query) => query.untilStopped()))
   }
 }
 
-/** A running query. Stopping it fails its reader at once, without waiting for the engine. */
+/** A running query. */
 class OwnQuery implements AsyncIterableIterator<EngineBatch, undefined> {
   readonly #deps: OwnQueriesDeps
   readonly #request: QueryRequest
@@ -125,6 +129,7 @@ class OwnQuery implements AsyncIterableIterator<EngineBatch, undefined> {
   /** Rejects the pending step. One promise for all steps would keep each of them in memory. */
   #reject: ((error: MeshError) => void) | null = null
   #batches: AsyncIterator<EngineBatch> | null = null
+  #write: PendingWrite | null = null
   #isEnded = false
   #stopped: MeshError | null = null
   readonly #onAbort = guarded((): void => {
@@ -153,11 +158,21 @@ class OwnQuery implements AsyncIterableIterator<EngineBatch, undefined> {
   /** @throws MeshError */
   async start(rights: ClientRights | null = null): Promise<QueryResponse> {
     const { signal } = this.#controller
-    const answering = this.#deps.handler(this.#request, { remote: self, signal, rights })
+    const beginWrite = (): void => {
+      if (this.#stopped !== null) throw this.#stopped
+      this.#write ??= new PendingWrite(this.#deps.clock, (error) => this.#halt(error))
+    }
+    const answering = this.#deps.handler(this.#request, {
+      remote: self,
+      signal,
+      rights,
+      beginWrite,
+    })
     try {
       const response = await this.#unlessStopped(answering)
       this.#batches = response.batches[Symbol.asyncIterator]()
-      return { ...response, batches: this }
+      this.#write?.handleAnswer()
+      return { ...response, batches: this, isWrite: this.#write !== null }
     } catch (error) {
       // Release an answer that comes too late.
       answering.then(
@@ -170,7 +185,18 @@ class OwnQuery implements AsyncIterableIterator<EngineBatch, undefined> {
     }
   }
 
+  /** Stops the query. A write goes on until its outcome is known, or for a short time. */
   stop(error: MeshError): void {
+    if (!this.#isEnded && this.#write?.waitsAfter(error) === true) this.#controller.abort(error)
+    else this.#halt(error)
+  }
+
+  async untilStopped(): Promise<void> {
+    await this.#write?.untilEnded()
+  }
+
+  /** Fails the reader at once, without waiting for the engine. */
+  #halt(error: MeshError): void {
     if (this.#isEnded) return
     this.#end()
     this.#stopped = error
@@ -227,7 +253,7 @@ class OwnQuery implements AsyncIterableIterator<EngineBatch, undefined> {
         { err: loggedError(failure.cause ?? failure, this.#request.sql) },
         'a query failed because of a bug in this program',
       )
-    return failure
+    return this.#write?.explain(failure) ?? failure
   }
 
   #release(batches: AsyncIterator<EngineBatch>): void {
@@ -240,6 +266,7 @@ class OwnQuery implements AsyncIterableIterator<EngineBatch, undefined> {
     if (this.#isEnded) return
     this.#isEnded = true
     this.#timer.cancel()
+    this.#write?.handleEnded()
     this.#signal?.removeEventListener('abort', this.#onAbort)
     this.#onEnded()
   }

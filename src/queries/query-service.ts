@@ -22,6 +22,7 @@ import type {
   QueryResponse,
 } from '../query-protocol/types.ts'
 import type { QueryRequest, RouteReport, TransactionStep } from '../query-protocol/wire/types.ts'
+import { mayCommit } from '../query-protocol/write-outcome.ts'
 import type { ExplainView } from './routing/views.ts'
 import type { AdmissionDriver } from './admission/admission-driver.ts'
 import { executeAdmitted } from './admission/admitted-run.ts'
@@ -143,7 +144,8 @@ export class QueryService {
     this.#transactions.handlePeerDown(peerId, only)
   }
 
-  readonly handle: QueryHandler = async (request, { signal, remote, watch, rights = null }) => {
+  readonly handle: QueryHandler = async (request, context) => {
+    const { signal, remote, watch, rights = null } = context
     const { database, sql, visited, transaction } = request
     if (rights !== null) checkDatabase(rights, database)
     if (transaction !== undefined) checkScope(transaction, request, remote)
@@ -151,8 +153,10 @@ export class QueryService {
     const relay = relayDecision(request, this.#deps.self.peerId, this.#deps.isReachable)
     if (relay.kind === 'refuse')
       throw new MeshError(relay.code, relay.reason, { details: { started: 'no' } })
-    if (relay.kind === 'relay')
+    if (relay.kind === 'relay') {
+      if (mayCommit(request)) context.beginWrite?.()
       return await this.#relay(relay.to, { ...request, visited: relay.visited }, signal)
+    }
     const isEntry = visited.length === 0
     this.#deps.permissions?.check('queries', { remote, visited })
     if (!isEntry) this.#servedForPeers++
@@ -193,6 +197,7 @@ export class QueryService {
     }
     let response: QueryResponse
     let ranAs = access
+    if (mayCommit(placed.request)) context.beginWrite?.()
     try {
       response = await this.#placement.place(placed)
     } catch (error) {
@@ -200,6 +205,7 @@ export class QueryService {
       if (corrected === null) throw error
       if (rights !== null) checkAccess(rights, corrected)
       ranAs = corrected
+      if (corrected === 'write') context.beginWrite?.()
       response = await this.#placement.place({
         ...placed,
         request: { ...placed.request, access: corrected },

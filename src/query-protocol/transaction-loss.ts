@@ -11,7 +11,7 @@ const connectionLost: ReadonlySet<string> = new Set([
   'ERR_DRAINING',
 ])
 /** Errors after which a commit may have taken effect or not. */
-const unanswered: ReadonlySet<string> = new Set([
+export const UNANSWERED: ReadonlySet<string> = new Set([
   ...connectionLost,
   'ERR_QUERY_TIMEOUT',
   'ERR_QUERY_CANCELLED',
@@ -26,7 +26,7 @@ const unanswered: ReadonlySet<string> = new Set([
 export function transactionLoss(error: unknown, step: TransactionStep['step']): unknown {
   if (!(error instanceof MeshError)) return error
   const { code, message, details } = error
-  if (step === 'commit' && details['started'] !== 'no' && unanswered.has(code)) {
+  if (step === 'commit' && details['started'] !== 'no' && UNANSWERED.has(code)) {
     return new MeshError(
       'ERR_QUERY_AMBIGUOUS',
       `the commit was sent and not answered: ${message}`,

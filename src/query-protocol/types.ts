@@ -23,6 +23,8 @@ export interface QueryResponse extends EngineResult {
   readonly route: RouteReport | null
   /** Codec of the compressed batches. Absent or null if none is compressed. */
   readonly compression?: Codec | null
+  /** True for a write that may have committed. Only the node's own queries have it. */
+  readonly isWrite?: boolean
   /** Null until `batches` has been read to the end. */
   trailer(): QueryTrailer | null
 }
@@ -53,6 +55,12 @@ export interface QueryContext {
   readonly watch?: QueryWatch
   /** Rights of a client with credentials. Null or absent allows everything. */
   readonly rights?: ClientRights | null
+  /**
+   * Announces a write outside a transaction, before it starts. After an abort of `signal`, the
+   * caller then waits for the handler to say what became of the write.
+   * @throws MeshError if the query has been stopped already
+   */
+  beginWrite?(): void
 }
 
 /** @throws MeshError, which reaches the client with its code, message, next step and details */

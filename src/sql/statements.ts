@@ -1,6 +1,13 @@
 /** Splits SQL into statements, and finds their first words. */
 import { type Dialect, SqlLexer } from './lexer.ts'
 
+const READ_WORDS: ReadonlySet<string> = new Set(
+  'SELECT FROM WITH VALUES TABLE SHOW DESCRIBE DESC SUMMARIZE EXPLAIN PIVOT UNPIVOT'.split(' '),
+)
+const WRITE_WORDS: ReadonlySet<string> = new Set(
+  'INSERT UPDATE DELETE MERGE INTO CREATE COPY TRUNCATE DROP ALTER EXECUTE'.split(' '),
+)
+
 /** Like `split(';')`, but not within quotes and comments. Parts may be empty. */
 export function splitAtSemicolons(sql: string, dialect: Dialect): string[] {
   const last = lastIndex(sql, ';')
@@ -31,6 +38,14 @@ export function firstWord(sql: string, dialect: Dialect): string {
   do lexer.next()
   while (lexer.isMark('('))
   return lexer.keyword
+}
+
+/** Whether a statement reads, going by its keywords. A function that it calls may still write. */
+export function looksLikeRead(sql: string): boolean {
+  if (!READ_WORDS.has(firstWord(sql, 'unknown'))) return false
+  const lexer = new SqlLexer(sql, 'unknown')
+  while (lexer.next() !== null) if (WRITE_WORDS.has(lexer.keyword)) return false
+  return true
 }
 
 /** Replaces each comment by a space, for patterns that expect only white space between words. */

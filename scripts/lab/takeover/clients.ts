@@ -16,8 +16,8 @@ export const SCHEMA = `
   INSERT INTO registers SELECT range, 0 FROM range(${REGISTERS});
   CREATE TABLE ledger (id INTEGER)`
 
-/** Errors after which a write may have taken effect: the node says so, or it was cancelled. */
-const AMBIGUOUS_STATES: ReadonlySet<string | undefined> = new Set(['40003', '57014'])
+/** Errors after which a write may have taken effect. */
+const AMBIGUOUS_STATES: ReadonlySet<string | undefined> = new Set(['40003'])
 
 const READS = ['read', 'read-transaction', 'eventual-read', 'node-read'] as const
 export type Kind =

@@ -74,7 +74,9 @@ export function unreachableError(
 /** Translates the error of a failed run into the one that its caller gets. */
 export function meshErrorOf(error: unknown, run: FailedRun): MeshError {
   if (error instanceof MeshError) return error
-  if (run.aborted) return cancelledError()
+  // A cancel that cuts the connection leaves open whether the server has committed.
+  const isInDoubt = run.access === 'write' && run.isUndone !== true && isConnectionLost(error)
+  if (run.aborted && !isInDoubt) return cancelledError()
   const code = codeOf(error)
   const message = textOf(error)
   if (TOO_MANY.has(code))

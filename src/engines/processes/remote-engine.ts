@@ -416,18 +416,24 @@ export class RemoteEngine implements QueryEngine {
     } catch (error) {
       if (!(error instanceof EngineEndedError)) throw error
       if (error.isStarted) this.#handleDeath(query, error)
-      if (access === 'read' || !error.isStarted) return await this.#tryAgain(query, signal, work)
-      throw new MeshError(
-        'ERR_QUERY_AMBIGUOUS',
-        `the engine of ${this.database} ${error.message} during the write`,
-        { details: { database: this.database, started: 'unknown' } },
-      )
+      if (access === 'read' || !error.isStarted)
+        return await this.#tryAgain(query, access, signal, work)
+      throw this.#diedInWrite(error)
     }
+  }
+
+  #diedInWrite({ message }: EngineEndedError): MeshError {
+    return new MeshError(
+      'ERR_QUERY_AMBIGUOUS',
+      `the engine of ${this.database} ${message} during the write`,
+      { details: { database: this.database, started: 'unknown' } },
+    )
   }
 
   /** Retries a query whose process died. Retries run one at a time, to find the cause. */
   async #tryAgain<T>(
     query: SuspectQuery,
+    access: Access,
     signal: AbortSignal,
     work: () => Promise<Work<T>>,
   ): Promise<T> {
@@ -447,6 +453,7 @@ export class RemoteEngine implements QueryEngine {
     } catch (error) {
       if (!(error instanceof EngineEndedError)) throw error
       this.#handleDeath(query, error)
+      if (access === 'write' && error.isStarted) throw this.#diedInWrite(error)
       this.#suspects.check(this.#deps.clock.nowMs(), query)
       throw notStarted('ERR_NOT_SERVING', `the engine of ${this.database} ${error.message}`)
     }

@@ -365,4 +365,8 @@ class WatchedContext implements QueryContext {
   get signal(): AbortSignal {
     return this.#context.signal
   }
+
+  beginWrite(): void {
+    this.#context.beginWrite?.()
+  }
 }

@@ -5,6 +5,7 @@ import type { Clock } from '../../base/time/clock.ts'
 import { PassedBatches } from '../../query-protocol/passed-batches.ts'
 import type { QueryResponse } from '../../query-protocol/types.ts'
 import type { QueryRequest } from '../../query-protocol/wire/types.ts'
+import { mayCommit } from '../../query-protocol/write-outcome.ts'
 
 export interface AttemptEnd {
   readonly database: string
@@ -133,9 +134,11 @@ export async function askPeer(
     return { ...response, batches }
   } catch (error) {
     signal.removeEventListener('abort', abort)
-    // The caller must learn why the attempt was aborted, whatever the stream made of it.
+    // The caller must learn why the attempt was aborted, whatever the stream made of it. For a
+    // write that the caller has stopped, only the stream's error says whether something was kept.
+    const isOutcome = signal.aborted && mayCommit(request)
     const reason: unknown =
-      controller.signal.aborted && controller.signal.reason instanceof MeshError
+      controller.signal.aborted && controller.signal.reason instanceof MeshError && !isOutcome
         ? controller.signal.reason
         : error
     const outcome = signal.aborted ? 'cancelled' : outcomeOf(reason)

@@ -63,6 +63,7 @@ export class ClientConnection implements QueryConnection {
   #onHello: ((hello: Hello) => void) | null = null
   #onClosedEarly: ((error: Error) => void) | null = null
   #closed = false
+  reportsOutcomes = false
 
   constructor(deps: ClientConnectionDeps) {
     this.#deps = deps
@@ -221,6 +222,7 @@ export class ClientConnection implements QueryConnection {
   #ready(hello: Hello): void {
     const { clock, idleMs } = this.#deps
     if (hello.inFlightMax > 0) this.#inFlightMax = Math.min(this.#inFlightMax, hello.inFlightMax)
+    this.reportsOutcomes = hello.reportsOutcomes === true
     this.#requestBytesMax = hello.requestBytesMax ?? FRAME_BYTES_MAX
     this.#bulk = new BulkPool({
       ...this.#deps,
@@ -305,7 +307,8 @@ export class ClientConnection implements QueryConnection {
   }
 
   #handleFailure(failure: Failure): void {
-    if (failure.id !== 0) return this.#queries.get(failure.id)?.fail(decodeFailure(failure))
+    if (failure.id !== 0)
+      return this.#queries.get(failure.id)?.handleFailure(decodeFailure(failure))
     // The server is closing the stream. It has not started any query that has no response yet. The
     // next query opens another stream.
     this.#deps.onClosed()

@@ -11,6 +11,14 @@ import type { QueryResponse } from '../types.ts'
 import type { QueryRequest, QueryTrailer } from '../wire/types.ts'
 import { guarded } from '../../base/background.ts'
 import { decodeWarnings } from '../wire/warnings.ts'
+import {
+  amongRows,
+  isStop,
+  isUnanswered,
+  mayCommit,
+  PendingWrite,
+  unknownOutcome,
+} from '../write-outcome.ts'
 
 /** The part of a stream that its queries use. */
 export interface QueryChannel {
@@ -21,6 +29,8 @@ export interface QueryChannel {
 }
 
 export interface QueryConnection extends QueryChannel {
+  /** Whether the server reports a write as stopped only if nothing was kept. */
+  readonly reportsOutcomes: boolean
   /** Whether the transport has taken the request. If not, the server cannot have seen it. */
   isSent(query: ClientQuery): boolean
 }
@@ -49,6 +59,9 @@ export class ClientQuery {
   readonly deadlineMs: number
   /** Bit mask of the batch codecs that the request offers to accept. */
   readonly compressions: number
+  readonly #clock: Clock
+  /** Set while a stopped write waits for its outcome. */
+  #write: PendingWrite | null = null
   readonly #receiver: ResultReceiver | null
   #codec: Codec | null = null
   readonly #signal: AbortSignal | null
@@ -82,6 +95,7 @@ export class ClientQuery {
   ) {
     this.deadlineMs = clock.nowMs() + request.timeoutMs
     this.request = request
+    this.#clock = clock
     this.#receiver = receiver
     this.compressions = receiver?.compressions ?? request.compressions ?? 0
     this.response = new Promise((resolve, reject) => {
@@ -90,9 +104,13 @@ export class ClientQuery {
     })
     this.#signal = signal
     if (signal !== null) {
-      this.#onAbort = guarded(() =>
-        this.stop(new MeshError('ERR_QUERY_CANCELLED', 'the caller cancelled the query')),
-      )
+      this.#onAbort = guarded(() => {
+        const cancelled = new MeshError('ERR_QUERY_CANCELLED', 'the caller cancelled the query')
+        // A server that has failed will not report the outcome.
+        const isLost = signal.reason instanceof MeshError && isUnanswered(signal.reason)
+        if (isLost && mayCommit(request)) this.stop(unknownOutcome(signal.reason))
+        else this.#interrupt(cancelled)
+      })
       signal.addEventListener('abort', this.#onAbort)
     }
   }
@@ -112,12 +130,26 @@ export class ClientQuery {
   }
 
   handleDue(): void {
-    this.stop(
+    this.#interrupt(
       new MeshError(
         'ERR_QUERY_TIMEOUT',
         `no complete answer within ${Math.round(this.request.timeoutMs)} ms`,
       ),
     )
+  }
+
+  /** Stops the query. A write that was sent waits for the server to say what became of it. */
+  #interrupt(reason: MeshError): void {
+    if (this.#ended || this.#write !== null) return
+    if (this.id === 0 || this.#responded || !mayCommit(this.request)) return this.stop(reason)
+    this.#write = new PendingWrite(this.#clock, (error) => this.fail(error))
+    this.#write.waitsAfter(reason)
+    this.connection?.cancel(this)
+  }
+
+  handleFailure(error: MeshError): void {
+    const isInDoubt = this.connection?.reportsOutcomes !== true && isStop(error)
+    this.fail(isInDoubt && mayCommit(this.request) ? unknownOutcome(error) : error)
   }
 
   /** Returns false for a frame that is not allowed. */
@@ -206,8 +238,10 @@ export class ClientQuery {
   }
 
   /** Ends the query at the client, and drops the batches that nobody has read. */
-  fail(error: MeshError): void {
+  fail(cause: MeshError): void {
     if (this.#ended) return
+    const isCutOff = this.#responded && mayCommit(this.request)
+    const error = isCutOff ? amongRows(cause) : (this.#write?.explain(cause) ?? cause)
     this.#error = error
     this.#first = this.#last = null
     this.#fragments = []
@@ -282,6 +316,7 @@ export class ClientQuery {
 
   #end(): void {
     this.#ended = true
+    this.#write?.handleEnded()
     if (this.#onAbort !== null) this.#signal?.removeEventListener('abort', this.#onAbort)
     this.connection?.ended(this)
     this.bulk?.ended(this)

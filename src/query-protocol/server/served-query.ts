@@ -18,6 +18,7 @@ import type { ServerContext } from './context.ts'
 import type { QueryResponse } from '../types.ts'
 import type { QueryRequest } from '../wire/types.ts'
 import { loggedError } from '../logged-error.ts'
+import { PendingWrite } from '../write-outcome.ts'
 
 /** The stream of a query. Shared by all queries of the stream, to save closures for each query. */
 export interface QueryHost {
@@ -44,11 +45,12 @@ export class ServedQuery {
   readonly #inlineBytes: number
   readonly #host: QueryHost
   readonly #context: ServerContext
-  readonly #deadlineMs: number
+  #deadlineMs: number
   #headDueMs = Infinity
   #response: QueryResponse | null = null
   #controller: AbortController | null = null
   #stopped: MeshError | null = null
+  #write: PendingWrite | null = null
   #ended = false
   #parts: EngineBatch[] = []
   #partBytes = 0
@@ -89,13 +91,31 @@ export class ServedQuery {
       try {
         this.#sendHead(this.#response, null)
       } catch (error) {
-        this.stop(toMeshError(error))
+        this.halt(toMeshError(error))
       }
     }
   }
 
-  /** Ends the query for the client at once, without waiting for the engine to stop. */
+  /** See `QueryContext.beginWrite`. */
+  beginWrite(): void {
+    if (this.#stopped !== null) throw this.#stopped
+    this.#write ??= new PendingWrite(this.#context.clock, (error) => this.halt(error))
+  }
+
+  /** Stops the query. A write goes on until its outcome is known, or for a short time. */
   stop(error: MeshError): void {
+    if (this.#ended || this.#write?.waitsAfter(error) !== true) return this.halt(error)
+    this.#deadlineMs = Infinity
+    this.#controller ??= new AbortController()
+    this.#controller.abort(error)
+  }
+
+  async untilStopped(): Promise<void> {
+    await this.#write?.untilEnded()
+  }
+
+  /** Ends the query for the client at once, without waiting for the engine to stop. */
+  halt(error: MeshError): void {
     if (this.#ended) return
     this.#stopped = error
     this.#fail(error)
@@ -119,6 +139,7 @@ export class ServedQuery {
     try {
       const context = new HandlerContext(this.#host.remote, this)
       const response = await this.#context.handler(this.#request, context)
+      this.#write?.handleAnswer()
       this.#chooseCompression(response)
       batches = response.batches[Symbol.asyncIterator]()
       // The head is the whole response to a `begin`, which has no batches and ends with the
@@ -281,16 +302,17 @@ export class ServedQuery {
     this.#end()
   }
 
-  #fail(error: MeshError): void {
+  #fail(cause: MeshError): void {
     if (this.#ended) return
+    const error = this.#write?.explain(cause) ?? cause
     // End the query first: sending may find the stream closed and call `stop`.
     this.#end()
     if (error.code === 'ERR_QUERY_CANCELLED') this.#context.counters.cancelled++
     else if (error.code === 'ERR_QUERY_TIMEOUT') this.#context.counters.timedOut++
     else this.#context.counters.failed++
-    if (error.code === 'ERR_INTERNAL')
+    if (cause.code === 'ERR_INTERNAL')
       this.#context.log?.error(
-        { err: loggedError(error.cause ?? error, this.#request.sql) },
+        { err: loggedError(cause.cause ?? cause, this.#request.sql) },
         'a query failed because of a bug in this program',
       )
     const frame = encodeFailure(this.id, error, error.details.started !== 'no')
@@ -300,6 +322,7 @@ export class ServedQuery {
 
   #end(): void {
     this.#ended = true
+    this.#write?.handleEnded()
     this.#host.ended(this)
   }
 
@@ -327,5 +350,9 @@ class HandlerContext {
 
   get signal(): AbortSignal {
     return this.#query.signal
+  }
+
+  beginWrite(): void {
+    this.#query.beginWrite()
   }
 }

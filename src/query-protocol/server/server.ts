@@ -198,10 +198,12 @@ export class QueryServer {
       })
     }
     const sessions = [...this.#sessions.values()]
-    for (const session of sessions)
-      session.failAll(
-        new MeshError('ERR_DRAINING', 'the node is shutting down and gave the query no more time'),
-      )
+    const reason = new MeshError(
+      'ERR_DRAINING',
+      'the node is shutting down and gave the query no more time',
+    )
+    // Closing a stream tells its client that the unanswered requests have not started.
+    await Promise.all(sessions.flatMap((session) => session.stopAll(reason)))
     // A client that reads nothing must not hold up the shutdown.
     await waitAtMost(
       clock,
@@ -272,7 +274,13 @@ export class QueryServer {
     const requestBytesMax = REQUEST_FRAME_BYTES_MAX
     writer.push(
       encodeFrame({
-        hello: { wireVersion: QUERY_WIRE_VERSION, token, inFlightMax, requestBytesMax },
+        hello: {
+          wireVersion: QUERY_WIRE_VERSION,
+          token,
+          inFlightMax,
+          requestBytesMax,
+          reportsOutcomes: true,
+        },
       }),
     )
     writer.flush()

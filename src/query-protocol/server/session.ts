@@ -63,7 +63,8 @@ export class ServerSession implements QueryHost {
     this.#whenClosed.resolve()
     this.#stallTimer?.cancel()
     this.alarm.cancel()
-    this.failAll(new MeshError('ERR_QUERY_CANCELLED', 'the stream of the caller closed'))
+    const closed = new MeshError('ERR_QUERY_CANCELLED', 'the stream of the caller closed')
+    for (const query of this.#queries.values()) query.halt(closed)
   }
 
   handleUnblocked(): void {
@@ -75,8 +76,12 @@ export class ServerSession implements QueryHost {
     }
   }
 
-  failAll(error: MeshError): void {
-    for (const query of this.#queries.values()) query.stop(error)
+  /** Stops all queries. Each promise resolves when a query has its answer. */
+  stopAll(error: MeshError): Array<Promise<void>> {
+    return this.#queries.values().map((query) => {
+      query.stop(error)
+      return query.untilStopped()
+    })
   }
 
   /** Closes the stream, and reports to the client that its unanswered requests have not started. */

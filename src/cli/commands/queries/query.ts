@@ -3,13 +3,16 @@ import { Option, type Command } from 'commander'
 import type { Client, QueryOptions, QueryResult } from '../../../client/types.ts'
 import { MeshError } from '../../../base/errors.ts'
 import type { RouteReport } from '../../../query-protocol/wire/types.ts'
+import { unknownOutcome } from '../../../query-protocol/write-outcome.ts'
+import { looksLikeRead } from '../../../sql/statements.ts'
 import type { NodesView } from '../../../databases/views.ts'
 import type { DecimalForm } from '../../../query-protocol/results/types.ts'
 import { isNodeAddress, nodeCommand } from '../../command.ts'
-import type { CliContext } from '../../context.ts'
+import { type CliContext, Exit } from '../../context.ts'
 import { addAddressOptions, type AddressFlags, connectToNode } from '../../node-client.ts'
 import { durationFlag } from '../../flag-values.ts'
 import type { LocalNode } from '../../local-node.ts'
+import { errorExitCode, errorText } from '../../output/error-text.ts'
 import { counted } from '../../output/format.ts'
 import { formatDuration } from '../../../base/duration-text.ts'
 import { parseParameter } from './parameters.ts'
@@ -240,11 +243,16 @@ class QueryRun {
   async explainError(caught: unknown): Promise<unknown> {
     await this.#progress.end()
     const { stderr } = this.#context
-    const error =
-      caught instanceof MeshError && caught.code === 'ERR_QUERY_TIMEOUT'
-        ? this.#timeoutError(caught)
-        : caught
+    const error = caught instanceof MeshError ? this.#inContext(caught) : caught
     const { code, details } = error instanceof MeshError ? error : { code: null, details: {} }
+    if (
+      this.#signal.aborted &&
+      this.#flags.transaction !== true &&
+      code === 'ERR_QUERY_AMBIGUOUS'
+    ) {
+      await stderr.write(errorText(error, this.#context))
+      return new Exit(errorExitCode(error))
+    }
     if (this.#signal.aborted)
       await stderr.write(
         this.#flags.transaction !== true
@@ -319,6 +327,14 @@ class QueryRun {
     if (this.#flags.verbose === true) await stderr.write(routingDecision(route))
     if (this.#flags.verbose !== true || route.decision !== 'forward')
       await stderr.write(routeNotice(route, stderr))
+  }
+
+  #inContext(error: MeshError): MeshError {
+    if (error.code === 'ERR_QUERY_TIMEOUT') return this.#timeoutError(error)
+    // A single write has committed before its rows are printed.
+    const isKept =
+      error.code === 'ERR_OUTPUT' && !this.#isInTransaction && !looksLikeRead(this.#sql)
+    return isKept ? unknownOutcome(error) : error
   }
 
   /** Names the limit that the user gave instead of the part that was left for the last step. */

@@ -176,7 +176,7 @@ export class QueryRun {
       await this.#call(() => client.query(`SET statement_timeout = ${limitOf(timeoutMs)}`))
     await this.#call(() => {
       this.#mayBeCommitted = true
-      return client.query(singleStatement(sql, values))
+      return replicated(client, () => client.query(singleStatement(sql, values)))
     })
   }
 
@@ -193,7 +193,9 @@ export class QueryRun {
     if (access === 'read') return
     if (this.#inTransaction) {
       this.#mayBeCommitted = true
-      this.#position = (await this.#call(() => commitOn(client, positionIn))).position
+      this.#position = (
+        await this.#call(() => replicated(client, () => commitOn(client, positionIn)))
+      ).position
       this.#inTransaction = false
     } else if (positionIn !== undefined)
       // The write has taken effect, even if this query fails.

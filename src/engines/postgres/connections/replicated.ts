@@ -2,7 +2,7 @@ import type pg from 'pg'
 import { MeshError } from '../../../base/errors.ts'
 
 /**
- * Runs a prepare or its end. If somebody cancels its wait for a synchronous standby, the server
+ * Runs a commit or a prepare. If somebody cancels its wait for a synchronous standby, the server
  * reports success with a warning, although a failover may undo it.
  * @throws MeshError ERR_QUERY_AMBIGUOUS after that warning; the errors of `work`
  */

@@ -5,6 +5,8 @@ import type { EngineRequest, EngineTransaction } from '../../engine.ts'
 import type { EngineResult } from '../../../query-protocol/results/encoded-result.ts'
 import type { QueryContext, QueryHandler, QueryResponse } from '../../../query-protocol/types.ts'
 import type { QueryRequest } from '../../../query-protocol/wire/types.ts'
+import { PassedBatches } from '../../../query-protocol/passed-batches.ts'
+import { unknownOutcome } from '../../../query-protocol/write-outcome.ts'
 import type { HostedDatabases } from './hosted-databases.ts'
 
 const noBytes = new Uint8Array(0)
@@ -28,7 +30,15 @@ export class HostedQueries {
     const { transaction } = request
     if (transaction === undefined) {
       const engine = await this.#databases.engine(request.database)
-      return answer(await engine.execute(engineRequest(request, context)))
+      if (request.access !== 'write')
+        return answer(await engine.execute(engineRequest(request, context)))
+      context.beginWrite?.()
+      const result = await engine.execute(engineRequest(request, context))
+      // DuckDB commits before the first row, so no later error may say that nothing was kept.
+      return answer({
+        ...result,
+        batches: new PassedBatches(result.batches, { explain: unknownOutcome }),
+      })
     }
     const { id, step } = transaction
     if (step === 'begin') return await this.#begin(id, request, context)

@@ -163,6 +163,7 @@ export interface Hello {
   token: Uint8Array<ArrayBuffer>
   inFlightMax: number
   requestBytesMax?: number
+  reportsOutcomes?: boolean
 }
 
 export namespace Hello {
@@ -195,6 +196,11 @@ export namespace Hello {
           w.uint32(obj.requestBytesMax)
         }
 
+        if (obj.reportsOutcomes != null) {
+          w.uint32(40)
+          w.bool(obj.reportsOutcomes)
+        }
+
         if (opts.lengthDelimited !== false) {
           w.ldelim()
         }
@@ -225,6 +231,10 @@ export namespace Hello {
             }
             case 4: {
               obj.requestBytesMax = reader.uint32()
+              break
+            }
+            case 5: {
+              obj.reportsOutcomes = reader.bool()
               break
             }
             default: {

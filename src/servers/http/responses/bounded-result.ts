@@ -2,6 +2,7 @@ import { ClientQueryResult } from '../../../client/query-result.ts'
 import { MeshError } from '../../../base/errors.ts'
 import { PassedBatches } from '../../../query-protocol/passed-batches.ts'
 import type { QueryResponse } from '../../../query-protocol/types.ts'
+import { unknownOutcome } from '../../../query-protocol/write-outcome.ts'
 import type {
   DecimalForm,
   ResultBatch,
@@ -12,7 +13,8 @@ import type {
  * Limits the rows of a result, and reads it for text output. With `firstRows`, the result ends
  * after so many rows instead of failing. Waits for the first batch, so that an early failure still
  * sets the status code of the HTTP response.
- * @throws MeshError ERR_ROWS_MAX, or the error of a query that fails before its second batch
+ * @throws MeshError ERR_ROWS_MAX (ERR_QUERY_AMBIGUOUS for a write), or the error of a query that
+ * fails before its second batch
  */
 export async function boundResult(
   response: QueryResponse,
@@ -26,10 +28,11 @@ export async function boundResult(
   const bounded = new PassedBatches(response.batches, {
     handleBatch: (batch) => {
       rows += batch.rows
-      if (rows > rowsMax && firstRows === null)
-        throw new MeshError('ERR_ROWS_MAX', `the result has more than ${rowsMax} rows`, {
-          details: { rowsMax },
-        })
+      if (rows <= rowsMax || firstRows !== null) return
+      const error = new MeshError('ERR_ROWS_MAX', `the result has more than ${rowsMax} rows`, {
+        details: { rowsMax },
+      })
+      throw response.isWrite === true ? unknownOutcome(error) : error
     },
   })
   const batches = new PassedBatches(bounded, {})

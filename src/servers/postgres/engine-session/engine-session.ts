@@ -3,6 +3,8 @@
  * copy. This class drives the pure `SessionMachine`.
  */
 import { background, reportUnexpected } from '../../../base/background.ts'
+import { waitAtMost } from '../../../base/time/clock.ts'
+import { OUTCOME_WAIT_MS } from '../../../query-protocol/write-outcome.ts'
 import { UNEXPECTED } from '../unexpected.ts'
 import { ServerMessages } from '../wire/server-messages.ts'
 import type { ClientSession, SessionDeps } from '../session.ts'
@@ -21,6 +23,8 @@ export class EngineSession implements ClientSession {
   readonly #work: MeshWork
   /** Resolves when the client has read the buffered output; null while it keeps up. */
   #drained: PromiseWithResolvers<void> | null = null
+  /** The latest work that may commit, or fetch the rows of a commit. */
+  #working: Promise<void> | null = null
   #isPaused = false
   #isClosed = false
   #onIdle: (() => void) | null = null
@@ -66,6 +70,16 @@ export class EngineSession implements ClientSession {
       this.#onIdle = resolve
       signal.addEventListener('abort', () => resolve(), { once: true })
     })
+    // The node stops a running write now. Its client must get the outcome before the farewell.
+    await waitAtMost(this.#deps.inspection.clock, 2 * OUTCOME_WAIT_MS, this.#untilAnswered())
+  }
+
+  async #untilAnswered(): Promise<void> {
+    while (this.#working !== null && this.#drained === null) {
+      const working = this.#working
+      this.#working = null
+      await Promise.allSettled([working])
+    }
   }
 
   close(): void {
@@ -77,8 +91,11 @@ export class EngineSession implements ClientSession {
 
   #perform(effects: readonly SessionEffect[]): void {
     for (const effect of effects) {
-      if (effect.kind === 'work') background(this.#run(effect.work), this.#fail)
-      else if (effect.kind === 'end') this.#deps.output.end()
+      if (effect.kind === 'work') {
+        const working = this.#run(effect.work)
+        if (effect.work.kind !== 'lock') this.#working = working
+        background(working, this.#fail)
+      } else if (effect.kind === 'end') this.#deps.output.end()
       else if (effect.kind === 'log-bug') reportUnexpected(effect.error)
       else if (!this.#deps.output.write(effect.bytes)) this.#drained ??= Promise.withResolvers()
     }

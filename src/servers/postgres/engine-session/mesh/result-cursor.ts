@@ -2,6 +2,7 @@
 import type { RowColumn } from '../../wire/server-messages.ts'
 import type { EngineBatch } from '../../../../query-protocol/results/encoded-result.ts'
 import type { QueryResponse } from '../../../../query-protocol/types.ts'
+import { unknownOutcome } from '../../../../query-protocol/write-outcome.ts'
 import { RowEncoder, type RowOptions } from '../../encoding/row-encoder.ts'
 import { WaitingBatches } from './waiting-batches.ts'
 import type { Fetched } from '../machine/work.ts'
@@ -34,7 +35,7 @@ export class ResultCursor {
     this.#options = options
     this.#response = response
     this.#batches = new WaitingBatches(response.batches)
-    this.#encoder = new RowEncoder(response, [], options)
+    this.#encoder = this.#encoding(() => new RowEncoder(response, [], options))
     this.columns = this.#encoder.columns
   }
 
@@ -78,7 +79,7 @@ export class ResultCursor {
     const name = formats.join()
     if (name === this.#formats) return
     this.#formats = name
-    this.#encoder = new RowEncoder(this.#response, formats, this.#options)
+    this.#encoder = this.#encoding(() => new RowEncoder(this.#response, formats, this.#options))
     if (this.#rest === null) return
     const { batch, rowsTaken } = this.#rest
     this.#rest = this.#encode(batch)
@@ -91,8 +92,17 @@ export class ResultCursor {
   }
 
   #encode(batch: EngineBatch): Portion {
-    const { messages } = this.#encoder.encode(batch.bytes)
+    const { messages } = this.#encoding(() => this.#encoder.encode(batch.bytes))
     return { batch, messages, rowsTaken: 0 }
+  }
+
+  /** A write stays committed if its rows cannot be encoded, so the error must not deny that. */
+  #encoding<T>(work: () => T): T {
+    try {
+      return work()
+    } catch (error) {
+      throw this.#response.isWrite === true ? unknownOutcome(error) : error
+    }
   }
 
   /** Takes up to `rowsMax` rows from the portion, and saves the rest for the next fetch. */

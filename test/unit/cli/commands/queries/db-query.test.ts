@@ -622,6 +622,20 @@ describe('db:query failures', () => {
     ).toContain('1970 ms in the queue (ERR_QUERY_TIMEOUT)')
   })
 
+  it('exits with 3 if Ctrl-C leaves the outcome of a write open', async () => {
+    const process: FakeProcess = new FakeProcess({
+      query: () => {
+        process.signal('SIGINT')
+        return Promise.reject(new MeshError('ERR_QUERY_AMBIGUOUS', 'not confirmed'))
+      },
+    })
+    const { code, stderr } = await process.run('db:query', 'users', 'DELETE FROM t')
+    expect([code, stderr]).toEqual([
+      3,
+      expect.stringContaining('not confirmed (ERR_QUERY_AMBIGUOUS)'),
+    ])
+  })
+
   it('cancels at the first Ctrl-C and exits at the second', async () => {
     const process: FakeProcess = new FakeProcess({
       query: (_, { signal }) =>
