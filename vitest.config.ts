@@ -73,6 +73,8 @@ const long = [
   'test/integration/engines/files/tables/lakes.test.ts',
   'test/integration/engines/files/tables/many-files.test.ts',
   'test/integration/engines/duckdb/served-file.test.ts',
+  'test/integration/engines/duckdb/conflicts/pairs.test.ts',
+  'test/integration/servers/postgres/isolation.test.ts',
   'test/integration/databases/replication/*.test.ts',
   'test/integration/engines/processes.test.ts',
   'test/integration/monitoring/certificate-alert.test.ts',

@@ -118,7 +118,7 @@ export interface Client {
   close(): Promise<void>
 }
 
-/** PostgreSQL's levels; a transaction of DuckDB always sees a snapshot. */
+/** PostgreSQL's levels. A transaction of DuckDB sees a snapshot at each of them. */
 export type IsolationLevel = 'read committed' | 'repeatable read' | 'serializable'
 
 export interface TransactionOptions {

@@ -32,7 +32,9 @@ interface Part extends SqlToken {
 const VALUE_WORDS: ReadonlySet<string> = new Set(['NULL', 'TRUE', 'FALSE'])
 /** Tokens after which a string may be the name of a table. */
 const BEFORE_TABLE: ReadonlySet<string> = new Set(
-  'FROM JOIN , TABLE SUMMARIZE DESCRIBE DESC PIVOT UNPIVOT PIVOT_WIDER PIVOT_LONGER'.split(' '),
+  'FROM JOIN , . TABLE UPDATE INTO TRUNCATE SUMMARIZE DESCRIBE DESC PIVOT UNPIVOT PIVOT_WIDER PIVOT_LONGER'.split(
+    ' ',
+  ),
 )
 /** Functions whose strings may be names of tables. */
 const TABLE_FUNCTIONS: ReadonlySet<string> = new Set([

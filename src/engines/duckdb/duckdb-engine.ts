@@ -22,6 +22,9 @@ import {
   replicaError,
 } from '../engine-errors.ts'
 import { type EncodedStart, streamResult } from '../result-stream.ts'
+import { lockRows, prepareLocks } from './conflicts/row-locks.ts'
+import type { Writer } from './conflicts/writer.ts'
+import { Writers } from './conflicts/writers.ts'
 import { ConnectionPool } from './connections/connection-pool.ts'
 import type { EngineConnection } from './connections/engine-connection.ts'
 import { engineThreads } from './connections/engine-threads.ts'
@@ -30,6 +33,7 @@ import { QueryRun } from './connections/query-run.ts'
 import { type CallerRules, useCallerRules } from './connections/caller-rules.ts'
 import type { TableDigest, TableReport } from '../file-tables.ts'
 import type { DuckDbEngine, DuckDbOptions } from './duckdb-options.ts'
+import { kindOfWrite } from './file/schema-changes.ts'
 import { type NamedSql, prepareNamed, writtenPositionBytes } from './names/released-names.ts'
 import { bindParameters } from './parameters/bind-parameters.ts'
 import { findFailureReason } from './results/failure-reason.ts'
@@ -47,6 +51,7 @@ import { describedSql, describeStatement } from './statements/description.ts'
 import { checkStatementType, leavesConnectionState } from './statements/statement-policy.ts'
 import type { HeldTables } from '../files/tables/held-tables.ts'
 import type { CheckTables, LiveTables } from '../files/tables/live-tables.ts'
+import { isolationLevelOf, readMarks, SERIALIZABLE_MARK } from '../../sql/isolation-marks.ts'
 import { maskSecrets } from '../../sql/secrets.ts'
 
 /** Length of a statement in a log line. */
@@ -66,7 +71,11 @@ interface Execution {
   readonly signal: AbortSignal
   /** Called when the statement sees a fixed state of the data. */
   readonly onBegun: () => void
+  /** See `Writer.seniority`. */
+  readonly seniority: number | undefined
 }
+
+type Run = Pick<QueryRun, 'call' | 'opened' | 'fetch' | 'fetchAhead'>
 
 /** The data files as a transaction found them at its begin. */
 interface TransactionTables {
@@ -84,6 +93,7 @@ export class Engine implements DuckDbEngine {
   readonly database: string
   readonly role: DatabaseRole
   readonly isReadOnly: boolean
+  protected readonly writers: Writers
   readonly #tables: LiveTables | null
   readonly #instance: duckdb.Database
   readonly #classifier: StatementClassifier
@@ -108,6 +118,7 @@ export class Engine implements DuckDbEngine {
   ) {
     this.database = options.database
     this.role = options.role
+    this.writers = new Writers(instance)
     this.#tables = tables
     this.#instance = instance
     this.#classifier = classifier
@@ -165,14 +176,21 @@ export class Engine implements DuckDbEngine {
     return [inspection, { ...asked, ...(await this.#classifier.name(sql)) }]
   }
 
-  async execute(asked: EngineRequest): Promise<EngineResult> {
+  async execute(asked: EngineRequest, seniority?: number): Promise<EngineResult> {
     const [inspection, request] = await this.#inspect(asked)
     const { references, isDescription = false } = inspection
     const access = request.isWrite === true ? 'write' : inspection.access
     if (access === 'write' && this.#writeRefusal !== null) throw this.#refuseWrite()
     const signal = AbortSignal.any([request.signal, this.#closing.signal])
     const isWhole = access === 'write' || isShort(inspection, request.sql)
-    const execution = { access, isWhole, isDescription, signal, onBegun: () => undefined }
+    const execution = {
+      access,
+      isWhole,
+      isDescription,
+      signal,
+      seniority,
+      onBegun: () => undefined,
+    }
     if (this.#tables === null || references === null) return await this.#execute(request, execution)
     const held = await this.#tables.hold(references, signal)
     const result = await this.#execute(request, { ...execution, onBegun: held.release }).finally(
@@ -183,23 +201,28 @@ export class Engine implements DuckDbEngine {
 
   async #execute(
     request: NamedRequest,
-    { access, isWhole, isDescription, signal, onBegun }: Execution,
+    { access, isWhole, isDescription, signal, onBegun, seniority }: Execution,
   ): Promise<EngineResult> {
     const run = this.#runOn(await this.#pool.acquire(signal), signal)
     const fail = (error: unknown): Promise<MeshError> => this.#fail(run, request, error)
+    let writer: Writer | null = null
     try {
       if (isDescription) return await this.#describe(run, request)
-      if (access === 'read' && this.#writeRefusal === null) await run.begin()
-      const result = await this.#open(run, request, isWhole, onBegun)
-      const encoder = new ResultEncoder(result, run)
+      if (access === 'write') writer = await run.beginWrite(this.writers, seniority)
+      else if (this.#writeRefusal === null) await run.begin()
+      const encoder =
+        writer === null
+          ? new ResultEncoder(await this.#open(run, request, isWhole, onBegun), run)
+          : await this.#openAsWriter(run, request, access, writer)
       const start = await encoder.start()
+      if (writer !== null) await run.commit(this.writers, writer)
       // The response does not wait for the connection's release.
-      if (start.complete) background(run.end())
+      if (start.complete || signal.aborted) background(run.end())
       return resultOf(run, start, encoder, fail)
     } catch (error) {
       throw await fail(error)
     } finally {
-      if (access === 'write') this.#handleWrite()
+      if (writer !== null) this.#handleWrite(writer.footprint.changesSchema)
     }
   }
 
@@ -230,18 +253,22 @@ export class Engine implements DuckDbEngine {
     tables: TransactionTables | null,
   ): Promise<EngineTransaction> {
     const connection = await this.#transactionPool.acquire(signal)
+    let changesSchema = false
     return await DuckDbTransaction.begin({
       connection,
-      access,
+      writers: access === 'write' ? this.writers : null,
       signal,
       threads: engineThreads,
       log: this.#log,
       release: (state) => {
         // Clear the classifier's cache after a rollback, too: it may hold changes that are undone.
-        if (access === 'write') this.#handleWrite()
+        if (access === 'write') this.#handleWrite(changesSchema)
         this.#transactionPool.release(connection, state)
       },
-      start: (statement, request) => this.#startInTransaction(statement, request, access, tables),
+      start: (statement, request, writer) => {
+        changesSchema ||= writer !== null && kindOfWrite(request) !== 'rows'
+        return this.#startInTransaction(statement, asStatement(request), writer, tables)
+      },
       translate: (error) => this.#translate(error, signal, NO_STATEMENT),
     })
   }
@@ -249,14 +276,13 @@ export class Engine implements DuckDbEngine {
   async #startInTransaction(
     statement: TransactionStatement,
     asked: EngineRequest,
-    transactionAccess: Access,
+    writer: Writer | null,
     tables: TransactionTables | null,
   ): Promise<EngineResult> {
     const [inspection, request] = await this.#inspect(asked)
     const { access, references } = inspection
     if (references !== null) tables?.check(references)
-    if (access === 'write' && transactionAccess === 'read')
-      throw readOnlyTransactionError({ started: 'no' })
+    if (access === 'write' && writer === null) throw readOnlyTransactionError({ started: 'no' })
     const fail = (error: unknown): Promise<MeshError> => {
       statement.fail()
       const isWrite = !(error instanceof MeshError) && isReadOnlyViolation(readFailure(error))
@@ -264,22 +290,47 @@ export class Engine implements DuckDbEngine {
     }
     try {
       if (inspection.isDescription === true) return await this.#describe(statement, request)
-      const result = await this.#open(statement, request, access === 'write')
-      const encoder = new ResultEncoder(result, statement)
+      const encoder =
+        writer === null
+          ? new ResultEncoder(await this.#open(statement, request, false), statement)
+          : await this.#openAsWriter(statement, request, access, writer)
       const start = await encoder.start()
       if (start.complete) await statement.end()
       else statement.markStreaming()
       return withWarnings(resultOf(statement, start, encoder, fail), inspection, tables?.held)
     } catch (error) {
       throw await fail(error)
-    } finally {
-      if (access === 'write') this.#classifier.forget()
     }
   }
 
-  #handleWrite(): void {
+  /** A change of the schema may have redefined a macro, and so what a statement does. */
+  #handleWrite(changesSchema: boolean): void {
     this.#writes++
-    this.#classifier.forget()
+    if (changesSchema) this.#classifier.forget()
+  }
+
+  /** Starts a statement of a write transaction, and records what it uses. */
+  async #openAsWriter(
+    run: Run,
+    request: NamedRequest,
+    access: Access,
+    writer: Writer,
+  ): Promise<ResultEncoder> {
+    const marks = readMarks(request.sql)
+    const effect = access === 'read' ? 'read' : kindOfWrite(request) === 'rows' ? 'rows' : 'schema'
+    const locking = await run.call(async () => {
+      await writer.handleStatement(request, { effect, marks })
+      const mayLock = marks.locks.length > 0 && effect !== 'schema'
+      return mayLock ? await prepareLocks(writer, request, marks.locks) : null
+    })
+    const text = locking === null ? request : { ...request, sql: locking.sql }
+    try {
+      const result = await this.#open(run, text, effect !== 'read' || locking !== null)
+      if (locking !== null) lockRows(writer, locking, result)
+      return new ResultEncoder(result, run, locking?.tables.length)
+    } catch (error) {
+      throw writer.explain(error, request.sql)
+    }
   }
 
   async #open(
@@ -399,11 +450,19 @@ export class Engine implements DuckDbEngine {
     if (this.#isClosed) return
     this.#isClosed = true
     await Promise.all([this.interrupt(), this.#tables?.close()])
-    await this.#classifier.close()
+    await Promise.all([this.#classifier.close(), this.writers.close()])
     duckdb.close_sync(this.#instance)
     const { database } = this
     this.#log[this.#isFollowed ? 'debug' : 'info']({ database }, `Database ${database} is closed.`)
   }
+}
+
+/** Turns `SET TRANSACTION` into a query without rows. A snapshot meets each level but one. */
+function asStatement(request: EngineRequest): EngineRequest {
+  const level = isolationLevelOf(request.sql)
+  if (level === null) return request
+  const mark = level === 'serializable' ? SERIALIZABLE_MARK : ''
+  return { ...request, sql: `SELECT true AS "Success" WHERE false ${mark}` }
 }
 
 /** Adds the doubts about the tables that a statement has read. A description reads none. */

@@ -15,6 +15,7 @@ import { checkDatabase } from '../../query-protocol/core/client-rights.ts'
 import { PassedBatches } from '../../query-protocol/passed-batches.ts'
 import { readToEnd } from '../../query-protocol/results/encoded-result.ts'
 import type { QueryContext, QueryResponse } from '../../query-protocol/types.ts'
+import { isolationLevelOf } from '../../sql/isolation-marks.ts'
 import type { QueryRequest, TransactionStep } from '../../query-protocol/wire/types.ts'
 import { TransactionTable } from '../transactions/core/transaction-table.ts'
 import { goneError, limitError, noSuchTransaction } from '../transactions/engine-transactions.ts'
@@ -184,9 +185,11 @@ export class Entry {
     open.state = 'open'
   }
 
-  /** Sets the isolation level of the PostgreSQL parts. DuckDB always reads a snapshot. */
+  /** Sets the isolation level of the parts. DuckDB's snapshot meets every level but one. */
   async #isolate({ parts }: Open, begin: QueryRequest, signal: AbortSignal): Promise<void> {
-    for (const part of parts.filter(({ database }) => !this.#isDuckDb(database))) {
+    const isSerializable = isolationLevelOf(begin.sql) === 'serializable'
+    for (const part of parts) {
+      if (this.#isDuckDb(part.database) && !isSerializable) continue
       const request = { ...begin, database: part.database, parameters: [] }
       await readToEnd((await part.statement(request, signal)).batches)
     }

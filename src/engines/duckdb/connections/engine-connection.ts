@@ -3,6 +3,7 @@
  * once.
  */
 import duckdb from '@duckdb/node-bindings'
+import type { Access } from '../../engine.ts'
 import { runStatement } from '../raw-database.ts'
 
 /**
@@ -34,6 +35,12 @@ export class EngineConnection {
     // This setting exists only per connection; it cannot be set on the database.
     await runStatement(raw, `SET SESSION ${STREAMING_BUFFER.setting} = '${STREAMING_BUFFER.value}'`)
     return new EngineConnection(raw)
+  }
+
+  /** Begins a transaction, and fixes what it sees. @throws the engine's own error */
+  async begin(access: Access): Promise<void> {
+    await this.frame(access === 'read' ? 'begin' : 'beginWrite')
+    await this.frame('takeSnapshot')
   }
 
   /** @throws the engine's own error */

@@ -11,7 +11,7 @@ import type duckdb from '@duckdb/node-bindings'
 import type { MeshError } from '../../../base/errors.ts'
 import { background, guarded } from '../../../base/background.ts'
 import type { Log } from '../../../base/log.ts'
-import type { Access, EngineRequest, EngineTransaction } from '../../engine.ts'
+import type { EngineRequest, EngineTransaction } from '../../engine.ts'
 import type { EngineResult } from '../../../query-protocol/results/encoded-result.ts'
 import type { OpenResult } from '../results/open-result.ts'
 import {
@@ -20,6 +20,8 @@ import {
   transactionBusyError,
   abortedError,
 } from '../../engine-errors.ts'
+import type { Writer } from '../conflicts/writer.ts'
+import type { Writers } from '../conflicts/writers.ts'
 import type { EngineConnection } from './engine-connection.ts'
 import type { EngineThreads } from './engine-threads.ts'
 import { interruptible } from './interruptible.ts'
@@ -29,12 +31,17 @@ const ABANDON_GRACE_MS = 1_000
 
 export interface DuckDbTransactionDeps {
   readonly connection: EngineConnection
-  readonly access: Access
+  /** Null for a transaction that only reads. */
+  readonly writers: Writers | null
   readonly signal: AbortSignal
   readonly threads: EngineThreads
   readonly release: (state: 'clean' | 'dirty') => void
   /** Starts a statement through `call` and reads it through `fetch`; throws MeshError. */
-  readonly start: (statement: TransactionStatement, request: EngineRequest) => Promise<EngineResult>
+  readonly start: (
+    statement: TransactionStatement,
+    request: EngineRequest,
+    writer: Writer | null,
+  ) => Promise<EngineResult>
   /** Translates an engine error into a MeshError. */
   readonly translate: (error: unknown) => MeshError
   readonly log: Log
@@ -42,6 +49,7 @@ export interface DuckDbTransactionDeps {
 
 export class DuckDbTransaction implements EngineTransaction {
   readonly #deps: DuckDbTransactionDeps
+  readonly #writer: Writer | null
   readonly #onAbort = (): void => {
     background(this.rollback())
   }
@@ -50,23 +58,23 @@ export class DuckDbTransaction implements EngineTransaction {
   #leavesState = false
   #ending: Promise<void> | null = null
 
-  private constructor(deps: DuckDbTransactionDeps) {
+  private constructor(deps: DuckDbTransactionDeps, writer: Writer | null) {
     this.#deps = deps
+    this.#writer = writer
   }
 
   /** @throws MeshError; the connection is released then */
   static async begin(deps: DuckDbTransactionDeps): Promise<DuckDbTransaction> {
-    const { connection, access, signal, threads, release, translate } = deps
+    const { connection, writers, signal, threads, release, translate } = deps
+    let writer: Writer | null = null
     try {
-      await threads.run(signal, async () => {
-        await connection.frame(access === 'read' ? 'begin' : 'beginWrite')
-        await connection.frame('takeSnapshot')
-      })
+      if (writers === null) await threads.run(signal, () => connection.begin('read'))
+      else writer = await writers.begin(connection, signal)
     } catch (error) {
       release('dirty')
       throw translate(error)
     }
-    const transaction = new DuckDbTransaction(deps)
+    const transaction = new DuckDbTransaction(deps, writer)
     if (signal.aborted) {
       await transaction.rollback()
       throw cancelledError({ started: 'no' })
@@ -84,6 +92,7 @@ export class DuckDbTransaction implements EngineTransaction {
       onEnded: (leavesState) => {
         this.#leavesState ||= leavesState
         if (this.#statement === statement) this.#statement = null
+        if (!this.#isBroken) this.#writer?.rest()
       },
       onBroken: () => {
         this.#isBroken = true
@@ -91,7 +100,8 @@ export class DuckDbTransaction implements EngineTransaction {
     })
     this.#statement = statement
     try {
-      return await this.#deps.start(statement, request)
+      await this.#writer?.occupy()
+      return await this.#deps.start(statement, request, this.#writer)
     } catch (error) {
       this.#isBroken = true
       await statement.end()
@@ -120,13 +130,14 @@ export class DuckDbTransaction implements EngineTransaction {
   }
 
   async #commit(): Promise<void> {
-    const { connection, signal, threads, release, translate } = this.#deps
+    const { connection, writers, signal, threads, release, translate } = this.#deps
     signal.removeEventListener('abort', this.#onAbort)
+    const never = new AbortController().signal
     try {
-      await threads.run(new AbortController().signal, () => connection.frame('commit'))
+      if (this.#writer === null) await threads.run(never, () => connection.frame('commit'))
+      else await writers?.commit(this.#writer, never)
     } catch (error) {
-      // The engine undoes what it could not commit.
-      release('dirty')
+      await this.#rollBack()
       throw translate(error)
     }
     release(this.#leavesState ? 'dirty' : 'clean')
@@ -137,11 +148,12 @@ export class DuckDbTransaction implements EngineTransaction {
   }
 
   async #rollBack(): Promise<void> {
-    const { connection, signal, threads, release, log } = this.#deps
+    const { connection, writers, signal, threads, release, log } = this.#deps
     signal.removeEventListener('abort', this.#onAbort)
     const statement = this.#statement
     statement?.interrupt()
     await statement?.ended
+    if (this.#writer !== null) await writers?.end(this.#writer)
     let isClean = true
     try {
       await threads.run(new AbortController().signal, () => connection.frame('rollback'))

@@ -11,6 +11,8 @@ import type { Log } from '../../../base/log.ts'
 import { background } from '../../../base/background.ts'
 import { emptyChunk, type OpenResult } from '../results/open-result.ts'
 import { cancelledError } from '../../engine-errors.ts'
+import type { Writer } from '../conflicts/writer.ts'
+import type { Writers } from '../conflicts/writers.ts'
 import type { EngineConnection } from './engine-connection.ts'
 import type { EngineThreads } from './engine-threads.ts'
 import { interruptible } from './interruptible.ts'
@@ -28,6 +30,7 @@ export class QueryRun {
   readonly #onAbort: () => void
   #result: OpenResult | null = null
   #inTransaction = false
+  #endWriter: (() => Promise<void>) | null = null
   #leavesState = false
   #calls = 0
   #ending: Promise<void> | null = null
@@ -56,14 +59,9 @@ export class QueryRun {
     const { connection, threads } = this.#deps
     const signal = this.#callSignal
     if (signal.aborted || this.#ending !== null) throw cancelledError()
-    this.#calls++
-    try {
-      return await threads.run(signal, () =>
-        interruptible(connection.raw, signal, () => work(connection.raw)),
-      )
-    } finally {
-      this.#calls--
-    }
+    return await this.#asCall(() =>
+      threads.run(signal, () => interruptible(connection.raw, signal, () => work(connection.raw))),
+    )
   }
 
   /**
@@ -72,6 +70,35 @@ export class QueryRun {
   async begin(): Promise<void> {
     this.#inTransaction = true
     await this.call(() => this.#deps.connection.frame('begin'))
+  }
+
+  /** Begins the transaction of a write. Call it first. @throws as `Writers.begin` */
+  async beginWrite(writers: Writers, seniority?: number): Promise<Writer> {
+    const { connection, signal } = this.#deps
+    this.#inTransaction = true
+    return await this.#asCall(async () => {
+      const writer = await writers.begin(connection, signal, seniority)
+      this.#endWriter = () => writers.end(writer)
+      await writer.occupy()
+      return writer
+    })
+  }
+
+  /** Once DuckDB's commit has begun, cancelling has no effect. @throws as `Writers.commit` */
+  async commit(writers: Writers, writer: Writer): Promise<void> {
+    if (this.#ending !== null) throw cancelledError()
+    await this.#asCall(() => writers.commit(writer, this.#deps.signal))
+    this.#inTransaction = false
+  }
+
+  /** Keeps a cancellation from ending the run during the work. */
+  async #asCall<T>(work: () => Promise<T>): Promise<T> {
+    this.#calls++
+    try {
+      return await work()
+    } finally {
+      this.#calls--
+    }
   }
 
   opened(result: OpenResult, leavesState: boolean): void {
@@ -135,6 +162,7 @@ export class QueryRun {
     const { signal } = new AbortController()
     const result = this.#result
     this.#result = null
+    await this.#endWriter?.()
     try {
       if (result?.isRunning === true) await threads.run(signal, () => result.stop(connection.raw))
       result?.close()

@@ -5,10 +5,12 @@
 import type duckdb from '@duckdb/node-bindings'
 import { background } from '../../../base/background.ts'
 import { MeshError, notStarted } from '../../../base/errors.ts'
+import { firstWord } from '../../../sql/statements.ts'
 import type { EngineResult } from '../../../query-protocol/results/encoded-result.ts'
 import type { Access, BeginOptions, EngineRequest, EngineTransaction } from '../../engine.ts'
 import type { TableDigest, TableReport } from '../../file-tables.ts'
 import { DatabaseTables } from '../../files/tables/database-tables.ts'
+import { SingleWrites } from '../conflicts/single-writes.ts'
 import { pathError } from '../database-path.ts'
 import { Engine } from '../duckdb-engine.ts'
 import type { DuckDbOptions, WrittenSince } from '../duckdb-options.ts'
@@ -35,6 +37,7 @@ export class DatabaseFileEngine extends Engine {
   readonly checkpoints: Checkpoints
   readonly #options: DuckDbOptions
   readonly #tables: DatabaseTables
+  readonly #singleWrites: SingleWrites
   /** Ends the writes and transactions when the file is no longer served. */
   readonly #leaving = new AbortController()
   readonly #transactions = new Set<EngineTransaction>()
@@ -55,12 +58,14 @@ export class DatabaseFileEngine extends Engine {
     this.#options = options
     this.watch = watch
     this.#tables = new DatabaseTables({ database, instance, log, writes: () => this.writes })
+    const users = (): number => this.#starting + this.counts().running + this.#transactions.size
+    this.#singleWrites = new SingleWrites({ writers: this.writers, users })
     this.checkpoints = new Checkpoints({
       database,
       connection,
       watch,
       log,
-      users: () => this.#starting + this.counts().running + this.#transactions.size,
+      users,
       onFailure: ({ kind }) => background(this.#checkValidity(kind)),
     })
   }
@@ -97,16 +102,23 @@ export class DatabaseFileEngine extends Engine {
       (request.isWrite === true || (await this.classify(sql, signal)) === 'write')
     if (!isWrite) return await this.#start('read', signal, () => super.execute(request))
     const kind = kindOfWrite(request)
-    if (kind === 'computed') return await this.#executeInTransaction(request)
     const ended = AbortSignal.any([signal, this.#leaving.signal])
-    const result = await this.#start('write', signal, () =>
-      this.#commit(() => super.execute({ ...request, signal: ended })),
+    const write = { ...request, sql: withoutForce(sql), signal: ended }
+    const result = await this.#singleWrites.run(signal, (seniority) =>
+      kind === 'computed'
+        ? this.#executeInTransaction(request)
+        : this.#start('write', signal, () => this.#commit(() => super.execute(write, seniority))),
     )
     if (kind === 'schema') await this.checkpoints.checkpoint()
     return result
   }
 
-  override begin(options: BeginOptions): Promise<EngineTransaction> {
+  override async begin(options: BeginOptions): Promise<EngineTransaction> {
+    if (options.access === 'write') await this.#singleWrites.untilTurnsPass(options.signal)
+    return await this.#begin(options)
+  }
+
+  #begin(options: BeginOptions): Promise<EngineTransaction> {
     const signal = AbortSignal.any([options.signal, this.#leaving.signal])
     return this.#start(options.access, signal, async () => {
       const transaction = await super.begin({ ...options, signal })
@@ -155,7 +167,7 @@ export class DatabaseFileEngine extends Engine {
   }
 
   async #executeInTransaction(request: EngineRequest): Promise<EngineResult> {
-    const transaction = await this.begin({ access: 'write', signal: request.signal })
+    const transaction = await this.#begin({ access: 'write', signal: request.signal })
     try {
       const result = await transaction.execute(request)
       await transaction.commit()
@@ -277,4 +289,12 @@ export class DatabaseFileEngine extends Engine {
     const cause = this.watch.change() === null ? 'is being closed' : 'was replaced'
     return notStarted(code, `the file of ${this.database} ${cause}`)
   }
+}
+
+/**
+ * Makes `FORCE CHECKPOINT` an ordinary one, which is repeated until the other writers have ended.
+ * DuckDB's own would keep those from committing.
+ */
+function withoutForce(sql: string): string {
+  return firstWord(sql, 'duckdb') === 'FORCE' ? sql.replace(/\bforce\b/gi, '     ') : sql
 }

@@ -46,8 +46,9 @@ export class ResultEncoder {
   /** The current `next` has awaited a chunk, so the event loop has had a turn. */
   #hasWaited = false
 
-  constructor(result: duckdb.Result, source: ChunkSource) {
-    this.#fields = resultFields(result)
+  /** The last `hiddenColumns` are left out. */
+  constructor(result: duckdb.Result, source: ChunkSource, hiddenColumns = 0) {
+    this.#fields = resultFields(result).slice(0, duckdb.column_count(result) - hiddenColumns)
     this.#builders = this.#fields.map(createColumnBuilder)
     this.#source = source
   }

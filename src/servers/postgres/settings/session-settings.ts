@@ -83,6 +83,7 @@ export class SessionSettings {
   #savepoints: Savepoint[] = []
   readonly #reported = new Map<string, string>()
   #knownRouting: Routing | null = null
+  #hasQueried = false
 
   /** @throws SettingError on a wrong setting in the startup packet */
   constructor(deps: SessionSettingsDeps) {
@@ -209,6 +210,12 @@ export class SessionSettings {
       key === 'datestyle' ? dateStyle(this.get(shown))(value, shown) : form(value, shown)
     if (this.#session.size >= VALUES_MAX && !this.#session.has(key))
       throw new SettingError('53400', `a session keeps at most ${VALUES_MAX} settings`)
+    const isRaised = key === 'transaction_isolation' && checked !== this.get(key)
+    if (isRaised && this.#hasQueried && !checked.startsWith('read '))
+      throw new SettingError(
+        '25001',
+        'SET TRANSACTION ISOLATION LEVEL must be called before any query',
+      )
     // Copy the maps instead of changing them, because savepoints hold the earlier ones.
     if (isLocal || OF_TRANSACTION.has(key)) {
       // PostgreSQL only warns of SET LOCAL outside of a transaction.
@@ -230,12 +237,17 @@ export class SessionSettings {
   }
 
   /** Begins a transaction. Modes that are not given keep the session's defaults. */
-  handleBegin({ isReadOnly, isolation }: TransactionModes = {}): void {
+  handleBegin({ isReadOnly }: Pick<TransactionModes, 'isReadOnly'> = {}): void {
     this.#savepoints = [{ name: '', session: this.#session, local: NONE }]
     const local = new Map<string, string>()
     if (isReadOnly !== undefined) local.set('transaction_read_only', isReadOnly ? 'on' : 'off')
-    if (isolation !== undefined) local.set('transaction_isolation', isolation)
+    local.set('transaction_isolation', this.get('default_transaction_isolation'))
     this.#local = local
+  }
+
+  /** Records that the transaction has run a query, after which its isolation cannot rise. */
+  handleQuery(): void {
+    this.#hasQueried = true
   }
 
   handleSavepoint(step: 'set' | 'release' | 'rollback', name: string): void {
@@ -257,6 +269,7 @@ export class SessionSettings {
     if (before !== undefined && !isCommitted) this.#restore(before)
     this.#savepoints = []
     this.#local = NONE
+    this.#hasQueried = false
   }
 
   #restore({ session, local }: Savepoint): void {

@@ -170,9 +170,9 @@ describe('a change of the schema', () => {
     await ask(engine, 'ALTER TABLE t ADD COLUMN a DOUBLE DEFAULT random() + 1')
     const killed = await open('replica', copyAsKilled(path, 'killed.duckdb'))
     expect(await ask(killed, 'SELECT a FROM t')).toBe(await ask(engine, 'SELECT a FROM t'))
-    await expect(
-      ask(engine, 'ALTER TABLE t ALTER day TYPE DOUBLE USING random()'),
-    ).rejects.toMatchObject({ code: 'ERR_TRANSACTION_CONFLICT' })
+    const computing = await begin(engine)
+    await ask(computing, 'ALTER TABLE t ALTER day TYPE DOUBLE USING random()')
+    await expect(computing.commit()).rejects.toMatchObject({ code: 'ERR_TRANSACTION_CONFLICT' })
     await transaction.commit()
     expect(await ask(engine, DAYS)).toBe('1')
     await until('the checkpoint', () => !fs.existsSync(`${path}.wal`))

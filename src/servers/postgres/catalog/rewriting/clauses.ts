@@ -1,5 +1,6 @@
 /** Writes clauses of a query as DuckDB spells them. */
-import { sqlIdentifier } from '../../../../sql/quoting.ts'
+import { lockMark } from '../../../../sql/isolation-marks.ts'
+import { nameValue, sqlIdentifier } from '../../../../sql/quoting.ts'
 import { itemEnd } from '../schema/source.ts'
 import type { StatementText } from './statement-text.ts'
 import { type Fields, lastName, listOf, locationOf, namesOf, unwrap } from './syntax-tree.ts'
@@ -73,14 +74,23 @@ export function dropCollation(text: StatementText, fields: Fields): void {
   if (at >= 0) text.replace(at, at + 2 * namesOf(fields['collname']).length - 1, '')
 }
 
-/** Removes `FOR UPDATE …` up to the end of its SELECT, because DuckDB never locks rows. */
-export function dropLocking(text: StatementText): void {
+/** Replaces each `FOR UPDATE …` by the comment that asks the engine for row locks. */
+export function spellLocking(text: StatementText): void {
   text.tokens.forEach((token, at) => {
     if (token.kind !== 'word' || token.text !== 'for') return
-    if (!/^(?:update|share|no|key)$/.test(text.text(at + 1))) return
-    let end = at + 1
-    while (end + 1 < text.tokens.length && !/^[);]$/.test(text.text(end + 1))) end++
-    text.replace(at, end, '')
+    const strength = /^(?:(?:no key )?update|(?:key )?share)(?= )/.exec(
+      [1, 2, 3, 4].map((next) => text.text(at + next)).join(' '),
+    )?.[0]
+    if (strength === undefined) return
+    let end = at + strength.split(' ').length
+    const names: string[] = []
+    while (text.text(end + 1) === (names.length === 0 ? 'of' : ',')) {
+      end += 2
+      const name = text.written(end)
+      names.push(name.startsWith('"') ? nameValue(name) : name)
+    }
+    end += { nowait: 1, skip: 2 }[text.text(end + 1)] ?? 0
+    text.replace(at, end, lockMark(strength.endsWith('update') ? 'update' : 'share', names))
   })
 }
 

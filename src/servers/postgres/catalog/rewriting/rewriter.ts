@@ -3,7 +3,7 @@
  * nodes stand for.
  */
 import { type RewriteContext, spellCall } from './calls.ts'
-import { dropCollation, dropLocking, spellRowSource } from './clauses.ts'
+import { dropCollation, spellLocking, spellRowSource } from './clauses.ts'
 import { columnName } from './column-names.ts'
 import { CATALOG_IDS } from '../server-tables.ts'
 import { spellArray, spellOperator, spellUnicode } from './operators.ts'
@@ -146,7 +146,7 @@ export class Rewriter {
           this.#nameColumn(result)
         }
       } else if (name === 'valuesLists') this.visit(value, use)
-      else if (name === 'lockingClause') dropLocking(this.#text)
+      else if (name === 'lockingClause') spellLocking(this.#text)
       else if (typeof value === 'object') this.visit({ [name]: value }, 'value')
     }
   }

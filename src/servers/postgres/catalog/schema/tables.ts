@@ -4,6 +4,7 @@
  * is a JSON record in the table's comment, so that it shares the table's transactions and copies.
  */
 import { sqlIdentifier } from '../../../../sql/quoting.ts'
+import { parseTableRecord } from '../../../../sql/table-record.ts'
 import type { EngineObject, EngineObjects } from '../engine-objects.ts'
 import { constraintName } from '../object-names.ts'
 
@@ -105,7 +106,6 @@ export interface TableRecord {
   readonly indexes: readonly Index[]
 }
 
-const RECORD_START = '{"postgres":'
 /** Begins each check that reports its own error. Such checks are described by the record. */
 const OWN_CHECK = /"?error"?\('(?:value too long for type|new row violates check constraint) /
 
@@ -186,16 +186,14 @@ function isOnlyRecorded({ kind, reference }: Constraint): boolean {
 
 function readRecord(comment: unknown): TableRecord {
   const text = typeof comment === 'string' ? comment : null
-  const plain = { comment: text, columns: [], constraints: [], indexes: [] }
-  if (text?.startsWith(RECORD_START) !== true) return plain
-  try {
-    const { postgres: record } = JSON.parse(text) as { postgres: TableRecord }
-    return [record.columns, record.constraints, record.indexes].every(Array.isArray)
-      ? record
-      : plain
-  } catch {
-    return plain // A user wrote a comment that happens to begin like the record.
-  }
+  return (
+    parseTableRecord<TableRecord>(text) ?? {
+      comment: text,
+      columns: [],
+      constraints: [],
+      indexes: [],
+    }
+  )
 }
 
 export function readColumns(

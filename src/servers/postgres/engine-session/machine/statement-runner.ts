@@ -108,9 +108,10 @@ export function* sendRows(
 /** Starts the query of a portal once. @throws MeshError, SessionError */
 export function* open(state: SessionState, portal: Portal): Steps<Rows> {
   if (portal.rows !== null) return portal.rows
-  const { command } = portal.statement as Statement
+  const { command, lockCalls } = portal.statement as Statement
   const { tag = '', mayWrite = false, locksRows } = command.kind === 'query' ? command : {}
-  yield* state.block.enter(tag, mayWrite, locksRows)
+  // A snapshot from before an advisory lock would miss what the lock's last holder commits.
+  if (lockCalls.length === 0) yield* state.block.enter(tag, mayWrite, locksRows)
   const cursor = state.nextCursor()
   const {
     columns,

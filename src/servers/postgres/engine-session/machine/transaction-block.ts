@@ -2,8 +2,8 @@
  * The transaction of a session, as its client sees it. The engine's transaction begins only when a
  * statement needs it: many drivers send BEGIN before every statement, and a transaction that only
  * reads must work on replicas and data files too. Until the first write each read runs by itself,
- * as READ COMMITTED allows. A read that locks rows counts as a write here: engines lock nothing,
- * but refuse to change a row that changed after their transaction began.
+ * as READ COMMITTED allows. A read that locks rows counts as a write here, because the locks belong
+ * to the engine's transaction.
  */
 import { MeshError } from '../../../../base/errors.ts'
 import type { SessionSettings, TransactionModes } from '../../settings/session-settings.ts'
@@ -15,7 +15,7 @@ import { perform, type Steps } from './work.ts'
 interface Savepoint {
   readonly name: string
   /** Writes in the engine's transaction at the savepoint; null if none was open. */
-  readonly engineWrites: number | null
+  engineWrites: number | null
   /** Advisory locks of the transaction at the savepoint. */
   readonly lockCount: number
 }
@@ -93,7 +93,8 @@ export class TransactionBlock {
   begin(modes: TransactionModes): boolean {
     const isNew = this.#kind !== 'explicit'
     this.#kind = 'explicit'
-    if (isNew) this.#settings.handleBegin(modes)
+    if (isNew) this.#settings.handleBegin({ isReadOnly: modes.isReadOnly })
+    if (modes.isolation !== undefined) this.#settings.set('transaction_isolation', modes.isolation)
     return isNew
   }
 
@@ -115,14 +116,18 @@ export class TransactionBlock {
         this.#settings.asksReadOnly ? {} : { hint: READ_ONLY_HINT },
       )
     if (this.#kind === 'none') return
-    const needsSnapshot = isExplicit && SNAPSHOT_LEVELS.has(isolation)
+    this.#settings.handleQuery()
+    const needsSnapshot = SNAPSHOT_LEVELS.has(isolation)
     // A read-only transaction needs no lock, because no write can follow.
     const needsLock = locksRows && !mode
     if (this.#engineWrites === null && (mayWrite || needsLock || needsSnapshot)) {
       const isRequired = isExplicit && (mayWrite || needsSnapshot)
       yield* this.#beginAtEngine(!mode, mayWrite, isRequired)
     }
-    if (this.#engineWrites !== null && mayWrite) this.#engineWrites++
+    if (this.#engineWrites === null) return
+    if (mayWrite) this.#engineWrites++
+    // What the client has read must stay as it is, also after a rollback to an earlier savepoint.
+    else if (needsSnapshot) for (const savepoint of this.#savepoints) savepoint.engineWrites ??= 0
   }
 
   /**
@@ -166,7 +171,10 @@ export class TransactionBlock {
   *#discard(): Steps<void> {
     if (this.#kind === 'none') return
     if (this.#kind === 'explicit') this.#isFailed = true
-    else this.#kind = 'none'
+    else {
+      this.#kind = 'none'
+      this.#settings.handleEnd(false)
+    }
     if (this.#engineWrites === null) return
     this.#engineWrites = null
     // Savepoints from before the engine's transaction stay valid.

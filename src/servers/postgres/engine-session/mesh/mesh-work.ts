@@ -10,6 +10,8 @@ import type { QueryRequest } from '../../../../query-protocol/wire/types.ts'
 import { MeshError } from '../../../../base/errors.ts'
 import { readOnlyTransactionError } from '../../../../engines/engine-errors.ts'
 import { isWriteForbidden } from '../../../../query-protocol/core/client-rights.ts'
+import type { RouteHints } from '../../../../sql/hints.ts'
+import { CURRENT_MARK, SERIALIZABLE_MARK } from '../../../../sql/isolation-marks.ts'
 import { firstWord } from '../../../../sql/statements.ts'
 import type { RowColumn } from '../../wire/server-messages.ts'
 import { TIMEOUT_MS_MAX } from '../../../../query-protocol/wire/messages.ts'
@@ -31,6 +33,7 @@ import { readViolation } from '../violations.ts'
 import { MeshTransaction, type SendRequest } from './mesh-transaction.ts'
 import { SchemaWork } from './schema-work.ts'
 import { SessionCopy } from './session-copy.ts'
+import { untilNoConflict } from './until-no-conflict.ts'
 import { ResultCursor } from './result-cursor.ts'
 import { readToEnd } from '../../../../query-protocol/results/encoded-result.ts'
 
@@ -125,7 +128,7 @@ export class MeshWork {
         await this.#end(work.kind)
         return null
       case 'lock':
-        return await this.#locks.lock(work.lock, work.mayWait, this.#nextSignal())
+        return await this.#lock(work)
       case 'unlock':
         await this.#locks.unlock(work.locks)
         return null
@@ -145,6 +148,30 @@ export class MeshWork {
     this.#keepAliveTimer?.cancel()
   }
 
+  async #lock({ lock, mayWait }: WorkOf<'lock'>): Promise<boolean> {
+    const isGranted = await this.#locks.lock(lock, mayWait, this.#nextSignal())
+    if (isGranted && this.#schema !== null)
+      await this.#mark(CURRENT_MARK).catch(async (error: unknown) => {
+        await this.#locks.unlock([lock])
+        throw error
+      })
+    return isGranted
+  }
+
+  /** Asks the engine for more isolation of the open transaction. */
+  async #mark(mark: string): Promise<void> {
+    await this.#read(`SELECT 1 AS mark ${mark}`)
+  }
+
+  get #isSerializable(): boolean {
+    return this.#settings.get('transaction_isolation') === 'serializable'
+  }
+
+  /** The holder of an advisory lock must see what the last holder has written, at any node. */
+  get #lockHints(): Partial<RouteHints> {
+    return this.#locks.hasLocks ? { consistency: 'strong' } : {}
+  }
+
   async #describe(sql: string): Promise<Description> {
     const response = await this.#run(sql, [], { ask: toDescription })
     const { parameters, columns } = decodeDescription(response)
@@ -159,7 +186,7 @@ export class MeshWork {
     const signal = this.#nextSignal()
     const plan = await this.#catalog.plan(sql)
     if (plan.change !== undefined && this.#locks.hasLocks) await this.#locks.confirm(signal)
-    const changed = plan.change === undefined ? null : await this.#change(plan.change)
+    const changed = plan.change === undefined ? null : await this.#change(plan.change, sql)
     if (changed !== null) {
       this.#cursors.set(cursor, NO_ROWS)
       const isShown = this.#settings.get('client_min_messages') !== 'error'
@@ -215,7 +242,7 @@ export class MeshWork {
     const request = {
       ...this.#request('BEGIN', []),
       access,
-      hints: this.#settings.strictHintOf(''),
+      hints: { ...this.#settings.strictHintOf(''), ...this.#lockHints },
     }
     this.#transaction = await MeshTransaction.begin(this.#send, request, this.#closed.signal)
     if (access === 'read' || !this.#catalog.isDuckDb) return
@@ -224,18 +251,32 @@ export class MeshWork {
       readCommitted: (sql) => this.#readCommitted(sql),
       mayDefer: () => this.#catalog.mayDefer(async (sql) => (await this.#askDuckDb(sql)) ?? []),
     })
+    if (!this.#isSerializable) return
+    await this.#mark(SERIALIZABLE_MARK).catch(async (error: unknown) => {
+      await this.#end('rollback')
+      throw error
+    })
   }
 
   /**
    * Changes tables, in a transaction of its own if none is open. Returns the warnings; null if the
    * engine is not DuckDB or has no transactions, and so must take the statement as it is.
    */
-  async #change(statement: SchemaStatement): Promise<readonly string[] | null> {
+  async #change(statement: SchemaStatement, sql: string): Promise<readonly string[] | null> {
     // A node without a copy does not know the database's engine.
     const { inspection, login } = this.#deps
     const isRemote = inspection.engineOf(login.database)?.kind === undefined
     if (isRemote && (await this.#askDuckDb(objectsQuery(['schemas']))) === null) return null
     if (this.#transaction !== null) return (await this.#schema?.change(statement, false)) ?? null
+    const { statementTimeoutMs: timeoutMs } = this.#settings
+    return await untilNoConflict(inspection.clock, this.#signal, timeoutMs, async (isRepeated) => {
+      // Translating a statement changes its text.
+      const anew = isRepeated ? (await this.#catalog.plan(sql)).change : undefined
+      return await this.#changeAlone(anew ?? statement)
+    })
+  }
+
+  async #changeAlone(statement: SchemaStatement): Promise<readonly string[] | null> {
     try {
       await this.#begin('write')
     } catch (error) {
@@ -341,11 +382,16 @@ export class MeshWork {
     try {
       if (plan.kind === 'catalog')
         return await this.#catalog.query({ ...plan, sql: ask(plan.sql) }, parameters, signal)
-      const request = this.#request(ask(plan.sql), parameters)
+      const isMarked = this.#transaction === null && verb !== 'SELECT' && this.#isSerializable
+      const text = isMarked ? `${plan.sql}\n${SERIALIZABLE_MARK}` : plan.sql
+      const request = this.#request(ask(text), parameters)
       const strict = this.#settings.strictHintOf(hinted)
       if (this.#transaction === null)
         return await this.#sendAlone(
-          { ...request, hints: { ...this.#settings.hintsOf(hinted), ...strict } },
+          {
+            ...request,
+            hints: { ...this.#lockHints, ...this.#settings.hintsOf(hinted), ...strict },
+          },
           signal,
         )
       await this.#holdCursors()

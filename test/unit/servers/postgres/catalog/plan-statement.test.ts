@@ -90,7 +90,10 @@ describe('a statement of a PostgreSQL client', () => {
       'SELECT a FROM t ORDER BY a DESC, b, c DESC NULLS LAST',
       'SELECT a FROM t ORDER BY a DESC NULLS FIRST, b, c DESC NULLS LAST',
     ],
-    ['SELECT a FROM t WHERE b FOR UPDATE OF t NOWAIT', 'SELECT a FROM t WHERE b '],
+    [
+      'SELECT a FROM t WHERE b FOR UPDATE OF t NOWAIT',
+      'SELECT a FROM t WHERE b /*reedbase:update t */',
+    ],
     ['SELECT a FROM t ORDER BY a COLLATE "C"', 'SELECT a FROM t ORDER BY a '],
     ['EXPLAIN (VERBOSE, COSTS off) SELECT a FROM t', 'EXPLAIN  SELECT a FROM t'],
     ['EXPLAIN (ANALYZE, BUFFERS) SELECT a FROM t', 'EXPLAIN (ANALYZE) SELECT a FROM t'],

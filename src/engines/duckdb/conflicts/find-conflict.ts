@@ -1,0 +1,187 @@
+/**
+ * Finds the conflicts between concurrent transactions that DuckDB misses. DuckDB compares two
+ * changes of a row only if both are done in the same way: by a delete, or in place on the same
+ * column. It has no row locks, and checks a foreign key against one snapshot only.
+ *
+ * The footprints say where a conflict is possible. Only there are rows compared, so transactions
+ * on different rows do not disturb each other.
+ */
+import { sqlIdentifier } from '../../../sql/quoting.ts'
+import type { Catalog, ForeignKey, KeyEnd, Query } from './catalog.ts'
+import {
+  ChangedRows,
+  type Comparison,
+  listedRows,
+  meet,
+  ROW_BUCKET_BITS,
+  type RowSet,
+} from './changed-rows.ts'
+import { BY_DELETE, type Footprint } from './footprint.ts'
+
+/** The database as one open transaction sees it. */
+export interface View {
+  readonly query: Query
+  readonly catalog: Catalog
+}
+
+/** Hashes of keys have 64 bits, so there are 256 buckets. */
+const KEY_BUCKET_BITS = 56
+/** Types in which different values may have one hash, such as `1 month` and `30 days`. */
+const HASHED_AS_TEXT = /\bINTERVAL\b/
+
+/** The work of one transaction, or of all commits since a snapshot. */
+export class Changes {
+  readonly footprint: Footprint
+  readonly before: View
+  readonly after: View
+  readonly #rows = new Map<string, RowSet>()
+
+  constructor(footprint: Footprint, before: View, after: View) {
+    this.footprint = footprint
+    this.before = before
+    this.after = after
+  }
+
+  /** Whether the table was dropped, replaced or renamed. */
+  replaces(table: string): boolean {
+    const id = this.before.catalog.tables.get(table)?.id
+    return id !== undefined && id !== this.after.catalog.tables.get(table)?.id
+  }
+
+  waysOf(table: string): string[] {
+    return [...(this.footprint.tables.get(table)?.ways ?? [])]
+  }
+
+  /** The rows that were updated or deleted; `all` where they cannot be told apart. */
+  rowsOf(table: string): RowSet | 'all' {
+    const { footprint, before, after } = this
+    const types = before.catalog.tables.get(table)?.types
+    // A column of that name hides DuckDB's own row ids.
+    if (types === undefined || types.has('rowid')) return 'all'
+    const { columns } = footprint.of(table)
+    const later = after.catalog.tables.get(table)?.types
+    if (later?.has('rowid') !== false) return 'all'
+    if (columns.some((name) => !types.has(name) || later.get(name) !== types.get(name)))
+      return 'all'
+    const values = columns.map(
+      (name) => sqlIdentifier(name) + (HASHED_AS_TEXT.test(types.get(name) ?? '') ? '::TEXT' : ''),
+    )
+    const content = values.join(', ') || 'rowid'
+    const comparison = { id: 'rowid', content, bucketBits: ROW_BUCKET_BITS, countsAdded: false }
+    return this.#compare({ table, ...comparison }, [])
+  }
+
+  /** The values of a key that have left its parent, or whose rows in the child have changed. */
+  keysOf(key: ForeignKey, end: keyof ForeignKey, parentTypes: readonly string[]): RowSet {
+    const { table, columns } = key[end]
+    const values = columns.map(
+      (name, at) => `TRY_CAST(${sqlIdentifier(name)} AS ${parentTypes[at]})`,
+    )
+    const id = `hash(hash(${values.join(', ')}))`
+    const countsAdded = end === 'child'
+    const content = countsAdded ? 'rowid' : '0'
+    return this.#compare({ table, id, content, bucketBits: KEY_BUCKET_BITS, countsAdded }, columns)
+  }
+
+  /** Whether a value may have left these columns, or with `isAdding` come into them. */
+  moves(end: KeyEnd, isAdding: boolean): boolean {
+    if (this.replaces(end.table)) return true
+    if (!has(this.before, end)) return isAdding && has(this.after, end)
+    const use = this.footprint.tables.get(end.table)
+    if (use === undefined) return false
+    const isMoved = isAdding ? use.isAddedTo : use.ways.has(BY_DELETE)
+    return isMoved || use.columns.some((name) => end.columns.includes(name))
+  }
+
+  #compare(comparison: Comparison, columns: readonly string[]): RowSet {
+    const queryOf = (view: View): Query | null =>
+      has(view, { table: comparison.table, columns }) ? view.query : null
+    const name = JSON.stringify(comparison)
+    const rows =
+      this.#rows.get(name) ?? new ChangedRows(comparison, queryOf(this.before), queryOf(this.after))
+    this.#rows.set(name, rows)
+    return rows
+  }
+}
+
+/** Says how the other changes conflict with those that are to be committed; null if they do not. */
+export async function findConflict(own: Changes, other: Changes): Promise<string | null> {
+  for (const table of new Set([...own.footprint.tables.keys(), ...other.footprint.tables.keys()]))
+    if (await useSameRow(own, other, table)) return `has changed or locked the same row of ${table}`
+  for (const [name, key] of new Map([...own.after.catalog.keys, ...other.after.catalog.keys]))
+    if (await breakKey(own, other, name, key))
+      return `has changed rows that the foreign key from ${key.child.table} to ${key.parent.table} depends on`
+  return null
+}
+
+async function useSameRow(own: Changes, other: Changes, table: string): Promise<boolean> {
+  if (own.replaces(table) || other.replaces(table))
+    return (own.replaces(table) ? other : own).footprint.changes(table)
+  // A table that one side has created is unknown to the other.
+  if (!hasTable(own, table) || !hasTable(other, table))
+    if (own.footprint.changesSchema || other.footprint.changesSchema) return false
+  const isOneWay = new Set([...own.waysOf(table), ...other.waysOf(table)]).size === 1
+  for (const [ownUse, ownRows] of claimsOn(own, table))
+    for (const [otherUse, otherRows] of claimsOn(other, table)) {
+      const isSafe = ownUse === otherUse && (ownUse === 'change' ? isOneWay : ownUse === 'share')
+      if (!isSafe && (await meet(ownRows, otherRows))) return true
+    }
+  return false
+}
+
+/** The rows of a table that are changed, and those that are locked in each mode. */
+function* claimsOn(changes: Changes, table: string): Generator<[string, RowSet | 'all']> {
+  if (changes.waysOf(table).length > 0) yield ['change', changes.rowsOf(table)]
+  const hasRowIds = !has(changes.before, { table, columns: ['rowid'] })
+  for (const [mode, rows] of changes.footprint.tables.get(table)?.locks ?? [])
+    yield [mode, rows === 'all' || !hasRowIds ? 'all' : listedRows(rows)]
+}
+
+async function breakKey(
+  own: Changes,
+  other: Changes,
+  name: string,
+  key: ForeignKey,
+): Promise<boolean> {
+  const { child, parent } = key
+  const mayBreak = (changes: Changes): boolean =>
+    changes.moves(child, true) || changes.moves(parent, false)
+  const drops = ({ before, after }: Changes): boolean =>
+    before.catalog.keys.has(name) && !after.catalog.keys.has(name)
+  if (drops(own) || drops(other)) return false
+  // One side adds the key, and the other has not checked it.
+  if (!own.after.catalog.keys.has(name)) return mayBreak(own)
+  if (!other.after.catalog.keys.has(name)) {
+    if (!has(other.after, child) || !has(other.after, parent)) {
+      if (other.footprint.changes(child.table)) return true
+    } else if (mayBreak(other) && (await hasOrphans(other.after, key))) return true
+  }
+  const known = own.after.catalog.tables.get(parent.table)?.types
+  const types = parent.columns.map((column) => known?.get(column) ?? 'TEXT')
+  for (const [remover, adder] of [
+    [own, other],
+    [other, own],
+  ] as const)
+    if (remover.moves(parent, false) && adder.moves(child, true))
+      if (await meet(remover.keysOf(key, 'parent', types), adder.keysOf(key, 'child', types)))
+        return true
+  return false
+}
+
+async function hasOrphans({ query }: View, { child, parent }: ForeignKey): Promise<boolean> {
+  const from = child.columns.map((name) => `c.${sqlIdentifier(name)}`)
+  const equal = parent.columns.map((name, at) => `p.${sqlIdentifier(name)} = ${from[at]}`)
+  const filled = from.map((column) => `${column} IS NOT NULL`)
+  const rows = await query(`SELECT 1 FROM ${child.table} c ANTI JOIN ${parent.table} p
+    ON ${equal.join(' AND ')} WHERE ${filled.join(' AND ')} LIMIT 1`)
+  return rows.length > 0
+}
+
+function hasTable({ before }: Changes, table: string): boolean {
+  return before.catalog.tables.has(table)
+}
+
+function has({ catalog }: View, { table, columns }: KeyEnd): boolean {
+  const types = catalog.tables.get(table)?.types
+  return types !== undefined && columns.every((name) => types.has(name))
+}

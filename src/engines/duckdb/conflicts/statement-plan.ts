@@ -1,0 +1,174 @@
+/**
+ * Asks DuckDB's binder which tables a statement reads and changes, through views, macros and
+ * triggers. DuckDB gives no plan for some, such as a MERGE that deletes. Such a statement may have
+ * changed in any way each table that it names, or that their triggers name.
+ */
+import { isMapping } from '../../../base/json-fields.ts'
+import { isList, type QueryValue, TypedValue } from '../../../query-protocol/core/query-value.ts'
+import { SqlLexer } from '../../../sql/lexer.ts'
+import { nameValue, sqlIdentifier, sqlString, stringValue } from '../../../sql/quoting.ts'
+import type { EngineRequest } from '../../engine.ts'
+import { folded, type Query, tableName } from './catalog.ts'
+import { BY_DELETE, Footprint, wayInPlace } from './footprint.ts'
+
+export type Statement = Pick<EngineRequest, 'sql' | 'parameters'>
+
+type Operator = Readonly<Record<string, unknown>>
+
+interface TableInfo {
+  readonly qualified_name: { readonly path: readonly string[] }
+  readonly columns: { readonly columns: ReadonlyArray<{ name: string; category: string }> }
+}
+
+/** A longer statement is planned with the first of its rows only. */
+const WHOLE_CHARACTERS_MAX = 1 << 14
+const PLANNED_CHARACTERS_MAX = 1 << 20
+const STRING_CHARACTERS_MAX = 256
+const TABLES_WITH_TRIGGERS = `SELECT schema_name, table_name, to_json(list(column_name)), any_value(triggers)
+  FROM duckdb_columns() LEFT JOIN (
+    SELECT schema_name, table_name, string_agg(sql, ' ') AS triggers FROM duckdb_triggers() GROUP BY ALL
+  ) USING (schema_name, table_name)
+  WHERE table_oid IN (SELECT table_oid FROM duckdb_tables()) GROUP BY ALL`
+
+/** @throws the engine's own error */
+export async function findFootprint(query: Query, statement: Statement): Promise<Footprint> {
+  return (await planFootprint(query, statement)) ?? (await namedFootprint(query, statement.sql))
+}
+
+/** Returns null if DuckDB gives no plan. @throws the engine's own error */
+export async function planFootprint(query: Query, statement: Statement): Promise<Footprint | null> {
+  const isLong = statement.sql.length > WHOLE_CHARACTERS_MAX
+  const sql = withValues(isLong ? withFirstRow(statement.sql) : statement.sql, statement.parameters)
+  if (sql.length > PLANNED_CHARACTERS_MAX || sql.includes('\0')) return null
+  const [[json = '{}'] = []] = await query(
+    `SELECT json_serialize_plan(${sqlString(sql)}, skip_empty := true, skip_null := true)`,
+  )
+  const { plans: operators } = JSON.parse(json) as { plans?: Operator[] }
+  if (operators === undefined) return null
+  const footprint = new Footprint()
+  footprint.mayReadAny = isLong
+  for (const operator of operators) {
+    if (!addOperator(footprint, operator)) return null
+    operators.push(...((operator['children'] ?? []) as Operator[]))
+  }
+  return footprint
+}
+
+/** Returns false for an operator that changes a table in an unknown way. */
+function addOperator(footprint: Footprint, operator: Operator): boolean {
+  const { type, function_data: scanned, table_info: target } = operator
+  if (isMapping(scanned) && isMapping(scanned['qualified_name']))
+    footprint.of(tableName(scanned['qualified_name']['path'] as string[])).isRead = true
+  if (target === undefined) return true
+  const { qualified_name: name, columns } = target as TableInfo
+  const stored = columns.columns.filter(({ category }) => category !== 'GENERATED')
+  const use = footprint.of(tableName(name.path))
+  const addStep = (kind: unknown, step: Operator): boolean => {
+    const verb = String(kind).replace(/^(?:LOGICAL|MERGE)_/, '')
+    const isMoved = verb === 'UPDATE' && step['update_is_del_and_insert'] === true
+    use.isAddedTo ||= verb === 'INSERT' || isMoved
+    if (verb === 'DELETE' || isMoved) use.ways.add(BY_DELETE)
+    else if (verb === 'UPDATE') {
+      const indexes = step['columns'] as number[]
+      use.ways.add(wayInPlace(indexes.map((index) => folded(stored[index]?.name ?? ''))))
+    }
+    return /^(?:INSERT|UPDATE|DELETE|DO_NOTHING|ERROR)$/.test(verb)
+  }
+  if (type !== 'LOGICAL_MERGE_INTO')
+    return (operator['action_type'] ?? 'THROW') === 'THROW' && addStep(type, operator)
+  const actions = operator['actions'] as ReadonlyArray<{ readonly value?: readonly Operator[] }>
+  return actions.flatMap(({ value = [] }) => value).every((one) => addStep(one['action_type'], one))
+}
+
+/** Neither a view nor a macro can change rows, so only triggers hide a changed table. */
+async function namedFootprint(query: Query, sql: string): Promise<Footprint> {
+  const footprint = new Footprint()
+  footprint.mayReadAny = true
+  const tables = Map.groupBy(await query(TABLES_WITH_TRIGGERS), ([, name = '']) => folded(name))
+  // The lexer does not decode the escapes of U&"…".
+  const names = /u&["']/i.test(sql) ? new Set(tables.keys()) : namesIn(sql)
+  for (const name of names)
+    for (const [schema = '', , columns = '', triggers = ''] of tables.get(name) ?? []) {
+      const use = footprint.of(tableName([schema, name]))
+      use.isRead = use.isAddedTo = true
+      use.ways.add(BY_DELETE).add(wayInPlace((JSON.parse(columns) as string[]).map(folded)))
+      for (const other of namesIn(triggers)) names.add(other)
+    }
+  return footprint
+}
+
+function namesIn(sql: string): Set<string> {
+  const names = new Set<string>()
+  const lexer = new SqlLexer(sql, 'duckdb')
+  while (lexer.next() !== null) {
+    const { kind, text } = lexer
+    if (kind === 'word') names.add(folded(text))
+    else if (kind === 'name') names.add(folded(nameValue(text)))
+    else if (kind === 'string') names.add(folded(stringValue(text) ?? ''))
+  }
+  return names
+}
+
+/** Writes the parameters into the text, because DuckDB plans few statements without them. */
+function withValues(sql: string, parameters: readonly QueryValue[]): string {
+  if (parameters.length === 0) return sql
+  const lexer = new SqlLexer(sql, 'duckdb')
+  const names = new Map<string, number>()
+  let text = ''
+  let from = 0
+  let count = 0
+  while (lexer.next() !== null) {
+    const { kind, start, end } = lexer
+    if (kind !== 'parameter' && kind !== 'operator' && !lexer.isMark('$')) continue
+    const marks = /\?(\d*)|\$(\w+)/g
+    // An operator may hold several question marks, and a name or number may follow its mark.
+    for (const found of sql.slice(start, end + STRING_CHARACTERS_MAX).matchAll(marks)) {
+      if (start + found.index >= end) break
+      const name = (found[1] ?? found[2] ?? '').toLowerCase()
+      const number = /^\d+$/.test(name) ? Number(name) : (names.get(name) ?? count + 1)
+      if (name !== '') names.set(name, number)
+      count = Math.max(count, number)
+      text += `${sql.slice(from, start + found.index)} ${sampleOf(parameters[number - 1] ?? null)} `
+      from = start + found.index + found[0].length
+    }
+  }
+  return text + sql.slice(from)
+}
+
+/** Spells a value of the parameter's type. A null would let the binder drop its neighbours. */
+function sampleOf(value: QueryValue): string {
+  if (typeof value === 'string')
+    return sqlString(value.slice(0, STRING_CHARACTERS_MAX).replaceAll('\0', ''))
+  if (typeof value === 'number' && !Number.isSafeInteger(value)) return "'0'::DOUBLE"
+  if (value === null || typeof value !== 'object') return `(${String(value)})`
+  if (value instanceof Date) return "'epoch'::TIMESTAMPTZ"
+  if (value instanceof Uint8Array) return "''::BLOB"
+  if (value instanceof TypedValue)
+    return `CAST(${value.value === null ? 'NULL' : 'random()::VARCHAR'} AS ${value.type})`
+  if (isList(value)) return `[${sampleOf(value.find((item) => item !== null) ?? null)}]`
+  const fields = Object.entries(value).map(
+    ([name, of]) => `${sqlIdentifier(name)}: ${sampleOf(of)}`,
+  )
+  return `{${fields.join(', ')}}`
+}
+
+/** Drops all rows of each VALUES list but the first. */
+function withFirstRow(sql: string): string {
+  const lexer = new SqlLexer(sql, 'duckdb')
+  let text = ''
+  let from = 0
+  const skipRow = (): number => {
+    let depth = 1
+    while (depth > 0 && lexer.next() !== null)
+      depth += Number(lexer.isMark('(')) - Number(lexer.isMark(')'))
+    return lexer.end
+  }
+  const isNext = (mark: string): boolean => lexer.next() !== null && lexer.isMark(mark)
+  while (lexer.next() !== null) {
+    if (lexer.keyword !== 'VALUES' || !isNext('(')) continue
+    const firstEnd = skipRow()
+    text += sql.slice(from, firstEnd)
+    for (from = firstEnd; isNext(',') && isNext('(');) from = skipRow()
+  }
+  return text + sql.slice(from)
+}

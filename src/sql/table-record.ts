@@ -1,0 +1,34 @@
+/**
+ * The JSON record in a table's comment, in which the PostgreSQL port keeps what DuckDB forgets. The
+ * engine reads the foreign keys from it.
+ */
+
+const RECORD_START = '{"postgres":'
+
+export interface RecordedConstraint {
+  readonly columns: readonly string[]
+  readonly reference?: {
+    readonly table: { readonly schema: string; readonly name: string }
+    readonly columns: readonly string[]
+    readonly keptBy: string
+  }
+}
+
+interface RecordLists {
+  readonly columns: readonly unknown[]
+  readonly constraints: readonly RecordedConstraint[]
+  readonly indexes: readonly unknown[]
+}
+
+/** Returns null for an ordinary comment. */
+export function parseTableRecord<Parsed extends RecordLists>(
+  comment: string | null,
+): Parsed | null {
+  if (comment?.startsWith(RECORD_START) !== true) return null
+  try {
+    const { postgres: record } = JSON.parse(comment) as { postgres: Parsed }
+    return [record.columns, record.constraints, record.indexes].every(Array.isArray) ? record : null
+  } catch {
+    return null // A user wrote a comment that happens to begin like the record.
+  }
+}

@@ -1,0 +1,266 @@
+/** Conflicts beyond a pair of statements: large changes, waits, locks, schemas and foreign keys. */
+import { setImmediate as nextTurn } from 'node:timers/promises'
+import { afterEach, beforeEach, describe, expect, it } from 'vitest'
+import { typed } from '../../../../../src/query-protocol/core/query-value.ts'
+import {
+  CURRENT_MARK,
+  lockMark,
+  SERIALIZABLE_MARK,
+} from '../../../../../src/sql/isolation-marks.ts'
+import { openWritable, type Writable } from './writable.ts'
+
+const SERIALIZABLE = 'SET TRANSACTION ISOLATION LEVEL SERIALIZABLE'
+const FOR_UPDATE = lockMark('update', [])
+const FOR_SHARE = lockMark('share', [])
+
+let database: Writable
+beforeEach(async () => {
+  database = await openWritable([
+    'CREATE TABLE t (id INTEGER PRIMARY KEY, twice INTEGER AS (2 * id), n INTEGER, span INTERVAL)',
+    "INSERT INTO t SELECT i, 0, INTERVAL '1 month' FROM range(10) r(i)",
+    'CREATE TABLE parent (id BIGINT PRIMARY KEY, n INTEGER); INSERT INTO parent VALUES (1, 0), (2, 0)',
+    'CREATE TABLE child (parent BIGINT REFERENCES parent)',
+    'CREATE TABLE log (n INTEGER); CREATE VIEW v AS FROM t',
+  ])
+})
+afterEach(() => database.close())
+
+/** Runs two transactions side by side. Returns which have committed; the second tries first. */
+async function race(first: string[], second: string[]): Promise<boolean[]> {
+  const [one, two] = [await database.begin(), await database.begin()]
+  for (const sql of first) await one.run(sql)
+  for (const sql of second) await two.run(sql)
+  return [await two.commit(), await one.commit()].reverse()
+}
+
+/** Whether the transaction commits although the statement has run after its steps. */
+async function survives(steps: string[], between: string, after: string[] = []): Promise<boolean> {
+  const open = await database.begin(...steps)
+  await database.run(between)
+  for (const sql of after) await open.run(sql)
+  return await open.commit()
+}
+
+describe('changes of the same row', () => {
+  it('are found among many changes of other rows', async () => {
+    await database.run('CREATE TABLE big AS SELECT i AS id, 0 AS n FROM range(100000) r(i)')
+    const evens = 'UPDATE big SET n = n + 1 WHERE id % 2 = 0'
+    expect(await race([evens], ['DELETE FROM big WHERE id % 4 = 1'])).toEqual([true, true])
+    const last = 'DELETE FROM big WHERE id % 4 = 3 OR id = 99998'
+    expect(await race([evens], [last])).toEqual([true, false])
+  })
+
+  it.each([
+    ['an interval of the same length', "UPDATE t SET span = INTERVAL '30 days' WHERE id = 1"],
+    ['values that change places', 'UPDATE t SET n = 3 - n WHERE id IN (1, 2)'],
+    ['a statement without a plan', 'EXPLAIN ANALYZE UPDATE t SET n = 9 WHERE id = 1'],
+    ['an UPDATE in WITH', 'WITH u AS (UPDATE t SET n = 9 WHERE id = 1) SELECT 1'],
+    ['a CREATE TABLE', 'CREATE TABLE c AS WITH u AS (UPDATE t SET n = 9 WHERE id = 1) SELECT 1'],
+    ['a table named by a string', "UPDATE 't' SET n = 9 WHERE id = 1"],
+    ['a long statement', `UPDATE t SET n = 9 WHERE id IN (${'1, '.repeat(9_000)}1)`],
+  ])('are found for %s', async (_, sql) => {
+    await database.run('UPDATE t SET n = id, span = span + INTERVAL (id % 2 - 1) DAY')
+    await race(["UPDATE 'parent' SET n = 9 WHERE id = 1"], ['INSERT INTO log VALUES (1)'])
+    expect(await race([sql], ['DELETE FROM t WHERE id = 1'])).toEqual([true, false])
+  })
+
+  it('are found in a table that has a column called rowid', async () => {
+    await database.run("CREATE TABLE r AS SELECT 'x' AS rowid, 0 AS n")
+    expect(await race(['UPDATE r SET n = 1'], ['DELETE FROM r'])).toEqual([true, false])
+  })
+
+  it('are found after more statements than are kept unplanned', async () => {
+    const many = Array.from({ length: 200 }, (_, n) => `INSERT INTO log VALUES (${n})`)
+    const first = ['UPDATE t SET n = 1 WHERE id = 1', ...many]
+    expect(await race(first, ['DELETE FROM t WHERE id = 1'])).toEqual([true, false])
+  })
+
+  it('are not suspected between long INSERTs, nor for any kind of parameter', async () => {
+    const long = `INSERT INTO log VALUES ${'(1), '.repeat(10_000)}(2)`
+    const [one, two] = [await database.begin(long), await database.begin(long)]
+    const values = [1.5, 'a', new Date(), new Uint8Array(1), [1], { a: 1 }, typed('DATE', null)]
+    for (const open of [one, two])
+      await open.run(`INSERT INTO log SELECT len(concat(${values.map(() => '?::TEXT')}))`, values)
+    expect([await two.commit(), await one.commit()]).toEqual([true, true])
+  })
+
+  it('fail an upsert of a key that its snapshot lacks', async () => {
+    const upsert = 'INSERT INTO t (id, n) VALUES (50, 1) ON CONFLICT DO UPDATE SET n = t.n + 1'
+    expect(await survives([], upsert, [upsert])).toBe(false)
+  })
+
+  it('include the replacement of the table', async () => {
+    const replace = 'CREATE OR REPLACE TABLE log AS FROM log'
+    expect(await survives([], 'INSERT INTO log VALUES (1)', [replace])).toBe(false)
+    expect(await survives([], 'INSERT INTO child VALUES (1)', [replace])).toBe(true)
+  })
+
+  it('include a new column that is filled from an older snapshot', async () => {
+    const fill = ['ALTER TABLE t ADD COLUMN z INTEGER', 'UPDATE t SET z = n']
+    expect(await survives([], 'UPDATE t SET n = 5 WHERE id = 1 RETURNING n', fill)).toBe(false)
+  })
+
+  it('are not suspected between changes of the schema', async () => {
+    const create = (name: string) => [`CREATE TABLE ${name} (n INTEGER)`, `DELETE FROM ${name}`]
+    expect(await race(create('one'), create('two'))).toEqual([true, true])
+  })
+})
+
+describe('a single statement', () => {
+  /** Resolves when the statement would have ended by now, had it not waited. */
+  async function isWaiting(statement: Promise<unknown>): Promise<boolean> {
+    let hasEnded = false
+    statement.finally(() => (hasEnded = true)).catch(() => undefined)
+    for (let n = 0; n < 5; n++) await database.run('INSERT INTO log VALUES (1)')
+    await nextTurn()
+    return !hasEnded
+  }
+
+  it.each([
+    ['UPDATE t SET n = n + 10 WHERE id = 1', 11],
+    ['UPDATE t SET n = n + 10 WHERE id = 1 RETURNING n', 11],
+    [`SELECT n FROM t WHERE id = 1 ${FOR_UPDATE}`, 1],
+  ])('waits for a transaction that has run %s', async (sql, total) => {
+    const open = await database.begin(sql)
+    const single = database.run('UPDATE t SET n = n + 1 WHERE id = 1')
+    expect(await isWaiting(single)).toBe(true)
+    expect(await open.commit()).toBe(true)
+    await single
+    expect(await database.run('SELECT n FROM t WHERE id = 1')).toEqual([[total]])
+  })
+
+  it('keeps nothing when it is cancelled while it waits', async () => {
+    const open = await database.begin('DELETE FROM t WHERE id = 1')
+    const cancel = new AbortController()
+    const single = database.run('UPDATE t SET n = 1', [], cancel.signal)
+    expect(await isWaiting(single)).toBe(true)
+    cancel.abort()
+    await expect(single).rejects.toMatchObject({ code: 'ERR_QUERY_CANCELLED' })
+    await open.rollback()
+    expect(await database.run('SELECT max(n) FROM t')).toEqual([[0]])
+  })
+
+  it('never fails among others that change its row in all ways', async () => {
+    const ways = [
+      'UPDATE t SET n = n + 1 WHERE id = 1',
+      'UPDATE t SET n = n + 1 WHERE id = 1 RETURNING n',
+      'INSERT INTO t (id, n) VALUES (1, 1) ON CONFLICT DO UPDATE SET n = t.n + 1',
+      'INSERT INTO t (id, n) VALUES (99, 1) ON CONFLICT DO UPDATE SET n = t.n + 1',
+    ]
+    const client = async (sql: string) => {
+      for (let n = 0; n < 10; n++) await database.run(sql)
+    }
+    await Promise.all([...ways, ...ways, ...ways].map(client))
+    expect(await database.run('SELECT n FROM t WHERE n > 0 ORDER BY id')).toEqual([[90], [30]])
+  })
+
+  it.each(['CHECKPOINT', 'FORCE CHECKPOINT'])('%s waits for open writers', async (sql) => {
+    const open = await database.begin('UPDATE t SET n = 1')
+    const checkpoint = database.run(sql)
+    expect(await isWaiting(checkpoint)).toBe(true)
+    expect(await open.commit()).toBe(true)
+    await checkpoint
+  })
+})
+
+describe('a locked row', () => {
+  const lock = (id: number, mark = FOR_UPDATE) => `SELECT id FROM t WHERE id = ${id} ${mark}`
+
+  it('shows its client only the columns that it asked for', async () => {
+    const open = await database.begin()
+    const sql = `SELECT x.id, p.n FROM t x JOIN parent p USING (id) WHERE id < $1 ${FOR_UPDATE}`
+    expect(await open.run(sql, [2])).toEqual([[1, 0]])
+    await open.rollback()
+  })
+
+  it.each([
+    ['an UPDATE', 'UPDATE t SET n = 1 WHERE id = 1', false],
+    ['a DELETE', 'DELETE FROM t WHERE id = 1', false],
+    ['another lock', lock(1), false],
+    ['a shared lock', lock(1, FOR_SHARE), false],
+    ['a change of another row', 'DELETE FROM t WHERE id = 2', true],
+    ['a lock on another row', lock(2), true],
+  ])('meets %s', async (_, sql, commits) => {
+    expect(await race([lock(1)], [sql])).toEqual([true, commits])
+  })
+
+  it('can be shared', async () => {
+    expect(await race([lock(1, FOR_SHARE)], [lock(1, FOR_SHARE)])).toEqual([true, true])
+    expect(await race([lock(1, FOR_SHARE)], ['DELETE FROM t'])).toEqual([true, false])
+  })
+
+  it('must not have changed since the snapshot', async () => {
+    expect(await survives([], 'UPDATE t SET n = 1 WHERE id = 1', [lock(1)])).toBe(false)
+    expect(await survives([], 'UPDATE t SET n = 2 WHERE id = 1', [lock(2)])).toBe(true)
+  })
+
+  it('is one of the named table, and one within the limit', async () => {
+    const sql = `SELECT 1 FROM t, parent "P" ORDER BY t.id LIMIT 1 ${lockMark('update', ['t'])}`
+    const others = ['UPDATE parent SET n = 1', 'DELETE FROM t WHERE id > 0']
+    expect(await race([sql], others)).toEqual([true, true])
+  })
+
+  it.each([`FROM v WHERE id = 1 ${FOR_UPDATE}`, `SELECT count(*) FROM (${lock(1)})`])(
+    'is each row of the table for %s',
+    async (sql) => {
+      expect(await race([sql], ['DELETE FROM t WHERE id = 1'])).toEqual([true, false])
+    },
+  )
+
+  it('keeps its id, because no checkpoint runs', async () => {
+    const open = await database.begin(lock(1))
+    await expect(database.run('CHECKPOINT', [], AbortSignal.timeout(200))).rejects.toThrow()
+    await open.rollback()
+  })
+})
+
+describe('a serializable transaction', () => {
+  const read = [SERIALIZABLE, 'SELECT count(*) FROM v']
+
+  it('fails if a table that it has read has changed', async () => {
+    const write = ['INSERT INTO log VALUES (1)']
+    expect(await survives(read, 'INSERT INTO t (id) VALUES (20)', write)).toBe(false)
+    expect(await survives(read, 'INSERT INTO child VALUES (1)', write)).toBe(true)
+    expect(await survives(read, 'DELETE FROM t')).toBe(true)
+  })
+
+  it('may be a single statement', async () => {
+    const once = `INSERT INTO log SELECT 1 WHERE NOT EXISTS (FROM log) ${SERIALIZABLE_MARK}`
+    await Promise.all(Array.from({ length: 8 }, () => database.run(once)))
+    expect(await database.run('FROM log')).toEqual([[1]])
+  })
+
+  it('must be one from its start', async () => {
+    const open = await database.begin('FROM t')
+    await expect(open.run(SERIALIZABLE)).rejects.toThrow('before any other statement')
+  })
+})
+
+it('a transaction that must be current fails when it reads what it has missed', async () => {
+  const mark = `SELECT 1 ${CURRENT_MARK}`
+  expect(await survives([], 'DELETE FROM t WHERE id = 1', [mark, 'FROM v'])).toBe(false)
+  expect(await survives([], 'DELETE FROM t WHERE id = 2', [mark, 'FROM log'])).toBe(true)
+  expect(await survives([mark], 'DELETE FROM t WHERE id = 3', ['FROM v'])).toBe(true)
+})
+
+describe("DuckDB's own foreign key", () => {
+  const insert = 'INSERT INTO child VALUES (1)'
+
+  it('holds against a concurrent DELETE, whichever comes first', async () => {
+    expect(await race([insert], ['DELETE FROM parent WHERE id = 1'])).toEqual([true, false])
+    const remove = 'DELETE FROM parent WHERE id = 2'
+    expect(await race([remove], ['INSERT INTO child VALUES (2)'])).toEqual([true, false])
+  })
+
+  it('lets other changes of the parent pass', async () => {
+    expect(await race([insert], ['DELETE FROM parent WHERE id = 2'])).toEqual([true, true])
+    expect(await race([insert], ['UPDATE parent SET n = 1'])).toEqual([true, true])
+  })
+
+  it('holds while it is being added', async () => {
+    const add = ['CREATE TABLE late (t INTEGER REFERENCES t)', 'INSERT INTO late VALUES (1)']
+    const open = await database.begin('DELETE FROM t WHERE id = 1')
+    const adding = await database.begin(...add)
+    expect([await open.commit(), await adding.commit()]).not.toEqual([true, true])
+  })
+})
