@@ -10,6 +10,7 @@ import { loadPrimaryMemories } from '../databases/writer/primaries-file.ts'
 import { isUrl } from '../engines/postgres/connections/connection-target.ts'
 import { inspectDatabasePath } from '../engines/duckdb/database-path.ts'
 import { MeshError } from '../base/errors.ts'
+import { checkFileOwners } from '../databases/local/configured-files.ts'
 import type { DatabaseOptions } from '../databases/options.ts'
 import { checkComplete } from './backup/folder-check.ts'
 import type { NodeOptions } from './config/options.ts'
@@ -48,6 +49,7 @@ export async function checkStart(
       area: 'databases',
       run: (log) => checkDatabase(database, { log, connects }),
     })),
+    { area: 'databases', run: () => checkFileOwners(options) },
     { area: 'data folder', run: () => loadIdentity(dataDir) },
     { area: 'data folder', run: () => checkFiles(dataDir) },
     { area: 'data folder', run: (log) => loadPrimaryMemories(dataDir, log) },

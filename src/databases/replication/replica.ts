@@ -3,7 +3,7 @@
  * files of its own is plain until a peer first asks to follow it, and a source from then on. A
  * handover turns a source into a follower, and a follower into a source.
  */
-import { existsSync } from 'node:fs'
+import { existsSync, globSync } from 'node:fs'
 import { realpath } from 'node:fs/promises'
 import { basename, join } from 'node:path'
 import { background } from '../../base/background.ts'
@@ -12,6 +12,12 @@ import { ignoreMissing } from '../../base/files/atomic-write.ts'
 import type { Log } from '../../base/log.ts'
 import { type Clock, waitAtMost } from '../../base/time/clock.ts'
 import { inspectDatabasePath } from '../../engines/duckdb/database-path.ts'
+import {
+  checkUnowned,
+  type FileOwners,
+  type FileUse,
+  inodeAt,
+} from '../../engines/duckdb/file/file-owners.ts'
 import { DUCKDB_VERSION } from '../../engines/duckdb/version.ts'
 import type { DatabaseRole } from '../../engines/engine.ts'
 import { replicaError } from '../../engines/engine-errors.ts'
@@ -41,6 +47,8 @@ export interface ServedFiles extends Pick<Description, 'kind' | 'tables' | 'stri
   readonly role: DatabaseRole
   readonly bytes: number
   readonly isFollowed: boolean
+  /** Absent for followed files. */
+  readonly owners?: () => FileOwners
 }
 
 /** The settings of a database. With `follow`, the others do not count. */
@@ -54,6 +62,9 @@ export type Retirement = (closeEngine: () => Promise<void>) => Promise<void>
 
 /** A handover waits this long for the queries that have outlasted the one before. */
 const RETIRING_MS = 5_000
+
+/** The copies of all nodes in this process. No two of them share a file that is written. */
+const openReplicas = new Set<Replica>()
 
 export interface ReplicaDeps {
   readonly database: string
@@ -109,27 +120,40 @@ export class Replica implements Publisher {
    */
   static async open(settings: CopySettings, deps: ReplicaDeps): Promise<Replica> {
     const replica = new Replica(settings, deps)
+    try {
+      await replica.#open()
+    } catch (error) {
+      openReplicas.delete(replica)
+      throw error
+    }
+    return replica
+  }
+
+  async #open(): Promise<void> {
+    const [settings, deps] = [this.#settings, this.#deps]
     const standing = existsSync(standingPathOf(deps.folder))
       ? await (await import('./handover/standing.ts')).readStanding(deps.folder)
       : null
-    replica.#standing = standing
+    this.#standing = standing
     if (standing === null ? settings.follow !== undefined : standing.part === 'follower') {
-      replica.#part = { follower: await replica.openFollower() }
-      return replica
+      this.#part = { follower: await this.openFollower() }
+      openReplicas.add(this)
+      return
     }
-    const own = await replica.#inspect(standing?.part === 'primary' ? standing.description : null)
-    replica.#own = own
+    const own = await this.#inspect(standing?.part === 'primary' ? standing.description : null)
+    this.#own = own
     if (settings.takeover !== undefined && own.kind !== 'duckdb')
       throw unwritableError(deps.database)
+    // Of two copies that open at once, only the later one sees the other.
+    openReplicas.add(this)
+    for (const use of this.#files()) await checkUnowned(use, this.#otherFiles())
     const hasHistory =
       existsSync(historyPathOf(deps.folder)) &&
       (await (
         await import('./source/history-file.ts')
       ).checkHistory(deps.database, deps.folder, deps.log))
-    if (hasHistory || settings.takeover !== undefined)
-      replica.#part = await replica.#openSource(own)
-    await replica.#serve(own)
-    return replica
+    if (hasHistory || settings.takeover !== undefined) this.#part = await this.#openSource(own)
+    await this.#serve(own)
   }
 
   /** The record of the last handover; null if the settings hold. */
@@ -353,8 +377,23 @@ export class Replica implements Publisher {
     await this.#retiring?.done
     await this.#founding?.catch(() => undefined)
     await this.#part?.follower?.close()
-    await this.#engine?.remote.close()
+    await Promise.resolve(this.#engine?.remote.close()).finally(() => openReplicas.delete(this))
     await this.#part?.source?.close()
+  }
+
+  /** The DuckDB files of this copy. The node itself writes those of a follower. */
+  #files(): FileUse[] {
+    const { database, folder } = this
+    const own = this.#own
+    if (own !== null)
+      return own.kind === 'duckdb' ? [{ database, path: own.path, role: own.role }] : []
+    if (this.#part?.follower?.store.served?.state.description.kind !== 'duckdb') return []
+    const slots = globSync('slots/*/*', { cwd: folder })
+    return slots.map((name) => ({ database, path: join(folder, name), role: 'primary' }))
+  }
+
+  #otherFiles(): FileUse[] {
+    return [...openReplicas].flatMap((other) => (other === this ? [] : other.#files()))
   }
 
   /** The entry node places a refused write again, once it knows a primary. */
@@ -373,7 +412,9 @@ export class Replica implements Publisher {
     const { path, role, tables, strict }: Omit<CopySettings, 'follow' | 'takeover'> =
       taken === null ? this.#settings : { ...taken, path: this.homeOf(taken), role: 'primary' }
     const found = await inspectDatabasePath(this.database, path, role)
-    return { ...found, path, role, tables, strict, isFollowed: false }
+    const inode = await inodeAt(path)
+    const owners = (): FileOwners => ({ inode, others: this.#otherFiles() })
+    return { ...found, path, role, tables, strict, isFollowed: false, owners }
   }
 
   #change(part: Part, files: ServedFiles | null, retire: Retirement): void {

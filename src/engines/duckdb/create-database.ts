@@ -5,6 +5,7 @@ import { readFile, rm } from 'node:fs/promises'
 import duckdb from '@duckdb/node-bindings'
 import { writeFileAtomically } from '../../base/files/atomic-write.ts'
 import { pathError } from './database-path.ts'
+import { fileInTheWay } from './file/log-file.ts'
 import { openDatabase, runStatement } from './raw-database.ts'
 import { readFailure } from './sql-error.ts'
 
@@ -16,9 +17,8 @@ const STORAGE_VERSION = 'v1.5.0'
  * @throws MeshError ERR_DATABASE_PATH
  */
 export async function createDatabaseFile(database: string, path: string): Promise<void> {
-  // DuckDB would replay the log of an earlier database into the new one.
-  const taken = [path, `${path}.wal`].find((one) => existsSync(one))
-  if (taken !== undefined)
+  const taken = fileInTheWay(path)
+  if (taken !== null)
     throw pathError(
       database,
       `${taken} exists already, and is never overwritten.`,

@@ -2,6 +2,7 @@
 import type { TableDigest, TableReport, TableSettings } from '../file-tables.ts'
 import type { Log } from '../../base/log.ts'
 import type { DatabaseRole, QueryEngine } from '../engine.ts'
+import type { FileOwners } from './file/file-owners.ts'
 import type { MemoryContent, OwnStatement } from './memory-content.ts'
 
 export interface DuckDbOptions {
@@ -34,6 +35,7 @@ export interface DuckDbOptions {
   readonly serveStaleMs?: number | null
   /** The node writes the files itself, as it follows another copy. */
   readonly isFollowed?: boolean
+  readonly owners?: FileOwners | undefined
   /** Opens a database in memory instead of `path`. */
   readonly memory?: MemoryContent
   readonly log: Log

@@ -3,8 +3,8 @@
  * no other files, extensions or settings.
  */
 import { resolve } from 'node:path'
-import { inspectDatabasePath } from './database-path.ts'
 import type { DuckDbEngine, DuckDbOptions } from './duckdb-options.ts'
+import { inspectUnowned } from './file/file-owners.ts'
 import { FollowedFile } from './file/followed-file.ts'
 import { ServedFile } from './file/served-file.ts'
 import { MemoryEngine } from './memory-database.ts'
@@ -14,7 +14,7 @@ import { DataFilesEngine } from '../files/tables/data-files-engine.ts'
 export async function openDuckDb(options: DuckDbOptions): Promise<DuckDbEngine> {
   if (options.memory !== undefined) return await MemoryEngine.open(options, options.memory)
   const path = resolve(options.path)
-  const { kind } = await inspectDatabasePath(options.database, path, options.role)
+  const { kind } = await inspectUnowned({ ...options, path }, options.owners)
   if (kind === 'duckdb' && options.isFollowed === true)
     return new FollowedFile({ ...options, path })
   return await (kind === 'duckdb'

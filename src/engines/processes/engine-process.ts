@@ -165,9 +165,16 @@ export class EngineProcess {
       this.#databaseBytesMax = Math.max(this.#databaseBytesMax, database.memoryLimitBytes)
       opening = this.ask('open', database).then(() => undefined)
       this.#databases.set(name, opening)
-      opening.then(
-        () => this.#opened.add(name),
-        () => this.#databases.delete(name),
+      const isWanted = (): boolean => this.#databases.get(name) === opening
+      background(
+        opening.then(
+          async () => {
+            if (isWanted()) this.#opened.add(name)
+            // It was closed while it opened, and must not keep its file.
+            else if (!this.#databases.has(name)) await this.#askToClose(name)
+          },
+          () => isWanted() && this.#databases.delete(name),
+        ),
       )
     }
     await opening
@@ -176,7 +183,11 @@ export class EngineProcess {
   async close(database: string): Promise<void> {
     this.#databases.delete(database)
     // A database that has not opened yet, and may never open, holds nothing that could be lost.
-    if (!this.#opened.delete(database) || this.isEnded) return
+    if (this.#opened.delete(database)) await this.#askToClose(database)
+  }
+
+  async #askToClose(database: string): Promise<void> {
+    if (this.isEnded) return
     try {
       await this.ask('close', { database })
     } catch (error) {

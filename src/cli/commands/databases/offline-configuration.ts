@@ -6,6 +6,7 @@ import { addRegistered, removeRegistered } from '../../../node/config/registered
 import { readStartFile } from '../../../node/restarts/start-file.ts'
 import { isUrl } from '../../../engines/postgres/connections/connection-target.ts'
 import { errorMessage, MeshError } from '../../../base/errors.ts'
+import { checkFileOwners } from '../../../databases/local/configured-files.ts'
 import { onlyDatabase } from '../../../queries/only-database.ts'
 import {
   loadNodeConfiguration,
@@ -39,7 +40,9 @@ export async function registerOffline(
   const { file, configuration } = await openConfiguration(offline, context)
   const { path } = entry
   // Checks the entry alone, so that an error names nothing else.
-  parseNodeOptions({ databases: { [name]: entry } }, '/')
+  const added = parseNodeOptions({ databases: { [name]: entry } }, '/').databases
+  const others = configuration.options.databases.filter((database) => database.name !== name)
+  await checkFileOwners({ dataDir: offline.dataDir, databases: [...others, ...added] })
   const isFollowedAgain = path === undefined && followOf(configuration, name) !== undefined
   if (path !== undefined && !isUrl(path))
     await access(path).catch((error: unknown) => {

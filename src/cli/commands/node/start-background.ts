@@ -1,6 +1,7 @@
 /** `rdb start --background`: starts a node that outlives the command. */
 import { MeshError } from '../../../base/errors.ts'
 import { isUrl } from '../../../engines/postgres/connections/connection-target.ts'
+import { checkFileOwners } from '../../../databases/local/configured-files.ts'
 import { inspectDatabasePath } from '../../../engines/duckdb/database-path.ts'
 import { loadNodeConfiguration } from '../../../node/config/options.ts'
 import { jsonText } from '../../command.ts'
@@ -28,6 +29,7 @@ export async function startBackground(
   const { options } = loadNodeConfiguration({ flags, env, cwd, defaultName })
   for (const { name, path, role, follow } of options.databases)
     if (follow === undefined && !isUrl(path)) await inspectDatabasePath(name, path, role)
+  await checkFileOwners(options)
   const { dataDir } = options
   for (const note of notes) await stderr.write(`${note}.\n`)
   await interruptible(context, async (signal) => {

@@ -1,5 +1,4 @@
 /** Writes a state as a file or folder that stands on its own. It appears whole or not at all. */
-import { existsSync } from 'node:fs'
 import { link, mkdtemp, rename, rm } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import { errorMessage, MeshError } from '../../../base/errors.ts'
@@ -7,6 +6,7 @@ import { syncFolder } from '../../../base/files/atomic-write.ts'
 import { isDiskFull } from '../../../base/files/full-disk.ts'
 import { inParallel } from '../../../base/in-parallel.ts'
 import { pathError } from '../../../engines/duckdb/database-path.ts'
+import { fileInTheWay } from '../../../engines/duckdb/file/log-file.ts'
 import { type BlockPlace, bytesOf, logNameOf, type State } from '../core/state.ts'
 import { tagExport } from '../export-tag.ts'
 import { followError } from '../follow-error.ts'
@@ -101,10 +101,11 @@ async function build(
   )
 }
 
-/** DuckDB would replay the log of an earlier database into the new one. */
 function checkFree({ database, path }: WriteOptions): void {
-  const taken = [path, `${path}.wal`].find((one) => existsSync(one))
-  if (taken === undefined) return
-  const problem = `${taken} exists already, and is never overwritten.`
+  const taken = fileInTheWay(path)
+  if (taken === null) return
+  const problem = taken.startsWith(path)
+    ? `${taken} exists already, and is never overwritten.`
+    : `DuckDB would take ${path} for the log of ${taken}.`
   throw pathError(database, problem, 'Give another path, or move it away.', path)
 }

@@ -18,6 +18,7 @@ import {
   writeFileSync,
 } from 'node:fs'
 import { dirname } from 'node:path'
+import { claimFile, type FileUse, inodeOf } from './file-owners.ts'
 import { type FileId, isSameFile, type LogOwner, logPathOf, ownerPathOf } from './log-file.ts'
 
 /** `replaced`: the path leads to another file, or to none. `touched`: only the time is new. */
@@ -35,6 +36,7 @@ export class FileWatch {
   readonly #path: string
   readonly #isWritable: boolean
   readonly #descriptor: number
+  readonly #release: () => void
   readonly #hasBirths: boolean
   /** The file as it was when no write ran. */
   #stamp: string
@@ -48,13 +50,20 @@ export class FileWatch {
   /** The content of the owner file, as far as this watch has written it. */
   #recorded = ''
 
-  /** @throws the file system's error */
-  constructor(path: string, isWritable: boolean) {
+  /** @throws the file system's error; MeshError ERR_DATABASE_PATH if the file has another owner */
+  constructor(use: FileUse) {
+    const { path, role } = use
     this.#path = path
-    this.#isWritable = isWritable
+    this.#isWritable = role === 'primary'
     this.realPath = realpathSync(path)
     const folder = statSync(dirname(this.realPath), { bigint: true })
-    this.#descriptor = openSync(this.realPath, 'r')
+    this.#release = claimFile(use, inodeOf(statSync(this.realPath, { bigint: true })))
+    try {
+      this.#descriptor = openSync(this.realPath, 'r')
+    } catch (error) {
+      this.#release()
+      throw error
+    }
     const stats = fstatSync(this.#descriptor, { bigint: true })
     // Without birth times, Node.js reports zero or the time of the last change.
     this.#hasBirths = [stats, folder].some((s) => s.birthtimeNs > 0n && s.birthtimeNs !== s.ctimeNs)
@@ -156,6 +165,7 @@ export class FileWatch {
 
   close(): void {
     closeSync(this.#descriptor)
+    this.#release()
   }
 
   #handleWritten(): void {

@@ -3,13 +3,13 @@
  * in a log says which file it belongs to, and DuckDB replays it on any. It also passes over a log
  * that it cannot parse. This module closes both gaps.
  */
-import { fstatSync, readFileSync, readSync, statSync } from 'node:fs'
+import { existsSync, fstatSync, readFileSync, readSync, statSync } from 'node:fs'
 import { constants, copyFile, open, rename, rm } from 'node:fs/promises'
 import { ignoreMissing } from '../../../base/files/atomic-write.ts'
 import { parseFields } from '../../../base/json-fields.ts'
 
 /** DuckDB has the further logs during a checkpoint and during a recovery. */
-const LOG_ENDINGS = ['.wal', '.wal.checkpoint', '.wal.recovery']
+export const LOG_ENDINGS = ['.wal', '.wal.checkpoint', '.wal.recovery']
 /** Each log begins with the first field of an entry. */
 const ENTRY_START = Buffer.from('6400', 'hex')
 /** The header of a log whose entries each have a length and a checksum. */
@@ -36,6 +36,16 @@ export interface LogOwner {
 
 export const logPathOf = (path: string): string => `${path}.wal`
 export const ownerPathOf = (path: string): string => `${path}.wal.owner`
+
+/**
+ * Returns the file that keeps a new one from being made at a path; null if there is none. DuckDB
+ * would replay the log of an earlier database into it, or take it for the log of another.
+ */
+export function fileInTheWay(path: string): string | null {
+  const logOwner = path.replace(/\.wal(?:\.checkpoint|\.recovery|\.owner)?$/, '')
+  const paths = [path, logOwner, ...LOG_ENDINGS.map((ending) => path + ending)]
+  return paths.find((one) => existsSync(one)) ?? null
+}
 
 export function isSameFile(a: FileId | null, b: FileId | null): boolean {
   if (a === null || b === null) return a === b

@@ -43,7 +43,7 @@ export async function openDatabaseFile(opening: FileOpening): Promise<DatabaseFi
   let instance: duckdb.Database | undefined
   const connections: duckdb.Connection[] = []
   try {
-    watch = new FileWatch(path, role === 'primary')
+    watch = new FileWatch({ database, path, role })
     instance = await openWithLog(opening, watch)
     const connection = await duckdb.connect(instance)
     connections.push(connection)

@@ -12,10 +12,11 @@ import type { EngineResult } from '../../../query-protocol/results/encoded-resul
 import { closedError } from '../../engine-errors.ts'
 import type { Access, BeginOptions, EngineRequest, EngineTransaction } from '../../engine.ts'
 import type { TableDigest, TableReport } from '../../file-tables.ts'
-import { inspectDatabasePath, pathError } from '../database-path.ts'
+import { pathError } from '../database-path.ts'
 import type { DuckDbEngine, DuckDbOptions, WrittenSince } from '../duckdb-options.ts'
 import { spillFolder } from '../instance.ts'
 import type { DatabaseFileEngine } from './database-file-engine.ts'
+import { inspectUnowned } from './file-owners.ts'
 import { stampOf, statOf } from './file-watch.ts'
 import type { LogOwner } from './log-file.ts'
 import { openDatabaseFile } from './open-database-file.ts'
@@ -219,7 +220,7 @@ export class ServedFile implements DuckDbEngine {
 
   /** Waits until the path may be opened. @throws MeshError ERR_DATABASE_PATH */
   async #settle(): Promise<void> {
-    const { database } = this.#options
+    const { database, role, owners } = this.#options
     const path = this.#path
     const before = statOf(path)
     await sleep(SETTLE_MS)
@@ -234,7 +235,7 @@ export class ServedFile implements DuckDbEngine {
     // The path may lead back to a file that an old instance has locked.
     for (const engine of this.#retiring)
       if (engine.watch.file.inode === String(stats?.ino)) await engine.close()
-    if ((await inspectDatabasePath(database, path)).kind !== 'duckdb')
+    if ((await inspectUnowned({ database, path, role }, owners)).kind !== 'duckdb')
       throw pathError(
         database,
         `${path} is no longer a DuckDB file.`,

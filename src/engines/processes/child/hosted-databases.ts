@@ -32,9 +32,11 @@ export class HostedDatabases {
       this.#engines.set(key, opening)
       try {
         const engine = await opening
-        engine.onChange?.(() => this.#onReopened(key, engine.refusal?.() ?? null))
+        // The name may have been registered anew while this opening hung.
+        if (this.#engines.get(key) !== opening) await engine.close()
+        else engine.onChange?.(() => this.#onReopened(key, engine.refusal?.() ?? null))
       } catch (error) {
-        this.#engines.delete(key)
+        if (this.#engines.get(key) === opening) this.#engines.delete(key)
         throw error
       }
       return null
