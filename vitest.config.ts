@@ -36,7 +36,6 @@ const long = [
     'operators',
     'partition',
     'rejoin',
-    'returning',
     'rolling-restart',
     'slow-node',
     'transactions',
@@ -53,7 +52,6 @@ const long = [
     'copies',
     'data-files',
     'developer',
-    'hosts',
     'loading-data',
     'messages',
     'operations',
@@ -75,6 +73,7 @@ const long = [
   'test/integration/engines/duckdb/served-file.test.ts',
   'test/integration/engines/duckdb/conflicts/pairs.test.ts',
   'test/integration/servers/postgres/isolation.test.ts',
+  'test/integration/databases/file-owners.test.ts',
   'test/integration/databases/replication/*.test.ts',
   'test/integration/engines/processes.test.ts',
   'test/integration/monitoring/certificate-alert.test.ts',
@@ -82,11 +81,7 @@ const long = [
   'test/integration/coordination/etcd/failures.test.ts',
   'test/integration/coordination/etcd/nodes.test.ts',
   'test/integration/coordination/etcd/tls.test.ts',
-  'test/integration/lab/addresses.test.ts',
   'test/integration/coordination/restores.test.ts',
-  'test/integration/lab/joining.test.ts',
-  'test/integration/lab/network.test.ts',
-  'test/integration/lab/two-hop.test.ts',
   ...[
     'dashboard',
     'dashboard-accessibility',
@@ -134,13 +129,26 @@ const long = [
   'test/integration/servers/postgres/catalog/recorded-statements.test.ts',
   'test/integration/servers/postgres/duckdb-rules.test.ts',
   'test/integration/servers/postgres/catalog/migrations.test.ts',
-  'test/released/mixed-versions.test.ts',
   'test/released/sql-answers.test.ts',
   'test/simulation/consensus/consensus.test.ts',
   'test/simulation/two-phase/two-phase.test.ts',
   'test/simulation/coordinates.test.ts',
   'test/simulation/membership-scenarios.test.ts',
   'test/simulation/routing.test.ts',
+]
+
+/**
+ * Long tests that continuous integration runs as root, while an ordinary user runs all others. They
+ * make network namespaces or mounts, or install packages with the caller's configuration of npm.
+ */
+const root = [
+  ...['addresses', 'joining', 'network', 'two-hop'].map(
+    (name) => `test/integration/lab/${name}.test.ts`,
+  ),
+  'test/docs/guide-hosts.test.ts',
+  'test/integration/monitoring/recording.test.ts',
+  'test/integration/node/returning.test.ts',
+  'test/released/mixed-versions.test.ts',
 ]
 
 /** Checks against a released version that start no engine and no process. */
@@ -180,12 +188,16 @@ export default defineConfig({
         test: {
           name: 'real',
           include: ['test/{integration,docs,released}/**/*.test.ts', ...heapTests],
-          exclude: [...long, ...releasedPure],
+          exclude: [...long, ...root, ...releasedPure],
         },
       },
       {
         extends: true,
         test: { name: 'long', include: long, testTimeout: 180_000, hookTimeout: 180_000 },
+      },
+      {
+        extends: true,
+        test: { name: 'root', include: root, testTimeout: 180_000, hookTimeout: 180_000 },
       },
     ],
   },
