@@ -6,6 +6,13 @@ export function followError(message: string, nextStep: string, cause?: unknown):
   return new MeshError('ERR_FOLLOW', message, { nextStep, cause, details: { started: 'no' } })
 }
 
+/** The log of a DuckDB file cannot travel to a follower before a checkpoint has ended. */
+export class NoStateError extends MeshError {
+  constructor(message: string, nextStep: string) {
+    super('ERR_FOLLOW', message, { nextStep, details: { started: 'no' } })
+  }
+}
+
 export function handoverError(message: string, nextStep: string, cause?: unknown): MeshError {
   return new MeshError('ERR_HANDOVER', message, { nextStep, cause })
 }

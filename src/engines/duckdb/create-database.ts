@@ -6,7 +6,8 @@ import duckdb from '@duckdb/node-bindings'
 import { writeFileAtomically } from '../../base/files/atomic-write.ts'
 import { pathError } from './database-path.ts'
 import { fileInTheWay } from './file/log-file.ts'
-import { openDatabase, runStatement } from './raw-database.ts'
+import { replayAttached } from './file/open-database-file.ts'
+import { openDatabase } from './raw-database.ts'
 import { readFailure } from './sql-error.ts'
 
 /** The oldest DuckDB that can open the file. */
@@ -43,18 +44,11 @@ export async function createDatabaseFile(database: string, path: string): Promis
   }
 }
 
-/** Moves the log of a file into it. @throws MeshError ERR_DATABASE_PATH */
+/** Moves the logs of a file into it. @throws MeshError ERR_DATABASE_PATH */
 export async function checkpointFile(database: string, path: string): Promise<void> {
   const settings = { autoinstall_known_extensions: false, autoload_known_extensions: false }
   try {
-    const instance = await openDatabase(path, settings)
-    const connection = await duckdb.connect(instance)
-    try {
-      await runStatement(connection, 'CHECKPOINT')
-    } finally {
-      duckdb.disconnect_sync(connection)
-      duckdb.close_sync(instance)
-    }
+    await replayAttached(path, { ...settings, temp_directory: `${path}.tmp` })
   } catch (error) {
     const problem = `the log of the copy cannot be moved into it: ${readFailure(error).message}`
     throw pathError(database, problem, 'Check the free disk space, and try again.', path)

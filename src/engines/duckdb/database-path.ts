@@ -4,7 +4,7 @@
  */
 import { open, readdir, stat } from 'node:fs/promises'
 import { basename, join } from 'node:path'
-import { isMissing } from '../../base/files/atomic-write.ts'
+import { ignoreMissing, isMissing } from '../../base/files/atomic-write.ts'
 import { MeshError } from '../../base/errors.ts'
 import type { DatabaseRole } from '../engine.ts'
 import { formatOf } from '../files/tables/table-files.ts'
@@ -42,6 +42,12 @@ export async function inspectDatabasePath(
       path,
     )
   return found
+}
+
+/** @throws the file system's error */
+export async function isDuckDbFile(path: string): Promise<boolean> {
+  const isFile = (await stat(path).catch(ignoreMissing))?.isFile() === true
+  return isFile && (await firstBytes(path)).toString('latin1', MARK_AT) === DUCKDB_MARK
 }
 
 async function inspect(database: string, path: string): Promise<DatabasePath> {

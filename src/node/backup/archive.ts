@@ -2,8 +2,9 @@
  * The file of a backup: a tar archive with `reedbase-backup.json` first, then the files of the data
  * folder, and last `SHA256SUMS` as `sha256sum` writes it.
  */
-import { createHash } from 'node:crypto'
+import { createHash, type Hash } from 'node:crypto'
 import { type FileHandle, open, stat } from 'node:fs/promises'
+import { buffer } from 'node:stream/consumers'
 import { errorMessage, MeshError } from '../../base/errors.ts'
 import { areTexts } from '../../base/files/json-file.ts'
 import { fieldsOf } from '../../base/json-fields.ts'
@@ -13,14 +14,18 @@ import {
   decodeHeader,
   encodeHeader,
   END_BYTES,
-  NAME_BYTES_MAX,
   paddingBytes,
+  splitName,
 } from './tar.ts'
 
 /** Raise it when an older program would restore a new backup wrongly. */
-export const BACKUP_FORMAT = 1
-/** Files are held in memory, one at a time. */
+export const BACKUP_FORMAT = 2
+export const FORMAT_WITHOUT_DATABASES = 1
+/** Files other than databases are held in memory while they are saved. */
 export const FILE_BYTES_MAX = 2 ** 30
+/** The size of the manifest and of the checksums. */
+const TEXT_BYTES_MAX = 2 ** 26
+const CHUNK_BYTES = 2 ** 20
 const manifestName = 'reedbase-backup.json'
 const sumsName = 'SHA256SUMS'
 
@@ -35,12 +40,23 @@ export interface Manifest {
   readonly cluster: string | null
   /** Files that the options name, and databases in the folder, which the backup does not hold. */
   readonly outsideFiles: readonly string[]
+  /** Names of the DuckDB files in the backup. Backups of 0.3.0 lack this field and the next two. */
+  readonly databases?: readonly string[]
+  /** Names in the backup, by each absolute path under which settings may know the file. */
+  readonly origins?: Readonly<Record<string, string>>
+  /** Name of the configuration file; null if the backup does not hold it. */
+  readonly configFile?: string | null
 }
 
-export interface ArchivedFile {
+export interface StreamedContent {
+  readonly sizeBytes: number
+  readonly chunks: AsyncIterable<Uint8Array>
+}
+
+export interface ArchivedFile<Content = Buffer | StreamedContent> {
   /** Path within the data folder, with forward slashes. */
   readonly name: string
-  readonly content: Buffer
+  readonly content: Content
   readonly modifiedWallMs: number
 }
 
@@ -48,7 +64,7 @@ export interface ArchivedFile {
 export function isArchivable(name: string): boolean {
   const parts = name.split('/')
   return (
-    Buffer.byteLength(name) <= NAME_BYTES_MAX &&
+    splitName(name) !== null &&
     !/[\p{Cc}\\:]/u.test(name) &&
     parts.every((part) => !['', '.', '..'].includes(part)) &&
     ![manifestName, sumsName].includes(name) &&
@@ -65,64 +81,86 @@ export async function* encodeArchive(
     content: Buffer.from(text),
     modifiedWallMs: manifest.createdWallMs,
   })
-  const first = own(manifestName, `${JSON.stringify(manifest, null, 2)}\n`)
-  let sums = sumLine(first)
-  yield* blocksOf(first)
-  for await (const file of files) {
-    sums += sumLine(file)
-    yield* blocksOf(file)
+  let sums = ''
+  async function* blocksOf({ content, ...file }: ArchivedFile): AsyncGenerator<Uint8Array> {
+    const { sizeBytes, chunks } = Buffer.isBuffer(content)
+      ? { sizeBytes: content.length, chunks: [content] }
+      : content
+    const hash = createHash('sha256')
+    yield encodeHeader({ ...file, sizeBytes })
+    yield* hashed(chunks, hash)
+    yield Buffer.alloc(paddingBytes(sizeBytes))
+    sums += sumLine(file.name, hash)
   }
+  yield* blocksOf(own(manifestName, `${JSON.stringify(manifest, null, 2)}\n`))
+  for await (const file of files) yield* blocksOf(file)
   yield* blocksOf(own(sumsName, sums))
   yield Buffer.alloc(END_BYTES)
 }
 
-function blocksOf(file: ArchivedFile): Uint8Array[] {
-  const sizeBytes = file.content.length
-  return [encodeHeader({ ...file, sizeBytes }), file.content, Buffer.alloc(paddingBytes(sizeBytes))]
+async function* hashed(
+  chunks: AsyncIterable<Uint8Array> | Iterable<Uint8Array>,
+  hash: Hash,
+): AsyncGenerator<Uint8Array, void, void> {
+  for await (const chunk of chunks) {
+    hash.update(chunk)
+    yield chunk
+  }
 }
 
-function sumLine({ name, content }: ArchivedFile): string {
-  return `${createHash('sha256').update(content).digest('hex')}  ${name}\n`
+function sumLine(name: string, hash: Hash): string {
+  return `${hash.digest('hex')}  ${name}\n`
 }
 
 /** Reads only the start of a backup. @throws MeshError ERR_BACKUP_FILE */
 export async function readManifest(path: string): Promise<Manifest> {
-  for await (const first of entriesOf(path)) return manifestOf(path, first)
+  for await (const first of entriesOf(path)) return await manifestOf(path, first)
   throw notABackup(path)
 }
 
 /**
- * Passes each file of a backup to `take`. The checksums come last, so use the files only after this
- * function has returned.
+ * Passes each file of a backup to `take`, which must read all of it. The checksums come last, so
+ * use the files only after this function has returned.
  * @throws MeshError ERR_BACKUP_FILE
  */
 export async function readArchive(
   path: string,
-  take: (file: ArchivedFile) => Promise<void>,
+  take: (file: ArchivedFile<StreamedContent>) => Promise<void>,
 ): Promise<Manifest> {
   let manifest: Manifest | null = null
   let sums = ''
   let isVerified = false
   const names = new Set<string>()
-  for await (const file of entriesOf(path)) {
-    const { name, content } = file
-    if (manifest === null) manifest = manifestOf(path, file)
+  for await (const entry of entriesOf(path)) {
+    const { name, content } = entry
+    const hash = createHash('sha256')
+    const file = { ...entry, content: { ...content, chunks: hashed(content.chunks, hash) } }
+    if (manifest === null) manifest = await manifestOf(path, file)
     else if (isVerified) throw damaged(path, 'a file follows its checksums')
     else if (name === sumsName) {
-      if (content.toString('utf8') !== sums) throw damaged(path, 'a checksum does not match')
+      if ((await textOf(content)) !== sums) throw damaged(path, 'a checksum does not match')
       isVerified = true
     } else if (!isArchivable(name) || names.has(name))
       throw damaged(path, `${JSON.stringify(name)} cannot be a file of a data folder`)
     else await take(file)
     names.add(name)
-    sums += sumLine(file)
+    sums += sumLine(name, hash)
   }
   if (manifest === null) throw notABackup(path)
   if (!isVerified) throw damaged(path, 'its checksums are missing')
+  const { databases = [], origins = {}, configFile } = manifest
+  const lost = [...databases, ...Object.values(origins), configFile ?? sumsName].find(
+    (name) => !names.has(name),
+  )
+  if (lost !== undefined) throw damaged(path, `it lacks ${JSON.stringify(lost)}`)
   return manifest
 }
 
-async function* entriesOf(path: string): AsyncGenerator<ArchivedFile, void, void> {
+async function textOf({ sizeBytes, chunks }: StreamedContent): Promise<string> {
+  return sizeBytes > TEXT_BYTES_MAX ? '' : (await buffer(chunks)).toString('utf8')
+}
+
+async function* entriesOf(path: string): AsyncGenerator<ArchivedFile<StreamedContent>, void, void> {
   let file: FileHandle | null = null
   try {
     const found = await stat(path)
@@ -132,6 +170,10 @@ async function* entriesOf(path: string): AsyncGenerator<ArchivedFile, void, void
       if (position + bytes > found.size) throw damaged(path, 'it is cut off')
       return (await source.read(Buffer.alloc(bytes), { position })).buffer
     }
+    async function* chunksOf(start: number, end: number): AsyncGenerator<Buffer, void, void> {
+      for (let at = start; at < end; at += CHUNK_BYTES)
+        yield await read(at, Math.min(CHUNK_BYTES, end - at))
+    }
     for (let at = 0; ;) {
       const block = await read(at, BLOCK_BYTES)
       if (block.every((byte) => byte === 0)) {
@@ -139,10 +181,13 @@ async function* entriesOf(path: string): AsyncGenerator<ArchivedFile, void, void
         return
       }
       const header = decodeHeader(block)
-      if (header === null || header.sizeBytes > FILE_BYTES_MAX)
+      if (header === null)
         throw at === 0 ? notABackup(path) : damaged(path, `byte ${at} does not begin a plain file`)
-      yield { ...header, content: await read(at + BLOCK_BYTES, header.sizeBytes) }
-      at += BLOCK_BYTES + header.sizeBytes + paddingBytes(header.sizeBytes)
+      const { sizeBytes } = header
+      const end = at + BLOCK_BYTES + sizeBytes
+      if (end > found.size) throw damaged(path, 'it is cut off')
+      yield { ...header, content: { sizeBytes, chunks: chunksOf(at + BLOCK_BYTES, end) } }
+      at = end + paddingBytes(sizeBytes)
     }
   } catch (error) {
     if (error instanceof MeshError) throw error
@@ -155,16 +200,21 @@ async function* entriesOf(path: string): AsyncGenerator<ArchivedFile, void, void
   }
 }
 
-function manifestOf(path: string, { name, content }: ArchivedFile): Manifest {
+async function manifestOf(
+  path: string,
+  { name, content }: ArchivedFile<StreamedContent>,
+): Promise<Manifest> {
   if (name !== manifestName) throw notABackup(path)
+  const text = await textOf(content)
   let value: unknown = null
   try {
-    value = JSON.parse(content.toString('utf8'))
+    value = JSON.parse(text)
   } catch {
     // Invalid JSON is reported like any other damage.
   }
   const { format, version, createdWallMs, peerId, tcpMultiaddrs, cluster, outsideFiles } =
     fieldsOf(value)
+  const { databases = [], origins = {}, configFile = null } = fieldsOf(value)
   if (typeof format === 'number' && format > BACKUP_FORMAT)
     throw new MeshError(
       'ERR_BACKUP_FILE',
@@ -172,16 +222,22 @@ function manifestOf(path: string, { name, content }: ArchivedFile): Manifest {
       { nextStep: `Restore it with the version that wrote it: ${JSON.stringify(version)}.` },
     )
   if (
-    format === BACKUP_FORMAT &&
+    (format === BACKUP_FORMAT || format === FORMAT_WITHOUT_DATABASES) &&
     typeof version === 'string' &&
     typeof createdWallMs === 'number' &&
     !Number.isNaN(new Date(createdWallMs).getTime()) &&
     typeof peerId === 'string' &&
     areTexts(tcpMultiaddrs) &&
     (cluster === null || typeof cluster === 'string') &&
-    areTexts(outsideFiles)
+    areTexts(outsideFiles) &&
+    areTexts(databases) &&
+    areTexts(Object.values(fieldsOf(origins))) &&
+    (configFile === null || typeof configFile === 'string')
   )
-    return { format, version, createdWallMs, peerId, tcpMultiaddrs, cluster, outsideFiles }
+    return {
+      ...{ format, version, createdWallMs, peerId, tcpMultiaddrs, cluster, outsideFiles },
+      ...{ databases, origins: fieldsOf(origins) as Record<string, string>, configFile },
+    }
   throw damaged(path, `${manifestName} is invalid`)
 }
 

@@ -1,6 +1,6 @@
 /**
- * Writes the backup of a data folder. It only reads files and takes no lock, so it works the same
- * whether the node runs or not.
+ * Writes the backup of a data folder. It only reads files and takes no lock, so it works whether the
+ * node runs or not.
  */
 import { existsSync } from 'node:fs'
 import { readdir, readFile, realpath, stat } from 'node:fs/promises'
@@ -15,17 +15,20 @@ import {
   type FetchedCopy,
   unmergedFiles,
 } from '../../databases/replication/copy-folders.ts'
+import { databaseOf } from '../../engines/duckdb/file/log-file.ts'
 import {
   type ArchivedFile,
   BACKUP_FORMAT,
   encodeArchive,
   FILE_BYTES_MAX,
+  FORMAT_WITHOUT_DATABASES,
   isArchivable,
   type Manifest,
   readManifest,
 } from './archive.ts'
 import { checkComplete, peerIdIn } from './folder-check.ts'
 import { classOf, hasListedFiles } from './folder-contents.ts'
+import { filesOfDatabase, findDatabases } from './saved-databases.ts'
 
 const readsMax = 50
 const rereadDelayMs = 20
@@ -35,6 +38,13 @@ export interface BackupOptions {
   /** Absolute path of the backup. */
   readonly file: string
   readonly withHistory: boolean
+  readonly withDatabases: boolean
+  /** Absolute paths of the databases that the node's options name. */
+  readonly databasePaths: readonly string[]
+  /** Has the running node export the database that it serves from a path. @throws MeshError */
+  readonly exportServed: (path: string, to: string) => Promise<void>
+  /** Absolute path of the configuration file; it need not exist. */
+  readonly configPath: string | null
   /** Absolute paths of the files that the node's options name, such as certificates. */
   readonly optionFiles: readonly string[]
   readonly cluster: string | null
@@ -51,7 +61,7 @@ export interface BackupView extends Manifest {
   readonly unknownFiles: readonly string[]
   /** Followed databases, whose files are not in the backup. */
   readonly fetchedCopies: readonly FetchedCopy[]
-  /** Files with commits that a takeover has left behind. They are not in the backup. */
+  /** Files with commits that a takeover has left behind, unless the backup holds them. */
   readonly unmergedFiles: readonly string[]
 }
 
@@ -65,28 +75,52 @@ export async function writeBackup(options: BackupOptions): Promise<BackupView> {
       nextStep: 'Name the data folder of the node with --data-dir.',
     })
   await checkTarget(file, dataDir, peerId)
-  const isInside = (path: string): boolean => isArchivable(nameIn(dataDir, path))
-  const named = optionFiles.filter(isInside).map((path) => nameIn(dataDir, path))
-  const state = await readState(dataDir, named, signal)
+  const folders = [dataDir, await realpath(dataDir)]
+  const namesByPath = await namesOf([...optionFiles, ...options.databasePaths], folders)
+  const namesIn = (paths: readonly string[]): string[] =>
+    paths.flatMap((path) => namesByPath.get(path) ?? [])
+  const state = await readState(dataDir, namesIn(optionFiles), signal)
   const present = await listFolder(dataDir)
+  const own = [
+    ...present.filter((name) => classOf(name) === 'database'),
+    ...namesIn(options.databasePaths),
+  ]
+  const databases = !options.withDatabases
+    ? []
+    : await findDatabases(dataDir, own).catch((error: unknown) => {
+        throw unreadable(dataDir, error)
+      })
+  const files = state.map(({ name }) => name)
+  const movable = [...namesIn(optionFiles).filter((name) => files.includes(name)), ...databases]
+  const origins = [
+    ...movable.flatMap((name) => folders.map((folder) => [join(folder, name), name] as const)),
+    ...[...namesByPath].filter(([, name]) => movable.includes(name)),
+  ]
   const manifest: Manifest = {
-    format: BACKUP_FORMAT,
+    format: databases.length > 0 ? BACKUP_FORMAT : FORMAT_WITHOUT_DATABASES,
     version,
     createdWallMs: wallMs,
     peerId,
     tcpMultiaddrs: await addressesOf(dataDir),
     cluster,
     outsideFiles: [
-      ...optionFiles.filter((path) => !isInside(path)),
-      ...present
-        .filter((name) => classOf(name) === 'database' && !name.endsWith('.wal'))
+      ...optionFiles.filter((path) => !namesByPath.has(path)),
+      ...[...new Set(own)]
+        .filter((name) => databaseOf(name) === name && !databases.includes(name))
         .filter((name) => !/^copies\/[^/]+\/unmerged\//.test(name))
         .map((name) => join(dataDir, name)),
     ],
+    databases,
+    origins: Object.fromEntries(origins),
+    configFile: origins.find(([path]) => path === options.configPath)?.[1] ?? null,
   }
-  const files = state.map(({ name }) => name)
   async function* allFiles(): AsyncGenerator<ArchivedFile, void, void> {
     yield* state
+    for (const database of databases)
+      for await (const read of filesOfDatabase(database, options)) {
+        files.push(read.name)
+        yield read
+      }
     if (!options.withHistory) return
     for (const name of present.filter((one) => classOf(one) === 'history' && isArchivable(one))) {
       signal.throwIfAborted()
@@ -107,7 +141,7 @@ export async function writeBackup(options: BackupOptions): Promise<BackupView> {
     .filter(
       (name) => classOf(name) === null || (classOf(name) !== 'recreated' && !isArchivable(name)),
     )
-    .filter((name) => !files.some((kept) => `${kept}/`.startsWith(`${name}/`)))
+    .filter((name) => !files.some((kept) => `${kept}/`.startsWith(`${databaseOf(name)}/`)))
   const copies = await fetchedCopies(dataDir)
   const sizeBytes = (await stat(file)).size
   return {
@@ -117,8 +151,24 @@ export async function writeBackup(options: BackupOptions): Promise<BackupView> {
     files,
     unknownFiles,
     fetchedCopies: copies,
-    unmergedFiles: unmergedFiles(dataDir),
+    unmergedFiles: unmergedFiles(dataDir).filter((path) => !files.includes(nameIn(dataDir, path))),
   }
+}
+
+/** Returns the names of the paths that lie in the data folder, also by way of a link. */
+async function namesOf(
+  paths: readonly string[],
+  folders: readonly string[],
+): Promise<ReadonlyMap<string, string>> {
+  const names = new Map<string, string>()
+  for (const path of paths) {
+    const forms = existsSync(path) ? [path, await realpath(path)] : [path]
+    const name = forms
+      .flatMap((form) => folders.map((folder) => nameIn(folder, form)))
+      .find(isArchivable)
+    if (name !== undefined) names.set(path, name)
+  }
+  return names
 }
 
 function nameIn(folder: string, path: string): string {
@@ -155,14 +205,17 @@ async function readState(
   dataDir: string,
   named: readonly string[],
   signal: AbortSignal,
-): Promise<readonly ArchivedFile[]> {
-  const readAll = async (): Promise<ArchivedFile[]> => {
+): Promise<readonly ArchivedFile<Buffer>[]> {
+  const readAll = async (): Promise<ArchivedFile<Buffer>[]> => {
     const listed = (await listFolder(dataDir)).filter((name) => classOf(name) === 'state')
     const names = [...new Set([...listed.filter(isArchivable), ...named])]
     const files = await Promise.all(names.map((name) => readOne(dataDir, name)))
     return files.filter((file) => file !== null)
   }
-  const isUnchanged = ({ name, content }: ArchivedFile, later?: ArchivedFile): boolean =>
+  const isUnchanged = (
+    { name, content }: ArchivedFile<Buffer>,
+    later?: ArchivedFile<Buffer>,
+  ): boolean =>
     later?.name === name &&
     content.equals(name === LOG_FILE ? later.content.subarray(0, content.length) : later.content)
   for (let reads = 0; reads < readsMax; reads++) {
@@ -192,7 +245,7 @@ async function listFolder(dataDir: string, folder = ''): Promise<string[]> {
 }
 
 /** Returns null if the file is gone. Follows a link, such as one to a mounted secret. */
-async function readOne(dataDir: string, name: string): Promise<ArchivedFile | null> {
+async function readOne(dataDir: string, name: string): Promise<ArchivedFile<Buffer> | null> {
   const path = join(dataDir, name)
   try {
     const found = await stat(path)

@@ -7,7 +7,8 @@
  * - `state`: a backup keeps it, as of one moment.
  * - `history`: a backup keeps it, unless told otherwise.
  * - `recreated`: the node makes it again, or does not need it.
- * - `database`: the user's data. A backup names it as left out, and a restore never moves it.
+ * - `database`: the user's data. A backup keeps the DuckDB files, unless told otherwise, and
+ *   names the rest. A restore moves aside only what it replaces.
  */
 export type FileClass = 'state' | 'history' | 'recreated' | 'database'
 

@@ -5,15 +5,25 @@
 import { existsSync, globSync } from 'node:fs'
 import { lchown, mkdir, readdir, rename, rm, stat, utimes } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
+import { Readable } from 'node:stream'
+import { finished } from 'node:stream/promises'
 import { errorMessage, MeshError } from '../../base/errors.ts'
 import { syncFolder, writeFileAtomically } from '../../base/files/atomic-write.ts'
 import { openDataFolder } from '../../base/files/data-folder.ts'
 import { markRestored } from '../../coordination/fencing/record-file.ts'
 import { type RestoredVote, revokeRestoredVote } from '../../coordination/group/restored-vote.ts'
+import { readStanding } from '../../databases/replication/handover/standing.ts'
+import {
+  historyPathOf,
+  primaryFolderOf,
+  standingPathOf,
+} from '../../databases/replication/paths.ts'
 import { readHistory } from '../../databases/replication/source/history-file.ts'
+import { databaseOf } from '../../engines/duckdb/file/log-file.ts'
 import { damaged, type Manifest, readArchive, readManifest } from './archive.ts'
 import { peerIdIn } from './folder-check.ts'
 import { classOf, hasListedFiles, UNFINISHED_RESTORE_FILE } from './folder-contents.ts'
+import { movePaths } from './moved-paths.ts'
 
 const stagingName = 'restore.tmp'
 
@@ -23,6 +33,8 @@ export interface RestoreOptions {
   readonly file: string
   /** Whether the backup may take the place of a node that the folder has. */
   readonly replaces: boolean
+  /** False leaves the databases of the backup out, and those of the folder in place. */
+  readonly withDatabases: boolean
   readonly wallMs: number
   readonly signal: AbortSignal
 }
@@ -30,6 +42,8 @@ export interface RestoreOptions {
 export interface RestoreView extends Manifest {
   readonly dataDir: string
   readonly files: readonly string[]
+  /** Names of the DuckDB files that were restored. */
+  readonly databases: readonly string[]
   /** The folder to which earlier files were moved; null if there were none. */
   readonly replacedDir: string | null
   readonly vote: RestoredVote
@@ -51,21 +65,27 @@ export async function restoreBackup(options: RestoreOptions): Promise<RestoreVie
     const { manifest, files } = await unpack(staging, options)
     const vote = await revokeRestoredVote(staging, manifest.peerId)
     await markRestored(staging, options.wallMs)
+    await movePaths(staging, dataDir, manifest)
     await giveToOwner(staging, dataDir)
     const staying = await keepRecordedCopies(dataDir, staging, manifest.peerId)
-    const earlier = (await entriesToReplace(dataDir, staging, options)).filter(
-      (name) => !staying.some((copy) => name.startsWith(copy)),
+    const databases = (manifest.databases ?? []).filter((name) => existsSync(join(staging, name)))
+    const earlier = (await entriesToReplace(dataDir, staging, databases, options)).filter(
+      (name) => classOf(name) === 'database' || !staying.some((copy) => name.startsWith(copy)),
     )
     options.signal.throwIfAborted()
     const time = new Date(options.wallMs).toISOString().replaceAll(/[-:.]/g, '')
     const replacedDir = join(dataDir, `replaced-${time}`)
-    await moveIntoPlace({ dataDir, staging, replacedDir }, earlier)
+    await moveIntoPlace({ dataDir, staging, replacedDir }, earlier, databases)
     await removeStaging()
     await folder.release()
     return {
       ...manifest,
       dataDir,
-      files,
+      files: files.filter(
+        (name) =>
+          !manifest.databases?.includes(databaseOf(name)) || databases.includes(databaseOf(name)),
+      ),
+      databases,
       vote,
       replacedDir: earlier.length > 0 ? replacedDir : null,
     }
@@ -83,14 +103,17 @@ export async function restoreBackup(options: RestoreOptions): Promise<RestoreVie
 
 async function unpack(
   staging: string,
-  { file, signal }: RestoreOptions,
+  { file, withDatabases, signal }: RestoreOptions,
 ): Promise<{ readonly manifest: Manifest; readonly files: readonly string[] }> {
   const files: string[] = []
+  const skipped = withDatabases ? [] : ((await readManifest(file)).databases ?? [])
   const manifest = await readArchive(file, async ({ name, content, modifiedWallMs }) => {
     signal.throwIfAborted()
+    const chunks = Readable.from(content.chunks, { signal, highWaterMark: 1 })
+    if (skipped.includes(databaseOf(name))) return await finished(chunks.resume())
     const path = join(staging, name)
     await mkdir(dirname(path), { recursive: true, mode: 0o700 })
-    await writeFileAtomically(path, content, { mode: 'replace' })
+    await writeFileAtomically(path, chunks, { mode: 'replace' })
     await utimes(path, new Date(modifiedWallMs), new Date(modifiedWallMs))
     files.push(name)
   })
@@ -100,8 +123,8 @@ async function unpack(
 }
 
 /**
- * Returns the folders of the node's copies whose writer coordination records. Their data stay in
- * place, so an older history or part from the backup would misdescribe them, and is dropped.
+ * Returns the folders of the node's copies whose writer coordination records. They keep their history
+ * and part, which those of the backup would misdescribe. Only a primary gets its file back.
  */
 async function keepRecordedCopies(
   dataDir: string,
@@ -117,7 +140,15 @@ async function keepRecordedCopies(
     ])
     if (history.status === 'rejected' || history.value?.isAgreed !== true) continue
     if (owner.status === 'fulfilled' && owner.value !== peerId) continue
-    await rm(join(staging, copy), { recursive: true, force: true })
+    const [standing] = await Promise.allSettled([readStanding(join(dataDir, copy))])
+    const isPrimary = standing.status === 'fulfilled' && standing.value?.part === 'primary'
+    const staged = join(staging, copy)
+    const dropped = [
+      historyPathOf(staged),
+      standingPathOf(staged),
+      ...(isPrimary ? [] : [primaryFolderOf(staged)]),
+    ]
+    for (const path of dropped) await rm(path, { recursive: true, force: true })
     staying.push(`${copy}/`)
   }
   return staying
@@ -131,13 +162,20 @@ async function giveToOwner(folder: string, dataDir: string): Promise<void> {
     await lchown(join(folder, name), uid, gid)
 }
 
-/** Lists what moves as a whole. The folder of a copy stays, because it may hold a primary. */
-async function entriesOf(folder: string, within = ''): Promise<string[]> {
+/** Lists what moves as a whole. A folder stays if it may hold databases that are not restored. */
+async function entriesOf(
+  folder: string,
+  databases: readonly string[],
+  within = '',
+): Promise<string[]> {
   const entries = await readdir(join(folder, within), { withFileTypes: true })
   const lists = entries.map(async (entry) => {
     const name = `${within}${entry.name}`
-    const isEntered = !entry.isFile() && /^copies(?:\/[^/]+)?$/.test(name)
-    return isEntered ? await entriesOf(folder, `${name}/`) : [name]
+    const isEntered =
+      !entry.isFile() &&
+      (/^copies(?:\/[^/]+)?$/.test(name) ||
+        databases.some((database) => database.startsWith(`${name}/`)))
+    return isEntered ? await entriesOf(folder, databases, `${name}/`) : [name]
   })
   return (await Promise.all(lists)).flat()
 }
@@ -146,14 +184,17 @@ async function entriesOf(folder: string, within = ''): Promise<string[]> {
 async function entriesToReplace(
   dataDir: string,
   staging: string,
+  databases: readonly string[],
   { replaces }: RestoreOptions,
 ): Promise<readonly string[]> {
-  const staged = await entriesOf(staging)
-  const earlier = (await entriesOf(dataDir)).filter(
+  const staged = await entriesOf(staging, databases)
+  // DuckDB would replay the log of an earlier file into the restored one.
+  const earlier = (await entriesOf(dataDir, databases)).filter(
     (name) =>
-      classOf(name) !== 'recreated' &&
-      classOf(name) !== 'database' &&
-      (classOf(name) !== null || hasListedFiles(name) || staged.includes(name)),
+      databases.includes(databaseOf(name)) ||
+      (classOf(name) !== 'recreated' &&
+        classOf(name) !== 'database' &&
+        (classOf(name) !== null || hasListedFiles(name) || staged.includes(name))),
   )
   if (earlier.length > 0 && !replaces && !existsSync(join(dataDir, UNFINISHED_RESTORE_FILE)))
     throw new MeshError(
@@ -175,12 +216,13 @@ async function moveIntoPlace(
     replacedDir,
   }: Readonly<Record<'dataDir' | 'staging' | 'replacedDir', string>>,
   earlier: readonly string[],
+  databases: readonly string[],
 ): Promise<void> {
   const marker = join(dataDir, UNFINISHED_RESTORE_FILE)
   const wasUnfinished = existsSync(marker)
   const moves = [
     ...earlier.map((name) => [join(dataDir, name), join(replacedDir, name)] as const),
-    ...(await entriesOf(staging)).map(
+    ...(await entriesOf(staging, databases)).map(
       (name) => [join(staging, name), join(dataDir, name)] as const,
     ),
   ]
@@ -193,7 +235,8 @@ async function moveIntoPlace(
       await rename(from, to)
       moved++
     }
-    await syncFolder(dataDir)
+    for (const folder of new Set([dataDir, ...moves.map(([, to]) => dirname(to))]))
+      await syncFolder(folder)
   } catch (error) {
     for (const [from, to] of moves.slice(0, moved).toReversed()) await rename(to, from)
     if (earlier.length > 0) await rm(replacedDir, { recursive: true, force: true })

@@ -3,9 +3,20 @@
 export const BLOCK_BYTES = 512
 /** Two empty blocks end an archive. */
 export const END_BYTES = 2 * BLOCK_BYTES
-export const NAME_BYTES_MAX = 100
+const NAME_BYTES_MAX = 100
+const PREFIX_BYTES_MAX = 155
+/** Sizes from 8 GiB on are binary numbers after this byte, as GNU tar writes them. */
+const BINARY_SIZE = 0x80
 
-const offsets = { mode: 100, size: 124, time: 136, checksum: 148, type: 156, magic: 257 } as const
+const offsets = {
+  mode: 100,
+  size: 124,
+  time: 136,
+  checksum: 148,
+  type: 156,
+  magic: 257,
+  prefix: 345,
+} as const
 
 export interface TarHeader {
   readonly name: string
@@ -17,12 +28,29 @@ export function paddingBytes(sizeBytes: number): number {
   return (BLOCK_BYTES - (sizeBytes % BLOCK_BYTES)) % BLOCK_BYTES
 }
 
+/** Returns the folder and the name as a header holds them; null if they are too long. */
+export function splitName(path: string): readonly [prefix: string, name: string] | null {
+  if (Buffer.byteLength(path) <= NAME_BYTES_MAX) return ['', path]
+  const at = path.lastIndexOf('/')
+  const [prefix, name] = [path.slice(0, Math.max(0, at)), path.slice(at + 1)]
+  const fits =
+    Buffer.byteLength(prefix) <= PREFIX_BYTES_MAX && Buffer.byteLength(name) <= NAME_BYTES_MAX
+  return fits ? [prefix, name] : null
+}
+
 export function encodeHeader({ name, sizeBytes, modifiedWallMs }: TarHeader): Buffer {
   const block = Buffer.alloc(BLOCK_BYTES)
-  block.write(name, 0, NAME_BYTES_MAX)
+  const parts = splitName(name)
+  if (parts === null) throw new Error(`${name} is too long for a tar archive`)
+  block.write(parts[0], offsets.prefix)
+  block.write(parts[1], 0)
   // The mode, then user and group 0.
   block.write([0o600, 0, 0].map((value) => `${octal(value, 7)}\0`).join(''), offsets.mode)
-  block.write(octal(sizeBytes, 11), offsets.size)
+  if (sizeBytes < 8 ** 11) block.write(octal(sizeBytes, 11), offsets.size)
+  else {
+    block[offsets.size] = BINARY_SIZE
+    block.writeBigUInt64BE(BigInt(sizeBytes), offsets.size + 4)
+  }
   block.write(octal(Math.max(0, Math.floor(modifiedWallMs / 1000)), 11), offsets.time)
   block.write('0', offsets.type)
   block.write(['ustar', '00'].join('\0'), offsets.magic)
@@ -36,13 +64,19 @@ export function decodeHeader(block: Buffer): TarHeader | null {
     block.toString('utf8', at, at + bytes).split('\0')[0] ?? ''
   const number = (at: number, bytes: number): number =>
     /^[0-7]+ ?$/.test(text(at, bytes)) ? parseInt(text(at, bytes), 8) : NaN
-  const [sizeBytes, seconds] = [number(offsets.size, 12), number(offsets.time, 12)]
+  const sizeBytes =
+    block[offsets.size] === BINARY_SIZE
+      ? Number(block.readBigUInt64BE(offsets.size + 4))
+      : number(offsets.size, 12)
+  const seconds = number(offsets.time, 12)
+  const prefix = text(offsets.prefix, PREFIX_BYTES_MAX)
+  const name = (prefix === '' ? '' : `${prefix}/`) + text(0, NAME_BYTES_MAX)
   return block.length === BLOCK_BYTES &&
     number(offsets.checksum, 8) === checksumOf(block) &&
     text(offsets.magic, 5) === 'ustar' &&
     text(offsets.type, 1) === '0' &&
     !Number.isNaN(sizeBytes + seconds)
-    ? { name: text(0, NAME_BYTES_MAX), sizeBytes, modifiedWallMs: seconds * 1000 }
+    ? { name, sizeBytes, modifiedWallMs: seconds * 1000 }
     : null
 }
 

@@ -1,36 +1,41 @@
 /** `rdb backup`: writes everything that a node cannot recreate to one file. */
 import { existsSync } from 'node:fs'
-import { resolve } from 'node:path'
+import { isAbsolute, resolve } from 'node:path'
 import type { Command } from 'commander'
 import { MeshError } from '../../../base/errors.ts'
 import { fieldsOf } from '../../../base/json-fields.ts'
 import { path } from '../../../base/options/forms.ts'
 import { softwareVersion } from '../../../base/version.ts'
+import { inodeAt } from '../../../engines/duckdb/file/file-owners.ts'
 import type { BackupOptions } from '../../../node/backup/backup.ts'
 import { loadNodeConfiguration } from '../../../node/config/options.ts'
 import { OPTION_TABLE } from '../../../node/config/table.ts'
 import { readStartFile } from '../../../node/restarts/start-file.ts'
 import { jsonText, nodeCommand, type ViewFlags } from '../../command.ts'
 import type { CliContext } from '../../context.ts'
+import type { LocalNode } from '../../local-node.ts'
 import { counted, formatBytes, listed } from '../../output/format.ts'
 import { startFlagsOf } from '../node/start.ts'
 
 interface Flags extends ViewFlags {
   readonly history: boolean
+  readonly databases: boolean
 }
 
 export function configureBackup(command: Command, context: CliContext): void {
   command
     .argument('<file>', 'the tar archive to write; replaces an earlier backup of this node')
     .option('--no-history', 'leave out the recorded measurements, events and slow queries')
+    .option('--no-databases', 'leave out the DuckDB databases of the data folder')
     .option('--json', 'print JSON')
   nodeCommand(command, context, {
-    notes: `Saves identity, keys, users, tokens, peer lists, settings and history, whether the node runs or not. The databases are not in it. Keep the file as secret as the cluster key.`,
+    notes: `Saves identity, keys, users, tokens, peer lists, settings, history and the DuckDB databases in the data folder, whether the node runs or not. Databases elsewhere are not in it. Keep the file as secret as the cluster key.`,
     examples: [
       'rdb backup db1.tar',
       'rdb backup db1.tar --no-history --data-dir /var/lib/reedbase',
     ],
-    run: async ({ dataDir, signal }, flags: Flags, file: string) => {
+    run: async (node, flags: Flags, file: string) => {
+      const { dataDir, signal } = node
       const { stdout, stderr } = context
       const { writeBackup } = await import('../../../node/backup/backup.ts')
       const view = await writeBackup({
@@ -38,26 +43,30 @@ export function configureBackup(command: Command, context: CliContext): void {
         dataDir,
         file: resolve(context.cwd, file),
         withHistory: flags.history,
+        withDatabases: flags.databases,
+        exportServed: (from, to) => exportServed(node, from, to),
         version: softwareVersion,
         wallMs: context.wallMs(),
         signal,
       })
-      const { files, sizeBytes, outsideFiles, unknownFiles } = view
+      const { files, sizeBytes, outsideFiles, unknownFiles, databases = [] } = view
+      const saved = databases.length === 0 ? '' : `Its databases: ${listed(databases, 10)}\n`
       await stdout.write(
         flags.json === true
           ? jsonText(view)
-          : `Saved ${counted(files.length, 'file')} of ${dataDir} in ${view.file} (${formatBytes(sizeBytes)}).\n`,
+          : `Saved ${counted(files.length, 'file')} of ${dataDir} in ${view.file} (${formatBytes(sizeBytes)}).\n${saved}`,
       )
       if (outsideFiles.length > 0)
         await stderr.write(
           `note: The node also needs these files, which are not in the backup: ${outsideFiles.join(', ')}\n`,
         )
       for (const { database, folder, isPrimary } of view.fetchedCopies)
-        await stderr.write(
-          isPrimary
-            ? `warning: ${folder} holds the primary of ${database}, which is not in the backup. Save it with rdb db:export ${database} FILE.\n`
-            : `note: The fetched files of ${database} are left out. A restored node fetches them again.\n`,
-        )
+        if (!databases.some((name) => name.startsWith(`copies/${database}/primary/`)))
+          await stderr.write(
+            isPrimary
+              ? `warning: ${folder} holds the primary of ${database}, which is not in the backup. Save it with rdb db:export ${database} FILE.\n`
+              : `note: The fetched files of ${database} are left out. A restored node fetches them again.\n`,
+          )
       for (const path of view.unmergedFiles)
         await stderr.write(`warning: ${path} has unmerged commits, and is not in the backup.\n`)
       if (unknownFiles.length > 0)
@@ -68,11 +77,33 @@ export function configureBackup(command: Command, context: CliContext): void {
   })
 }
 
+/** @throws MeshError ERR_BACKUP_FILE if the node does not serve the file; as `rdb db:export` */
+async function exportServed(node: LocalNode, from: string, to: string): Promise<void> {
+  const inode = await inodeAt(from)
+  const served = await node.onlineOrOffline(
+    () => node.ask('databases'),
+    () => Promise.resolve([]),
+  )
+  for (const { name, path } of served) {
+    if (path === null || (await inodeAt(path)) !== inode) continue
+    for await (const step of node.stream('database-export', {
+      database: name,
+      path: to,
+      isLocal: true,
+    }))
+      if (step.kind === 'done') return
+    throw new MeshError('ERR_NO_NODE', 'the node closed the connection without an answer')
+  }
+  throw new MeshError('ERR_BACKUP_FILE', `another program keeps writing ${from}`, {
+    nextStep: 'Stop that program, or leave the databases out with --no-databases.',
+  })
+}
+
 /** Reads the options of the last start. Invalid options do not prevent a backup. */
-async function configuredIn(
+export async function configuredIn(
   dataDir: string,
   { cwd, stderr }: CliContext,
-): Promise<Pick<BackupOptions, 'optionFiles' | 'cluster'>> {
+): Promise<Pick<BackupOptions, 'optionFiles' | 'databasePaths' | 'configPath' | 'cluster'>> {
   try {
     const last = await readStartFile(dataDir)
     const { file, options } = loadNodeConfiguration({
@@ -86,12 +117,15 @@ async function configuredIn(
       )
       .filter((value) => typeof value === 'string')
     const optionFiles = [...new Set([file, ...named])].filter((one) => existsSync(one))
-    return { optionFiles, cluster: options.cluster }
+    const databasePaths = options.databases
+      .map((database) => database.path)
+      .filter((one) => isAbsolute(one))
+    return { optionFiles, databasePaths, configPath: file, cluster: options.cluster }
   } catch (error) {
     if (!(error instanceof MeshError)) throw error
     await stderr.write(
       `note: Files that the options name, such as certificates, are not in the backup: ${error.message}\n`,
     )
-    return { optionFiles: [], cluster: null }
+    return { optionFiles: [], databasePaths: [], configPath: null, cluster: null }
   }
 }

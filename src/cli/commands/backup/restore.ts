@@ -1,6 +1,6 @@
 /** `rdb restore`: fills a data folder from a backup, and says how to start the node. */
-import { existsSync } from 'node:fs'
-import { resolve } from 'node:path'
+import { existsSync, realpathSync } from 'node:fs'
+import { join, resolve } from 'node:path'
 import type { Command } from 'commander'
 import type { RestoreView } from '../../../node/backup/restore.ts'
 import { readStartFile } from '../../../node/restarts/start-file.ts'
@@ -8,9 +8,11 @@ import { jsonText, nodeCommand, type ViewFlags } from '../../command.ts'
 import type { CliContext } from '../../context.ts'
 import { counted } from '../../output/format.ts'
 import { shellWord } from '../../output/shell-word.ts'
+import { configuredIn } from './backup.ts'
 
 interface Flags extends ViewFlags {
   readonly force?: true
+  readonly databases: boolean
 }
 
 const voteNotes: Readonly<Record<RestoreView['vote'], string | null>> = {
@@ -25,12 +27,13 @@ export function configureRestore(command: Command, context: CliContext): void {
   command
     .argument('<file>', 'a file that rdb backup wrote')
     .option('--force', 'replace the node that the folder has; its files are moved aside')
+    .option('--no-databases', 'leave the databases of the folder as they are, and restore none')
     .option('--json', 'print JSON')
   nodeCommand(command, context, {
     isOwnFolder: true,
     notes: `Checks the whole backup before it changes the data folder, and prints the command that starts the node. Stop the original node first: two nodes must not run with one identity.`,
     examples: ['rdb restore db1.tar', 'rdb restore db1.tar --data-dir /var/lib/reedbase'],
-    run: async ({ dataDir, signal }, { force, json }: Flags, file: string) => {
+    run: async ({ dataDir, signal }, { force, databases, json }: Flags, file: string) => {
       const { stdout, stderr } = context
       const { restoreBackup } = await import('../../../node/backup/restore.ts')
       const { findOriginal } = await import('../../../node/backup/original-node.ts')
@@ -38,6 +41,7 @@ export function configureRestore(command: Command, context: CliContext): void {
         dataDir,
         file: resolve(context.cwd, file),
         replaces: force === true,
+        withDatabases: databases,
         wallMs: context.wallMs(),
         signal,
       })
@@ -53,9 +57,19 @@ export function configureRestore(command: Command, context: CliContext): void {
         await stderr.write(
           `warning: The original node still runs at ${originalAt}. Stop it before you start this one: both have the same identity.\n`,
         )
+      const isReplaced = (name: string): boolean =>
+        replacedDir !== null && existsSync(join(replacedDir, name))
+      const replaced = restored.databases.filter(isReplaced)
+      const left = restored.databases.length === 0 ? [] : await leftBehind(restored, context)
       const missing = outsideFiles.filter((path) => !existsSync(path))
       const notes = [
         replacedDir === null ? null : `The earlier files are in ${replacedDir}.`,
+        replaced.length === 0
+          ? null
+          : `These databases are back at the time of the backup: ${replaced.join(', ')}`,
+        left.length === 0
+          ? null
+          : `The settings still name these files of the original folder. Correct them before the start: ${left.join(', ')}`,
         missing.length === 0 ? null : `The node also needs these files: ${missing.join(', ')}`,
         withheld.length === 0
           ? null
@@ -65,6 +79,18 @@ export function configureRestore(command: Command, context: CliContext): void {
       for (const note of notes) if (note !== null) await stderr.write(`note: ${note}\n`)
     },
   })
+}
+
+/** Returns the restored databases that are configured at their old place, as by a file elsewhere. */
+async function leftBehind(
+  { dataDir, origins = {} }: RestoreView,
+  context: CliContext,
+): Promise<string[]> {
+  const { databasePaths } = await configuredIn(dataDir, context)
+  const realOf = (path: string): string => (existsSync(path) ? realpathSync(path) : path)
+  return databasePaths.filter(
+    (path) => origins[path] !== undefined && realOf(path) !== realOf(join(dataDir, origins[path])),
+  )
 }
 
 /** Returns the command line of the last start, for the restored folder. */

@@ -25,7 +25,11 @@ export function configureExport(command: Command, context: CliContext): void {
     examples: ['rdb db:export sales backup.duckdb'],
     look: (node, _flags: ViewFlags, database: string, path: string) =>
       untilCopied(
-        node.stream('database-export', { database, path: resolve(context.cwd, path) }),
+        node.stream('database-export', {
+          database,
+          path: resolve(context.cwd, path),
+          isLocal: false,
+        }),
         context,
       ),
     text: ({ database, path, from, sequence, bytes, isCurrent }) => {

@@ -47,7 +47,7 @@ export function configureCreate(command: Command, context: CliContext): void {
     .argument('[path]', 'its .duckdb file (default: in the folder databases of the data folder)')
   addTakeoverOptions(command)
   viewCommand(command, context, {
-    notes: `The running node makes the file, serves it as primary, and adds it to its configuration file. It never overwrites a file, and refuses a name that the mesh has already. rdb backup does not save the file, and rdb db:unregister does not delete it.`,
+    notes: `The running node makes the file, serves it as primary, and adds it to its configuration file. It never overwrites a file, and refuses a name that the mesh has already. rdb backup saves a file in the data folder, and rdb db:unregister does not delete it.`,
     examples: ['rdb db:create shop', 'rdb db:create shop /srv/shop.duckdb'],
     look: async (
       node,

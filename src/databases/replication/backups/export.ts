@@ -1,26 +1,31 @@
 /** Chooses the copy that an export reads, and writes its state. */
+import { stat } from 'node:fs/promises'
 import { MeshError } from '../../../base/errors.ts'
 import type { Clock } from '../../../base/time/clock.ts'
 import type { Database } from '../../database.ts'
 import { chooseSource, type PeerCopy } from '../core/choose-peers.ts'
-import type { State } from '../core/state.ts'
-import { followError } from '../follow-error.ts'
+import { bytesOf } from '../core/state.ts'
+import { followError, NoStateError } from '../follow-error.ts'
 import { hashOf } from '../hashes.ts'
 import type { Replica } from '../replica.ts'
 import { Fetcher } from '../transfer/fetcher.ts'
 import type { Peers } from '../types.ts'
 import { MISSED_MAX } from '../wire/messages.ts'
-import { type NextState, type WriteOptions, writeState } from './write-state.ts'
+import { type NextState, type WriteOptions, writeCopy, writeState } from './write-state.ts'
 
 export interface ExportDeps {
   readonly owner: Pick<Database, 'untilReadableAt'>
   readonly replica: Replica | null
   readonly peers: Peers
+  /** Reads the local copy, even if another is fitter. */
+  readonly isLocal: boolean
   readonly clock: Clock
 }
 
 export interface Exported {
-  readonly state: State
+  readonly epoch: number
+  readonly sequence: number
+  readonly bytes: number
   /** The name of the node whose copy was read. */
   readonly from: string
   /** False if the source could not confirm that the state has every write before the export. */
@@ -41,11 +46,21 @@ export async function exportDatabase(deps: ExportDeps, options: WriteOptions): P
   const next: NextState = async (all) => {
     const question = { held: null, holdMs: 0, missed: all.slice(0, MISSED_MAX) }
     if (peer === null) return await localState(replica as Replica, question, signal)
-    const { state } = await fetcher.askState(peer, question)
+    const answer = await fetcher.askState(peer, question)
+    // A state that was being taken may have begun before the last write. The next one has not.
+    const { state } = answer.freshMs < 0 ? await fetcher.askState(peer, question) : answer
     return { state, fetch: fetcher.blocksOf(state.stamp, peer) }
   }
+  const from = (peer ?? peers.self).name
   try {
-    return { state: await writeState(next, options), from: (peer ?? peers.self).name, isCurrent }
+    const { stamp, files } = await writeState(next, options)
+    return { from, epoch: stamp.epoch, sequence: stamp.sequence, bytes: bytesOf(files), isCurrent }
+  } catch (error) {
+    const source = replica?.positions?.refusal === null ? replica.part?.source : undefined
+    if (!(error instanceof NoStateError) || source === undefined) throw error
+    const { epoch, sequence } = source.position()
+    await writeCopy(source.path, options, error)
+    return { from, epoch, sequence, bytes: (await stat(options.path)).size, isCurrent }
   } finally {
     ended.abort()
   }
@@ -53,10 +68,11 @@ export async function exportDatabase(deps: ExportDeps, options: WriteOptions): P
 
 /** Prefers a follower, the nearest first, to spare the source. A null `peer` is the local copy. */
 async function chooseCopy(
-  { owner, replica, peers }: ExportDeps,
+  { owner, replica, peers, isLocal }: ExportDeps,
   { database, signal }: WriteOptions,
 ): Promise<{ readonly peer: PeerCopy | null; readonly isCurrent: boolean }> {
   const local = replica?.part?.follower
+  if (isLocal && replica !== null) return { peer: null, isCurrent: local === undefined }
   // This is how an operator saves the data that a reset would discard.
   if (local?.isRefusing === true && local.served !== null) return { peer: null, isCurrent: false }
   const [nearest] = peers
@@ -88,7 +104,8 @@ async function localState(
   question: Parameters<Replica['answerState']>[0],
   signal: AbortSignal,
 ): ReturnType<NextState> {
-  // A state that is being taken may have begun before the last write.
+  // A state that is being taken may have begun before the last write, and a watcher may lag.
+  replica.part?.source?.handleChange()
   await replica.part?.source?.latest()
   const { state } = await replica.answerState(question, signal)
   const { sequence } = state.stamp

@@ -1,13 +1,15 @@
 /** Writes a state as a file or folder that stands on its own. It appears whole or not at all. */
-import { link, mkdtemp, rename, rm } from 'node:fs/promises'
-import { dirname } from 'node:path'
+import { existsSync } from 'node:fs'
+import { chmod, link, mkdtemp, rename, rm } from 'node:fs/promises'
+import { basename, dirname, join } from 'node:path'
 import { errorMessage, MeshError } from '../../../base/errors.ts'
 import { syncFolder } from '../../../base/files/atomic-write.ts'
 import { isDiskFull } from '../../../base/files/full-disk.ts'
 import { inParallel } from '../../../base/in-parallel.ts'
 import { pathError } from '../../../engines/duckdb/database-path.ts'
-import { fileInTheWay } from '../../../engines/duckdb/file/log-file.ts'
-import { type BlockPlace, bytesOf, logNameOf, type State } from '../core/state.ts'
+import { copyDatabase } from '../../../engines/duckdb/file/copy-database.ts'
+import { fileInTheWay, logPathOf } from '../../../engines/duckdb/file/log-file.ts'
+import { type BlockPlace, bytesOf, type Description, type State } from '../core/state.ts'
 import { tagExport } from '../export-tag.ts'
 import { followError } from '../follow-error.ts'
 import type { Progress } from '../follower/follower.ts'
@@ -29,39 +31,75 @@ export interface WriteOptions {
   readonly signal: AbortSignal
 }
 
+/** A database that is ready in a temporary folder. */
+interface Draft {
+  readonly kind: Description['kind']
+  readonly root: string
+  readonly files: readonly string[]
+}
+
 /** Each round keeps the blocks of the one before, so few are needed while writes go on. */
 const ROUNDS_MAX = 30
 const SYNCED_AT_ONCE = 8
 
 /** @throws MeshError ERR_DATABASE_PATH, ERR_FOLLOW, ERR_FORBIDDEN */
 export async function writeState(next: NextState, options: WriteOptions): Promise<State> {
+  const { state } = await writeWhole(options, async (draft) => {
+    const { state, slot } = await build(next, draft, options)
+    const { kind, root } = state.description
+    const files = [...state.files.keys()].map((file) => slot.pathOf(file))
+    return { state, kind, root: slot.pathOf(root), files }
+  })
+  return state
+}
+
+/**
+ * Writes a DuckDB file from its own files, for the times at which no state of it can be taken.
+ * @throws MeshError ERR_DATABASE_PATH; `otherwise` if the file keeps changing
+ */
+export async function writeCopy(
+  from: string,
+  options: WriteOptions,
+  otherwise: MeshError,
+): Promise<void> {
+  await writeWhole(options, async (draft) => {
+    // The log may use the name of the catalogue, which is that of the file.
+    const root = join(draft, basename(from))
+    if (!(await copyDatabase(from, root, options.signal))) throw otherwise
+    return { kind: 'duckdb', root, files: [root] }
+  })
+}
+
+async function writeWhole<Made extends Draft>(
+  options: WriteOptions,
+  make: (folder: string) => Promise<Made>,
+): Promise<Made> {
   const { database, path, checkpoint } = options
   checkFree(options)
   let draft: string | null = null
   try {
     draft = await mkdtemp(`${path}.partial-`)
-    const { state, slot } = await build(next, draft, options)
-    const { description, files } = state
-    const root = slot.pathOf(description.root)
-    const log = logNameOf(description)
-    if (description.kind === 'duckdb' && files.has(log)) {
+    const made = await make(draft)
+    const { kind, root, files } = made
+    // A slot leaves its files read-only.
+    await inParallel(files, SYNCED_AT_ONCE, (file) => chmod(file, 0o600))
+    if (kind === 'duckdb' && existsSync(logPathOf(root))) {
       await checkpoint(root)
       await tagExport(root)
     }
-    const names = [...files.keys()].filter((file) => description.kind !== 'duckdb' || file !== log)
-    await inParallel(names, SYNCED_AT_ONCE, (file) =>
-      withFile(slot.pathOf(file), 'r', (handle) => handle.sync()),
+    await inParallel(kind === 'duckdb' ? [root] : files, SYNCED_AT_ONCE, (file) =>
+      withFile(file, 'r', (handle) => handle.sync()),
     )
     checkFree(options)
     // Unlike `rename`, `link` never replaces a file. Some file systems lack it.
-    if (description.kind === 'folder') await rename(root, path)
+    if (kind === 'folder') await rename(root, path)
     else
       await link(root, path).catch(() => {
         checkFree(options)
         return rename(root, path)
       })
     await syncFolder(dirname(path))
-    return state
+    return made
   } catch (error) {
     if (error instanceof MeshError || options.signal.aborted) throw error
     throw pathError(

@@ -25,7 +25,7 @@ import {
   DUCKDB_HEAD_BYTES,
 } from '../core/blocks.ts'
 import { type BlockPlace, type FileEntry, logNameOf } from '../core/state.ts'
-import { followError } from '../follow-error.ts'
+import { followError, NoStateError } from '../follow-error.ts'
 import {
   forEachBlock,
   hashOf,
@@ -146,7 +146,7 @@ export class DatabaseCapture implements Capture {
   async #takeValid(): Promise<Taken> {
     const { database, path, clock, signal } = this.#deps
     let untilMs = Infinity
-    for (let attempt = 1; clock.nowMs() < untilMs; attempt++) {
+    for (let attempt = 1; ; attempt++) {
       this.#realPath = realpathSync.native(path)
       if (attempt > FREE_ATTEMPTS && clock.nowMs() >= this.#nextHoldMs) {
         this.#holdUntilMs = clock.nowMs() + HOLD_MS
@@ -159,6 +159,8 @@ export class DatabaseCapture implements Capture {
         await this.#keepReplayShort(outcome.commits)
         return outcome
       }
+      // The time ends here, so that a long wait for a checkpoint is followed by an attempt.
+      if (clock.nowMs() >= untilMs) break
       if (attempt === FREE_ATTEMPTS) untilMs = clock.nowMs() + ATTEMPTS_MS_MAX
       // This also waits for a checkpoint that the engine has begun, and recovers after a kill.
       if (outcome === 'schema' || (outcome === 'checkpoint' && attempt > FREE_ATTEMPTS))
@@ -166,7 +168,7 @@ export class DatabaseCapture implements Capture {
       await pause(clock, RETRY_MS * attempt, signal)
       signal.throwIfAborted()
     }
-    throw followError(
+    throw new NoStateError(
       `the file of ${database} is being rewritten, and no whole state of it could be read yet`,
       'Wait: the copy goes on by itself once the checkpoint has ended.',
     )
@@ -290,7 +292,7 @@ export class DatabaseCapture implements Capture {
   async #checkpointFor(obstacle: NonNullable<Commits['obstacle']>): Promise<void> {
     const { database, engine } = this.#deps
     if ((await engine()?.checkpoint()) === true || obstacle === 'checkpoint') return
-    throw followError(
+    throw new NoStateError(
       `a change of the schema of ${database} travels with its checkpoint, which is delayed`,
       'End the open transactions and long queries at the primary, or wait. If there are none, look at the log of that node.',
     )

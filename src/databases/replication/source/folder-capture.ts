@@ -6,6 +6,7 @@
  * A folder that never rests still gets states. A file of lines that grows is then taken up to its
  * last whole line, and any other file that still changes stays as it was in the last state.
  */
+import { existsSync } from 'node:fs'
 import { realpath } from 'node:fs/promises'
 import { errorMessage } from '../../../base/errors.ts'
 import { ignoreMissing } from '../../../base/files/atomic-write.ts'
@@ -13,7 +14,7 @@ import { inParallel } from '../../../base/in-parallel.ts'
 import { pause } from '../../../base/time/clock.ts'
 import { blockAt, blockRange, type ByteRange } from '../core/blocks.ts'
 import { type BlockPlace, type FileEntry, type Files, NO_FILES } from '../core/state.ts'
-import { followError } from '../follow-error.ts'
+import { followError, NoStateError } from '../follow-error.ts'
 import { hashFile, hashOf, readBlock } from '../hashes.ts'
 import type { Capture, CaptureDeps, Captured } from './capture.ts'
 import { FolderScan, type FoundFile } from './folder-scan.ts'
@@ -46,6 +47,7 @@ export class FolderCapture implements Capture {
     const restlessAtMs = layout.kind === 'duckdb' ? Infinity : clock.nowMs() + RESTLESS_MS
     for (let rounds = 0; ; rounds++) {
       const scan = await this.#scan()
+      if (layout.kind === 'duckdb') this.#checkOneLog(scan.root)
       const isChanged = (name: string): boolean =>
         this.#hashed.get(name)?.look !== scan.files.get(name)?.look
       const isQuiet =
@@ -114,6 +116,17 @@ export class FolderCapture implements Capture {
     if (bytes === null || end === 0 || hashOf(bytes) !== entry.hashes[index]) return last
     const hashes = [...entry.hashes.slice(0, index), hashOf(bytes.subarray(0, end))]
     return { size: range.offset + end, hashes }
+  }
+
+  /** A state has one log. After a kill during a checkpoint, the last commits are in a second. */
+  #checkOneLog(path: string): void {
+    const second = `${path}.wal.checkpoint`
+    if (!existsSync(second) || !existsSync(`${path}.wal`)) return
+    const { database } = this.#deps
+    throw new NoStateError(
+      `${database} cannot be sent to other nodes while it has commits in ${second}`,
+      'Serve the file once with role=primary, which recovers its logs, or export it at its own node.',
+    )
   }
 
   #unreadable(error: unknown): Error {

@@ -37,13 +37,17 @@ export interface LogOwner {
 export const logPathOf = (path: string): string => `${path}.wal`
 export const ownerPathOf = (path: string): string => `${path}.wal.owner`
 
+/** Returns the DuckDB file that a log or its owner's record belongs to; any other path as it is. */
+export function databaseOf(path: string): string {
+  return path.replace(/\.wal(?:\.checkpoint|\.recovery|\.owner)?$/, '')
+}
+
 /**
  * Returns the file that keeps a new one from being made at a path; null if there is none. DuckDB
  * would replay the log of an earlier database into it, or take it for the log of another.
  */
 export function fileInTheWay(path: string): string | null {
-  const logOwner = path.replace(/\.wal(?:\.checkpoint|\.recovery|\.owner)?$/, '')
-  const paths = [path, logOwner, ...LOG_ENDINGS.map((ending) => path + ending)]
+  const paths = [path, databaseOf(path), ...LOG_ENDINGS.map((ending) => path + ending)]
   return paths.find((one) => existsSync(one)) ?? null
 }
 

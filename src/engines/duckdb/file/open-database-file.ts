@@ -117,7 +117,7 @@ async function openWithLog(opening: FileOpening, watch: FileWatch): Promise<duck
   }
   copy ??= await keepLogCopy(watch.realPath)
   try {
-    await watch.write(() => replayAttached(opening))
+    await watch.write(() => replayAttached(path, configuration(options, spillDir)))
   } catch (error) {
     throw failure(summaryOf(error), copy)
   }
@@ -153,8 +153,11 @@ async function checkOwner(
  * Replays the log into the file. While DuckDB opens a file, it lacks most functions and the time
  * zones, which an ALTER TABLE in the log may need. An instance that is running has them.
  */
-async function replayAttached({ options, path, spillDir }: FileOpening): Promise<void> {
-  const instance = await openDatabase(':memory:', configuration(options, spillDir))
+export async function replayAttached(
+  path: string,
+  settings: Parameters<typeof openDatabase>[1],
+): Promise<void> {
+  const instance = await openDatabase(':memory:', settings)
   const connection = await duckdb.connect(instance)
   try {
     await runStatement(connection, "SET GLOBAL TimeZone = 'UTC'")

@@ -1,14 +1,14 @@
 /** Control methods that export a database, and bring back an earlier state of one. */
 import { mkdir, rm } from 'node:fs/promises'
 import { isAbsolute, join } from 'node:path'
-import { invalid, nullable, text, within } from '../../../base/control/fields.ts'
+import { flag, invalid, nullable, text, within } from '../../../base/control/fields.ts'
 import { method } from '../../../base/control/methods.ts'
 import { MeshError } from '../../../base/errors.ts'
 import { waitAtMost } from '../../../base/time/clock.ts'
 import { databaseName } from '../../../databases/control.ts'
 import type { KeptState } from '../../../databases/replication/backups/kept-store.ts'
 import type { WriteOptions } from '../../../databases/replication/backups/write-state.ts'
-import { bytesOf, type State } from '../../../databases/replication/core/state.ts'
+import type { State } from '../../../databases/replication/core/state.ts'
 import {
   peersOf,
   replicaOf,
@@ -42,7 +42,10 @@ const PROGRESS_MS = 200
 
 export const backupMethods = {
   /** Ends when the caller disconnects, and leaves nothing behind then. */
-  'database-export': method({ database: databaseName, path: text('path') }, exporting),
+  'database-export': method(
+    { database: databaseName, path: text('path'), isLocal: flag },
+    exporting,
+  ),
   'database-states': method({ database: databaseName }, (deps: Deps, { database }) =>
     keptStates(deps, database),
   ),
@@ -62,7 +65,11 @@ export const backupMethods = {
 
 function exporting(
   deps: Deps,
-  { database, path }: { readonly database: string; readonly path: string },
+  {
+    database,
+    path,
+    isLocal,
+  }: { readonly database: string; readonly path: string; readonly isLocal: boolean },
   signal: AbortSignal,
 ): AsyncGenerator<CopyProgress<ExportView>> {
   return withProgress(deps, { database, path, signal }, async (options) => {
@@ -70,9 +77,7 @@ function exporting(
     const { exportDatabase } = await import('../../../databases/replication/backups/export.ts')
     const owner = deps.databases.get(database)
     const copies = { owner, replica: replicaOf(owner), peers: peersOf(database, deps) }
-    const { state, from, isCurrent } = await exportDatabase({ ...deps, ...copies }, options)
-    const { epoch, sequence } = state.stamp
-    return { database, path, from, epoch, sequence, bytes: bytesOf(state.files), isCurrent }
+    return { database, path, ...(await exportDatabase({ ...deps, ...copies, isLocal }, options)) }
   })
 }
 

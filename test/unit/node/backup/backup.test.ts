@@ -1,6 +1,6 @@
-import { execFileSync } from 'node:child_process'
+import { execFileSync, spawnSync } from 'node:child_process'
 import { existsSync } from 'node:fs'
-import { mkdir, mkdtemp, readdir, readFile, rm, stat, writeFile } from 'node:fs/promises'
+import { mkdir, mkdtemp, readdir, readFile, rm, stat, symlink, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { Readable } from 'node:stream'
@@ -14,6 +14,8 @@ import { type BackupOptions, writeBackup } from '../../../../src/node/backup/bac
 import { checkAtStart } from '../../../../src/node/backup/folder-check.ts'
 import { FOLDER_CONTENTS } from '../../../../src/node/backup/folder-contents.ts'
 import { restoreBackup } from '../../../../src/node/backup/restore.ts'
+import { decodeHeader, encodeHeader } from '../../../../src/node/backup/tar.ts'
+import { readStartFile, writeStartFile } from '../../../../src/node/restarts/start-file.ts'
 import {
   loadHttpTokens,
   saveHttpTokens,
@@ -30,11 +32,23 @@ async function put(name: string, content: string | Buffer = name): Promise<void>
 
 function backUp(options: Partial<BackupOptions> = {}) {
   const given = { dataDir: at('old'), file: at('b.tar'), withHistory: true, optionFiles: [] }
-  return writeBackup({ ...given, cluster: null, version: '1', wallMs: 0, signal, ...options })
+  const databases = { withDatabases: true, databasePaths: [], configPath: null }
+  const exportServed = (): Promise<void> => Promise.reject(new Error('no node runs'))
+  return writeBackup({
+    ...given,
+    ...databases,
+    exportServed,
+    cluster: null,
+    version: '1',
+    wallMs: 0,
+    signal,
+    ...options,
+  })
 }
 
-function restore(replaces = false) {
-  return restoreBackup({ dataDir: at('new'), file: at('b.tar'), replaces, wallMs: 0, signal })
+function restore(replaces = false, withDatabases = true) {
+  const given = { dataDir: at('new'), file: at('b.tar'), wallMs: 0, signal }
+  return restoreBackup({ ...given, replaces, withDatabases })
 }
 
 async function writeArchive(manifest: Manifest, names: readonly string[]): Promise<void> {
@@ -111,8 +125,8 @@ describe('a restore', () => {
 
   it('refuses a later format, and names that a data folder must not get', async () => {
     const manifest = await backUp()
-    await writeArchive({ ...manifest, format: 2 }, [])
-    await expect(restore()).rejects.toThrow('has format 2')
+    await writeArchive({ ...manifest, format: 3 }, [])
+    await expect(restore()).rejects.toThrow('has format 3')
     for (const name of [
       '../x',
       '../../x',
@@ -185,6 +199,89 @@ describe('a lost access file', () => {
   })
 })
 
+describe('the DuckDB files of a data folder', () => {
+  const duck = (text: string): string => `01234567DUCK${text}`
+  const read = (name: string): Promise<string> => readFile(at(name), 'utf8')
+  const shop = 'databases/shop.duckdb'
+  beforeEach(async () => {
+    await put(`old/${shop}`, duck('saved'))
+    for (const ending of ['.wal', '.wal.checkpoint', '.wal.owner'])
+      await put(`old/${shop}${ending}`)
+  })
+
+  it('come back with their logs, also under long names, and tar reads them', async () => {
+    const name = 'n'.repeat(63)
+    const others = [`copies/${name}/primary/${name}.duckdb`, 'copies/a/unmerged/a.1.duckdb']
+    for (const other of others) await put(`old/${other}`, duck(other.repeat(20_000)))
+    await put('old/databases/sales/t.csv')
+    expect(await backUp()).toMatchObject({
+      format: 2,
+      databases: [...others.toReversed(), shop],
+      outsideFiles: [at('old/databases/sales')],
+      unknownFiles: [],
+      unmergedFiles: [],
+    })
+    execFileSync('sh', ['-c', 'tar -xf b.tar && sha256sum -c SHA256SUMS'], { cwd: folder })
+    await restore()
+    for (const file of [...others, shop, `${shop}.wal`, `${shop}.wal.checkpoint`])
+      expect(await read(`new/${file}`)).toBe(await read(`old/${file}`))
+    expect(existsSync(at(`new/${shop}.wal.owner`))).toBe(false)
+  })
+
+  it('are left out when told so, in the format that 0.3.0 reads', async () => {
+    expect(await backUp({ withDatabases: false })).toMatchObject({
+      format: 1,
+      databases: [],
+      outsideFiles: [at(`old/${shop}`)],
+    })
+  })
+
+  it('come back under the paths that the settings name', async () => {
+    const config = `databases:\n  # mine\n  shop: ${at(`link/${shop}`)}\n  far: /srv/far.duckdb\n`
+    await symlink(at('old'), at('link'))
+    await put('old/reedbase.yaml', config)
+    const start = { cwd: folder, withheld: [], logFile: null }
+    const env = { REEDBASE_DATABASES: `a=old/${shop};b=b.duckdb` }
+    const args = [`--config=${at('old/reedbase.yaml')}`, `--db=a=./old/${shop},role=primary`]
+    await writeStartFile(at('old'), { ...start, args, env })
+    const configPath = at('old/reedbase.yaml')
+    await backUp({ configPath, optionFiles: [configPath], databasePaths: [at(`link/${shop}`)] })
+    await restore()
+    expect(await read('new/reedbase.yaml')).toBe(config.replace('/link/', '/new/'))
+    expect(await readStartFile(at('new'))).toMatchObject({
+      args: [`--config=${at('new/reedbase.yaml')}`, `--db=a=${at(`new/${shop}`)},role=primary`],
+      env: { REEDBASE_DATABASES: `a=${at(`new/${shop}`)};b=b.duckdb` },
+    })
+  })
+
+  it('replace others only when told to, and never get their logs', async () => {
+    await backUp()
+    for (const name of [shop, `${shop}.wal.recovery`, 'databases/other.duckdb'])
+      await put(`new/${name}`)
+    await expect(restore()).rejects.toThrow(shop)
+    expect(await restore(false, false)).toMatchObject({ databases: [], replacedDir: null })
+    expect(await read(`new/${shop}`)).toBe(`new/${shop}`)
+    const { replacedDir } = await restore(true)
+    expect(await readdir(join(replacedDir ?? '', 'databases'))).toEqual([
+      'shop.duckdb',
+      'shop.duckdb.wal.recovery',
+    ])
+    expect(await readdir(at('new/databases'))).toEqual([
+      'other.duckdb',
+      'shop.duckdb',
+      'shop.duckdb.wal',
+      'shop.duckdb.wal.checkpoint',
+    ])
+  })
+
+  it('may be larger than 8 GiB', () => {
+    const header = { name: shop, sizeBytes: 2 ** 40 + 1, modifiedWallMs: 0 }
+    expect(decodeHeader(encodeHeader(header))).toEqual(header)
+    const { stdout } = spawnSync('tar', ['-tv'], { input: encodeHeader(header), encoding: 'utf8' })
+    expect(stdout).toContain(String(header.sizeBytes))
+  })
+})
+
 it('a backup leaves fetched files out, and a restore leaves them in place', async () => {
   const names = ['own/source.json', 'far/state.json', 'far/slots/1/a.csv', 'moved/primary/b.duckdb']
   for (const name of [...names, 'moved/source.json']) await put(`old/copies/${name}`)
@@ -211,7 +308,7 @@ it('a backup leaves fetched files out, and a restore leaves them in place', asyn
 
 it('docs/DATA-FOLDER.md lists the same files, in the same classes', async () => {
   const page = await readFile(new URL('../../../../docs/DATA-FOLDER.md', import.meta.url), 'utf8')
-  const words = { state: 'yes', history: 'history', recreated: 'no', database: 'named' }
+  const words = { state: 'yes', history: 'history', recreated: 'no', database: 'DuckDB' }
   const rows = [...page.matchAll(/^\| (`[^|]*)\|[^|]*\| (\w+) +\|/gm)].flatMap(([, names, word]) =>
     [...(names ?? '').matchAll(/`([^`]+)`/g)].map(([, name]) => [name, word]),
   )

@@ -1,0 +1,49 @@
+/** The DuckDB databases of a data folder, as files of a backup. */
+import { randomBytes } from 'node:crypto'
+import { createReadStream } from 'node:fs'
+import { mkdtemp, rm, stat } from 'node:fs/promises'
+import { join } from 'node:path'
+import { ignoreMissing } from '../../base/files/atomic-write.ts'
+import { isDuckDbFile } from '../../engines/duckdb/database-path.ts'
+import { copyDatabase } from '../../engines/duckdb/file/copy-database.ts'
+import { LOG_ENDINGS } from '../../engines/duckdb/file/log-file.ts'
+import { type ArchivedFile, isArchivable } from './archive.ts'
+import type { BackupOptions } from './backup.ts'
+
+/** Returns those of the names that are DuckDB files. @throws the file system's error */
+export async function findDatabases(dataDir: string, names: readonly string[]): Promise<string[]> {
+  const found: string[] = []
+  for (const name of new Set(names)) {
+    const fits = ['', ...LOG_ENDINGS].every((ending) => isArchivable(name + ending))
+    if (fits && (await isDuckDbFile(join(dataDir, name)))) found.push(name)
+  }
+  return found
+}
+
+/**
+ * Yields a database and its logs as of one moment. They are copied beside the backup first, because
+ * an attempt may have to be repeated. Only the node can copy a file that it writes all the time.
+ */
+export async function* filesOfDatabase(
+  name: string,
+  { dataDir, file, exportServed, signal }: BackupOptions,
+): AsyncGenerator<ArchivedFile, void, void> {
+  const path = join(dataDir, name)
+  const draft = await mkdtemp(`${file}.partial-`)
+  // The node may be unable to write beside the backup.
+  const exported = join(dataDir, `backup.${randomBytes(6).toString('hex')}.tmp`)
+  try {
+    let copy = join(draft, 'copy')
+    if (!(await copyDatabase(path, copy, signal))) await exportServed(path, (copy = exported))
+    for (const ending of ['', ...LOG_ENDINGS]) {
+      const found = await (ending === '' ? stat(copy) : stat(copy + ending).catch(ignoreMissing))
+      if (found === undefined) continue
+      const chunks = createReadStream(copy + ending, { signal, highWaterMark: 1 << 20 })
+      const content = { sizeBytes: found.size, chunks }
+      yield { name: name + ending, content, modifiedWallMs: found.mtimeMs }
+    }
+  } finally {
+    await rm(draft, { recursive: true, force: true })
+    await rm(exported, { force: true })
+  }
+}
