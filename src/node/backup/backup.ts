@@ -28,21 +28,21 @@ import {
 } from './archive.ts'
 import { checkComplete, peerIdIn } from './folder-check.ts'
 import { classOf, hasListedFiles } from './folder-contents.ts'
-import { filesOfDatabase, findDatabases } from './saved-databases.ts'
+import {
+  filesOfDatabase,
+  findDatabases,
+  namedLikeDatabases,
+  type SavingOptions,
+} from './saved-databases.ts'
 
 const readsMax = 50
 const rereadDelayMs = 20
 
-export interface BackupOptions {
-  readonly dataDir: string
-  /** Absolute path of the backup. */
-  readonly file: string
+export interface BackupOptions extends SavingOptions {
   readonly withHistory: boolean
   readonly withDatabases: boolean
   /** Absolute paths of the databases that the node's options name. */
   readonly databasePaths: readonly string[]
-  /** Has the running node export the database that it serves from a path. @throws MeshError */
-  readonly exportServed: (path: string, to: string) => Promise<void>
   /** Absolute path of the configuration file; it need not exist. */
   readonly configPath: string | null
   /** Absolute paths of the files that the node's options name, such as certificates. */
@@ -50,7 +50,6 @@ export interface BackupOptions {
   readonly cluster: string | null
   readonly version: string
   readonly wallMs: number
-  readonly signal: AbortSignal
 }
 
 export interface BackupView extends Manifest {
@@ -85,11 +84,14 @@ export async function writeBackup(options: BackupOptions): Promise<BackupView> {
     ...present.filter((name) => classOf(name) === 'database'),
     ...namesIn(options.databasePaths),
   ]
+  const others = present.filter((name) => [null, 'database'].includes(classOf(name)))
   const databases = !options.withDatabases
     ? []
-    : await findDatabases(dataDir, own).catch((error: unknown) => {
-        throw unreadable(dataDir, error)
-      })
+    : await findDatabases(dataDir, [...own, ...namedLikeDatabases(dataDir, others)]).catch(
+        (error: unknown) => {
+          throw unreadable(dataDir, error)
+        },
+      )
   const files = state.map(({ name }) => name)
   const movable = [...namesIn(optionFiles).filter((name) => files.includes(name)), ...databases]
   const origins = [

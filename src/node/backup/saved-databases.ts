@@ -1,14 +1,37 @@
 /** The DuckDB databases of a data folder, as files of a backup. */
 import { randomBytes } from 'node:crypto'
-import { createReadStream } from 'node:fs'
+import { createReadStream, globSync } from 'node:fs'
 import { mkdtemp, rm, stat } from 'node:fs/promises'
-import { join } from 'node:path'
+import { join, posix, sep } from 'node:path'
 import { ignoreMissing } from '../../base/files/atomic-write.ts'
 import { isDuckDbFile } from '../../engines/duckdb/database-path.ts'
 import { copyDatabase } from '../../engines/duckdb/file/copy-database.ts'
+import { statOf } from '../../engines/duckdb/file/file-watch.ts'
 import { LOG_ENDINGS } from '../../engines/duckdb/file/log-file.ts'
 import { type ArchivedFile, isArchivable } from './archive.ts'
-import type { BackupOptions } from './backup.ts'
+
+export interface SavingOptions {
+  readonly dataDir: string
+  /** Absolute path of the backup. */
+  readonly file: string
+  /** Has the running node export the database that it serves from a path. @throws MeshError */
+  readonly exportServed: (path: string, to: string) => Promise<void>
+  readonly signal: AbortSignal
+}
+
+/** A program that embeds a node leaves no options behind, so its databases are found by name. */
+export function namedLikeDatabases(dataDir: string, entries: readonly string[]): string[] {
+  const within = (entry: string): string[] =>
+    statOf(join(dataDir, entry))?.isDirectory() === true && !entry.includes('.partial-')
+      ? globSync('**/*.{duckdb,ddb,db}', { cwd: join(dataDir, entry) }).map((name) =>
+          posix.join(entry, ...name.split(sep)),
+        )
+      : []
+  return entries
+    .filter((entry) => !entry.startsWith('.'))
+    .flatMap((entry) => [entry, ...within(entry)])
+    .filter((name) => /\.(?:duckdb|ddb|db)$/.test(name))
+}
 
 /** Returns those of the names that are DuckDB files. @throws the file system's error */
 export async function findDatabases(dataDir: string, names: readonly string[]): Promise<string[]> {
@@ -26,7 +49,7 @@ export async function findDatabases(dataDir: string, names: readonly string[]): 
  */
 export async function* filesOfDatabase(
   name: string,
-  { dataDir, file, exportServed, signal }: BackupOptions,
+  { dataDir, file, exportServed, signal }: SavingOptions,
 ): AsyncGenerator<ArchivedFile, void, void> {
   const path = join(dataDir, name)
   const draft = await mkdtemp(`${file}.partial-`)

@@ -228,6 +228,15 @@ describe('the DuckDB files of a data folder', () => {
     expect(existsSync(at(`new/${shop}.wal.owner`))).toBe(false)
   })
 
+  it('are found outside of the folder databases, without options', async () => {
+    for (const name of ['top.duckdb', 'own/deep/b.db']) await put(`old/${name}`, duck(name))
+    await put('old/sqlite.db')
+    expect(await backUp()).toMatchObject({
+      databases: [shop, 'own/deep/b.db', 'top.duckdb'],
+      unknownFiles: ['sqlite.db'],
+    })
+  })
+
   it('are left out when told so, in the format that 0.3.0 reads', async () => {
     expect(await backUp({ withDatabases: false })).toMatchObject({
       format: 1,
