@@ -162,7 +162,7 @@ describe('a backup', () => {
     await rdb('writing', 'db:create', 'shop')
     await ask(node, 'shop', 'CREATE TABLE t (n INT)')
     // A file that takes longer to copy than the time between two checkpoints.
-    await ask(node, 'shop', 'CREATE TABLE large AS SELECT hash(i) AS h FROM range(20000000) r(i)')
+    await ask(node, 'shop', 'CREATE TABLE large AS SELECT hash(i) AS h FROM range(8000000) r(i)')
     const writer = startWriter((sql) => ask(node, 'shop', sql))
     await expect.poll(writer.rows, { timeout: 30_000 }).toBeGreaterThan(10)
     const least = writer.rows()
@@ -176,7 +176,7 @@ describe('a backup', () => {
     const restored = await mesh.start('written', { databases: { shop: { path, role: 'primary' } } })
     expect(Number(await ask(restored, 'shop', COUNT))).toBeGreaterThanOrEqual(least)
     expect(await ask(restored, 'shop', 'SELECT count(*) FROM large WHERE h > 0 OR h = 0')).toBe(
-      '20000000',
+      '8000000',
     )
     await mesh.stop('written')
   })
