@@ -1,4 +1,4 @@
-/** The tables that a transaction has used, and how. Several transactions add up to one footprint. */
+/** The tables that a transaction has used, and how. The footprints of several can be added. */
 import type { LockMode } from '../../../sql/isolation-marks.ts'
 
 /** Row ids; `all` for every row of the table. */

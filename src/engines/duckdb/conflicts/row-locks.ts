@@ -1,7 +1,7 @@
 /**
- * Records the rows that a statement reads FOR UPDATE or FOR SHARE. A plain query gets the row ids of
- * its tables as further columns, which its client does not see. Any other statement locks all rows
- * of the tables that it reads.
+ * Records the rows that a statement reads FOR UPDATE or FOR SHARE. A plain query gets the row ids
+ * of its tables as further columns, which its client does not see. Any other statement locks all
+ * rows of the tables that it reads.
  */
 import { DuckDBVector } from '@duckdb/node-api'
 import duckdb from '@duckdb/node-bindings'

@@ -171,7 +171,7 @@ export class Writer {
       )
   }
 
-  /** Statements of one outline change the same tables. Values may name the tables that they read. */
+  /** Statements of one outline change the same tables. A value may name a table to read. */
   async #footprintOf(statement: Statement, needsReads: boolean, query: Query): Promise<Footprint> {
     const { plans } = this.#schema
     const { sql, parameters } = statement

@@ -198,7 +198,7 @@ describe.each(Object.entries(EXPECTED))('%s', (level, { duckdb, more }) => {
   })
 })
 
-/** Runs two transactions side by side, and returns how their commits end. The second tries first. */
+/** Runs two transactions side by side, and returns how each ends. The second commits first. */
 async function race(first: string, second: string, begin = 'BEGIN'): Promise<string[]> {
   await a.query(`${begin}; ${first}`)
   await far.query(`${begin}; ${second}`)
