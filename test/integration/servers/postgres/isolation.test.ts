@@ -259,6 +259,12 @@ describe('the level', () => {
   })
 })
 
+it('a transaction may last longer than the timeout of its statements', async () => {
+  await a.query(`SET statement_timeout = '3s'; BEGIN; ${set(1, 0)}`)
+  await b.query('SELECT sleep_ms(3200)')
+  expect(await codeOf(a.query('COMMIT; RESET ALL'))).toBe('ok')
+})
+
 describe('a locking clause', () => {
   it.each([
     ['FOR UPDATE', set(1, 0), ONE_FAILS],

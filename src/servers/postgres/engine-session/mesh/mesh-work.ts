@@ -7,7 +7,8 @@ import type { Timer } from '../../../../base/time/clock.ts'
 import { decodeDescription, toDescription } from '../../../../query-protocol/description.ts'
 import type { QueryResponse } from '../../../../query-protocol/types.ts'
 import type { QueryRequest } from '../../../../query-protocol/wire/types.ts'
-import { MeshError } from '../../../../base/errors.ts'
+import { withDeadline } from '../../../../base/time/with-deadline.ts'
+import { MeshError, notStarted } from '../../../../base/errors.ts'
 import { readOnlyTransactionError } from '../../../../engines/engine-errors.ts'
 import { isWriteForbidden } from '../../../../query-protocol/core/client-rights.ts'
 import type { RouteHints } from '../../../../sql/hints.ts'
@@ -121,6 +122,7 @@ export class MeshWork {
       case 'copy-end':
         return await this.#incoming?.end()
       case 'begin':
+        this.#nextSignal()
         await this.#begin(work.access)
         return null
       case 'commit':
@@ -239,12 +241,16 @@ export class MeshWork {
   }
 
   async #begin(access: 'read' | 'write'): Promise<void> {
-    const request = {
-      ...this.#request('BEGIN', []),
-      access,
-      hints: { ...this.#settings.strictHintOf(''), ...this.#lockHints },
-    }
-    this.#transaction = await MeshTransaction.begin(this.#send, request, this.#closed.signal)
+    const { timeoutMs, ...begin } = this.#request('BEGIN', [])
+    const hints = { ...this.#settings.strictHintOf(''), ...this.#lockHints }
+    // The timeout of this request would limit the whole transaction, and not one statement.
+    const request = { ...begin, access, hints, timeoutMs: TIMEOUT_MS_MAX }
+    const timeoutError = (): MeshError =>
+      notStarted('ERR_QUERY_TIMEOUT', `the transaction did not begin within ${timeoutMs} ms`)
+    this.#transaction = await withDeadline(
+      { clock: this.#deps.inspection.clock, timeoutMs, signal: this.#closed.signal, timeoutError },
+      (signal) => MeshTransaction.begin(this.#send, request, signal),
+    )
     if (access === 'read' || !this.#catalog.isDuckDb) return
     this.#schema = new SchemaWork({
       run: (sql) => this.#execute(sql),
