@@ -3,7 +3,8 @@ import { setTimeout as delay } from 'node:timers/promises'
 import pg from 'pg'
 import type { RegisterInput, RegisterOutput } from '../../../test/support/recorded-histories.ts'
 import { eventually } from '../copies/site.ts'
-import { DATABASE, HOSTS, POSTGRES_PORT, type Site } from './site.ts'
+import { POSTGRES_PORT, type Site } from './site.ts'
+import { DATABASE, HOSTS } from './voting-hosts.ts'
 
 const REGISTERS = 8
 /** More than a row group, so that the rows go to blocks of the file and not to the log. */

@@ -2,7 +2,8 @@
 import { rmSync, statfsSync } from 'node:fs'
 import { join } from 'node:path'
 import { runCommand } from '../ownership.ts'
-import { HOSTS, type Site } from './site.ts'
+import type { Site } from './site.ts'
+import { HOSTS } from './voting-hosts.ts'
 
 type Heal = () => unknown
 /** `other` is the primary, or its follower if `host` is the primary. */

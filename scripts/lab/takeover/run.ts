@@ -8,9 +8,9 @@ import { eventually, OWN_COPY } from '../copies/site.ts'
 import { LabError } from '../lab-error.ts'
 import { Clients, isWrite, SCHEMA } from './clients.ts'
 import { describeCall, type Kept, KEPT_SQL, lostWrites, strayWrites } from './judge.ts'
-import { DATABASE, HOSTS, type Plan, Site } from './site.ts'
+import { type Plan, Site } from './site.ts'
+import { DATABASE, HOSTS, SYNCHRONOUS } from './voting-hosts.ts'
 
-export const SYNCHRONOUS = 'failover=auto,sync=1'
 const EXAMPLES_MAX = 10
 
 export interface Settings {

@@ -8,8 +8,8 @@ import { eventually } from '../copies/site.ts'
 import { type Habit, isWrite } from './clients.ts'
 import { type FaultName, FAULTS } from './faults.ts'
 import { describeCall, KEPT_SQL, lostWrites, unorderedRegisters } from './judge.ts'
-import { type Run, type Scenario, SYNCHRONOUS } from './run.ts'
-import { HOSTS, type Parts } from './site.ts'
+import type { Run, Scenario } from './run.ts'
+import { HOSTS, type Parts, SYNCHRONOUS } from './voting-hosts.ts'
 
 const MIXED: Habit = {
   weights: { read: 40, write: 30, swap: 40, transaction: 40, insert: 46, bulk: 1, ddl: 3 },

@@ -1,22 +1,17 @@
 /** Three hosts that vote, with a DuckDB primary on the first and followers on the others. */
 import { type ChildProcess, spawn } from 'node:child_process'
-import { copyFileSync, existsSync, mkdirSync, readdirSync, readFileSync } from 'node:fs'
+import { copyFileSync, existsSync, mkdirSync, readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { callControlOnce } from '../../../src/base/control/control-client.ts'
-import type { GroupView } from '../../../src/coordination/views.ts'
 import { copyFolderOf, unmergedFolderOf } from '../../../src/databases/replication/paths.ts'
-import type { NodesView, NodeView, PromotionView } from '../../../src/databases/views.ts'
-import type { ControlRequest } from '../../../test/support/control-requests.ts'
 import { addressOf } from '../addresses.ts'
-import { createFile, createHost, eventually } from '../copies/site.ts'
+import { createFile, createHost } from '../copies/site.ts'
 import type { LabNode } from '../lab-node.ts'
 import { LabNetwork } from '../network.ts'
 import { runCommand } from '../ownership.ts'
 import { createMeshKey } from '../programs.ts'
+import { DATABASE, HOSTS, VotingHosts } from './voting-hosts.ts'
 
-export const DATABASE = 'sales'
-export const HOSTS = [0, 1, 2] as const
 export const POSTGRES_PORT = 7432
 
 const RELAY = fileURLToPath(new URL('port-relay.ts', import.meta.url))
@@ -36,24 +31,14 @@ export interface Plan {
   readonly checkout: string | undefined
 }
 
-/** The hosts by their part, at one moment. */
-export interface Parts {
-  readonly primary: number
-  /** The synchronous follower; without one, the first other copy. */
-  readonly follower: number
-  readonly third: number
-}
-
-export class Site {
-  readonly folder: string
+export class Site extends VotingHosts {
   readonly plan: Plan
   readonly network = new LabNetwork(HOSTS.length)
-  readonly #nodes: LabNode[] = []
   readonly #relays: ChildProcess[] = []
   readonly #mounts: string[] = []
 
   constructor(folder: string, plan: Plan) {
-    this.folder = folder
+    super(folder, plan.settings)
     this.plan = plan
     process.once('exit', this.#remove)
   }
@@ -67,27 +52,9 @@ export class Site {
   async start(): Promise<void> {
     const { folder, plan } = this
     createMeshKey(folder)
-    for (const host of HOSTS) this.#nodes.push(this.#createHost(host))
+    for (const host of HOSTS) this.nodes.push(this.#createHost(host))
     await createFile(this.#file, plan.schema)
-    await Promise.all(this.#nodes.map((node) => node.client()))
-    await eventually('all nodes to meet', async () => {
-      const members = await this.#ask<Array<{ state: string }>>(0, { method: 'members' })
-      if (members.filter(({ state }) => state === 'alive').length < HOSTS.length)
-        throw new Error('some are missing')
-    })
-    await eventually('a coordination group', async () => {
-      await Promise.allSettled([this.#ask(0, { method: 'coordination-init' })])
-      await this.leader()
-    })
-  }
-
-  node(host: number): LabNode {
-    return this.#nodes[host] as LabNode
-  }
-
-  /** The folder that holds all data of a host. */
-  diskOf(host: number): string {
-    return join(this.folder, `host${host}`)
+    await this.foundGroup()
   }
 
   /** The folder with the Unix socket that leads to the PostgreSQL port of a host. */
@@ -95,64 +62,11 @@ export class Site {
     return join(this.folder, `port${host}`)
   }
 
-  logOf(host: number): string {
-    return readFileSync(join(this.folder, `host${host}.log`), 'utf8')
-  }
-
   /** The files in which a host has kept aside commits that a takeover has left behind. */
   unmergedOf(host: number): string[] {
     const folder = unmergedFolderOf(copyFolderOf(this.diskOf(host), DATABASE))
     const names = existsSync(folder) ? readdirSync(folder) : []
     return names.filter((name) => name.endsWith('.duckdb')).map((name) => join(folder, name))
-  }
-
-  /** The copies as one host shows them. */
-  async copiesAt(host: number): Promise<readonly NodeView[]> {
-    return (await this.#ask<NodesView>(host, { method: 'nodes', database: DATABASE })).nodes
-  }
-
-  /** @throws Error unless a host leads a group whose voters are all up */
-  async leader(): Promise<number> {
-    const { leader, voters } = await this.#ask<GroupView>(0, { method: 'coordination-status' })
-    if (leader === null || voters.filter(({ isUp }) => isUp).length < HOSTS.length)
-      throw new Error('a voter is down, or none leads')
-    return hostOf(leader.name)
-  }
-
-  /** Waits until all hosts use one primary, which has listed a follower if it is to have one. */
-  settled(): Promise<Parts> {
-    return eventually('one primary that all copies follow', async () => {
-      const views = await Promise.all(HOSTS.map((host) => this.copiesAt(host)))
-      const primaries = views.map((view) =>
-        view.filter(({ role }) => role === 'primary').map(({ name }) => hostOf(name)),
-      )
-      const primary = primaries[0]?.[0]
-      if (primary === undefined || primaries.some((found) => found.join() !== `${primary}`))
-        throw new Error(`the hosts take these for primaries: ${JSON.stringify(primaries)}`)
-      const follower = this.plan.settings.includes('sync=1')
-        ? this.#listedBy(primary)
-        : Number(primary === 0)
-      if (follower === null) throw new Error(`host${primary} has no synchronous follower`)
-      return { primary, follower, third: 3 - primary - follower }
-    })
-  }
-
-  /** Does what `rdb db:promote` does on a host. @throws MeshError */
-  async promote(host: number): Promise<void> {
-    for (let isRepeat = false; ; isRepeat = true) {
-      const request = {
-        method: 'database-promote',
-        database: DATABASE,
-        to: null,
-        isRepeat,
-      } as const
-      if ((await this.#ask<PromotionView>(host, request)).isPending !== true) return
-    }
-  }
-
-  /** Ends all processes. The disks stay until `remove`. */
-  async stop(): Promise<void> {
-    await Promise.all(this.#nodes.map((node) => node.kill(true)))
   }
 
   remove(): void {
@@ -168,14 +82,6 @@ export class Site {
 
   get #file(): string {
     return join(this.diskOf(0), `${DATABASE}.duckdb`)
-  }
-
-  #listedBy(primary: number): number | null {
-    const lines = this.logOf(primary).matchAll(
-      /host(\d) is the synchronous follower|is no longer the synchronous|This node follows|has taken over the writes|handed/g,
-    )
-    const host = [...lines].at(-1)?.[1]
-    return host === undefined ? null : Number(host)
   }
 
   #createHost(host: number): LabNode {
@@ -206,12 +112,4 @@ export class Site {
     this.#mounts.push(path)
     copyFileSync(join(this.folder, 'key', 'keyring'), join(path, 'keyring'))
   }
-
-  async #ask<T>(host: number, request: ControlRequest): Promise<T> {
-    return (await callControlOnce({ dataDir: this.diskOf(host) }, request)) as T
-  }
-}
-
-function hostOf(name: string): number {
-  return Number(name.slice('host'.length))
 }

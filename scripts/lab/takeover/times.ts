@@ -9,7 +9,7 @@ import { FAULTS } from './faults.ts'
 import { describeCall } from './judge.ts'
 import type { Run, Scenario } from './run.ts'
 import { INSERTER } from './scenarios.ts'
-import { DATABASE, HOSTS } from './site.ts'
+import { DATABASE, HOSTS } from './voting-hosts.ts'
 
 const READ_KINDS = ['eventual-read', 'node-read', 'read'] as const satisfies Kind[]
 const READERS = READ_KINDS.map((kind): Habit => ({ weights: { [kind]: 1 }, pauseMs: 200 }))
