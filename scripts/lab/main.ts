@@ -60,7 +60,7 @@ Runs real processes in network namespaces: this project's and serf's. Needs root
 
 deployed kills and stalls nodes that run docs/deploy/reedbase.yaml. report runs all that the project promises; smoke is a short form of kill and join that is skipped where namespaces are not allowed.
 
-npm run lab -- postgres breaks PostgreSQL servers, npm run lab -- patroni primaries under Patroni, npm run lab -- writers servers that all take writes, npm run lab -- kills a DuckDB primary, npm run lab -- transfers transactions across databases, npm run lab -- copies a primary and its followers, npm run lab -- takeover a primary that a follower replaces, and npm run lab -- elect leaders of the coordination group. npm run lab -- cost checks the bytes that rdb cost counts, and npm run lab -- large runs 100 nodes. They have flags of their own, which --help shows.`
+npm run lab -- postgres breaks PostgreSQL servers, npm run lab -- patroni primaries under Patroni, npm run lab -- writers servers that all take writes, npm run lab -- kills a DuckDB primary, npm run lab -- transfers transactions across databases, npm run lab -- copies a primary and its followers, npm run lab -- takeover a primary that a follower replaces, npm run lab -- counters a primary with concurrent writers, and npm run lab -- elect leaders of the coordination group. npm run lab -- cost checks the bytes that rdb cost counts, and npm run lab -- large runs 100 nodes. They have flags of their own, which --help shows.`
 
 function readArguments() {
   return readFlags(usage, {
@@ -105,6 +105,10 @@ async function main(): Promise<number> {
   if (process.argv[2] === 'takeover') {
     const { runTakeoverLab } = await import('./takeover/main.ts')
     return await runTakeoverLab(process.argv.slice(3))
+  }
+  if (process.argv[2] === 'counters') {
+    const { runCountersLab } = await import('./counters/main.ts')
+    return await runCountersLab(process.argv.slice(3))
   }
   if (process.argv[2] === 'transfers') {
     const { runTransfersLab } = await import('./transfers/main.ts')
