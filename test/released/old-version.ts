@@ -45,6 +45,11 @@ export class OldVersion {
     return new OldVersion(folder, await environmentOf(version))
   }
 
+  /** The built checkout. */
+  get folder(): string {
+    return this.#folder
+  }
+
   /** Runs a command of the old version; `dataDir` may be that of a node of today. */
   async rdb([command = '', ...args]: readonly string[], dataDir: string): Promise<CommandResult> {
     const line = [this.#rdbPath, command, '--data-dir', dataDir, ...args]
