@@ -1,6 +1,6 @@
 /** Sorts the errors of all kinds of client by what they say about a change. */
 
-/** `unknown` and `unexpected` say nothing about a commit that was sent; the others say it failed. */
+/** After `unknown` or `unexpected`, a commit that was sent may have been kept. */
 export type Meaning = 'conflict' | 'rolled back' | 'unknown' | 'unexpected'
 
 export interface Failure {

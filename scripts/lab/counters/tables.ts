@@ -1,6 +1,6 @@
 /**
- * The tables of the counters lab. A counter `x` has a column `x_ids` beside it, to which each change
- * appends its id in the same statement. So the data says which changes it has kept.
+ * The tables of the counters lab. A counter `x` has a column `x_ids` beside it, to which each
+ * change appends its id in the same statement. So the data says which changes it has kept.
  */
 
 export const ROWS = 300
