@@ -64,9 +64,10 @@ export class ChangedRows implements RowSet {
 
   async #differing(group: string, condition: string): Promise<bigint[]> {
     const { table, id, content, countsAdded } = this.#comparison
-    // The outer hash keeps XOR from cancelling two values that have changed places.
+    // The outer hash keeps XOR from cancelling two values that have changed places. The 1 keeps
+    // XOR from missing a row of zeros, such as the row id 0: DuckDB hashes 0 to 0.
     const sql = `SELECT coalesce(string_agg(part || ' ' || digest), '') FROM (
-      SELECT ${group} AS part, bit_xor(hash(hash(${id}, ${content}))) AS digest
+      SELECT ${group} AS part, bit_xor(hash(hash(1, ${id}, ${content}))) AS digest
       FROM ${table} WHERE ${condition} GROUP BY 1)`
     const read = async (query: Query | null): Promise<Set<string>> =>
       new Set((await query?.(sql))?.[0]?.[0]?.match(/[^,]+/g))
