@@ -65,7 +65,9 @@ export function isArchivable(name: string): boolean {
   const parts = name.split('/')
   return (
     splitName(name) !== null &&
-    !/[\p{Cc}\\:]/u.test(name) &&
+    !/[\p{Cc}\\]/u.test(name) &&
+    // On Windows a colon names a drive or a stream.
+    !(process.platform === 'win32' && name.includes(':')) &&
     parts.every((part) => !['', '.', '..'].includes(part)) &&
     ![manifestName, sumsName].includes(name) &&
     [name, parts[0] ?? ''].every((path) => classOf(path) !== 'recreated')

@@ -1,6 +1,6 @@
 /**
- * Writes the backup of a data folder. It only reads files and takes no lock, so it works whether the
- * node runs or not.
+ * Writes the backup of a data folder. It only reads files and takes no lock, so it works whether
+ * the node runs or not.
  */
 import { existsSync } from 'node:fs'
 import { readdir, readFile, realpath, stat } from 'node:fs/promises'
@@ -94,6 +94,7 @@ export async function writeBackup(options: BackupOptions): Promise<BackupView> {
       )
   const files = state.map(({ name }) => name)
   const movable = [...namesIn(optionFiles).filter((name) => files.includes(name)), ...databases]
+  const named = new Set(movable)
   const origins = [
     ...movable.flatMap((name) => folders.map((folder) => [join(folder, name), name] as const)),
     ...[...namesByPath].filter(([, name]) => movable.includes(name)),
@@ -107,6 +108,12 @@ export async function writeBackup(options: BackupOptions): Promise<BackupView> {
     cluster,
     outsideFiles: [
       ...optionFiles.filter((path) => !namesByPath.has(path)),
+      ...options.databasePaths.filter(
+        (path) =>
+          !namesByPath.has(path) &&
+          folders.some((folder) => path.startsWith(folder + sep)) &&
+          !own.includes(nameIn(dataDir, path)),
+      ),
       ...[...new Set(own)]
         .filter((name) => databaseOf(name) === name && !databases.includes(name))
         .filter((name) => !/^copies\/[^/]+\/unmerged\//.test(name))
@@ -126,6 +133,8 @@ export async function writeBackup(options: BackupOptions): Promise<BackupView> {
     if (!options.withHistory) return
     for (const name of present.filter((one) => classOf(one) === 'history' && isArchivable(one))) {
       signal.throwIfAborted()
+      // A database or a file of the options may lie among the history, and is saved already.
+      if (named.has(databaseOf(name))) continue
       // The node may have packed or pruned the file since the listing.
       const read = await readOne(dataDir, name)
       if (read === null) continue

@@ -4,7 +4,7 @@
  */
 import { existsSync, globSync } from 'node:fs'
 import { lchown, mkdir, readdir, rename, rm, stat, utimes } from 'node:fs/promises'
-import { dirname, join } from 'node:path'
+import { basename, dirname, join } from 'node:path'
 import { Readable } from 'node:stream'
 import { finished } from 'node:stream/promises'
 import { errorMessage, MeshError } from '../../base/errors.ts'
@@ -14,6 +14,7 @@ import { markRestored } from '../../coordination/fencing/record-file.ts'
 import { type RestoredVote, revokeRestoredVote } from '../../coordination/group/restored-vote.ts'
 import { readStanding } from '../../databases/replication/handover/standing.ts'
 import {
+  COPIES_FOLDER,
   historyPathOf,
   primaryFolderOf,
   standingPathOf,
@@ -46,7 +47,21 @@ export interface RestoreView extends Manifest {
   readonly databases: readonly string[]
   /** The folder to which earlier files were moved; null if there were none. */
   readonly replacedDir: string | null
+  /** Databases whose primary this node became after the backup. Their files were moved aside. */
+  readonly replacedPrimaries: readonly string[]
   readonly vote: RestoredVote
+}
+
+/** The names that decide what a restore moves. */
+interface Contents {
+  /** The unpacked files. */
+  readonly files: readonly string[]
+  /** The databases to restore. */
+  readonly databases: readonly string[]
+  /** All databases of the backup. */
+  readonly savedDatabases: readonly string[]
+  /** Folders of the copies that stop being the primary. */
+  readonly demoted: readonly string[]
 }
 
 /**
@@ -67,15 +82,17 @@ export async function restoreBackup(options: RestoreOptions): Promise<RestoreVie
     await markRestored(staging, options.wallMs)
     await movePaths(staging, dataDir, manifest)
     await giveToOwner(staging, dataDir)
-    const staying = await keepRecordedCopies(dataDir, staging, manifest.peerId)
+    const staying = await keepRecordedCopies(staging, manifest.peerId, { ...options, dataDir })
+    const demoted = await demotedCopies(dataDir, staging, staying)
     const databases = (manifest.databases ?? []).filter((name) => existsSync(join(staging, name)))
-    const earlier = (await entriesToReplace(dataDir, staging, databases, options)).filter(
+    const contents = { files, databases, savedDatabases: manifest.databases ?? [], demoted }
+    const earlier = (await entriesToReplace(dataDir, staging, contents, options)).filter(
       (name) => classOf(name) === 'database' || !staying.some((copy) => name.startsWith(copy)),
     )
     options.signal.throwIfAborted()
     const time = new Date(options.wallMs).toISOString().replaceAll(/[-:.]/g, '')
     const replacedDir = join(dataDir, `replaced-${time}`)
-    await moveIntoPlace({ dataDir, staging, replacedDir }, earlier, databases)
+    await moveIntoPlace({ dataDir, staging, replacedDir }, earlier, contents)
     await removeStaging()
     await folder.release()
     return {
@@ -88,6 +105,7 @@ export async function restoreBackup(options: RestoreOptions): Promise<RestoreVie
       databases,
       vote,
       replacedDir: earlier.length > 0 ? replacedDir : null,
+      replacedPrimaries: demoted.map((copy) => basename(copy)),
     }
   } catch (error) {
     await removeStaging()
@@ -123,13 +141,14 @@ async function unpack(
 }
 
 /**
- * Returns the folders of the node's copies whose writer coordination records. They keep their history
- * and part, which those of the backup would misdescribe. Only a primary gets its file back.
+ * Returns the folders of the node's copies whose writer coordination records. They keep their
+ * history and part, which those of the backup would misdescribe. Only a primary gets its file back.
+ * A restore without databases also keeps the part that a handover has given to a copy.
  */
 async function keepRecordedCopies(
-  dataDir: string,
   staging: string,
   peerId: string,
+  { dataDir, withDatabases }: RestoreOptions,
 ): Promise<string[]> {
   const staying: string[] = []
   for (const copy of globSync('copies/*/source.json', { cwd: dataDir }).map(dirname)) {
@@ -138,10 +157,11 @@ async function keepRecordedCopies(
       readHistory(join(dataDir, copy)),
       peerIdIn(dataDir),
     ])
-    if (history.status === 'rejected' || history.value?.isAgreed !== true) continue
+    if (history.status === 'rejected') continue
+    const staysAsItIs = !withDatabases && existsSync(standingPathOf(join(dataDir, copy)))
+    if (history.value?.isAgreed !== true && !staysAsItIs) continue
     if (owner.status === 'fulfilled' && owner.value !== peerId) continue
-    const [standing] = await Promise.allSettled([readStanding(join(dataDir, copy))])
-    const isPrimary = standing.status === 'fulfilled' && standing.value?.part === 'primary'
+    const isPrimary = await isPromoted(join(dataDir, copy))
     const staged = join(staging, copy)
     const dropped = [
       historyPathOf(staged),
@@ -154,6 +174,29 @@ async function keepRecordedCopies(
   return staying
 }
 
+/**
+ * Returns the folders of the copies that have become the primary since the backup. Their files
+ * must move aside, because the next promotion would overwrite them.
+ */
+async function demotedCopies(
+  dataDir: string,
+  staging: string,
+  staying: readonly string[],
+): Promise<string[]> {
+  const demoted: string[] = []
+  for (const primary of globSync(primaryFolderOf(join(COPIES_FOLDER, '*')), { cwd: dataDir })) {
+    const copy = dirname(primary)
+    if (staying.includes(`${copy}/`) || (await isPromoted(join(staging, copy)))) continue
+    if (await isPromoted(join(dataDir, copy))) demoted.push(copy)
+  }
+  return demoted
+}
+
+async function isPromoted(copy: string): Promise<boolean> {
+  const [standing] = await Promise.allSettled([readStanding(copy)])
+  return standing.status === 'fulfilled' && standing.value?.part === 'primary'
+}
+
 /** Lets a service read the files that root restores into its folder. */
 async function giveToOwner(folder: string, dataDir: string): Promise<void> {
   const { uid, gid } = await stat(dataDir)
@@ -163,19 +206,20 @@ async function giveToOwner(folder: string, dataDir: string): Promise<void> {
 }
 
 /** Lists what moves as a whole. A folder stays if it may hold databases that are not restored. */
-async function entriesOf(
-  folder: string,
-  databases: readonly string[],
-  within = '',
-): Promise<string[]> {
+async function entriesOf(folder: string, contents: Contents, within = ''): Promise<string[]> {
   const entries = await readdir(join(folder, within), { withFileTypes: true })
   const lists = entries.map(async (entry) => {
     const name = `${within}${entry.name}`
+    const isWithin = (path: string): boolean => path.startsWith(`${name}/`)
+    const isUsers =
+      classOf(name) === 'database' ||
+      (entry.isDirectory() && classOf(name) === null && !hasListedFiles(name))
     const isEntered =
       !entry.isFile() &&
       (/^copies(?:\/[^/]+)?$/.test(name) ||
-        databases.some((database) => database.startsWith(`${name}/`)))
-    return isEntered ? await entriesOf(folder, databases, `${name}/`) : [name]
+        contents.savedDatabases.some(isWithin) ||
+        (isUsers && contents.files.some(isWithin)))
+    return isEntered ? await entriesOf(folder, contents, `${name}/`) : [name]
   })
   return (await Promise.all(lists)).flat()
 }
@@ -184,18 +228,21 @@ async function entriesOf(
 async function entriesToReplace(
   dataDir: string,
   staging: string,
-  databases: readonly string[],
+  contents: Contents,
   { replaces }: RestoreOptions,
 ): Promise<readonly string[]> {
-  const staged = await entriesOf(staging, databases)
-  // DuckDB would replay the log of an earlier file into the restored one.
-  const earlier = (await entriesOf(dataDir, databases)).filter(
-    (name) =>
-      databases.includes(databaseOf(name)) ||
-      (classOf(name) !== 'recreated' &&
-        classOf(name) !== 'database' &&
-        (classOf(name) !== null || hasListedFiles(name) || staged.includes(name))),
-  )
+  const { databases, savedDatabases, demoted } = contents
+  const staged = await entriesOf(staging, contents)
+  const earlier = (await entriesOf(dataDir, contents)).filter((name) => {
+    const isAt = (path: string): boolean => `${path}/`.startsWith(`${name}/`)
+    if (demoted.some((copy) => `${name}/`.startsWith(`${primaryFolderOf(copy)}/`))) return true
+    // DuckDB would replay the log of an earlier file into the restored one.
+    if (savedDatabases.includes(databaseOf(name))) return databases.includes(databaseOf(name))
+    const fileClass = classOf(name)
+    if (fileClass === 'recreated') return false
+    if (fileClass === 'database') return staged.some(isAt)
+    return fileClass !== null || hasListedFiles(name) || staged.some(isAt)
+  })
   if (earlier.length > 0 && !replaces && !existsSync(join(dataDir, UNFINISHED_RESTORE_FILE)))
     throw new MeshError(
       'ERR_OPTION_INVALID',
@@ -216,13 +263,13 @@ async function moveIntoPlace(
     replacedDir,
   }: Readonly<Record<'dataDir' | 'staging' | 'replacedDir', string>>,
   earlier: readonly string[],
-  databases: readonly string[],
+  contents: Contents,
 ): Promise<void> {
   const marker = join(dataDir, UNFINISHED_RESTORE_FILE)
   const wasUnfinished = existsSync(marker)
   const moves = [
     ...earlier.map((name) => [join(dataDir, name), join(replacedDir, name)] as const),
-    ...(await entriesOf(staging, databases)).map(
+    ...(await entriesOf(staging, contents)).map(
       (name) => [join(staging, name), join(dataDir, name)] as const,
     ),
   ]

@@ -104,6 +104,14 @@ it.each([
   await vi.waitFor(async () => expect(await ask(node, 'store', COUNT)).toBe('7'), 30_000)
 })
 
+it('refuses to write a hard link whose log lies under the other name', async () => {
+  await link(shop.path, mesh.at('hard.duckdb'))
+  await writeFile(`${shop.path}.wal`, 'commits')
+  await expect(openEngine(mesh.at('hard.duckdb'), { role: 'primary' })).rejects.toThrow(
+    /same file as .*shop.duckdb, whose log/,
+  )
+})
+
 it('keeps its lock when a second engine of the process is refused', async () => {
   const engine = await openEngine(shop.path, { database: 'shop', role: 'primary' })
   await expect(openEngine(shop.path)).rejects.toThrow(SAME_FILE)

@@ -1,11 +1,13 @@
 /** Real nodes lose their data folder, and return from a backup. */
-import { readdir, rm, writeFile } from 'node:fs/promises'
+import { mkdir, readdir, rm, writeFile } from 'node:fs/promises'
 import { join, relative } from 'node:path'
 import pg from 'pg'
 import { afterEach, beforeEach, expect, it } from 'vitest'
 import { readRuntimeFile } from '../../../src/base/local/runtime-file.ts'
 import { readGroup } from '../../../src/coordination/group/group-file.ts'
+import { loadOrCreateIdentity } from '../../../src/mesh/identity.ts'
 import { classOf } from '../../../src/node/backup/folder-contents.ts'
+import { writeStartFile } from '../../../src/node/restarts/start-file.ts'
 import { freePort } from '../../support/processes/free-port.ts'
 import { type NodeProcess, runRdb, TestMesh, until } from '../../support/processes/nodes.ts'
 
@@ -136,3 +138,16 @@ it('lets a voter return only under a new id, with what was agreed after the back
   await until('the later setting', async () => (await ok(back, 'settings:list')).includes('96'))
   expect(await readdir(join(back.dataDir, 'coordination'))).not.toContain('log.restored')
 }, 120_000)
+
+it('prints the paths of a restore into a folder within the original one', async () => {
+  const old = { path: join(mesh.folder, 'old') }
+  const inner = join(old.path, 'inner')
+  await mkdir(old.path, { mode: 0o700 })
+  await loadOrCreateIdentity(old)
+  await writeFile(join(old.path, 'shop.duckdb'), '01234567DUCK')
+  const args = [`--data-dir=${old.path}`, `--db=shop=${join(old.path, 'shop.duckdb')}`]
+  await writeStartFile(old.path, { args, cwd: mesh.folder, env: {}, withheld: [], logFile: null })
+  await runRdb(['backup', file, '--data-dir', old.path])
+  const { stdout } = await runRdb(['restore', file, '--data-dir', inner])
+  expect(stdout).toContain(`--db=shop=${join(inner, 'shop.duckdb')} `)
+})

@@ -67,6 +67,10 @@ export function configureRestore(command: Command, context: CliContext): void {
         replaced.length === 0
           ? null
           : `These databases are back at the time of the backup: ${replaced.join(', ')}`,
+        ...restored.replacedPrimaries.map(
+          (database) =>
+            `This node was the primary of ${database}, but not at the time of the backup. Its file with the latest writes is now in ${join(replacedDir ?? '', 'copies', database, 'primary')}.`,
+        ),
         left.length === 0
           ? null
           : `The settings still name these files of the original folder. Correct them before the start: ${left.join(', ')}`,
@@ -81,7 +85,7 @@ export function configureRestore(command: Command, context: CliContext): void {
   })
 }
 
-/** Returns the restored databases that are configured at their old place, as by a file elsewhere. */
+/** Returns the restored databases configured at their old place, as by an outside file. */
 async function leftBehind(
   { dataDir, origins = {} }: RestoreView,
   context: CliContext,
@@ -102,8 +106,13 @@ async function startOf(
   const named = last?.args.find((arg) => arg.startsWith('--data-dir='))?.slice('--data-dir='.length)
   const earlierDir = named ?? last?.env['REEDBASE_DATA_DIR']
   // Files in the data folder, such as a certificate, have moved with it.
+  // The restore has corrected some paths already, and the new folder may lie within the old one.
+  const isMoved = (text: string): boolean =>
+    dataDir.startsWith(`${earlierDir}/`) && text.includes(`=${dataDir}/`)
   const moved = (text: string): string =>
-    earlierDir === undefined ? text : text.replace(`=${earlierDir}/`, () => `=${dataDir}/`)
+    earlierDir === undefined || isMoved(text)
+      ? text
+      : text.replace(`=${earlierDir}/`, () => `=${dataDir}/`)
   const variables = Object.entries(last?.env ?? {})
     .filter(([name]) => name !== 'REEDBASE_DATA_DIR')
     .map(([name, value]) => `${shellWord(name)}=${shellWord(moved(`=${value}`).slice(1))}`)

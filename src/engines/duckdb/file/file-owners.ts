@@ -6,10 +6,12 @@
  * An idle database is closed and has no lock. So the node also compares the paths of its databases.
  */
 import type { BigIntStats } from 'node:fs'
-import { stat } from 'node:fs/promises'
+import { readdir, stat } from 'node:fs/promises'
+import { dirname, join } from 'node:path'
 import type { MeshError } from '../../../base/errors.ts'
 import type { DatabaseRole } from '../../engine.ts'
 import { type DatabasePath, inspectDatabasePath, pathError } from '../database-path.ts'
+import { databaseOf, LOG_ENDINGS } from './log-file.ts'
 
 export interface FileUse {
   readonly database: string
@@ -64,6 +66,29 @@ export async function inspectUnowned(use: FileUse, owners?: FileOwners): Promise
     return await inspectDatabasePath(use.database, use.path, use.role)
   } finally {
     release?.()
+  }
+}
+
+/**
+ * Refuses a hard link whose log lies under another name in its folder: DuckDB would open the file
+ * without those commits. Links in other folders cannot be found.
+ * @param path without symbolic links
+ * @throws MeshError ERR_DATABASE_PATH; the file system's error
+ */
+export async function checkNoLogElsewhere(database: string, path: string): Promise<void> {
+  const file = await stat(path, { bigint: true })
+  if (file.nlink === 1n) return
+  const names = await readdir(dirname(path)).catch(() => [])
+  for (const name of names.filter((one) => LOG_ENDINGS.some((ending) => one.endsWith(ending)))) {
+    const log = join(dirname(path), name)
+    const other = databaseOf(log)
+    if (other !== path && (await inodeAt(other)) === inodeOf(file))
+      throw pathError(
+        database,
+        `${path} is the same file as ${other}, whose log ${log} has writes that the file lacks.`,
+        `Serve the file as ${other}.`,
+        path,
+      )
   }
 }
 

@@ -13,6 +13,7 @@ import { StatementClassifier } from '../statements/classifier.ts'
 import { macroLookup } from '../statements/function-lookup.ts'
 import { CHECKPOINT_SETTINGS } from './checkpoints.ts'
 import { DatabaseFileEngine } from './database-file-engine.ts'
+import { checkNoLogElsewhere } from './file-owners.ts'
 import { FileWatch, HEADER_BYTES } from './file-watch.ts'
 import {
   inspectLog,
@@ -90,7 +91,10 @@ async function openWithLog(opening: FileOpening, watch: FileWatch): Promise<duck
     return isPrimary ? watch.write(work) : work()
   }
   await checkOwner(opening, watch)
-  if (watch.owner === null) return await open()
+  if (watch.owner === null) {
+    if (isPrimary) await checkNoLogElsewhere(database, watch.realPath)
+    return await open()
+  }
   const logPath = logPathOf(watch.realPath)
   const failure = (reason: string, copy: string | null): MeshError =>
     pathError(

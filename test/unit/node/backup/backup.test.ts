@@ -8,6 +8,8 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { openDataFolder } from '../../../../src/base/files/data-folder.ts'
 import { silentLog } from '../../../../src/base/log.ts'
 import { readGroup, writeGroup } from '../../../../src/coordination/group/group-file.ts'
+import { writeStanding } from '../../../../src/databases/replication/handover/standing.ts'
+import { writeHistory } from '../../../../src/databases/replication/source/history-file.ts'
 import { loadOrCreateIdentity } from '../../../../src/mesh/identity.ts'
 import { encodeArchive, type Manifest } from '../../../../src/node/backup/archive.ts'
 import { type BackupOptions, writeBackup } from '../../../../src/node/backup/backup.ts'
@@ -281,6 +283,61 @@ describe('the DuckDB files of a data folder', () => {
       'shop.duckdb.wal',
       'shop.duckdb.wal.checkpoint',
     ])
+  })
+
+  it('come back from among the history, and with a colon in their name', async () => {
+    const names = ['history/h.duckdb', 'databases/shop-10:00.duckdb']
+    for (const name of names) await put(`old/${name}`, duck(name))
+    await backUp({ databasePaths: names.map((name) => at(`old/${name}`)) })
+    await restore()
+    for (const name of names) expect(await read(`new/${name}`)).toBe(duck(name))
+  })
+
+  it('are named if they are served from a place that a backup leaves out', async () => {
+    await put(`old/replaced-1/${shop}`, duck('earlier'))
+    const databasePaths = [at(`old/replaced-1/${shop}`)]
+    expect((await backUp({ databasePaths })).outsideFiles).toEqual(databasePaths)
+  })
+
+  it.each(['etc', 'databases'])('stay beside a restored file of the options in %s', async (own) => {
+    for (const name of ['old', 'new']) await put(`${name}/${own}/cert.pem`)
+    await put(`new/${own}/later.duckdb`)
+    await backUp({ optionFiles: [at(`old/${own}/cert.pem`)] })
+    await restore(true)
+    expect(await read(`new/${own}/cert.pem`)).toBe(`old/${own}/cert.pem`)
+    expect(existsSync(at(`new/${own}/later.duckdb`))).toBe(true)
+    expect(await readdir(at(`new/replaced-19700101T000000000Z/${own}`))).toEqual(['cert.pem'])
+  })
+
+  describe('of a follower that has become the primary since the backup', () => {
+    const primary = 'copies/far/primary/far.duckdb'
+    beforeEach(async () => {
+      await backUp()
+      await restore()
+      await put(`new/${primary}`)
+      const root = 'far.duckdb'
+      await writeStanding(at('new/copies/far'), {
+        part: 'primary',
+        description: { kind: 'duckdb', root, tables: {}, strict: false, duckdb: '2.0.0' },
+      })
+      const history = { identity: '1', epoch: 2, run: 'ab', reserved: 1, ended: [], origin: null }
+      await writeHistory(at('new/copies/far'), history)
+    })
+
+    it('move aside, since the next promotion would overwrite them', async () => {
+      const { replacedDir, replacedPrimaries } = await restore(true)
+      expect(replacedPrimaries).toEqual(['far'])
+      expect(await readFile(join(replacedDir ?? '', primary), 'utf8')).toBe(`new/${primary}`)
+    })
+
+    it('stay the primary if the restore leaves the databases out', async () => {
+      expect((await restore(true, false)).replacedPrimaries).toEqual([])
+      expect(await readdir(at('new/copies/far'))).toEqual([
+        'handover.json',
+        'primary',
+        'source.json',
+      ])
+    })
   })
 
   it('may be larger than 8 GiB', () => {
