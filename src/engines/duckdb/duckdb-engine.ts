@@ -320,12 +320,12 @@ export class Engine implements DuckDbEngine {
     const effect = access === 'read' ? 'read' : kindOfWrite(request) === 'rows' ? 'rows' : 'schema'
     const locking = await run.call(async () => {
       await writer.handleStatement(request, { effect, marks })
-      const mayLock = marks.locks.length > 0 && effect !== 'schema'
-      return mayLock ? await prepareLocks(writer, request, marks.locks) : null
+      return marks.locks.length > 0 ? await prepareLocks(writer, request, marks.locks) : null
     })
     const text = locking === null ? request : { ...request, sql: locking.sql }
     try {
       const result = await this.#open(run, text, effect !== 'read' || locking !== null)
+      if (effect === 'schema') writer.forgetSchema()
       if (locking !== null) lockRows(writer, locking, result)
       return new ResultEncoder(result, run, locking?.tables.length)
     } catch (error) {

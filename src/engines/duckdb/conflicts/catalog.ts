@@ -1,4 +1,7 @@
-/** The tables and foreign keys of a database, as one transaction sees them. */
+/**
+ * The tables and foreign keys of a database, as one transaction sees them. The queries in this
+ * folder call functions by their full names, because a user's macro may hide a short one.
+ */
 import { sqlIdentifier } from '../../../sql/quoting.ts'
 import { parseTableRecord } from '../../../sql/table-record.ts'
 
@@ -10,6 +13,11 @@ export interface CatalogTable {
   readonly id: string
   /** The type of each column, by its name in lower case. */
   readonly types: ReadonlyMap<string, string>
+  /** Its name without the schema, in lower case. */
+  readonly name: string
+  readonly hasCollation: boolean
+  /** The SQL of its triggers. */
+  readonly triggers: readonly string[]
 }
 
 export interface KeyEnd {
@@ -28,49 +36,62 @@ export interface Catalog {
   readonly keys: ReadonlyMap<string, ForeignKey>
 }
 
-const OWN = 'database_name = current_database()'
-const TABLES = `SELECT schema_name, table_name, table_oid, t.comment, types
-  FROM duckdb_tables() t JOIN (
-    SELECT table_oid, to_json(list([column_name, data_type])) AS types
-    FROM duckdb_columns() WHERE ${OWN} GROUP BY table_oid) USING (table_oid)`
-const KEYS = `SELECT schema_name, table_name, to_json(constraint_column_names), referenced_table,
-    to_json(referenced_column_names)
-  FROM duckdb_constraints() WHERE constraint_type = 'FOREIGN KEY' AND ${OWN}`
+type Rows = ReadonlyMap<string, readonly string[][]>
+
+const REFERENCE = `table_oid, system.main.to_json(constraint_column_names),
+  system.main.to_json(referenced_column_names), referenced_table`
 
 /** DuckDB ignores the case of ASCII letters in names, also in quotes. */
 export function folded(name: string): string {
   return name.replace(/[A-Z]/g, (letter) => letter.toLowerCase())
 }
 
-/** Spells the name of a table for SQL, and the same for each way to write it. */
+/** Spells a table's database, schemas and name for SQL, the same for each way to write them. */
 export function tableName(path: readonly string[]): string {
-  return path.slice(-2).map(folded).map(sqlIdentifier).join('.')
+  return path.map(folded).map(sqlIdentifier).join('.')
 }
 
 export async function readCatalog(query: Query): Promise<Catalog> {
+  /** Returns the rows of one of DuckDB's lists, by their first column. */
+  const list = async (name: string, columns: string, condition = 'true'): Promise<Rows> => {
+    const rows = await query(`SELECT ${columns} FROM system.main.duckdb_${name}()
+      WHERE database_name = system.main.current_database() AND ${condition}`)
+    return Map.groupBy(rows, ([id = '']) => id)
+  }
+  const schemas = await list('schemas', 'oid, schema_name, parent_schema_oid, database_name')
+  const columns = await list('columns', 'table_oid, column_name, data_type')
+  const triggers = await list('triggers', 'table_name, schema_oid, sql')
+  const references = await list('constraints', REFERENCE, "constraint_type = 'FOREIGN KEY'")
+  const pathOf = (schemaId: string): string[] => {
+    const [, name = '', parentId = '', database = ''] = schemas.get(schemaId)?.[0] ?? []
+    return [...(schemas.has(parentId) ? pathOf(parentId) : [database]), name]
+  }
   const tables = new Map<string, CatalogTable>()
   const keys = new Map<string, ForeignKey>()
-  const addKey = (child: KeyEnd, parent: KeyEnd): void => {
-    keys.set(JSON.stringify([child, parent]), { child, parent })
-  }
-  for (const [schema = '', name = '', id = '', comment = '', types = ''] of await query(TABLES)) {
-    const pairs = JSON.parse(types) as Array<[string, string]>
-    tables.set(tableName([schema, name]), {
+  const listed = await list('tables', 'table_oid, schema_oid, table_name, comment, sql')
+  for (const [id = '', schemaId = '', name = '', comment = '', sql = ''] of [
+    ...listed.values(),
+  ].flat()) {
+    const path = pathOf(schemaId)
+    const table = tableName([...path, name])
+    const ownTriggers = (triggers.get(name) ?? []).filter(([, inSchema]) => inSchema === schemaId)
+    tables.set(table, {
       id,
-      types: new Map(pairs.map(([column, type]) => [folded(column), type])),
+      types: new Map(columns.get(id)?.map(([, column = '', type = '']) => [folded(column), type])),
+      name: folded(name),
+      hasCollation: /\bCOLLATE\b/i.test(sql),
+      triggers: ownTriggers.map(([, , definition = '']) => definition),
     })
-    for (const { columns, reference: to } of parseTableRecord(comment)?.constraints ?? [])
+    const addKey = (from: readonly string[], to: readonly string[], parentPath: string[]): void => {
+      const child = { table, columns: from.map(folded) }
+      const parent = { table: tableName(parentPath), columns: to.map(folded) }
+      keys.set(JSON.stringify([child, parent]), { child, parent })
+    }
+    for (const [, from = '', to = '', parent = ''] of references.get(id) ?? [])
+      addKey(JSON.parse(from) as string[], JSON.parse(to) as string[], [...path, parent])
+    for (const { columns: from, reference: to } of parseTableRecord(comment)?.constraints ?? [])
       if (to?.keptBy === 'triggers')
-        addKey(keyEnd(schema, name, columns), keyEnd(to.table.schema, to.table.name, to.columns))
+        addKey(from, to.columns, [...path.slice(0, 1), to.table.schema, to.table.name])
   }
-  for (const [schema = '', child = '', from = '', parent = '', to = ''] of await query(KEYS))
-    addKey(
-      keyEnd(schema, child, JSON.parse(from) as string[]),
-      keyEnd(schema, parent, JSON.parse(to) as string[]),
-    )
   return { tables, keys }
-}
-
-function keyEnd(schema: string, name: string, columns: readonly string[]): KeyEnd {
-  return { table: tableName([schema, name]), columns: columns.map(folded) }
 }

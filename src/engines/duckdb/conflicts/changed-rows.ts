@@ -25,6 +25,9 @@ export interface Comparison {
 
 /** DuckDB's vectors have 2,048 rows. */
 export const ROW_BUCKET_BITS = 11
+/** Texts, and values of at most 64 bits. */
+const HASHED_WHOLE =
+  /^(?:VARCHAR|BLOB|BOOLEAN|U?(?:TINY|SMALL|BIG)INT|U?INTEGER|FLOAT|DOUBLE|DATE|TIME|TIMESTAMP(?: WITH TIME ZONE)?|DECIMAL\((?:\d|1[0-8]),\d+\))$/
 const SLICE_BUCKETS = 16
 const LISTED_IDS_MAX = 64
 
@@ -64,11 +67,11 @@ export class ChangedRows implements RowSet {
 
   async #differing(group: string, condition: string): Promise<bigint[]> {
     const { table, id, content, countsAdded } = this.#comparison
-    // The outer hash keeps XOR from cancelling two values that have changed places. The 1 keeps
-    // XOR from missing a row of zeros, such as the row id 0: DuckDB hashes 0 to 0.
-    const sql = `SELECT coalesce(string_agg(part || ' ' || digest), '') FROM (
-      SELECT ${group} AS part, bit_xor(hash(hash(1, ${id}, ${content}))) AS digest
-      FROM ${table} WHERE ${condition} GROUP BY 1)`
+    // The outer hash keeps XOR from cancelling two values that have changed places. The 1 keeps a
+    // row of zeros from having the hash 0.
+    const digest = `system.main.bit_xor(system.main.hash(system.main.hash(1, ${id}, ${content})))`
+    const sql = `SELECT coalesce(system.main.string_agg(part || ' ' || digest), '')
+      FROM (SELECT ${group} AS part, ${digest} AS digest FROM ${table} WHERE ${condition} GROUP BY 1)`
     const read = async (query: Query | null): Promise<Set<string>> =>
       new Set((await query?.(sql))?.[0]?.[0]?.match(/[^,]+/g))
     const before = await read(this.#before)
@@ -77,6 +80,18 @@ export class ChangedRows implements RowSet {
     const added = countsAdded ? [...after].filter((pair) => !before.has(pair)) : []
     return [...new Set([...differing, ...added].map((pair) => BigInt(pair.split(' ')[0] ?? '')))]
   }
+}
+
+/**
+ * Returns an expression whose hash differs for different values. DuckDB's own hash is the same for
+ * 0 and -1 in 128 bits, and for NULL and a struct of nulls.
+ */
+export function hashable(value: string, type: string): string {
+  if (HASHED_WHOLE.test(type)) return value
+  // The text of an instant depends on the time zone of the connection.
+  return type.includes('WITH TIME ZONE')
+    ? `system.main.create_sort_key(${value}, 'ASC NULLS LAST')`
+    : `CAST(${value} AS VARCHAR)`
 }
 
 export function listedRows(ids: Set<bigint>): RowSet {

@@ -6,11 +6,13 @@
  * The footprints say where a conflict is possible. Only there are rows compared, so transactions
  * on different rows do not disturb each other.
  */
+import type { LockMode } from '../../../sql/isolation-marks.ts'
 import { sqlIdentifier } from '../../../sql/quoting.ts'
 import type { Catalog, ForeignKey, KeyEnd, Query } from './catalog.ts'
 import {
   ChangedRows,
   type Comparison,
+  hashable,
   listedRows,
   meet,
   ROW_BUCKET_BITS,
@@ -24,10 +26,10 @@ export interface View {
   readonly catalog: Catalog
 }
 
+type Claim = readonly [use: 'change' | LockMode, rows: RowSet | 'all']
+
 /** Hashes of keys have 64 bits, so there are 256 buckets. */
 const KEY_BUCKET_BITS = 56
-/** Types in which different values may have one hash, such as `1 month` and `30 days`. */
-const HASHED_AS_TEXT = /\bINTERVAL\b/
 
 /** The work of one transaction, or of all commits since a snapshot. */
 export class Changes {
@@ -52,34 +54,45 @@ export class Changes {
     return [...(this.footprint.tables.get(table)?.ways ?? [])]
   }
 
-  /** The rows that were updated or deleted; `all` where they cannot be told apart. */
-  rowsOf(table: string): RowSet | 'all' {
-    const { footprint, before, after } = this
-    const types = before.catalog.tables.get(table)?.types
+  /**
+   * The rows that were deleted, or updated in these columns (null: in any); `all` where they cannot
+   * be told apart.
+   */
+  rowsOf(table: string, updated: readonly string[] | null): RowSet | 'all' {
+    const types = this.before.catalog.tables.get(table)?.types
+    const later = this.after.catalog.tables.get(table)?.types
+    if (types === undefined || later === undefined || this.replaces(table)) return 'all'
     // A column of that name hides DuckDB's own row ids.
-    if (types === undefined || types.has('rowid')) return 'all'
-    const { columns } = footprint.of(table)
-    const later = after.catalog.tables.get(table)?.types
-    if (later?.has('rowid') !== false) return 'all'
+    if (types.has('rowid') || later.has('rowid')) return 'all'
+    const columns = updated ?? [...types.keys()]
     if (columns.some((name) => !types.has(name) || later.get(name) !== types.get(name)))
       return 'all'
-    const values = columns.map(
-      (name) => sqlIdentifier(name) + (HASHED_AS_TEXT.test(types.get(name) ?? '') ? '::TEXT' : ''),
-    )
-    const content = values.join(', ') || 'rowid'
+    const values = columns.map((name) => hashable(sqlIdentifier(name), types.get(name) ?? ''))
+    const content = values.join(', ') || '0'
     const comparison = { id: 'rowid', content, bucketBits: ROW_BUCKET_BITS, countsAdded: false }
     return this.#compare({ table, ...comparison }, [])
   }
 
-  /** The values of a key that have left its parent, or whose rows in the child have changed. */
-  keysOf(key: ForeignKey, end: keyof ForeignKey, parentTypes: readonly string[]): RowSet {
+  /**
+   * The values of a key that have left its parent, or whose rows in the child have changed. Values
+   * that may be equal have the same id.
+   */
+  keysOf(key: ForeignKey, end: keyof ForeignKey, { tables }: Catalog): RowSet {
     const { table, columns } = key[end]
-    const values = columns.map(
-      (name, at) => `TRY_CAST(${sqlIdentifier(name)} AS ${parentTypes[at]})`,
+    const [parent, child] = [tables.get(key.parent.table), tables.get(key.child.table)]
+    const isCollated = parent?.hasCollation === true || child?.hasCollation === true
+    const ids = columns.map((name, at) => {
+      const type = parent?.types.get(key.parent.columns[at] ?? '') ?? 'VARCHAR'
+      const value = `TRY_CAST(${sqlIdentifier(name)} AS ${type})`
+      if (!isCollated || type !== 'VARCHAR') return value
+      return `system.main.lower(system.main.strip_accents(system.main.nfc_normalize(${value})))`
+    })
+    const id = `system.main.hash(system.main.hash(${ids.join(', ')}))`
+    const values = columns.map((name) =>
+      hashable(sqlIdentifier(name), tables.get(table)?.types.get(name) ?? ''),
     )
-    const id = `hash(hash(${values.join(', ')}))`
     const countsAdded = end === 'child'
-    const content = countsAdded ? 'rowid' : '0'
+    const content = [...values, ...(countsAdded ? ['rowid'] : [])].join(', ')
     return this.#compare({ table, id, content, bucketBits: KEY_BUCKET_BITS, countsAdded }, columns)
   }
 
@@ -115,6 +128,10 @@ export async function findConflict(own: Changes, other: Changes): Promise<string
 }
 
 async function useSameRow(own: Changes, other: Changes, table: string): Promise<boolean> {
+  // An ALTER TABLE may change or remove any row, without a trace in the footprint.
+  for (const [locker, alterer] of bothWays(own, other))
+    for (const [, rows] of alterer.footprint.changesSchema ? locksOn(locker, table) : [])
+      if (hasTable(alterer, table) && (await meet(rows, alterer.rowsOf(table, null)))) return true
   if (own.replaces(table) || other.replaces(table))
     return (own.replaces(table) ? other : own).footprint.changes(table)
   // A table that one side has created is unknown to the other.
@@ -130,11 +147,26 @@ async function useSameRow(own: Changes, other: Changes, table: string): Promise<
 }
 
 /** The rows of a table that are changed, and those that are locked in each mode. */
-function* claimsOn(changes: Changes, table: string): Generator<[string, RowSet | 'all']> {
-  if (changes.waysOf(table).length > 0) yield ['change', changes.rowsOf(table)]
-  const hasRowIds = !has(changes.before, { table, columns: ['rowid'] })
-  for (const [mode, rows] of changes.footprint.tables.get(table)?.locks ?? [])
-    yield [mode, rows === 'all' || !hasRowIds ? 'all' : listedRows(rows)]
+function claimsOn(changes: Changes, table: string): Claim[] {
+  const use = changes.footprint.tables.get(table)
+  const locks = locksOn(changes, table)
+  if (use === undefined || use.ways.size === 0) return locks
+  return [['change', changes.rowsOf(table, use.columns)], ...locks]
+}
+
+function locksOn({ footprint, before }: Changes, table: string): Claim[] {
+  const hasRowIds = !has(before, { table, columns: ['rowid'] })
+  return [...(footprint.tables.get(table)?.locks ?? [])].map(([mode, rows]) => [
+    mode,
+    rows === 'all' || !hasRowIds ? 'all' : listedRows(rows),
+  ])
+}
+
+function bothWays(one: Changes, other: Changes): Array<readonly [Changes, Changes]> {
+  return [
+    [one, other],
+    [other, one],
+  ]
 }
 
 async function breakKey(
@@ -156,14 +188,10 @@ async function breakKey(
       if (other.footprint.changes(child.table)) return true
     } else if (mayBreak(other) && (await hasOrphans(other.after, key))) return true
   }
-  const known = own.after.catalog.tables.get(parent.table)?.types
-  const types = parent.columns.map((column) => known?.get(column) ?? 'TEXT')
-  for (const [remover, adder] of [
-    [own, other],
-    [other, own],
-  ] as const)
+  const { catalog } = own.after
+  for (const [remover, adder] of bothWays(own, other))
     if (remover.moves(parent, false) && adder.moves(child, true))
-      if (await meet(remover.keysOf(key, 'parent', types), adder.keysOf(key, 'child', types)))
+      if (await meet(remover.keysOf(key, 'parent', catalog), adder.keysOf(key, 'child', catalog)))
         return true
   return false
 }

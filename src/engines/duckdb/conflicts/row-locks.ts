@@ -76,7 +76,7 @@ async function lockingQuery(
   { sql, parameters }: Statement,
   { mode, names }: LockClause,
 ): Promise<LockingQuery | null> {
-  const parse = `SELECT json_serialize_sql(${sqlString(sql)}, skip_empty := true)`
+  const parse = `SELECT system.main.json_serialize_sql(${sqlString(sql)}, skip_empty := true)`
   const [[json = '{}'] = []] = await writer.query(parse)
   const node = (JSON.parse(json) as { statements?: [{ node: Node }] }).statements?.[0].node
   const modifiers = (node?.['modifiers'] ?? []) as Node[]
@@ -87,7 +87,10 @@ async function lockingQuery(
     (table) => names.length === 0 || names.includes(encodedName(aliasOf(table))),
   )
   const at = fromPosition(sql)
-  if (at === null || locked.some(({ type }) => type !== 'BASE_TABLE')) return null
+  // New names of columns may hide the row id.
+  const isPlain = (table: Node): boolean =>
+    table['type'] === 'BASE_TABLE' && table['column_name_alias'] === undefined
+  if (at === null || !locked.every(isPlain)) return null
   const ids = locked.map(
     (table, index) =>
       `, TRY_CAST(${sqlIdentifier(aliasOf(table))}.rowid AS BIGINT) AS "reedbase row ${index}" `,
@@ -98,8 +101,9 @@ async function lockingQuery(
   if (read === null) return null
   const tables = locked.map((table) => {
     const { path } = table['qualified_name'] as { path: string[] }
-    const found = [path, ['main', ...path.slice(-1)]].map(tableName)
-    return found.find((name) => tablesReadBy(read).includes(name))
+    const ending = `.${tableName(path.length > 1 ? path : ['main', ...path])}`
+    const found = tablesReadBy(read).filter((name) => `.${name}`.endsWith(ending))
+    return found.length === 1 ? found[0] : undefined
   })
   if (tables.length === 0 || !tables.every((name) => name !== undefined)) return null
   return { sql: widened, mode, tables }

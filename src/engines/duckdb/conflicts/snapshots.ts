@@ -77,13 +77,15 @@ export class Snapshots {
     if (this.#current.writers > 0) await this.#readerOf(this.#current)
   }
 
-  /** Records a commit that begins now. One that fails costs only needless comparisons. */
-  handleCommit(footprint: Footprint): void {
+  /** Runs the commit of a footprint. @throws the errors of `commit` */
+  async commit(footprint: Footprint, commit: () => Promise<void>): Promise<void> {
     const left = this.#current
     left.isLatest = false
     this.#older.add(left)
-    for (const { since } of this.#older) since.add(footprint)
     this.#current = new Snapshot(footprint.changesSchema ? new Schema() : left.schema)
+    // After a failure DuckDB has either undone the commit, or given the database up.
+    await commit()
+    for (const { since } of this.#older) since.add(footprint)
   }
 
   /** Never rejects. */

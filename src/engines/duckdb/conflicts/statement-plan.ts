@@ -8,7 +8,7 @@ import { isList, type QueryValue, TypedValue } from '../../../query-protocol/cor
 import { SqlLexer } from '../../../sql/lexer.ts'
 import { nameValue, sqlIdentifier, sqlString, stringValue } from '../../../sql/quoting.ts'
 import type { EngineRequest } from '../../engine.ts'
-import { folded, type Query, tableName } from './catalog.ts'
+import { type Catalog, folded, type Query, tableName } from './catalog.ts'
 import { BY_DELETE, Footprint, wayInPlace } from './footprint.ts'
 
 export type Statement = Pick<EngineRequest, 'sql' | 'parameters'>
@@ -24,16 +24,6 @@ interface TableInfo {
 const WHOLE_CHARACTERS_MAX = 1 << 14
 const PLANNED_CHARACTERS_MAX = 1 << 20
 const STRING_CHARACTERS_MAX = 256
-const TABLES_WITH_TRIGGERS = `SELECT schema_name, table_name, to_json(list(column_name)), any_value(triggers)
-  FROM duckdb_columns() LEFT JOIN (
-    SELECT schema_name, table_name, string_agg(sql, ' ') AS triggers FROM duckdb_triggers() GROUP BY ALL
-  ) USING (schema_name, table_name)
-  WHERE table_oid IN (SELECT table_oid FROM duckdb_tables()) GROUP BY ALL`
-
-/** @throws the engine's own error */
-export async function findFootprint(query: Query, statement: Statement): Promise<Footprint> {
-  return (await planFootprint(query, statement)) ?? (await namedFootprint(query, statement.sql))
-}
 
 /** Returns null if DuckDB gives no plan. @throws the engine's own error */
 export async function planFootprint(query: Query, statement: Statement): Promise<Footprint | null> {
@@ -41,7 +31,7 @@ export async function planFootprint(query: Query, statement: Statement): Promise
   const sql = withValues(isLong ? withFirstRow(statement.sql) : statement.sql, statement.parameters)
   if (sql.length > PLANNED_CHARACTERS_MAX || sql.includes('\0')) return null
   const [[json = '{}'] = []] = await query(
-    `SELECT json_serialize_plan(${sqlString(sql)}, skip_empty := true, skip_null := true)`,
+    `SELECT system.main.json_serialize_plan(${sqlString(sql)}, skip_empty := true, skip_null := true)`,
   )
   const { plans: operators } = JSON.parse(json) as { plans?: Operator[] }
   if (operators === undefined) return null
@@ -80,19 +70,19 @@ function addOperator(footprint: Footprint, operator: Operator): boolean {
   return actions.flatMap(({ value = [] }) => value).every((one) => addStep(one['action_type'], one))
 }
 
-/** Neither a view nor a macro can change rows, so only triggers hide a changed table. */
-async function namedFootprint(query: Query, sql: string): Promise<Footprint> {
+/** Stands in for a plan. Neither a view nor a macro can change rows, but a trigger can. */
+export function namedFootprint({ tables }: Catalog, sql: string): Footprint {
   const footprint = new Footprint()
   footprint.mayReadAny = true
-  const tables = Map.groupBy(await query(TABLES_WITH_TRIGGERS), ([, name = '']) => folded(name))
+  const byName = Map.groupBy(tables, ([, { name }]) => name)
   // The lexer does not decode the escapes of U&"…".
-  const names = /u&["']/i.test(sql) ? new Set(tables.keys()) : namesIn(sql)
+  const names = /u&["']/i.test(sql) ? new Set(byName.keys()) : namesIn(sql)
   for (const name of names)
-    for (const [schema = '', , columns = '', triggers = ''] of tables.get(name) ?? []) {
-      const use = footprint.of(tableName([schema, name]))
+    for (const [table, { types, triggers }] of byName.get(name) ?? []) {
+      const use = footprint.of(table)
       use.isRead = use.isAddedTo = true
-      use.ways.add(BY_DELETE).add(wayInPlace((JSON.parse(columns) as string[]).map(folded)))
-      for (const other of namesIn(triggers)) names.add(other)
+      use.ways.add(BY_DELETE).add(wayInPlace(types.keys()))
+      for (const other of namesIn(triggers.join(' '))) names.add(other)
     }
   return footprint
 }
@@ -144,7 +134,7 @@ function sampleOf(value: QueryValue): string {
   if (value instanceof Date) return "'epoch'::TIMESTAMPTZ"
   if (value instanceof Uint8Array) return "''::BLOB"
   if (value instanceof TypedValue)
-    return `CAST(${value.value === null ? 'NULL' : 'random()::VARCHAR'} AS ${value.type})`
+    return `CAST(${value.value === null ? 'NULL' : 'system.main.random()::VARCHAR'} AS ${value.type})`
   if (isList(value)) return `[${sampleOf(value.find((item) => item !== null) ?? null)}]`
   const fields = Object.entries(value).map(
     ([name, of]) => `${sqlIdentifier(name)}: ${sampleOf(of)}`,

@@ -4,11 +4,11 @@ import type { IsolationMarks } from '../../../sql/isolation-marks.ts'
 import { outlineSql, type SqlToken } from '../../../sql/outline.ts'
 import type { EngineConnection } from '../connections/engine-connection.ts'
 import { readFailure } from '../sql-error.ts'
-import { type Query, readCatalog } from './catalog.ts'
+import type { Query } from './catalog.ts'
 import type { View } from './find-conflict.ts'
 import { Footprint } from './footprint.ts'
 import { queryOn, Schema, type Snapshot } from './snapshots.ts'
-import { findFootprint, type Statement } from './statement-plan.ts'
+import { namedFootprint, planFootprint, type Statement } from './statement-plan.ts'
 
 /** Statements are planned when another writer appears, or when this many have collected. */
 const UNPLANNED_MAX = 64
@@ -46,7 +46,7 @@ export class Writer {
   readonly #nextSeniority: () => number
   readonly #ended = Promise.withResolvers<void>()
   #schema: Schema
-  #unplanned: Statement[] = []
+  readonly #unplanned = new Set<Statement>()
   #unplannedCharacters = 0
   #hasRun = false
   /** Commits that the transaction should see and does not; null if there are none. */
@@ -110,8 +110,12 @@ export class Writer {
       // Earlier statements need the schema that they have seen.
       await this.plan()
       this.footprint.changesSchema = this.footprint.mayReadAny = true
-      this.#schema = new Schema()
     } else if (effect === 'rows' || this.isSerializable) await this.#addUnplanned(statement)
+  }
+
+  /** Call it when a statement has changed the schema. */
+  forgetSchema(): void {
+    this.#schema = new Schema()
   }
 
   /** @throws MeshError ERR_SQL */
@@ -138,15 +142,15 @@ export class Writer {
 
   /** Completes the footprint. @throws the errors of `query` */
   async plan(query = this.query): Promise<void> {
-    for (const statement of [...this.#unplanned])
+    for (const statement of this.#unplanned) {
       this.footprint.add(await this.#footprintOf(statement, this.isSerializable, query))
-    this.#unplanned = []
+      this.#unplanned.delete(statement)
+    }
     this.#unplannedCharacters = 0
   }
 
   /** @throws the errors of `query` */
   async view(query = this.query): Promise<View> {
-    if (this.footprint.changesSchema) return { query, catalog: await readCatalog(query) }
     return await this.#schema.viewThrough(query)
   }
 
@@ -156,9 +160,9 @@ export class Writer {
   }
 
   async #addUnplanned({ sql, parameters }: Statement): Promise<void> {
-    if (this.#unplanned.length >= UNPLANNED_MAX) await this.plan()
+    if (this.#unplanned.size >= UNPLANNED_MAX) await this.plan()
     else if (this.#unplannedCharacters >= UNPLANNED_CHARACTERS_MAX) await this.plan()
-    this.#unplanned.push({ sql, parameters })
+    this.#unplanned.add({ sql, parameters })
     for (const value of [sql, ...parameters])
       if (typeof value === 'string' || value instanceof Uint8Array)
         this.#unplannedCharacters += value.length
@@ -178,7 +182,9 @@ export class Writer {
     const key = needsReads ? `reads ${sql}` : outlineSql(sql).text
     const known = plans.get(key)
     if (known !== undefined) return known
-    const footprint = await findFootprint(query, statement)
+    const footprint =
+      (await planFootprint(query, statement)) ??
+      namedFootprint((await this.view(query)).catalog, sql)
     const mayDiffer = needsReads && parameters.length > 0
     if (!mayDiffer && key.length <= CACHED_CHARACTERS_MAX) plans.set(key, footprint)
     return footprint

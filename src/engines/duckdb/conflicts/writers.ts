@@ -76,8 +76,7 @@ export class Writers {
         await this.#snapshots.beforeCommit()
         if (signal.aborted) throw cancelledError()
         this.#commits++
-        this.#snapshots.handleCommit(writer.footprint)
-        await commit()
+        await this.#snapshots.commit(writer.footprint, commit)
       })
     } finally {
       await this.end(writer)
@@ -128,7 +127,7 @@ export class Writers {
     const own = new Changes(footprint, await snapshots.view(snapshot), await writer.view())
     if (!snapshot.isLatest) {
       if (writer.isSerializable && footprint.isChange && footprint.readsChangeOf(snapshot.since))
-        return 'has changed a table that this serializable one has read'
+        return 'has changed the schema, or a table that this serializable one has read'
       const now = await snapshots.view(snapshots.current)
       const reason = await findConflict(own, new Changes(snapshot.since, own.before, now))
       if (reason !== null) return reason

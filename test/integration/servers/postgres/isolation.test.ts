@@ -340,6 +340,13 @@ describe('a foreign key that triggers keep', () => {
     expect(outcomes.toSorted()).toEqual(ONE_FAILS.toSorted())
   })
 
+  it('holds for keys that are equal by their collation', async () => {
+    await a.query('CREATE TABLE words (word text COLLATE NOCASE PRIMARY KEY, id serial)')
+    await a.query('CREATE TABLE uses (word text COLLATE NOCASE REFERENCES words ON DELETE CASCADE)')
+    await a.query("INSERT INTO words VALUES ('a')")
+    expect(await race("INSERT INTO uses VALUES ('A')", 'DELETE FROM words')).toEqual(ONE_FAILS)
+  })
+
   it('is added by a single statement once an open writer has ended', async () => {
     await b.query('BEGIN; INSERT INTO child (test_id) VALUES (9)')
     await a.query("SET statement_timeout = '500ms'")

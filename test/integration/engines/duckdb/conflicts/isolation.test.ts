@@ -64,6 +64,39 @@ describe('changes of the same row', () => {
     expect(await race([sql], ['DELETE FROM t WHERE id = 1'])).toEqual([true, false])
   })
 
+  it('are found for each type, in the first row, and whatever the hashes of the values', async () => {
+    const changes = [
+      ['INTEGER', '0', '1'],
+      ['HUGEINT', '0', '-1'],
+      ['HUGEINT', '1', '18446744073709551616'],
+      ['DECIMAL(20, 2)', '0', '-0.01'],
+      ['UUID', `'${'0'.repeat(15)}1${'0'.repeat(15)}2'`, `'${'0'.repeat(15)}2${'0'.repeat(15)}1'`],
+      ['STRUCT(x INTEGER)', 'NULL', '{x: NULL}'],
+      ['STRUCT(x TIMESTAMPTZ)', 'NULL', '{x: NULL}'],
+      ['VARCHAR', 'NULL', "''"],
+    ]
+    for (const [type, old, next] of changes) {
+      await database.run(
+        `CREATE OR REPLACE TABLE x AS SELECT i, (${old})::${type} v FROM range(3) r(i)`,
+      )
+      const update = `UPDATE x SET v = ${next} WHERE i = 0`
+      expect(await race([update], ['DELETE FROM x WHERE i = 0']), type).toEqual([true, false])
+    }
+  })
+
+  it('are told apart in nested schemas, and beside macros with the names of functions', async () => {
+    for (const sql of ['SCHEMA s', 'SCHEMA s.n', 'TABLE s.n.t AS FROM log'])
+      await database.run(`CREATE ${sql}`)
+    for (const name of ['hash', 'bit_xor', 'to_json'])
+      await database.run(`CREATE MACRO ${name}(a) AS 1, (a, b, c) AS 1`)
+    const nested = 's.n.t'
+    await database.run(`INSERT INTO ${nested} VALUES (1), (2), (3)`)
+    const update = (n: number) => `UPDATE ${nested} SET n = 10 * n WHERE n = ${n}`
+    const remove = (n: number) => `DELETE FROM ${nested} WHERE n = ${n}`
+    expect(await race([update(1)], [remove(2)])).toEqual([true, true])
+    expect(await race([update(3)], [remove(3)])).toEqual([true, false])
+  })
+
   it('are found in a table that has a column called rowid', async () => {
     await database.run("CREATE TABLE r AS SELECT 'x' AS rowid, 0 AS n")
     expect(await race(['UPDATE r SET n = 1'], ['DELETE FROM r'])).toEqual([true, false])
@@ -200,12 +233,26 @@ describe('a locked row', () => {
     expect(await race([sql], others)).toEqual([true, true])
   })
 
-  it.each([`FROM v WHERE id = 1 ${FOR_UPDATE}`, `SELECT count(*) FROM (${lock(1)})`])(
-    'is each row of the table for %s',
-    async (sql) => {
-      expect(await race([sql], ['DELETE FROM t WHERE id = 1'])).toEqual([true, false])
-    },
-  )
+  it.each([
+    ['ALTER TABLE log ALTER n TYPE INTEGER USING n + 1', false],
+    ['CREATE OR REPLACE TABLE log AS FROM log', false],
+    ['DROP TABLE log', false],
+    ['CREATE TABLE other (n INTEGER)', true],
+  ])('meets %s', async (sql, commits) => {
+    await database.run('INSERT INTO log VALUES (1)')
+    const [held, changed] = await race([`SELECT n FROM log ${FOR_UPDATE}`], [sql])
+    expect(held && changed).toBe(commits)
+    expect(held || changed).toBe(true)
+  })
+
+  it.each([
+    `FROM v WHERE id = 1 ${FOR_UPDATE}`,
+    `SELECT count(*) FROM (${lock(1)})`,
+    `CREATE TABLE c AS ${lock(1)}`,
+    `SELECT 1 FROM t x (id, rowid) WHERE id = 1 ${FOR_UPDATE}`,
+  ])('is each row of the table for %s', async (sql) => {
+    expect(await race([sql], ['DELETE FROM t WHERE id = 1'])).toEqual([true, false])
+  })
 
   it('keeps its id, because no checkpoint runs', async () => {
     const open = await database.begin(lock(1))
@@ -250,6 +297,12 @@ describe("DuckDB's own foreign key", () => {
     expect(await race([insert], ['DELETE FROM parent WHERE id = 1'])).toEqual([true, false])
     const remove = 'DELETE FROM parent WHERE id = 2'
     expect(await race([remove], ['INSERT INTO child VALUES (2)'])).toEqual([true, false])
+  })
+
+  it('holds for the key 0 among many', async () => {
+    await database.run('INSERT INTO parent SELECT i, 0 FROM range(-3000, 1) r(i)')
+    const remove = 'DELETE FROM parent WHERE id = 0'
+    expect(await race(['INSERT INTO child VALUES (0)'], [remove])).toEqual([true, false])
   })
 
   it('lets other changes of the parent pass', async () => {
