@@ -48,7 +48,7 @@ function lineOf(result: Result): string {
   const figure = (value: number): string =>
     `${value.toFixed(unit === 'ms' ? 2 : 0)} ${unit}`.padStart(16)
   const target = ratioMax === null ? '' : `  ${isMissed(result) ? 'MISSED' : 'met'}: ${ratioMax} ×`
-  return `${name.padEnd(40)}${figure(release)}${figure(current)}  ${(current / release).toFixed(2)} ×${target}\n`
+  return `${name.padEnd(56)}${figure(release)}${figure(current)}  ${(current / release).toFixed(2)} ×${target}\n`
 }
 
 async function measure(against: string): Promise<Result[]> {
@@ -61,12 +61,12 @@ async function measure(against: string): Promise<Result[]> {
   const measures = [
     oneRowCommits(builds, { turns: values.short ? 20 : 500, withinMs: 4_000 }),
     millionRowUpdate(builds, { turns: values.short ? 1 : 6, withinMs: 10_000 }),
-    concurrentCommits(builds, values.short ? 1 : 4, values.short ? 300 : 800),
+    concurrentCommits(builds, values.short ? 1 : 3, values.short ? 300 : 1_000),
   ]
   const results: Result[] = []
   try {
     await Promise.all(builds.map((build) => build.start(SCHEMA)))
-    if (!values.json) process.stdout.write(`${'release'.padStart(56)}${'current'.padStart(16)}\n`)
+    if (!values.json) process.stdout.write(`${'release'.padStart(72)}${'current'.padStart(16)}\n`)
     for (const each of measures)
       for await (const result of each) {
         results.push(result)

@@ -73,6 +73,12 @@ export async function* millionRowUpdate(
   yield { name: 'UPDATE of 1,000,000 rows', unit: 'ms', ...medians, ratioMax: null }
 }
 
+const SHAPES = [
+  ['statements', true, 'send'],
+  ['transactions in one way', false, 'sendInTransaction'],
+  ['transactions in mixed ways', true, 'sendInTransaction'],
+] as const
+
 /** With `RETURNING`, DuckDB deletes and inserts the row; without, it changes the row in place. */
 export async function* concurrentCommits(
   builds: Pair<ServedBuild>,
@@ -83,7 +89,7 @@ export async function* concurrentCommits(
     Promise.all(Array.from({ length: CLIENTS }, () => build.port()))
   const crowds = [await connect(builds[0]), await connect(builds[1])] as const
   for (const [table, rows] of Object.entries(TABLE_ROWS))
-    for (const isMixed of [false, true]) {
+    for (const [shape, isMixed, method] of SHAPES) {
       let sent = 0
       const statementOf = (client: number): string => {
         // A prime spreads the rows over the table. No two clients ever have the same row.
@@ -92,9 +98,9 @@ export async function* concurrentCommits(
         return `UPDATE ${table} SET n = n + 1 WHERE k = ${key}${returning}`
       }
       const medians = await inTurns(crowds, { turns, withinMs: Infinity }, (crowd) =>
-        commitsPerSecond(crowd, turnMs, statementOf),
+        commitsPerSecond(crowd, turnMs, (session, client) => session[method](statementOf(client))),
       )
-      const name = `${CLIENTS} clients, ${rows.toLocaleString('en')} rows, ${isMixed ? 'mixed ways' : 'one way'}`
+      const name = `${CLIENTS} clients, ${rows.toLocaleString('en')} rows, ${shape}`
       yield { name, unit: 'commits/s', ...medians, ratioMax: null }
     }
 }
@@ -102,12 +108,12 @@ export async function* concurrentCommits(
 async function commitsPerSecond(
   crowd: readonly Session[],
   forMs: number,
-  statementOf: (client: number) => string,
+  commit: (session: Session, client: number) => Promise<unknown>,
 ): Promise<number> {
   let commits = 0
   const untilMs = performance.now() + forMs
-  const work = async ({ send }: Session, client: number): Promise<void> => {
-    for (; performance.now() < untilMs; commits++) await send(statementOf(client))
+  const work = async (session: Session, client: number): Promise<void> => {
+    for (; performance.now() < untilMs; commits++) await commit(session, client)
   }
   const tookMs = await timeMs(() => Promise.all(crowd.map(work)))
   return (1000 * commits) / tookMs

@@ -43,6 +43,8 @@ export function configuration(
     allow_community_extensions: false,
     allow_persistent_secrets: false,
     errors_as_json: true,
+    // BEGIN takes the snapshot, and not the first statement that uses the database.
+    immediate_transaction_mode: true,
     // Returns freed memory to the system within seconds, not at the engine's next allocation.
     allocator_background_threads: true,
   }

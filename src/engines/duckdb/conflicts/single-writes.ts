@@ -2,12 +2,13 @@
  * Repeats a statement outside of a transaction that has met a conflict, because applications do
  * not. It runs again when the open writers have ended, or after a pause that doubles.
  *
+ * Short statements run one after the other, which is cheaper than to compare their rows.
  * A statement that keeps losing takes a turn: new writers wait, the recent ones get a moment to
  * end, and then it runs.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { MeshError } from '../../../base/errors.ts'
-import { Semaphore } from '../../../base/semaphore.ts'
+import { type Release, Semaphore } from '../../../base/semaphore.ts'
 import { cancelledError } from '../../engine-errors.ts'
 import type { Writer } from './writer.ts'
 import type { Writers } from './writers.ts'
@@ -16,6 +17,8 @@ const FAILURES_BEFORE_TURN = 2
 const PAUSE_FIRST_MS = 5
 const PAUSE_MS_MAX = 500
 const MAKE_WAY_MS = 100
+/** The next statement starts beside one that has run for this long. */
+const SHORT_MS = 25
 /** New writers wait no longer for one statement's turn. */
 const TURN_MS_MAX = 10_000
 
@@ -27,7 +30,8 @@ export interface SingleWritesDeps {
 
 export class SingleWrites {
   readonly #deps: SingleWritesDeps
-  /** The node's admission bounds the queue. */
+  /** The node's admission bounds both queues. */
+  readonly #lane = new Semaphore({ slots: 1, waitingMax: Infinity, abortError: cancelledError })
   readonly #turns = new Semaphore({ slots: 1, waitingMax: Infinity, abortError: cancelledError })
 
   constructor(deps: SingleWritesDeps) {
@@ -74,14 +78,9 @@ export class SingleWrites {
   ): Promise<() => void> {
     if (!takesTurn) {
       await this.untilTurnsPass(signal)
-      return () => undefined
+      return await holdAtMost(this.#lane, SHORT_MS, signal)
     }
-    const release = await this.#turns.acquire(signal)
-    const timer = setTimeout(release, TURN_MS_MAX)
-    const endTurn = (): void => {
-      clearTimeout(timer)
-      release()
-    }
+    const endTurn = await holdAtMost(this.#turns, TURN_MS_MAX, signal)
     try {
       const recent = this.#deps.writers.open.filter((writer) => !awaited.includes(writer))
       await untilEnded(recent, MAKE_WAY_MS, signal)
@@ -90,6 +89,15 @@ export class SingleWrites {
       endTurn()
       throw error
     }
+  }
+}
+
+async function holdAtMost(slots: Semaphore, ms: number, signal: AbortSignal): Promise<Release> {
+  const release = await slots.acquire(signal)
+  const timer = setTimeout(release, ms)
+  return () => {
+    clearTimeout(timer)
+    release()
   }
 }
 

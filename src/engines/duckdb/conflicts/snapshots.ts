@@ -50,6 +50,8 @@ export class Snapshots {
   readonly #database: duckdb.Database
   readonly #older = new Set<Snapshot>()
   readonly #idle: EngineConnection[] = []
+  /** Resolves when the readers that were dropped have ended their transactions. */
+  #releasing = Promise.resolve()
   #current = new Snapshot(new Schema())
 
   constructor(database: duckdb.Database) {
@@ -72,9 +74,10 @@ export class Snapshots {
 
   /** Keeps the current state readable if writers need it. @throws the engine's own error */
   async beforeCommit(): Promise<void> {
-    // A reader that nobody needs would prevent the checkpoint that may be part of the commit.
-    await this.dropUnused()
+    this.dropUnused()
     if (this.#current.writers > 0) await this.#readerOf(this.#current)
+    // A reader that nobody needs would prevent the checkpoint that may be part of the commit.
+    else if (this.#older.size === 0) await this.#releasing
   }
 
   /** Runs the commit of a footprint. @throws the errors of `commit` */
@@ -88,19 +91,20 @@ export class Snapshots {
     for (const { since } of this.#older) since.add(footprint)
   }
 
-  /** Never rejects. */
-  async dropUnused(): Promise<void> {
+  dropUnused(): void {
     for (const snapshot of [...this.#older, this.#current]) {
       if (snapshot.writers > 0) continue
       this.#older.delete(snapshot)
-      if (snapshot.reader !== null) await this.#release(snapshot.reader)
+      const { reader } = snapshot
       snapshot.reader = null
+      if (reader !== null) this.#releasing = this.#releasing.then(() => this.#release(reader))
     }
   }
 
   /** Call it when no writer is open. */
   async close(): Promise<void> {
-    await this.dropUnused()
+    this.dropUnused()
+    await this.#releasing
     for (const reader of this.#idle.splice(0)) reader.close()
   }
 
@@ -109,7 +113,7 @@ export class Snapshots {
     if (snapshot !== this.#current) throw new Error('a snapshot that a writer needs is gone')
     const reader = this.#idle.pop() ?? (await EngineConnection.open(this.#database))
     try {
-      await reader.begin('read')
+      await reader.frame('begin')
     } catch (error) {
       reader.close()
       throw error

@@ -49,7 +49,7 @@ export class Writers {
    */
   begin(connection: EngineConnection, signal: AbortSignal, seniority?: number): Promise<Writer> {
     return this.#locked(signal, async () => {
-      await connection.begin('write')
+      await connection.frame('beginWrite')
       const snapshot = this.#snapshots.current
       const writer = new Writer(connection, snapshot, seniority ?? null, this.nextSeniority)
       snapshot.writers++
@@ -89,7 +89,7 @@ export class Writers {
     this.#forget(writer)
     writer.handleEnded()
     if (this.#snapshots.hasUnusedReader)
-      background(this.#locked(new AbortController().signal, () => this.#snapshots.dropUnused()))
+      background(this.#lock.run(() => Promise.resolve(this.#snapshots.dropUnused())))
   }
 
   /** Call it when no writer is open. */

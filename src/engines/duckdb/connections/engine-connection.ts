@@ -3,7 +3,6 @@
  * once.
  */
 import duckdb from '@duckdb/node-bindings'
-import type { Access } from '../../engine.ts'
 import { runStatement } from '../raw-database.ts'
 
 /**
@@ -16,8 +15,6 @@ export const STREAMING_BUFFER = { setting: 'max_streaming_buffer_size', value: '
 const FRAME = {
   begin: 'BEGIN TRANSACTION READ ONLY',
   beginWrite: 'BEGIN TRANSACTION',
-  /** DuckDB takes the snapshot of a transaction when it first uses the database. */
-  takeSnapshot: 'SELECT txid_current()',
   commit: 'COMMIT',
   rollback: 'ROLLBACK',
 } as const
@@ -35,12 +32,6 @@ export class EngineConnection {
     // This setting exists only per connection; it cannot be set on the database.
     await runStatement(raw, `SET SESSION ${STREAMING_BUFFER.setting} = '${STREAMING_BUFFER.value}'`)
     return new EngineConnection(raw)
-  }
-
-  /** Begins a transaction, and fixes what it sees. @throws the engine's own error */
-  async begin(access: Access): Promise<void> {
-    await this.frame(access === 'read' ? 'begin' : 'beginWrite')
-    await this.frame('takeSnapshot')
   }
 
   /** @throws the engine's own error */

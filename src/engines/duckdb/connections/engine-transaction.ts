@@ -68,7 +68,7 @@ export class DuckDbTransaction implements EngineTransaction {
     const { connection, writers, signal, threads, release, translate } = deps
     let writer: Writer | null = null
     try {
-      if (writers === null) await threads.run(signal, () => connection.begin('read'))
+      if (writers === null) await threads.run(signal, () => connection.frame('begin'))
       else writer = await writers.begin(connection, signal)
     } catch (error) {
       release('dirty')

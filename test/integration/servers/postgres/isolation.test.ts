@@ -343,7 +343,7 @@ describe('a foreign key that triggers keep', () => {
   it('holds for keys that are equal by their collation', async () => {
     await a.query('CREATE TABLE words (word text COLLATE NOCASE PRIMARY KEY, id serial)')
     await a.query('CREATE TABLE uses (word text COLLATE NOCASE REFERENCES words ON DELETE CASCADE)')
-    await a.query("INSERT INTO words VALUES ('a')")
+    await a.query("INSERT INTO words (word) VALUES ('a')")
     expect(await race("INSERT INTO uses VALUES ('A')", 'DELETE FROM words')).toEqual(ONE_FAILS)
   })
 

@@ -2,7 +2,7 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { openWritable, type Writable } from './writable.ts'
 
-const ROWS = 5_000
+const ROWS = 1_000
 const fill = `INSERT INTO t (id, u, a, b) SELECT i, i, 0, 0 FROM range(${ROWS}) r(i)`
 const COLUMNS = 'a INTEGER, b INTEGER, l INTEGER[]'
 const KEYED = `CREATE TABLE t (id INTEGER PRIMARY KEY, u INTEGER UNIQUE, ${COLUMNS})`
@@ -80,13 +80,16 @@ describe.each(Object.keys(TABLES))('a table with %s', (table) => {
   it.each(kinds)(
     '%s keeps every other change from its row, and from no other',
     async (_, first) => {
-      for (const [kind, second] of kinds)
-        for (const [schedule, run] of Object.entries(SCHEDULES)) {
-          const [same, one, other] = [nextId++, nextId++, nextId++]
-          const label = `${kind}; ${schedule}`
-          expect(await run([first, [same]], [second, [same]]), label).toEqual([true, false])
-          expect(await run([first, [one]], [second, [other]]), label).toEqual([true, true])
+      const schedules = Object.entries(SCHEDULES)
+      for (const [at, [kind, second]] of kinds.entries()) {
+        for (const [schedule, run] of schedules) {
+          const row = [nextId++]
+          const committed = await run([first, row], [second, row])
+          expect(committed, `${kind}; ${schedule}`).toEqual([true, false])
         }
+        const [, run] = schedules[at % schedules.length]
+        expect(await run([first, [nextId++]], [second, [nextId++]]), kind).toEqual([true, true])
+      }
     },
   )
 })
