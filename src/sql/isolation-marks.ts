@@ -37,7 +37,7 @@ export function lockMark(mode: LockMode, names: readonly string[]): string {
 
 /** Spells a name without spaces and slashes, so that it cannot end a comment. */
 export function encodedName(name: string): string {
-  return encodeURIComponent(name.toLowerCase().toWellFormed())
+  return encodeURIComponent(name.toLowerCase().replace(/\p{Surrogate}/gu, '?'))
 }
 
 export function readMarks(sql: string): IsolationMarks {

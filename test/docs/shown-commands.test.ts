@@ -72,6 +72,8 @@ const changing = new Set([
   'users:add',
   'db:routing:config',
   'db:create',
+  'db:follow',
+  'db:unfollow',
   'db:import',
   'db:register',
   'db:unregister',

@@ -120,7 +120,7 @@ describe('a token file', () => {
     [0o604, 1],
   ])('with mode %o causes %i warnings', async (mode, count) => {
     const log = createRecordingLog()
-    await load({ tokenFile: await secret('t3', 'sixteen-letters!', mode) }, log)
+    await load({ tokenFile: await secret(`mode-${mode}`, 'sixteen-letters!', mode) }, log)
     expect(
       log.lines.filter((line) => line.startsWith('warn') && line.includes('chmod 600')),
     ).toHaveLength(count)
