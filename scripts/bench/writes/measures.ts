@@ -9,7 +9,7 @@ const TABLE_ROWS = { small: 10_000, large: 1_000_000 } as const
 /** Each measure has tables of its own, so that none inherits the changed rows of another. */
 export const SCHEMA = Object.entries({ ...TABLE_ROWS, single: 10_000, whole: 1_000_000, added: 0 })
   .map(
-    ([table, rows]) => `CREATE TABLE ${table} (k INTEGER PRIMARY KEY, n INTEGER);
+    ([table, rows]) => `CREATE TABLE ${table} (k INTEGER PRIMARY KEY, n INTEGER NOT NULL);
       INSERT INTO ${table} SELECT range, 0 FROM range(${rows})`,
   )
   .join(';')

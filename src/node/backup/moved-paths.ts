@@ -23,7 +23,11 @@ export async function movePaths(
     const path = join(staging, configFile)
     const document = yaml().parseDocument(await readFile(path, 'utf8'))
     const scalars: Array<{ value: unknown }> = []
-    yaml().visit(document, { Scalar: (_key, scalar) => void scalars.push(scalar) })
+    yaml().visit(document, {
+      Scalar: (_key, scalar) => {
+        scalars.push(scalar)
+      },
+    })
     let isChanged = false
     for (const scalar of scalars) {
       // A relative path starts from the configuration file, and so moves with it.

@@ -1,7 +1,7 @@
 /**
  * Finds the conflicts between concurrent transactions that DuckDB misses. DuckDB compares two
  * changes of a row only if both are done in the same way: by a delete, or in place on the same
- * column. It has no row locks, and checks a foreign key against one snapshot only.
+ * column without a NULL. It has no row locks, and checks a foreign key against one snapshot only.
  *
  * The footprints say where a conflict is possible. Only there are rows compared, so transactions
  * on different rows do not disturb each other.
@@ -48,10 +48,6 @@ export class Changes {
   replaces(table: string): boolean {
     const id = this.before.catalog.tables.get(table)?.id
     return id !== undefined && id !== this.after.catalog.tables.get(table)?.id
-  }
-
-  waysOf(table: string): string[] {
-    return [...(this.footprint.tables.get(table)?.ways ?? [])]
   }
 
   /**
@@ -137,10 +133,13 @@ async function useSameRow(own: Changes, other: Changes, table: string): Promise<
   // A table that one side has created is unknown to the other.
   if (!hasTable(own, table) || !hasTable(other, table))
     if (own.footprint.changesSchema || other.footprint.changesSchema) return false
-  const isOneWay = new Set([...own.waysOf(table), ...other.waysOf(table)]).size === 1
+  const uses = [own, other].flatMap(({ footprint }) => footprint.tables.get(table) ?? [])
+  const isOneWay = new Set(uses.flatMap(({ ways }) => [...ways])).size === 1
+  const isCheckedByDuckDb = isOneWay && !uses.some(({ mayWriteNull }) => mayWriteNull)
   for (const [ownUse, ownRows] of claimsOn(own, table))
     for (const [otherUse, otherRows] of claimsOn(other, table)) {
-      const isSafe = ownUse === otherUse && (ownUse === 'change' ? isOneWay : ownUse === 'share')
+      const isSafe =
+        ownUse === otherUse && (ownUse === 'change' ? isCheckedByDuckDb : ownUse === 'share')
       if (!isSafe && (await meet(ownRows, otherRows))) return true
     }
   return false
@@ -188,6 +187,9 @@ async function breakKey(
       if (other.footprint.changes(child.table)) return true
     } else if (mayBreak(other) && (await hasOrphans(other.after, key))) return true
   }
+  // DuckDB accepts a parent that is newer than the snapshot, and another may have deleted it since.
+  const isPassing = other.moves(parent, true) && other.moves(parent, false)
+  if (isPassing && own.moves(child, true) && (await hasOrphans(own.after, key))) return true
   const { catalog } = own.after
   for (const [remover, adder] of bothWays(own, other))
     if (remover.moves(parent, false) && adder.moves(child, true))

@@ -22,6 +22,8 @@ export class TableUse {
   isAddedTo = false
   /** The ways in which rows were changed. */
   readonly ways = new Set<string>()
+  /** DuckDB sees no conflict between a new value and a NULL that are both written in place. */
+  mayWriteNull = false
   readonly locks = new Map<LockMode, LockedRows>()
 
   get isChanged(): boolean {
@@ -31,6 +33,12 @@ export class TableUse {
   /** The columns that were updated in place. */
   get columns(): string[] {
     return [...new Set([...this.ways].flatMap((way) => JSON.parse(way) as string[]))]
+  }
+
+  /** Records that rows may have been changed in any way. */
+  addAllWays(columns: Iterable<string>): void {
+    this.isAddedTo = true
+    this.ways.add(BY_DELETE).add(wayInPlace(columns))
   }
 
   lock(mode: LockMode, rows: Iterable<bigint> | 'all'): void {
@@ -43,6 +51,7 @@ export class TableUse {
   add(other: TableUse): void {
     this.isRead ||= other.isRead
     this.isAddedTo ||= other.isAddedTo
+    this.mayWriteNull ||= other.mayWriteNull
     for (const way of other.ways) this.ways.add(way)
     for (const [mode, rows] of other.locks) this.lock(mode, rows)
   }

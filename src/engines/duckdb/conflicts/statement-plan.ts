@@ -17,7 +17,14 @@ type Operator = Readonly<Record<string, unknown>>
 
 interface TableInfo {
   readonly qualified_name: { readonly path: readonly string[] }
-  readonly columns: { readonly columns: ReadonlyArray<{ name: string; category: string }> }
+  readonly columns: { readonly columns: readonly ColumnInfo[] }
+  readonly constraints?: ReadonlyArray<{ readonly type: string; readonly index?: number }>
+}
+
+interface ColumnInfo {
+  readonly name: string
+  readonly category: string
+  readonly type: { readonly id: string }
 }
 
 /** A longer statement is planned with the first of its rows only. */
@@ -50,8 +57,11 @@ function addOperator(footprint: Footprint, operator: Operator): boolean {
   if (isMapping(scanned) && isMapping(scanned['qualified_name']))
     footprint.of(tableName(scanned['qualified_name']['path'] as string[])).isRead = true
   if (target === undefined) return true
-  const { qualified_name: name, columns } = target as TableInfo
+  const { qualified_name: name, columns, constraints = [] } = target as TableInfo
   const stored = columns.columns.filter(({ category }) => category !== 'GENERATED')
+  const notNull = constraints.flatMap((one) =>
+    one.type === 'NOT_NULL' ? columns.columns[one.index ?? -1] : [],
+  )
   const use = footprint.of(tableName(name.path))
   const addStep = (kind: unknown, step: Operator): boolean => {
     const verb = String(kind).replace(/^(?:LOGICAL|MERGE)_/, '')
@@ -59,8 +69,9 @@ function addOperator(footprint: Footprint, operator: Operator): boolean {
     use.isAddedTo ||= verb === 'INSERT' || isMoved
     if (verb === 'DELETE' || isMoved) use.ways.add(BY_DELETE)
     else if (verb === 'UPDATE') {
-      const indexes = step['columns'] as number[]
-      use.ways.add(wayInPlace(indexes.map((index) => folded(stored[index]?.name ?? ''))))
+      const updated = (step['columns'] as number[]).map((index) => stored[index] as ColumnInfo)
+      use.ways.add(wayInPlace(updated.map((column) => folded(column.name))))
+      use.mayWriteNull ||= updated.some((one) => !notNull.includes(one) || one.type.id === 'STRUCT')
     }
     return /^(?:INSERT|UPDATE|DELETE|DO_NOTHING|ERROR)$/.test(verb)
   }
@@ -80,8 +91,8 @@ export function namedFootprint({ tables }: Catalog, sql: string): Footprint {
   for (const name of names)
     for (const [table, { types, triggers }] of byName.get(name) ?? []) {
       const use = footprint.of(table)
-      use.isRead = use.isAddedTo = true
-      use.ways.add(BY_DELETE).add(wayInPlace(types.keys()))
+      use.isRead = true
+      use.addAllWays(types.keys())
       for (const other of namesIn(triggers.join(' '))) names.add(other)
     }
   return footprint

@@ -32,6 +32,12 @@ export function conflictError(reason: string): MeshError {
   })
 }
 
+export interface WriterDeps {
+  readonly nextSeniority: () => number
+  /** Called before a statement of the writer changes the schema. */
+  readonly onSchemaChange: (writer: Writer) => void
+}
+
 export class Writer {
   readonly connection: EngineConnection
   readonly snapshot: Snapshot
@@ -43,7 +49,12 @@ export class Writer {
   isSerializable = false
   /** Another writer's query has failed on the connection, which aborts its transaction. */
   isAborted = false
-  readonly #nextSeniority: () => number
+  /**
+   * Another writer has changed the schema meanwhile, even without a commit. Its indexes decide at
+   * once which way an UPDATE takes, so a plan may not show the way that was taken.
+   */
+  hasMetSchemaChange = false
+  readonly #deps: WriterDeps
   readonly #ended = Promise.withResolvers<void>()
   #schema: Schema
   readonly #unplanned = new Set<Statement>()
@@ -59,13 +70,13 @@ export class Writer {
     connection: EngineConnection,
     snapshot: Snapshot,
     seniority: number | null,
-    nextSeniority: () => number,
+    deps: WriterDeps,
   ) {
     this.connection = connection
     this.snapshot = snapshot
     this.query = queryOn(connection)
     this.seniority = seniority
-    this.#nextSeniority = nextSeniority
+    this.#deps = deps
     this.#schema = snapshot.schema
   }
 
@@ -103,13 +114,14 @@ export class Writer {
     if (this.#missed !== null) await this.#checkMissed(this.#missed, statement)
     const { since } = this.snapshot
     if (marks.isCurrent && since.isChange) this.#missed = new Footprint().add(since)
-    if (effect !== 'read' || marks.locks.length > 0) this.seniority ??= this.#nextSeniority()
+    if (effect !== 'read' || marks.locks.length > 0) this.seniority ??= this.#deps.nextSeniority()
     if (effect === 'schema') {
       // The query of a CREATE TABLE may change rows in its WITH clause.
       if (MAY_CHANGE_IN_WITH.test(statement.sql)) await this.#addUnplanned(statement)
       // Earlier statements need the schema that they have seen.
       await this.plan()
       this.footprint.changesSchema = this.footprint.mayReadAny = true
+      this.#deps.onSchemaChange(this)
     } else if (effect === 'rows' || this.isSerializable) await this.#addUnplanned(statement)
   }
 
@@ -144,6 +156,7 @@ export class Writer {
   async plan(query = this.query): Promise<void> {
     for (const statement of this.#unplanned) {
       this.footprint.add(await this.#footprintOf(statement, this.isSerializable, query))
+      if (this.hasMetSchemaChange) await this.#doubtWays(query)
       this.#unplanned.delete(statement)
     }
     this.#unplannedCharacters = 0
@@ -168,6 +181,12 @@ export class Writer {
         this.#unplannedCharacters += value.length
   }
 
+  async #doubtWays(query: Query): Promise<void> {
+    const { tables } = (await this.view(query)).catalog
+    for (const [table, use] of this.footprint.tables)
+      if (use.ways.size > 0) use.addAllWays(tables.get(table)?.types.keys() ?? [])
+  }
+
   async #checkMissed(missed: Footprint, statement: Statement): Promise<void> {
     if ((await this.#footprintOf(statement, true, this.query)).readsChangeOf(missed))
       throw conflictError(
@@ -185,7 +204,7 @@ export class Writer {
     const footprint =
       (await planFootprint(query, statement)) ??
       namedFootprint((await this.view(query)).catalog, sql)
-    const mayDiffer = needsReads && parameters.length > 0
+    const mayDiffer = this.hasMetSchemaChange || (needsReads && parameters.length > 0)
     if (!mayDiffer && key.length <= CACHED_CHARACTERS_MAX) plans.set(key, footprint)
     return footprint
   }

@@ -14,9 +14,9 @@ import { engineThreads } from '../connections/engine-threads.ts'
 import { readFailure } from '../sql-error.ts'
 import { Changes, findConflict } from './find-conflict.ts'
 import { Snapshots } from './snapshots.ts'
-import { conflictError, Writer, WriterBusyError } from './writer.ts'
+import { conflictError, Writer, WriterBusyError, type WriterDeps } from './writer.ts'
 
-export class Writers {
+export class Writers implements WriterDeps {
   readonly #snapshots: Snapshots
   readonly #open = new Set<Writer>()
   /** The number of connections bounds the queue. */
@@ -41,17 +41,24 @@ export class Writers {
     return this.#commits
   }
 
-  readonly nextSeniority = (): number => ++this.#seniority
+  nextSeniority(): number {
+    return ++this.#seniority
+  }
+
+  onSchemaChange(writer: Writer): void {
+    for (const other of this.#open) other.hasMetSchemaChange ||= other !== writer
+  }
 
   /**
-   * Begins a transaction on the connection. It must end by `commit` or `end`.
+   * Begins a transaction on the connection. Call `end` when it is over.
    * @throws MeshError ERR_QUERY_CANCELLED; the engine's own error
    */
   begin(connection: EngineConnection, signal: AbortSignal, seniority?: number): Promise<Writer> {
     return this.#locked(signal, async () => {
       await connection.frame('beginWrite')
       const snapshot = this.#snapshots.current
-      const writer = new Writer(connection, snapshot, seniority ?? null, this.nextSeniority)
+      const writer = new Writer(connection, snapshot, seniority ?? null, this)
+      writer.hasMetSchemaChange = this.open.some(({ footprint }) => footprint.changesSchema)
       snapshot.writers++
       this.#open.add(writer)
       return writer
@@ -59,33 +66,31 @@ export class Writers {
   }
 
   /**
-   * The signal has no effect once DuckDB's commit has begun. After a failure, the caller closes the
-   * connection or rolls it back.
+   * The signal has no effect once DuckDB's commit has begun. After a failure, the caller rolls the
+   * connection back.
    * @throws MeshError ERR_TRANSACTION_CONFLICT, ERR_QUERY_CANCELLED; the engine's own error
    */
   async commit(writer: Writer, signal: AbortSignal): Promise<void> {
     const commit = (): Promise<void> => writer.connection.frame('commit')
-    try {
-      // A transaction that has only read is serializable at its snapshot.
-      if (writer.seniority === null) return await engineThreads.run(signal, commit)
+    // A transaction that has only read is serializable at its snapshot.
+    if (writer.seniority === null) await engineThreads.run(signal, commit)
+    else {
       writer.rest()
       await this.#locked(signal, async () => {
         await writer.occupy()
         await this.#check(writer)
+        if (signal.aborted) throw cancelledError()
         this.#forget(writer)
         await this.#snapshots.beforeCommit()
-        if (signal.aborted) throw cancelledError()
         this.#commits++
         await this.#snapshots.commit(writer.footprint, commit)
       })
-    } finally {
-      await this.end(writer)
     }
+    this.end(writer)
   }
 
-  /** Call it before the connection is rolled back. Idempotent; never rejects. */
-  async end(writer: Writer): Promise<void> {
-    await writer.occupy()
+  /** Call it after a rollback, which `Writer.occupy` must precede. Idempotent. */
+  end(writer: Writer): void {
     this.#forget(writer)
     writer.handleEnded()
     if (this.#snapshots.hasUnusedReader)

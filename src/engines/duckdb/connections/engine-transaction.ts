@@ -153,7 +153,7 @@ export class DuckDbTransaction implements EngineTransaction {
     const statement = this.#statement
     statement?.interrupt()
     await statement?.ended
-    if (this.#writer !== null) await writers?.end(this.#writer)
+    await this.#writer?.occupy()
     let isClean = true
     try {
       await threads.run(new AbortController().signal, () => connection.frame('rollback'))
@@ -165,6 +165,7 @@ export class DuckDbTransaction implements EngineTransaction {
       )
       isClean = false
     }
+    if (this.#writer !== null) writers?.end(this.#writer)
     release(isClean && !this.#leavesState ? 'clean' : 'dirty')
   }
 }

@@ -30,7 +30,7 @@ export class QueryRun {
   readonly #onAbort: () => void
   #result: OpenResult | null = null
   #inTransaction = false
-  #endWriter: (() => Promise<void>) | null = null
+  #writing: { readonly writers: Writers; readonly writer: Writer } | null = null
   #leavesState = false
   #calls = 0
   #ending: Promise<void> | null = null
@@ -78,7 +78,7 @@ export class QueryRun {
     this.#inTransaction = true
     return await this.#asCall(async () => {
       const writer = await writers.begin(connection, signal, seniority)
-      this.#endWriter = () => writers.end(writer)
+      this.#writing = { writers, writer }
       await writer.occupy()
       return writer
     })
@@ -152,7 +152,9 @@ export class QueryRun {
       const chunk = await ahead.catch(() => null)
       if (chunk !== null) emptyChunk(chunk)
     }
+    await this.#writing?.writer.occupy()
     const clean = await this.#cleanUp()
+    this.#writing?.writers.end(this.#writing.writer)
     release(clean && !this.#leavesState ? 'clean' : 'dirty')
   }
 
@@ -162,7 +164,6 @@ export class QueryRun {
     const { signal } = new AbortController()
     const result = this.#result
     this.#result = null
-    await this.#endWriter?.()
     try {
       if (result?.isRunning === true) await threads.run(signal, () => result.stop(connection.raw))
       result?.close()

@@ -8,7 +8,7 @@ import pg from 'pg'
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest'
 import { connect } from '../../../../src/client/connect.ts'
 import { collect } from '../../../support/collect.ts'
-import { TestMesh, until } from '../../../support/processes/nodes.ts'
+import { type NodeProcess, TestMesh, until } from '../../../support/processes/nodes.ts'
 import { postgresBin, TestServer } from '../../../support/processes/postgres.ts'
 
 let mesh: TestMesh
@@ -30,13 +30,13 @@ beforeAll(async () => {
   await follower.ready()
   await mesh.untilAllSee([primary, follower])
   dataDir = primary.dataDir
-  const open = async (node) => {
+  const open = async (node: NodeProcess) => {
     const address = await until('the address', async () => (await node.status()).postgres)
     const client = new pg.Client(`postgres://ann@${address}/shop`)
     await client.connect()
     return client
   }
-  ;[a, b, c, far] = await Promise.all([primary, primary, primary, follower].map(open))
+  ;[a, b, c, far] = await Promise.all([open(primary), open(primary), open(primary), open(follower)])
   await a.query('CREATE TABLE test (id serial PRIMARY KEY, value int)')
   const local = '/*+ rdb: local-only, consistency=eventual */ SELECT * FROM test'
   await until('the copy', () => far.query(local).catch(() => null))
@@ -147,7 +147,11 @@ const EXPECTED = {
 }
 
 /** `isBlocked` tells whether a session waits for a lock, so that the schedule must go on. */
-async function anomaliesOf(sessions: pg.Client[], level: string, isBlocked?) {
+async function anomaliesOf(
+  sessions: readonly [pg.Client, ...pg.Client[]],
+  level: string,
+  isBlocked?: () => Promise<boolean>,
+) {
   const found: string[] = []
   for (const [name, [steps, isAnomaly]] of Object.entries(ANOMALIES)) {
     await sessions[0].query(RESET)
@@ -156,7 +160,7 @@ async function anomaliesOf(sessions: pg.Client[], level: string, isBlocked?) {
     for (const step of steps) {
       const [at, sql] = [Number(step[0]) - 1, step.slice(1)]
       if (seen[at] === null) continue
-      const query = valuesOf(sessions[at], sql).then(
+      const query = valuesOf(sessions[at] as pg.Client, sql).then(
         (values) => sql.startsWith('SELECT') && seen[at]?.push(values),
         (error) => {
           expect(error.code, `${name}: ${sql}`).toBe('40001')
@@ -184,7 +188,8 @@ describe.each(Object.entries(EXPECTED))('%s', (level, { duckdb, more }) => {
 
   it.skipIf(postgresBin === null)('has at least those in PostgreSQL', async () => {
     const server = await TestServer.create()
-    const [watcher, ...sessions] = [0, 1, 2, 3].map(() => new pg.Client(server.url()))
+    const open = () => new pg.Client(server.url())
+    const [watcher, ...sessions] = [open(), open(), open(), open()] as const
     try {
       await Promise.all([watcher, ...sessions].map((client) => client.connect()))
       await watcher.query('CREATE TABLE test (id int PRIMARY KEY, value int)')
@@ -336,7 +341,7 @@ describe('a foreign key that triggers keep', () => {
     await b.query(`BEGIN; ${sql}`)
     await a.query(`BEGIN; ${ADD}`)
     const outcomes: string[] = []
-    for (const at of order) outcomes.push(await codeOf([a, b][at].query('COMMIT')))
+    for (const at of order) outcomes.push(await codeOf((at === 0 ? a : b).query('COMMIT')))
     expect(outcomes.toSorted()).toEqual(ONE_FAILS.toSorted())
   })
 

@@ -97,6 +97,28 @@ describe('changes of the same row', () => {
     expect(await race([update(3)], [remove(3)])).toEqual([true, false])
   })
 
+  it('are found between a value and a NULL', async () => {
+    const set = (value: string) => [`UPDATE t SET n = ${value} WHERE id = 1`]
+    expect(await race(set('5'), set('NULL'))).toEqual([true, false])
+  })
+
+  it.each([
+    ['DROP INDEX i', 'commit'],
+    ['CREATE INDEX j ON log (m)', 'rollback'],
+  ])('are found when %s has changed the way of an UPDATE', async (sql, end) => {
+    for (const setUp of ['ALTER TABLE log ADD m INTEGER', 'INSERT INTO log VALUES (0, 0)'])
+      await database.run(setUp)
+    await database.run('CREATE INDEX i ON log (n)')
+    const update = `UPDATE log SET ${end === 'commit' ? 'n' : 'm'} = 1`
+    const [one, two] = [await database.begin(), await database.begin()]
+    const indexing = await database.begin(sql)
+    if (end === 'rollback') await one.run(update)
+    await (end === 'commit' ? indexing.commit() : indexing.rollback())
+    if (end === 'commit') await one.run(update)
+    await two.run(end === 'commit' ? 'DELETE FROM log' : 'UPDATE log SET m = 2')
+    expect([await one.commit(), await two.commit()]).toEqual([true, false])
+  })
+
   it('are found in a table that has a column called rowid', async () => {
     await database.run("CREATE TABLE r AS SELECT 'x' AS rowid, 0 AS n")
     expect(await race(['UPDATE r SET n = 1'], ['DELETE FROM r'])).toEqual([true, false])
@@ -303,6 +325,14 @@ describe("DuckDB's own foreign key", () => {
     await database.run('INSERT INTO parent SELECT i, 0 FROM range(-3000, 1) r(i)')
     const remove = 'DELETE FROM parent WHERE id = 0'
     expect(await race(['INSERT INTO child VALUES (0)'], [remove])).toEqual([true, false])
+  })
+
+  it('holds for a parent that came and went after the snapshot', async () => {
+    const open = await database.begin()
+    await database.run('INSERT INTO parent VALUES (5, 0)')
+    const removing = await database.begin('DELETE FROM parent WHERE id = 5')
+    await open.run('INSERT INTO child VALUES (5)')
+    expect([await removing.commit(), await open.commit()]).toEqual([true, false])
   })
 
   it('lets other changes of the parent pass', async () => {

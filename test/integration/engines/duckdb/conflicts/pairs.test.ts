@@ -2,9 +2,9 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { openWritable, type Writable } from './writable.ts'
 
-const ROWS = 1_000
+const ROWS = 1_200
 const fill = `INSERT INTO t (id, u, a, b) SELECT i, i, 0, 0 FROM range(${ROWS}) r(i)`
-const COLUMNS = 'a INTEGER, b INTEGER, l INTEGER[]'
+const COLUMNS = 'a INTEGER, b INTEGER, c INTEGER NOT NULL DEFAULT 0, l INTEGER[]'
 const KEYED = `CREATE TABLE t (id INTEGER PRIMARY KEY, u INTEGER UNIQUE, ${COLUMNS})`
 
 const TABLES = {
@@ -32,6 +32,8 @@ const upsert = 'INSERT INTO t (id) VALUES ($1) ON CONFLICT (id) DO UPDATE SET a 
 const KINDS = {
   'an UPDATE': 'UPDATE t SET a = a + 1 WHERE id = $1',
   'an UPDATE of another column': 'UPDATE t SET b = b + 1 WHERE id = ?',
+  'an UPDATE to NULL': 'UPDATE t SET a = NULL WHERE id = $1',
+  'an UPDATE of a NOT NULL column': 'UPDATE t SET c = c + 1 WHERE id = $1',
   'an UPDATE with RETURNING': 'UPDATE t SET a = a + 1 WHERE id = $1 RETURNING a',
   'an UPDATE of a key': `UPDATE t SET u = u + ${ROWS} WHERE id = $1`,
   'an UPDATE of a list': 'UPDATE t SET l = list_append(l, 1) WHERE id = $1',
@@ -44,19 +46,22 @@ const KINDS = {
   'a cascade': 'DELETE FROM owners WHERE id = $1',
 }
 
-describe.each(Object.keys(TABLES))('a table with %s', (table) => {
+type Statement = [sql: string, parameters: number[]]
+type Schedule = (first: Statement, second: Statement) => Promise<boolean[]>
+
+describe.each(Object.entries(TABLES))('a table with %s', (table, definition) => {
   const kinds = Object.entries(KINDS).filter(
     ([, sql]) => table !== 'no key' || !sql.includes(upsert),
   )
   let database: Writable
   let nextId = 0
   beforeAll(async () => {
-    database = await openWritable([...TABLES[table], ...TRIGGERS])
+    database = await openWritable([...definition, ...TRIGGERS])
   })
   afterAll(() => database.close())
 
   /** Returns which of the two transactions have committed. */
-  const SCHEDULES = {
+  const SCHEDULES: Record<string, Schedule> = {
     async 'the first commits first'(first, second) {
       const [one, two] = [await database.begin(), await database.begin()]
       await one.run(...first)
@@ -87,7 +92,7 @@ describe.each(Object.keys(TABLES))('a table with %s', (table) => {
           const committed = await run([first, row], [second, row])
           expect(committed, `${kind}; ${schedule}`).toEqual([true, false])
         }
-        const [, run] = schedules[at % schedules.length]
+        const [, run] = schedules[at % schedules.length] as [string, Schedule]
         expect(await run([first, [nextId++]], [second, [nextId++]]), kind).toEqual([true, true])
       }
     },

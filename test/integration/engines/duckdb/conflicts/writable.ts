@@ -1,12 +1,18 @@
 /** A DuckDB primary in the test's process, with transactions that report conflicts as values. */
 import { join } from 'node:path'
 import { DuckDBInstance } from '@duckdb/node-api'
+import { MeshError } from '../../../../../src/base/errors.ts'
+import type { QueryEngine } from '../../../../../src/engines/engine.ts'
+import type { QueryValue } from '../../../../../src/query-protocol/core/query-value.ts'
 import { createResultDecoder } from '../../../../../src/query-protocol/results/decoder.ts'
 import { openEngine, temporaryFolder } from '../fixtures.ts'
 
-export const CONFLICT = 'ERR_TRANSACTION_CONFLICT'
-
-async function rowsOf(executor, sql, parameters = [], signal = new AbortController().signal) {
+async function rowsOf(
+  executor: Pick<QueryEngine, 'execute'>,
+  sql: string,
+  parameters: QueryValue[] = [],
+  signal = new AbortController().signal,
+) {
   const { format, header, batches } = await executor.execute({ sql, parameters, signal })
   const decoder = createResultDecoder(format, header)
   const rows: unknown[][] = []
@@ -29,23 +35,26 @@ export async function openWritable(statements: readonly string[]) {
   instance.closeSync()
   const engine = await openEngine(path, { role: 'primary', concurrentQueriesMax: 16 })
   return {
-    run: (sql: string, parameters?, signal?) => rowsOf(engine, sql, parameters, signal),
+    run: (sql: string, parameters?: QueryValue[], signal?: AbortSignal) =>
+      rowsOf(engine, sql, parameters, signal),
     /** After a conflict the transaction is rolled back, and its later steps do nothing. */
     async begin(...first: string[]) {
       const open = await engine.begin({ access: 'write', signal: new AbortController().signal })
       let hasFailed = false
-      const unlessConflict = async (step) => {
+      const unlessConflict = async <T>(step: () => Promise<T>) => {
         try {
           return hasFailed ? null : await step()
         } catch (error) {
           await open.rollback()
-          if (error.code !== CONFLICT) throw error
+          if (!(error instanceof MeshError) || error.code !== 'ERR_TRANSACTION_CONFLICT')
+            throw error
           hasFailed = true
           return null
         }
       }
       const transaction = {
-        run: (sql: string, parameters?) => unlessConflict(() => rowsOf(open, sql, parameters)),
+        run: (sql: string, parameters?: QueryValue[]) =>
+          unlessConflict(() => rowsOf(open, sql, parameters)),
         /** Returns whether it has committed. */
         commit: async () => (await unlessConflict(() => open.commit())) !== null,
         rollback: () => open.rollback(),
