@@ -39,7 +39,8 @@ export async function openWritable(statements: readonly string[]) {
       rowsOf(engine, sql, parameters, signal),
     /** After a conflict the transaction is rolled back, and its later steps do nothing. */
     async begin(...first: string[]) {
-      const open = await engine.begin({ access: 'write', signal: new AbortController().signal })
+      const open = await engine.begin?.({ access: 'write', signal: new AbortController().signal })
+      if (open === undefined) throw new Error('a primary has transactions')
       let hasFailed = false
       const unlessConflict = async <T>(step: () => Promise<T>) => {
         try {
