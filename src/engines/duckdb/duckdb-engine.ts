@@ -212,7 +212,7 @@ export class Engine implements DuckDbEngine {
       else if (this.#writeRefusal === null) await run.begin()
       const encoder =
         writer === null
-          ? new ResultEncoder(await this.#open(run, request, isWhole, onBegun), run)
+          ? new ResultEncoder((await this.#open(run, request, isWhole, onBegun)).result, run)
           : await this.#openAsWriter(run, request, access, writer)
       const start = await encoder.start()
       if (writer !== null) await run.commit(this.writers, writer)
@@ -292,7 +292,7 @@ export class Engine implements DuckDbEngine {
       if (inspection.isDescription === true) return await this.#describe(statement, request)
       const encoder =
         writer === null
-          ? new ResultEncoder(await this.#open(statement, request, false), statement)
+          ? new ResultEncoder((await this.#open(statement, request, false)).result, statement)
           : await this.#openAsWriter(statement, request, access, writer)
       const start = await encoder.start()
       if (start.complete) await statement.end()
@@ -324,8 +324,10 @@ export class Engine implements DuckDbEngine {
     })
     const text = locking === null ? request : { ...request, sql: locking.sql }
     try {
-      const result = await this.#open(run, text, effect !== 'read' || locking !== null)
-      if (effect === 'schema') writer.forgetSchema()
+      const { result, type } = await this.#open(run, text, effect !== 'read' || locking !== null)
+      const isExpanded = type === duckdb.StatementType.MULTI
+      if (effect === 'schema')
+        await run.call(() => writer.handleSchemaChanged(request.sql, isExpanded))
       if (locking !== null) lockRows(writer, locking, result)
       return new ResultEncoder(result, run, locking?.tables.length)
     } catch (error) {
@@ -338,7 +340,7 @@ export class Engine implements DuckDbEngine {
     request: EngineRequest,
     isWhole: boolean,
     onBegun: () => void = () => undefined,
-  ): Promise<duckdb.Result> {
+  ): Promise<{ result: duckdb.Result; type: duckdb.StatementType }> {
     const { statement, type } = await this.#prepare(run, request, request)
     try {
       bindParameters(statement, request.parameters)
@@ -349,7 +351,7 @@ export class Engine implements DuckDbEngine {
           : duckdb.execute_prepared_streaming(statement)
       })
       run.opened(new OpenResult(result, isWhole), leavesConnectionState(type))
-      return result
+      return { result, type }
     } finally {
       duckdb.destroy_prepare_sync(statement)
     }

@@ -44,10 +44,14 @@ export class Changes {
     this.after = after
   }
 
-  /** Whether the table was dropped, replaced or renamed. */
+  /** Whether the table was dropped, replaced, given a computed column, or renamed for a while. */
   replaces(table: string): boolean {
-    const id = this.before.catalog.tables.get(table)?.id
-    return id !== undefined && id !== this.after.catalog.tables.get(table)?.id
+    const { fillsColumn, names } = this.footprint
+    const [old, now] = [this.before, this.after].map(({ catalog }) => catalog.tables.get(table))
+    if (old === undefined) return false
+    if (old.id !== now?.id) return true
+    if (fillsColumn && [...now.types.keys()].some((column) => !old.types.has(column))) return true
+    return [...(names.get(old.id) ?? [])].some((name) => name !== table)
   }
 
   /**

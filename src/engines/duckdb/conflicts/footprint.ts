@@ -61,6 +61,10 @@ export class Footprint {
   /** By the table's name as SQL spells it (catalog.ts). */
   readonly tables = new Map<string, TableUse>()
   changesSchema = false
+  /** DuckDB has filled a new column by an UPDATE of its own, which sees only the snapshot. */
+  fillsColumn = false
+  /** The names that each table has had after a RENAME, by the table's id. */
+  readonly names = new Map<string, Set<string>>()
   /** The tables that a statement has read are not all known. */
   mayReadAny = false
 
@@ -78,6 +82,10 @@ export class Footprint {
     return use
   }
 
+  addName(id: string, name: string): void {
+    this.names.set(id, (this.names.get(id) ?? new Set<string>()).add(name))
+  }
+
   changes(table: string): boolean {
     return this.tables.get(table)?.isChanged === true
   }
@@ -91,6 +99,8 @@ export class Footprint {
 
   add(other: Footprint): this {
     this.changesSchema ||= other.changesSchema
+    this.fillsColumn ||= other.fillsColumn
+    for (const [id, names] of other.names) for (const name of names) this.addName(id, name)
     this.mayReadAny ||= other.mayReadAny
     for (const [table, use] of other.tables) this.of(table).add(use)
     return this

@@ -10,7 +10,7 @@ import { encodedName, type LockClause, type LockMode } from '../../../sql/isolat
 import { SqlLexer } from '../../../sql/lexer.ts'
 import { sqlIdentifier, sqlString } from '../../../sql/quoting.ts'
 import { emptyChunk } from '../results/open-result.ts'
-import { tableName } from './catalog.ts'
+import { folded, tableName } from './catalog.ts'
 import type { Footprint } from './footprint.ts'
 import { planFootprint, type Statement } from './statement-plan.ts'
 import type { Writer } from './writer.ts'
@@ -81,15 +81,20 @@ async function lockingQuery(
   const node = (JSON.parse(json) as { statements?: [{ node: Node }] }).statements?.[0].node
   const modifiers = (node?.['modifiers'] ?? []) as Node[]
   const isDistinct = modifiers.some(({ type }) => type === 'DISTINCT_MODIFIER')
-  if (node?.['type'] !== 'SELECT_NODE' || isDistinct) return null
+  // A further column would change the groups of DISTINCT and of GROUP BY ALL.
+  const isGrouped = isDistinct || node?.['aggregate_handling'] !== 'STANDARD_HANDLING'
+  if (node?.['type'] !== 'SELECT_NODE' || isGrouped) return null
+  const defined = ((node['cte_map'] as Node)['map'] ?? []) as ReadonlyArray<{ key: string }>
   const aliasOf = (table: Node): string => String(table['alias'] ?? table['table_name'])
   const locked = joinedTables(node['from_table']).filter(
     (table) => names.length === 0 || names.includes(encodedName(aliasOf(table))),
   )
   const at = fromPosition(sql)
-  // New names of columns may hide the row id.
+  // New names of columns, or a query of WITH, may hide the row id.
   const isPlain = (table: Node): boolean =>
-    table['type'] === 'BASE_TABLE' && table['column_name_alias'] === undefined
+    table['type'] === 'BASE_TABLE' &&
+    table['column_name_alias'] === undefined &&
+    !defined.some(({ key }) => folded(key) === folded(String(table['table_name'])))
   if (at === null || !locked.every(isPlain)) return null
   const ids = locked.map(
     (table, index) =>

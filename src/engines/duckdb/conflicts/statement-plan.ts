@@ -146,7 +146,12 @@ function sampleOf(value: QueryValue): string {
   if (value instanceof Uint8Array) return "''::BLOB"
   if (value instanceof TypedValue)
     return `CAST(${value.value === null ? 'NULL' : 'system.main.random()::VARCHAR'} AS ${value.type})`
-  if (isList(value)) return `[${sampleOf(value.find((item) => item !== null) ?? null)}]`
+  if (isList(value)) {
+    const items = value.filter((item) => item !== null)
+    // Each string may name a table.
+    const samples = typeof items[0] === 'string' ? items : [items[0] ?? null]
+    return `[${samples.map(sampleOf).join()}]`
+  }
   const fields = Object.entries(value).map(
     ([name, of]) => `${sqlIdentifier(name)}: ${sampleOf(of)}`,
   )

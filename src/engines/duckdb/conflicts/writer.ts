@@ -14,6 +14,7 @@ import { namedFootprint, planFootprint, type Statement } from './statement-plan.
 const UNPLANNED_MAX = 64
 const UNPLANNED_CHARACTERS_MAX = 1 << 20
 const CACHED_CHARACTERS_MAX = 8_192
+const MAY_RENAME = /\brename\b/i
 const MAY_CHANGE_IN_WITH = /^(?=[^]*\bwith\b)[^]*\b(?:insert|update|delete|merge|truncate)\b/i
 
 export interface StatementFacts {
@@ -125,9 +126,16 @@ export class Writer {
     } else if (effect === 'rows' || this.isSerializable) await this.#addUnplanned(statement)
   }
 
-  /** Call it when a statement has changed the schema. */
-  forgetSchema(): void {
+  /**
+   * Call it after a statement that has changed the schema. `isExpanded` says that DuckDB has run it
+   * as several. @throws the engine's own error
+   */
+  async handleSchemaChanged(sql: string, isExpanded: boolean): Promise<void> {
     this.#schema = new Schema()
+    this.footprint.fillsColumn ||= isExpanded
+    if (!MAY_RENAME.test(sql)) return
+    for (const [name, { id }] of (await this.view()).catalog.tables)
+      this.footprint.addName(id, name)
   }
 
   /** @throws MeshError ERR_SQL */

@@ -155,6 +155,23 @@ describe('changes of the same row', () => {
     expect(await survives([], 'UPDATE t SET n = 5 WHERE id = 1 RETURNING n', fill)).toBe(false)
   })
 
+  it('include a new column with a computed default, but not one with a constant', async () => {
+    const add = (column: string) => [`ALTER TABLE log ADD ${column}`]
+    const insert = 'INSERT INTO log (n) VALUES (1)'
+    expect(await survives([], insert, add('z TIMESTAMPTZ DEFAULT now()'))).toBe(false)
+    expect(await survives([], insert, add('z INTEGER DEFAULT 3'))).toBe(true)
+  })
+
+  it('include a change under a passing name of the table', async () => {
+    await database.run('INSERT INTO log VALUES (1)')
+    const steps = [
+      'ALTER TABLE log RENAME TO u',
+      'UPDATE u SET n = 7',
+      'ALTER TABLE u RENAME TO log',
+    ]
+    expect(await survives([], 'UPDATE log SET n = 2 RETURNING n', steps)).toBe(false)
+  })
+
   it('are not suspected between changes of the schema', async () => {
     const create = (name: string) => [`CREATE TABLE ${name} (n INTEGER)`, `DELETE FROM ${name}`]
     expect(await race(create('one'), create('two'))).toEqual([true, true])
@@ -239,6 +256,14 @@ describe('a locked row', () => {
     expect(await race([lock(1)], [sql])).toEqual([true, commits])
   })
 
+  it('stays in its group', async () => {
+    const open = await database.begin()
+    expect(await open.run(`SELECT n, count(*) FROM t GROUP BY ALL ${FOR_UPDATE}`)).toEqual([
+      [0, 10n],
+    ])
+    await open.rollback()
+  })
+
   it('can be shared', async () => {
     expect(await race([lock(1, FOR_SHARE)], [lock(1, FOR_SHARE)])).toEqual([true, true])
     expect(await race([lock(1, FOR_SHARE)], ['DELETE FROM t'])).toEqual([true, false])
@@ -271,6 +296,7 @@ describe('a locked row', () => {
     `FROM v WHERE id = 1 ${FOR_UPDATE}`,
     `SELECT count(*) FROM (${lock(1)})`,
     `CREATE TABLE c AS ${lock(1)}`,
+    `WITH t AS (SELECT id, 9 AS rowid FROM main.t) ${lock(1)}`,
     `SELECT 1 FROM t x (id, rowid) WHERE id = 1 ${FOR_UPDATE}`,
   ])('is each row of the table for %s', async (sql) => {
     expect(await race([sql], ['DELETE FROM t WHERE id = 1'])).toEqual([true, false])
@@ -291,6 +317,14 @@ describe('a serializable transaction', () => {
     expect(await survives(read, 'INSERT INTO t (id) VALUES (20)', write)).toBe(false)
     expect(await survives(read, 'INSERT INTO child VALUES (1)', write)).toBe(true)
     expect(await survives(read, 'DELETE FROM t')).toBe(true)
+  })
+
+  it('has read each table that a parameter names', async () => {
+    const open = await database.begin(SERIALIZABLE)
+    await open.run('SELECT count(*) FROM query_table(?)', [['log', 'child']])
+    await database.run('INSERT INTO child VALUES (1)')
+    await open.run('DELETE FROM t')
+    expect(await open.commit()).toBe(false)
   })
 
   it('may be a single statement', async () => {
