@@ -31,7 +31,7 @@ import type { Description, Fetched, Opened, Work, WorkResults } from '../machine
 import { LockWork } from '../locks/lock-work.ts'
 import { SessionError } from '../session-error.ts'
 import { readViolation } from '../violations.ts'
-import { MeshTransaction, type SendRequest } from './mesh-transaction.ts'
+import { MeshTransaction } from './mesh-transaction.ts'
 import { SchemaWork } from './schema-work.ts'
 import { SessionCopy } from './session-copy.ts'
 import { untilNoConflict } from './until-no-conflict.ts'
@@ -427,8 +427,12 @@ export class MeshWork {
   }
 
   /** A session reads its own writes at any consistency if the database has followers. */
-  readonly #send: SendRequest = (request, signal) => {
-    const { inspection, rights } = this.#deps
+  readonly #send = (
+    request: QueryRequest,
+    signal: AbortSignal,
+    rights = this.#deps.rights,
+  ): Promise<QueryResponse> => {
+    const { inspection } = this.#deps
     const { isReplicated } = inspection.postgresServers.ownerOf(request.database)
     const send = (asked: QueryRequest): Promise<QueryResponse> =>
       inspection.query(asked, signal, rights)
@@ -441,10 +445,10 @@ export class MeshWork {
    */
   async #sendAlone(request: QueryRequest, signal: AbortSignal): Promise<QueryResponse> {
     if (!this.#settings.asksReadOnly) return await this.#send(request, signal)
-    const { inspection, login, rights } = this.#deps
+    const { login, rights } = this.#deps
     const reader = { client: login.user, databases: 'all', ...rights, writes: false } as const
     try {
-      return await inspection.query(request, signal, reader)
+      return await this.#send(request, signal, reader)
     } catch (error) {
       if (!isWriteForbidden(error, reader)) throw error
       throw readOnlyTransactionError({ started: 'no' }, error)
