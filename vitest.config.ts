@@ -71,7 +71,7 @@ const long = [
   'test/integration/engines/files/tables/lakes.test.ts',
   'test/integration/engines/files/tables/many-files.test.ts',
   'test/integration/engines/duckdb/served-file.test.ts',
-  'test/integration/engines/duckdb/conflicts/pairs.test.ts',
+  'test/integration/engines/duckdb/conflicts/{pairs,isolation}.test.ts',
   'test/integration/servers/postgres/isolation.test.ts',
   'test/integration/databases/file-owners.test.ts',
   'test/integration/databases/replication/*.test.ts',

@@ -66,7 +66,11 @@ export class ControlSession {
 
   async ask(request: Request): Promise<Reply> {
     if (request.method === 'monitor') return await this.#firstLogLine(request)
-    const reply = await this.#call(request, () => true)
+    // Whether progress comes first depends on the speed of the machine.
+    const reply = await this.#call(
+      request,
+      (line) => !('event' in line) || fieldOf(line.event, 'kind') !== 'copying',
+    )
     if (!('event' in reply)) return reply
     if (request.method === 'lease-hold') this.#token = fieldOf(reply.event, 'token')
     if (request.method === 'restart') await this.#untilRestarted()

@@ -84,6 +84,7 @@ export class SessionSettings {
   readonly #reported = new Map<string, string>()
   #knownRouting: Routing | null = null
   #hasQueried = false
+  #isExplicit = false
 
   /** @throws SettingError on a wrong setting in the startup packet */
   constructor(deps: SessionSettingsDeps) {
@@ -226,23 +227,29 @@ export class SessionSettings {
     this.#local = without(this.#local, key)
   }
 
-  /** Runs RESET ALL, which is also part of DISCARD ALL. */
   isEmpty(name: string): boolean {
     return this.#valueOf(name) === ''
   }
 
+  /** Runs RESET ALL, which is also part of DISCARD ALL. */
   resetAll(): void {
     this.#session = this.#start
     this.#local = NONE
   }
 
-  /** Begins a transaction. Modes that are not given keep the session's defaults. */
-  handleBegin({ isReadOnly }: Pick<TransactionModes, 'isReadOnly'> = {}): void {
+  /** Begins a transaction with the session's default modes, unless one is open. */
+  handleImplicitBegin(): void {
+    if (this.#savepoints.length > 0) return
     this.#savepoints = [{ name: '', session: this.#session, local: NONE }]
-    const local = new Map<string, string>()
-    if (isReadOnly !== undefined) local.set('transaction_read_only', isReadOnly ? 'on' : 'off')
-    local.set('transaction_isolation', this.get('default_transaction_isolation'))
-    this.#local = local
+    this.#local = new Map([['transaction_isolation', this.get('default_transaction_isolation')]])
+  }
+
+  /** Handles BEGIN, which continues an implicit transaction with all that it has set. */
+  handleBegin({ isReadOnly }: Pick<TransactionModes, 'isReadOnly'> = {}): void {
+    this.handleImplicitBegin()
+    this.#isExplicit = true
+    if (isReadOnly !== undefined)
+      this.#local = new Map(this.#local).set('transaction_read_only', isReadOnly ? 'on' : 'off')
   }
 
   /** Records that the transaction has run a query, after which its isolation cannot rise. */
@@ -270,6 +277,7 @@ export class SessionSettings {
     this.#savepoints = []
     this.#local = NONE
     this.#hasQueried = false
+    this.#isExplicit = false
   }
 
   #restore({ session, local }: Savepoint): void {
@@ -312,7 +320,7 @@ export class SessionSettings {
     const { isStandby, isReadOnly } = this.#deps.copyAccess()
     if (isReadOnly || this.asksReadOnly) return true
     if (this.#valueOf('transaction_read_only') !== undefined) return false
-    return isStandby && this.#savepoints.length === 0
+    return isStandby && !this.#isExplicit
   }
 
   #parameter(name: string): Parameter {

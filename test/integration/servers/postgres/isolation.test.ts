@@ -217,9 +217,16 @@ describe('the level', () => {
   it.each([
     'BEGIN; SET TRANSACTION ISOLATION LEVEL SERIALIZABLE',
     'BEGIN; BEGIN ISOLATION LEVEL SERIALIZABLE',
+    'SET TRANSACTION ISOLATION LEVEL SERIALIZABLE; BEGIN',
+    'SET TRANSACTION ISOLATION LEVEL SERIALIZABLE; SELECT * FROM test; BEGIN',
     "BEGIN; SET LOCAL transaction_isolation = 'serializable'",
   ])('is set by %s', async (begin) => {
     expect((await race(skew(1), skew(2), begin)).toSorted()).toEqual(ONE_FAILS.toSorted())
+  })
+
+  it('holds for the rest of a message, as the other modes do', async () => {
+    expect(await codeOf(a.query(`SET TRANSACTION READ ONLY; ${set(1, 0)}`))).toBe('25006')
+    expect(await codeOf(a.query(set(1, 0)))).toBe('ok')
   })
 
   it('cannot rise after a query', async () => {

@@ -2,7 +2,6 @@
 import { Portal, prepared } from './portal.ts'
 import { describePortal, runPortal } from './portal-runner.ts'
 import type { SessionState } from './session-state.ts'
-import { mayWrite } from '../statements/commands.ts'
 import { readStatements } from '../statements/statements.ts'
 import type { Steps } from './work.ts'
 
@@ -14,10 +13,9 @@ export function* runSimpleQuery(state: SessionState, text: string): Steps<void> 
   state.dropStatement('')
   const statements = readStatements(text)
   if (statements.length === 0) out.signal('I')
-  const hasWrite = statements.some(({ command }) => mayWrite(command))
   for (const statement of statements) {
-    // Several statements without BEGIN succeed or fail together.
-    if (hasWrite && statements.length > 1) block.beginImplicit()
+    // Several statements without BEGIN are one transaction.
+    if (statements.length > 1) block.beginImplicit()
     const portal = new Portal(prepared(statement))
     yield* state.addPortal('', portal)
     const columns = yield* describePortal(state, portal)

@@ -81,7 +81,9 @@ export class TransactionBlock {
 
   /** Makes the following statements succeed or fail together, until `endImplicit`. */
   beginImplicit(): void {
-    if (this.#kind === 'none') this.#kind = 'implicit'
+    if (this.#kind !== 'none') return
+    this.#kind = 'implicit'
+    this.#settings.handleImplicitBegin()
   }
 
   *endImplicit(): Steps<void> {
@@ -108,7 +110,7 @@ export class TransactionBlock {
     // Outside of an explicit block a standby reports read-only, but passes writes to the primary.
     const mode = isExplicit
       ? isReadOnly
-      : this.#settings.get('default_transaction_read_only') === 'on'
+      : this.#settings.asksReadOnly || this.#settings.get('default_transaction_read_only') === 'on'
     if (mayWrite && mode)
       throw new SessionError(
         '25006',
