@@ -30,6 +30,13 @@ export class MessageWriter extends MessageBuffer {
     return this.end(start)
   }
 
+  describePortal(name: string): this {
+    const start = this.begin('D')
+    this.out.byte('P'.charCodeAt(0))
+    this.text(name)
+    return this.end(start)
+  }
+
   /** Binds the unnamed portal, with all result columns as text. */
   bind(name: string, values: readonly BoundValue[]): this {
     const start = this.begin('B')

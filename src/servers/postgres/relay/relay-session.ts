@@ -21,6 +21,7 @@ import { sharedListenerOf } from './listening/shared-listener.ts'
 import { greet } from './greetings.ts'
 import type { LinkSource } from './link-source.ts'
 import type { LostBatches } from './batches.ts'
+import { cancelledBatch, isCancellable, QUERY_CANCELLED } from './failures/cancelled-batch.ts'
 import {
   BEGUN_ON_WORKER,
   BLOCK_FAILED,
@@ -70,7 +71,6 @@ const LOSSES_MAX = 3
 const READ_ONLY = ['default_transaction_read_only', 'on'] as const
 const NO_BYTES = Buffer.alloc(0)
 const FATAL = { S: 'FATAL', V: 'FATAL' } as const
-const CANCELLED = '57014'
 
 type Hints = Partial<RouteHints> | null
 
@@ -363,6 +363,7 @@ export class RelaySession implements ClientSession, LinkReceiver {
       if (unsent.length > 0) this.#waiting.unshift({ messages: unsent, hints: next.hints })
     }
     this.#isPumping = false
+    this.#link.isCancelled = false
     output.setReading(!this.#isClientPaused)
     this.#settleIfQuiet()
   }
@@ -382,16 +383,26 @@ export class RelaySession implements ClientSession, LinkReceiver {
       // A loss may have ended the batch or the block that these messages belong to.
       if (this.#losses > losses) done = NO_BYTES
       else if (failure !== null && isFatal(failure)) this.#end(failure)
+      else if (this.#link.isCancelled && isCancellable(done)) await this.#failAsCancelled(done)
       else if (failure !== null) {
         // Without a primary, the replica's own error says more.
-        await this.#refuse(done, failure['C'] === CANCELLED ? failure : (this.#refusal ?? failure))
+        await this.#refuse(done, this.#refusal ?? failure)
       } else {
         if (!this.#link.isOnReplica && this.#block === null) done = messages
         this.#refusal = null
         this.#forward(done)
       }
     }
+    if (done.length > 0) this.#link.isCancelled = false
     return messages.subarray(done.length)
+  }
+
+  /** Within a transaction the server fails the batch, so that savepoints and cursors remain. */
+  async #failAsCancelled(batch: Buffer): Promise<void> {
+    await this.#untilReady()
+    if (this.#machine.isIdle) return await this.#refuse(batch, QUERY_CANCELLED)
+    this.#refusal = null
+    this.#forward(cancelledBatch(batch))
   }
 
   /** Gets a connection that fits the messages, with the client's block open. @throws MeshError */
@@ -683,8 +694,10 @@ export class RelaySession implements ClientSession, LinkReceiver {
   }
 
   cancel(): void {
+    const isRunning = !this.#machine.isQuiet && this.#machine.isReady
+    this.#link.isCancelled = this.#isPumping && (!isRunning || this.#machine.isBatchOpen)
     this.#link.cancelWaits()
-    if (!this.#machine.isQuiet && this.#machine.isReady) this.#link.current?.cancel()
+    if (isRunning) this.#link.current?.cancel()
   }
 
   async drain(signal: AbortSignal): Promise<void> {

@@ -44,6 +44,8 @@ export class SessionLink {
   /** Ends the session's waits. An idle session has none. */
   #waits: AbortController | null = null
   #isClosed = false
+  /** The client has cancelled a batch that no server has got yet. No wait begins for that batch. */
+  isCancelled = false
   /** When and at which node the server of the session failed; null once it has another. */
   #failure: { readonly atMs: number; readonly peerId: string } | null = null
 
@@ -63,7 +65,8 @@ export class SessionLink {
 
   /** Aborts when the client cancels its statement, or leaves. */
   get signal(): AbortSignal {
-    return this.#isClosed ? AbortSignal.abort() : (this.#waits ??= new AbortController()).signal
+    if (this.#isClosed || this.isCancelled) return AbortSignal.abort()
+    return (this.#waits ??= new AbortController()).signal
   }
 
   cancelWaits(): void {

@@ -1,9 +1,11 @@
 /** Decides which errors of a server its client gets. */
 import { type ReportFields, ServerMessages } from '../../wire/server-messages.ts'
+import { CANCELLED_PORTAL, QUERY_CANCELLED } from './cancelled-batch.ts'
 import { isFatal, readReport, SHUTDOWN_CODES } from './report.ts'
 
 /** SQLSTATE `invalid_sql_statement_name`. */
 const UNKNOWN_STATEMENT = '26000'
+const UNKNOWN_PORTAL = '34000'
 const SYNTAX_ERROR = '42601'
 
 /**
@@ -56,6 +58,10 @@ export class ServerErrors {
     if (isHidden || this.fatal !== null) return false
     if (report['C'] === SYNTAX_ERROR && report['M']?.includes(FORBIDDEN_TEXT) === true) {
       this.#replacement = new ServerMessages().error(this.forbidden ?? report).take()
+      return false
+    }
+    if (report['C'] === UNKNOWN_PORTAL && report['M']?.includes(CANCELLED_PORTAL) === true) {
+      this.#replacement = new ServerMessages().error(QUERY_CANCELLED).take()
       return false
     }
     const refusal = report['M']?.includes(PIN_REFUSED) === true ? TOO_MANY_PINS : this.refusal

@@ -1,0 +1,132 @@
+/** A client at a replica's node gets what it would get from the primary. */
+import { once } from 'node:events'
+import { mkdtemp, rm } from 'node:fs/promises'
+import { connect } from 'node:net'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
+import pg from 'pg'
+import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest'
+import { callControlOnce } from '../../../../../src/base/control/control-client.ts'
+import { createNode, type OperatedNode } from '../../../../../src/index.ts'
+import { freePort } from '../../../../support/processes/free-port.ts'
+import { until } from '../../../../support/processes/nodes.ts'
+import { postgresBin, TestServer } from '../../../../support/processes/postgres.ts'
+
+const CANCEL_CODE = 80_877_102
+const PORT = 'SELECT inet_server_port()'
+
+describe.skipIf(postgresBin === null)("sessions at a replica's node", () => {
+  let folder: string
+  let primary: TestServer
+  let replica: TestServer
+  /** The PostgreSQL port of the replica's node. */
+  let port: number
+  const nodes: OperatedNode[] = []
+  const sessions: pg.Client[] = []
+
+  const open = async (config: pg.ClientConfig = {}): Promise<pg.Client> => {
+    const login = { host: '127.0.0.1', port, database: 'shop', user: 'mesh' }
+    const session = new pg.Client({ ...login, ...config })
+    sessions.push(session)
+    await session.connect()
+    return session
+  }
+  /** Returns the first value, the command tag, or the SQLSTATE. */
+  const ask = (session: pg.Client, text: string, values: unknown[] = []): Promise<string> =>
+    session.query<unknown[]>({ text, values, rowMode: 'array' }).then(
+      (result) => {
+        const { rows, command } = [result].flat().at(-1) as typeof result
+        return rows[0] === undefined ? command : String(rows[0][0])
+      },
+      (error: unknown) => String((error as pg.DatabaseError).code),
+    )
+  const openOnReplica = async (): Promise<pg.Client> => {
+    const session = await open()
+    await until('a read on the replica', async () => +(await ask(session, PORT)) === replica.port)
+    return session
+  }
+  /** Makes the replica miss a commit of the mesh. */
+  const fallBehind = async (sql = 'INSERT INTO notes VALUES (1)'): Promise<void> => {
+    await replica.sql('SELECT pg_wal_replay_pause()')
+    await until(
+      'the pause',
+      async () => (await replica.sql('SELECT pg_get_wal_replay_pause_state()')) === 'paused',
+    )
+    await (await open()).query(sql)
+  }
+  const resume = (): Promise<string> => replica.sql('SELECT pg_wal_replay_resume()')
+  const cancel = async (session: pg.Client): Promise<void> => {
+    const { processID, secretKey } = session as unknown as Record<string, number>
+    const packet = Buffer.alloc(16)
+    for (const [at, value] of [16, CANCEL_CODE, processID, secretKey].entries())
+      packet.writeInt32BE(value as number, at * 4)
+    await once(connect(port, '127.0.0.1').resume().end(packet), 'close')
+  }
+
+  beforeAll(async () => {
+    primary = await TestServer.create(['autovacuum = off'])
+    await primary.sql('CREATE TABLE notes (id int)')
+    replica = await TestServer.replicaOf(primary)
+    folder = await mkdtemp(join(tmpdir(), 'reedbase-replica-node-'))
+    for (const server of [primary, replica]) {
+      port = await freePort()
+      const dataDir = join(folder, String(nodes.length))
+      nodes.push(
+        await createNode({
+          name: `pg${nodes.length}`,
+          seeds: nodes[0]?.tcpMultiaddrs.slice(0, 1) ?? [],
+          dataDir,
+          listen: '127.0.0.1:0',
+          latencyThreshold: '60s',
+          postgres: { listen: `127.0.0.1:${port}` },
+          databases: { shop: server.url() },
+        }),
+      )
+      // The load of the test's host must not move any read.
+      await callControlOnce(
+        { dataDir },
+        { method: 'drill-start', cpuPercent: 10, memoryPercent: 10, forMs: 600_000 },
+      )
+    }
+    const session = await open()
+    await until('a write', async () => (await ask(session, 'DELETE FROM notes')) === 'DELETE')
+  })
+  afterEach(async () => {
+    await Promise.all(sessions.splice(0).map((session) => session.end()))
+    await resume()
+  })
+  afterAll(async () => {
+    await Promise.all(nodes.map((node) => node.stop('the test is over')))
+    await replica.remove()
+    await primary.remove()
+    await rm(folder, { recursive: true, force: true })
+  })
+
+  describe('a cancel request', () => {
+    it('ends a read that waits for the replica, and not the next one', async () => {
+      const session = await openOnReplica()
+      await fallBehind()
+      const answer = ask(session, 'SELECT 1 FROM pg_sleep($1)', [5])
+      await sleep(30)
+      await cancel(session)
+      expect(await answer).toBe('57014')
+      await cancel(session)
+      expect(await ask(session, 'SELECT count(*) > 0 FROM notes')).toBe('true')
+    })
+
+    it.each([[[]], [[1]]])('leaves a block its savepoints (values %j)', async (values) => {
+      const session = await openOnReplica()
+      await session.query('BEGIN READ ONLY; SAVEPOINT a')
+      await fallBehind()
+      const answer = ask(session, `SELECT ${values.length > 0 ? '$1' : 1} FROM notes`, values)
+      await sleep(100)
+      await cancel(session)
+      expect(await answer).toBe('57014')
+      await resume()
+      expect(await ask(session, 'SELECT 1')).toBe('25P02')
+      expect(await ask(session, 'ROLLBACK TO a')).toBe('ROLLBACK')
+      expect(await ask(session, 'SELECT count(*) > 0 FROM notes')).toBe('true')
+    })
+  })
+})
