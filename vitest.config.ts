@@ -100,6 +100,7 @@ const long = [
   'test/integration/servers/postgres/relay/client-state.test.ts',
   'test/integration/servers/postgres/mesh-login.test.ts',
   'test/integration/servers/postgres/roles.test.ts',
+  'test/integration/servers/postgres/relay/pool.test.ts',
   'test/integration/servers/postgres/writes-at-any-node.test.ts',
   ...[
     'authentication',

@@ -40,7 +40,7 @@ export interface PostgresEngine extends QueryEngine {
   /**
    * Borrows a pooled connection for a session that speaks the protocol itself. An `access` of
    * `write` requires the primary. With `roles=server`, and only then, the session must name its
-   * role, and gets a new connection that is logged in as that role.
+   * role, and gets a connection that is logged in as that role.
    * @throws MeshError
    */
   borrow(

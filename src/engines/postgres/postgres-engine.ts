@@ -338,14 +338,11 @@ export class Engine implements PostgresEngine {
       throw rolesMismatch(this.database, 'the node beside its server', role !== undefined)
     this.#checkServing(access)
     try {
-      if (role !== undefined)
-        return await this.#links.open(receiver, async () => {
-          const open = AbortSignal.any([signal, this.#closing.signal])
-          const on = await this.#pool.connectAs(role, open)
-          return await this.#timelines.check(this.#pool, on, open, access)
-        })
-      return await this.#links.borrow(receiver, signal, () =>
-        this.#timelines.acquire(this.#pool, signal, access, 'link'),
+      return await this.#links.borrow(
+        receiver,
+        signal,
+        (use) => this.#timelines.acquire(this.#pool, signal, access, use),
+        role,
       )
     } catch (error) {
       // The session has sent nothing yet, so the failure is that of a read that never started.

@@ -185,7 +185,6 @@ export class ClientConnection implements ClientOutput, SlotHolder, MessageHolder
     this.#deps.services.cancels.keys.delete(this.#processId)
     this.#deps.memory.hold(this, 0)
     this.#deps.handleClosed(this)
-    this.#role?.close()
     this.#session?.close()
   }
 
@@ -279,8 +278,7 @@ export class ClientConnection implements ClientOutput, SlotHolder, MessageHolder
       if (isBug(error)) throw error
       refusal = reportOfLogin(error)
     }
-    if (refusal !== null || this.#isEnding) links.close()
-    else this.#role = links
+    if (refusal === null) this.#role = links
     // A refusal counts as a guess even if the client has left.
     if (refusal === null && this.#isEnding) return
     this.#machine = machine

@@ -78,12 +78,7 @@ export class Clients {
       memory: this.#memory,
       admit: (connection, login) => this.#admit(connection, login, source),
       linksOf: (database, role) =>
-        new RoleLinks({
-          targets: inspection.postgresServers,
-          database,
-          role,
-          clock: inspection.clock,
-        }),
+        new RoleLinks({ targets: inspection.postgresServers, database, role }),
       openSession: (deps) =>
         openSession({
           ...deps,

@@ -1,4 +1,7 @@
-/** A bounded pool of connections to one server. */
+/**
+ * A bounded pool of connections to one server. A connection serves only callers with its login. At
+ * the limit, an idle one of another login is closed to make room.
+ */
 import type pg from 'pg'
 import type { MeshError } from '../../../base/errors.ts'
 import { background, guarded } from '../../../base/background.ts'
@@ -6,10 +9,11 @@ import type { Log } from '../../../base/log.ts'
 import type { LinkState } from '../links/server-link.ts'
 import { ServerSession } from '../wire/server-session.ts'
 import type { ConnectionTarget, FoundServer } from './connection-target.ts'
-import { clientConfig, MeshClient, roleConfig } from './mesh-client.ts'
-import type { RoleLogin } from './role-login.ts'
+import { clientConfig, MeshClient, roleConfig, sessionConfig } from './mesh-client.ts'
+import { type RoleLogin, verdictOf } from './role-login.ts'
+import { HAS_FORMATS } from './session-check.ts'
 import { cut, type RunClient } from './query-run.ts'
-import { FullServerRetry } from './full-server-retry.ts'
+import { FullServerRetry, isFull } from './full-server-retry.ts'
 import { cancelledError, closedError } from '../../engine-errors.ts'
 import { connectionSlots } from './connection-slots.ts'
 import type { Release, Semaphore } from '../../../base/semaphore.ts'
@@ -19,25 +23,46 @@ const IDLE_TIMEOUT_MS = 60_000
 const WAITING_MAX = 10_000
 /** Timeout for the pool's own queries, such as the first on a new connection. */
 const ANSWER_TIMEOUT_MS = 5_000
-/** Asks for the process ID, and for the connections that the server allows this role. */
+/** Asks for the process ID, the connections that the server allows this role, and the formats. */
 const FIRST_QUERY = `SELECT pg_backend_pid(), LEAST(
   current_setting('max_connections')::int - current_setting('superuser_reserved_connections')::int,
   (SELECT rolconnlimit FROM pg_catalog.pg_roles WHERE rolname = session_user AND rolconnlimit >= 0),
-  (SELECT datconnlimit FROM pg_catalog.pg_database WHERE datname = current_database() AND datconnlimit >= 0))`
+  (SELECT datconnlimit FROM pg_catalog.pg_database WHERE datname = current_database() AND datconnlimit >= 0)),
+  ${HAS_FORMATS}`
+/** The server's function that refuses a role at its CONNECTION LIMIT. */
+const ROLE_LIMIT_ROUTINE = 'InitializeSessionUserId'
+/** The `login` of the node's own role. */
+export const NODE_LOGIN = ''
 
-/**
- * `read`: a single read outside a transaction. `any`: anything that the `pg` client can do. `link`:
- * client sessions, which may leave settings and prepared statements for one another.
- */
-export type PoolUse = 'read' | 'any' | 'link'
+/** A client session, which may leave settings and prepared statements for the next. */
+export interface SessionUse {
+  /** `NODE_LOGIN`, or `loginOf(role)`. */
+  readonly login: string
+  readonly role: RoleLogin | undefined
+  readonly askedMs: number
+  /** Identifies the defaults that a login gets now. */
+  readonly defaults: string
+  /** The connection must have had no other user. */
+  readonly needsUnused: boolean
+  /** False if the session's connection comes on top of the pool's size. */
+  readonly takesSlot: boolean
+  /** Frees a connection that a session does not use, because the server refuses another. */
+  readonly makeRoom: () => void
+}
+
+/** `read`: a single read outside a transaction. `any`: anything that the `pg` client can do. */
+export type PoolUse = 'read' | 'any' | SessionUse
 
 export interface PooledConnection extends RunClient {
   readonly client: pg.Client
   readonly session: ServerSession
   /** The connection has its own server session (no pooler), whose process is `backendPid`. */
   readonly isDirect: boolean
-  /** The connection is logged in as a client's role. It has no slot, and ends at its release. */
+  /** The connection is logged in as a client's role. */
   readonly isOfRole: boolean
+  readonly login: string
+  /** The `defaults` at its login; null if they are not known. */
+  readonly defaults: string | null
   /** Interrupts the read that runs on the connection; null if there is none. */
   interrupt: (() => void) | null
   /** Settings that the server has reported, as they are now. */
@@ -47,17 +72,21 @@ export interface PooledConnection extends RunClient {
 }
 
 interface Connection extends PooledConnection {
+  /** Its login has set the node's formats, without which it serves only sessions. */
+  readonly hasFormats: boolean
+  readonly loginMs: number
+  isUsed: boolean
+  isDetached: boolean
   idleSinceMs: number
   isClosed: boolean
   /** Releases the slot of the connection's latest user. */
   releaseSlot: Release | null
 }
 
-/** Connections that need no reset for a use. */
-const FITS: Readonly<Record<PoolUse, (connection: Connection) => boolean>> = {
-  read: ({ linkState }) => linkState === null,
-  any: ({ linkState, session }) => linkState === null && !session.isSetForReads,
-  link: ({ linkState, session }) => linkState !== null || !session.isUsed,
+/** Whether the connection needs no reset for a use. */
+function fits({ linkState, session }: Connection, use: PoolUse): boolean {
+  if (typeof use === 'object') return linkState !== null || !session.isUsed
+  return linkState === null && (use === 'read' || !session.isSetForReads)
 }
 
 export class ClientPool {
@@ -71,12 +100,24 @@ export class ClientPool {
   readonly #idle: Connection[] = []
   readonly #open = new Set<Connection>()
   readonly #connecting = new Set<pg.Client>()
+  /** Logins under way that check a client's secret. */
+  readonly #checking = new Map<string, Promise<void>>()
   readonly #ending = new Set<Promise<void>>()
   #timer: NodeJS.Timeout | null = null
   /** Runs before a caller has to wait for a connection, and may release an unused one. */
   reclaim: (() => void) | null = null
   /** Connections that the server allows in all, as the latest connection was told. */
   serverConnectionsMax = 0
+  /** Whether the latest connection has found no pooler in front of the server. */
+  isDirect = true
+  /** Returns the connections that sessions may have on top of the pool's size. */
+  growth: () => number = () => 0
+  /** Returns the `defaults` of a login, if they were read a moment ago. */
+  knownDefaults: () => string | null = () => null
+  /** The `defaults` that equal the node's formats, so that sessions can share its connections. */
+  #alikeDefaults: string | null = null
+  #detached = 0
+  #isClosed = false
 
   constructor(target: ConnectionTarget, log: Log) {
     this.#target = target
@@ -96,33 +137,87 @@ export class ClientPool {
     return this.#slots.waiting
   }
 
+  /** Connections that are open or being opened, without the detached ones. */
+  get size(): number {
+    return this.#open.size + this.#connecting.size - this.#detached
+  }
+
+  /** Whether sessions may have connections on top of the pool's size. Those of roles always do. */
+  get grows(): boolean {
+    return this.hasRoles || (this.#target.grows === true && this.isDirect)
+  }
+
+  get hasRoles(): boolean {
+    return this.#target.roles === 'server'
+  }
+
   /** @throws MeshError ERR_OVERLOADED, ERR_QUERY_CANCELLED, ERR_NOT_SERVING; the server's error */
   async acquire(signal: AbortSignal, use: PoolUse = 'any'): Promise<PooledConnection> {
-    const releaseSlot = await this.#slots.acquire(signal)
+    const session = typeof use === 'object' ? use : null
+    const releaseSlot = session?.takesSlot === false ? null : await this.#slots.acquire(signal)
     let connection: Connection | undefined
     try {
       connection =
-        this.#takeIdle(use) ??
-        (await this.#retry.connect(
-          signal,
-          async () => this.#takeIdle(use) ?? (await this.#connect(signal)),
-        ))
+        this.#takeIdle(use) ?? (await this.#retry.connect(signal, () => this.#find(use, signal)))
       await this.#prepare(connection, use, signal)
       connection.releaseSlot = releaseSlot
+      connection.isUsed ||= session === null
       return connection
     } catch (error) {
       if (connection !== undefined) this.#end(connection)
-      releaseSlot()
+      releaseSlot?.()
+      throw session?.role !== undefined && isFull(error) ? verdictOf(error) : error
+    }
+  }
+
+  /** Clients that enter with the same secret wait for one another, since one login checks many. */
+  async #find(use: PoolUse, signal: AbortSignal): Promise<Connection> {
+    if (typeof use !== 'object')
+      return this.#takeIdle(use) ?? (await this.#connectFor(null, signal))
+    const { login } = use
+    while (this.#checking.has(login) && !this.#isAccepted(use)) await this.#checking.get(login)
+    if (signal.aborted) throw cancelledError()
+    if (this.#isAccepted(use)) return this.#takeIdle(use) ?? (await this.#connectFor(use, signal))
+    const checked = Promise.withResolvers<void>()
+    this.#checking.set(login, checked.promise)
+    try {
+      return await this.#connectFor(use, signal)
+    } finally {
+      this.#checking.delete(login)
+      checked.resolve()
+    }
+  }
+
+  async #connectFor(session: SessionUse | null, signal: AbortSignal): Promise<Connection> {
+    if (this.#isClosed) throw closedError()
+    const login = session?.login ?? NODE_LOGIN
+    // A role's new login replaces an earlier one.
+    const replaced = this.#idle.find((idle) => idle.isOfRole && idle.login === login)
+    if (replaced !== undefined) this.#endIdle((idle) => idle === replaced)
+    this.#shrinkTo(this.#target.connectionsMax + this.growth() - 1)
+    try {
+      return await this.#connect(signal, session)
+    } catch (error) {
+      if (!isFull(error)) throw error
+      const isRoleFull = (error as pg.DatabaseError).routine === ROLE_LIMIT_ROUTINE
+      if (isRoleFull && login !== NODE_LOGIN) {
+        if (![...this.#open].some((open) => open.login === login)) throw verdictOf(error)
+      } else this.#shrinkTo(this.size - 1)
+      ;(session?.makeRoom ?? this.reclaim)?.()
       throw error
     }
   }
 
-  /**
-   * Opens a connection as a client's role, outside the pool. The caller limits their number.
-   * @throws MeshError if the login is refused; the network's error
-   */
-  connectAs(role: RoleLogin, signal: AbortSignal): Promise<PooledConnection> {
-    return this.#connect(signal, role)
+  /** Closes idle connections beyond the limit, and those beyond the size that are idle for long. */
+  shrink(idleMs: number): void {
+    const { connectionsMax } = this.#target
+    this.#shrinkTo(connectionsMax + this.growth())
+    this.#shrinkTo(connectionsMax, performance.now() - idleMs)
+  }
+
+  #shrinkTo(size: number, idleSinceMs = Infinity): void {
+    if (this.size > size)
+      this.#endIdle((idle) => this.size > size && idle.idleSinceMs <= idleSinceMs)
   }
 
   /**
@@ -142,19 +237,43 @@ export class ClientPool {
       this.#found = found
       this.#endIdle((connection) => !this.#leadsToServer(connection))
     }
-    const fitting = this.#idle.findLastIndex(FITS[use])
-    if (fitting < 0 || fitting === this.#idle.length - 1) return this.#idle.pop()
-    return this.#idle.splice(fitting, 1)[0]
+    let serves = ({ hasFormats }: Connection): boolean => hasFormats
+    if (typeof use === 'object') {
+      if (!this.#isAccepted(use)) return undefined
+      const isStale = ({ defaults }: Connection): boolean => defaults !== use.defaults
+      this.#endIdle((idle) => isStale(idle) && !idle.hasFormats)
+      serves = (idle) =>
+        idle.login === use.login &&
+        !isStale(idle) &&
+        !(use.needsUnused && idle.isUsed) &&
+        (!idle.hasFormats || use.defaults === this.#alikeDefaults)
+    }
+    let at = this.#idle.findLastIndex((idle) => serves(idle) && fits(idle, use))
+    if (at < 0) at = this.#idle.findLastIndex(serves)
+    if (at < 0) return undefined
+    return at === this.#idle.length - 1 ? this.#idle.pop() : this.#idle.splice(at, 1)[0]
+  }
+
+  /** Whether the server has accepted the session's login since the client has asked to enter. */
+  #isAccepted({ role, login, askedMs }: SessionUse): boolean {
+    if (role === undefined || role.isAccepted === true) return true
+    return [...this.#open].some((open) => open.login === login && open.loginMs >= askedMs)
   }
 
   #leadsToServer({ client }: Connection): boolean {
     return !(client instanceof MeshClient) || client.leadsTo(this.#target.choice.found)
   }
 
-  async #connect(signal: AbortSignal, role?: RoleLogin): Promise<Connection> {
+  async #connect(signal: AbortSignal, use: SessionUse | null): Promise<Connection> {
     const target = this.#target
+    const role = use?.role
+    const defaults = use?.defaults ?? this.knownDefaults()
+    const hasFormats = use === null || (role === undefined && defaults === this.#alikeDefaults)
+    const loginMs = performance.now()
     const client = new MeshClient(
-      role === undefined ? clientConfig(target) : roleConfig(target, role),
+      role === undefined
+        ? (hasFormats ? clientConfig : sessionConfig)(target)
+        : roleConfig(target, role),
     )
     // The running query gets the error, too. Without a listener the process would crash.
     client.on('error', (error: Error) => {
@@ -165,8 +284,9 @@ export class ClientPool {
     this.#connecting.add(client)
     try {
       await (role === undefined ? client.connectChecked() : client.connectAs(role))
-      const [row] = await this.ask<[string, string]>(client, FIRST_QUERY, signal)
+      const [row] = await this.ask<[string, string, string]>(client, FIRST_QUERY, signal)
       if (role === undefined) this.serverConnectionsMax = Number(row?.[1] ?? 0)
+      if (role === undefined && !hasFormats && row?.[2] === 't') this.#alikeDefaults = defaults
       pid = Number(row?.[0])
     } catch (error) {
       cut(client)
@@ -177,12 +297,19 @@ export class ClientPool {
     // A pooler reports a process ID of its own.
     const isDirect = pid === client.processID
     client.isPooled = !isDirect
+    this.isDirect = isDirect
     const connection: Connection = {
       client,
       session: new ServerSession(client, isDirect),
       backendPid: pid,
       isDirect,
       isOfRole: role !== undefined,
+      login: use?.login ?? NODE_LOGIN,
+      defaults,
+      hasFormats,
+      loginMs,
+      isUsed: false,
+      isDetached: false,
       interrupt: null,
       reported,
       linkState: null,
@@ -193,7 +320,7 @@ export class ClientPool {
     this.#open.add(connection)
     client.on('end', () => {
       connection.isClosed = true
-      this.#open.delete(connection)
+      this.#forget(connection)
       const index = this.#idle.indexOf(connection)
       if (index >= 0) this.#idle.splice(index, 1)
     })
@@ -203,15 +330,15 @@ export class ClientPool {
   /** Resets session state that the next user must not see. */
   async #prepare(connection: Connection, use: PoolUse, signal: AbortSignal): Promise<void> {
     const { session, linkState } = connection
-    if (use === 'link' ? linkState === null && session.isUsed : linkState !== null)
+    if (typeof use === 'object' ? linkState === null && session.isUsed : linkState !== null)
       await this.#discardAll(connection, signal)
     else if (use === 'any' && session.isSetForReads) await this.#reset(connection, signal)
   }
 
   async #discardAll(connection: PooledConnection, signal: AbortSignal): Promise<void> {
-    const { client, session } = connection
+    const { client, session, hasFormats } = connection as Connection
     await this.ask(client, 'DISCARD ALL', signal)
-    if (client instanceof MeshClient && client.isPooled)
+    if (hasFormats && client instanceof MeshClient && client.isPooled)
       await this.ask(client, `SET DateStyle = '${client.dateStyle}'`, signal)
     session.handleDiscarded()
     connection.linkState = null
@@ -228,7 +355,19 @@ export class ClientPool {
 
   /** Frees the slot of a connection that stays in use, so that another can be opened. */
   detach(on: PooledConnection): void {
-    ;(on as Connection).releaseSlot?.()
+    const connection = on as Connection
+    this.#setDetached(connection, this.#open.has(connection))
+    connection.releaseSlot?.()
+  }
+
+  #setDetached(connection: Connection, isDetached: boolean): void {
+    this.#detached += Number(isDetached) - Number(connection.isDetached)
+    connection.isDetached = isDetached
+  }
+
+  #forget(connection: Connection): void {
+    this.#setDetached(connection, false)
+    this.#open.delete(connection)
   }
 
   async #reset({ client, session }: Connection, signal: AbortSignal): Promise<void> {
@@ -275,7 +414,8 @@ export class ClientPool {
   release(on: RunClient, state: 'clean' | 'broken', isDiscarded = false): void {
     const connection = on as Connection
     if (isDiscarded) connection.session.handleDiscarded()
-    const isReusable = state === 'clean' && !connection.isOfRole && !connection.isClosed
+    this.#setDetached(connection, false)
+    const isReusable = state === 'clean' && !connection.isClosed && !this.#isClosed
     if (!isReusable || !this.#leadsToServer(connection)) this.#end(connection)
     else {
       connection.idleSinceMs = performance.now()
@@ -293,7 +433,8 @@ export class ClientPool {
   }
 
   #endIdle(isOver: (connection: Connection) => boolean): void {
-    for (const connection of this.#idle.filter(isOver)) {
+    for (const connection of [...this.#idle]) {
+      if (!isOver(connection)) continue
       this.#idle.splice(this.#idle.indexOf(connection), 1)
       this.#end(connection)
     }
@@ -302,8 +443,9 @@ export class ClientPool {
     this.#timer = null
   }
 
-  #end({ client }: Connection): void {
-    const ending = client
+  #end(connection: Connection): void {
+    this.#forget(connection)
+    const ending = connection.client
       .end()
       .catch((error: unknown) => {
         this.#log.debug({ err: error }, 'A connection could not be ended.')
@@ -315,6 +457,7 @@ export class ClientPool {
   /** Ends the reads. Resolves when every connection has come back and is closed. */
   async close(): Promise<void> {
     for (const connection of this.#open) connection.interrupt?.()
+    this.#isClosed = true
     await this.#slots.close(closedError)
     this.#endIdle(() => true)
     await Promise.all(this.#ending)

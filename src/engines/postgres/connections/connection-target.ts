@@ -15,6 +15,8 @@ export interface ConnectionTarget {
   readonly parameters: ConnectionParameters
   /** Connections in the pool; one more connection watches the server. */
   readonly connectionsMax: number
+  /** Present if the URL names no size. The pool then grows for sessions. */
+  readonly grows?: true
   /** How long a PostgreSQL client keeps a server connection for itself. */
   readonly pool: 'transaction' | 'session'
   /** Present if PostgreSQL clients log in to the server as their own roles. */
@@ -95,6 +97,7 @@ export function parseConnectionTarget(database: string, url: string): Connection
     shown: shownOf(parameters),
     parameters,
     connectionsMax,
+    ...(connections === undefined && { grows: true }),
     pool: pool === 'session' ? pool : 'transaction',
     ...(roles === 'server' && { roles }),
     passFile: passfile ?? null,

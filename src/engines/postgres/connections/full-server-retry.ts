@@ -10,6 +10,10 @@ const FULL = '53300'
 const WAIT_MS = 10_000
 const RETRY_MS = 100
 
+export function isFull(error: unknown): boolean {
+  return codeOf(error) === FULL
+}
+
 export class FullServerRetry {
   /** Waiting callers, oldest first. */
   readonly #waiting = new Set<() => void>()
@@ -23,7 +27,7 @@ export class FullServerRetry {
       try {
         return await connect()
       } catch (error) {
-        if (codeOf(error) !== FULL || performance.now() >= untilMs) throw error
+        if (!isFull(error) || performance.now() >= untilMs) throw error
       }
       await this.#pause(signal)
     }

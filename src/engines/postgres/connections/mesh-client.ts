@@ -13,6 +13,7 @@ import type { SessionAttributes } from '../target/parameter-names.ts'
 import { addressOf, endpointsOf, type ServerEndpoint } from '../target/server-addresses.ts'
 import { guardLogin, keepServerName } from './connection-guard.ts'
 import type { ConnectionTarget, FoundServer } from './connection-target.ts'
+import { isFull } from './full-server-retry.ts'
 import { readPassFile } from './pass-file.ts'
 import { passwordOf, type RoleLogin, untrustedError, verdictOf } from './role-login.ts'
 import { type Ask, checkRole, checkSettings, startupOptions } from './session-check.ts'
@@ -34,10 +35,14 @@ interface ClientInternals {
 const internals = pg.Client.prototype as unknown as ClientInternals
 
 export interface MeshClientConfig extends pg.ClientConfig {
+  /** An option of `pg` that its type definitions leave out; 0 lifts its limit. */
+  readonly scramMaxIterations: number
   readonly found: FoundServer
   readonly parameters: ConnectionParameters
   /** Leaves the server's DateStyle unchanged, so that it can be read. */
   readonly keepsDateStyle?: boolean
+  /** Leaves the encoding to the server, too. The client can then read only ASCII. */
+  readonly keepsEncoding?: boolean
 }
 
 /** Configures a client for the endpoint where the server was found, or else the URL's first. */
@@ -69,6 +74,7 @@ export function clientConfig(
     // The system's default of two hours would leave a session waiting for a lost answer.
     keepAliveInitialDelayMillis: 5_000,
     types: asText,
+    scramMaxIterations: 0,
     ...(binding === 'require' || binding === 'prefer' ? { enableChannelBinding: true } : {}),
     parameters,
     found: found ?? {
@@ -79,9 +85,17 @@ export function clientConfig(
   }
 }
 
+/** Configures a client for sessions, which get the server's defaults, not the node's formats. */
+export function sessionConfig(target: ConnectionTarget): MeshClientConfig {
+  const config = clientConfig(target)
+  // A space keeps `pg` from reading PGOPTIONS.
+  const options = startupOptions(config.parameters, false) || ' '
+  return { ...config, options, keepsDateStyle: true, keepsEncoding: true }
+}
+
 /** Configures a client for a role. It gets none of the node's secrets: no password, no key. */
 export function roleConfig(target: ConnectionTarget, role: RoleLogin): MeshClientConfig {
-  const config = clientConfig(target)
+  const config = sessionConfig(target)
   const { tls } = config.found.endpoint
   return {
     ...config,
@@ -131,6 +145,16 @@ export async function clearSession(client: pg.ClientBase): Promise<void> {
     await client.query(`SET DateStyle = '${client.dateStyle}'`)
 }
 
+/** Replaces the startup packet of `pg`, which always asks for UTF8. */
+function omitEncoding(connection: pg.Connection): void {
+  const startup = (parameters: Record<string, string>): void => {
+    const packet = Buffer.from(`size\0\x03\0\0${Object.entries(parameters).flat().join('\0')}\0\0`)
+    packet.writeInt32BE(packet.length)
+    connection.stream.write(packet)
+  }
+  Object.assign(connection, { startup })
+}
+
 /** Extends the `pg` client with behaviour that its configuration cannot express. */
 export class MeshClient extends pg.Client {
   readonly #config: MeshClientConfig
@@ -144,6 +168,7 @@ export class MeshClient extends pg.Client {
     this.#config = config
     keepServerName(this.connection)
     guardLogin(this.connection, config.parameters)
+    if (config.keepsEncoding === true) omitEncoding(this.connection)
   }
 
   /** Runs a query of the login, within the timeout for connecting. */
@@ -183,7 +208,8 @@ export class MeshClient extends pg.Client {
     try {
       await this.connect()
     } catch (error) {
-      throw verdictOf(error)
+      // The pool may make room, and try again.
+      throw isFull(error) ? error : verdictOf(error)
     }
     if (!server.asksForPassword && !role.mayBeTrusted) throw untrustedError(role)
   }
@@ -195,7 +221,7 @@ export class MeshClient extends pg.Client {
     const { options, ...startup } = internals.getStartupConf.call(this)
     return {
       ...startup,
-      ...(refusesOptions || options === undefined ? {} : { options }),
+      ...(refusesOptions || (options ?? '').trim() === '' ? {} : { options }),
       // Send DateStyle outside `options`, because poolers track it for each client.
       ...(keepsDateStyle === true ? {} : { DateStyle: styleOf(dateOrder) }),
     }

@@ -1,4 +1,5 @@
 /** Logs in to the server as a client's own role (`roles=server`), and reports its verdict. */
+import { hash } from 'node:crypto'
 import { MeshError } from '../../../base/errors.ts'
 import { codeOf } from '../error-fields.ts'
 
@@ -8,6 +9,13 @@ export interface RoleLogin {
   readonly password: (() => string) | null
   /** Whether the client may enter if the server asks for no password (`trust`, `peer`). */
   readonly mayBeTrusted: boolean
+  /** A server has accepted this client. Until then, only a new login shows that it still may. */
+  readonly isAccepted?: boolean
+}
+
+/** Identifies a login. Only sessions that have proved the same secret share connections. */
+export function loginOf({ user, password, mayBeTrusted }: RoleLogin): string {
+  return hash('sha256', JSON.stringify([user, password?.(), mayBeTrusted]))
 }
 
 export const INVALID_PASSWORD = '28P01'

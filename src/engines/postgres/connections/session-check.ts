@@ -26,8 +26,17 @@ const SPELLING_QUERY = 'SELECT pg_catalog.set_config($1, $2, true)'
 /** Categories of settings that neither restrict a session nor change its answers. */
 const TUNING = /^(?:Query Tuning|Resource Usage \/ (?!Disk)|Reporting and Logging|Statistics)/
 
-export function startupOptions(parameters: ConnectionParameters): string {
-  const own = [...TIMEOUTS.map((name) => [name, parameters[name]]), ...Object.entries(FORMATS)]
+/** Whether a session has the node's formats and encoding. */
+export const HAS_FORMATS = [
+  ...Object.entries({ ...FORMATS, client_encoding: 'UTF8' }).map(
+    ([name, value]) => `pg_catalog.current_setting('${name}') = '${value}'`,
+  ),
+  `pg_catalog.current_setting('DateStyle') LIKE 'ISO%'`,
+].join(' AND ')
+
+export function startupOptions(parameters: ConnectionParameters, hasFormats = true): string {
+  const formats = hasFormats ? Object.entries(FORMATS) : []
+  const own = [...TIMEOUTS.map((name) => [name, parameters[name]]), ...formats]
     .filter(([, value]) => value !== undefined)
     .map(([name, value]) => `-c ${name}=${value}`)
   return [parameters['options'] ?? '', ...own].join(' ').trim()

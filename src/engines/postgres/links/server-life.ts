@@ -1,20 +1,16 @@
 /** Answers from the watch what has become of a server whose sessions are in doubt. */
-import { notStarted } from '../../../base/errors.ts'
 import { codeOf } from '../error-fields.ts'
 import type { ServerWatch } from '../server-watch.ts'
 
 /** The SQLSTATE of a server that shuts down or starts. */
 const CANNOT_CONNECT_NOW = '57P03'
-const LIMIT_QUERY = `SELECT current_setting('max_connections')::int - current_setting('superuser_reserved_connections')::int,
-  (SELECT datconnlimit FROM pg_catalog.pg_database WHERE datname = current_database() AND datconnlimit >= 0)`
-/** Logins share an answer about the limit for this long, so that they cannot flood the watch. */
-const LIMIT_VALID_MS = 1_000
+/** `pg_stat_activity` would hide the waits of other roles. */
+const LOCK_WAITS_QUERY = `SELECT pid FROM pg_catalog.pg_locks WHERE NOT granted`
 
 type Watch = Pick<ServerWatch, 'state' | 'cause' | 'poll' | 'query' | 'tryLogin'>
 
 export class ServerLife {
   readonly #watch: () => Watch
-  #limit: { readonly askedMs: number; readonly answer: ReturnType<Watch['query']> } | null = null
 
   constructor(watch: () => Watch) {
     this.#watch = watch
@@ -29,15 +25,11 @@ export class ServerLife {
     return this.#watch().state.report?.startedUs
   }
 
-  /** Connections that the server allows the database, whatever their roles. @throws MeshError */
-  async connectionsMax(): Promise<number> {
-    const nowMs = performance.now()
-    if (this.#limit === null || nowMs - this.#limit.askedMs > LIMIT_VALID_MS)
-      this.#limit = { askedMs: nowMs, answer: this.#watch().query(LIMIT_QUERY, []) }
-    const row = (await this.#limit.answer)?.[0]
-    if (row !== undefined) return Math.min(Number(row[0]), Number(row[1] ?? Infinity))
-    this.#limit = null
-    throw notStarted('ERR_NOT_SERVING', 'the database server does not answer')
+  readonly query: Watch['query'] = (text, values) => this.#watch().query(text, values)
+
+  /** Returns the server's processes that wait for a lock; none if it does not answer. */
+  async lockWaits(): Promise<ReadonlySet<number>> {
+    return new Set((await this.query(LOCK_WAITS_QUERY, []))?.map(([pid]) => Number(pid)))
   }
 
   /** Whether the server does not answer. One that refuses a login still serves its sessions. */

@@ -110,6 +110,8 @@ export interface ServerLink {
   readonly state: LinkState
   /** The database has `pool=session`: the session is to keep a connection for its whole life. */
   readonly isForSession: boolean
+  /** The connection must not pass to another session, because a login trigger has prepared it. */
+  readonly isSingleUse?: boolean
   /** Returns false when the server takes no more: wait for `handleDrained`. */
   write(messages: Buffer): boolean
   pause(): void

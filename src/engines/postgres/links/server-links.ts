@@ -1,12 +1,21 @@
 /**
  * Hands pooled connections to client sessions. Some connections always remain for the queries of
- * the mesh. A pinned connection leaves the pool, which opens another in its place. The
- * connections of clients' own roles never belong to the pool, and count as pinned.
+ * the mesh. A session loses its connection only when the pool cannot grow, or shrinks. A pinned
+ * connection leaves the pool, which opens another in its place, and so does one that waits for a
+ * lock while the queue stands still.
  */
 import type { Socket } from 'node:net'
-import type { ClientPool, PooledConnection } from '../connections/client-pool.ts'
+import {
+  type ClientPool,
+  NODE_LOGIN,
+  type PooledConnection,
+  type SessionUse,
+} from '../connections/client-pool.ts'
 import { cut } from '../connections/query-run.ts'
-import { roleRefusal, TOO_MANY_CONNECTIONS } from '../connections/role-login.ts'
+import { loginOf, type RoleLogin } from '../connections/role-login.ts'
+import { LinkQueue } from './link-queue.ts'
+import { type ServerFacts, ServerFactsReader } from './server-facts.ts'
+import { ServerShare } from './server-share.ts'
 import type { ServerLife } from './server-life.ts'
 import {
   freshState,
@@ -15,19 +24,21 @@ import {
   type LinkReceiver,
   type ServerLink,
 } from './server-link.ts'
-import { connectionSlots } from '../connections/connection-slots.ts'
-import type { Release, Semaphore } from '../../../base/semaphore.ts'
+import type { Release } from '../../../base/semaphore.ts'
 import { background, guarded } from '../../../base/background.ts'
 import { writeTo } from '../../../base/streams/direct-socket.ts'
-import { closedError } from '../../engine-errors.ts'
 
 /** Share of the connections reserved for the mesh. */
 const RESERVED_RATIO = 0.25
-/** Share of the server's spare connections that sessions may pin; other programs need some, too. */
-const PINNED_RATIO = 0.75
 const NOT_PARKED = Infinity
-const WAITING_MAX = 10_000
-const IDLE_CHECK_MS = 1_000
+const CHECK_MS = 250
+/** Age up to which the server's facts serve a session that is not new. */
+const FACTS_MS = 1_000
+/** A grown pool takes back a connection that is parked for this long, and closes it if unused. */
+const PARKED_MS = 30_000
+const UNUSED_MS = 10_000
+/** Lock waits are cancelled once they keep a session out for this long; it gives up at 30 s. */
+const KEPT_OUT_MS = 20_000
 /** Longest idle time on a connection of the pool while others wait. */
 const IDLE_MS = 60_000
 /** Sessions end once the watch has not reached their server for this long. */
@@ -43,35 +54,50 @@ export interface ServerLinksDeps {
   readonly cancel: (on: PooledConnection) => Promise<boolean>
 }
 
-/** The open databases of this process. */
-const everywhere = new Set<ServerLinks>()
-
 export class ServerLinks {
   readonly #deps: ServerLinksDeps
-  readonly #slots: Semaphore
+  readonly #queue = new LinkQueue(() => this.#slots)
+  /** The sessions' part of the pool's size. */
+  readonly #slotsMin: number
+  readonly #share: ServerShare
+  readonly #facts: ServerFactsReader
+  /** Identifies the defaults that a login gets. */
+  #defaults = ''
+  #hasLoginTriggers = false
+  #loadedAt: string | null = null
+  #reloads = 0
+  /** Sessions that have had a connection. */
+  readonly #known = new WeakSet<LinkReceiver>()
   /** Each open link, with the release of its slot. */
   readonly #open = new Map<Link, Release>()
-  /** How often links have been parked. */
-  #parkings = 0
   /** Links that have left the pool. */
   readonly #outside = new Set<Link>()
-  /** Logins of roles that are under way. */
-  #loggingIn = 0
+  /** Whether a connection has become free since the last check. */
+  #hasMoved = false
+  #isAskingForLocks = false
   #timer: NodeJS.Timeout | null = null
   #silence: NodeJS.Timeout | undefined
 
   constructor(deps: ServerLinksDeps) {
-    const { connectionsMax, pool } = deps
-    const reserved = Math.ceil(RESERVED_RATIO * connectionsMax)
+    const { connectionsMax, pool, address, server } = deps
     this.#deps = deps
-    if (deps.address !== undefined) everywhere.add(this)
-    const reclaim = (): void => this.#reclaim()
-    pool.reclaim = reclaim
-    this.#slots = connectionSlots({
-      slots: Math.max(1, connectionsMax - reserved),
-      waitingMax: WAITING_MAX,
-      reclaim,
-    })
+    this.#slotsMin = Math.max(1, connectionsMax - Math.ceil(RESERVED_RATIO * connectionsMax))
+    const outside = (): number => this.#outside.size
+    const { hasRoles } = pool
+    this.#share = new ServerShare({ pool, connectionsMax, hasRoles, address, outside })
+    this.#facts = new ServerFactsReader(server.query, (facts) => this.#handleFacts(facts))
+    pool.reclaim = () => {
+      if (!pool.grows) this.#reclaim()
+    }
+    pool.growth = () => (pool.grows ? this.#slots : 0)
+    pool.knownDefaults = () =>
+      this.#facts.isReadSince(performance.now() - FACTS_MS) ? this.#defaults : null
+  }
+
+  get #slots(): number {
+    return this.#deps.pool.grows
+      ? Math.max(this.#slotsMin, this.#share.sessionsMax)
+      : this.#slotsMin
   }
 
   /**
@@ -81,42 +107,52 @@ export class ServerLinks {
   async borrow(
     receiver: LinkReceiver,
     signal: AbortSignal,
-    acquire: () => Promise<PooledConnection>,
+    acquire: (use: SessionUse) => Promise<PooledConnection>,
+    role?: RoleLogin,
   ): Promise<ServerLink> {
-    const releaseSlot = await this.#slots.acquire(signal)
+    const askedMs = performance.now()
+    // A peer does not say which of its sessions are new.
+    const isNew = receiver.handleWanted === undefined && !this.#known.has(receiver)
+    const sinceMs = isNew ? askedMs : askedMs - FACTS_MS
+    if (!this.#facts.isReadSince(sinceMs)) await this.#facts.readSince(sinceMs)
+    if (isNew) this.#known.add(receiver)
+    const login = role === undefined ? NODE_LOGIN : loginOf(role)
+    const makeRoom = (): void => this.#reclaim(login)
+    if (this.#queue.free <= 0) makeRoom()
+    const releaseSlot = await this.#queue.acquire(login, signal)
+    const needsUnused = this.#hasLoginTriggers
+    const takesSlot = !this.#deps.pool.grows
     let on: PooledConnection
     try {
-      on = await acquire()
+      const defaults = this.#defaults
+      on = await acquire({ login, role, askedMs, defaults, needsUnused, takesSlot, makeRoom })
     } catch (error) {
       releaseSlot()
       throw error
     }
     const link = this.#linkTo(on, receiver)
+    link.isSingleUse = needsUnused
     this.#open.set(link, releaseSlot)
+    // The first connection shows how far the pool may grow.
+    this.#queue.serve()
+    if (this.#isGrown) this.#watch()
     // Callers that already wait have not asked for this connection yet.
     if (this.isWanted) link.askBack()
     return link
   }
 
-  /**
-   * Hands over the connection that `logIn` opens as a client's role.
-   * @throws MeshError at the limit, and those of `logIn`
-   */
-  async open(receiver: LinkReceiver, logIn: () => Promise<PooledConnection>): Promise<ServerLink> {
-    const max = Math.floor(PINNED_RATIO * this.#spareOf(await this.#deps.server.connectionsMax()))
-    if (this.#outsideAtServer >= max)
-      throw roleRefusal(TOO_MANY_CONNECTIONS, 'sorry, too many clients already', {
-        detail: `With roles=server each session has its own server connection, and the node opens at most ${max}.`,
-        hint: 'Close connections that are not used, or raise max_connections of the server.',
-      })
-    this.#loggingIn++
-    try {
-      const link = this.#linkTo(await logIn(), receiver)
-      this.#outside.add(link)
-      return link
-    } finally {
-      this.#loggingIn--
-    }
+  #handleFacts(facts: ServerFacts): void {
+    const { settings, loadedAt, hasLoginTriggers } = facts
+    this.#share.handleFacts(facts)
+    this.#hasLoginTriggers = hasLoginTriggers
+    // Behind a pooler, each reading may come from a process with a time of its own.
+    if (this.#deps.pool.isDirect && this.#loadedAt !== null && loadedAt !== this.#loadedAt)
+      this.#reloads++
+    this.#loadedAt = loadedAt
+    this.#defaults = `${settings} ${this.#reloads} ${hasLoginTriggers}`
+    // A peer passes connections on among its sessions.
+    for (const link of this.#open.keys()) if (link.on.defaults !== this.#defaults) link.askBack()
+    this.#queue.serve()
   }
 
   #linkTo(on: PooledConnection, receiver: LinkReceiver): Link {
@@ -130,79 +166,105 @@ export class ServerLinks {
 
   /** Whether somebody waits for a connection. */
   get isWanted(): boolean {
-    return this.#slots.waiting > 0 || this.#deps.pool.waiting > 0
+    const { pool } = this.#deps
+    return this.#queue.waiting > 0 || (pool.waiting > 0 && !pool.grows)
   }
 
-  #reclaim(): void {
-    // The session that is asked may keep its connection after all, so the timer asks the others.
+  get #isGrown(): boolean {
+    return this.#open.size > this.#slotsMin || this.#deps.pool.size > this.#deps.connectionsMax
+  }
+
+  #watch(): void {
     this.#timer ??= setInterval(
-      guarded(() => this.#endIdle()),
-      IDLE_CHECK_MS,
+      guarded(() => this.#check()),
+      CHECK_MS,
     ).unref()
-    if (this.#takeParked()) return
-    for (const link of this.#open.keys()) if (link.askBack()) break
   }
 
-  #takeParked(): boolean {
+  /** Frees a connection, if possible one with this login. */
+  #reclaim(login?: string): void {
+    // The session that is asked may keep its connection after all, so the timer asks the others.
+    this.#watch()
+    const parked = this.#longestParked(login) ?? this.#longestParked()
+    if (parked !== null) parked.take()
+    else for (const link of this.#open.keys()) if (link.askBack()) break
+  }
+
+  #longestParked(login?: string): Link | null {
     let longest: Link | null = null
     for (const link of this.#open.keys())
-      if (link.parking < (longest?.parking ?? NOT_PARKED)) longest = link
-    if (longest === null) return false
-    longest.parking = NOT_PARKED
-    longest.take()
-    return true
+      if (link.parkedMs < (longest?.parkedMs ?? NOT_PARKED))
+        if (login === undefined || link.on.login === login) longest = link
+    return longest
   }
 
-  /** Closes idle links while other callers wait. */
-  #endIdle(): void {
-    if (!this.isWanted) {
+  #check(): void {
+    const nowMs = performance.now()
+    const isStalled = !this.#hasMoved
+    this.#hasMoved = false
+    this.#queue.serve()
+    this.#shrink(nowMs)
+    if (this.isWanted) {
+      this.#longestParked()?.take()
+      for (const link of this.#open.keys())
+        if (link.idleMs(nowMs) > IDLE_MS) link.lose('idle')
+        else link.askBack()
+      if (isStalled && !this.#isAskingForLocks) background(this.#passLockWaits())
+    } else if (!this.#isGrown) {
       clearInterval(this.#timer as NodeJS.Timeout)
       this.#timer = null
-      return
     }
-    this.#takeParked()
-    const nowMs = performance.now()
-    for (const link of this.#open.keys())
-      if (link.idleMs(nowMs) > IDLE_MS) link.lose('idle')
-      else link.askBack()
+  }
+
+  /** Gives up the connections that sessions do not use, or that other programs need. */
+  #shrink(nowMs: number): void {
+    const excess = -this.#queue.free
+    for (let taken = 0, most = this.#open.size - this.#slotsMin; taken < most; taken++) {
+      const link = this.#longestParked()
+      if (link === null || (taken >= excess && nowMs - link.parkedMs < PARKED_MS)) break
+      link.take()
+    }
+    this.#deps.pool.shrink(UNUSED_MS)
+    const sinceMs = nowMs - FACTS_MS
+    if (this.#isGrown && !this.#facts.isReadSince(sinceMs))
+      background(this.#facts.readSince(sinceMs))
+  }
+
+  /**
+   * Lets the queue pass the sessions that wait for a lock, since it may hold the statement that
+   * frees the lock. Once the server is full, only cancelling them makes room.
+   */
+  async #passLockWaits(): Promise<void> {
+    this.#isAskingForLocks = true
+    const blocked = await this.#deps.server.lockWaits()
+    this.#isAskingForLocks = false
+    const isOverdue = this.#queue.longestWaitMs > KEPT_OUT_MS
+    const links = [...this.#open.keys()].filter(
+      ({ on }) => on.isDirect && blocked.has(on.backendPid),
+    )
+    for (const link of links) if (!this.moveOut(link) && isOverdue && link.isBusy) link.cancel()
   }
 
   park(link: Link): void {
     // A connection that is no longer pinned returns to the pool.
     if (this.isWanted || this.#outside.has(link)) link.take()
-    else if (link.parking === NOT_PARKED) link.parking = this.#parkings++
+    else if (link.parkedMs === NOT_PARKED) link.parkedMs = performance.now()
   }
 
   mayPin(link: Link): boolean {
-    return this.#outside.has(link) || this.#outsideAtServer < Math.floor(PINNED_RATIO * this.#spare)
+    return this.#outside.has(link) || this.#share.mayPin
   }
 
-  /** Connections that this node has at the server outside its pools, for all databases. */
-  get #outsideAtServer(): number {
-    let count = this.#outside.size + this.#loggingIn
-    for (const other of everywhere)
-      if (other !== this && other.#deps.address === this.#deps.address)
-        count += other.#outside.size + other.#loggingIn
-    return count
-  }
-
-  get #spare(): number {
-    return this.#spareOf(this.#deps.pool.serverConnectionsMax)
-  }
-
-  /** Connections that the server allows beside those of the pool and the watch; at least two. */
-  #spareOf(serverConnectionsMax: number): number {
-    return Math.max(2, serverConnectionsMax - this.#deps.connectionsMax - 1)
-  }
-
-  /** If the server has no room for another connection, the link keeps its slot of the pool. */
-  pin(link: Link, on: PooledConnection): void {
+  /** Takes the link out of the pool. Returns false if the server has no room for another. */
+  moveOut(link: Link): boolean {
     const releaseSlot = this.#open.get(link)
-    if (releaseSlot === undefined || this.#outsideAtServer >= this.#spare) return
+    if (releaseSlot === undefined) return true
+    if (!this.#share.hasRoom) return false
     this.#open.delete(link)
     this.#outside.add(link)
-    this.#deps.pool.detach(on)
+    this.#deps.pool.detach(link.on)
     releaseSlot()
+    return true
   }
 
   async cancel(on: PooledConnection): Promise<void> {
@@ -210,12 +272,13 @@ export class ServerLinks {
   }
 
   handleEnd(link: Link, on: PooledConnection, state: LeftState | 'ended'): void {
-    link.parking = NOT_PARKED
-    this.#outside.delete(link)
+    link.parkedMs = NOT_PARKED
+    this.#hasMoved = true
+    if (this.#outside.delete(link)) this.#watch()
     const releaseSlot = this.#open.get(link)
     this.#open.delete(link)
     if (state === 'broken') cut(on.client)
-    if (state === 'dirty' && !on.isOfRole) this.#deps.pool.discard(on)
+    if (state === 'dirty') this.#deps.pool.discard(on)
     else this.#deps.pool.release(on, state === 'clean' ? 'clean' : 'broken')
     releaseSlot?.()
   }
@@ -237,11 +300,11 @@ export class ServerLinks {
   }
 
   close(): void {
-    everywhere.delete(this)
-    clearInterval(this.#timer ?? undefined)
-    background(this.#slots.close(closedError))
+    this.#share.close()
+    this.#queue.close()
     clearTimeout(this.#silence)
     this.endAll()
+    clearInterval(this.#timer ?? undefined)
   }
 }
 
@@ -249,13 +312,14 @@ type LeftState = Parameters<ServerLink['release']>[0]
 
 class Link implements ServerLink {
   readonly #links: ServerLinks
-  readonly #on: PooledConnection
+  readonly on: PooledConnection
   readonly #receiver: LinkReceiver
   readonly #socket: Socket
   readonly state: ServerLink['state']
   readonly isForSession: boolean
-  /** Orders the parked links, the longest parked first. A set would allocate for each statement. */
-  parking = NOT_PARKED
+  isSingleUse = false
+  parkedMs = NOT_PARKED
+  #isUsed = false
   #isPinned = false
   #isOver = false
   #isAskedBack = false
@@ -279,7 +343,7 @@ class Link implements ServerLink {
     }
     this.isForSession = isForSession
     this.#links = links
-    this.#on = on
+    this.on = on
     this.#receiver = receiver
     this.state = on.linkState as ServerLink['state']
     this.#socket = on.session.handOver((chunk) => this.#receive(chunk))
@@ -298,6 +362,7 @@ class Link implements ServerLink {
 
   write(messages: Buffer): boolean {
     this.#quietSinceMs = null
+    this.#isUsed = true
     return writeTo(this.#socket, messages)
   }
 
@@ -311,17 +376,17 @@ class Link implements ServerLink {
 
   cancel(): void {
     this.#cancelling++
-    background(this.#links.cancel(this.#on).finally(() => this.#cancelling--))
+    background(this.#links.cancel(this.on).finally(() => this.#cancelling--))
   }
 
   park(): void {
-    if (!this.#on.isOfRole) this.#links.park(this)
+    this.#links.park(this)
   }
 
   unpark(): boolean {
-    const wasParked = this.parking !== NOT_PARKED
-    this.parking = NOT_PARKED
-    return this.#on.isOfRole ? !this.#isOver : wasParked
+    const wasParked = this.parkedMs !== NOT_PARKED
+    this.parkedMs = NOT_PARKED
+    return wasParked
   }
 
   mayPin(): boolean {
@@ -330,7 +395,7 @@ class Link implements ServerLink {
 
   pin(): void {
     this.#isPinned = true
-    this.#links.pin(this, this.#on)
+    this.#links.moveOut(this)
   }
 
   unpin(): void {
@@ -339,7 +404,12 @@ class Link implements ServerLink {
 
   /** Takes the parked connection from its session, as soon as that knows what it leaves. */
   take(): void {
+    this.parkedMs = NOT_PARKED
     if (this.#receiver.letGo?.() !== false) this.lose('taken')
+  }
+
+  get isBusy(): boolean {
+    return !this.#receiver.isQuiet()
   }
 
   /** Returns how long the server has been seen waiting for the client. */
@@ -377,12 +447,13 @@ class Link implements ServerLink {
     this.#socket.resume()
     this.#socket.off('drain', this.#onDrain)
     this.#socket.off('close', this.#onClose)
-    this.#on.session.handOver(null)
+    this.on.session.handOver(null)
     // A late cancel request or notification would reach the next user.
-    const isEnded = state !== 'broken' && (this.#cancelling > 0 || this.#isPinned)
+    const isSpent = this.#cancelling > 0 || this.#isPinned || (this.isSingleUse && this.#isUsed)
+    const isEnded = state !== 'broken' && isSpent
     this.#links.handleEnd(
       this,
-      this.#on,
+      this.on,
       this.#socket.destroyed ? 'broken' : isEnded ? 'ended' : state,
     )
   }

@@ -194,7 +194,8 @@ export class ServedTunnel implements TunnelHandler {
           processId: link.state.processId,
           mayPin: link.mayPin(),
           isForSession: link.isForSession,
-          user: take.role?.user,
+          ...(take.role !== undefined && { user: take.role.user, isPooled: true }),
+          ...(link.isSingleUse === true && { isSingleUse: true }),
         }),
       )
       if (this.#isWanted) this.recall()

@@ -79,7 +79,7 @@ export interface ServerTargetsDeps {
 const TAKE_TIMEOUT_MS = 30_000
 const CATALOG_TIMEOUT_MS = 1_000
 const MORE_CONNECTIONS =
-  'End transactions that are open for long, or raise ?connections= in the URL of the database.'
+  'End transactions that are open for long, or raise max_connections of the server, or ?connections= if the URL of the database has it.'
 
 export class ServerTargets {
   readonly #deps: ServerTargetsDeps

@@ -16,7 +16,7 @@ const PARKED_MS = 1_000
 /** The same for a session that has written: `currval()` works only on the same connection. */
 const PARKED_WRITER_MS = 10_000
 /** After this time a session that only reads is placed anew, so that it follows the load. */
-export const REROUTE_MS = 5_000
+const REROUTE_MS = 5_000
 
 interface TunnelLinkDeps extends TunnelStream {
   readonly receiver: LinkReceiver
@@ -91,13 +91,18 @@ export class TunnelLink implements ServerLink {
   park(): void {
     const parkedMs = this.state.mayHaveTraces ? PARKED_WRITER_MS : PARKED_MS
     if (this.isWanted || this.#isDue || this.wasPinned) this.#giveBack()
-    // Nobody else can use the connection of a role, so it stays until the peer asks for it.
-    else if (this.#deps.taken.user !== undefined) this.#parkedUntilMs = Infinity
+    // Nobody else can use an unpooled connection, so it stays until the peer asks for it.
+    else if (this.#isUnpooled) this.#parkedUntilMs = Infinity
     else if (this.#deps.isWantedHere()) this.#giveBack()
     else {
       this.#parkedUntilMs = this.#deps.clock.nowMs() + parkedMs
       if (this.#timer === null) this.#checkAfter(parkedMs)
     }
+  }
+
+  get #isUnpooled(): boolean {
+    const { user, isPooled } = this.#deps.taken
+    return user !== undefined && isPooled !== true
   }
 
   #checkAfter(delayMs: number): void {
@@ -142,8 +147,7 @@ export class TunnelLink implements ServerLink {
   }
 
   reclaim(): boolean {
-    const isOfRole = this.#deps.taken.user !== undefined
-    if (this.#parkedUntilMs === null || (isOfRole && !this.isWanted)) return false
+    if (this.#parkedUntilMs === null || (this.#isUnpooled && !this.isWanted)) return false
     this.#giveBack()
     return true
   }

@@ -161,11 +161,12 @@ export class Tunnel implements TunnelHandler, Asking {
     }
   }
 
-  /** Counts the connection of a role as pinned. Returns why the session cannot have it, or null. */
-  #pinForRole({ user }: TakenBody): MeshError | null {
+  /** Counts a role's unpooled connection as pinned. Returns why it cannot be used, or null. */
+  #pinForRole({ user, isPooled }: TakenBody): MeshError | null {
     if (this.#asRole === null) return null
     // An older peer ignores the role, and offers a connection of its own role.
     if (user !== this.#asRole.user) return rolesMismatch(this.#asRole.database, 'the peer', true)
+    if (isPooled === true) return null
     if (this.#request?.slot.mayPin(this.#isScarce) === false)
       return roleRefusal(TOO_MANY_CONNECTIONS, 'sorry, too many clients already', {
         hint: 'Close connections that are not used, or connect to the node beside the server.',
@@ -207,8 +208,8 @@ export class Tunnel implements TunnelHandler, Asking {
   /** Passes an idle session's connection to a waiting local session, or returns it to the peer. */
   #giveBack(link: TunnelLink, taken: TakenBody): void {
     const isTurnOver = link.isWanted && this.#clock.nowMs() - this.#borrowedMs > TURN_MS
-    const next =
-      isTurnOver || link.isCancelled || link.wasPinned ? null : this.#others.next(this.use)
+    const isSpent = link.isCancelled || link.wasPinned || taken.isSingleUse === true
+    const next = isTurnOver || isSpent ? null : this.#others.next(this.use)
     if (next === null) this.#release(link, true)
     else {
       this.#stream.resume()

@@ -21,7 +21,7 @@ export interface Asking {
   leave(): WaitingSession | null
 }
 
-/** A connection of a role serves one session only, so its use equals no other. */
+/** Only the peer may pass on a connection of a role, so its use equals no other. */
 export function useOf({ access, database, role }: Omit<TakeBody, 'id'>): string {
   return role === undefined ? `${access} ${database}` : randomUUID()
 }

@@ -12,6 +12,7 @@ import type { WorkerStatements } from '../../../engines/postgres/statements/work
 import { type Home, refuseStrongReads } from '../../../queries/placement/writer-choice.ts'
 import type { RoleLinks } from '../links/role-links.ts'
 import type { ServerTargets, TakeRequest } from '../links/server-targets.ts'
+import { RecentMap } from '../../../base/core/recent-map.ts'
 import type { PostgresInspection } from '../inspection.ts'
 import type { RouteReport } from '../../../query-protocol/wire/types.ts'
 import { type LinkRequest, type LinkSource, localLinks } from '../relay/link-source.ts'
@@ -36,8 +37,9 @@ const RECHECK_MS = 250
 const RECHECK_SPLIT_MS = 3_000
 /** A session that avoided a lagging replica tries it again after this time. */
 const DETOUR_MS = 1_000
-/** Classifiers for databases without a local server, by node and database. */
-const statementsElsewhere = new WeakMap<PostgresInspection, Map<string, StatementAccess>>()
+/** Classifiers by database and role, for a local engine or else for the node. */
+const sharedStatements = new WeakMap<object, Map<string, StatementAccess>>()
+const SHARED_MAX = 1_000
 
 export class MeshLinks implements LinkSource {
   servedBy: string | undefined
@@ -191,24 +193,20 @@ function placeOf(hints: Partial<RouteHints> | null): string {
 
 function statementsFor({ inspection, database, role }: MeshLinksDeps): StatementAccess {
   const engine = inspection.engineOf(database)
-  // Sessions with the same object share greetings, a listener and facts of the catalog. The session
-  // of a role must share none of these.
-  if (role !== undefined) {
-    const classifier =
-      engine?.kind === 'postgres'
-        ? (engine as PostgresEngine)
-        : inspection.postgresServers.classifierOf(database)
-    return new StatementAccess((sql) => classifier.kindsOf(sql))
-  }
-  if (engine?.kind === 'postgres') return localLinks(engine as PostgresEngine).statements
-  let known = statementsElsewhere.get(inspection)
-  if (known === undefined) statementsElsewhere.set(inspection, (known = new Map()))
-  let statements = known.get(database)
+  const local = engine?.kind === 'postgres' ? (engine as PostgresEngine) : null
+  if (local !== null && role === undefined) return localLinks(local).statements
+  // Sessions with the same object share greetings, a listener and facts of the catalog. Those of
+  // different roles must share none of these.
+  const owner = local ?? inspection
+  const key = JSON.stringify([database, role?.user])
+  let known = sharedStatements.get(owner)
+  if (known === undefined) sharedStatements.set(owner, (known = new RecentMap(SHARED_MAX)))
+  let statements = known.get(key)
   if (statements === undefined) {
-    const classifier = inspection.postgresServers.classifierOf(database)
+    const classifier = local ?? inspection.postgresServers.classifierOf(database)
     statements = new StatementAccess((sql) => classifier.kindsOf(sql))
-    known.set(database, statements)
   }
+  known.set(key, statements)
   return statements
 }
 

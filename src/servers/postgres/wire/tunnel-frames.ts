@@ -56,6 +56,10 @@ export interface TakenBody {
   readonly isForSession?: boolean
   /** The role of the request, if the peer has logged in as that role. */
   readonly user?: string | undefined
+  /** Whether the role's connection belongs to a pool. Older peers open one for each request. */
+  readonly isPooled?: boolean
+  /** Whether the connection must not pass to another session. */
+  readonly isSingleUse?: boolean
 }
 
 const HEAD_BYTES = 5
@@ -71,7 +75,10 @@ export function tunnelFrame(kind: number, body: Uint8Array = new Uint8Array(0)):
 
 /** @throws MeshError for a role without a password */
 export function takeFrame({ role, ...body }: TakeBody): Buffer {
-  const sent = { ...body, role: role && { user: role.user, password: passwordOf(role) } }
+  const sent = {
+    ...body,
+    role: role && { user: role.user, password: passwordOf(role), isAccepted: role.isAccepted },
+  }
   return tunnelFrame(TunnelKind.take, Buffer.from(JSON.stringify(sent)))
 }
 
@@ -85,9 +92,19 @@ export function readTake(body: Buffer): TakeBody | null {
     (access === 'read' || access === 'write')
   if (!isValid) return null
   if (role === undefined) return { id, database, access }
-  const { user, password } = fieldsOf(role)
+  const { user, password, isAccepted } = fieldsOf(role)
   if (!isLoginText(user) || !isLoginText(password)) return null
-  return { id, database, access, role: { user, password: () => password, mayBeTrusted: false } }
+  return {
+    id,
+    database,
+    access,
+    role: {
+      user,
+      password: () => password,
+      mayBeTrusted: false,
+      ...(isAccepted === true && { isAccepted }),
+    },
+  }
 }
 
 /** `pg` replaces an empty text with a default, and a zero byte would end the text early. */
@@ -101,7 +118,8 @@ export function takenFrame(taken: TakenBody): Buffer {
 }
 
 export function readTaken(body: Buffer): TakenBody {
-  const { id, reported, processId, mayPin, isForSession, user } = readObject(body)
+  const { id, reported, processId, mayPin, isForSession, user, isPooled, isSingleUse } =
+    readObject(body)
   const entries = Object.entries(typeof reported === 'object' && reported !== null ? reported : {})
   return {
     id: Number(id),
@@ -109,6 +127,8 @@ export function readTaken(body: Buffer): TakenBody {
     ...(typeof mayPin === 'boolean' && { mayPin }),
     ...(typeof isForSession === 'boolean' && { isForSession }),
     ...(typeof user === 'string' && { user }),
+    ...(isPooled === true && { isPooled }),
+    ...(isSingleUse === true && { isSingleUse }),
     reported: new Map(
       entries.filter((entry): entry is [string, string] => typeof entry[1] === 'string'),
     ),

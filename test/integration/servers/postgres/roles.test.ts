@@ -275,8 +275,7 @@ describe.skipIf(postgresBin === null)('roles=server', () => {
     }
   })
 
-  it('moves reads under overload, with one login at each server', async () => {
-    await until('earlier sessions to end', async () => (await sessionsOf(replica, 'ann')) === 0)
+  it('moves reads under overload, without a login for each', async () => {
     const { row } = await logIn('primary', 'ann')
     await nodes.primary.drill(99)
     try {
@@ -291,24 +290,35 @@ describe.skipIf(postgresBin === null)('roles=server', () => {
         expect(await row(WHERE)).toMatchObject({ role: 'ann', body: 'of ann' })
       }
       expect(backends.size).toBe(1)
-      expect(await sessionsOf(replica, 'ann')).toBe(1)
     } finally {
       await nodes.primary.drill(10, 10)
     }
   })
 
-  it("limits the connections of roles, and leaves the pool to the node's own role", async () => {
-    await until('earlier sessions to end', async () => (await sessionsOf(primary, 'ann')) === 0)
-    const outcomes = await Promise.allSettled(
-      Array.from({ length: 22 }, () => logIn('primary', 'bob', { database: 'half' })),
+  it.each(['primary', 'entry'] as const)('pools the connections of roles at %s', async (node) => {
+    const users = Array.from({ length: 60 }, (_, index) => (index % 2 === 0 ? 'ann' : 'bob'))
+    const seen = await Promise.all(
+      users.map(async (user) => {
+        const { row } = await logIn(node, user, { database: 'half' })
+        await row('BEGIN')
+        const own = await row(WHERE)
+        await row('COMMIT')
+        return own?.['body']
+      }),
     )
-    const refusals = outcomes.flatMap((one) => (one.status === 'rejected' ? [one.reason] : []))
-    // Three quarters of 30 connections, less 3 for superusers, 2 for the pool and 1 for the watch.
-    expect(refusals).toMatchObject(Array.from({ length: 22 - 18 }, () => ({ code: '53300' })))
+    expect(seen).toEqual(users.map((user) => `of ${user}`))
+    expect((await sessionsOf(primary, 'ann')) + (await sessionsOf(primary, 'bob'))).toBeLessThan(25)
+    await expect(logIn(node, 'ann', { database: 'half', password: 'x' })).rejects.toMatchObject({
+      code: '28P01',
+    })
     const sql = 'SELECT current_user, amount FROM salaries'
     expect((await nodes.primary.rdb(['db:query', 'half', sql])).stdout).toContain('app')
-    await Promise.all(clients.splice(0).map((client) => client.end()))
-    await until('the connections to end', async () => (await sessionsOf(primary, 'bob')) === 0)
+  })
+
+  it("shares the connections that a role's own limit allows", async () => {
+    await primary.sql("CREATE ROLE few LOGIN CONNECTION LIMIT 2 PASSWORD 'unknown' IN ROLE ann")
+    const sessions = await Promise.all(Array.from({ length: 6 }, () => logIn('primary', 'few')))
+    for (const { row } of sessions) await row('NOTIFY news')
   })
 
   it('logs idle sessions in again after a restart of the server', async () => {

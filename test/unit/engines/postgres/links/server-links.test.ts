@@ -19,13 +19,19 @@ class FarReceiver extends HeldReceiver {
 }
 
 function open(connectionsMax: number) {
-  const pool = { waiting: 0, reclaim: () => undefined, release: () => undefined }
+  const pool = {
+    waiting: 0,
+    size: 0,
+    shrink: () => undefined,
+    reclaim: () => undefined,
+    release: () => undefined,
+  }
   const watch = {
     state: { ready: true, role: 'primary', report: null } as ServerState,
     cause: null as unknown,
     tryLogin: () => Promise.resolve<unknown>(null),
     poll: () => Promise.resolve(),
-    query: () => Promise.resolve([['100', null]]),
+    query: () => Promise.resolve(null),
   }
   const links = new ServerLinks({
     server: new ServerLife(() => watch),
@@ -55,7 +61,7 @@ describe('connections for more sessions than there are', () => {
     const third = borrow(three)
     expect([one.wanted, two.wanted]).toEqual([1, 0])
     const fourth = borrow(new HeldReceiver())
-    expect([one.wanted, two.wanted]).toEqual([1, 1])
+    await vi.waitFor(() => expect([one.wanted, two.wanted]).toEqual([1, 1]))
     first.release('clean')
     const last = await third
     // The fourth still waits, and the second session may be busy for long.
