@@ -4,14 +4,29 @@
  * it first.
  */
 
+/** How the server has described a statement; null for a part that it has not described. */
+export interface StatementShape {
+  /** The message ParameterDescription. */
+  parameters: Buffer | null
+  /** The message RowDescription or NoData. */
+  columns: Buffer | null
+}
+
+export interface PreparedStatement extends StatementShape {
+  /** The client's Parse message. */
+  readonly message: Buffer
+}
+
 /** Traces of earlier sessions on a connection. */
 export interface LinkState {
-  /** Parse messages by statement name; null if the server's version of the statement is unknown. */
-  readonly prepared: Map<string, Buffer | null>
+  /** Statements by name; null if the server's version of the statement is unknown. */
+  readonly prepared: Map<string, PreparedStatement | null>
   /** SQL that gives the session its settings; empty for those of the login, null if unknown. */
   settings: string | null
-  /** Last user of the connection. Another user resets the connection first if `mayHaveTraces`. */
+  /** Last user of the connection. */
   user: object | null
+  /** All that has run is proved to leave nothing. If not, another user has the server reset it. */
+  isPlain: boolean
   /** Statements may have left what is not carried along, such as the values of sequences. */
   mayHaveTraces: boolean
   /** Settings that the server has reported by `ParameterStatus`. */
@@ -28,11 +43,21 @@ export function freshState(reported: Map<string, string>, processId = 0): LinkSt
     prepared: new Map(),
     settings: '',
     user: null,
+    isPlain: true,
     mayHaveTraces: false,
     reported,
     reportedAtLogin: new Map(reported),
     processId,
   }
+}
+
+/** Records that DISCARD ALL comes before all else on the connection. */
+export function handleDiscarded(state: LinkState): void {
+  state.prepared.clear()
+  state.settings = ''
+  state.user = null
+  state.isPlain = true
+  state.mayHaveTraces = false
 }
 
 /**

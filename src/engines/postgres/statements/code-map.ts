@@ -3,7 +3,7 @@
  * Each name has the effects of all that its code names in turn. Schemas and overloads are not told
  * apart, so the map errs towards an effect.
  */
-import { namesIn, settingsIn } from './code-text.ts'
+import { LASTING_FUNCTIONS, namesIn, settingsIn } from './code-text.ts'
 import { serverFor } from './statement-kinds.ts'
 import { HARMLESS_VOLATILE } from './statement-policy.ts'
 
@@ -20,6 +20,8 @@ export const Effect = {
   locks: 16,
   asksOwnServer: 32,
   needsPrimary: 64,
+  /** Leaves state that no reset removes. */
+  lasts: 128,
 } as const
 
 /**
@@ -82,8 +84,7 @@ export class CodeMap {
       }
     }
     this.#spread(users)
-    const ofOperators = this.#effects.get('') ?? 0
-    this.#unnamed = (ofOperators & Effect.leavesState) === 0 ? 0 : Effect.runs
+    this.#unnamed = (this.#effects.get('') ?? 0) & Effect.runs
     this.all = [...this.#effects.values()].reduce((all, effects) => all | effects, 0)
     this.settingNames = [...settingNames]
   }
@@ -128,6 +129,7 @@ function keyOf(kind: StoredObject[0], name: string): string {
 }
 
 function builtInEffects(name: string): number {
+  if (name.endsWith('(') && LASTING_FUNCTIONS.has(name.slice(0, -1))) return PINNING | Effect.lasts
   if (!name.startsWith('pg_')) return 0
   if (SESSION_LOCK.test(name)) return PINNING | Effect.locks
   if (TRANSACTION_LOCK.test(name)) return Effect.locks

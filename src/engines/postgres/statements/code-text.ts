@@ -14,12 +14,19 @@ export interface SettingsInText {
   readonly isHidden: boolean
 }
 
+/** Functions that leave in the server's process what no query reads and no reset removes. */
+export const LASTING_FUNCTIONS: ReadonlySet<string> = new Set([
+  'setseed',
+  'dblink_connect',
+  'dblink_connect_u',
+])
+
 const WORD = /(?<![\p{L}\p{N}_$])([\p{L}_][\p{L}\p{N}_$]*)(\s*\()?/gu
 const QUOTED = /"((?:[^"]|""){1,63})"(\s*\()?/g
 const BLANK_CALL = ' '.repeat('set_config'.length)
 const CONFIG_NAME = /\bset_config"?\s*\(\s*(?:'([^']*)'(?:::text)?\s*,)?/gi
 const DOTTED_SET =
-  /\bset\s+(?:session\s+)?((?:[\w$]+|"[^"]+")(?:\.(?:[\w$]+|"[^"]+"))+|"[^".]+\.[^"]+")\s*(?:=|\bto\b)/gi
+  /\bset\s+(?:session\s+)?((?:[\w$\u0080-\uffff]+|"[^"]+")(?:\.(?:[\w$\u0080-\uffff]+|"[^"]+"))+|"[^".]+\.[^"]+")\s*(?:=|\bto\b)/gi
 /** A string that begins a SET, and ends or has a placeholder before the name is complete. */
 const COMPUTED_SET = /['$]\s*set\s+(?:session\s+)?[\w."]*['$%]/i
 

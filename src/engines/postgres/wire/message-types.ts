@@ -34,4 +34,5 @@ export const BackendMessage = {
   copyData: 0x64,
   noData: 0x6e,
   portalSuspended: 0x73,
+  parameterDescription: 0x74,
 } as const

@@ -68,6 +68,10 @@ export class MessageWriter extends MessageBuffer {
     return this.end(start)
   }
 
+  flush(): this {
+    return this.end(this.begin('H'))
+  }
+
   sync(): this {
     return this.end(this.begin('S'))
   }

@@ -1,14 +1,15 @@
 /** Resets a server connection, so that a session of another node finds no state on it. */
-import type {
-  LinkReceiver,
-  LinkState,
-  ServerLink,
+import {
+  handleDiscarded,
+  type LinkReceiver,
+  type LinkState,
+  type ServerLink,
 } from '../../../engines/postgres/links/server-link.ts'
 import type { Clock } from '../../../base/time/clock.ts'
 import { queryOn } from './link-query.ts'
 
-export function isFresh({ prepared, settings, mayHaveTraces }: LinkState): boolean {
-  return prepared.size === 0 && settings === '' && !mayHaveTraces
+export function isFresh({ prepared, settings, isPlain }: LinkState): boolean {
+  return prepared.size === 0 && settings === '' && isPlain
 }
 
 /**
@@ -20,10 +21,6 @@ export async function discardAll(
   clock: Clock,
   listen: (receiver: LinkReceiver) => void,
 ): Promise<void> {
-  const { state } = link
   await queryOn(link, 'DISCARD ALL', clock, listen)
-  state.prepared.clear()
-  state.settings = ''
-  state.user = null
-  state.mayHaveTraces = false
+  handleDiscarded(link.state)
 }

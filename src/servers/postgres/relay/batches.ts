@@ -2,6 +2,7 @@
  * Counts batches. A batch is the messages up to one that the server answers with ReadyForQuery. The
  * relay inserts its own batches between the client's, and hides their responses.
  */
+import type { StatementShape } from '../../../engines/postgres/links/server-link.ts'
 import type { ReportFields } from '../wire/server-messages.ts'
 
 export interface LostBatches {
@@ -19,6 +20,8 @@ export interface OwnBatch {
   /** The last value that the batch returned. */
   value: string | null
   error: ReportFields | null
+  /** The statement that the batch has described. */
+  readonly shape: StatementShape
   readonly finish: (batch: OwnBatch) => void
 }
 
@@ -34,6 +37,8 @@ export class Batches {
   readonly #earlyCopies: Array<{ readonly batch: number; readonly syncs: number }> = []
   /** Whether the server is receiving COPY data, during which it ignores Sync. */
   #isCopying = false
+  /** The latest batch with an error. */
+  #failed = -1
   #own: OwnBatch[] = []
   /** The relay's own batch that the server is answering; null while it answers the client. */
   hidden: OwnBatch | null = null
@@ -48,6 +53,16 @@ export class Batches {
   /** Number of the batch that the next message belongs to. */
   get current(): number {
     return this.#sent
+  }
+
+  /** Number of the batch that the server is answering. */
+  get answered(): number {
+    return this.#ended
+  }
+
+  /** Whether the server skips the rest of the batch that the client is sending. */
+  get isSkipping(): boolean {
+    return this.#failed === this.#sent
   }
 
   /** Whether the server has answered everything and waits for the client. */
@@ -95,7 +110,16 @@ export class Batches {
   /** Inserts a whole batch of the relay's own before the client's current one. */
   addOwn(isAwaited: boolean, finish: OwnBatch['finish']): void {
     const batch = this.#sent++
-    this.#own.push({ batch, isAwaited, hasResponse: false, value: null, error: null, finish })
+    const shape = { parameters: null, columns: null }
+    this.#own.push({
+      batch,
+      isAwaited,
+      hasResponse: false,
+      value: null,
+      error: null,
+      shape,
+      finish,
+    })
     this.#findHidden()
   }
 
@@ -125,6 +149,7 @@ export class Batches {
 
   /** After an error the server drops the rest of a COPY, and answers the next Sync. */
   handleError(): void {
+    this.#failed = this.#ended
     this.#isCopying = false
   }
 
@@ -156,6 +181,7 @@ export class Batches {
     const { isOpen } = this
     const ended = this.#sent - this.#ended - this.#own.length
     this.#ended = this.#sent
+    this.#failed = -1
     this.#own = []
     this.hidden = null
     this.isOpen = false

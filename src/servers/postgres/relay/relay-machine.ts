@@ -15,6 +15,7 @@ import { BackendMessage, FrontendMessage } from '../../../engines/postgres/wire/
 import { lostWith } from './failures/lost-work.ts'
 import { readReport } from './failures/report.ts'
 import { PIN_REFUSED, ServerErrors } from './failures/server-errors.ts'
+import { StatementChecks } from './state/statement-checks.ts'
 import { type Question, SessionTracker } from './state/session-tracker.ts'
 import { StatementRuns } from './statement-runs.ts'
 import { marksOf, type TextMarks, UNKNOWN_TEXT } from './state/statement-text.ts'
@@ -50,6 +51,11 @@ const INSPECTED: ReadonlySet<number> = new Set([
   BackendMessage.notification,
   BackendMessage.parameterStatus,
   BackendMessage.ready,
+])
+const DESCRIPTIONS: ReadonlySet<number> = new Set([
+  BackendMessage.parameterDescription,
+  BackendMessage.rowDescription,
+  BackendMessage.noData,
 ])
 /** Size limit of inspected messages, since users can raise errors and notices of any size. */
 const INSPECTED_BYTES_MAX = 64 << 10
@@ -92,6 +98,7 @@ export class RelayMachine {
   #transaction = IDLE
   readonly reportedSettings = new ReportedSettings()
   readonly errors = new ServerErrors()
+  readonly #checks = new StatementChecks(this.#statements, this.#batches, this.errors)
   #setUpError: ReportFields | null = null
   #isTerminated = false
   #isLeaving = false
@@ -150,9 +157,24 @@ export class RelayMachine {
     return this.#tracker.isAsking || (this.#tracker.mustAsk && this.#transaction === IDLE)
   }
 
-  /** Whether the connection can be given up without asking the server what is left on it. */
-  get isStateKnown(): boolean {
-    return this.#tracker.isKnown && this.channels.length === 0
+  /** Whether a client that leaves now has left nothing on its connection. */
+  get leavesNothing(): boolean {
+    return (
+      this.#link?.isPlain === true &&
+      this.#tracker.isKnown &&
+      !this.#statements.hasNamed &&
+      this.channels.length === 0
+    )
+  }
+
+  /** Whether messages of the client wait for the check of a statement. */
+  get isHolding(): boolean {
+    return this.#checks.held.isHolding
+  }
+
+  /** Returns the messages that have waited and may be sent now, or null. */
+  takeDue(): Buffer | null {
+    return this.#checks.held.takeDue()
   }
 
   /** Makes `next` ask the server for all that is unknown about the session's state. */
@@ -253,7 +275,7 @@ export class RelayMachine {
 
   /** Returns the query that opens the client's block again. `finish` takes its error. */
   reopenBlock(sql: string, finish: (error: ReportFields | null) => void): Buffer {
-    this.#tracker.handleRepeated(marksOf(sql))
+    this.#tracker.handleRepeated(marksOf(sql), this.#link as LinkState)
     return this.#query(sql, ({ error }) => finish(error))
   }
 
@@ -264,12 +286,20 @@ export class RelayMachine {
   }
 
   #setUp(link: LinkState): Buffer | null {
-    const sql = this.#tracker.setUp(link)
-    if (sql === null) return null
-    return this.#query(sql, ({ error }) => {
-      this.#setUpError = error
-      if (error === null) this.#tracker.handleSetUp(link)
-    })
+    const queries = this.#tracker.setUp(link)
+    const finish =
+      (isLast: boolean): OwnBatch['finish'] =>
+      ({ error }) => {
+        this.#setUpError ??= error
+        if (isLast && this.#setUpError === null) this.#tracker.handleSetUp(link)
+      }
+    const messages = queries.map((sql, at) => this.#query(sql, finish(at === queries.length - 1)))
+    const closing = this.#statements.closeForeign()
+    if (closing.length > 0) {
+      this.#batches.addOwn(true, finish(false))
+      messages.push(Buffer.concat(closing), SYNC_MESSAGE)
+    }
+    return messages.length === 0 ? null : Buffer.concat(messages)
   }
 
   #query(sql: string, finish: OwnBatch['finish']): Buffer {
@@ -282,32 +312,35 @@ export class RelayMachine {
   toServer(messages: Buffer): Buffer {
     const parts: Buffer[] = []
     let from = 0
-    for (let at = 0; at < messages.length;) {
-      if (messages[at] === FrontendMessage.terminate) {
-        this.#isTerminated = true
-        return Buffer.concat([...parts, messages.subarray(from, at)])
+    let at = 0
+    /** The place in `parts` before the client's batch, once some of the batch is there. */
+    let before = -1
+    for (let end = 0; at < messages.length; at = end) {
+      this.#isTerminated = messages[at] === FrontendMessage.terminate
+      if (this.#isTerminated) break
+      if (!this.#batches.isOpen) {
+        this.#batchStart = at
+        before = -1
       }
-      if (!this.#batches.isOpen) this.#batchStart = at
-      const end = messageEnd(messages, at)
+      end = messageEnd(messages, at)
       this.#handleMessage(messages, at, end)
-      if (this.#added.length > 0) {
-        // Insert before the whole batch, so that an error in it cannot make the server skip them.
-        const offset = this.#batchStart < 0 ? at : this.#batchStart
-        if (offset > from) parts.push(messages.subarray(from, offset))
-        from = Math.max(from, offset)
-        parts.push(...this.#added.splice(0))
+      if (this.#added.length === 0 && this.#replacement === null) continue
+      const start = this.#batchStart < 0 ? at : this.#batchStart
+      if (before < 0 || this.#batchStart < 0) {
+        before = parts.push(messages.subarray(from, start))
+        from = start
       }
-      if (this.#replacement !== null) {
-        parts.push(messages.subarray(from, at), this.#replacement)
-        this.#replacement = null
-        from = end
-        // Nothing can be inserted before this batch any more.
-        this.#batchStart = -1
-      }
-      at = end
+      // Insert before the whole batch, so that an error in it cannot make the server skip them.
+      parts.splice(before, 0, ...this.#added)
+      before += this.#added.splice(0).length
+      if (this.#replacement === null) continue
+      parts.push(messages.subarray(from, at), this.#replacement)
+      this.#replacement = null
+      from = end
     }
     this.#batchStart = -1
-    return parts.length === 0 ? messages : Buffer.concat([...parts, messages.subarray(from)])
+    if (parts.length === 0 && !this.#isTerminated) return messages
+    return this.#checks.held.pass([...parts, messages.subarray(from, at)])
   }
 
   #handleMessage(messages: Buffer, at: number, end: number): void {
@@ -345,7 +378,7 @@ export class RelayMachine {
         return
       case FrontendMessage.parse:
         this.#batches.isOpen = true
-        this.#prepare(messages.subarray(at, end))
+        this.#prepare(messages.subarray(at, end), messages.subarray(end))
         return
       case FrontendMessage.close:
         this.#batches.isOpen = true
@@ -366,10 +399,11 @@ export class RelayMachine {
     this.#runs.handleBind(portal, statement?.sql ?? '')
   }
 
-  #use(name: string): Statement | null | undefined {
+  /** Returns the client's statement, after which the server has the same under that name. */
+  #use(name: string, isRun = true): Statement | null | undefined {
     const statement = this.#statements.synced(name)
     if (statement !== undefined) return statement
-    this.#provide(name)
+    this.#added.push(...this.#checks.provide(name, this.#batchStart < 0, isRun))
     return this.#statements.synced(name)
   }
 
@@ -385,9 +419,9 @@ export class RelayMachine {
   }
 
   /** Restores startup settings after a RESET, but leaves SET TRANSACTION the first place. */
-  #restoreFirst({ localSets }: TextMarks): void {
+  #restoreFirst({ hasLocalSet }: TextMarks): void {
     const isFirst = this.#batchStart >= 0 && this.#batches.statements === 0
-    if (isFirst && localSets === 0 && !this.isFailed) this.#runFirst(this.#tracker.restore())
+    if (isFirst && !hasLocalSet && !this.isFailed) this.#runFirst(this.#tracker.restore())
   }
 
   /** Runs a statement before the client's batch. A simple query would remove its unnamed one. */
@@ -400,48 +434,40 @@ export class RelayMachine {
     this.#added.push(own.take())
   }
 
-  #prepare(message: Buffer): void {
+  #prepare(message: Buffer, following: Buffer): void {
     const name = textAt(message, MESSAGE_HEAD_BYTES)
-    if (name !== '' && this.#statements.synced(name) === undefined) this.#provide(name)
-    const { current, statements } = this.#batches
-    const { marks, sql } = this.#statements.prepare(name, message, current, statements)
+    if (name !== '') this.#use(name)
+    const describer = asksForShape(following, name) ? 'client' : 'relay'
+    const { current: batch, statements: after } = this.#batches
+    const { marks, sql } = this.#statements.prepare(name, message, { batch, after, describer })
     this.#restoreFirst(marks)
     this.#runs.handleParse(sql)
-    if (marks.deallocates !== null) this.#use(marks.deallocates)
+    if (marks.uses !== null) this.#use(marks.uses.name, marks.uses.isRun)
+    if (describer === 'relay')
+      this.#replacement = Buffer.concat([
+        message,
+        new MessageWriter().describeStatement(name).take(),
+      ])
   }
 
   #close(name: string | null): void {
-    if (name !== null && this.#statements.synced(name) === undefined) this.#provide(name)
+    if (name !== null) this.#use(name)
     this.#statements.close(name, this.#batches.current)
   }
 
   #handleQuery(sql: string): void {
     const marks = marksOf(sql)
-    if (!this.#handleRun(marks))
+    const answer = marks.callsLastval
+      ? this.#tracker.answerLastval(sql, this.#link as LinkState)
+      : null
+    if (answer !== null) this.#replacement = new MessageWriter().query(answer).take()
+    else if (!this.#handleRun(marks))
       this.#replacement = new MessageWriter().query(`EXECUTE ${PIN_REFUSED}`).take()
-    else if (marks.deallocates !== null) this.#use(marks.deallocates)
+    else if (marks.uses !== null) this.#use(marks.uses.name, marks.uses.isRun)
     this.#statements.handleQuery(this.#batches.current)
     this.#batches.handleStatement()
     this.#batches.end()
     this.#runs.handleQuery(sql)
-  }
-
-  /** Syncs the server's statement under this name with the client's. */
-  #provide(name: string): void {
-    const messages = this.#statements.provide(name)
-    if (messages.length === 0) return
-    if (this.#batchStart < 0) {
-      // The batch has begun already, and cannot be interrupted.
-      this.#statements.awaitOwn(name, messages.length, this.#batches.current)
-      this.#added.push(...messages)
-      return
-    }
-    this.#statements.handleInserted(this.#batches.current)
-    this.#batches.addOwn(false, ({ error }) => {
-      if (error !== null) this.#statements.handleRefused(name)
-      this.errors.refusal = error
-    })
-    this.#added.push(...messages, SYNC_MESSAGE)
   }
 
   /**
@@ -479,6 +505,7 @@ export class RelayMachine {
 
   /** Whether an incomplete message passes in pieces. Answers to the relay itself never do. */
   #mayStream(type: number, bytes: number): boolean {
+    if (this.#checks.isDescribing && DESCRIPTIONS.has(type)) return false
     return this.#batches.hidden === null && (bytes > INSPECTED_BYTES_MAX || !INSPECTED.has(type))
   }
 
@@ -492,6 +519,7 @@ export class RelayMachine {
         this.errors.refusal = null
         this.#runs.handleReady(this.#transaction !== IDLE)
       }
+      this.#checks.handleEnd()
       this.#statements.handleEnd(this.#batches.handleReady(), this.#batches.completed)
       return hidden === null
     }
@@ -507,12 +535,13 @@ export class RelayMachine {
     }
     if (type === BackendMessage.error) return this.#handleError(chunk, at)
     if (type === BackendMessage.notice && this.errors.announcesEnd(chunk, at)) return false
+    if (DESCRIPTIONS.has(type)) return this.#checks.handleDescription(chunk, at)
     if (hidden !== null) {
       if (type === BackendMessage.dataRow) hidden.value = valueAt(chunk, at)
       return false
     }
     if (type === BackendMessage.parseComplete || type === BackendMessage.closeComplete)
-      return this.#statements.handleAcknowledged()
+      return this.#checks.handleAcknowledged()
     if (type === BackendMessage.commandComplete) this.#handleTag(chunk, at)
     else if (type === BackendMessage.portalSuspended) this.#runs.handleSuspended()
     else if (type === BackendMessage.emptyQuery) this.#runs.handleEmpty()
@@ -520,6 +549,7 @@ export class RelayMachine {
       if (type === BackendMessage.copyIn) this.#runs.handleCopyIn(this.#batches.handleCopyIn())
       return true
     }
+    this.#checks.handleEnd()
     this.#batches.handleCompleted()
     return true
   }
@@ -555,6 +585,7 @@ export class RelayMachine {
     const { hidden } = this.#batches
     if (hidden !== null) hidden.error = report
     this.#batches.handleError()
+    this.#checks.handleError()
     const passes = this.errors.handle(report, hidden !== null)
     if (hidden === null && this.errors.fatal === null) this.#runs.handleError(report['C'] ?? '')
     return passes
@@ -566,6 +597,7 @@ export class RelayMachine {
    */
   handleLost(): LostBatches {
     this.#statements.handleLost()
+    this.#checks.handleLost()
     this.#tracker.handleLost()
     this.#deps.listening?.handleLost()
     this.#isLeaving = false
@@ -580,4 +612,16 @@ export class RelayMachine {
   textOf(name: string): string | undefined {
     return this.#statements.find(name)?.sql
   }
+}
+
+/**
+ * Whether the server will describe a statement to the client, if at all, right after its Parse.
+ * An unnamed statement that is bound at once is not worth a question of the relay.
+ */
+function asksForShape(following: Buffer, name: string): boolean {
+  const body = MESSAGE_HEAD_BYTES
+  if (following[0] === FrontendMessage.describe)
+    return following[body] === OF_STATEMENT && textAt(following, body + 1) === name
+  if (following[0] !== FrontendMessage.bind || name !== '') return false
+  return following[following.indexOf(0, body) + 1] === 0
 }

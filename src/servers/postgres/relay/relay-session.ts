@@ -222,7 +222,7 @@ export class RelaySession implements ClientSession, LinkReceiver {
   #isBusy(): boolean {
     const machine = this.#machine
     const { isOnReplica } = this.#link
-    if (!machine.isReady || machine.errors.fatal !== null) return true
+    if (!machine.isReady || machine.isHolding || machine.errors.fatal !== null) return true
     if (machine.isBatchOpen)
       return isOnReplica && !this.#sent.isAnswered && this.#sent.isPreparation
     return (isOnReplica || this.#block !== null) && !machine.isQuiet
@@ -234,11 +234,14 @@ export class RelaySession implements ClientSession, LinkReceiver {
 
   #forward(messages: Buffer): void {
     this.#sent.add(messages, this.#machine.isInTransaction)
-    if (this.#link.current?.write(this.#machine.toServer(messages)) === false) {
-      this.#isClientPaused = true
-      this.#deps.output.setReading(false)
-    }
+    this.#write(this.#machine.toServer(messages))
     this.#settleIfQuiet()
+  }
+
+  #write(messages: Buffer): void {
+    if (this.#link.current?.write(messages) !== false) return
+    this.#isClientPaused = true
+    this.#deps.output.setReading(false)
   }
 
   handleData(chunk: Buffer): void {
@@ -247,7 +250,8 @@ export class RelaySession implements ClientSession, LinkReceiver {
       this.#pass(chunk)
       return
     }
-    const answer = this.#replicaAnswer.push(chunk, this.#machine.isBatchOpen)
+    const { isBatchOpen, isHolding } = this.#machine
+    const answer = this.#replicaAnswer.push(chunk, isBatchOpen || isHolding)
     if (!Buffer.isBuffer(answer)) this.#handleRefusal(answer)
     else if (sent.isPreparation) this.#passDescription(answer)
     else this.#pass(answer)
@@ -259,6 +263,11 @@ export class RelaySession implements ClientSession, LinkReceiver {
     if (messages.length > 0) {
       this.#sent.isAnswered = true
       if (!this.#deps.output.write(messages)) this.#link.current?.pause()
+    }
+    const due = this.#machine.takeDue()
+    if (due !== null) {
+      this.#write(due)
+      this.#wake?.()
     }
     this.#settleIfQuiet()
   }
@@ -713,7 +722,7 @@ export class RelaySession implements ClientSession, LinkReceiver {
     this.#link.stop()
     this.#runs.handleLost(null)
     this.#listening.close()
-    const isClean = !this.#link.isPinned && this.#machine.isStateKnown
+    const isClean = !this.#link.isPinned && this.#machine.leavesNothing
     this.#link.release(this.#machine.isIdle ? (isClean ? 'clean' : 'dirty') : 'broken')
     this.#wake?.()
   }

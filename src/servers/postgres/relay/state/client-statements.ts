@@ -4,22 +4,24 @@
  *
  * A name is *synced* when the server has the same statement under it as a dedicated connection
  * would. Before a message uses a name that is not synced, the relay prepares the client's statement
- * or closes another client's. From then on messages pass unchanged, and so do the server's
+ * and checks its shape. From then on messages pass unchanged, and so do the server's
  * responses. Its acknowledgements show which statements to carry to the next connection.
  */
+import type { PreparedStatement } from '../../../../engines/postgres/links/server-link.ts'
+import { hasShape } from './statement-shape.ts'
 import { marksOf, type TextMarks } from './statement-text.ts'
 import { MessageWriter } from '../../../../engines/postgres/wire/message-writer.ts'
 import { MESSAGE_HEAD_BYTES } from '../../../../engines/postgres/wire/message-splitter.ts'
 
-export interface Statement {
-  /** The client's Parse message. */
-  readonly message: Buffer
+export interface Statement extends PreparedStatement {
   readonly sql: string
   readonly marks: TextMarks
 }
 
+export type Describer = 'client' | 'relay'
+
 /** A message whose effect counts once the server has acknowledged it. */
-interface Awaited {
+export interface Awaited {
   batch: number
   /** Name of the statement; null for a portal. */
   readonly name: string | null
@@ -27,6 +29,8 @@ interface Awaited {
   readonly statement: Statement | null
   /** Whether the relay added the message, so that the client must not see its response. */
   readonly isOurs: boolean
+  /** Who has asked for the description that follows the acknowledgement. Absent: nobody. */
+  readonly describer?: Describer
   /** Whether the name was out of sync before the message. */
   readonly wasUnsynced: boolean
   /** For a message that removes the unnamed statement: the statements before it in its batch. */
@@ -42,8 +46,8 @@ export class ClientStatements {
   readonly #known = new Map<string, Statement>()
   /** Synced names, with the last statement that was sent under each. */
   readonly #synced = new Map<string, Statement | null>()
-  /** Parse messages on the current connection by name; null where the statement is unknown. */
-  #prepared = new Map<string, Buffer | null>()
+  /** The statements on the current connection by name; null where one is unknown. */
+  #prepared = new Map<string, PreparedStatement | null>()
   #awaited: Awaited[] = []
   #savedBytes = 0
 
@@ -53,10 +57,27 @@ export class ClientStatements {
   }
 
   /** Begins to use another connection. */
-  attach(prepared: Map<string, Buffer | null>): void {
+  attach(prepared: Map<string, PreparedStatement | null>): void {
     this.#prepared = prepared
     this.#synced.clear()
     this.#awaited = []
+  }
+
+  /** Returns the messages that close each statement on the connection that the client has not. */
+  closeForeign(): Buffer[] {
+    const messages: Buffer[] = []
+    for (const [name, present] of this.#prepared) {
+      if (name === '' || isSame(present, this.#known.get(name))) continue
+      this.#prepared.delete(name)
+      this.#synced.delete(name)
+      messages.push(closeMessage(name))
+    }
+    return messages
+  }
+
+  /** Whether the connection has statements with names, which must end with the client. */
+  get hasNamed(): boolean {
+    return this.#prepared.size > Number(this.#prepared.has(''))
   }
 
   /** Returns the statement under a name; undefined if the name is not synced yet. */
@@ -73,13 +94,13 @@ export class ClientStatements {
     const wanted = this.#known.get(name)
     const present = this.#prepared.get(name)
     this.#synced.set(name, wanted ?? null)
-    if (present === wanted?.message) return []
+    if (present === wanted) return []
     if (wanted === undefined) {
       this.#prepared.delete(name)
       return [closeMessage(name)]
     }
-    this.#prepared.set(name, wanted.message)
-    if (present?.equals(wanted.message) === true) return []
+    this.#prepared.set(name, wanted)
+    if (name !== '' && isSame(present, wanted)) return []
     return present === undefined || name === ''
       ? [wanted.message]
       : [closeMessage(name), wanted.message]
@@ -93,19 +114,35 @@ export class ClientStatements {
 
   /** Records messages from `provide` that share the client's batch. */
   awaitOwn(name: string, count: number, batch: number): void {
-    const statement = this.#synced.get(name) ?? null
-    for (let message = 0; message < count; message++)
-      this.#awaited.push({ batch, name, statement, isOurs: true, wasUnsynced: true })
+    const own = { batch, name, isOurs: true, wasUnsynced: true }
+    if (count > 1) this.#awaited.push({ ...own, statement: null })
+    this.#awaited.push({ ...own, statement: this.#synced.get(name) ?? null, describer: 'relay' })
+  }
+
+  /** Records a Close of the relay that comes before all awaited messages. */
+  awaitCloseFirst(name: string, batch: number): void {
+    this.#awaited.unshift({ batch, name, statement: null, isOurs: true, wasUnsynced: true })
   }
 
   /** Handles a Parse message of the client, which follows `after` statements in its batch. */
-  prepare(name: string, message: Buffer, batch: number, after: number): Statement {
+  prepare(
+    name: string,
+    message: Buffer,
+    { batch, after, describer }: Required<Pick<Awaited, 'batch' | 'after' | 'describer'>>,
+  ): Statement {
     const textStart = message.indexOf(0, MESSAGE_HEAD_BYTES) + 1
     const sql = message.toString('utf8', textStart, message.indexOf(0, textStart))
     const saved = this.isFull ? NO_BYTES : Buffer.from(message)
-    const statement = { message: saved, sql: this.isFull ? '' : sql, marks: marksOf(sql) }
+    const marks = marksOf(sql)
+    const statement = {
+      message: saved,
+      sql: this.isFull ? '' : sql,
+      marks,
+      parameters: null,
+      columns: null,
+    }
     const wasUnsynced = !this.#synced.has(name)
-    this.#awaited.push({ batch, name, statement, isOurs: false, wasUnsynced, after })
+    this.#awaited.push({ batch, name, statement, isOurs: false, wasUnsynced, after, describer })
     this.#synced.set(name, statement)
     return statement
   }
@@ -143,21 +180,20 @@ export class ClientStatements {
     for (const awaited of this.#awaited) if (awaited.batch >= batch) awaited.batch++
   }
 
-  /** Handles ParseComplete or CloseComplete. Returns whether the client waits for it. */
-  handleAcknowledged(): boolean {
+  /** Handles ParseComplete or CloseComplete. Returns the message that it answers. */
+  handleAcknowledged(): Awaited | undefined {
     const awaited = this.#awaited.shift()
-    if (awaited === undefined || awaited.name === null) return true
-    const { name, statement, isOurs } = awaited
-    if (isOurs) return false
+    if (awaited === undefined || awaited.name === null || awaited.isOurs) return awaited
+    const { name, statement } = awaited
     if (statement === null) {
       this.#remove(name)
       this.#prepared.delete(name)
     } else {
       if (name !== '') this.#savedBytes += statement.message.length
       this.#known.set(name, statement)
-      this.#prepared.set(name, statement.message)
+      this.#prepared.set(name, statement)
     }
-    return true
+    return awaited
   }
 
   /** Forgets messages of an ended batch that have failed, or that the server has skipped. */
@@ -201,6 +237,15 @@ export class ClientStatements {
   }
 }
 
-function closeMessage(name: string): Buffer {
+/** Whether a statement that a plain session has left may stand for the client's. */
+function isSame(present: PreparedStatement | null | undefined, wanted?: Statement): boolean {
+  if (present === null || present === undefined || wanted === undefined) return false
+  if (present === wanted) return true
+  return (
+    wanted.columns !== null && present.message.equals(wanted.message) && hasShape(present, wanted)
+  )
+}
+
+export function closeMessage(name: string): Buffer {
   return new MessageWriter().closeStatement(name).take()
 }

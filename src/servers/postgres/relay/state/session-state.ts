@@ -32,6 +32,9 @@ const PINS = {
   'a temporary table': `EXISTS (SELECT FROM pg_catalog.pg_depend WHERE refclassid = 'pg_catalog.pg_namespace'::pg_catalog.regclass AND refobjid = pg_catalog.pg_my_temp_schema() AND objid IS DISTINCT FROM pg_catalog.to_regclass('${LASTVAL_SEQUENCE}'))`,
   'an advisory lock': `EXISTS (SELECT FROM pg_catalog.pg_locks WHERE locktype = 'advisory' AND pid = pg_catalog.pg_backend_pid())`,
   'a cursor WITH HOLD': `EXISTS (SELECT FROM pg_catalog.pg_cursors WHERE is_holdable)`,
+  // The right may be that of a role or a function. No connection with temporary tables takes
+  // `temp_buffers`.
+  'a setting that another connection may refuse': `EXISTS (SELECT FROM listed WHERE source = 'session' AND (name = 'temp_buffers' OR context <> 'user' AND NOT (SELECT rolsuper FROM pg_catalog.pg_roles, pg_catalog.pg_stat_get_activity(pg_catalog.pg_backend_pid()) WHERE oid = usesysid)))`,
   PREPARE: `EXISTS (SELECT FROM pg_catalog.pg_prepared_statements WHERE from_sql)`,
 } as const
 
@@ -41,11 +44,11 @@ const PINS = {
  */
 export function stateQuery(settingNames: Iterable<string>): string {
   const pins = Object.entries(PINS).map(([name, test]) => `CASE WHEN ${test} THEN '${name}' END`)
-  return `${READ_LASTVAL}; WITH listed AS MATERIALIZED (SELECT name, setting, source FROM pg_catalog.pg_settings) SELECT ${hexJson(`
+  return `${READ_LASTVAL}; WITH listed AS MATERIALIZED (SELECT name, setting, source, context FROM pg_catalog.pg_settings) SELECT ${hexJson(`
 'version', ${CODE_VERSION},
 'settings', (SELECT pg_catalog.json_object_agg(name, setting) FROM (
-SELECT name, setting FROM listed WHERE source = 'session' AND name !~ '^transaction_'
-UNION ALL SELECT name, pg_catalog.current_setting(name, true) FROM pg_catalog.unnest(${textArray(settingNames)}) AS named (name) WHERE pg_catalog.current_setting(name, true) IS NOT NULL AND name NOT IN (SELECT pg_catalog.lower(name) FROM listed)
+SELECT name, setting FROM listed WHERE source = 'session' AND name NOT IN ('transaction_isolation', 'transaction_read_only', 'transaction_deferrable')
+UNION ALL SELECT name, pg_catalog.current_setting(name, true) FROM pg_catalog.unnest(${textArray(settingNames)}) AS named (name) WHERE pg_catalog.current_setting(name, true) IS NOT NULL AND name NOT IN (SELECT pg_catalog.lower(name) FROM listed) AND name NOT IN ('role', 'session_authorization', 'seed')
 UNION ALL SELECT 'session_authorization', session_user::pg_catalog.text FROM pg_catalog.pg_stat_get_activity(pg_catalog.pg_backend_pid()) AS own WHERE own.usesysid <> (SELECT oid FROM pg_catalog.pg_roles WHERE rolname = session_user)
 UNION ALL SELECT 'role', pg_catalog.current_setting('role') WHERE pg_catalog.current_setting('role') <> 'none'
 ) AS set (name, setting)),
@@ -71,6 +74,16 @@ function textArray(texts: Iterable<string>): string {
 export function lastvalStatement(value: string): string {
   const create = `DROP SEQUENCE IF EXISTS ${LASTVAL_SEQUENCE}; CREATE SEQUENCE ${LASTVAL_SEQUENCE} MINVALUE -9223372036854775808 START ${BigInt(value)}; PERFORM pg_catalog.nextval('${LASTVAL_SEQUENCE}')`
   return `DO $$BEGIN PERFORM pg_catalog.lastval(); EXCEPTION WHEN OTHERS THEN BEGIN ${create}; EXCEPTION WHEN OTHERS THEN NULL; END; END$$`
+}
+
+const BARE_LASTVAL = /^\s*select\s+(?:pg_catalog\.)?lastval\s*\(\s*\)\s*;?\s*$/i
+
+/**
+ * Returns a query that answers a bare `SELECT lastval()` with the value; null for other texts. It
+ * needs no sequence, and so works in transactions that are read-only, or are to be prepared.
+ */
+export function lastvalAnswer(sql: string, value: string): string | null {
+  return BARE_LASTVAL.test(sql) ? `SELECT '${BigInt(value)}'::pg_catalog.int8 AS lastval` : null
 }
 
 /** Parses the single value that `stateQuery` returns. */
@@ -115,9 +128,6 @@ export function restoreQuery(settings: ReadonlyMap<string, string>): string {
 
 /** Returns a connection to the settings of its login. */
 export const RESET_QUERY = 'SET SESSION AUTHORIZATION DEFAULT; RESET ALL'
-/** Removes the values of sequences, and what code may have left that the catalog has not shown. */
-export const DISCARD_QUERY =
-  'DISCARD SEQUENCES; DISCARD TEMP; CLOSE ALL; UNLISTEN *; SELECT pg_catalog.pg_advisory_unlock_all()'
 
 /** Writes a literal of ASCII characters, which means the same in every encoding. */
 export function quote(text: string): string {

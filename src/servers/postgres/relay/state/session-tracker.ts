@@ -4,13 +4,13 @@
  * nothing, so the server is also asked before the connection is given up, unless its catalog proves
  * that the statements ran no such code.
  */
-import type { LinkState } from '../../../../engines/postgres/links/server-link.ts'
+import { handleDiscarded, type LinkState } from '../../../../engines/postgres/links/server-link.ts'
 import { Effect } from '../../../../engines/postgres/statements/code-map.ts'
 import { CODE_QUERY, type StoredCode } from '../../../../engines/postgres/statements/stored-code.ts'
 import type { ClientStatements } from './client-statements.ts'
 import {
-  DISCARD_QUERY,
   LASTVAL_QUERY,
+  lastvalAnswer,
   lastvalStatement,
   readState,
   RESET_QUERY,
@@ -34,8 +34,8 @@ const NAMES_MAX = 4_000
  * question. All other statements are checked against the present version of the stored code.
  */
 const TRUSTED_MS = 5_000
-/** Limit for the application settings that are tracked for a session. */
-const SETTING_NAMES_MAX = 64
+/** Limit for the settings that are tracked by name for a session. */
+const SETTING_NAMES_MAX = 512
 const UNREPORTED = 'state that the server does not report'
 
 export class SessionTracker {
@@ -62,12 +62,13 @@ export class SessionTracker {
   #hasLastValue = false
   /** The channels on which the session listens. */
   channels: readonly string[] = []
-  /** Pending SET LOCAL commands, which have the same tag as SET. */
-  #localSets = 0
+  /** Whether the transaction has had a SET LOCAL, which has the same tag as SET. */
+  #hasLocalSet = false
   readonly #settingNames = new Set<string>()
-  #hasHiddenState = false
+  #hasLastingState = false
+  #hasHiddenSetting = false
   /** Whether the client has sent RESET ALL or DISCARD ALL after the last such statement. */
-  #isHiddenStateReset = false
+  #isHiddenSettingReset = false
   #pin: string | null = null
   #isAsking = false
   #mustRestore = false
@@ -147,13 +148,15 @@ export class SessionTracker {
   handleText(marks: TextMarks, link: LinkState): void {
     if (marks.changesState) this.#mustAsk = true
     for (const name of marks.resets) this.#handleReset(name)
-    this.#localSets += marks.localSets
-    if (marks.hasHiddenState) this.#hasHiddenState = true
-    if (marks.hasHiddenState || marks.resets.includes('all'))
-      this.#isHiddenStateReset = !marks.hasHiddenState
+    if (!marks.isPlain) link.isPlain = false
+    if (marks.hasLocalSet) this.#hasLocalSet = true
+    if (marks.hasLastingState) this.#hasLastingState = true
+    if (marks.hasHiddenSetting) this.#hasHiddenSetting = true
+    if (marks.hasHiddenSetting || marks.resets.includes('all'))
+      this.#isHiddenSettingReset = !marks.hasHiddenSetting
     for (const name of marks.settingNames)
       if (this.#settingNames.size < SETTING_NAMES_MAX) this.#settingNames.add(name.toLowerCase())
-      else this.#hasHiddenState ||= !this.#settingNames.has(name.toLowerCase())
+      else this.#hasHiddenSetting ||= !this.#settingNames.has(name.toLowerCase())
     if (marks === this.#lastMarks) return
     this.#lastMarks = marks
     for (const name of marks.names) if (this.#names.size < NAMES_MAX) this.#names.add(name)
@@ -168,8 +171,19 @@ export class SessionTracker {
   }
 
   #handleTraces(link: LinkState): void {
+    link.isPlain = false
     link.mayHaveTraces = true
     this.#sequencesOn = link
+  }
+
+  /** Returns a query to run in place of one that only asks for an earlier `lastval()`, or null. */
+  answerLastval(sql: string, link: LinkState): string | null {
+    const isEarlier = !link.mayHaveTraces && !this.#mayHaveUsedSequences
+    return isEarlier && this.#lastValue !== null ? lastvalAnswer(sql, this.#lastValue) : null
+  }
+
+  get #mayHaveUsedSequences(): boolean {
+    return this.#names.size > 0 && !this.isKnown
   }
 
   /** Returns a statement that brings `lastval()` to this connection; null if none is needed. */
@@ -185,10 +199,10 @@ export class SessionTracker {
     if (!isStateTag(tag, this.#pin !== null)) return
     if (tag === 'DISCARD ALL' || tag === 'DISCARD SEQUENCES') this.#lastValue = null
     // Within a block, a rollback would bring the hidden settings back.
-    if ((tag === 'DISCARD ALL' || tag === 'RESET') && isOutsideBlock && this.#isHiddenStateReset)
-      this.#hasHiddenState = false
-    if (tag === 'SET' && this.#localSets > 0) this.#localSets--
-    else this.#mustAsk = true
+    if ((tag === 'DISCARD ALL' || tag === 'RESET') && isOutsideBlock && this.#isHiddenSettingReset)
+      this.#hasHiddenSetting = false
+    // The text has shown which SET outlasts the transaction.
+    if (tag !== 'SET' || !this.#hasLocalSet) this.#mustAsk = true
     if (tag === 'RESET' || tag === 'DISCARD ALL') this.#hasReset = true
     if (tag === 'DISCARD ALL' || tag === 'DEALLOCATE ALL') this.#statements.handleAllRemoved()
   }
@@ -203,19 +217,20 @@ export class SessionTracker {
 
   /** Handles a change of a reported setting, which a function may have made. */
   handleReport(): void {
-    if (this.#localSets === 0) this.#mustAsk = true
+    if (!this.#hasLocalSet) this.#mustAsk = true
   }
 
   /** Handles statements of the client that the relay has run again, and whose tags it hides. */
-  handleRepeated({ resets }: TextMarks): void {
+  handleRepeated({ resets }: TextMarks, link: LinkState): void {
+    link.isPlain = false
     this.#mustAsk = true
     for (const name of resets) this.#handleReset(name)
   }
 
   handleTransactionEnd(): void {
     this.#hasReset = false
-    this.#isHiddenStateReset = false
-    this.#localSets = 0
+    this.#isHiddenSettingReset = false
+    this.#hasLocalSet = false
   }
 
   /** Makes `ask` find out all that is unknown, because the connection is to be given up. */
@@ -294,6 +309,7 @@ export class SessionTracker {
   #askState(link: LinkState): Question {
     const { map } = this.#code
     if (this.#has(Effect.runs)) this.#handleTraces(link)
+    link.isPlain = false
     this.#isAsking = true
     return {
       sql: stateQuery(new Set([...this.#settingNames, ...(map?.settingNames ?? [])])),
@@ -302,7 +318,8 @@ export class SessionTracker {
         this.#mustAsk = false
         const state = value === null ? null : readState(value)
         if (state === null || this.#isBasedOn(state.version, map)) {
-          this.#hasHiddenState ||= this.#has(Effect.hidesSetting)
+          this.#hasHiddenSetting ||= this.#has(Effect.hidesSetting)
+          this.#hasLastingState ||= this.#has(Effect.lasts)
           this.#forgetStatements()
         } else this.#mayHaveState = true
         if (state !== null) this.#handleState(state, link)
@@ -321,7 +338,7 @@ export class SessionTracker {
     this.channels = channels
     this.#lastValue = lastValue ?? this.#lastValue
     this.#statements.reconcile(prepared)
-    this.#pin = pin ?? (this.#hasHiddenState ? UNREPORTED : null)
+    this.#pin = pin ?? (this.#hasHiddenSetting || this.#hasLastingState ? UNREPORTED : null)
     // A setting with a dot stays on the connection as empty, also one of another client.
     const own = new Map(
       [...settings].filter(
@@ -363,19 +380,30 @@ export class SessionTracker {
     return reset.length === 0 ? null : restoreQuery(new Map(reset))
   }
 
-  /** Returns SQL that gives the connection this session's settings; null if it has them. */
-  setUp(link: LinkState): string | null {
-    const isOwn = link.user === this && link === this.#sequencesOn
-    const hasForeignTraces = link.mayHaveTraces && !isOwn
-    this.#hasLastValue &&= isOwn
+  /**
+   * Returns the queries that make the connection this session's, often none. The server resets it,
+   * unless its last user has been plain, and has had the same settings.
+   */
+  setUp(link: LinkState): string[] {
+    const isOwn = link.user === this
+    const hasOwnSequences = isOwn && link === this.#sequencesOn
+    const mustReset = isOwn
+      ? link.mayHaveTraces && !hasOwnSequences
+      : !link.isPlain || (link.user !== null && link.settings !== this.#settings)
+    const mustSet = mustReset || link.settings !== this.#settings
+    // The last user's timeouts must not end the reset.
+    const queries = mustSet && link.settings !== '' ? [RESET_QUERY] : []
+    if (mustReset) {
+      queries.push('DISCARD ALL')
+      handleDiscarded(link)
+    }
+    if (mustSet && this.#settings !== '') queries.push(this.#settings)
+    this.#hasLastValue &&= hasOwnSequences && !mustReset
     this.#mustRestore = false
     link.user = this
-    if (link.settings === this.#settings && !hasForeignTraces) return null
-    // The settings are unknown until the server has run the query.
-    link.settings = null
-    const steps = [RESET_QUERY, hasForeignTraces ? DISCARD_QUERY : '', this.#settings]
-    if (hasForeignTraces) link.mayHaveTraces = false
-    return steps.filter((step) => step !== '').join('; ')
+    // The settings are unknown until the server has run the queries.
+    if (queries.length > 0) link.settings = null
+    return queries
   }
 
   handleSetUp(link: LinkState): void {

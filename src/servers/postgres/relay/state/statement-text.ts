@@ -2,7 +2,11 @@
  * Reads from a client's text when to ask the server for the state of its session, and which names
  * the text has used. The text decides only about state that the server does not report.
  */
-import { namesIn, settingsIn } from '../../../../engines/postgres/statements/code-text.ts'
+import {
+  LASTING_FUNCTIONS,
+  namesIn,
+  settingsIn,
+} from '../../../../engines/postgres/statements/code-text.ts'
 import { dependsOnStringSetting, SqlLexer } from '../../../../sql/lexer.ts'
 import { nameValue } from '../../../../sql/quoting.ts'
 import { withoutComments } from '../../../../sql/statements.ts'
@@ -10,6 +14,8 @@ import { withoutComments } from '../../../../sql/statements.ts'
 export interface TextMarks {
   /** Names as `namesIn` returns them. Any may be a function, a view or a table with triggers. */
   readonly names: readonly string[]
+  /** Whether the text leaves nothing on its connection, provided that its names run no code. */
+  readonly isPlain: boolean
   /** Whether the text may leave state even if none of its names runs code, as DO may. */
   readonly mayLeaveState: boolean
   /** Whether the text may change rows, which runs triggers and defaults. */
@@ -20,36 +26,49 @@ export interface TextMarks {
   readonly pins: boolean
   readonly listens: boolean
   readonly callsLastval: boolean
-  /** The number of SET commands whose effect ends with the transaction. */
-  readonly localSets: number
+  /** Whether it has a SET whose effect ends with the transaction. */
+  readonly hasLocalSet: boolean
   /** What RESET or `SET … TO DEFAULT` names, in lower case, such as `all`. */
   readonly resets: readonly string[]
-  /** Settings of extensions and applications, which the server does not list. */
+  /** The settings that it names. The server lists neither those of applications nor secret ones. */
   readonly settingNames: readonly string[]
-  /** Whether the text leaves state that no query can read, such as a setting of unknown name. */
-  readonly hasHiddenState: boolean
-  /** The prepared statement that this statement deallocates. */
-  readonly deallocates: string | null
+  /** Whether it changes a setting of unknown name. */
+  readonly hasHiddenSetting: boolean
+  /** Whether it leaves state that no query reads and no reset removes, such as a random seed. */
+  readonly hasLastingState: boolean
+  /** The prepared statement that it executes or deallocates. */
+  readonly uses: { readonly name: string; readonly isRun: boolean } | null
+  /** Whether its columns are those of a cursor or of another statement, and so may change. */
+  readonly borrowsColumns: boolean
 }
 
 /** Longer texts are not split into statements, and are assumed to do anything. */
 const SEARCHED_CHARACTERS_MAX = 64 << 10
 const wordsOf = (text: string): ReadonlySet<string> => new Set(text.split(' '))
-/** Commands that run no code of their own. Their tags show what they change. */
-const PLAIN_COMMANDS = wordsOf(
-  'begin start commit end rollback abort savepoint release show set reset listen unlisten notify discard deallocate fetch move close',
-)
-const QUERIES = wordsOf('select with values table insert update delete merge')
+/** The steps of a transaction, and SHOW. With reads they are all that a plain session may run. */
+const PLAIN_COMMANDS = wordsOf('begin start commit end rollback abort savepoint release show')
+const READS = wordsOf('select with values table')
 const WRITES = wordsOf('insert update delete merge')
-const LOCAL_SETS = wordsOf('local transaction constraints')
+/** Commands that run no code of their own. Their tags show what they change. */
+const SESSION_COMMANDS = wordsOf(
+  'set reset listen unlisten notify discard deallocate fetch move close',
+)
+const LOCAL_SET = /^set\s+(?:local|transaction|constraints)\s+[^\s.]/i
+const SET_NAME =
+  /^set\s+(?:session\s+)?((?:[\w$]+|"[^"]+")(?:\s*\.\s*(?:[\w$]+|"[^"]+"))*)\s*(?:=|\bto\b|\bfrom\b)/i
+/** The forms of SET that have keywords in place of a name. */
+const KEYWORD_SET =
+  /^set\s+(?:session\s+)?(?:time\s+zone|characteristics|names|role|authorization|schema|xml\s+option)\b(?!\s*\.)/i
+/** The server reads these literals when it prepares a statement, so sessions cannot share it. */
+const MOMENT = /\b(?:now|today|tomorrow|yesterday)\b(?!\s*\()/i
 const ROUTINES = wordsOf('function procedure')
-const HIDDEN_STATE = wordsOf('setseed dblink_connect dblink_connect_u')
 const TEMPORARY = wordsOf('temp temporary')
 const BEFORE_TEMPORARY = wordsOf('create replace into local global')
 const SESSION_LOCK = /^pg_(?:try_)?advisory_lock(?:_shared)?$/
 /** The server may read such a text otherwise: it has escapes in names, or another encoding. */
 const UNREADABLE = /[^\0-\x7f]|^u&/i
 const SETS = /\bset(?:_config)?\b/i
+const SETS_SEED = /^set\s+(?:\w+\s+)?"?seed\b|\bset_config"?\s*\(\s*'seed'/i
 const CALL = /\b[a-z_][\w$]{0,62}"?\s?\(/gi
 const TO_DEFAULT = /(?:=|\bto\b)\s*default\b|\btime\s+zone\s+(?:default|local)\b/i
 
@@ -58,17 +77,20 @@ type Marks = { -readonly [Key in keyof TextMarks]: TextMarks[Key] }
 /** Marks of a text that is not known, such as a function call by its OID. */
 export const UNKNOWN_TEXT: TextMarks = {
   names: [],
+  isPlain: false,
   mayLeaveState: true,
   writes: false,
   changesState: false,
   pins: false,
   listens: false,
   callsLastval: false,
-  localSets: 0,
+  hasLocalSet: false,
   resets: [],
   settingNames: [],
-  hasHiddenState: false,
-  deallocates: null,
+  hasHiddenSetting: false,
+  hasLastingState: false,
+  uses: null,
+  borrowsColumns: false,
 }
 
 export function marksOf(text: string): TextMarks {
@@ -79,6 +101,7 @@ export function marksOf(text: string): TextMarks {
     const names = namesIn([...new Set(text.match(CALL))].join(' '))
     return { ...marks, names, writes: true, changesState: true }
   }
+  marks.isPlain = !MOMENT.test(text)
   const lexer = new SqlLexer(text, 'postgres')
   while (lexer.next() !== null) {
     const { start } = lexer
@@ -96,8 +119,9 @@ export function marksOf(text: string): TextMarks {
     }
     markStatement(marks, text.slice(start, end), words, calls)
   }
-  marks.pins ||= marks.hasHiddenState
+  marks.pins ||= marks.hasHiddenSetting || marks.hasLastingState
   marks.changesState ||= marks.pins
+  marks.isPlain &&= !marks.mayLeaveState && !marks.writes && !marks.changesState
   return marks
 }
 
@@ -109,21 +133,26 @@ function markStatement(
 ): void {
   const [command, second = ''] = words
   if (command === undefined) return
-  if (!PLAIN_COMMANDS.has(command) && !QUERIES.has(command)) marks.mayLeaveState = true
+  const runsNoCode = PLAIN_COMMANDS.has(command) || SESSION_COMMANDS.has(command)
+  if (!PLAIN_COMMANDS.has(command) && !READS.has(command)) marks.isPlain = false
+  if (!runsNoCode && !READS.has(command) && !WRITES.has(command)) marks.mayLeaveState = true
   // The body of a new function does not run yet.
   if (command === 'create' && words.slice(1, 4).some((word) => ROUTINES.has(word))) return
   if (SETS.test(sql)) markSettings(marks, withoutComments(sql, 'postgres'))
-  if (command === 'set' && LOCAL_SETS.has(second)) marks.localSets++
+  if (command === 'set') markSet(marks, withoutComments(sql, 'postgres'))
   if (command === 'reset' || (command === 'set' && TO_DEFAULT.test(sql))) {
     const name = words.slice(1).filter((word) => !['session', 'to', 'default'].includes(word))
     marks.resets = [...marks.resets, name.join('.').toLowerCase()]
   }
   if (command === 'discard' && second === 'all') marks.resets = [...marks.resets, 'all', 'role']
-  if (command === 'load') marks.hasHiddenState = true
+  if (command === 'load') marks.hasLastingState = true
   if (command === 'listen') marks.listens = true
   if (command === 'prepare' && second !== 'transaction') marks.pins = true
-  if (command === 'deallocate' && words.at(-1) !== 'all') marks.deallocates = words.at(-1) ?? null
-  if (PLAIN_COMMANDS.has(command)) return
+  if (command === 'deallocate' && words.at(-1) !== 'all')
+    marks.uses = { name: words.at(-1) ?? '', isRun: false }
+  if (command === 'execute') marks.uses = { name: second, isRun: true }
+  if (command === 'execute' || command === 'fetch') marks.borrowsColumns = true
+  if (runsNoCode) return
   const names = command === 'do' ? namesIn(sql) : words.map((word) => word.toLowerCase())
   marks.names = [...marks.names, ...names, ...calls]
   markWords(marks, words)
@@ -135,7 +164,7 @@ function markWords(marks: Marks, words: readonly string[]): void {
     if (WRITES.has(word)) marks.writes = true
     // SELECT INTO creates a table, perhaps in pg_temp.
     else if (word === 'into') marks.mayLeaveState ||= !WRITES.has(before)
-    else if (HIDDEN_STATE.has(word)) marks.hasHiddenState = true
+    else if (LASTING_FUNCTIONS.has(word)) marks.hasLastingState = true
     else if (word === 'lastval') marks.callsLastval = true
     else if (word === 'hold') marks.pins ||= words[0] === 'declare' && before === 'with'
     else if (TEMPORARY.has(word)) marks.pins ||= isLastingTemporary(words, before)
@@ -152,11 +181,25 @@ function isLastingTemporary(words: readonly string[], before: string): boolean {
   return BEFORE_TEMPORARY.has(before) && !words.includes('insert') && !isDropped
 }
 
+/** A SET whose name cannot be read pins its session. */
+function markSet(marks: Marks, sql: string): void {
+  if (LOCAL_SET.test(sql)) {
+    marks.hasLocalSet = true
+    return
+  }
+  marks.changesState = true
+  if (KEYWORD_SET.test(sql)) return
+  const name = SET_NAME.exec(sql)?.[1]?.replace(/["\s]/g, '').toLowerCase()
+  if (name === undefined || UNREADABLE.test(name)) marks.hasHiddenSetting = true
+  else marks.settingNames = [...new Set([...marks.settingNames, name])]
+}
+
 function markSettings(marks: Marks, sql: string): void {
   const { configures, names, isHidden } = settingsIn(sql)
   marks.changesState ||= configures
   marks.settingNames = [...new Set([...marks.settingNames, ...names])]
-  marks.hasHiddenState ||= isHidden
+  marks.hasHiddenSetting ||= isHidden || names.some((name) => UNREADABLE.test(name))
+  marks.hasLastingState ||= SETS_SEED.test(sql)
 }
 
 const STATE_TAG =

@@ -1,0 +1,146 @@
+/**
+ * Learns the shape of each statement that a client prepares. When the relay prepares it again on
+ * another connection, the client's messages wait until the server has shown the same shape. If it
+ * shows another, the statement is closed, and the client gets PostgreSQL's error for that.
+ */
+import type { StatementShape } from '../../../../engines/postgres/links/server-link.ts'
+import { messageEnd } from '../../../../engines/postgres/wire/message-splitter.ts'
+import { BackendMessage } from '../../../../engines/postgres/wire/message-types.ts'
+import { MessageWriter } from '../../../../engines/postgres/wire/message-writer.ts'
+import type { ReportFields } from '../../wire/server-messages.ts'
+import type { Batches } from '../batches.ts'
+import type { ServerErrors } from '../failures/server-errors.ts'
+import { HeldMessages, HOLD } from '../held-messages.ts'
+import { type ClientStatements, closeMessage, type Statement } from './client-statements.ts'
+import { hasShape, SHAPE_CHANGED } from './statement-shape.ts'
+
+interface Check {
+  readonly name: string
+  /** The statement as the client knows it; null if its shape does not matter. */
+  readonly told: Statement | null
+  /** The client's batch in the middle of which it stands; null if it has a batch of its own. */
+  readonly within: number | null
+}
+
+/** The description that the server sends next. */
+interface Describing {
+  readonly shape: StatementShape
+  readonly isHidden: boolean
+  readonly isCheck: boolean
+}
+
+const SYNC = new MessageWriter().sync().take()
+
+export class StatementChecks {
+  readonly held = new HeldMessages()
+  readonly #statements: ClientStatements
+  readonly #batches: Batches
+  readonly #errors: ServerErrors
+  /** One for each `HOLD`. */
+  #checks: Check[] = []
+  #describing: Describing | null = null
+
+  constructor(statements: ClientStatements, batches: Batches, errors: ServerErrors) {
+    this.#statements = statements
+    this.#batches = batches
+    this.#errors = errors
+  }
+
+  get isDescribing(): boolean {
+    return this.#describing !== null
+  }
+
+  /**
+   * Syncs the server's statement under this name with the client's. Returns the messages that go
+   * before the client's batch, or into it if it has begun. `isRun` is false if it is only removed.
+   */
+  provide(name: string, hasBatchBegun: boolean, isRun: boolean): Buffer[] {
+    const batches = this.#batches
+    if (hasBatchBegun && batches.isSkipping) return []
+    const messages = this.#statements.provide(name)
+    if (messages.length === 0) return []
+    const statement = this.#statements.synced(name) ?? null
+    const told = isRun && statement?.marks.borrowsColumns === false ? statement : null
+    const describe = new MessageWriter().describeStatement(name)
+    if (hasBatchBegun) {
+      this.#statements.awaitOwn(name, messages.length, batches.current)
+      if (statement === null) return messages
+      this.#checks.push({ name, told, within: batches.current })
+      return [...messages, describe.flush().take(), HOLD]
+    }
+    this.#statements.handleInserted(batches.current)
+    batches.addOwn(false, ({ error, shape }) => {
+      if (error !== null) this.#refuse(name, error)
+      if (told !== null) this.#finish(error === null ? shape : null)
+    })
+    if (told === null) return [...messages, SYNC]
+    this.#checks.push({ name, told, within: null })
+    return [...messages, describe.sync().take(), HOLD]
+  }
+
+  /** Lets the messages behind the first check go. `found` is null after an error. */
+  #finish(found: StatementShape | null): void {
+    const { name, told } = this.#checks.shift() as Check
+    if (found === null || told === null || hasShape(found, told)) return this.held.release([])
+    this.#refuse(name, SHAPE_CHANGED)
+    if (this.#batches.hidden === null)
+      this.#statements.awaitCloseFirst(name, this.#batches.answered)
+    this.held.release([closeMessage(name)])
+  }
+
+  #refuse(name: string, error: ReportFields): void {
+    this.#statements.handleRefused(name)
+    this.#errors.refusal ??= error
+  }
+
+  /** Handles ParseComplete or CloseComplete. Returns whether the client waits for it. */
+  handleAcknowledged(): boolean {
+    const {
+      statement = null,
+      isOurs = false,
+      describer,
+    } = this.#statements.handleAcknowledged() ?? {}
+    this.#describing =
+      statement === null
+        ? null
+        : {
+            shape: isOurs ? { parameters: null, columns: null } : statement,
+            isHidden: describer === 'relay',
+            isCheck: isOurs,
+          }
+    return !isOurs
+  }
+
+  /** Handles ParameterDescription, RowDescription or NoData. Returns whether the client gets it. */
+  handleDescription(chunk: Buffer, at: number): boolean {
+    const { hidden } = this.#batches
+    const describing = hidden === null ? this.#describing : null
+    const shape = hidden?.shape ?? describing?.shape
+    if (shape === undefined) return true
+    const message = Buffer.from(chunk.subarray(at, messageEnd(chunk, at)))
+    if (message[0] === BackendMessage.parameterDescription) shape.parameters = message
+    else {
+      shape.columns = message
+      this.#describing = null
+      if (describing?.isCheck === true) this.#finish(shape)
+    }
+    return describing?.isHidden === false
+  }
+
+  /** Handles the end of a statement or a batch, after which no description is due. */
+  handleEnd(): void {
+    this.#describing = null
+  }
+
+  /** After an error the server skips the checks in the rest of the batch. */
+  handleError(): void {
+    this.#describing = null
+    while (this.#checks[0]?.within === this.#batches.answered) this.#finish(null)
+  }
+
+  handleLost(): void {
+    this.#checks = []
+    this.#describing = null
+    this.held.clear()
+  }
+}
