@@ -121,7 +121,7 @@ const long = [
     'reported-errors',
     'versions',
   ].map((name) => `test/integration/engines/postgres/${name}.test.ts`),
-  ...['failures', 'query-log', 'replica-node', 'sessions', 'sessions-elsewhere'].map(
+  ...['canary', 'failures', 'query-log', 'replica-node', 'sessions', 'sessions-elsewhere'].map(
     (name) => `test/integration/servers/postgres/relay/${name}.test.ts`,
   ),
   ...['first-statements', 'node-clients', 'programs', 'psql', 'users'].map(

@@ -27,6 +27,9 @@ const SERVER: Readonly<Record<string, (rest: string) => Buffer>> = {
   /** `E ERROR 42601`. */
   E: (rest) => Buffer.from(`SERROR\0V${rest.split(' ')[0]}\0C${rest.split(' ')[1]}\0Mfailed\0\0`),
   G: () => Buffer.from('\0\0\0'),
+  t: () => Buffer.from('\0\0'),
+  /** `T id` describes one column. */
+  T: (rest) => Buffer.concat([Buffer.from(`\0\x01${rest}\0`), Buffer.alloc(18)]),
 }
 
 function nameOf(rest: string): string {
@@ -77,7 +80,8 @@ export function shownFromServer(messages: Buffer): string[] {
     if (type === 'D') texts.push(`D ${body.toString('utf8', 6)}`)
     else if (type === 'S') texts.push(`S ${fields[0]}=${fields[1]}`)
     else if (type === 'E') texts.push(`E ${fields[1]?.slice(1)} ${fields[2]?.slice(1)}`)
-    else if (type === 'G') texts.push('G')
+    else if (type === 'G' || type === 't') texts.push(type)
+    else if (type === 'T') texts.push(`T ${fields[1]?.slice(1)}`)
     else texts.push(`${type} ${fields[0]}`.trimEnd())
   })
   return texts

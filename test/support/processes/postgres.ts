@@ -14,12 +14,14 @@ const execute = promisify(execFile)
 const VERSIONS = '/usr/lib/postgresql'
 
 /** The newest installed one; null when there is none. */
-export const postgresBin: string | null = existsSync(VERSIONS)
+const newestBin: string | null = existsSync(VERSIONS)
   ? (readdirSync(VERSIONS)
       .filter((version) => existsSync(join(VERSIONS, version, 'bin', 'initdb')))
       .sort((a, b) => Number(b) - Number(a))
       .map((version) => join(VERSIONS, version, 'bin'))[0] ?? null)
   : null
+
+export const postgresBin: string | null = process.env['PG_BIN'] ?? newestBin
 
 if (postgresBin === null)
   process.stderr.write(

@@ -31,6 +31,24 @@ class Session {
     return shownFromServer(this.machine.toClient(serverMessages(...messages)))
   }
 
+  /** What the client has sent, and the server may get now. */
+  due(): string[] {
+    return shownFromClient(this.machine.takeDue() ?? Buffer.alloc(0))
+  }
+
+  /** Prepares a statement with one column. */
+  prepare(name: string, sql = 'SELECT 1', column = 'id'): this {
+    expect(this.client(`P ${name} ${sql}`, 'S')).toEqual([`P ${name} ${sql}`, `D S ${name}`, 'S'])
+    expect(this.server('1', 't', `T ${column}`, 'Z I')).toEqual(['1', 'Z I'])
+    return this
+  }
+
+  /** Moves to a new connection. */
+  moved(): this {
+    expect(this.attach(newLink())).toEqual([])
+    return this
+  }
+
   next(): string[] {
     return shownFromClient(this.machine.next() ?? Buffer.alloc(0))
   }
@@ -68,144 +86,152 @@ function attached(link = newLink()): Session {
 }
 
 describe('prepared statements', () => {
+  const AGAIN = ['P a SELECT 1', 'D S a', 'S']
+  const RUN = ['B a', 'E', 'S']
+
   it('pass unchanged on the connection that has them', () => {
     const session = attached()
-    const messages = ['P a SELECT 1', 'B a', 'E', 'S']
+    const messages = ['P a SELECT 1', 'D S a', 'P  SELECT 2', 'B ', 'E', 'S']
     expect(session.client(...messages)).toEqual(messages)
-    const answer = ['1', '2', 'D 1', 'C SELECT 1', 'Z I']
+    const answer = ['1', 't', 'T id', '1', '2', 'D 1', 'C SELECT 1', 'Z I']
     expect(session.server(...answer)).toEqual(answer)
-    expect(session.client('B a', 'E', 'S')).toEqual(['B a', 'E', 'S'])
+    expect(session.client(...RUN)).toEqual(RUN)
   })
 
-  it('are prepared again on another connection', () => {
-    const session = attached()
-    session.client('P a SELECT 1', 'S')
-    session.server('1', 'Z I')
-    session.attach(newLink())
-    expect(session.client('B a', 'E', 'S')).toEqual(['P a SELECT 1', 'S', 'B a', 'E', 'S'])
-    expect(session.server('1', 'Z I', '2', 'D 1', 'C SELECT 1', 'Z I')).toEqual([
-      '2',
-      'D 1',
-      'C SELECT 1',
-      'Z I',
-    ])
+  it('are prepared again on another connection, and run once they have the same columns', () => {
+    const session = attached().prepare('a').moved()
+    expect(session.client(...RUN)).toEqual(AGAIN)
+    expect(session.due()).toEqual([])
+    expect(session.server('1', 't', 'T id', 'Z I')).toEqual([])
+    expect(session.due()).toEqual(RUN)
+    expect(session.server('2', 'C SELECT 1', 'Z I')).toEqual(['2', 'C SELECT 1', 'Z I'])
     expect(session.client('D S a', 'S')).toEqual(['D S a', 'S'])
   })
 
-  it('replace those of another session under the same name', () => {
-    const link = newLink()
-    const first = attached(link)
-    first.client('P a SELECT 1', 'S')
-    first.server('1', 'Z I')
-    const second = attached(link)
-    expect(second.client('P a SELECT 2', 'S')).toEqual(['C S a', 'S', 'P a SELECT 2', 'S'])
-    expect(second.server('3', 'Z I', '1', 'Z I')).toEqual(['1', 'Z I'])
-    first.attach(link)
-    expect(first.client('B a', 'E', 'S')).toEqual(['C S a', 'P a SELECT 1', 'S', 'B a', 'E', 'S'])
-    expect(first.server('3', '1', 'Z I', '2', 'C SELECT 1', 'Z I')).toEqual([
-      '2',
-      'C SELECT 1',
-      'Z I',
-    ])
+  it('with other columns are closed before they run, and fail with 0A000 each time', () => {
+    const session = attached().prepare('a').moved()
+    for (const closing of [[], ['C S a']]) {
+      expect(session.client(...RUN)).toEqual([...closing, ...AGAIN])
+      session.server(...closing.map(() => '3'), '1', 't', 'T password', 'Z I')
+      expect(session.due()).toEqual(['C S a', ...RUN])
+      expect(session.server('3', 'E ERROR 26000', 'Z I')).toEqual(['E ERROR 0A000', 'Z I'])
+    }
+  })
+
+  it('are checked in the middle of a batch, too', () => {
+    const session = attached().prepare('a').moved()
+    session.client('P  SELECT 2', 'B ', 'E', 'H')
+    expect(session.client(...RUN)).toEqual(['P a SELECT 1', 'D S a', 'H'])
+    expect(session.server('1', '2', 'C SELECT 1', '1', 't', 'T password')).toHaveLength(3)
+    expect(session.due()).toEqual(['C S a', ...RUN])
+    expect(session.server('3', 'E ERROR 26000', 'Z I')).toEqual(['E ERROR 0A000', 'Z I'])
+  })
+
+  it.each(['before', 'after'])('wait for no check that is skipped after an error %s it', (when) => {
+    const session = attached().prepare('a').moved()
+    session.client('P  SELEC', 'B ', 'E', 'H')
+    if (when === 'before') session.server('E ERROR 42601')
+    const sent = session.client(...RUN)
+    if (when === 'after') session.server('E ERROR 42601')
+    expect([...sent, ...session.due()].slice(-3)).toEqual(RUN)
+    session.server('Z I')
+    expect(session.client(...RUN)).toContain('D S a')
   })
 
   it.each([
-    [
-      'skipped',
-      ['B ', 'E', 'P  SELECT 2', 'S'],
-      ['2', 'E ERROR 22012', 'Z I'],
-      ['P  SELECT 1', 'S'],
-    ],
-    ['failed', ['B ', 'E', 'P  SELEC', 'S'], ['2', 'C SELECT 1', 'E ERROR 42601', 'Z I'], []],
-  ])('without a name, after the next Parse has %s', (_, messages, answer, prepared) => {
-    const session = attached()
-    session.client('P  SELECT 1', 'S')
-    session.server('1', 'Z I')
+    ['skipped', ['B ', 'E', 'P  SELECT 2', 'S'], ['2', 'E ERROR 22012', 'Z I'], 'P  SELECT 1'],
+    ['failed', ['B ', 'E', 'P  SELEC', 'S'], ['2', 'C SELECT 1', 'E ERROR 42601', 'Z I'], 'B '],
+  ])('without a name, after the next Parse has %s', (_, messages, answer, first) => {
+    const session = attached().prepare('')
     session.client(...messages)
     session.server(...answer)
-    session.attach(newLink())
-    expect(session.client('B ', 'E', 'S')).toEqual([...prepared, 'B ', 'E', 'S'])
+    expect(session.moved().client('B ', 'E', 'S')[0]).toBe(first)
   })
 
-  it('of another session are not to be had', () => {
+  it('of another session are closed before the next one begins', () => {
     const link = newLink()
-    const first = attached(link)
-    first.client('P a SELECT 1', 'P  SELECT 3', 'S')
-    first.server('1', '1', 'Z I')
-    const second = attached(link)
-    expect(second.client('B a', 'E', 'S')).toEqual(['C S a', 'S', 'B a', 'E', 'S'])
-    expect(second.server('3', 'Z I', 'E ERROR 26000', 'Z I')).toEqual(['E ERROR 26000', 'Z I'])
+    attached(link).prepare('a').prepare('')
+    const second = new Session()
+    expect(second.attach(link)).toEqual(['C S a', 'S'])
+    expect(second.server('3', 'Z I')).toEqual([])
     expect(second.client('B ', 'S')).toEqual(['C S ', 'S', 'B ', 'S'])
   })
 
-  it('with the same text are shared', () => {
+  it.each([
+    ['the same text and columns', 'SELECT 1', 'id', []],
+    ['another text', 'SELECT 2', 'id', ['C S a', 'S']],
+    ['other columns', 'SELECT 1', 'password', ['C S a', 'S']],
+  ])('of a plain session with %s', (_, sql, column, setUp) => {
     const link = newLink()
-    const first = attached(link)
-    first.client('P a SELECT 1', 'S')
-    first.server('1', 'Z I')
-    const second = attached()
-    second.client('P a SELECT 1', 'S')
-    second.server('1', 'Z I')
-    second.attach(link)
-    expect(second.client('B a', 'S')).toEqual(['B a', 'S'])
+    attached(link).prepare('a', sql, column)
+    const second = attached().prepare('a')
+    expect(second.attach(link)).toEqual(setUp)
+    if (setUp.length === 0) expect(second.client(...RUN)).toEqual(RUN)
   })
 
   it('without a name follow until the next simple query', () => {
-    const session = attached()
-    session.client('P  SELECT 1', 'S')
-    session.server('1', 'Z I')
-    session.attach(newLink())
-    expect(session.client('B ', 'S')).toEqual(['P  SELECT 1', 'S', 'B ', 'S'])
-    session.server('1', 'Z I', '2', 'Z I')
+    const session = attached().prepare('').moved()
+    expect(session.client('B ', 'S')).toEqual(['P  SELECT 1', 'D S ', 'S'])
+    session.server('1', 't', 'T id', 'Z I', '2', 'Z I')
     session.client('Q SELECT 2')
     session.server('C SELECT 1', 'Z I')
-    session.attach(newLink())
-    expect(session.client('B ', 'S')).toEqual(['B ', 'S'])
+    expect(session.moved().client('B ', 'S')).toEqual(['B ', 'S'])
   })
 
   it('that the server has skipped after an error do not count', () => {
     const session = attached()
     session.client('P bad SELEC', 'P a SELECT 1', 'C S b', 'S')
     expect(session.server('E ERROR 42601', 'Z I')).toEqual(['E ERROR 42601', 'Z I'])
-    expect(session.client('P a SELECT 2', 'S')).toEqual(['P a SELECT 2', 'S'])
-    expect(session.server('1', 'Z I')).toEqual(['1', 'Z I'])
+    session.prepare('a', 'SELECT 2')
   })
 
   it('stay where the server has skipped their Close', () => {
-    const session = attached()
-    session.client('P a SELECT 1', 'S')
-    session.server('1', 'Z I')
+    const session = attached().prepare('a')
     session.client('B a', 'E', 'C S a', 'S')
     session.server('2', 'E ERROR 22012', 'Z I')
-    session.attach(newLink())
-    expect(session.client('B a', 'S')).toEqual(['P a SELECT 1', 'S', 'B a', 'S'])
+    expect(session.moved().client(...RUN)).toEqual(AGAIN)
   })
 
   it('keep their names: the server refuses one that is taken', () => {
-    const session = attached()
-    session.client('P a SELECT 1', 'S')
-    session.server('1', 'Z I')
-    session.attach(newLink())
-    expect(session.client('P a SELECT 2', 'S')).toEqual(['P a SELECT 1', 'S', 'P a SELECT 2', 'S'])
-    expect(session.server('1', 'Z I', 'E ERROR 42P05', 'Z I')).toEqual(['E ERROR 42P05', 'Z I'])
-    expect(session.client('B a', 'S')).toEqual(['B a', 'S'])
+    const session = attached().prepare('a').moved()
+    expect(session.client('P a SELECT 2', 'S')).toEqual(AGAIN)
+    session.server('1', 't', 'T id', 'Z I')
+    expect(session.due()[0]).toBe('P a SELECT 2')
+    expect(session.server('E ERROR 42P05', 'Z I')).toEqual(['E ERROR 42P05', 'Z I'])
+    expect(session.client(...RUN)).toEqual(RUN)
   })
 
   it('are told apart in pipelined batches', () => {
     const session = attached()
     session.client('P a SELECT 1', 'S', 'P bad SELEC', 'P b SELECT 1', 'S', 'P c SELECT 1', 'S')
-    expect(session.server('1', 'Z I', 'E ERROR 42601', 'Z I', '1', 'Z I')).toHaveLength(6)
-    session.attach(newLink())
-    expect(session.client('B a', 'B b', 'B c', 'S')).toEqual([
-      'P a SELECT 1',
-      'S',
-      'P c SELECT 1',
-      'S',
-      'B a',
-      'B b',
-      'B c',
-      'S',
-    ])
+    const one = ['1', 't', 'n', 'Z I']
+    expect(session.server(...one, 'E ERROR 42601', 'Z I', ...one)).toHaveLength(6)
+    expect(session.moved().client('B a', 'B b', 'B c', 'S')).toEqual(AGAIN)
+    session.server(...one)
+    expect(session.due()).toEqual(['P c SELECT 1', 'D S c', 'S'])
+    session.server(...one)
+    expect(session.due()).toEqual(['B a', 'B b', 'B c', 'S'])
+  })
+})
+
+describe('the next session', () => {
+  it.each([
+    ['BEGIN; SELECT 1; COMMIT', false],
+    ['SHOW work_mem', false],
+    ['BEGIN; SET LOCAL a.b = 1; COMMIT', true],
+    ['WITH gone AS (DELETE FROM t) SELECT 1', true],
+    ["SELECT 'now'::timestamp", true],
+    ['FROBNICATE', true],
+  ])('after %s gets a connection that the server has reset: %s', (sql, isReset) => {
+    const link = newLink()
+    attached(link).client(`Q ${sql}`)
+    expect(new Session().attach(link)).toEqual(isReset ? ['Q DISCARD ALL'] : [])
+  })
+
+  it('with other settings gets one, too', () => {
+    const link = newLink()
+    attached(link)
+    expect(new Session(new Map([['TimeZone', 'CET']])).attach(link)[0]).toBe('Q DISCARD ALL')
   })
 })
 
@@ -258,7 +284,7 @@ describe('DEALLOCATE and DISCARD', () => {
 })
 
 describe('settings', () => {
-  it('follow to another connection, which is reset first', () => {
+  it('follow to another connection', () => {
     const session = attached()
     session.client("Q SET search_path = 'sales'")
     session.server('C SET', 'Z I')
@@ -270,7 +296,7 @@ describe('settings', () => {
     expect(session.machine.isReady).toBe(true)
     const [setUp] = session.attach(newLink())
     expect(setUp).toBe(
-      "Q SET SESSION AUTHORIZATION DEFAULT; RESET ALL; SELECT pg_catalog.set_config(E'search_path', E'sales', false)",
+      "Q SELECT pg_catalog.set_config(E'search_path', E'sales', false)",
     )
     expect(
       session.server('S TimeZone=UTC', 'C SET', 'C RESET', 'D x', 'C SELECT 1', 'Z I'),
@@ -285,13 +311,15 @@ describe('settings', () => {
     first.server('C SET', 'Z I')
     expect(first.next()[0]).toContain("ARRAY[E'a.b']")
     first.answerState({ settings: { 'a.b': '1' } })
-    expect(new Session().attach(link)).toEqual(['Q SET SESSION AUTHORIZATION DEFAULT; RESET ALL'])
+    expect(new Session().attach(link)).toEqual(['Q SET SESSION AUTHORIZATION DEFAULT; RESET ALL', 'Q DISCARD ALL'])
   })
 
   it.each([
     ["SELECT set_config('app.user', '7', false)", true],
     ["SELECT set_config('app.user', '7', true)", false],
     ['SET LOCAL work_mem = 1000', false],
+    ['SET local.mode = 1', true],
+    ['SET LOCAL work_mem = 1000; SET ROLE ann', true],
     ['SELECT pg_advisory_lock(1)', true],
     ['SELECT pg_advisory_xact_lock(1)', false],
     ['SELECT 1 AS a INTO TEMP t', true],
@@ -316,7 +344,7 @@ describe('settings', () => {
     first.answerState({})
     expect(first.next()).toEqual([])
     expect(first.attach(link)).toEqual([])
-    expect(new Session().attach(link)[0]).toContain('RESET ALL; DISCARD SEQUENCES')
+    expect(new Session().attach(link)).toEqual(['Q DISCARD ALL'])
   })
 
   it('are not asked for after queries whose names run no code', () => {
@@ -344,7 +372,8 @@ describe('settings', () => {
     expect(session.next()[0]).toMatch(/^(?!.*pg_settings).*lastval/)
     session.server('C DO', 'D v1 41', 'C SELECT 1', 'Z I')
     session.attach(newLink())
-    expect(session.client('Q SELECT lastval()').join()).toContain('START 41')
+    expect(session.client('Q SELECT lastval()').join()).toContain("'41'")
+    expect(session.client('Q SELECT lastval() + 1').join()).toContain('START 41')
   })
 
   it('are asked for after a write if the stored code has changed', () => {
