@@ -401,9 +401,8 @@ export class RelayMachine {
 
   /** Returns the client's statement, after which the server has the same under that name. */
   #use(name: string, isRun = true): Statement | null | undefined {
-    const statement = this.#statements.synced(name)
-    if (statement !== undefined) return statement
-    this.#added.push(...this.#checks.provide(name, this.#batchStart < 0, isRun))
+    if (!this.#statements.isProvided(name, isRun))
+      this.#added.push(...this.#checks.provide(name, this.#batchStart < 0, isRun))
     return this.#statements.synced(name)
   }
 
@@ -436,7 +435,10 @@ export class RelayMachine {
 
   #prepare(message: Buffer, following: Buffer): void {
     const name = textAt(message, MESSAGE_HEAD_BYTES)
-    if (name !== '') this.#use(name)
+    if (name !== '') this.#use(name, this.#statements.synced(name) === undefined)
+    // If the name is still taken, a Bind that is on its way runs the earlier text.
+    if (name !== '' && this.#statements.isTaken(name))
+      this.#tracker.handleText(UNKNOWN_TEXT, this.#link as LinkState)
     const describer = asksForShape(following, name) ? 'client' : 'relay'
     const { current: batch, statements: after } = this.#batches
     const { marks, sql } = this.#statements.prepare(name, message, { batch, after, describer })
@@ -451,7 +453,7 @@ export class RelayMachine {
   }
 
   #close(name: string | null): void {
-    if (name !== null) this.#use(name)
+    if (name !== null) this.#use(name, false)
     this.#statements.close(name, this.#batches.current)
   }
 

@@ -48,6 +48,8 @@ export class ClientStatements {
   readonly #synced = new Map<string, Statement | null>()
   /** The statements on the current connection by name; null where one is unknown. */
   #prepared = new Map<string, PreparedStatement | null>()
+  /** Statements that were prepared here only to be removed, without a check of their shape. */
+  readonly #unchecked = new Set<Statement>()
   #awaited: Awaited[] = []
   #savedBytes = 0
 
@@ -60,6 +62,7 @@ export class ClientStatements {
   attach(prepared: Map<string, PreparedStatement | null>): void {
     this.#prepared = prepared
     this.#synced.clear()
+    this.#unchecked.clear()
     this.#awaited = []
   }
 
@@ -83,6 +86,23 @@ export class ClientStatements {
   /** Returns the statement under a name; undefined if the name is not synced yet. */
   synced(name: string): Statement | null | undefined {
     return this.#synced.get(name)
+  }
+
+  /** Whether the server has the client's statement under the name, to run or only to remove. */
+  isProvided(name: string, isRun: boolean): boolean {
+    const statement = this.#synced.get(name)
+    if (statement === undefined) return false
+    return !isRun || statement === null || !this.#unchecked.delete(statement)
+  }
+
+  handleUnchecked(name: string, statement: Statement): void {
+    this.#unchecked.add(statement)
+    this.#prepared.set(name, null)
+  }
+
+  /** Whether a Parse of the name may fail and leave an earlier statement. */
+  isTaken(name: string): boolean {
+    return this.#known.has(name)
   }
 
   find(name: string): Statement | undefined {
@@ -199,11 +219,11 @@ export class ClientStatements {
   /** Forgets messages of an ended batch that have failed, or that the server has skipped. */
   handleEnd(batch: number, completed: number): void {
     for (let isFirst = true; (this.#awaited[0]?.batch ?? Infinity) <= batch; isFirst = false) {
-      const { name, wasUnsynced, after = Infinity } = this.#awaited.shift() as Awaited
+      const { name, statement, wasUnsynced, after = Infinity } = this.#awaited.shift() as Awaited
       if (name === null) continue
       // A Parse without a name removes the earlier statement even if it fails.
       if (name === '' && isFirst && after <= completed) this.#known.delete('')
-      if (name !== '' && !wasUnsynced) continue
+      if (name !== '' && !wasUnsynced && statement === null) continue
       this.#prepared.set(name, null)
       if (!this.#awaited.some((later) => later.name === name && later.batch > batch))
         this.#synced.delete(name)

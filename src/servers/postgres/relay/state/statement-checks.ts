@@ -60,6 +60,7 @@ export class StatementChecks {
     const messages = this.#statements.provide(name)
     if (messages.length === 0) return []
     const statement = this.#statements.synced(name) ?? null
+    if (!isRun && statement !== null) this.#statements.handleUnchecked(name, statement)
     const told = isRun && statement?.marks.borrowsColumns === false ? statement : null
     const describe = new MessageWriter().describeStatement(name)
     if (hasBatchBegun) {

@@ -171,6 +171,8 @@ function markWords(marks: Marks, words: readonly string[]): void {
     else if (word.startsWith('pg_')) {
       marks.pins ||= SESSION_LOCK.test(word)
       marks.changesState ||= word.startsWith('pg_advisory_unlock')
+      // An update of this view calls `set_config`.
+      marks.changesState ||= word === 'pg_settings' && marks.writes
     }
     before = word
   }

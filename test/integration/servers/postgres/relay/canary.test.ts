@@ -82,7 +82,7 @@ const SETTINGS = `SELECT format('SET %I = %L', name, CASE vartype
     WHEN 'string' THEN setting
     ELSE least(max_val::numeric, setting::numeric + CASE WHEN name ~ 'timeout' THEN 100000 ELSE 1 END)::text END)
   FROM pg_settings WHERE context IN ('user', 'superuser')
-    AND name !~ '^(exit_on_error|debug_|force_parallel|post_auth|trace_|transaction_[ird])' ORDER BY name`
+    AND name !~ '^(exit_on_error|debug_|force_parallel|post_auth|plpgsql|trace_|transaction_[ird])' ORDER BY name`
 
 const extended = (text: string, ...messages: Buffer[]): Request => ({
   protocol: 'extended',
@@ -98,7 +98,7 @@ function stepOf(chance: Chance, settings: readonly string[]): Request[] | string
   const name = chance.pick(['s', 't'])
   switch (chance.between(1, 8)) {
     case 1:
-      return [extended(`Parse ${name}`, client.parse('SELECT * FROM people', name))]
+      return [extended(`Parse ${name}`, client.closeStatement(name), client.parse('SELECT * FROM people', name))]
     case 2:
     case 3:
       return [extended(`Bind ${name}`, client.bind({ statement: name }), client.describePortal(), client.execute())]

@@ -182,7 +182,7 @@ describe('prepared statements', () => {
     const session = attached()
     session.client('P bad SELEC', 'P a SELECT 1', 'C S b', 'S')
     expect(session.server('E ERROR 42601', 'Z I')).toEqual(['E ERROR 42601', 'Z I'])
-    session.prepare('a', 'SELECT 2')
+    expect(session.client('P a SELECT 2', 'S').slice(0, 3)).toEqual(['C S a', 'S', 'P a SELECT 2'])
   })
 
   it('stay where the server has skipped their Close', () => {
@@ -198,7 +198,14 @@ describe('prepared statements', () => {
     session.server('1', 't', 'T id', 'Z I')
     expect(session.due()[0]).toBe('P a SELECT 2')
     expect(session.server('E ERROR 42P05', 'Z I')).toEqual(['E ERROR 42P05', 'Z I'])
-    expect(session.client(...RUN)).toEqual(RUN)
+    expect(session.client(...RUN)).toEqual(['C S a', ...AGAIN])
+  })
+
+  it('that were prepared again only to be closed are checked if the Close is skipped', () => {
+    const session = attached().prepare('a').moved()
+    session.client('P bad SELEC', 'C S a', 'S')
+    session.server('1', 'Z I', 'E ERROR 42601', 'Z I')
+    expect(session.client(...RUN)).toEqual(['C S a', ...AGAIN])
   })
 
   it('are told apart in pipelined batches', () => {
