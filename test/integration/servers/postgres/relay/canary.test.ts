@@ -23,7 +23,8 @@ GRANT ALL ON ALL TABLES IN SCHEMA public TO ann;
 GRANT ALL ON ALL SEQUENCES IN SCHEMA public TO ann`
 
 const CUSTOM = ['app.tenant', 'local.mode', 'größe.x']
-const list = (rows: string): string => `(SELECT string_agg(x::text, ',' ORDER BY x::text) FROM (${rows}) x)`
+const list = (rows: string): string =>
+  `(SELECT string_agg(x::text, ',' ORDER BY x::text) FROM (${rows}) x)`
 /** What follows a session. A custom setting that was once set stays on a connection as empty. */
 const OWN_STATE = `SELECT current_user, session_user,
   ${list(`SELECT name, setting FROM pg_settings WHERE source = 'session' AND name !~ '^transaction_[ird]'`)},
@@ -98,10 +99,23 @@ function stepOf(chance: Chance, settings: readonly string[]): Request[] | string
   const name = chance.pick(['s', 't'])
   switch (chance.between(1, 8)) {
     case 1:
-      return [extended(`Parse ${name}`, client.closeStatement(name), client.parse('SELECT * FROM people', name))]
+      return [
+        extended(
+          `Parse ${name}`,
+          client.closeStatement(name),
+          client.parse('SELECT * FROM people', name),
+        ),
+      ]
     case 2:
     case 3:
-      return [extended(`Bind ${name}`, client.bind({ statement: name }), client.describePortal(), client.execute())]
+      return [
+        extended(
+          `Bind ${name}`,
+          client.bind({ statement: name }),
+          client.describePortal(),
+          client.execute(),
+        ),
+      ]
     case 4:
       return `ALTER TABLE people ADD c${chance.between(1, 1e9)} int`
     case 5:
@@ -200,10 +214,15 @@ describe.skipIf(postgresBin === null)('sessions on one connection', () => {
       await check([settings.slice(at, at + 10).map(simple)])
   })
 
-  it.each(Array.from({ length: SEEDS }, (_, at) => at + 1))('leave nothing, seed %i', async (seed) => {
-    const chance = new Chance(seed)
-    for (const admin of admins)
-      await admin.rows('DROP TABLE people; CREATE TABLE people (id int); GRANT ALL ON people TO ann')
-    await check(Array.from({ length: 10 }, () => stepOf(chance, settings)))
-  })
+  it.each(Array.from({ length: SEEDS }, (_, at) => at + 1))(
+    'leave nothing, seed %i',
+    async (seed) => {
+      const chance = new Chance(seed)
+      for (const admin of admins)
+        await admin.rows(
+          'DROP TABLE people; CREATE TABLE people (id int); GRANT ALL ON people TO ann',
+        )
+      await check(Array.from({ length: 10 }, () => stepOf(chance, settings)))
+    },
+  )
 })

@@ -302,9 +302,7 @@ describe('settings', () => {
     expect(session.next()).toEqual([])
     expect(session.machine.isReady).toBe(true)
     const [setUp] = session.attach(newLink())
-    expect(setUp).toBe(
-      "Q SELECT pg_catalog.set_config(E'search_path', E'sales', false)",
-    )
+    expect(setUp).toBe("Q SELECT pg_catalog.set_config(E'search_path', E'sales', false)")
     expect(
       session.server('S TimeZone=UTC', 'C SET', 'C RESET', 'D x', 'C SELECT 1', 'Z I'),
     ).toEqual([])
@@ -318,7 +316,10 @@ describe('settings', () => {
     first.server('C SET', 'Z I')
     expect(first.next()[0]).toContain("ARRAY[E'a.b']")
     first.answerState({ settings: { 'a.b': '1' } })
-    expect(new Session().attach(link)).toEqual(['Q SET SESSION AUTHORIZATION DEFAULT; RESET ALL', 'Q DISCARD ALL'])
+    expect(new Session().attach(link)).toEqual([
+      'Q SET SESSION AUTHORIZATION DEFAULT; RESET ALL',
+      'Q DISCARD ALL',
+    ])
   })
 
   it.each([
