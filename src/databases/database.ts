@@ -52,7 +52,11 @@ export interface DatabaseDeps {
   /** The health of a member for queries on a database, over the route that they take. */
   readonly statusOf: (member: Pick<Member, 'state' | 'signed'>, database: string) => PeerStatus
   /** Asks a peer's primary for its position. Never rejects. */
-  readonly askPosition: (primary: PrimaryInUse, database: string) => Promise<AskedPosition | null>
+  readonly askPosition: (
+    primary: PrimaryInUse,
+    database: string,
+    mayBeShared?: boolean,
+  ) => Promise<AskedPosition | null>
   /** Asks a peer for the position of its primary's last commit. Never rejects. */
   readonly askCommitted: (peerId: string, database: string) => Promise<string | null>
   /** Asks a peer whether its copy has a position, or gets it within a moment. Never rejects. */
@@ -425,11 +429,15 @@ export class Database {
     if (this.#writer.isVacant && this.#writer.chooseLocal()) this.#deps.onChange()
   }
 
-  /** The position of the primary in use. Null if it is the local server, or does not answer. */
-  async askPrimaryPosition(): Promise<AskedPosition | null> {
+  /**
+   * A recent position of the primary in use, or the present one of the server at `peerId`. Null if
+   * the primary is the local server, or if there is no answer.
+   */
+  async askPrimaryPosition(peerId?: string): Promise<AskedPosition | null> {
     const { self, askPosition } = this.#deps
     const primary = this.#writer.inUse
     if (primary === null || primary.peerId === self.peerId) return null
+    if (peerId !== undefined) return await askPosition({ ...primary, peerId }, this.name, false)
     return await askPosition(primary, this.name)
   }
 
@@ -463,7 +471,7 @@ export class Database {
     this.#unsubscribe?.()
     this.#local = engine === null ? null : new LocalCopy(engine)
     this.#unsubscribe = engine?.onChange?.(this.#deps.onChange)
-    engine?.failover?.followPosition(() => this.askPrimaryPosition())
+    engine?.failover?.followPosition((peerId) => this.askPrimaryPosition(peerId))
   }
 
   /** Reads the state of the local copy, and tells its server whether it may write. */

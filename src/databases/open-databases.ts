@@ -60,7 +60,7 @@ export async function openDatabases(deps: OpenDatabasesDeps): Promise<Databases>
       const route = latency.twoHop.routeTo(member.signed.record.peerId)
       return latency.health.assess(member, { route, database }).status
     },
-    askPosition: (primary, database) => positions.ask(primary, database),
+    askPosition: (primary, database, mayBeShared) => positions.ask(primary, database, mayBeShared),
     askCommitted: (peerId, database) => positions.askCommitted(peerId, database),
     askReached: (peerId, database, position) => positions.askReached(peerId, database, position),
     announce: (offers) => membership.driver.updateSelf({ databases: offers }),

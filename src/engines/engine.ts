@@ -67,6 +67,8 @@ export interface PrimaryState {
   readonly refusal: string | null
   /** The system and timeline of the primary in use; null while none is known. */
   readonly inUse: { readonly system: string; readonly timeline: number } | null
+  /** PeerIds of the node of the primary in use, and then of those with a twin of its timeline. */
+  readonly writers?: readonly string[]
   /** False while the database has no primary that works. */
   readonly isUp: boolean
 }
@@ -88,8 +90,8 @@ export interface FailoverServer {
   /** Position of the local primary in its log: `SYSTEM/TIMELINE/LSN`; null while unknown. */
   position(): Promise<string | null>
   handlePrimary(state: PrimaryState): void
-  /** Finds the position of the primary in use, for the lag of a replica. */
-  followPosition(ask: () => Promise<AskedPosition | null>): void
+  /** `ask` finds a recent position of the primary in use, or the present one at a given node. */
+  followPosition(ask: (peerId?: string) => Promise<AskedPosition | null>): void
 }
 
 export interface QueryEngine {

@@ -54,13 +54,17 @@ export class PositionRequests {
    * Asks how far the primary has written, for the lag of a replica. Databases of one server share
    * the answers. Null when the primary does not answer. Never rejects.
    */
-  async ask({ peerId, system }: PrimaryInUse, database: string): Promise<AskedPosition | null> {
+  async ask(
+    { peerId, system }: PrimaryInUse,
+    database: string,
+    mayBeShared = true,
+  ): Promise<AskedPosition | null> {
     const { mesh, clock } = this.#deps
     if (!mesh.connectedPeers().includes(peerId)) return null
     const nowMs = clock.nowMs()
     const key = `${peerId} ${system}`
     let asked = this.#asked.get(key)
-    if (asked === undefined || nowMs - asked.atMs > SHARED_FOR_MS) {
+    if (asked === undefined || !mayBeShared || nowMs - asked.atMs > SHARED_FOR_MS) {
       asked = { atMs: nowMs, answer: this.#position(peerId, { database, about: null }) }
       this.#asked.set(key, asked)
     }

@@ -247,9 +247,11 @@ export class Writer {
     const isFiles = this.#servers.get(inUse?.peerId ?? '')?.engine === 'duckdb'
     if (isFiles && before !== undefined && before !== inUse?.peerId)
       this.#deps.onReplaced?.(database, before)
+    const twins = [...this.#servers.keys()].filter((peerId) => this.#refusalOf(peerId) === 'twin')
     local?.handlePrimary({
       refusal: this.#describe(self.peerId)?.reason ?? null,
       inUse,
+      ...(inUse !== null && { writers: [inUse.peerId, ...twins] }),
       isUp: inUse === null || this.#choice.isPrimaryUp,
       ...(this.#cluster !== null && { hasEquals: true }),
     })

@@ -2,13 +2,19 @@
 import type { ServerReport } from '../../mesh/membership/core/types.ts'
 import { background } from '../../base/background.ts'
 import type { AskedPosition, DatabaseRole, FailoverServer, PrimaryState } from '../engine.ts'
+import { HistoryCheck } from './history-check.ts'
 import type { ServerWatch } from './server-watch.ts'
 
 export class PostgresFailover implements FailoverServer {
   readonly #watch: () => ServerWatch
   readonly #handleReplaced: () => void
   #primary: PrimaryState = { refusal: null, inUse: null, isUp: true }
-  #askPosition: () => Promise<AskedPosition | null> = () => Promise.resolve(null)
+  #askPosition: (peerId?: string) => Promise<AskedPosition | null> = () => Promise.resolve(null)
+  readonly history = new HistoryCheck({
+    watch: () => this.#watch(),
+    writers: () => this.#primary.writers ?? [],
+    askPosition: (peerId) => this.#askPosition(peerId),
+  })
 
   /** `handleReplaced` is called when the mesh stops using this server as its primary. */
   constructor(watch: () => ServerWatch, handleReplaced: () => void) {
@@ -28,7 +34,7 @@ export class PostgresFailover implements FailoverServer {
 
   /** Null while unknown, and for a primary that another one has replaced. */
   get lagMs(): number | null {
-    return this.isReplaced ? null : this.#watch().lagMs()
+    return this.isReplaced || this.history.isAstray ? null : this.#watch().lagMs()
   }
 
   /** The timeline of the primary in use; null while unknown. */
@@ -53,7 +59,7 @@ export class PostgresFailover implements FailoverServer {
   }
 
   stalenessMs(): number | null {
-    return this.isReplaced ? null : this.#watch().stalenessMs()
+    return this.isReplaced || this.history.isAstray ? null : this.#watch().stalenessMs()
   }
 
   position(): Promise<string | null> {
@@ -70,7 +76,7 @@ export class PostgresFailover implements FailoverServer {
       background(this.#watch().poll())
   }
 
-  followPosition(ask: () => Promise<AskedPosition | null>): void {
+  followPosition(ask: (peerId?: string) => Promise<AskedPosition | null>): void {
     this.#askPosition = ask
   }
 

@@ -117,6 +117,7 @@ export class Engine implements PostgresEngine {
       pollIntervalMs,
       log,
       citus: this.#citus,
+      history: this.failover.history,
       primaryPosition: () => this.failover.askPosition(),
       isPrimaryMissing: () => this.failover.isPrimaryMissing,
       createClient: (purpose) =>
@@ -149,6 +150,7 @@ export class Engine implements PostgresEngine {
       database,
       watch: this.#watch,
       failover: this.failover,
+      history: this.failover.history,
     })
     const query = this.#watch.query.bind(this.#watch)
     this.#classifier = new StatementClassifier(query, (sql) => this.#askCode(sql))

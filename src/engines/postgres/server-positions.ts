@@ -12,6 +12,7 @@ import {
 } from '../../query-protocol/core/position.ts'
 import { MeshError } from '../../base/errors.ts'
 import type { PostgresFailover } from './failover.ts'
+import type { HistoryCheck } from './history-check.ts'
 import type { ServerState, ServerWatch } from './server-watch.ts'
 import { cancelledError } from '../engine-errors.ts'
 
@@ -26,6 +27,7 @@ export interface ServerPositionsDeps {
   readonly database: string
   readonly watch: Pick<ServerWatch, 'state' | 'query' | 'poll'>
   readonly failover: Pick<PostgresFailover, 'isReplaced' | 'inUse'>
+  readonly history?: Pick<HistoryCheck, 'isAstray' | 'confirm'>
 }
 
 /**
@@ -148,6 +150,8 @@ export class ServerPositions {
     if (coverage === 'behind') coverage = await this.#waitFor(wanted, signal)
     if (coverage === 'lost') throw this.#lostError(text)
     if (coverage !== 'has') throw this.#behindError()
+    const isOwnTimeline = wanted.timeline === lineageOf(this.#deps.watch.state)?.timeline
+    if (isOwnTimeline && (await this.#deps.history?.confirm()) === false) throw this.#behindError()
     return this.#translated(wanted)
   }
 
@@ -159,7 +163,7 @@ export class ServerPositions {
     this.#resetIfChanged(state)
     return coverageOf(wanted, {
       isPrimary: state.role === 'primary' && !isReplaced,
-      lineage: isReplaced ? null : lineageOf(state),
+      lineage: isReplaced || this.#deps.history?.isAstray === true ? null : lineageOf(state),
       newestTimeline: inUse?.system === wanted.system ? inUse.timeline : 0,
       replayed: this.#replayed,
       ends: this.#ends,

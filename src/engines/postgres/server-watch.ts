@@ -8,6 +8,7 @@ import { MeshError } from '../../base/errors.ts'
 import { background } from '../../base/background.ts'
 import type { Log } from '../../base/log.ts'
 import { Freshness } from './core/freshness.ts'
+import type { HistoryCheck } from './history-check.ts'
 import type { ServerReport } from '../../mesh/membership/core/types.ts'
 import { readPosition } from '../../query-protocol/core/position.ts'
 import type { AskedPosition, DatabaseRole } from '../engine.ts'
@@ -44,6 +45,7 @@ export interface ServerWatchDeps {
   /** The database has no primary that works, so that this server may be promoted any moment. */
   readonly isPrimaryMissing: () => boolean
   readonly citus?: Pick<CitusMember, 'membership' | 'handleRow'>
+  readonly history?: Pick<HistoryCheck, 'isAstray' | 'recheck'>
   readonly log: Log
   readonly onChange: () => void
 }
@@ -101,6 +103,8 @@ export class ServerWatch {
   readonly #deps: ServerWatchDeps
   #state = DOWN
   #freshness = new Freshness()
+  /** The replica's position at the last poll. */
+  #replayed = 0n
   #client: WatchClient | null = null
   #timer: NodeJS.Timeout | null = null
   #polling: Promise<void> | null = null
@@ -254,12 +258,17 @@ export class ServerWatch {
     const isFollowing = hasReceiver && !receivesOlderTimeline(reading, primary)
     if (!isPrimary && hasPositions)
       this.#freshness.handleReading(nowMs, { ...reading, hasReceiver: isFollowing, primary })
+    const { history } = this.#deps
+    // Under load a replica is ahead of a position that was read before its own. One that is ahead
+    // of a later position has another history.
+    if (primary !== null && this.#replayed > primary.position) background(history?.recheck())
+    this.#replayed = isPrimary ? 0n : (reading.replayed ?? 0n)
     const wasStandby = before?.state === 'standby' && before.startedUs === lineage?.startedUs
     return {
       ready: true,
       role: isPrimary ? 'primary' : 'replica',
       history: lineage === null ? null : `${lineage.system}/${lineage.timeline}`,
-      isOrphaned: !isPrimary && this.#freshness.isOrphaned(nowMs),
+      isOrphaned: !isPrimary && (this.#freshness.isOrphaned(nowMs) || history?.isAstray === true),
       report:
         lineage === null
           ? null

@@ -1,6 +1,11 @@
 /** The connection of one client: its socket, its login, and the session behind it. */
 import type { Socket } from 'node:net'
-import { ClientMessages, MessageTooLarge, ProtocolViolation } from './wire/client-messages.ts'
+import {
+  ClientMessages,
+  MessageTooLarge,
+  EarlyTerminate,
+  ProtocolViolation,
+} from './wire/client-messages.ts'
 import { UNEXPECTED } from './unexpected.ts'
 import { background, guarded, reportUnexpected } from '../../base/background.ts'
 import { readFrom, writeTo } from '../../base/streams/direct-socket.ts'
@@ -25,6 +30,9 @@ const NO_BYTES = Buffer.alloc(0)
 const TLS_HANDSHAKE = 0x16
 /** Time for a client to read its last message and to close the connection. */
 const CLOSE_MS = 5_000
+/** Time for the last statements of a client that sends no more. It may be gone altogether. */
+const HALF_CLOSED_MS = 5_000
+const TERMINATE = Buffer.from('X\0\0\0\x04')
 
 /** Severity fields of a fatal error. They must come first in the message. */
 const FATAL: ReportFields = { S: 'FATAL', V: 'FATAL' }
@@ -71,6 +79,9 @@ export class ClientConnection implements ClientOutput, SlotHolder, MessageHolder
   #processId = 0
   #hasReceived = false
   #isEnding = false
+  #hasGreeted = false
+  /** Set once the client has closed its side of the connection. */
+  #halfClosed: NodeJS.Timeout | null = null
   /**
    * Bytes of a refused message that have yet to arrive. The connection stays open for them, since
    * libpq drops the error if the connection closes while it sends.
@@ -160,6 +171,7 @@ export class ClientConnection implements ClientOutput, SlotHolder, MessageHolder
       }
     } catch (error) {
       if (error instanceof MessageTooLarge) this.#refuseLarge(error)
+      else if (error instanceof EarlyTerminate) this.end()
       else if (error instanceof ProtocolViolation)
         this.#refuse('junk', { C: '08P01', M: error.message })
       else reportUnexpected(error, this.#fail)
@@ -176,11 +188,28 @@ export class ClientConnection implements ClientOutput, SlotHolder, MessageHolder
     )
     // Ignore socket errors: a `close` event follows and cleans up.
     socket.on('error', () => undefined)
+    socket.allowHalfOpen = true
+    socket.once(
+      'end',
+      guarded(() => this.#handleHalfClosed(), this.#fail),
+    )
     return readFrom(socket, this.#handleData)
+  }
+
+  /** PostgreSQL answers what the client has sent before its end, and then closes. */
+  #handleHalfClosed(): void {
+    this.#halfClosed ??= setTimeout(
+      guarded(() => this.end()),
+      HALF_CLOSED_MS,
+    ).unref()
+    if (this.#isEnding) this.#socket.end()
+    else if (this.#machine !== null) this.end()
+    else if (this.#hasGreeted) this.#session?.receive(TERMINATE)
   }
 
   #handleClosed(): void {
     this.#isEnding = true
+    clearTimeout(this.#halfClosed ?? undefined)
     this.#loginWaits?.abort()
     this.#deps.services.cancels.keys.delete(this.#processId)
     this.#deps.memory.hold(this, 0)
@@ -320,6 +349,8 @@ export class ClientConnection implements ClientOutput, SlotHolder, MessageHolder
       this.#messages.allow(MESSAGE_BYTES_MAX)
       this.setReading(true)
       if (this.#messages.heldBytes > 0) this.#handleData(NO_BYTES)
+      this.#hasGreeted = true
+      if (this.#halfClosed !== null) this.#handleHalfClosed()
     } catch (error) {
       if (isBug(error)) throw error
       this.#refuse('refused', reportOfLogin(error))

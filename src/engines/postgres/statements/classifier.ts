@@ -18,6 +18,7 @@ const CACHE_ENTRIES_MAX = 1024
 /** Longer statements are cached by their hash. */
 const KEY_CHARACTERS_MAX = 8192
 const MISJUDGED_MAX = 256
+const EXPORTS_SNAPSHOT = /^(?:pg_catalog\.)?pg_export_snapshot$/
 
 export interface Inspection {
   readonly access: Access
@@ -69,7 +70,10 @@ export class StatementClassifier {
       const { functions, tables, uses } = kind
       const isRead = await this.#functions.areReads(functions)
       const write = { ...WRITE, functions, tables, ...(uses && { uses }) }
-      kinds.push(await this.#code.place(isRead ? kind : write))
+      const placed = await this.#code.place(isRead ? kind : write)
+      // Only the server that has exported a snapshot knows it, and importers go to the primary.
+      const exportsSnapshot = functions.some((name) => EXPORTS_SNAPSHOT.test(name))
+      kinds.push(exportsSnapshot ? { ...placed, isGrantedByReplica: true } : placed)
     }
     return kinds
   }

@@ -102,7 +102,12 @@ function kindOf(node: unknown): StatementKind {
     case 'ExecuteStmt':
       return { ...SESSION, server: 'primary' }
     case 'DiscardStmt':
-      return { ...SESSION, effect: 'setting' }
+      // Only the primary has what the session knows of sequences.
+      return {
+        ...SESSION,
+        effect: 'setting',
+        server: tree['target'] === 'DISCARD_SEQUENCES' ? 'primary' : 'any',
+      }
     case 'FetchStmt':
     case 'ClosePortalStmt':
     case 'DeallocateStmt':

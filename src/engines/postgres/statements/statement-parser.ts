@@ -10,6 +10,7 @@ import { locationAt } from '../error-fields.ts'
 import type { ParserAnswer, ParserReply, ParserRequest } from './parser-worker.ts'
 import type { StatementFacts } from './statement-facts.ts'
 import type { StatementKind } from './statement-kinds.ts'
+import { factsOfUnparsed } from './unparsed-statement.ts'
 import { closedError } from '../../engine-errors.ts'
 
 const WAITING_MAX = 1024
@@ -33,11 +34,15 @@ export class StatementParser {
   /** Threads that had to be replaced. */
   replaced = 0
 
-  /** @throws MeshError ERR_SQL when it does not parse, ERR_QUERY_TOO_LARGE, ERR_OVERLOADED */
+  /** @throws MeshError ERR_SQL as `factsOfUnparsed` decides, ERR_QUERY_TOO_LARGE, ERR_OVERLOADED */
   async parse(sql: string): Promise<StatementFacts> {
     // The parser refuses an empty text in another way than one of comments alone.
     const answer = await this.#ask(sql === '' ? ' ' : sql, 'facts')
     if (answer.kind === 'facts') return answer.facts
+    // No server takes `?` for a placeholder, and the refusal explains that.
+    const isForServer = answer.kind === 'refused' && !failsAtPlaceholder(sql, answer.position)
+    const facts = isForServer ? factsOfUnparsed(sql) : null
+    if (facts !== null) return facts
     throw refusal(sql, answer)
   }
 
@@ -143,6 +148,13 @@ export class StatementParser {
     this.#closed = true
     this.#end(closedError())
   }
+}
+
+/** The parser reads `?` as an operator, and so may fail only at the next token. */
+function failsAtPlaceholder(sql: string, position: number | null): boolean {
+  return (
+    position !== null && (sql[position] === '?' || sql.slice(0, position).trimEnd().endsWith('?'))
+  )
 }
 
 function refusal(sql: string, answer: ParserAnswer): MeshError {

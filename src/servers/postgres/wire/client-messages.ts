@@ -7,9 +7,14 @@ import { messageEnd, MessageSplitter } from '../../../engines/postgres/wire/mess
 export const STARTUP_BYTES_MAX = 10_000
 /** PostgreSQL's own limit. A longer message is taken for junk. */
 const PLAUSIBLE_BYTES_MAX = 1 << 30
+/** The first four bytes of Terminate. */
+const TERMINATE_START = 0x58_00_00_00
 
 /** An error that ends the connection, because the following bytes cannot be parsed. */
 export class ProtocolViolation extends Error {}
+
+/** The client has sent Terminate in place of its startup packet. */
+export class EarlyTerminate extends ProtocolViolation {}
 
 /** A message of a session is over the size limit. */
 export class MessageTooLarge extends ProtocolViolation {
@@ -93,6 +98,7 @@ export class ClientMessages {
 function startupEnd(bytes: Buffer): number {
   if (bytes.length < 4) return 4
   const length = bytes.readInt32BE(0)
+  if (length === TERMINATE_START) throw new EarlyTerminate('the client left before its login')
   if (length < 8 || length > STARTUP_BYTES_MAX)
     throw new ProtocolViolation(`invalid length of startup packet: ${length}`)
   return length

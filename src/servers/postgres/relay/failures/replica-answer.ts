@@ -19,8 +19,9 @@ export const CONFLICT_CODES: ReadonlySet<string | undefined> = new Set(['40001',
 const REFUSAL_CODES: ReadonlySet<string | undefined> = new Set(['25006', '0A000', '55000'])
 
 /** Whether the primary may run what a standby has refused with this error. */
-export function isReplicaRefusal({ C }: ReportFields): boolean {
-  return REFUSAL_CODES.has(C) || CONFLICT_CODES.has(C)
+export function isReplicaRefusal({ C, R }: ReportFields): boolean {
+  // A setting may name a role or another object that has not reached the standby yet.
+  return REFUSAL_CODES.has(C) || CONFLICT_CODES.has(C) || R === 'call_string_check_hook'
 }
 
 export class ReplicaAnswer {

@@ -9,6 +9,7 @@ import pg from 'pg'
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest'
 import { callControlOnce } from '../../../../../src/base/control/control-client.ts'
 import { createNode, type OperatedNode } from '../../../../../src/index.ts'
+import { client } from '../../../../support/postgres-messages.ts'
 import { freePort } from '../../../../support/processes/free-port.ts'
 import { until } from '../../../../support/processes/nodes.ts'
 import { postgresBin, TestServer } from '../../../../support/processes/postgres.ts'
@@ -101,6 +102,62 @@ describe.skipIf(postgresBin === null)("sessions at a replica's node", () => {
     await replica.remove()
     await primary.remove()
     await rm(folder, { recursive: true, force: true })
+  })
+
+  it('imports a snapshot that another session has exported', async () => {
+    const [leader, worker] = [await openOnReplica(), await openOnReplica()]
+    for (const session of [leader, worker])
+      await session.query('BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY')
+    const snapshot = await ask(leader, 'SELECT pg_export_snapshot()')
+    expect(await ask(worker, `SET TRANSACTION SNAPSHOT '${snapshot}'`)).toBe('SET')
+  })
+
+  it('takes a role that the replica does not have yet', async () => {
+    const session = await openOnReplica()
+    await session.query('BEGIN READ ONLY')
+    await fallBehind('CREATE ROLE newcomer')
+    expect(await ask(session, 'SET LOCAL ROLE newcomer')).toBe('SET')
+    expect(await ask(session, 'SELECT current_user')).toBe('newcomer')
+    const other = await open({ options: '-c role=newcomer' })
+    expect(await ask(other, 'SELECT current_user')).toBe('newcomer')
+  })
+
+  it.each(['ALL', 'SEQUENCES'])('forgets sequences at DISCARD %s', async (what) => {
+    const session = await openOnReplica()
+    await session.query("CREATE SEQUENCE IF NOT EXISTS ids; SELECT nextval('ids')")
+    expect(await ask(session, `DISCARD ${what}`)).toBe('DISCARD')
+    expect(await ask(session, 'SELECT lastval()')).toBe('55000')
+  })
+
+  it('lets the primary judge a text that the parser refuses', async () => {
+    const run = async (sql: string): Promise<unknown[]> => {
+      const result = await (nodes[1] as OperatedNode).query(sql, { database: 'shop' })
+      const rows: unknown[] = []
+      for await (const row of result.rows()) rows.push(row)
+      return rows
+    }
+    await expect(run('SELECT FROM FROM')).rejects.toMatchObject({ code: 'ERR_SQL' })
+    // PostgreSQL 16 has reserved this name.
+    if (Number(await primary.sql('SHOW server_version_num')) >= 160_000) return
+    await run('CREATE TABLE system_user (id int)')
+    await run('INSERT INTO system_user VALUES (7)')
+    expect(await run('SELECT id FROM system_user')).toEqual([{ id: 7 }])
+    await expect(run('TABLE system_user; COMMIT')).rejects.toMatchObject({ code: 'ERR_SQL' })
+  })
+
+  it('answers a client that closes early or half as the server does', async () => {
+    const send = async (to: number, bytes: Buffer): Promise<Buffer> =>
+      Buffer.concat(await connect(to, '127.0.0.1').end(bytes).toArray())
+    for (const [to, database] of [
+      [primary.port, 'postgres'],
+      [port, 'shop'],
+    ] as const) {
+      expect(await send(to, client.terminate())).toHaveLength(0)
+      const startup = Buffer.from(`\0\0\0\0\0\x03\0\0user\0mesh\0database\0${database}\0\0`)
+      startup.writeInt32BE(startup.length)
+      const query = client.query("SELECT 'an' || 'swer' FROM pg_sleep(0.2)")
+      expect(String(await send(to, Buffer.concat([startup, query])))).toContain('answer')
+    }
   })
 
   describe('a cancel request', () => {

@@ -97,7 +97,7 @@ describe('statements for PostgreSQL', () => {
         details: { started: 'no' },
       })
     }
-    await expect(known.inspect('SELECT 1 +')).rejects.toMatchObject({
+    await expect(known.inspect('SET x TO +')).rejects.toMatchObject({
       details: { position: 10 },
       nextStep: expect.not.stringContaining('$1') as string,
     })
