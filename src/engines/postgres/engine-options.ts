@@ -37,6 +37,8 @@ export interface PostgresEngine extends QueryEngine {
   readonly workerStatements: WorkerStatements
   /** Asks the server about a user name; null if it does not answer. */
   roleOf(name: string): Promise<ServerRole | null>
+  /** Implemented by `RoleVerifiers.find`. */
+  verifierOf(name: string): Promise<string | null>
   /**
    * Borrows a pooled connection for a session that speaks the protocol itself. An `access` of
    * `write` requires the primary. With `roles=server`, and only then, the session must name its

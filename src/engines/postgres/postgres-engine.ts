@@ -16,6 +16,7 @@ import { ClientPool, type PooledConnection } from './connections/client-pool.ts'
 import type { ConnectionTarget } from './connections/connection-target.ts'
 import { clientConfig, MeshClient } from './connections/mesh-client.ts'
 import { type RoleLogin, rolesMismatch } from './connections/role-login.ts'
+import { RoleVerifiers } from './connections/role-verifiers.ts'
 import type { LinkReceiver, ServerLink } from './links/server-link.ts'
 import { ServerLife } from './links/server-life.ts'
 import { ServerLinks } from './links/server-links.ts'
@@ -71,6 +72,7 @@ export class Engine implements PostgresEngine {
   readonly #positions: ServerPositions
   readonly #classifier: StatementClassifier
   readonly #types: TypeCatalog
+  readonly #verifiers: RoleVerifiers
   readonly #headers: ServerRowsHeaders
   readonly #reads: Reads
   readonly #listeners = new Set<() => void>()
@@ -155,6 +157,7 @@ export class Engine implements PostgresEngine {
     const query = this.#watch.query.bind(this.#watch)
     this.#classifier = new StatementClassifier(query, (sql) => this.#askCode(sql))
     this.#types = new TypeCatalog(query)
+    this.#verifiers = new RoleVerifiers(target, query)
     this.#headers = new ServerRowsHeaders(this.#types)
     this.#reads = new Reads({
       pool: this.#pool,
@@ -258,6 +261,10 @@ export class Engine implements PostgresEngine {
   async roleOf(name: string): Promise<ServerRole | null> {
     const [nodeRole, isOther] = (await this.#watch.query(ROLE_QUERY, [name]))?.[0] ?? []
     return typeof nodeRole === 'string' ? { nodeRole, isOtherRole: isOther === 't' } : null
+  }
+
+  verifierOf(name: string): Promise<string | null> {
+    return this.#verifiers.find(name)
   }
 
   async execute(request: EngineRequest): Promise<EngineResult> {

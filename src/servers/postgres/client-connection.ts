@@ -262,6 +262,10 @@ export class ClientConnection implements ClientOutput, SlotHolder, MessageHolder
         this.#machine = null
         background(this.#begin(effect.login, effect.minor), this.#fail)
         break
+      case 'challenge':
+      case 'proof':
+        background(this.#askScram(effect), this.#fail)
+        break
       case 'verify':
         background(this.#verify(effect.database, effect.role), this.#fail)
         break
@@ -291,6 +295,24 @@ export class ClientConnection implements ClientOutput, SlotHolder, MessageHolder
       this.#deps.handleEnd('junk', (error as Error).message)
       plain.destroy()
     }
+  }
+
+  /** Runs a step of a role's SCRAM login. The client is not read meanwhile. */
+  async #askScram(effect: Extract<LoginEffect, { kind: 'challenge' | 'proof' }>): Promise<void> {
+    const machine = this.#machine as LoginMachine
+    this.#machine = null
+    this.setReading(false)
+    const { challenge = null, keys = null } = await this.#deps.services.askScram(
+      effect.kind === 'proof' ? { ...effect, ask: 'proof' } : { ...effect, ask: 'challenge' },
+      (this.#loginWaits as AbortController).signal,
+    )
+    // A wrong proof counts as a guess even if the client has left.
+    if (this.#isEnding && keys !== false) return
+    this.#machine = machine
+    this.setReading(true)
+    const effects =
+      effect.kind === 'proof' ? machine.handleKeys(keys) : machine.handleChallenge(challenge)
+    for (const next of effects) this.#perform(next)
   }
 
   /** Lets a server check the client's role. The client is not read meanwhile. */

@@ -1,11 +1,13 @@
 /** Opens the parts of a PostgreSQL client's login and cancel request that need the whole mesh. */
 import type { PlaneDeps } from '../../base/plane.ts'
+import { Semaphore } from '../../base/semaphore.ts'
 import type { Databases } from '../../databases/databases.ts'
 import type { PostgresEngine, ServerRole } from '../../engines/postgres/engine-options.ts'
 import { isActive } from '../../mesh/membership/core/members/member-table.ts'
 import type { MembershipPlane } from '../../mesh/membership/open-membership.ts'
 import { CancelRequests } from './cancel-requests.ts'
 import { checkServed, type DatabaseCheckDeps } from './login/database-check.ts'
+import { challengeAt, checkProofAt } from './login/role-scram.ts'
 import { RoleWarnings } from './login/role-warnings.ts'
 import {
   type AskPeer,
@@ -14,6 +16,8 @@ import {
   decodeQuestion,
   encodeExchange,
   NO_ANSWER,
+  type PeerAnswer,
+  type PeerQuestion,
   QUESTION_BYTES_MAX,
 } from './wire/peer-questions.ts'
 import type { ReportFields } from './wire/server-messages.ts'
@@ -21,6 +25,8 @@ import type { ReportFields } from './wire/server-messages.ts'
 const REQUEST = { timeoutMs: 2_000, responseBytesMax: QUESTION_BYTES_MAX }
 /** Copies that are asked about a role, one after the other. */
 const COPIES_ASKED_MAX = 3
+/** Steps of SCRAM logins at peers. A peer takes 8 requests, and cancel requests need some. */
+const SCRAM_QUESTIONS_MAX = 4
 
 export interface ClientServicesDeps extends PlaneDeps {
   readonly options: { readonly seeds: readonly unknown[]; readonly join: unknown }
@@ -28,7 +34,11 @@ export interface ClientServicesDeps extends PlaneDeps {
   readonly databases: Databases
 }
 
+type ScramQuestion = Extract<PeerQuestion, { ask: 'challenge' | 'proof' }>
+
 export interface ClientServices {
+  /** Puts a step of a role's SCRAM login to the primary's node, or else to a replica's. */
+  askScram(question: ScramQuestion, signal: AbortSignal): Promise<PeerAnswer>
   readonly cancels: Pick<CancelRequests, 'keys' | 'deliver'>
   readonly roles: Pick<RoleWarnings, 'warningFor'>
   /** Returns why a login to the database is refused, or null. May wait for a node that restarts. */
@@ -71,6 +81,30 @@ export async function openClientServices(deps: ClientServicesDeps): Promise<Clie
       role ??= (await ask(peerId, { ask: 'role', database, name })).role
     return role
   }
+  const answerScram = async (question: ScramQuestion): Promise<PeerAnswer> => {
+    const local = databases.get(question.database).local?.engine
+    if (local?.kind !== 'postgres') return NO_ANSWER
+    const engine = local as PostgresEngine
+    return question.ask === 'challenge'
+      ? { ...NO_ANSWER, challenge: await challengeAt(engine, question.name) }
+      : { ...NO_ANSWER, keys: await checkProofAt(engine, question.name, question) }
+  }
+  // The limit of client connections bounds the queue.
+  const scramSlots = new Semaphore({ slots: SCRAM_QUESTIONS_MAX, waitingMax: Infinity })
+  const askScram = async (question: ScramQuestion, signal: AbortSignal): Promise<PeerAnswer> => {
+    const database = databases.get(question.database)
+    const { local } = database
+    const copies = database
+      .candidates()
+      .filter((copy) => copy.offer.hasServerRoles && copy.ready && isActive(copy))
+    const isHere = local?.ready === true && local.engine.hasServerRoles === true
+    const primary = copies.find(({ peerId }) => database.isPrimaryAt(peerId))
+    const copy = isHere ? (local.role === 'primary' ? undefined : primary) : (primary ?? copies[0])
+    if (copy === undefined) return await answerScram(question)
+    return await scramSlots.run(async () =>
+      signal.aborted ? NO_ANSWER : await ask(copy.peerId, question),
+    )
+  }
   const cancels = new CancelRequests({ peerId: self.peerId, peers, ask, clock })
   await mesh.onRequest(CLIENTS_PROTOCOL, QUESTION_BYTES_MAX, async (from, bytes) => {
     const question = decodeQuestion(bytes)
@@ -84,6 +118,7 @@ export async function openClientServices(deps: ClientServicesDeps): Promise<Clie
       })
     }
     if (!permissions.allows('queries', [from])) return encodeExchange(NO_ANSWER)
+    if (question.ask !== 'role') return encodeExchange(await answerScram(question))
     return encodeExchange({
       ...NO_ANSWER,
       role: await localRoleOf(question.database, question.name),
@@ -97,6 +132,7 @@ export async function openClientServices(deps: ClientServicesDeps): Promise<Clie
     clock,
   }
   return {
+    askScram,
     cancels,
     roles: new RoleWarnings({ roleOf, clock }),
     checkServed: (database, signal) => checkServed(check, database, signal),

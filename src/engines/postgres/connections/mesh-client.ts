@@ -16,6 +16,7 @@ import type { ConnectionTarget, FoundServer } from './connection-target.ts'
 import { isFull } from './full-server-retry.ts'
 import { readPassFile } from './pass-file.ts'
 import { passwordOf, type RoleLogin, untrustedError, verdictOf } from './role-login.ts'
+import { useOwnProof } from './scram-client.ts'
 import { type Ask, checkRole, checkSettings, startupOptions } from './session-check.ts'
 
 const CONNECT_TIMEOUT_MS = 5_000
@@ -35,8 +36,8 @@ interface ClientInternals {
 const internals = pg.Client.prototype as unknown as ClientInternals
 
 export interface MeshClientConfig extends pg.ClientConfig {
-  /** An option of `pg` that its type definitions leave out; 0 lifts its limit. */
-  readonly scramMaxIterations: number
+  /** Logs in with these instead of a password. */
+  readonly keys?: RoleLogin['keys']
   readonly found: FoundServer
   readonly parameters: ConnectionParameters
   /** Leaves the server's DateStyle unchanged, so that it can be read. */
@@ -74,7 +75,6 @@ export function clientConfig(
     // The system's default of two hours would leave a session waiting for a lost answer.
     keepAliveInitialDelayMillis: 5_000,
     types: asText,
-    scramMaxIterations: 0,
     ...(binding === 'require' || binding === 'prefer' ? { enableChannelBinding: true } : {}),
     parameters,
     found: found ?? {
@@ -101,6 +101,7 @@ export function roleConfig(target: ConnectionTarget, role: RoleLogin): MeshClien
     ...config,
     user: role.user,
     password: () => passwordOf(role),
+    keys: role.keys,
     ssl: tls === null ? false : { ...tls, cert: undefined, key: undefined, passphrase: undefined },
   }
 }
@@ -168,6 +169,7 @@ export class MeshClient extends pg.Client {
     this.#config = config
     keepServerName(this.connection)
     guardLogin(this.connection, config.parameters)
+    useOwnProof(this, config.connectionTimeoutMillis ?? CONNECT_TIMEOUT_MS, config.keys)
     if (config.keepsEncoding === true) omitEncoding(this.connection)
   }
 

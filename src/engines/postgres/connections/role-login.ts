@@ -2,11 +2,14 @@
 import { hash } from 'node:crypto'
 import { MeshError } from '../../../base/errors.ts'
 import { codeOf } from '../error-fields.ts'
+import type { ScramKeys } from './scram-keys.ts'
 
 export interface RoleLogin {
   readonly user: string
   /** Null if the client was not asked for one. A function, so that no log or JSON shows it. */
   readonly password: (() => string) | null
+  /** Present instead of the password if the client has logged in by SCRAM. */
+  readonly keys?: () => ScramKeys
   /** Whether the client may enter if the server asks for no password (`trust`, `peer`). */
   readonly mayBeTrusted: boolean
   /** A server has accepted this client. Until then, only a new login shows that it still may. */
@@ -14,8 +17,8 @@ export interface RoleLogin {
 }
 
 /** Identifies a login. Only sessions that have proved the same secret share connections. */
-export function loginOf({ user, password, mayBeTrusted }: RoleLogin): string {
-  return hash('sha256', JSON.stringify([user, password?.(), mayBeTrusted]))
+export function loginOf({ user, password, keys, mayBeTrusted }: RoleLogin): string {
+  return hash('sha256', JSON.stringify([user, password?.(), keys?.(), mayBeTrusted]))
 }
 
 export const INVALID_PASSWORD = '28P01'

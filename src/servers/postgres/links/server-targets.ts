@@ -283,7 +283,7 @@ export class ServerTargets {
       if (copy?.offer.hasServerRoles !== true)
         throw rolesMismatch(database, this.#deps.nameOf(peerId), true)
       // Only the local server may let a client in without a password.
-      passwordOf(role)
+      if (role.keys === undefined) passwordOf(role)
     }
     try {
       return await this.#deps.tunnels.take(peerId, { database, access, role }, receiver, signal)

@@ -3,10 +3,22 @@
  * it with packets and performs the effects.
  */
 import type { RoleLogin } from '../../../engines/postgres/connections/role-login.ts'
+import {
+  type ScramKeys,
+  serverSignature,
+} from '../../../engines/postgres/connections/scram-keys.ts'
 import { readStartupPacket, readText, type StartupPacket } from '../wire/client-messages.ts'
 import { type ReportFields, ServerMessages } from '../wire/server-messages.ts'
 import type { Login } from '../session.ts'
-import { SCRAM, SCRAM_PLUS, ScramError, ScramServer, type ScramVerifier } from './scram.ts'
+import type { ScramChallenge } from './role-scram.ts'
+import {
+  SCRAM,
+  SCRAM_PLUS,
+  ScramError,
+  type ScramProof,
+  ScramServer,
+  type ScramVerifier,
+} from './scram.ts'
 
 /** The newest minor version of protocol 3. */
 const MINOR_MAX = 2
@@ -22,6 +34,10 @@ export type LoginEffect =
   | { readonly kind: 'cancel'; readonly processId: number; readonly key: Buffer }
   /** Opens a session, and sends its parameters. */
   | { readonly kind: 'logged-in'; readonly login: Login; readonly minor: number }
+  /** Asks whether the role can log in by SCRAM. `handleChallenge` must follow. */
+  | { readonly kind: 'challenge'; readonly database: string; readonly name: string }
+  /** Has the role's proof checked. `handleKeys` must follow. */
+  | ({ readonly kind: 'proof'; readonly database: string; readonly name: string } & ScramProof)
   /** Lets a server check the role. `handleAccepted` or `handleRefused` must follow. */
   | { readonly kind: 'verify'; readonly database: string; readonly role: RoleLogin }
   | { readonly kind: 'wrong-password' }
@@ -64,6 +80,9 @@ export class LoginMachine {
   #scram: ScramServer | null = null
   /** Set if a server checks the client. Its password is null until the client has sent one. */
   #role: RoleLogin | null = null
+  /** Set if the role logs in by SCRAM. */
+  #challenge: ScramChallenge | null = null
+  #transcript = ''
 
   constructor(rules: LoginRules) {
     this.#rules = rules
@@ -104,9 +123,11 @@ export class LoginMachine {
     const request = this.#request
     if (type !== 'p' || request === null)
       return [refuse('08P01', `expected a password message, got ${JSON.stringify(type)}`)]
-    if (this.#role !== null) return this.#handlePassword(request, this.#role, body)
+    if (this.#role !== null && this.#challenge === null)
+      return this.#handlePassword(request, this.#role, body)
     try {
       if (this.#scram === null) return this.#beginScram(request, body)
+      if (this.#role !== null) return this.#handleProof(request, this.#scram, body)
       const proof = this.#scram.final(body.toString('utf8'))
       const sent = new ServerMessages()
         .authentication(AUTHENTICATION.saslFinal, Buffer.from(proof))
@@ -118,16 +139,48 @@ export class LoginMachine {
     }
   }
 
+  /** Continues after `challenge`. Null: the node needs the password, unless the role is trusted. */
+  handleChallenge(challenge: ScramChallenge | null): LoginEffect[] {
+    const role = this.#role as RoleLogin
+    this.#challenge = challenge
+    if (challenge !== null) return this.#offerScram()
+    const database = databaseOf(this.#request as StartupRequest)
+    return role.mayBeTrusted ? [{ kind: 'verify', database, role }] : this.#askPassword()
+  }
+
+  /** Continues after `proof`. False: the proof is wrong. Null: no server could check it. */
+  handleKeys(keys: ScramKeys | false | null): LoginEffect[] {
+    const request = this.#request as StartupRequest
+    if (keys === false) return wrongPassword(request, 'the password is wrong')
+    if (keys === null)
+      return this.handleRefused({
+        C: '57P03',
+        M: 'no server could check the password',
+        H: 'Connect again.',
+      })
+    // A server must still accept the role, which may be expired or have no right to connect.
+    this.#role = { ...(this.#role as RoleLogin), keys: () => keys }
+    return [{ kind: 'verify', database: databaseOf(request), role: this.#role }]
+  }
+
   /** A server has accepted the role of `verify`. */
   handleAccepted(): LoginEffect[] {
-    const bytes = new ServerMessages().authentication(AUTHENTICATION.ok).take()
+    const sent = new ServerMessages()
+    const keys = this.#role?.keys?.()
+    if (keys !== undefined)
+      sent.authentication(
+        AUTHENTICATION.saslFinal,
+        Buffer.from(`v=${serverSignature(keys, this.#transcript)}`),
+      )
+    const bytes = sent.authentication(AUTHENTICATION.ok).take()
     return [{ kind: 'send', bytes }, loggedIn(this.#request as StartupRequest)]
   }
 
   /** The role of `verify` was refused, or no server could be asked. The client gets the report. */
   handleRefused(report: ReportFields): LoginEffect[] {
     const { C: sqlState = '', M: message = '' } = report
-    if (sqlState === '28P01' && this.#role?.password === null) return this.#askPassword()
+    const hasNoSecret = this.#role?.password === null && this.#challenge === null
+    if (sqlState === '28P01' && hasNoSecret) return this.#askPassword()
     const bytes = new ServerMessages().error({ ...FATAL, ...report, ...FATAL }).take()
     const end = { kind: 'end', bytes, reason: message, isJunk: false } as const
     // A pooler refuses a password with 08P01.
@@ -149,6 +202,14 @@ export class LoginMachine {
       return wrongPassword(request, 'the password is empty or too long')
     this.#role = { ...role, password: () => text }
     return [{ kind: 'verify', database: databaseOf(request), role: this.#role }]
+  }
+
+  /** @throws ScramError */
+  #handleProof(request: StartupRequest, scram: ScramServer, body: Buffer): LoginEffect[] {
+    const proof = scram.readProof(body.toString('utf8'))
+    const { user: name } = this.#role as RoleLogin
+    this.#transcript = proof.transcript
+    return [this.#throttle() ?? { kind: 'proof', database: databaseOf(request), name, ...proof }]
   }
 
   /** Refuses a client whose address has sent too many wrong passwords. */
@@ -185,19 +246,20 @@ export class LoginMachine {
     const roleLogin = this.#rules.roleLoginAt?.(database) ?? null
     if (roleLogin !== null) {
       const user = parameters.get('user') as string
-      const role = { user, password: null, mayBeTrusted: roleLogin === 'trust' }
-      this.#role = role
+      this.#role = { user, password: null, mayBeTrusted: roleLogin === 'trust' }
       return [
         ...(negotiated.length === 0 ? [] : [{ kind: 'send', bytes: negotiated } as const]),
-        ...(role.mayBeTrusted
-          ? [{ kind: 'verify', database, role } as const]
-          : this.#askPassword()),
+        this.#throttle() ?? { kind: 'challenge', database, name: user },
       ]
     }
     if (verifierOf === null) {
       const sent = new ServerMessages().raw(negotiated).authentication(AUTHENTICATION.ok)
       return [{ kind: 'send', bytes: sent.take() }, loggedIn(request)]
     }
+    return this.#offerScram(negotiated)
+  }
+
+  #offerScram(negotiated: Buffer = Buffer.alloc(0)): LoginEffect[] {
     const throttled = this.#throttle()
     if (throttled !== null) return [throttled]
     const mechanisms = this.#certificateHash === null ? [SCRAM] : [SCRAM_PLUS, SCRAM]
@@ -213,8 +275,13 @@ export class LoginMachine {
       mechanism === SCRAM || (mechanism === SCRAM_PLUS && this.#certificateHash !== null)
     if (!isOffered) return [refuse('28000', 'the client chose an authentication not offered')]
     const user = parameters.get('user') ?? ''
+    const challenge = this.#challenge
     const scram = new ScramServer({
-      verifier: verifierOf?.(user) ?? null,
+      verifier: challenge === null ? (verifierOf?.(user) ?? null) : null,
+      challenge:
+        challenge?.salt === undefined
+          ? undefined
+          : { iterations: challenge.iterations, salt: Buffer.from(challenge.salt, 'base64') },
       decoySalt: decoySaltOf(user),
       mechanism,
       certificateHash: this.#certificateHash,

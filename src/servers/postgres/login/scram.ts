@@ -3,14 +3,21 @@
  * certificate (RFC 5929, tls-server-end-point). The server stores a verifier, which neither reveals
  * the password nor suffices to log in.
  */
-import { createHash, createHmac, pbkdf2Sync, randomBytes, timingSafeEqual } from 'node:crypto'
+import { pbkdf2Sync, randomBytes, timingSafeEqual } from 'node:crypto'
+import {
+  hmac,
+  KEY_BYTES,
+  masked,
+  type ScramKeys,
+  serverSignature,
+  sha256,
+} from '../../../engines/postgres/connections/scram-keys.ts'
 import { scramVerifierForm } from '../../access/users/wire/users.ts'
 
 export const SCRAM = 'SCRAM-SHA-256'
 export const SCRAM_PLUS = 'SCRAM-SHA-256-PLUS'
 const ITERATIONS = 4_096
 const SALT_BYTES = 16
-const KEY_BYTES = 32
 
 export interface ScramVerifier {
   readonly iterations: number
@@ -51,9 +58,28 @@ export function readVerifier(text: string): ScramVerifier | null {
   return { iterations: Number(iterations), salt, storedKey, serverKey }
 }
 
+/** A client's proof in base64, and the messages that it signs. */
+export interface ScramProof {
+  readonly transcript: string
+  readonly proof: string
+}
+
+/** Returns the keys that a proof reveals; null if it is wrong. */
+export function keysOfProof(
+  { storedKey, serverKey }: Pick<ScramVerifier, 'storedKey' | 'serverKey'>,
+  { transcript, proof }: ScramProof,
+): ScramKeys | null {
+  const clientKey = masked(Buffer.from(proof, 'base64'), storedKey, transcript)
+  return timingSafeEqual(sha256(clientKey), storedKey)
+    ? { clientKey: clientKey.toString('base64'), serverKey: serverKey.toString('base64') }
+    : null
+}
+
 export interface ScramDeps {
   /** Null for an unknown user, who goes through the same steps so that names cannot be probed. */
   readonly verifier: ScramVerifier | null
+  /** Stands in for the verifier where another node checks the result of `readProof`. */
+  readonly challenge?: Pick<ScramVerifier, 'salt' | 'iterations'> | undefined
   /** Salt for an unknown user. It is the same at each login, like a real user's. */
   readonly decoySalt: Buffer
   readonly mechanism: string
@@ -78,6 +104,7 @@ export class ScramServer {
       salt: deps.decoySalt.subarray(0, SALT_BYTES),
       storedKey: randomBytes(KEY_BYTES),
       serverKey: randomBytes(KEY_BYTES),
+      ...deps.challenge,
     }
   }
 
@@ -99,22 +126,24 @@ export class ScramServer {
    * @throws ScramError
    */
   final(message: string): string {
+    const proof = this.readProof(message)
+    const keys = keysOfProof(this.#verifier, proof)
+    if (keys === null || this.#deps.verifier === null) throw new ScramError('the password is wrong')
+    return `v=${serverSignature(keys, proof.transcript)}`
+  }
+
+  /** Reads the client's final message, without checking its proof. @throws ScramError */
+  readProof(message: string): ScramProof {
     const [, start = '', binding = '', nonce, proof = ''] =
       /^(c=([^,]+),r=([^,]+)),p=([^,]+)$/.exec(message) ?? []
-    const { verifier, mechanism, certificateHash } = this.#deps
+    const { mechanism, certificateHash } = this.#deps
     const bound = mechanism === SCRAM_PLUS ? certificateHash : null
     const expected = Buffer.concat([Buffer.from(this.#header), bound ?? Buffer.alloc(0)])
     if (nonce !== this.#nonce || binding !== expected.toString('base64'))
       throw new ScramError('the final message does not continue the first')
-    const { storedKey, serverKey } = this.#verifier
-    const transcript = `${this.#transcript},${start}`
-    const given = Buffer.from(proof, 'base64')
-    const signature = hmac(storedKey, transcript)
-    if (given.length !== KEY_BYTES) throw new ScramError('the proof has a wrong length')
-    const clientKey = Buffer.from(given.map((byte, index) => byte ^ (signature[index] as number)))
-    const isRight = timingSafeEqual(sha256(clientKey), storedKey)
-    if (!isRight || verifier === null) throw new ScramError('the password is wrong')
-    return `v=${hmac(serverKey, transcript).toString('base64')}`
+    if (Buffer.from(proof, 'base64').length !== KEY_BYTES)
+      throw new ScramError('the proof has a wrong length')
+    return { transcript: `${this.#transcript},${start}`, proof }
   }
 
   #checkBinding(binding: string): void {
@@ -129,12 +158,4 @@ export class ScramServer {
     if (binding === 'y' && certificateHash !== null)
       throw new ScramError('the client was not offered channel binding')
   }
-}
-
-function hmac(key: Buffer, text: string): Buffer {
-  return createHmac('sha256', key).update(text).digest()
-}
-
-function sha256(bytes: Buffer): Buffer {
-  return createHash('sha256').update(bytes).digest()
 }

@@ -3,6 +3,9 @@
  * A question and its answer are one JSON object each.
  */
 import { fieldsOf, parseFields } from '../../../base/json-fields.ts'
+import { readKeys, type ScramKeys } from '../../../engines/postgres/connections/scram-keys.ts'
+import type { ScramChallenge } from '../login/role-scram.ts'
+import type { ScramProof } from '../login/scram.ts'
 import type { ServerRole } from '../../../engines/postgres/engine-options.ts'
 
 export const CLIENTS_PROTOCOL = '/reedbase/postgres-clients/1.0'
@@ -13,11 +16,18 @@ export type PeerQuestion =
   | { readonly ask: 'cancel'; readonly processId: number; readonly key: string }
   /** Asks whether the name is a role of the server behind the peer's copy. */
   | { readonly ask: 'role'; readonly database: string; readonly name: string }
+  /** Asks for the salt with which a role logs in by SCRAM. */
+  | { readonly ask: 'challenge'; readonly database: string; readonly name: string }
+  /** Has a client's answer to that checked. */
+  | ({ readonly ask: 'proof'; readonly database: string; readonly name: string } & ScramProof)
 
-/** A field is null if the question did not ask for it, or the peer does not know. */
+/** A field is null or absent if the question did not ask for it, or the peer does not know. */
 export interface PeerAnswer {
   readonly isCancelled: boolean | null
   readonly role: ServerRole | null
+  readonly challenge?: ScramChallenge | null
+  /** False for a wrong proof. */
+  readonly keys?: ScramKeys | false | null
 }
 
 export const NO_ANSWER: PeerAnswer = { isCancelled: null, role: null }
@@ -28,22 +38,35 @@ export function encodeExchange(value: PeerQuestion | PeerAnswer): Uint8Array {
 
 /** Returns null for a malformed question, and for one of a later version. */
 export function decodeQuestion(bytes: Uint8Array): PeerQuestion | null {
-  const { ask, processId, key, database, name } = parseFields(bytes)
+  const { ask, processId, key, database, name, transcript, proof } = parseFields(bytes)
   if (ask === 'cancel' && typeof processId === 'number' && typeof key === 'string')
     return { ask, processId, key }
-  if (ask === 'role' && typeof database === 'string' && typeof name === 'string')
-    return { ask, database, name }
+  if (typeof database !== 'string' || typeof name !== 'string') return null
+  if (ask === 'role') return { ask, database, name }
+  // The name goes into a startup packet.
+  if (name === '' || name.includes('\0')) return null
+  if (ask === 'challenge') return { ask, database, name }
+  if (ask === 'proof' && typeof transcript === 'string' && typeof proof === 'string')
+    return { ask, database, name, transcript, proof }
   return null
 }
 
 export function decodeAnswer(bytes: Uint8Array): PeerAnswer {
-  const { isCancelled, role } = parseFields(bytes)
+  const { isCancelled, role, challenge, keys } = parseFields(bytes)
   const { nodeRole, isOtherRole } = fieldsOf(role)
   const hasRole = typeof nodeRole === 'string' && !nodeRole.includes('\0')
   return {
     isCancelled: typeof isCancelled === 'boolean' ? isCancelled : null,
     role: hasRole ? { nodeRole, isOtherRole: isOtherRole === true } : null,
+    ...(typeof challenge === 'object' &&
+      challenge !== null && { challenge: readChallenge(challenge) }),
+    ...(keys !== undefined && { keys: keys === false ? false : readKeys(fieldsOf(keys)) }),
   }
+}
+
+function readChallenge(challenge: object): ScramChallenge {
+  const { salt, iterations } = fieldsOf(challenge)
+  return typeof salt === 'string' && typeof iterations === 'number' ? { salt, iterations } : {}
 }
 
 /** Asks a peer. Never rejects: a peer that fails or is too old gives `NO_ANSWER`. */

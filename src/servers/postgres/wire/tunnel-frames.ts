@@ -9,6 +9,7 @@ import type { Access } from '../../../engines/engine.ts'
 import { fieldsOf } from '../../../base/json-fields.ts'
 import { databaseNameForm } from '../../../base/name-forms.ts'
 import { passwordOf, type RoleLogin } from '../../../engines/postgres/connections/role-login.ts'
+import { readKeys } from '../../../engines/postgres/connections/scram-keys.ts'
 import { decodeFailure, encodeFailure } from '../../../query-protocol/wire/failures.ts'
 import { decodeFrame } from '../../../query-protocol/wire/messages.ts'
 
@@ -75,11 +76,14 @@ export function tunnelFrame(kind: number, body: Uint8Array = new Uint8Array(0)):
 
 /** @throws MeshError for a role without a password */
 export function takeFrame({ role, ...body }: TakeBody): Buffer {
-  const sent = {
-    ...body,
-    role: role && { user: role.user, password: passwordOf(role), isAccepted: role.isAccepted },
-  }
+  const sent = { ...body, role: role && sentRole(role) }
   return tunnelFrame(TunnelKind.take, Buffer.from(JSON.stringify(sent)))
+}
+
+function sentRole(role: RoleLogin): object {
+  const { user, keys, isAccepted } = role
+  // An older peer ignores the keys. With some password it reports a refused login, not a bad frame.
+  return { user, password: keys === undefined ? passwordOf(role) : '-', ...keys?.(), isAccepted }
 }
 
 /** Returns null for a malformed request. */
@@ -94,17 +98,10 @@ export function readTake(body: Buffer): TakeBody | null {
   if (role === undefined) return { id, database, access }
   const { user, password, isAccepted } = fieldsOf(role)
   if (!isLoginText(user) || !isLoginText(password)) return null
-  return {
-    id,
-    database,
-    access,
-    role: {
-      user,
-      password: () => password,
-      mayBeTrusted: false,
-      ...(isAccepted === true && { isAccepted }),
-    },
-  }
+  const keys = readKeys(fieldsOf(role))
+  const secret = keys === null ? { password: () => password } : { password: null, keys: () => keys }
+  const login = { user, ...secret, mayBeTrusted: false, isAccepted: isAccepted === true }
+  return { id, database, access, role: login }
 }
 
 /** `pg` replaces an empty text with a default, and a zero byte would end the text early. */

@@ -1,5 +1,6 @@
 /** `roles=server` at the node of a primary, at that of its replica, and at one without a copy. */
 import { execFile } from 'node:child_process'
+import { pbkdf2Sync } from 'node:crypto'
 import { once } from 'node:events'
 import { writeFile } from 'node:fs/promises'
 import { connect } from 'node:net'
@@ -7,6 +8,8 @@ import { join } from 'node:path'
 import { promisify } from 'node:util'
 import pg from 'pg'
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest'
+import { hmac, sha256 } from '../../../../src/engines/postgres/connections/scram-keys.ts'
+import { writeVerifier } from '../../../../src/servers/postgres/login/scram.ts'
 import { type NodeProcess, TestMesh, until } from '../../../support/processes/nodes.ts'
 import { postgresBin, TestServer } from '../../../support/processes/postgres.ts'
 import { CERTIFICATE, CERTIFICATE_KEY } from '../loopback-certificate.ts'
@@ -51,7 +54,10 @@ const HBA = [
 ]
 const WHERE = 'SELECT current_user AS role, inet_server_port() AS port, body FROM notes'
 
-describe.skipIf(postgresBin === null)('roles=server', () => {
+/** SASLprep forbids the emoji, so PostgreSQL leaves the whole password as it is. */
+const UNPREPARED = 'secret-of-\uFF21\u{1F600}'
+
+describe.skipIf(postgresBin === null).each(['in clear', 'by SCRAM'])('roles=server, %s', (way) => {
   let primary: TestServer
   let replica: TestServer
   let mesh: TestMesh
@@ -62,6 +68,7 @@ describe.skipIf(postgresBin === null)('roles=server', () => {
   beforeAll(async () => {
     primary = await TestServer.create(['max_connections = 30'])
     await primary.sql(SCHEMA)
+    if (way === 'by SCRAM') await primary.sql('GRANT SELECT ON pg_shadow TO app')
     await primary.allow(HBA, { certificate: CERTIFICATE, key: CERTIFICATE_KEY })
     replica = await TestServer.replicaOf(primary, ['max_connections = 30'])
     mesh = await TestMesh.create()
@@ -197,6 +204,23 @@ describe.skipIf(postgresBin === null)('roles=server', () => {
       )
     })
 
+    it("asks for a password in clear only where it cannot use the server's verifier", async () => {
+      const bound = { PGCHANNELBINDING: 'require', PGPASSWORD: PASSWORDS['ann'] ?? '' }
+      const outcomeOf = (user: string): Promise<string> =>
+        psql(node, user, bound).catch((error: Error) => error.message)
+      const isScram = way === 'by SCRAM'
+      expect(await outcomeOf('ann')).toMatch(isScram ? /^ann\n$/ : 'channel binding required')
+      expect(await outcomeOf('nobody')).toMatch(
+        isScram ? 'authentication failed' : 'channel binding',
+      )
+      expect(await outcomeOf('bob')).toMatch('channel binding required')
+    })
+
+    it.each([UNPREPARED, 'secret-of-\u2168\u00AD'])('takes the password %j', async (password) => {
+      await primary.sql(`ALTER ROLE carol PASSWORD '${password}'`)
+      expect(await psql(node, 'carol', { PGPASSWORD: password })).toBe('carol\n')
+    })
+
     it('cancels a statement', async () => {
       const { client, row } = await logIn(node, 'ann')
       const outcome = row('SELECT pg_sleep(30)').catch((error: unknown) => error)
@@ -255,6 +279,29 @@ describe.skipIf(postgresBin === null)('roles=server', () => {
       code: '28000',
       message: expect.stringContaining('checks no password') as string,
     })
+  })
+
+  it('takes a verifier with many iterations', async () => {
+    const salt = Buffer.from('0123456789abcdef')
+    const salted = pbkdf2Sync('many', salt, 150_000, 32, 'sha256')
+    const keys = {
+      storedKey: sha256(hmac(salted, 'Client Key')),
+      serverKey: hmac(salted, 'Server Key'),
+    }
+    await primary.sql(
+      `ALTER ROLE carol PASSWORD '${writeVerifier({ iterations: 150_000, salt, ...keys })}'`,
+    )
+    expect(await psql('entry', 'carol', { PGPASSWORD: 'many' })).toBe('carol\n')
+    await primary.sql("ALTER ROLE carol PASSWORD 'second'")
+    await until('the replica', () => logIn('replica', 'carol', { password: 'second' }))
+  })
+
+  it('refuses a role whose password has expired', async () => {
+    await primary.sql("CREATE ROLE late LOGIN PASSWORD 'unknown' IN ROLE ann")
+    await logIn('primary', 'late')
+    await primary.sql("ALTER ROLE late VALID UNTIL '2000-01-01'")
+    for (const node of NODES)
+      await expect(logIn(node, 'late')).rejects.toMatchObject({ code: '28P01' })
   })
 
   it('does not let a lagging replica accept an old password', async () => {

@@ -33,7 +33,11 @@ function run(machine: LoginMachine, sent: string): unknown[] {
   const effects = machine.isAuthenticating
     ? machine.handleMessage(String.fromCharCode(packet[0] as number), packet.subarray(5))
     : machine.handlePacket(packet)
-  return effects.map((effect) => {
+  // No server offers its verifiers here.
+  const all = effects.flatMap((effect) =>
+    effect.kind === 'challenge' ? machine.handleChallenge(null) : [effect],
+  )
+  return all.map((effect) => {
     if (effect.kind === 'send') return effect.bytes.toString('latin1')
     if (effect.kind === 'end') return /C(\w{5})\0M([^\0]*)/.exec(effect.bytes.toString())?.slice(1)
     return effect

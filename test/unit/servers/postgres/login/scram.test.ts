@@ -1,9 +1,7 @@
 import { createHmac, pbkdf2Sync, createHash } from 'node:crypto'
 import { describe, expect, it } from 'vitest'
-import {
-  preparePassword,
-  verifierOfPassword,
-} from '../../../../../src/servers/postgres/login/password.ts'
+import { preparePassword } from '../../../../../src/engines/postgres/connections/scram-keys.ts'
+import { verifierOfPassword } from '../../../../../src/servers/postgres/login/password.ts'
 import {
   createVerifier,
   readVerifier,
