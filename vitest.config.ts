@@ -99,6 +99,7 @@ const long = [
   'test/integration/servers/postgres/limits.test.ts',
   'test/integration/servers/postgres/relay/client-state.test.ts',
   'test/integration/servers/postgres/mesh-login.test.ts',
+  'test/integration/servers/postgres/read-only.test.ts',
   'test/integration/servers/postgres/roles.test.ts',
   'test/integration/servers/postgres/relay/pool.test.ts',
   'test/integration/servers/postgres/writes-at-any-node.test.ts',

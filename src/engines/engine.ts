@@ -36,6 +36,8 @@ export interface EngineRequest {
   readonly isWrite?: boolean
   /** `7 / 2` is 3, and `7 / 0` is an error. Engines that divide so anyway ignore it. */
   readonly dividesIntegers?: boolean | undefined
+  /** The client may only read. A PostgreSQL engine then runs only harmless statements. */
+  readonly isReadOnly?: boolean | undefined
   /** The caller wants `EngineResult.position` of a write. Engines without positions ignore it. */
   readonly wantsPosition?: boolean
   /** The caller's rights, for a private engine, whose rows may depend on them. Absent: all. */
@@ -225,6 +227,8 @@ export interface PreparedTransactions {
 export interface BeginOptions {
   /** The transaction is a part of one across databases, so its waits for locks need a limit. */
   readonly isPart?: boolean
+  /** The client may only read, as in `EngineRequest`. */
+  readonly isReadOnly?: boolean | undefined
   /** A read transaction refuses statements that write. */
   readonly access: Access
   /** Aborting it rolls the transaction back, unless a commit is in progress. */

@@ -144,21 +144,24 @@ export class QueryService {
     this.#transactions.handlePeerDown(peerId, only)
   }
 
-  readonly handle: QueryHandler = async (request, context) => {
+  readonly handle: QueryHandler = async (sent, context) => {
     const { signal, remote, watch, rights = null } = context
-    const { database, sql, visited, transaction } = request
+    const { database, sql, visited, transaction } = sent
+    const asked = rights?.writes === false ? { ...sent, isReadOnly: true } : sent
     if (rights !== null) checkDatabase(rights, database)
-    if (transaction !== undefined) checkScope(transaction, request, remote)
-    const deadlineMs = this.#deps.clock.nowMs() + request.timeoutMs
-    const relay = relayDecision(request, this.#deps.self.peerId, this.#deps.isReachable)
+    if (transaction !== undefined) checkScope(transaction, asked, remote)
+    const deadlineMs = this.#deps.clock.nowMs() + asked.timeoutMs
+    const relay = relayDecision(asked, this.#deps.self.peerId, this.#deps.isReachable)
     if (relay.kind === 'refuse')
       throw new MeshError(relay.code, relay.reason, { details: { started: 'no' } })
     if (relay.kind === 'relay') {
-      if (mayCommit(request)) context.beginWrite?.()
-      return await this.#relay(relay.to, { ...request, visited: relay.visited }, signal)
+      if (mayCommit(asked)) context.beginWrite?.()
+      return await this.#relay(relay.to, { ...asked, visited: relay.visited }, signal)
     }
     const isEntry = visited.length === 0
     this.#deps.permissions?.check('queries', { remote, visited })
+    const isReadOnlyPeer = this.#deps.permissions?.isReadOnly({ remote, visited }) === true
+    const request = isReadOnlyPeer ? { ...asked, isReadOnly: true } : asked
     if (!isEntry) this.#servedForPeers++
     // The engine holds a transaction to the access that it began with.
     if (transaction?.step === 'begin' && rights !== null) checkAccess(rights, request.access)

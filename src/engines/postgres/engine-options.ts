@@ -42,7 +42,8 @@ export interface PostgresEngine extends QueryEngine {
   /**
    * Borrows a pooled connection for a session that speaks the protocol itself. An `access` of
    * `write` requires the primary. With `roles=server`, and only then, the session must name its
-   * role, and gets a connection that is logged in as that role.
+   * role, and gets a connection that is logged in as that role. Otherwise `isReadOnly` selects the
+   * role for read-only clients, if the URL names one.
    * @throws MeshError
    */
   borrow(
@@ -50,6 +51,7 @@ export interface PostgresEngine extends QueryEngine {
     signal: AbortSignal,
     access: Access,
     role?: RoleLogin,
+    isReadOnly?: boolean,
   ): Promise<ServerLink>
   /** Queries that hold a connection, and those that wait for one. */
   counts(): { readonly running: number; readonly waiting: number }

@@ -13,13 +13,13 @@ import type {
 import type { EngineResult } from '../../query-protocol/results/encoded-result.ts'
 import { CitusMember } from './citus.ts'
 import { ClientPool, type PooledConnection } from './connections/client-pool.ts'
-import type { ConnectionTarget } from './connections/connection-target.ts'
+import { type ConnectionTarget, readerTarget } from './connections/connection-target.ts'
 import { clientConfig, MeshClient } from './connections/mesh-client.ts'
 import { type RoleLogin, rolesMismatch } from './connections/role-login.ts'
 import { RoleVerifiers } from './connections/role-verifiers.ts'
 import type { LinkReceiver, ServerLink } from './links/server-link.ts'
 import { ServerLife } from './links/server-life.ts'
-import { ServerLinks } from './links/server-links.ts'
+import { ServerLinks, type ServerLinksDeps } from './links/server-links.ts'
 import { TimelineCheck } from './connections/timeline-check.ts'
 import { cancelByKey } from './connections/cancel-request.ts'
 import { QueryRun, type StatementRun } from './connections/query-run.ts'
@@ -28,7 +28,7 @@ import type { PostgresEngine, PostgresOptions, ServerRole } from './engine-optio
 import { PostgresFailover } from './failover.ts'
 import { parameterTypes, parameterValues } from './parameters.ts'
 import { PostgresPrepared } from './prepared-transactions.ts'
-import { type FailedRead, Reads } from './reads.ts'
+import { type FailedRead, Reads, type ReadsDeps } from './reads.ts'
 import { streamResult } from '../result-stream.ts'
 import { startStatement } from './results/statement-start.ts'
 import { ServerRowsHeaders } from './results/server-rows-result.ts'
@@ -43,7 +43,8 @@ import { StatementClassifier, type Inspection } from './statements/classifier.ts
 import type { StatementKind } from './statements/statement-kinds.ts'
 import { isDoneByFirstRow } from './statements/statement-policy.ts'
 import { WorkerStatements } from './statements/worker-statements.ts'
-import { Transactions } from './transactions.ts'
+import { ReaderRole } from './read-only/reader-role.ts'
+import { Transactions, type TransactionsDeps } from './transactions.ts'
 
 const POLL_INTERVAL_MS = 1_000
 const WATCH_TIMEOUT_MS = 5_000
@@ -75,6 +76,8 @@ export class Engine implements PostgresEngine {
   readonly #verifiers: RoleVerifiers
   readonly #headers: ServerRowsHeaders
   readonly #reads: Reads
+  /** Null if read-only clients run as the node's role. */
+  readonly #reader: ReaderRole | null
   readonly #listeners = new Set<() => void>()
   readonly #closing = new AbortController()
   readonly transactionsMax: number
@@ -89,7 +92,10 @@ export class Engine implements PostgresEngine {
   readonly workerStatements = new WorkerStatements((sql) => this.#askCode(sql))
   readonly failover = new PostgresFailover(
     () => this.#watch,
-    () => this.#links.endAll(),
+    () => {
+      this.#links.endAll()
+      this.#reader?.links.endAll()
+    },
   )
 
   constructor(
@@ -103,16 +109,16 @@ export class Engine implements PostgresEngine {
     this.#pool = new ClientPool(target, log)
     this.#transactionPool = target.connectionsMax === 1 ? new ClientPool(target, log) : this.#pool
     const preparedPool = new ClientPool({ ...target, connectionsMax: 1 }, log)
-    this.#pools = new Set([this.#pool, this.#transactionPool, preparedPool])
     this.#timelines = new TimelineCheck(database, this.failover)
-    this.#links = new ServerLinks({
+    const links: ServerLinksDeps = {
       pool: this.#pool,
       connectionsMax: target.connectionsMax,
       isForSession: target.pool === 'session',
       address: `${target.parameters.host} ${target.parameters.port}`,
       cancel: (on) => this.#cancel(on),
       server: new ServerLife(() => this.#watch),
-    })
+    }
+    this.#links = new ServerLinks(links)
     this.transactionsMax = Math.max(1, Math.floor(TRANSACTIONS_RATIO * target.connectionsMax))
     this.#watch = new ServerWatch({
       database,
@@ -138,6 +144,7 @@ export class Engine implements PostgresEngine {
         const refusal = this.refusal()
         if (refusal !== null) for (const pool of this.#pools) pool.handleServerLost(refusal)
         if (refusal !== null) this.#links.handleServerLost()
+        if (refusal !== null) this.#reader?.links.handleServerLost()
         this.#notify()
       },
     })
@@ -159,14 +166,15 @@ export class Engine implements PostgresEngine {
     this.#types = new TypeCatalog(query)
     this.#verifiers = new RoleVerifiers(target, query)
     this.#headers = new ServerRowsHeaders(this.#types)
-    this.#reads = new Reads({
+    const reads: ReadsDeps = {
       pool: this.#pool,
       types: this.#types,
       headers: this.#headers,
       cancel: (on) => this.#cancel(on),
       explain: (error, failed) => this.#explain(error, failed),
-    })
-    this.#transactions = new Transactions({
+    }
+    this.#reads = new Reads(reads)
+    const transactions: TransactionsDeps = {
       max: this.transactionsMax,
       pool: this.#transactionPool,
       timelines: this.#timelines,
@@ -181,7 +189,12 @@ export class Engine implements PostgresEngine {
       forget: () => {
         this.#forget()
       },
-    })
+    }
+    this.#transactions = new Transactions(transactions)
+    const reader = readerTarget(target)
+    this.#reader = reader && new ReaderRole(reader, { log, links, reads, transactions })
+    const readerPools = this.#reader?.pools ?? []
+    this.#pools = new Set([this.#pool, this.#transactionPool, preparedPool, ...readerPools])
   }
 
   start(): Promise<void> {
@@ -271,6 +284,10 @@ export class Engine implements PostgresEngine {
     const inspection = await this.#classifier.inspect(request.sql)
     const { access } = inspection
     this.#checkServing(access)
+    if (request.isReadOnly === true) {
+      await this.#classifier.checkHarmless(request.sql)
+      return await (this.#reader?.reads ?? this.#reads).execute(request)
+    }
     if (access === 'read') return await this.#reads.execute(request)
     const signal = AbortSignal.any([request.signal, this.#closing.signal])
     const startedMs = performance.now()
@@ -342,15 +359,17 @@ export class Engine implements PostgresEngine {
     signal: AbortSignal,
     access: Access,
     role?: RoleLogin,
+    isReadOnly = false,
   ): Promise<ServerLink> {
     if (this.hasServerRoles !== (role !== undefined))
       throw rolesMismatch(this.database, 'the node beside its server', role !== undefined)
     this.#checkServing(access)
     try {
-      return await this.#links.borrow(
+      const reader = isReadOnly && role === undefined ? this.#reader : null
+      return await (reader?.links ?? this.#links).borrow(
         receiver,
         signal,
-        (use) => this.#timelines.acquire(this.#pool, signal, access, use),
+        (use) => this.#timelines.acquire(reader?.pool ?? this.#pool, signal, access, use),
         role,
       )
     } catch (error) {
@@ -368,7 +387,8 @@ export class Engine implements PostgresEngine {
 
   async begin(options: BeginOptions): Promise<EngineTransaction> {
     this.#checkServing(options.access)
-    return await this.#transactions.begin(options)
+    const reader = options.isReadOnly === true ? this.#reader : null
+    return await (reader?.transactions ?? this.#transactions).begin(options)
   }
 
   async partRefusal(replicas: readonly string[]): Promise<MeshError | null> {
@@ -448,6 +468,7 @@ export class Engine implements PostgresEngine {
     if (this.#closing.signal.aborted) return
     this.#closing.abort()
     this.#links.close()
+    this.#reader?.links.close()
     // Close the pools first: their cancel requests go through the watch.
     await Promise.all([...this.#pools].map((pool) => pool.close()))
     await this.#watch.close()

@@ -17,6 +17,7 @@ import {
   ServerRowsBatches,
   type ServerRowsHeaders,
 } from './results/server-rows-result.ts'
+import { checkStrings } from './statements/classifier.ts'
 import type { TypeCatalog } from './results/type-catalog.ts'
 import { cancelledError } from '../engine-errors.ts'
 
@@ -84,7 +85,8 @@ export class Reads {
     }
   }
 
-  async #start({ sql, parameters, signal, timeoutMs }: EngineRequest): Promise<ReadRun> {
+  async #start(request: EngineRequest): Promise<ReadRun> {
+    const { sql, parameters, signal, timeoutMs, isReadOnly = false } = request
     const { pool, cancel } = this.#deps
     const statement = {
       sql,
@@ -93,9 +95,12 @@ export class Reads {
       timeoutMs: timeoutMs ?? null,
     }
     const on = await pool.acquire(signal, 'read')
-    if (signal.aborted) {
+    try {
+      if (signal.aborted) throw cancelledError()
+      if (isReadOnly) checkStrings(sql, on.reported)
+    } catch (error) {
       pool.release(on, 'clean')
-      throw cancelledError()
+      throw error
     }
     return new ReadRun({
       on,

@@ -15,7 +15,12 @@ import type { startStatement } from './results/statement-start.ts'
 import { isConnectionLost, meshErrorOf, transactionErrorOf } from './server-error.ts'
 import { readOnlyTransactionError } from '../engine-errors.ts'
 import type { ServerPositions } from './server-positions.ts'
-import { changesData, type Inspection, type StatementClassifier } from './statements/classifier.ts'
+import {
+  changesData,
+  checkStrings,
+  type Inspection,
+  type StatementClassifier,
+} from './statements/classifier.ts'
 import { checkBehindPooler } from './statements/statement-policy.ts'
 import { connectionSlots } from './connections/connection-slots.ts'
 import type { Semaphore } from '../../base/semaphore.ts'
@@ -54,6 +59,8 @@ interface StatementLimits {
   readonly timeoutMs: number
   readonly isPooled: boolean
   readonly isPart: boolean
+  readonly isReadOnly: boolean
+  readonly reported: PooledConnection['reported']
 }
 
 export class Transactions {
@@ -74,6 +81,7 @@ export class Transactions {
     wantsPosition,
     onLost,
     isPart = false,
+    isReadOnly = false,
   }: BeginOptions): Promise<EngineTransaction> {
     const { pool, timelines, classifier, positions, closing, cancel, forget } = this.#deps
     const signal = AbortSignal.any([callers, closing])
@@ -110,6 +118,8 @@ export class Transactions {
             timeoutMs: timeoutMs ?? Infinity,
             isPooled: !on.isDirect,
             isPart,
+            isReadOnly,
+            reported: on.reported,
           }),
       })
     } catch (error) {
@@ -132,13 +142,24 @@ export class Transactions {
   async #start(
     statement: TransactionStatement,
     request: EngineRequest,
-    { access: transactionAccess, timeoutMs, isPooled, isPart }: StatementLimits,
+    {
+      access: transactionAccess,
+      timeoutMs,
+      isPooled,
+      isPart,
+      isReadOnly,
+      reported,
+    }: StatementLimits,
   ): Promise<EngineResult> {
     const startedMs = performance.now()
     const inspection = await this.#deps.classifier.inspect(request.sql, true)
     if (isPooled) checkBehindPooler(inspection.facts)
     if (transactionAccess === 'read' && changesData(inspection))
       throw readOnlyTransactionError({ started: 'no' })
+    if (isReadOnly) {
+      checkStrings(request.sql, reported)
+      await this.#deps.classifier.checkHarmless(request.sql)
+    }
     const fail = async (error: unknown): Promise<MeshError> => {
       const isOverdue = performance.now() - startedMs >= timeoutMs
       statement.fail()

@@ -34,6 +34,7 @@ export interface AdmittedRequest extends Pick<
   | 'formats'
   | 'timeZone'
   | 'dividesIntegers'
+  | 'isReadOnly'
 > {
   readonly deadlineMs: number
   readonly signal: AbortSignal
@@ -57,7 +58,7 @@ export async function executeAdmitted(
   request: AdmittedRequest,
 ): Promise<EngineResult> {
   const { sql, parameters, deadlineMs, signal, formats, after, transaction, timeZone } = request
-  const { dividesIntegers, reader } = request
+  const { dividesIntegers, isReadOnly, reader } = request
   const run = new EngineRun(deps, engine, request)
   try {
     if (!run.tryEnter()) await run.enter()
@@ -68,6 +69,7 @@ export async function executeAdmitted(
       formats,
       timeZone,
       dividesIntegers,
+      isReadOnly,
       reader,
       isWrite: request.access === 'write',
       wantsPosition: after !== undefined && transaction === undefined,

@@ -43,6 +43,8 @@ export interface SharedRead {
   readonly formats?: number | undefined
   readonly timeZone?: string | undefined
   readonly dividesIntegers?: boolean | undefined
+  /** A read-only client may run as another role, and so shares results only with its like. */
+  readonly isReadOnly?: boolean | undefined
   /** Runs the query under the given signal. */
   readonly start: (signal: AbortSignal) => Promise<EngineResult>
 }
@@ -164,16 +166,18 @@ export class SharedReads {
     formats,
     timeZone = '',
     dividesIntegers = false,
+    isReadOnly = false,
   }: Omit<SharedRead, 'priority' | 'signal' | 'start'>): string | null {
     const { cache, coalescer } = this.#deps
+    const scope = takesServerRows(formats)
+      ? 'server rows'
+      : `${timeZone}${dividesIntegers ? ' integers' : ''}`
     return (cache.isOn || coalescer !== null) && !mayBeVolatile(sql)
       ? resultKey({
           database,
           sql,
           parameters,
-          scope: takesServerRows(formats)
-            ? 'server rows'
-            : `${timeZone}${dividesIntegers ? ' integers' : ''}`,
+          scope: isReadOnly ? `${scope} read-only` : scope,
         })
       : null
   }

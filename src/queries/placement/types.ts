@@ -23,7 +23,7 @@ import type { Narrowed, WriterChoice, WriterWishes } from './writer-choice.ts'
 export interface PlacementDeps extends ForwardingDeps {
   readonly self: { readonly peerId: string; readonly name: string }
   /** Without permissions, peers may do everything. */
-  readonly permissions?: Pick<PeerPermissions, 'check'>
+  readonly permissions?: Pick<PeerPermissions, 'check' | 'isReadOnly'>
   readonly databases: Pick<Databases, 'get' | 'names'>
   readonly localView: (database: string, isForwarded?: boolean) => LocalView
   readonly peerViews: (database: string) => PeerView[]

@@ -174,7 +174,7 @@ export class OpenTransactions {
       const limits = { idleTimeoutMs: mayRest ? timeoutMs : idleMs, timeoutMs }
       const options = { access, ...limits, wantsPosition, onLost: loss.resolve } as const
       const transaction = await beginWithin(clock, boundMs, signal, (life) =>
-        begin({ ...options, signal: life }),
+        begin({ ...options, isReadOnly: request.isReadOnly, signal: life }),
       ).catch((error: unknown) => {
         this.#forget(id, 'lost')
         throw error

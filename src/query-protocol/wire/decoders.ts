@@ -156,6 +156,9 @@ function readRequest(): Request {
       case 21:
         request.dividesIntegers = reader.bool()
         break
+      case 22:
+        request.isReadOnly = reader.bool()
+        break
       default:
         reader.skip(tag)
     }

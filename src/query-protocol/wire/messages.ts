@@ -129,6 +129,7 @@ export function encodeRequest(
   if (request.after !== undefined) writer.string(19, request.after)
   if (request.timeZone !== undefined) writer.string(20, request.timeZone)
   if (request.dividesIntegers === true) writer.uint32(21, 1)
+  if (request.isReadOnly === true) writer.uint32(22, 1)
   const bytes = writer.finishAs(field.request)
   if (bytes.length > frameBytesMax) {
     throw new MeshError(
@@ -177,6 +178,7 @@ export function decodeRequest(wire: Request): QueryRequest | null {
     after: wire.after,
     timeZone: wire.timeZone,
     dividesIntegers: wire.dividesIntegers,
+    isReadOnly: wire.isReadOnly,
     transaction:
       step === undefined
         ? undefined

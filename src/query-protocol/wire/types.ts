@@ -58,6 +58,8 @@ export interface QueryRequest {
   readonly timeZone?: string | undefined
   /** Makes `7 / 2` equal 3, as in PostgreSQL. Absent: the engine's default. */
   readonly dividesIntegers?: boolean | undefined
+  /** The client, or a node on the way, may only read. Nodes before version 0.4 ignore it. */
+  readonly isReadOnly?: boolean | undefined
   /**
    * Number of rows after which the client stops reading on purpose, so that the query log does not
    * call the query cancelled. Not sent to other nodes.

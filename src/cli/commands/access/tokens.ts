@@ -13,6 +13,7 @@ import { jsonText, nodeCommand, type ViewFlags, viewCommand } from '../../comman
 import type { CliContext } from '../../context.ts'
 import type { LocalNode } from '../../local-node.ts'
 import { repeated } from '../../flag-values.ts'
+import { noteReaderRole } from './reader-role.ts'
 import { MONITOR_FLAG, rightsTable, rightsText } from './rights.ts'
 
 interface AddFlags extends ViewFlags {
@@ -56,6 +57,7 @@ export function configureTokensAdd(command: Command, context: CliContext): void 
         json === true ? jsonText({ ...shown, token: secret }) : `${secret}\n`,
       )
       await reportReload(node, context, `${name} may ${rightsText(token)}`)
+      if (readOnly === true) await noteReaderRole(node, context)
     },
   })
 }

@@ -17,6 +17,7 @@ import type { CliContext } from '../../context.ts'
 import { type PasswordFlags, readNewPassword } from './new-password.ts'
 import type { LocalNode } from '../../local-node.ts'
 import { repeated } from '../../flag-values.ts'
+import { noteReaderRole } from './reader-role.ts'
 import { MONITOR_FLAG, type Rights, rightsTable, rightsText } from './rights.ts'
 import type { NodeStatusView } from '../../../node/status-view.ts'
 import { loadHttpTokens } from '../../../servers/access/tokens/tokens-file.ts'
@@ -65,6 +66,7 @@ export function configureUsersAdd(command: Command, context: CliContext): void {
           `note: ${name} is the first user. From now on PostgreSQL clients need a name and a password, also on this host.\n`,
         )
       await noteOpenHttp(node, context)
+      if (readOnly === true) await noteReaderRole(node, context)
     },
   })
 }

@@ -103,6 +103,7 @@ async function examine(node: LocalNode, flags: Flags, context: CliContext): Prom
           { ...options, dataDir },
           state.isAnswering ? node.at(dataDir) : null,
         )),
+    ...(options === null ? [] : await access.readerRoleFindings({ ...options, dataDir })),
     host.yearFinding(context.wallMs()),
     state.exists ? await host.diskFinding(dataDir) : null,
     await host.filesFinding(state.isAnswering ? (state.runtime?.pid ?? null) : null),

@@ -21,6 +21,8 @@ export interface ConnectionTarget {
   readonly pool: 'transaction' | 'session'
   /** Present if PostgreSQL clients log in to the server as their own roles. */
   readonly roles?: 'server'
+  /** The role of read-only users, tokens and peers. Absent: they run as the node's role. */
+  readonly reader?: string
   /** Path of the password file; null: PGPASSFILE, `~/.pgpass` or PGPASSWORD. */
   readonly passFile: string | null
   /** Parameters without a meaning here, which may be misspelt. */
@@ -71,7 +73,7 @@ export function parseConnectionTarget(database: string, url: string): Connection
     throw refuse((error as RangeError).message)
   }
   if ('password' in given || 'sslpassword' in given) throw refuse('holds a password', PASSWORD_STEP)
-  const { connections, pool = 'transaction', roles = 'node', passfile, ...others } = given
+  const { connections, pool = 'transaction', roles = 'node', reader, passfile, ...others } = given
   const parameters = normalized(others)
   checkParameters(parameters, refuse)
   if (parameters['dbname'] === undefined && parameters['service'] === undefined)
@@ -92,6 +94,7 @@ export function parseConnectionTarget(database: string, url: string): Connection
     throw refuse('has an unknown pool', 'Use pool=session, or leave it out.')
   if (roles !== 'node' && roles !== 'server')
     throw refuse('has an unknown value of roles', 'Use roles=server, or leave it out.')
+  if (reader === '') throw refuse('has an empty reader', 'Name a role, or leave it out.')
   if (passfile === '') throw refuse('has an empty passfile')
   return {
     shown: shownOf(parameters),
@@ -100,6 +103,7 @@ export function parseConnectionTarget(database: string, url: string): Connection
     ...(connections === undefined && { grows: true }),
     pool: pool === 'session' ? pool : 'transaction',
     ...(roles === 'server' && { roles }),
+    ...(reader !== undefined && { reader }),
     passFile: passfile ?? null,
     unknown: [
       ...Object.keys(parameters).filter((name) => !isKnown(name)),
@@ -107,6 +111,17 @@ export function parseConnectionTarget(database: string, url: string): Connection
     ],
     choice: { found: null },
   }
+}
+
+/** Returns the target of the role for read-only clients; null without one. */
+export function readerTarget({
+  reader,
+  roles: _,
+  ...target
+}: ConnectionTarget): ConnectionTarget | null {
+  return reader === undefined
+    ? null
+    : { ...target, parameters: { ...target.parameters, user: reader } }
 }
 
 function shownOf({ user, host = '', port = '', dbname, service }: ConnectionParameters): string {

@@ -3,6 +3,8 @@
  * statement that cannot be proven to read counts as a write.
  */
 import { hash } from 'node:crypto'
+import { forbidden } from '../../../query-protocol/core/client-rights.ts'
+import { dependsOnStringSetting } from '../../../sql/lexer.ts'
 import type { Access } from '../../engine.ts'
 import { LruMap } from '../../../base/core/lru-map.ts'
 import { FunctionCatalog, type CatalogQuery } from './function-catalog.ts'
@@ -28,6 +30,19 @@ export interface Inspection {
 /** Whether a read-only transaction must refuse the statement. Session state is not data. */
 export function changesData({ access, facts }: Inspection): boolean {
   return access === 'write' && facts.transactionStep === null && partOfSession(facts) === null
+}
+
+/**
+ * Checks that the server, with these settings, ends the strings of a read-only client where the
+ * parser does. @throws MeshError ERR_FORBIDDEN
+ */
+export function checkStrings(sql: string, reported: ReadonlyMap<string, string>): void {
+  if (reported.get('standard_conforming_strings') === 'off' && dependsOnStringSetting(sql))
+    throw notHarmless()
+}
+
+function notHarmless(): Error {
+  return forbidden('the statement is not known to be harmless', 'the client is read-only')
 }
 
 export class StatementClassifier {
@@ -76,6 +91,15 @@ export class StatementClassifier {
       kinds.push(exportsSnapshot ? { ...placed, isGrantedByReplica: true } : placed)
     }
     return kinds
+  }
+
+  /** Checks a statement of a read-only client. @throws MeshError ERR_FORBIDDEN */
+  async checkHarmless(sql: string): Promise<void> {
+    for (const form of await this.formsOf(sql)) {
+      const { harmless } = await this.#code.place(form)
+      if (harmless?.changesEncoding !== false || !(await this.#functions.areReads(form.functions)))
+        throw notHarmless()
+    }
   }
 
   /** Returns the kinds by the parser alone, from a cache. @throws MeshError as `kindsOf` */

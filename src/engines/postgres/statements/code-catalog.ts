@@ -1,5 +1,6 @@
 /** Finds the statements that look like plain reads, but must not run on just any server. */
 import { background } from '../../../base/background.ts'
+import { mayAct } from '../read-only/harmless-code.ts'
 import { CodeMap, Effect } from './code-map.ts'
 import type { StatementFacts } from './statement-facts.ts'
 import type { StatementKind } from './statement-kinds.ts'
@@ -41,9 +42,18 @@ export class CodeCatalog {
     return (this.#code.map ?? ONLY_BUILT_IN).effectsOf(names)
   }
 
-  /** Returns the kind with the server that the code behind its names needs. */
-  async place(kind: StatementKind): Promise<StatementKind> {
-    const effects = await this.effectsOf(kind)
+  /** Whether the code behind the names may do what a read-only transaction does not stop. */
+  #escapes(names: readonly string[]): boolean {
+    const { map } = this.#code
+    if (map === null) return names.some((name) => name.endsWith('(') && mayAct(name.slice(0, -1)))
+    return (map.effectsOf(names) & Effect.escapes) !== 0
+  }
+
+  /** Returns the kind with what the code behind its names changes: its server, and its harm. */
+  async place(written: StatementKind): Promise<StatementKind> {
+    const effects = await this.effectsOf(written)
+    const escapes = this.#escapes(written.harmless?.names ?? [])
+    const kind = escapes ? { ...written, harmless: undefined } : written
     if ((effects & (Effect.locks | Effect.pins)) !== 0)
       return { ...kind, server: 'primary', isGrantedByReplica: true }
     if ((effects & Effect.needsPrimary) !== 0) return { ...kind, server: 'primary' }

@@ -4,6 +4,7 @@
  * apart, so the map errs towards an effect.
  */
 import { LASTING_FUNCTIONS, namesIn, settingsIn } from './code-text.ts'
+import { isHarmlessFunction, showsEscape } from '../read-only/harmless-code.ts'
 import { serverFor } from './statement-kinds.ts'
 import { HARMLESS_VOLATILE } from './statement-policy.ts'
 
@@ -22,6 +23,8 @@ export const Effect = {
   needsPrimary: 64,
   /** Leaves state that no reset removes. */
   lasts: 128,
+  /** Does something that a read-only transaction does not stop. */
+  escapes: 256,
 } as const
 
 /**
@@ -62,6 +65,7 @@ export class CodeMap {
     const users = new Map<string, string[]>()
     const settingNames = new Set<string>()
     const hasTriggers = objects.some(([kind]) => kind === 'write')
+    const withBody = new Set(objects.flatMap(([kind, name]) => (kind === 'function' ? name : [])))
     for (const [kind, written, code] of objects) {
       const name = written.toLowerCase()
       const key = keyOf(kind, name)
@@ -71,6 +75,9 @@ export class CodeMap {
       else if (kind !== 'read' && kind !== 'operator') this.#add(key, Effect.runs)
       // `row.name` calls a function, too.
       if (kind === 'function') this.#add(name, Effect.runs)
+      const isOpaque = kind === 'volatile' && !withBody.has(written)
+      if (isOpaque ? !isHarmlessFunction(name) : showsEscape(code ?? ''))
+        this.#add(key, Effect.escapes)
       if (code === null) continue
       const settings = settingsIn(code)
       for (const setting of settings.names) settingNames.add(setting.toLowerCase())

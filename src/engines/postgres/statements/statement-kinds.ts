@@ -1,4 +1,5 @@
 /** Reads from a parse tree what each statement of a PostgreSQL client's text does, and where. */
+import { type Harmless, screen } from '../read-only/harmless-statements.ts'
 import { readFacts, type StatementFacts, type Tree, unwrap } from './statement-facts.ts'
 import { hasFormOfRead, KNOWN_READS } from './statement-policy.ts'
 
@@ -23,6 +24,8 @@ export interface StatementKind {
   readonly setsPath?: true
   /** `takes`: reads tables as they are now. `keeps`: the block has only one snapshot. */
   readonly snapshot?: 'takes' | 'keeps'
+  /** Present if a read-only client may send the statement. */
+  readonly harmless?: Harmless | undefined
   /** Called functions. The statement writes if one of them does. */
   readonly functions: readonly string[]
   /** The tables and views that a read uses. */
@@ -60,7 +63,10 @@ const CATALOG_TABLE = /^(?:pg_|information_schema\.)/
 
 export function readKinds(parsed: unknown): StatementKind[] {
   const statements = ((parsed as Tree)['stmts'] ?? []) as readonly Tree[]
-  return statements.map((statement) => kindOf(statement['stmt']))
+  return statements.map(({ stmt }) => {
+    const kind = kindOf(stmt)
+    return kind.effect === 'write' ? kind : { ...kind, harmless: screen(stmt) }
+  })
 }
 
 function kindOf(node: unknown): StatementKind {

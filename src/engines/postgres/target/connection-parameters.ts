@@ -109,8 +109,8 @@ export function checkParameters(parameters: ConnectionParameters, refuse: Refuse
 function mayRestrict(name: string, value: string): boolean {
   // An unusual name may be part of a password, which an error must not repeat.
   if (!/^[\w-]{1,40}$/.test(name)) return false
-  // `roles=server` counts only in the URL, and in this spelling.
-  if (/^ssl/i.test(name) || (/^role/i.test(name) && value === 'server')) return true
+  // `reader` and `roles=server` count only in the URL, and in this spelling.
+  if (/^(?:ssl|reader)/i.test(name) || (/^role/i.test(name) && value === 'server')) return true
   const isSimilar = RESTRICTION.test(name) || nearestName(name, RESTRICTIONS) !== null
   return isSimilar && !LENIENT.test(value)
 }

@@ -66,6 +66,13 @@ export class PeerPermissions {
     return [writes, queries, copies].every((allowed) => isAllowed(allowed, peerId))
   }
 
+  /** Whether the sender of a request, or a node that had it before, may not write here. */
+  isReadOnly({ remote, visited }: Sender): boolean {
+    const { writes } = this.#rules
+    if (remote.kind === 'local-client' || writes === 'all') return false
+    return firstRefused(writes, [...visited, remote.peerId]) !== null
+  }
+
   /**
    * Checks the sender of a request, which its connection proves, and the nodes that had it before,
    * which only the sender vouches for. A relay thus cannot extend its own permission to others.

@@ -402,6 +402,7 @@ export interface Request {
   after?: string
   timeZone?: string
   dividesIntegers?: boolean
+  isReadOnly?: boolean
 }
 
 export namespace Request {
@@ -521,6 +522,11 @@ export namespace Request {
         if (obj.dividesIntegers != null) {
           w.uint32(168)
           w.bool(obj.dividesIntegers)
+        }
+
+        if (obj.isReadOnly != null) {
+          w.uint32(176)
+          w.bool(obj.isReadOnly)
         }
 
         if (opts.lengthDelimited !== false) {
@@ -643,6 +649,10 @@ export namespace Request {
             }
             case 21: {
               obj.dividesIntegers = reader.bool()
+              break
+            }
+            case 22: {
+              obj.isReadOnly = reader.bool()
               break
             }
             default: {

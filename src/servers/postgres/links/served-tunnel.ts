@@ -31,6 +31,7 @@ import { BackendMessage } from '../../../engines/postgres/wire/message-types.ts'
 export interface ServedTunnelDeps {
   /** Finds the engine, unless the peer may not use it. @throws MeshError */
   readonly engineFor: (take: TakeBody) => PostgresEngine
+  readonly isReadOnlyPeer: () => boolean
   readonly clock: Clock
   /** Called when the session has returned its connection, or lost it. */
   readonly handleFree: () => void
@@ -181,6 +182,7 @@ export class ServedTunnel implements TunnelHandler {
         this.#closed.signal,
         take.access,
         take.role,
+        take.isReadOnly === true || this.#deps.isReadOnlyPeer(),
       )
       this.#link = link
       if (!isFresh(link.state)) await this.#discard(link)

@@ -15,7 +15,7 @@ export const SERVED_PER_PEER_MAX = 2 * TUNNELS_MAX
 
 export interface ServedTunnelsDeps {
   readonly engines: ReadonlyMap<string, QueryEngine>
-  readonly permissions: Pick<PeerPermissions, 'check'>
+  readonly permissions: Pick<PeerPermissions, 'check' | 'isReadOnly'>
   /** Why a node in a minority partition must refuse the session; null when it may have it. */
   readonly refusalOf: (access: TakeBody['access']) => MeshError | null
   readonly selfName: string
@@ -52,6 +52,8 @@ export class ServedTunnels {
     const tunnel: ServedTunnel = new ServedTunnel(stream, {
       clock: this.#deps.clock,
       engineFor: (take) => this.#engineFor(take, stream),
+      isReadOnlyPeer: () =>
+        this.#deps.permissions.isReadOnly({ remote: stream.remote, visited: [] }),
       handleFree: () => {
         if (this.borrowed === 0) this.#whenFree?.()
       },

@@ -49,6 +49,8 @@ export interface TakeRequest extends LinkRequest {
   readonly localRoute?: RouteReport | null
   /** The client's own role, for a database with `roles=server`. */
   readonly role?: RoleLogin
+  /** The client may only read. */
+  readonly isReadOnly?: boolean | undefined
   /** Replaces `open` of the chosen target, for a session that may have a connection there. */
   readonly connect?: (target: Target) => Promise<ServerLink>
 }
@@ -138,6 +140,7 @@ export class ServerTargets {
   }> {
     const { clock, placement, balance } = this.#deps
     const { database, access, hints, after, receiver, role, timeoutMs = TAKE_TIMEOUT_MS } = asked
+    const { isReadOnly } = asked
     const { connect = ({ open }) => open(receiver, access) } = asked
     const limit = new AbortController()
     const timer = clock.setTimer(timeoutMs, () =>
@@ -160,7 +163,13 @@ export class ServerTargets {
       const route = asked.localRoute ?? null
       if (route !== null)
         try {
-          const link = await this.#engine(database).borrow(receiver, signal, access)
+          const link = await this.#engine(database).borrow(
+            receiver,
+            signal,
+            access,
+            undefined,
+            isReadOnly,
+          )
           return { link, route, isDetour: false }
         } catch (error) {
           // The placement finds another server, or waits for one.
@@ -181,7 +190,7 @@ export class ServerTargets {
           return connect({
             peerId: null,
             isPrimary: engine.role === 'primary',
-            open: (receiver, access) => engine.borrow(receiver, signal, access, role),
+            open: (receiver, access) => engine.borrow(receiver, signal, access, role, isReadOnly),
           })
         },
         connectAt: (peerId, attempt) =>
@@ -272,7 +281,7 @@ export class ServerTargets {
 
   async #takeAt(
     peerId: string,
-    { database, access, receiver, role }: TakeRequest,
+    { database, access, receiver, role, isReadOnly }: TakeRequest,
     signal: AbortSignal,
   ): Promise<ServerLink> {
     if (role !== undefined) {
@@ -286,7 +295,12 @@ export class ServerTargets {
       if (role.keys === undefined) passwordOf(role)
     }
     try {
-      return await this.#deps.tunnels.take(peerId, { database, access, role }, receiver, signal)
+      return await this.#deps.tunnels.take(
+        peerId,
+        { database, access, role, isReadOnly },
+        receiver,
+        signal,
+      )
     } catch (error) {
       if (error instanceof MeshError && error.code === 'ERR_FORBIDDEN')
         this.#deps.handleRefusal(peerId, error)

@@ -22,8 +22,9 @@ export interface Asking {
 }
 
 /** Only the peer may pass on a connection of a role, so its use equals no other. */
-export function useOf({ access, database, role }: Omit<TakeBody, 'id'>): string {
-  return role === undefined ? `${access} ${database}` : randomUUID()
+export function useOf({ access, database, role, isReadOnly }: Omit<TakeBody, 'id'>): string {
+  const use = `${access} ${database}${isReadOnly === true ? ' read-only' : ''}`
+  return role === undefined ? use : randomUUID()
 }
 
 export class WaitingSessions<Stream extends Asking> {

@@ -42,6 +42,7 @@ import {
 } from './failures/lost-work.ts'
 import { type Need, SessionAccess } from './session-access.ts'
 import { isIgnored, Refusals } from './failures/refusals.ts'
+import { ReadOnlyGuard } from './read-only-guard.ts'
 import { RelayMachine } from './relay-machine.ts'
 import { SessionLink } from './session-link.ts'
 import type { Kinds } from './statement-access.ts'
@@ -67,8 +68,6 @@ const DEFERRED_BYTES_MAX = 256 << 10
 const MOVE_BLOCK_AFTER_MS = 1_000
 /** Connections that may be lost for one request of the client. */
 const LOSSES_MAX = 3
-/** Makes the server refuse hidden writes, such as a view that calls a writing function. */
-const READ_ONLY = ['default_transaction_read_only', 'on'] as const
 const NO_BYTES = Buffer.alloc(0)
 const FATAL = { S: 'FATAL', V: 'FATAL' } as const
 
@@ -85,6 +84,8 @@ export class RelaySession implements ClientSession, LinkReceiver {
   readonly #runs: StatementRuns
   readonly #machine: RelayMachine
   readonly #access: SessionAccess
+  /** Null if the user may write. */
+  readonly #guard: ReadOnlyGuard | null
   readonly #sent = new SentMessages()
   readonly #refusals = new Refusals()
   readonly #replicaAnswer = new ReplicaAnswer()
@@ -131,6 +132,10 @@ export class RelaySession implements ClientSession, LinkReceiver {
     this.#runs = new StatementRuns(observer === null ? null : { clock, observer })
     const settings = startSettingsOf(deps.login.settings)
     this.#access.handleSettings(settings)
+    const textOf = (name: string): string | undefined => this.#machine.textOf(name)
+    const { statements } = source
+    this.#guard =
+      deps.rights?.writes === false ? new ReadOnlyGuard({ statements, textOf, settings }) : null
     this.#listening = new Listening({
       shared: sharedListenerOf(source.statements),
       channels: () => this.#machine.channels,
@@ -142,21 +147,17 @@ export class RelaySession implements ClientSession, LinkReceiver {
       takeLink: (receiver) => this.#link.handOver(receiver),
       fail: () => this.#end(lostWith('LISTEN')),
     })
-    this.#machine = new RelayMachine(
-      deps.rights?.writes === false ? new Map([...settings, READ_ONLY]) : settings,
-      this.#runs,
-      {
-        code: source.statements.code,
-        mayPin: () => this.#link.isPinned || this.#link.current?.mayPin() !== false,
-        onSettings: (settings) => {
-          this.#access.handleSettings(settings)
-          source.handleSettings?.(settings)
-        },
-        processId: deps.processId,
-        pin: () => this.#link.pinIfAllowed(),
-        listening: this.#listening,
+    this.#machine = new RelayMachine(this.#guard?.settings ?? settings, this.#runs, {
+      code: source.statements.code,
+      mayPin: () => this.#link.isPinned || this.#link.current?.mayPin() !== false,
+      onSettings: (settings) => {
+        this.#access.handleSettings(settings)
+        source.handleSettings?.(settings)
       },
-    )
+      processId: deps.processId,
+      pin: () => this.#link.pinIfAllowed(),
+      listening: this.#listening,
+    })
     this.#link = new SessionLink({
       inspection: deps.inspection,
       login: deps.login,
@@ -225,7 +226,7 @@ export class RelaySession implements ClientSession, LinkReceiver {
     if (!machine.isReady || machine.isHolding || machine.errors.fatal !== null) return true
     if (machine.isBatchOpen)
       return isOnReplica && !this.#sent.isAnswered && this.#sent.isPreparation
-    return (isOnReplica || this.#block !== null) && !machine.isQuiet
+    return (isOnReplica || this.#block !== null || this.#guard !== null) && !machine.isQuiet
   }
 
   letGo(): boolean {
@@ -383,8 +384,9 @@ export class RelaySession implements ClientSession, LinkReceiver {
     if (!hasLink && received[0] === FrontendMessage.terminate) this.#end(null)
     if (!hasLink && typesIn(received).every(isIgnored)) return NO_BYTES
     const losses = this.#losses
-    const isLimited = this.#deps.rights?.writes === false
-    const messages = isLimited ? await this.#access.withoutWrites(received) : received
+    const isIdle = this.#machine.isIdle && this.#block === null
+    const reported = this.#link.current?.state.reported
+    const messages = (await this.#guard?.screen(received, isIdle, reported)) ?? received
     let done = firstBatch(messages)
     if (this.#block !== FAILED_BLOCK || !(await this.#answersLostBlock(done))) {
       const failure = await this.#prepare(messages).then(() => null, reportOf)
@@ -397,7 +399,7 @@ export class RelaySession implements ClientSession, LinkReceiver {
         // Without a primary, the replica's own error says more.
         await this.#refuse(done, this.#refusal ?? failure)
       } else {
-        if (!this.#link.isOnReplica && this.#block === null) done = messages
+        if (!this.#link.isOnReplica && this.#block === null && this.#guard === null) done = messages
         this.#refusal = null
         this.#forward(done)
       }

@@ -5,14 +5,9 @@
  */
 import type { ClientRights } from '../../../query-protocol/core/client-rights.ts'
 import type { Access } from '../../../engines/engine.ts'
-import { MESSAGE_HEAD_BYTES, messageEnd } from '../../../engines/postgres/wire/message-splitter.ts'
-import { FrontendMessage } from '../../../engines/postgres/wire/message-types.ts'
-import { MessageWriter } from '../../../engines/postgres/wire/message-writer.ts'
-import { textAt } from '../../../engines/postgres/wire/message-fields.ts'
 import type { StatementKind } from '../../../engines/postgres/statements/statement-kinds.ts'
 import type { LinkRequest, LinkSource } from './link-source.ts'
 import { leavesBatchOpen, type MessageTexts } from './client-batches.ts'
-import { FORBIDDEN_TEXT } from './failures/server-errors.ts'
 import type { Kinds } from './statement-access.ts'
 
 /** With Citus, `write` is the coordinator, and `read` and `member` are any of its servers. */
@@ -137,27 +132,5 @@ export class SessionAccess {
     return relevant.every(({ step, effect }) => step === null && effect === 'setting')
       ? 'server'
       : 'server-and-data'
-  }
-
-  /** Replaces what a read-only user may not run by a text that the server refuses. */
-  async withoutWrites(messages: Buffer): Promise<Buffer> {
-    const { source, textsOf } = this.#deps
-    const parts: Buffer[] = []
-    for (let at = 0; at < messages.length; at = messageEnd(messages, at)) {
-      const message = messages.subarray(at, messageEnd(messages, at))
-      const kinds = await source.statements.find(textsOf(message).named)
-      // A Bind runs a text that was checked when it was prepared.
-      if (
-        message[0] === FrontendMessage.bind ||
-        kinds?.every(({ effect }) => effect !== 'write') === true
-      )
-        parts.push(message)
-      else if (message[0] === FrontendMessage.parse)
-        parts.push(
-          new MessageWriter().parse(textAt(message, MESSAGE_HEAD_BYTES), FORBIDDEN_TEXT, []).take(),
-        )
-      else parts.push(new MessageWriter().query(FORBIDDEN_TEXT).take())
-    }
-    return Buffer.concat(parts)
   }
 }

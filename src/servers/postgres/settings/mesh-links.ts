@@ -24,6 +24,8 @@ export interface MeshLinksDeps {
   readonly database: string
   /** The connections of the client's own role; absent if the session runs as the node's. */
   readonly role?: RoleLinks | undefined
+  /** Present if the client may only read. */
+  readonly isReadOnly?: true | undefined
   /** Returns the route hints. The object stays the same until they change. */
   readonly hints: () => Partial<RouteHints>
   /** Whether each transaction must be routed anew, and its route reported. */
@@ -127,6 +129,7 @@ export class MeshLinks implements LinkSource {
         ? await consistency.forRead(hints)
         : { hints: placed }
     const request: TakeRequest = {
+      isReadOnly: this.#deps.isReadOnly,
       hints: wishes.hints,
       reportedHints: !this.hasGreeted || isDataless ? hints : undefined,
       after: wishes.after,

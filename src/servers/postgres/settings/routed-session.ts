@@ -57,6 +57,7 @@ export class RoutedSession implements ClientSession, RelayedSession {
       inspection,
       database: login.database,
       role: deps.role,
+      isReadOnly: rights?.writes === false || undefined,
       hints: () => this.#relay.hints ?? this.#settings.hints,
       handleSettings: (settings) => adoptMeshSettings(settings, this.#settings),
       isExplaining: () => this.#settings.isExplaining,

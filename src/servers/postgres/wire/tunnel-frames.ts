@@ -43,6 +43,8 @@ export interface TakeBody {
   readonly access: Access
   /** The client's own role, for a database with `roles=server`. */
   readonly role?: RoleLogin | undefined
+  /** The client may only read. Nodes before version 0.4 ignore it. */
+  readonly isReadOnly?: boolean | undefined
 }
 
 export interface TakenBody {
@@ -88,14 +90,15 @@ function sentRole(role: RoleLogin): object {
 
 /** Returns null for a malformed request. */
 export function readTake(body: Buffer): TakeBody | null {
-  const { id, database, access, role } = readObject(body)
+  const { id, database, access, role, isReadOnly } = readObject(body)
   const isValid =
     typeof id === 'number' &&
     typeof database === 'string' &&
     databaseNameForm.test(database) &&
     (access === 'read' || access === 'write')
   if (!isValid) return null
-  if (role === undefined) return { id, database, access }
+  if (role === undefined)
+    return { id, database, access, ...(isReadOnly === true && { isReadOnly }) }
   const { user, password, isAccepted } = fieldsOf(role)
   if (!isLoginText(user) || !isLoginText(password)) return null
   const keys = readKeys(fieldsOf(role))

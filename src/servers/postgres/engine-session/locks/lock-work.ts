@@ -35,7 +35,12 @@ export class LockWork {
 
   /** Returns whether the lock was granted. @throws MeshError, SessionError */
   async lock(lock: Lock, mayWait: boolean, signal: AbortSignal): Promise<boolean> {
-    const { inspection, login } = this.#deps
+    const { inspection, login, rights } = this.#deps
+    if (rights?.writes === false)
+      throw new SessionError(
+        '42501',
+        `${rights.client} is read-only, and may not take advisory locks`,
+      )
     const { database } = login
     try {
       const answer = await this.#within(signal, mayWait, async (limit) => {

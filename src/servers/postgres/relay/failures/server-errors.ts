@@ -56,7 +56,8 @@ export class ServerErrors {
     // Hold back a fatal error: the client's error depends on what becomes of its work.
     if (isFatal(report)) this.fatal = report
     if (isHidden || this.fatal !== null) return false
-    if (report['C'] === SYNTAX_ERROR && report['M']?.includes(FORBIDDEN_TEXT) === true) {
+    const isUnknown = report['C'] === SYNTAX_ERROR || report['C'] === UNKNOWN_STATEMENT
+    if (isUnknown && report['M']?.includes(FORBIDDEN_TEXT) === true) {
       this.#replacement = new ServerMessages().error(this.forbidden ?? report).take()
       return false
     }

@@ -66,6 +66,7 @@ it.each(sampleDatabases)('lets a read-only user read %s, and not write', async (
     "INSERT INTO customers VALUES (9, 'Ann')",
     'CREATE TABLE more (id integer)',
     'DELETE FROM orders RETURNING id',
+    'SELECT pg_advisory_lock(1)',
   ])
     await expect(reader.query(sql), sql).rejects.toMatchObject(REFUSED)
   await reader.query('BEGIN')

@@ -17,7 +17,9 @@ afterEach(async () => {
   await rm(dataDir, { recursive: true })
 })
 
-const rdb = async (...args: string[]) => await new FakeProcess().run(...args, '--data-dir', dataDir)
+const control = (): unknown => ({ databases: [] })
+const rdb = async (...args: string[]) =>
+  await new FakeProcess({ control }).run(...args, '--data-dir', dataDir)
 
 it('creates a token that the server knows, with its rights, and removes it', async () => {
   const { code, stdout } = await rdb('tokens:add', 'grafana', '--read-only', '--db', 'stock')

@@ -24,9 +24,9 @@ const map = new CodeMap([
 
 it.each([
   ['SELECT random() FROM order_view', ''],
-  ["SELECT nextval('s')", 'runs'],
+  ["SELECT nextval('s')", 'runs escapes'],
   ['SELECT t.add FROM t', 'runs'],
-  ['SELECT local_tenant(1, 2), rename(1)', 'runs'],
+  ['SELECT local_tenant(1, 2), rename(1)', 'runs escapes'],
   ['SELECT tenant(1)', 'runs leavesState'],
   ['SELECT enter (1)', 'runs leavesState pins hidesSetting'],
   ['INSERT INTO orders', 'runs leavesState pins'],

@@ -31,6 +31,7 @@ function open(pieceBytes = 1 << 20, way: 'multiplexed' | 'direct' | 'libp2p' = '
   const served = new ServedTunnels({
     engines: new Map([['sales', engine]]),
     permissions: {
+      isReadOnly: () => forbidden.has('writes'),
       check: (action) => {
         if (forbidden.has(action)) throw new MeshError('ERR_FORBIDDEN', `no ${action}`)
       },

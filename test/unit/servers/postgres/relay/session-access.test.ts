@@ -7,6 +7,7 @@ import {
 } from '../../../../../src/servers/postgres/relay/session-access.ts'
 import { textsIn } from '../../../../../src/servers/postgres/relay/client-batches.ts'
 import { FORBIDDEN_TEXT } from '../../../../../src/servers/postgres/relay/failures/server-errors.ts'
+import { ReadOnlyGuard } from '../../../../../src/servers/postgres/relay/read-only-guard.ts'
 import { client } from '../../../../support/postgres-messages.ts'
 import { parsedStatements } from '../../../../support/statement-kinds.ts'
 
@@ -87,6 +88,13 @@ it('one server for all looks at nothing', async () => {
 })
 
 describe('a user who may only read', () => {
+  const screen = (messages: Buffer): Promise<Buffer> =>
+    new ReadOnlyGuard({
+      statements: parsedStatements(),
+      textOf: () => undefined,
+      settings: new Map(),
+    }).screen(messages, true)
+
   it.each([
     'DELETE FROM t',
     'SELECT 1; DELETE FROM t',
@@ -99,15 +107,25 @@ describe('a user who may only read', () => {
     'BEGIN; SET TRANSACTION READ WRITE',
     'SET TRANSACTION READ/* */WRITE',
     'COMMIT; DELETE FROM t',
+    'SELECT $\ufffd$ a $\ufffd$',
     'BEGIN; /* ; */ DELETE FROM t; COMMIT',
     "SELECT 'a\\'' ; DELETE FROM t; --'",
     "SELECT '\\'; SELECT ' ; DELETE FROM t; --'",
   ])('is refused %s', async (sql) => {
-    const { fits, access } = open({ isSplit: false, rights: READER })
+    const { fits } = open({ isSplit: false, rights: READER })
     expect(fits(sql)).toBe(false)
-    expect(await access.withoutWrites(client.query(sql))).toEqual(client.query(FORBIDDEN_TEXT))
-    expect(await access.withoutWrites(client.parse(sql, 'a'))).toEqual(
-      client.parse(FORBIDDEN_TEXT, 'a'),
+    expect(await screen(client.query(sql))).toEqual(client.query(FORBIDDEN_TEXT))
+    expect(await screen(client.parse(sql, 'a'))).toEqual(client.parse(FORBIDDEN_TEXT, 'a'))
+  })
+
+  it.each(['RESET ALL; COMMIT; BEGIN'])('is refused the last statement of %s', async (sql) => {
+    expect(await screen(client.query(sql))).toEqual(client.query(FORBIDDEN_TEXT))
+  })
+
+  it('binds nothing after a DISCARD ALL of the same batch', async () => {
+    const discard = Buffer.concat([client.parse('DISCARD ALL'), client.bind(), client.execute()])
+    expect(await screen(Buffer.concat([discard, client.parse('SELECT 1')]))).toEqual(
+      Buffer.concat([discard, client.parse(FORBIDDEN_TEXT)]),
     )
   })
 
@@ -119,8 +137,8 @@ describe('a user who may only read', () => {
     'BEGIN; SELECT 1; COMMIT;',
     'SELECT pg_advisory_unlock_all(); CLOSE ALL; UNLISTEN *; RESET ALL;',
   ])('may send %s', async (sql) => {
-    const { access, find } = open({ isSplit: false, rights: READER })
-    expect(await access.withoutWrites(client.query(sql))).toEqual(client.query(sql))
+    const { find } = open({ isSplit: false, rights: READER })
+    expect(await screen(client.query(sql))).toEqual(client.query(sql))
     expect(await find(sql)).toBe('read')
   })
 })

@@ -1,0 +1,47 @@
+/**
+ * Finds the functions and stored code whose effect a read-only transaction does not stop: locks,
+ * signals to other sessions, files, large objects, and changes of the transaction's own mode.
+ */
+import { patternOf } from './harmless-settings.ts'
+
+/** Volatile functions of PostgreSQL and of common extensions that only report something. */
+const HARMLESS = patternOf(`
+  random random_normal array_sample array_shuffle gen_random_* uuidv4 uuidv7 uuid_generate_*
+  gen_salt pgp_*_encrypt* clock_timestamp timeofday pg_sleep* current_query currval lastval
+  bthandler g*thandler ginhandler hashhandler brinhandler spghandler heap_tableam_handler
+  bernoulli system system_rows system_time lo_get txid_status pg_xact_* pg_last_* pg_current_*
+  pg_is_* pg_get_* pg_show_* pg_control_* pg_partition_* pg_*_size pg_*blocking_pids
+  pg_*_actual_version pg_stat_get_* pg_stat_have_stats pg_stat_clear_snapshot pg_lock_status
+  pg_prepared_xact pg_sequence_last_value pg_notification_queue_usage pg_jit_available
+  pg_hba_file_rules pg_ident_file_mappings pg_ls_*dir pg_advisory_unlock*
+  pg_stat_statements pg_stat_statements_info pg_buffercache_pages pg_buffercache_summary
+  pgstattuple* pgstatindex pg_relpages pg_freespace citus_*_size`)
+
+/** Matches all other volatile functions of PostgreSQL, for use while its catalog is unavailable. */
+const MAY_ACT = patternOf(`pg_* lo_* brin_* gin_* binary_upgrade_* query_to_* cursor_to_* currtid*
+  plpgsql_* dsnowball_* ts_stat ts_rewrite loread lowrite nextval setval setseed amvalidate`)
+
+/** Functions of extensions that run the SQL in their arguments, although they are not volatile. */
+export const RUNS_SQL = patternOf('crosstab crosstab2 crosstab3 crosstab4 connectby xpath_table')
+
+const COMMAND =
+  /(?:^|[;'$]|\b(?:begin|then|else|loop))\s*(?:lock|notify|listen|load|reset|discard|copy|analy[sz]e|cluster|reindex|checkpoint)\b(?!\s*(?:[:=',]|$))/i
+const FIXED_SETTING =
+  /\bset(?:_config)?\b[^;,]{0,60}(?:_read_only|standard_conforming_strings|client_encoding)|\bread\s+write\b/i
+const COMPUTED_SETTING = /\bset_config"?\s*\((?!\s*'[\w.]+'(?:::text)?\s*,)/i
+
+/** Whether a volatile function that is written in C only reports something. */
+export function isHarmlessFunction(name: string): boolean {
+  // The code that calls `set_config` is judged by the setting that it names.
+  return HARMLESS.test(name) || name === 'set_config'
+}
+
+/** Whether a function of this name may be one of PostgreSQL's that is not harmless. */
+export function mayAct(name: string): boolean {
+  return MAY_ACT.test(name) && !HARMLESS.test(name)
+}
+
+/** Whether the body of a function shows such an effect, apart from the functions that it calls. */
+export function showsEscape(code: string): boolean {
+  return COMMAND.test(code) || FIXED_SETTING.test(code) || COMPUTED_SETTING.test(code)
+}

@@ -1,0 +1,178 @@
+/** Read-only users, tokens and peers on a PostgreSQL server, with and without a second role. */
+import { writeFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import pg from 'pg'
+import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest'
+import {
+  isHarmlessFunction,
+  mayAct,
+} from '../../../../src/engines/postgres/read-only/harmless-code.ts'
+import { isHarmlessSetting } from '../../../../src/engines/postgres/read-only/harmless-settings.ts'
+import { type NodeProcess, TestMesh, until } from '../../../support/processes/nodes.ts'
+import { postgresBin, TestServer } from '../../../support/processes/postgres.ts'
+
+const SCHEMA = `
+CREATE EXTENSION tablefunc;
+CREATE TABLE orders AS SELECT generate_series(1, 5) AS id, 1 AS system;
+CREATE TABLE secrets AS SELECT 1 AS id;
+CREATE SEQUENCE invoices;
+SELECT lo_from_bytea(7, 'a');
+CREATE FUNCTION wipe() RETURNS int LANGUAGE sql AS 'DELETE FROM orders RETURNING id';
+CREATE FUNCTION total() RETURNS bigint LANGUAGE sql AS 'SELECT count(*) FROM orders';
+CREATE FUNCTION hold() RETURNS int LANGUAGE plpgsql AS 'BEGIN LOCK orders; RETURN 1; END';
+CREATE FUNCTION put(text, text) RETURNS text STABLE LANGUAGE sql AS 'SELECT set_config($1, $2, false)';
+CREATE VIEW wiping AS SELECT wipe();
+CREATE VIEW holding AS SELECT hold();
+CREATE VIEW unlinking AS SELECT lo_unlink(7);
+CREATE VIEW totals AS SELECT total(), random();
+CREATE ROLE looker LOGIN;
+GRANT SELECT ON orders TO looker`
+const STATE = `SELECT count(*), (SELECT is_called FROM invoices), (SELECT count(*) FROM pg_largeobject_metadata) FROM orders`
+const QUERIES = [
+  'SELECT * FROM wiping',
+  'SELECT * FROM holding',
+  'SELECT * FROM unlinking',
+  'WITH unlinking AS (SELECT * FROM unlinking) SELECT * FROM unlinking',
+  "SELECT put('default_transaction_read_only', 'off')",
+  "SELECT set_config('transaction_read_only', NULL, true)",
+  "SELECT ('invoices'::regclass).nextval",
+  'SELECT (7::oid).lo_unlink',
+  'SELECT o.lo_unlink FROM unnest(ARRAY[7::oid]) AS o',
+  'SELECT postgres.pg_catalog.lo_unlink(7)',
+  'SELECT (0).pg_terminate_backend',
+  'SELECT (1::int8).pg_advisory_lock',
+  "SELECT ('SELECT wipe()::text::tsvector'::text).ts_stat",
+  "SELECT * FROM crosstab('SELECT 1, 1, lo_unlink(7)') AS t (a int, b int)",
+  "SELECT * FROM crosstab('SELECT 1, 1, lo_' || 'unlink(7)') AS t (a int, b int)",
+  'SELECT * FROM orders FOR SHARE',
+]
+const COMMANDS = [
+  'RESET ALL; COMMIT; BEGIN',
+  'BEGIN; RESET transaction_read_only',
+  'SET standard_conforming_strings = off',
+  'SET zero_damaged_pages = on',
+  'BEGIN; LOCK orders',
+  'DO $$BEGIN END$$',
+  "COPY orders TO PROGRAM 'true'",
+  'PREPARE a AS SELECT $1::int; EXECUTE a(lo_unlink(7))',
+]
+const READS = [
+  'SELECT * FROM totals',
+  "SELECT o.system, (o).id, 'C:\\', pg_typeof(1), pg_get_viewdef('totals') FROM orders AS o",
+  'SELECT id, rank() OVER (ORDER BY id) FROM orders TABLESAMPLE system (100) GROUP BY ROLLUP (id)',
+  "SELECT * FROM crosstab('SELECT id, 1, id FROM orders ORDER BY 1') AS t (a int, b int)",
+  'SELECT * FROM pg_locks',
+]
+const REFUSED = { code: expect.stringMatching(/^(42501|25006)$/) as string }
+
+describe.skipIf(postgresBin === null)('read-only clients', () => {
+  let server: TestServer
+  let mesh: TestMesh
+  let home: NodeProcess
+  let entry: NodeProcess
+  let token: string
+  const clients: pg.Client[] = []
+
+  beforeAll(async () => {
+    server = await TestServer.create()
+    await server.sql(SCHEMA)
+    mesh = await TestMesh.create()
+    const args = ['--postgres-listen', '127.0.0.1:0', '--http-listen', '127.0.0.1:0']
+    const two = server.url('postgres', '?reader=looker')
+    const databaseArgs = ['--db', `one=${server.url()}`, '--db', `two=${two}`]
+    home = await mesh.start('home', { args, databaseArgs })
+    const seeds = (await home.ready()).tcpMultiaddrs.slice(0, 1)
+    entry = await mesh.start('entry', { seeds, args, databaseArgs: [] })
+    await entry.ready()
+    await mesh.untilAllSee([home, entry])
+    const user = await home.rdb(['users:add', 'ann', '--read-only'], { stdin: 'a long password' })
+    const added = await entry.rdb(['tokens:add', 'app', '--read-only'])
+    for (const { stderr } of [user, added]) expect(stderr).toContain('?reader=ROLE')
+    token = added.stdout.trim()
+  })
+  afterEach(async () => {
+    await Promise.all(clients.splice(0).map((client) => client.end()))
+    expect(await server.sql(STATE)).toBe('5|f|1')
+  })
+  afterAll(async () => {
+    await mesh.stop()
+    await server.remove()
+  })
+
+  async function logIn(config: pg.ClientConfig = {}, node = home): Promise<pg.Client> {
+    const port = Number((await node.status()).postgres?.split(':')[1])
+    const login = { user: 'ann', password: 'a long password', database: 'one' }
+    const client = new pg.Client({ host: '127.0.0.1', port, ...login, ...config })
+    await client.connect()
+    clients.push(client)
+    return client
+  }
+
+  async function post(sql: string, database = 'one'): Promise<Response> {
+    const address = String((await entry.status()).http).replace(/^http:\/\/|\/$/g, '')
+    return await fetch(`http://${address}/api/v1/query`, {
+      method: 'POST',
+      headers: { authorization: `Bearer ${token}`, 'content-type': 'application/json' },
+      body: JSON.stringify({ database, sql }),
+    })
+  }
+
+  it('refuses a user what is not harmless, and lets it read', async () => {
+    const ann = await logIn()
+    for (const sql of [...QUERIES, ...COMMANDS])
+      await expect(ann.query(sql), sql).rejects.toMatchObject(REFUSED)
+    for (const sql of READS) await ann.query(sql)
+    await ann.query("SET TIME ZONE 'UTC'; SET app.tenant = 1; BEGIN; SELECT 1; COMMIT; SELECT 2")
+  })
+
+  it.each([['RESET ALL'], ['DISCARD ALL'], ['BEGIN', 'RESET ALL', 'SAVEPOINT a', 'ROLLBACK TO a']])(
+    'stays read-only after %s',
+    async (...steps) => {
+      const ann = await logIn({ options: '-c DEFAULT_TRANSACTION_READ_ONLY=off' })
+      for (const sql of steps) await ann.query(sql)
+      await expect(ann.query('COMMIT; SELECT * FROM wiping')).rejects.toMatchObject(REFUSED)
+      await ann.query('ROLLBACK')
+      expect((await ann.query('SELECT * FROM orders WHERE id > $1', [0])).rowCount).toBe(5)
+    },
+  )
+
+  it('refuses a startup setting that is not harmless', async () => {
+    await expect(logIn({ options: '-c zero_damaged_pages=on' })).rejects.toMatchObject(REFUSED)
+  })
+
+  it('refuses a token the same through another node', async () => {
+    for (const sql of QUERIES) expect((await post(sql)).status, sql).toBe(403)
+    expect((await post('SELECT * FROM totals')).status).toBe(200)
+  })
+
+  it('runs users and tokens as the second role, and writers as the first', async () => {
+    for (const node of [home, entry]) {
+      const ann = await logIn({ database: 'two' }, node)
+      expect((await ann.query('SELECT user')).rows).toEqual([{ user: 'looker' }])
+      await expect(ann.query('TABLE secrets')).rejects.toMatchObject({ code: '42501' })
+    }
+    expect((await entry.rdb(['db:query', 'two', 'SELECT user'])).stdout).toContain('mesh')
+    expect(await (await post('SELECT user', 'two')).text()).toContain('looker')
+    expect((await home.rdb(['doctor'])).stdout).toMatch(/as the node's role on one\n/)
+  })
+
+  it('holds the transactions of a read-only peer to the same rules', async () => {
+    await writeFile(join(home.dataDir, 'reedbase.yaml'), 'peers:\n  writes: none\n')
+    expect(await home.rdb(['reload'])).toMatchObject({ code: 0 })
+    const run = (database: string, ...sql: string[]): ReturnType<NodeProcess['rdb']> =>
+      entry.rdb(['db:query', database, '--transaction', '--read-only', ...sql])
+    await until('the role', async () => (await run('two', 'SELECT user')).stdout.includes('looker'))
+    for (const sql of ['SET TRANSACTION READ WRITE', 'LOCK orders'])
+      expect((await run('one', sql, 'TABLE wiping')).stderr).toContain('not known to be harmless')
+  })
+
+  it('has judged every volatile function and privileged setting of the server', async () => {
+    const namesOf = async (sql: string): Promise<string[]> => (await server.sql(sql)).split('\n')
+    const functions = await namesOf(
+      "SELECT proname FROM pg_proc WHERE provolatile = 'v' AND oid < 16384 AND prorettype <> 'trigger'::regtype",
+    )
+    expect(functions.filter((name) => !isHarmlessFunction(name) && !mayAct(name))).toEqual([])
+    const settings = await namesOf("SELECT name FROM pg_settings WHERE context <> 'user'")
+    expect(settings.filter(isHarmlessSetting)).toEqual([])
+  })
+})
