@@ -20,7 +20,7 @@ const NAMES = `*.* role session_authorization seed
   default_transaction_deferrable default_transaction_isolation transaction_deferrable
   transaction_isolation synchronous_commit default_tablespace default_table_access_method
   default_toast_compression default_with_oids
-  idle_*_timeout lock_timeout statement_timeout transaction_timeout tcp_*
+  idle_*session_timeout lock_timeout statement_timeout transaction_timeout tcp_*
   constraint_exclusion cpu_*_cost cursor_tuple_fraction default_statistics_target effective_*
   enable_* *_collapse_limit force_parallel_mode debug_parallel_query geqo* jit jit_*_cost
   jit_expressions jit_tuple_deforming max_parallel_workers max_parallel_workers_per_gather
