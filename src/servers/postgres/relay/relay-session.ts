@@ -24,22 +24,14 @@ import type { LostBatches } from './batches.ts'
 import { cancelledBatch, isCancellable, QUERY_CANCELLED } from './failures/cancelled-batch.ts'
 import {
   BEGUN_ON_WORKER,
-  BLOCK_FAILED,
-  FAILED_BLOCK,
   FAILED_ON_PURPOSE,
   MovableBlock,
   type ReopenedBlock,
   REPLICA_BEHIND,
   SNAPSHOT_ON_REPLICA,
 } from './failures/client-block.ts'
-import {
-  endOfSession,
-  FATE_REPORTS,
-  fateOf,
-  isInBlockAfter,
-  lostWith,
-  type LostWork,
-} from './failures/lost-work.ts'
+import { DeliveryMachine } from './failures/delivery-machine.ts'
+import { endOfSession, isInBlockAfter, lostWith } from './failures/lost-work.ts'
 import { type Need, SessionAccess } from './session-access.ts'
 import { isIgnored, Refusals } from './failures/refusals.ts'
 import { ReadOnlyGuard } from './read-only-guard.ts'
@@ -47,7 +39,7 @@ import { RelayMachine } from './relay-machine.ts'
 import { SessionLink } from './session-link.ts'
 import type { Kinds } from './statement-access.ts'
 import { CONFLICT_CODES, isReplicaRefusal, ReplicaAnswer } from './failures/replica-answer.ts'
-import { isFatal, reportOf, ServerRefusal } from './failures/report.ts'
+import { asFatal, isFatal, reportOf, ServerRefusal } from './failures/report.ts'
 import {
   deferredFrom,
   endsBatch,
@@ -66,17 +58,11 @@ import { type StatementObserver, StatementRuns } from './statement-runs.ts'
 const DEFERRED_BYTES_MAX = 256 << 10
 /** A read-only block waits this long for its replica before it moves to the primary. */
 const MOVE_BLOCK_AFTER_MS = 1_000
-/** Connections that may be lost for one request of the client. */
-const LOSSES_MAX = 3
 const NO_BYTES = Buffer.alloc(0)
-const FATAL = { S: 'FATAL', V: 'FATAL' } as const
+/** The classes of SQLSTATEs for a wrong value, a missing right or a missing object. */
+const WRONG_SETTING = /^(?:22|42)/
 
 type Hints = Partial<RouteHints> | null
-
-interface LostMessages extends Omit<LostWork, 'kinds' | 'isPipeline'> {
-  readonly messages: Buffer | null
-  readonly texts: readonly string[] | null
-}
 
 export class RelaySession implements ClientSession, LinkReceiver {
   readonly #deps: SessionDeps
@@ -87,6 +73,7 @@ export class RelaySession implements ClientSession, LinkReceiver {
   /** Null if the user may write. */
   readonly #guard: ReadOnlyGuard | null
   readonly #sent = new SentMessages()
+  readonly #delivery = new DeliveryMachine()
   readonly #refusals = new Refusals()
   readonly #replicaAnswer = new ReplicaAnswer()
   readonly #replicaBlock = new MovableBlock()
@@ -100,24 +87,16 @@ export class RelaySession implements ClientSession, LinkReceiver {
   readonly #waiting: Array<{ readonly messages: Buffer; readonly hints: Hints }> = []
   /** The hints that came with the messages of the current transaction. */
   hints: Hints = null
-  /** Messages that a server has lost or refused, and that are sent again before all others. */
-  #rerun: Buffer | null = null
   /** True while the link is being prepared for messages, so it must not be parked. */
   #isPumping = false
   /** Settles once the work that a lost server left unfinished is dealt with. */
-  #recovery: Promise<void> | null = null
+  #judging: Promise<void> | null = null
   /** Called when the link is ready for the client's messages, or lost. */
   #wake: (() => void) | null = null
   #whenIdle: (() => void) | null = null
   #isClientPaused = false
   #hasBegun = false
   #losses = 0
-  /** The client's transaction block, if it began on another connection. */
-  #block: ReopenedBlock | null = null
-  /** Whether the client's block was lost while it was idle, and the client has not been told. */
-  #isLossUntold = false
-  /** The error with which a replica has refused the next messages. */
-  #refusal: ReportFields | null = null
 
   /** `observer` receives the client's statements when they end. */
   constructor(deps: SessionDeps, source: LinkSource, observer: StatementObserver | null = null) {
@@ -195,7 +174,7 @@ export class RelaySession implements ClientSession, LinkReceiver {
     const link = this.#link
     if (!this.#isPumping) this.#useHints(hints)
     const fits = link.unpark(this.#machine.isIdle)
-    const isReady = fits && !this.#isPumping && this.#block === null && !this.#isBusy()
+    const isReady = fits && !this.#isPumping && this.#delivery.block === null && !this.#isBusy()
     const isWhole = !link.isOnReplica || firstBatch(messages).length === messages.length
     if (isReady && isWhole && this.#access.fits(messages, this.#machine.isIdle))
       this.#forward(messages)
@@ -206,7 +185,7 @@ export class RelaySession implements ClientSession, LinkReceiver {
   }
 
   #useHints(hints: Hints): void {
-    if (this.#machine.isIdle && this.#block === null) this.hints = hints
+    if (this.#machine.isIdle && this.#delivery.block === null) this.hints = hints
   }
 
   /** Returns the messages to send now. */
@@ -226,7 +205,9 @@ export class RelaySession implements ClientSession, LinkReceiver {
     if (!machine.isReady || machine.isHolding || machine.errors.fatal !== null) return true
     if (machine.isBatchOpen)
       return isOnReplica && !this.#sent.isAnswered && this.#sent.isPreparation
-    return (isOnReplica || this.#block !== null || this.#guard !== null) && !machine.isQuiet
+    return (
+      (isOnReplica || this.#delivery.block !== null || this.#guard !== null) && !machine.isQuiet
+    )
   }
 
   letGo(): boolean {
@@ -294,14 +275,12 @@ export class RelaySession implements ClientSession, LinkReceiver {
     const kinds = statements.known(texts)
     const canMove = wasInBlock
       ? texts !== null && this.#mayMoveBlock(kinds)
-      : messages !== null && this.#mayLeaveReplica()
-    if (!canMove) return this.#passRefusal()
-    if (wasInBlock) this.#block = this.#replicaBlock.reopen(report, kinds)
-    this.#refusal = report
+      : this.#mayLeaveReplica()
+    if (!canMove || messages === null) return this.#passRefusal()
+    const block = wasInBlock ? this.#replicaBlock.reopen(report, kinds) : null
+    this.#delivery.handleRefused(report, messages, block)
     this.#abandon()
-    this.#losses++
     this.#runs.handleLost(undefined)
-    this.#rerun = messages
     this.#resume()
   }
 
@@ -311,7 +290,7 @@ export class RelaySession implements ClientSession, LinkReceiver {
   }
 
   #mayLeaveReplica(): boolean {
-    return this.#link.isOnReplica && !this.#link.isPinned && this.#block === null
+    return this.#link.isOnReplica && !this.#link.isPinned && this.#delivery.block === null
   }
 
   #mayMoveBlock(next: Kinds): boolean {
@@ -321,8 +300,7 @@ export class RelaySession implements ClientSession, LinkReceiver {
   /** Records that the server has answered the client's messages. */
   #handleAnswered(): void {
     const { isFailed, isInTransaction, completed } = this.#machine
-    this.#losses = 0
-    if (!isFailed || this.#block !== FAILED_BLOCK) this.#block = null
+    this.#delivery.handleAnswered(isFailed)
     if (this.#link.isOnReplica && isInTransaction)
       this.#replicaBlock.add({
         texts: this.#sentTexts(),
@@ -359,12 +337,11 @@ export class RelaySession implements ClientSession, LinkReceiver {
     const { output } = this.#deps
     this.#isPumping = true
     output.setReading(false)
-    while (this.#waiting.length > 0 || this.#rerun !== null || this.#recovery !== null) {
+    while (this.#waiting.length > 0 || this.#delivery.state !== 'sending') {
       await this.#untilReady()
-      await this.#recovery
-      const next =
-        this.#rerun === null ? this.#waiting.shift() : { messages: this.#rerun, hints: this.hints }
-      this.#rerun = null
+      await this.#judging
+      const again = this.#delivery.takeResend()
+      const next = again === null ? this.#waiting.shift() : { messages: again, hints: this.hints }
       if (next === undefined || this.#isClosed) break
       const { answer, rest } = this.#refusals.skip(next.messages)
       if (answer.length > 0) output.write(answer)
@@ -383,24 +360,25 @@ export class RelaySession implements ClientSession, LinkReceiver {
     const hasLink = this.#link.current !== null
     if (!hasLink && received[0] === FrontendMessage.terminate) this.#end(null)
     if (!hasLink && typesIn(received).every(isIgnored)) return NO_BYTES
-    const losses = this.#losses
-    const isIdle = this.#machine.isIdle && this.#block === null
+    const losses = this.#delivery.losses
+    const isIdle = this.#machine.isIdle && this.#delivery.block === null
     const reported = this.#link.current?.state.reported
     const messages = (await this.#guard?.screen(received, isIdle, reported)) ?? received
     let done = firstBatch(messages)
-    if (this.#block !== FAILED_BLOCK || !(await this.#answersLostBlock(done))) {
+    if (!this.#delivery.isBlockLost || !(await this.#answersLostBlock(done))) {
       const failure = await this.#prepare(messages).then(() => null, reportOf)
       if (this.#isClosed) return NO_BYTES
       // A loss may have ended the batch or the block that these messages belong to.
-      if (this.#losses > losses) done = NO_BYTES
+      if (this.#delivery.losses > losses) done = NO_BYTES
       else if (failure !== null && isFatal(failure)) this.#end(failure)
       else if (this.#link.isCancelled && isCancellable(done)) await this.#failAsCancelled(done)
       else if (failure !== null) {
         // Without a primary, the replica's own error says more.
-        await this.#refuse(done, this.#refusal ?? failure)
+        await this.#refuse(done, this.#delivery.refusal ?? failure)
       } else {
-        if (!this.#link.isOnReplica && this.#block === null && this.#guard === null) done = messages
-        this.#refusal = null
+        if (!this.#link.isOnReplica && this.#delivery.block === null && this.#guard === null)
+          done = messages
+        this.#delivery.handleSent()
         this.#forward(done)
       }
     }
@@ -412,18 +390,18 @@ export class RelaySession implements ClientSession, LinkReceiver {
   async #failAsCancelled(batch: Buffer): Promise<void> {
     await this.#untilReady()
     if (this.#machine.isIdle) return await this.#refuse(batch, QUERY_CANCELLED)
-    this.#refusal = null
+    this.#delivery.handleSent()
     this.#forward(cancelledBatch(batch))
   }
 
   /** Gets a connection that fits the messages, with the client's block open. @throws MeshError */
   async #prepare(messages: Buffer): Promise<void> {
     const machine = this.#machine
-    const isIdle = machine.isIdle && (this.#block === null || this.#block === FAILED_BLOCK)
+    const isIdle = machine.isIdle && (this.#delivery.block === null || this.#delivery.isBlockLost)
     if (this.#link.isOnReplica && (!isIdle || this.#link.isPinned)) await this.#catchUp(messages)
-    const need = await this.#access.find(messages, isIdle, this.#refusal !== null)
+    const need = await this.#access.find(messages, isIdle, this.#delivery.refusal !== null)
     // The loss of earlier messages is dealt with first.
-    if (this.#rerun !== null || this.#recovery !== null) return
+    if (this.#delivery.state !== 'sending') return
     if (need === 'write' && this.#link.isOnReplica && machine.isInTransaction && machine.isQuiet) {
       const kinds = this.#source.statements.known(this.#textsOf(firstBatch(messages)).run)
       const { isOnWorker } = this.#link
@@ -439,11 +417,11 @@ export class RelaySession implements ClientSession, LinkReceiver {
       }
     }
     await this.#connect(need)
-    if (this.#block !== null && machine.isIdle) await this.#reopen(this.#block)
+    if (this.#delivery.block !== null && machine.isIdle) await this.#reopen(this.#delivery.block)
   }
 
-  #moveBlock(refusal: ReportFields, next: Kinds): void {
-    this.#block = this.#replicaBlock.reopen(refusal, next)
+  #moveBlock(refusal: ReportFields, next: Kinds, cause: ReportFields | null = null): void {
+    this.#delivery.handleMoved(this.#replicaBlock.reopen(refusal, next), cause)
     this.#abandon()
   }
 
@@ -476,8 +454,7 @@ export class RelaySession implements ClientSession, LinkReceiver {
     if ((await consistency.catchUp(limits)) || this.#link.current !== link) return
     if (signal.aborted) throw cancelledError()
     if (!canMove) throw new ServerRefusal(REPLICA_BEHIND)
-    this.#refusal = REPLICA_BEHIND
-    this.#moveBlock(REPLICA_BEHIND, kinds)
+    this.#moveBlock(REPLICA_BEHIND, kinds, REPLICA_BEHIND)
   }
 
   /** Answers a batch of a lost block that needs no server. Returns false for any other. */
@@ -487,40 +464,32 @@ export class RelaySession implements ClientSession, LinkReceiver {
     if (!this.#machine.isIdle) this.#abandon()
     const { statements } = this.#source
     const { run, named } = this.#textsOf(batch)
-    const kinds = await statements.find(run)
-    const used = (await statements.find(named)) ?? []
-    const isRefused = used.length > 0 && used.every(({ step }) => step === null || step === 'begin')
-    const step = kinds?.[0]?.step
-    const isUntold = this.#isLossUntold && step !== 'rollback'
-    const isEnd = kinds?.length === 1 && (step === 'rollback' || step === 'commit')
-    this.#isLossUntold = false
-    // A chained block would not get the modes of the lost one.
-    if (kinds?.some(({ isChained }) => isChained) === true)
-      this.#end({ ...FATE_REPORTS.undone, ...FATAL })
-    else if (isUntold) await this.#refuse(batch, FATE_REPORTS.undone)
-    else if (isRefused) await this.#refuse(batch, BLOCK_FAILED)
-    else if (isEnd && batch[0] === FrontendMessage.query) {
-      this.#block = null
+    const answer = this.#delivery.handleInLostBlock(
+      await statements.find(run),
+      await statements.find(named),
+      batch[0] === FrontendMessage.query,
+    )
+    if (answer.kind === 'end') this.#end(answer.report)
+    else if (answer.kind === 'refuse') await this.#refuse(batch, answer.report)
+    else if (answer.kind === 'roll-back')
       this.#deps.output.write(
         new ServerMessages().commandComplete('ROLLBACK').readyForQuery('I').take(),
       )
-    } else return false
-    return true
+    return answer.kind !== 'send'
   }
 
   /** Fails a batch that no server has got. */
   async #refuse(batch: Buffer, report: ReportFields): Promise<void> {
     const kinds = await this.#source.statements.find(this.#textsOf(batch).run)
     const isOpen = !endsBatch(lastTypeIn(batch))
-    const wasInBlock = this.#block !== null || this.#machine.isInTransaction
+    const wasInBlock = this.#delivery.block !== null || this.#machine.isInTransaction
     this.#answerWith(report, isOpen, isInBlockAfter(kinds, wasInBlock))
   }
 
   /** Sends an error of the node. A block that the client has begun fails, too. */
   #answerWith(report: ReportFields, isOpen: boolean, isInBlock: boolean): void {
     if (!this.#machine.isIdle) this.#abandon()
-    this.#refusal = null
-    this.#block = isInBlock ? FAILED_BLOCK : null
+    this.#delivery.handleFailed(isInBlock)
     this.#deps.output.write(this.#refusals.refuse(report, isOpen, isInBlock))
   }
 
@@ -571,6 +540,9 @@ export class RelaySession implements ClientSession, LinkReceiver {
     const { setUpError } = machine
     if (setUpError !== null) {
       link.release('dirty')
+      // Such settings would fail each statement, also the one that resets them.
+      if (!link.isOnReplica && WRONG_SETTING.test(setUpError['C'] ?? ''))
+        throw new ServerRefusal(asFatal(setUpError))
       if (!link.isOnReplica || !isReplicaRefusal(setUpError)) throw new ServerRefusal(setUpError)
       await this.#connect('write')
     } else if (this.#hasBegun && machine.isIdle) this.#report()
@@ -610,29 +582,25 @@ export class RelaySession implements ClientSession, LinkReceiver {
     const isAnswered = !isEmpty && this.#sent.isAnswered
     const lostState = isStateUnknown && (isAnswered || isEmpty) ? 'its last settings' : null
     const end = endOfSession(loss, errors.fatal, pin ?? lostState)
+    const texts = this.#sentTexts()
     const lost = {
       messages,
-      texts: this.#sentTexts(),
+      isInTransaction,
       wasInBlock: isEmpty ? isInTransaction : wasInBlock,
       isAnswered,
       isReadOnly:
         (this.#link.isOnReplica && !this.#link.isOnWorker) || this.#deps.rights?.writes === false,
     }
-    const batches = this.#detach()
+    const next = this.#delivery.handleLost({ ...lost, batches: this.#detach() })
     this.#link.handleFailed(isWithinMessage || end !== null)
-    this.#losses++
     // No error can follow a part of a message.
     if (isWithinMessage) this.#end(null)
     else if (end !== null) this.#end(end)
-    else if (batches.ended > 0 || batches.isOpen)
-      this.#recovery = this.#recover(batches, lost).catch((error: unknown) =>
+    else if (next.kind === 'end') this.#end(next.report)
+    else if (next.kind === 'judge')
+      this.#judging = this.#judge(texts).catch((error: unknown) =>
         reportUnexpected(error, this.#fail),
       )
-    else if (this.#losses > LOSSES_MAX) this.#end(lostWith('each new one'))
-    else if (isInTransaction && this.#block === null) {
-      this.#block = FAILED_BLOCK
-      this.#isLossUntold = true
-    }
   }
 
   /** Forgets the connection. Returns the batches that the client still waits for. */
@@ -655,29 +623,13 @@ export class RelaySession implements ClientSession, LinkReceiver {
     this.#wake?.()
   }
 
-  /** Sends lost messages again if they cannot have written, or else tells the client their fate. */
-  async #recover(
-    { ended, isOpen }: LostBatches,
-    { messages, texts, ...lost }: LostMessages,
-  ): Promise<void> {
-    const kinds = await this.#source.statements.find(texts)
-    this.#recovery = null
-    const isPipeline =
-      ended + Number(isOpen) > 1 ||
-      messages === null ||
-      firstBatch(messages).length < messages.length
-    const fate = fateOf({ ...lost, kinds, isPipeline })
-    if (fate === 'rerun' && messages !== null && this.#losses < LOSSES_MAX) {
-      this.#runs.handleLost(undefined)
-      this.#block = lost.wasInBlock ? FAILED_BLOCK : null
-      this.#rerun = messages
-      return
-    }
-    const report = FATE_REPORTS[fate === 'unknown' ? 'unknown' : 'undone']
-    this.#runs.handleLost(report['C'])
-    // Where the state of the block is not known, end the session as a lost server would.
-    if (kinds === null || isPipeline) this.#end({ ...report, ...FATAL })
-    else this.#answerWith(report, isOpen, isInBlockAfter(kinds, lost.wasInBlock))
+  /** Finds out what the lost statements do, and carries out the verdict on them. */
+  async #judge(texts: readonly string[] | null): Promise<void> {
+    const verdict = this.#delivery.handleKinds(await this.#source.statements.find(texts))
+    this.#runs.handleLost(verdict.kind === 'resend' ? undefined : verdict.report['C'])
+    if (verdict.kind === 'end') this.#end(verdict.report)
+    else if (verdict.kind === 'fail')
+      this.#answerWith(verdict.report, verdict.isOpen, verdict.isInBlock)
   }
 
   /** Closes the client's connection, after the error if there is one. */

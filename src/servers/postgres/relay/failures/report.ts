@@ -61,3 +61,8 @@ export function reportOf(error: unknown): ReportFields {
 export function fatal(sqlstate: string, message: string, hint?: string): ReportFields {
   return { S: 'FATAL', V: 'FATAL', C: sqlstate, M: message, H: hint }
 }
+
+/** Returns the same error as one that ends the session. */
+export function asFatal(report: ReportFields): ReportFields {
+  return { ...report, S: 'FATAL', V: 'FATAL' }
+}

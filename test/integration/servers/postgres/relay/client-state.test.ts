@@ -214,6 +214,16 @@ describe.skipIf(postgresBin === null)('session state', () => {
     })
   })
 
+  it('ends a session whose settings no connection takes any more', async () => {
+    const [ann, bob] = [await open('beside'), await open('beside')]
+    const ended = new Promise((resolve) => ann.on('error', resolve))
+    await ask(bob, 'CREATE ROLE passing')
+    await ask(ann, 'SET ROLE passing')
+    await ask(bob, 'DROP ROLE passing')
+    expect(await ask(ann, 'SELECT 1')).toBe('22023')
+    expect(await ended).toBeInstanceOf(Error)
+  })
+
   it('ends a session whose function may have left state on a lost connection', async () => {
     const ann = await open('beside')
     const codes: unknown[] = []
