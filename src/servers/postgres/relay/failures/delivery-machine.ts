@@ -118,7 +118,7 @@ export class DeliveryMachine {
     this.#state = { name: 'resending', messages }
   }
 
-  /** The block leaves its replica before the next messages, because of `refusal` if there is one. */
+  /** The block leaves its replica before the next messages. `refusal` is the reason, or null. */
   handleMoved(block: ReopenedBlock, refusal: ReportFields | null): void {
     this.#block = block
     this.#refusal = refusal ?? this.#refusal
