@@ -8,7 +8,6 @@ import { MeshError } from '../../base/errors.ts'
 import { background } from '../../base/background.ts'
 import type { Log } from '../../base/log.ts'
 import { Freshness } from './core/freshness.ts'
-import type { HistoryCheck } from './history-check.ts'
 import type { ServerReport } from '../../mesh/membership/core/types.ts'
 import { readPosition } from '../../query-protocol/core/position.ts'
 import type { AskedPosition, DatabaseRole } from '../engine.ts'
@@ -45,7 +44,7 @@ export interface ServerWatchDeps {
   /** The database has no primary that works, so that this server may be promoted any moment. */
   readonly isPrimaryMissing: () => boolean
   readonly citus?: Pick<CitusMember, 'membership' | 'handleRow'>
-  readonly history?: Pick<HistoryCheck, 'isAstray' | 'recheck'>
+  readonly history?: { readonly isAstray: boolean; recheck(): Promise<void> }
   readonly log: Log
   readonly onChange: () => void
 }
