@@ -62,6 +62,10 @@ export class Snapshots {
     return this.#current
   }
 
+  get released(): Promise<void> {
+    return this.#releasing
+  }
+
   get hasUnusedReader(): boolean {
     const all = [...this.#older, this.#current]
     return all.some(({ writers, reader }) => writers === 0 && reader !== null)

@@ -27,6 +27,7 @@ export class Writers implements WriterDeps {
   })
   #seniority = 0
   #commits = 0
+  #dropping = Promise.resolve()
 
   constructor(database: duckdb.Database) {
     this.#snapshots = new Snapshots(database)
@@ -93,8 +94,15 @@ export class Writers implements WriterDeps {
   end(writer: Writer): void {
     this.#forget(writer)
     writer.handleEnded()
-    if (this.#snapshots.hasUnusedReader)
-      background(this.#lock.run(() => Promise.resolve(this.#snapshots.dropUnused())))
+    if (!this.#snapshots.hasUnusedReader) return
+    this.#dropping = this.#lock.run(() => Promise.resolve(this.#snapshots.dropUnused()))
+    background(this.#dropping)
+  }
+
+  /** Resolves once nothing that was kept for an ended writer can prevent a checkpoint. */
+  async untilReleased(): Promise<void> {
+    await this.#dropping
+    await this.#snapshots.released
   }
 
   /** Call it when no writer is open. */

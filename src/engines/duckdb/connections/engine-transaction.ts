@@ -167,6 +167,7 @@ export class DuckDbTransaction implements EngineTransaction {
     }
     if (this.#writer !== null) writers?.end(this.#writer)
     release(isClean && !this.#leavesState ? 'clean' : 'dirty')
+    await writers?.untilReleased()
   }
 }
 
