@@ -171,8 +171,9 @@ async function bindPipe(server: Server, path: string): Promise<void> {
 
 async function listen(server: Server, path: string): Promise<void> {
   // `listen` creates the file before it returns, so the mask protects it until chmod. Worker
-  // threads may not set a mask.
-  const mask = isMainThread ? process.umask(0o177) : null
+  // threads may not set a mask. It also holds for a folder that another thread creates meanwhile,
+  // so it must leave the owner all rights.
+  const mask = isMainThread ? process.umask(0o077) : null
   server.listen(path)
   if (mask !== null) process.umask(mask)
   await once(server, 'listening')
