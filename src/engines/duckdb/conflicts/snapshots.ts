@@ -17,7 +17,7 @@ export function queryOn({ raw }: EngineConnection): Query {
   return async (sql) => await strings(await duckdb.query(raw, sql))
 }
 
-/** What is known about one version of the schema. */
+/** The catalog and the statement plans of one version of the schema. */
 export class Schema {
   /** Footprints of statements, by their outlines. */
   readonly plans = new LruMap<Footprint>(PLANS_MAX)

@@ -19,7 +19,7 @@ const LOSSES_MAX = 3
 
 export interface Loss extends Omit<LostWork, 'kinds' | 'isPipeline'> {
   readonly batches: LostBatches
-  /** What the server has got since it was last quiet; null if that was too much to keep. */
+  /** The messages sent since the server was last quiet; null if they were too large to keep. */
   readonly messages: Buffer | null
   readonly isInTransaction: boolean
 }

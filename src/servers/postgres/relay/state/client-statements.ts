@@ -29,7 +29,7 @@ export interface Awaited {
   readonly statement: Statement | null
   /** Whether the relay added the message, so that the client must not see its response. */
   readonly isOurs: boolean
-  /** Who has asked for the description that follows the acknowledgement. Absent: nobody. */
+  /** The sender of the Describe that follows this Parse. Absent for other messages. */
   readonly describer?: Describer
   /** Whether the name was out of sync before the message. */
   readonly wasUnsynced: boolean

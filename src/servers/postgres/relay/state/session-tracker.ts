@@ -74,7 +74,7 @@ export class SessionTracker {
   #mustRestore = false
   /** Whether a RESET may have replaced startup settings with the server login's. */
   #hasReset = false
-  /** What the client has reset since the last question. */
+  /** The settings that the client has reset since the server was last asked. */
   readonly #resets = new Set<string>()
   /** Receives the session's settings each time that the server has reported them. */
   onSettings: ((settings: ReadonlyMap<string, string>) => void) | null = null

@@ -28,7 +28,7 @@ export interface TextMarks {
   readonly callsLastval: boolean
   /** Whether it has a SET whose effect ends with the transaction. */
   readonly hasLocalSet: boolean
-  /** What RESET or `SET … TO DEFAULT` names, in lower case, such as `all`. */
+  /** The settings that RESET or `SET … TO DEFAULT` names, in lower case, such as `all`. */
   readonly resets: readonly string[]
   /** The settings that it names. The server lists neither those of applications nor secret ones. */
   readonly settingNames: readonly string[]
