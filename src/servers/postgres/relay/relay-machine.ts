@@ -401,8 +401,8 @@ export class RelayMachine {
 
   /** Returns the client's statement, after which the server has the same under that name. */
   #use(name: string, isRun = true): Statement | null | undefined {
-    if (!this.#statements.isProvided(name, isRun))
-      this.#added.push(...this.#checks.provide(name, this.#batchStart < 0, isRun))
+    for (const part of this.#checks.provide(name, this.#batchStart < 0, isRun))
+      this.#added.push(part)
     return this.#statements.synced(name)
   }
 

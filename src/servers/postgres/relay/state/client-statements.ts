@@ -49,7 +49,7 @@ export class ClientStatements {
   /** The statements on the current connection by name; null where one is unknown. */
   #prepared = new Map<string, PreparedStatement | null>()
   /** Statements that were prepared here only to be removed, without a check of their shape. */
-  readonly #unchecked = new Set<Statement>()
+  readonly #unchecked = new Map<string, Statement>()
   #awaited: Awaited[] = []
   #savedBytes = 0
 
@@ -88,16 +88,22 @@ export class ClientStatements {
     return this.#synced.get(name)
   }
 
-  /** Whether the server has the client's statement under the name, to run or only to remove. */
-  isProvided(name: string, isRun: boolean): boolean {
-    const statement = this.#synced.get(name)
-    if (statement === undefined) return false
-    return !isRun || statement === null || !this.#unchecked.delete(statement)
+  /** Returns the unchecked statement that a message of this batch may find under the name. */
+  findUnchecked(name: string, batch: number): Statement | undefined {
+    const statement = this.#unchecked.get(name)
+    const replaces = (one: Awaited): boolean =>
+      !one.isOurs && one.batch === batch && one.name === name
+    return statement === undefined || this.#awaited.some(replaces) ? undefined : statement
   }
 
   handleUnchecked(name: string, statement: Statement): void {
-    this.#unchecked.add(statement)
+    this.#unchecked.set(name, statement)
     this.#prepared.set(name, null)
+  }
+
+  /** Ends the doubt about a name. Returns false if its statement is gone, or checked already. */
+  takeUnchecked(name: string): boolean {
+    return this.#unchecked.delete(name)
   }
 
   /** Whether a Parse of the name may fail and leave an earlier statement. */
@@ -114,6 +120,7 @@ export class ClientStatements {
     const wanted = this.#known.get(name)
     const present = this.#prepared.get(name)
     this.#synced.set(name, wanted ?? null)
+    this.#unchecked.delete(name)
     if (present === wanted) return []
     if (wanted === undefined) {
       this.#prepared.delete(name)
@@ -205,6 +212,7 @@ export class ClientStatements {
     const awaited = this.#awaited.shift()
     if (awaited === undefined || awaited.name === null || awaited.isOurs) return awaited
     const { name, statement } = awaited
+    this.#unchecked.delete(name)
     if (statement === null) {
       this.#remove(name)
       this.#prepared.delete(name)

@@ -20,6 +20,8 @@ interface Check {
   readonly told: Statement | null
   /** The client's batch in the middle of which it stands; null if it has a batch of its own. */
   readonly within: number | null
+  /** Whether the statement was prepared earlier, only to be removed. */
+  readonly isLate: boolean
 }
 
 /** The description that the server sends next. */
@@ -30,6 +32,9 @@ interface Describing {
 }
 
 const SYNC = new MessageWriter().sync().take()
+/** Does nothing, but is acknowledged as a Parse is, right before the description. */
+const MARKER = closeMessage('reedbase_own')
+const NONE: readonly Buffer[] = []
 
 export class StatementChecks {
   readonly held = new HeldMessages()
@@ -54,35 +59,48 @@ export class StatementChecks {
    * Syncs the server's statement under this name with the client's. Returns the messages that go
    * before the client's batch, or into it if it has begun. `isRun` is false if it is only removed.
    */
-  provide(name: string, hasBatchBegun: boolean, isRun: boolean): Buffer[] {
-    const batches = this.#batches
-    if (hasBatchBegun && batches.isSkipping) return []
-    const messages = this.#statements.provide(name)
-    if (messages.length === 0) return []
-    const statement = this.#statements.synced(name) ?? null
-    if (!isRun && statement !== null) this.#statements.handleUnchecked(name, statement)
-    const told = isRun && statement?.marks.borrowsColumns === false ? statement : null
+  provide(name: string, hasBatchBegun: boolean, isRun: boolean): readonly Buffer[] {
+    const statements = this.#statements
+    if (hasBatchBegun && this.#batches.isSkipping) return NONE
+    const within = hasBatchBegun ? this.#batches.current : null
+    if (statements.synced(name) !== undefined) {
+      const told = isRun ? statements.findUnchecked(name, this.#batches.current) : undefined
+      // Its removal may be on its way, so the statement must not be prepared again.
+      return told === undefined ? NONE : this.#add([MARKER], { name, told, within, isLate: true })
+    }
+    const messages = statements.provide(name)
+    if (messages.length === 0) return NONE
+    const statement = statements.synced(name) ?? null
+    const told = statement?.marks.borrowsColumns === false ? statement : null
+    if (!isRun && told !== null) statements.handleUnchecked(name, told)
+    return this.#add(messages, { name, told: isRun ? told : null, within, isLate: false })
+  }
+
+  /** Returns the messages with the check that follows them. */
+  #add(messages: Buffer[], check: Check): Buffer[] {
+    const { name, told, within, isLate } = check
     const describe = new MessageWriter().describeStatement(name)
-    if (hasBatchBegun) {
-      this.#statements.awaitOwn(name, messages.length, batches.current)
-      if (statement === null) return messages
-      this.#checks.push({ name, told, within: batches.current })
+    if (within !== null) {
+      this.#statements.awaitOwn(name, messages.length, within)
+      if (this.#statements.synced(name) === null) return messages
+      this.#checks.push(check)
       return [...messages, describe.flush().take(), HOLD]
     }
-    this.#statements.handleInserted(batches.current)
-    batches.addOwn(false, ({ error, shape }) => {
-      if (error !== null) this.#refuse(name, error)
+    this.#statements.handleInserted(this.#batches.current)
+    this.#batches.addOwn(false, ({ error, shape }) => {
+      if (error !== null && !isLate) this.#refuse(name, error)
       if (told !== null) this.#finish(error === null ? shape : null)
     })
     if (told === null) return [...messages, SYNC]
-    this.#checks.push({ name, told, within: null })
+    this.#checks.push(check)
     return [...messages, describe.sync().take(), HOLD]
   }
 
   /** Lets the messages behind the first check go. `found` is null after an error. */
   #finish(found: StatementShape | null): void {
-    const { name, told } = this.#checks.shift() as Check
-    if (found === null || told === null || hasShape(found, told)) return this.held.release([])
+    const { name, told, isLate } = this.#checks.shift() as Check
+    const isDue = found !== null && (!isLate || this.#statements.takeUnchecked(name))
+    if (!isDue || told === null || hasShape(found, told)) return this.held.release([])
     this.#refuse(name, SHAPE_CHANGED)
     if (this.#batches.hidden === null)
       this.#statements.awaitCloseFirst(name, this.#batches.answered)

@@ -20,6 +20,8 @@ interface Step {
   readonly readies: number
 }
 
+/** `RELAY_RUNS` and `RELAY_SEED` search further. */
+const RUNS = Number(process.env['RELAY_RUNS'] ?? 10)
 const simple = (sql: string): Step => ({ shown: sql, messages: [client.query(sql)], readies: 1 })
 const QUERIES = [
   'SELECT 1',
@@ -133,25 +135,71 @@ describe.skipIf(postgresBin === null)('sessions of PostgreSQL clients', () => {
     )
   }
 
-  it('are answered as on connections of their own', async () => {
-    await fc.assert(
-      fc.asyncProperty(
-        fc.array(fc.array(steps, { minLength: 5, maxLength: 15 }), { minLength: 5, maxLength: 5 }),
-        async (programs) => {
-          await clear(programs.length)
-          const expected = await Promise.all(
-            programs.map((program, index) => run(direct.port, index, program)),
-          )
-          await clear(programs.length)
-          const relayed = await Promise.all(
-            programs.map((program, index) => run(relay.port, index, program)),
-          )
-          expect(relayed).toEqual(expected)
-        },
-      ),
-      { numRuns: Number(process.env['RELAY_RUNS'] ?? 10), endOnFailure: true },
+  it(
+    'are answered as on connections of their own',
+    async () => {
+      await fc.assert(
+        fc.asyncProperty(
+          fc.array(fc.array(steps, { minLength: 5, maxLength: 15 }), {
+            minLength: 5,
+            maxLength: 5,
+          }),
+          async (programs) => {
+            await clear(programs.length)
+            const expected = await Promise.all(
+              programs.map((program, index) => run(direct.port, index, program)),
+            )
+            await clear(programs.length)
+            const relayed = await Promise.all(
+              programs.map((program, index) => run(relay.port, index, program)),
+            )
+            expect(relayed).toEqual(expected)
+          },
+        ),
+        { numRuns: RUNS, seed: Number(process.env['RELAY_SEED'] ?? 1), endOnFailure: true },
+      )
+    },
+    RUNS * 6_000,
+  )
+
+  describe('that remove a statement from an earlier connection', () => {
+    const use = [client.describeStatement('a'), client.sync()]
+    const failure = client.bind({ statement: 'unknown' })
+    const close = client.closeStatement('a')
+    const again = client.parse('SELECT 2', 'a')
+    const pipelines = {
+      Close: [close, client.sync(), ...use],
+      'Close and a failure': [close, failure, client.sync(), ...use],
+      DEALLOCATE: [client.query('DEALLOCATE a'), ...use],
+      'a skipped Close': [failure, close, client.sync(), ...use],
+      'a skipped Close and Parse': [failure, close, again, client.sync(), ...use],
+      'Close and Parse': [close, again, client.sync(), ...use],
+      'Close and Parse in the same batch': [client.sync(), close, again, ...use],
+    }
+    const cases = Object.entries(pipelines).flatMap(([what, messages]) =>
+      ['equal', 'changed'].map((shape) => ({ what, messages, shape })),
     )
-  }, 60_000)
+
+    it.each(cases)('find what is left after $what, with $shape columns', async (one) => {
+      const narrow = await startRelayServer(direct.url('postgres', '?connections=2'))
+      const answersAt = async (port: number, database: string): Promise<string[]> => {
+        await direct.sql('DROP TABLE IF EXISTS shaped; CREATE TABLE shaped (n int)')
+        const { raw } = await RawClient.open(port, { user: 'mesh', database })
+        raw.send(client.parse('TABLE shaped', 'a'), client.sync())
+        await raw.until('ReadyForQuery')
+        const other = (await RawClient.open(port, { user: 'mesh', database })).raw
+        await other.query(one.shape === 'equal' ? 'SELECT 1' : 'ALTER TABLE shaped ADD m int')
+        raw.send(...one.messages)
+        const answers = await raw.until('ReadyForQuery', 2)
+        other.close()
+        raw.close()
+        // The server describes the parameters before it finds that the columns have changed.
+        return answers.filter((line) => !line.startsWith('ParameterDescription'))
+      }
+      expect(await answersAt(narrow.port, 'test')).toEqual(await answersAt(direct.port, 'postgres'))
+      await narrow.close()
+    })
+  })
 
   it('are read again when they lose a connection that has never drained', async () => {
     const narrow = await startRelayServer(direct.url('postgres', '?connections=2'))
