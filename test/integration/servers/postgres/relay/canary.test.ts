@@ -7,12 +7,18 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { Chance } from '../../../../differential/chance.ts'
 import { Connection } from '../../../../differential/connection.ts'
 import { describeRequest, type Request, simple } from '../../../../differential/requests.ts'
+import {
+  FAILING_SAMPLES,
+  SAMPLE_SETTINGS,
+  SAMPLES,
+} from '../../../../differential/statement-samples.ts'
 import { client } from '../../../../support/postgres-messages.ts'
 import { TestMesh, until } from '../../../../support/processes/nodes.ts'
 import { postgresBin, TestServer } from '../../../../support/processes/postgres.ts'
 
-const SEEDS = Number(process.env['CANARY_SEEDS'] ?? 25)
+const SEEDS = Number(process.env['CANARY_SEEDS'] ?? 20)
 const SCHEMA = `
+CREATE ROLE ann;
 CREATE TABLE orders (id serial);
 CREATE TABLE people (id int, a text);
 CREATE FUNCTION become(r text) RETURNS text STABLE LANGUAGE sql AS $$SELECT set_config('role', r, false)$$;
@@ -75,6 +81,7 @@ const STATEMENTS = [
   'SELECT pg_advisory_lock(1)',
   'SELECT pg_advisory_unlock_all()',
   'SELECT 1 / 0',
+  ...FAILING_SAMPLES,
 ]
 /** Settings that a session may change, with another value. These would end or flood the test. */
 const SETTINGS = `SELECT format('SET %I = %L', name, CASE vartype
@@ -90,12 +97,24 @@ const extended = (text: string, ...messages: Buffer[]): Request => ({
   statements: [{ text, messages }],
 })
 
-/** One transaction, or a migration past the node. */
-function stepOf(chance: Chance, settings: readonly string[]): Request[] | string {
-  const one = (): Request => ({
-    protocol: chance.pick(['simple', 'extended'] as const),
-    statements: [{ text: chance.pick(chance.oneIn(3) ? settings : STATEMENTS) }],
-  })
+/** Requests that the canary follows, or a migration past the node. */
+type Step = readonly Request[] | string
+
+function requestOf(chance: Chance, text: string): Request {
+  const isSimple = text.includes('; ') || chance.oneIn(2)
+  return { protocol: isSimple ? 'simple' : 'extended', statements: [{ text }] }
+}
+
+/** A sample with a step for each statement, or else one step. */
+function stepsOf(chance: Chance, settings: readonly string[]): Step[] {
+  if (!chance.oneIn(8)) return [stepOf(chance, settings)]
+  return chance.pick(SAMPLES).map((text) => [requestOf(chance, text)])
+}
+
+function stepOf(chance: Chance, settings: readonly string[]): Step {
+  const one = (): Request => requestOf(chance, chance.pick(chance.oneIn(3) ? settings : STATEMENTS))
+  const some = (): Request[] =>
+    chance.oneIn(3) ? chance.pick(SAMPLES).map((text) => requestOf(chance, text)) : [one()]
   const name = chance.pick(['s', 't'])
   switch (chance.between(1, 8)) {
     case 1:
@@ -120,7 +139,9 @@ function stepOf(chance: Chance, settings: readonly string[]): Request[] | string
       return `ALTER TABLE people ADD c${chance.between(1, 1e9)} int`
     case 5:
       return [
-        ...[simple('BEGIN'), one(), simple('SAVEPOINT s'), one(), simple('ROLLBACK TO s'), one()],
+        ...[simple('BEGIN'), ...some(), simple('SAVEPOINT s'), ...some()],
+        ...(chance.oneIn(3) ? [simple('SELECT 1 / 0')] : []),
+        ...[simple('ROLLBACK TO s'), one()],
         simple(chance.pick(['COMMIT', 'COMMIT', 'ROLLBACK'])),
       ]
     default:
@@ -129,6 +150,8 @@ function stepOf(chance: Chance, settings: readonly string[]): Request[] | string
 }
 
 describe.skipIf(postgresBin === null)('sessions on one connection', () => {
+  /** Roles and databases belong to a whole server, so the twin has its own. */
+  let twin: TestServer
   let server: TestServer
   let mesh: TestMesh
   let port: number
@@ -136,12 +159,13 @@ describe.skipIf(postgresBin === null)('sessions on one connection', () => {
   let settings: string[]
 
   beforeAll(async () => {
-    server = await TestServer.create(['autovacuum = off'])
-    await server.sql('CREATE ROLE ann')
+    const create = (): Promise<TestServer> =>
+      TestServer.create(['autovacuum = off', ...SAMPLE_SETTINGS])
+    ;[twin, server] = await Promise.all([create(), create()])
     admins = []
-    for (const database of ['direct', 'shop']) {
-      await server.sql(`CREATE DATABASE ${database}`)
-      const admin = await Connection.open(server.port, database)
+    for (const one of [twin, server]) {
+      await one.sql('CREATE DATABASE shop')
+      const admin = await Connection.open(one.port, 'shop')
       await admin.rows(SCHEMA)
       admins.push(admin)
     }
@@ -159,7 +183,7 @@ describe.skipIf(postgresBin === null)('sessions on one connection', () => {
   afterAll(async () => {
     for (const admin of admins) admin.drop()
     await mesh.stop()
-    await server.remove()
+    await Promise.all([twin.remove(), server.remove()])
   })
 
   const answerOf = async (connection: Connection, request: Request): Promise<string[]> => {
@@ -174,8 +198,9 @@ describe.skipIf(postgresBin === null)('sessions on one connection', () => {
     return lines
   }
 
-  async function check(steps: ReadonlyArray<Request[] | string>): Promise<void> {
-    const direct = await Connection.open(server.port, 'direct')
+  /** Returns the requests that have failed on both sides. */
+  async function check(steps: readonly Step[]): Promise<string[]> {
+    const direct = await Connection.open(twin.port, 'shop')
     const relayed = await Connection.open(port, 'shop')
     // The node gives each session its startup settings, as a client would by SET.
     await direct.query("SET application_name = 'differential'")
@@ -183,10 +208,16 @@ describe.skipIf(postgresBin === null)('sessions on one connection', () => {
       lines.map((line) => line.replace(/\(application_name,\w*\),?|NULL|null/g, ''))
     const fresh = await stateAt(port)
     const done: string[] = []
-    const compare = async (request: Request): Promise<void> =>
-      expect(withoutName(await answerOf(relayed, request)), done.join('\n')).toEqual(
-        withoutName(await answerOf(direct, request)),
-      )
+    const failed: string[] = []
+    const compare = async (request: Request): Promise<void> => {
+      const [actual, expected] = await Promise.all([
+        answerOf(relayed, request),
+        answerOf(direct, request),
+      ])
+      expect(withoutName(actual), done.join('\n')).toEqual(withoutName(expected))
+      if (expected.some((line) => line.startsWith('ErrorResponse')))
+        failed.push(`${describeRequest(request)}: ${direct.lastError}`)
+    }
     try {
       for (const step of steps) {
         if (typeof step === 'string') {
@@ -198,6 +229,7 @@ describe.skipIf(postgresBin === null)('sessions on one connection', () => {
           done.push(describeRequest(request))
           await compare(request)
         }
+        if (direct.isInBlock) continue
         expect(await stateAt(port), done.join('\n')).toEqual(fresh)
         await compare(simple(OWN_STATE))
       }
@@ -206,12 +238,19 @@ describe.skipIf(postgresBin === null)('sessions on one connection', () => {
       relayed.close()
     }
     expect(await stateAt(port), done.join('\n')).toEqual(fresh)
+    return failed
   }
 
   it('keep each setting of the server to themselves', async () => {
     expect(settings.length).toBeGreaterThan(150)
     for (let at = 0; at < settings.length; at += 10)
       await check([settings.slice(at, at + 10).map(simple)])
+  })
+
+  it('leave nothing after any kind of statement', async () => {
+    const failed: string[] = []
+    for (const script of SAMPLES) failed.push(...(await check(script.map((sql) => [simple(sql)]))))
+    expect(failed).toEqual([])
   })
 
   it.each(Array.from({ length: SEEDS }, (_, at) => at + 1))(
@@ -222,7 +261,7 @@ describe.skipIf(postgresBin === null)('sessions on one connection', () => {
         await admin.rows(
           'DROP TABLE people; CREATE TABLE people (id int); GRANT ALL ON people TO ann',
         )
-      await check(Array.from({ length: 10 }, () => stepOf(chance, settings)))
+      await check(Array.from({ length: 10 }, () => stepsOf(chance, settings)).flat())
     },
   )
 })
