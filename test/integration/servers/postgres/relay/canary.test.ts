@@ -31,9 +31,12 @@ GRANT ALL ON ALL SEQUENCES IN SCHEMA public TO ann`
 const CUSTOM = ['app.tenant', 'local.mode', 'größe.x']
 const list = (rows: string): string =>
   `(SELECT string_agg(x::text, ',' ORDER BY x::text) FROM (${rows}) x)`
-/** What follows a session. A custom setting that was once set stays on a connection as empty. */
+/**
+ * What follows a session. A custom setting that was once set stays on a connection as empty. The
+ * node applies startup settings by SET, which gives `application_name` another source.
+ */
 const OWN_STATE = `SELECT current_user, session_user,
-  ${list(`SELECT name, setting FROM pg_settings WHERE source = 'session' AND name !~ '^transaction_[ird]'`)},
+  ${list(`SELECT name, setting FROM pg_settings WHERE source = 'session' AND name !~ '^(transaction_[ird]|application_name)'`)},
   ${CUSTOM.map((name) => `coalesce(current_setting('${name}', true), '')`).join()},
   ${list('SELECT pg_listening_channels()')},
   ${list('SELECT name FROM pg_cursors WHERE is_holdable')},
@@ -61,7 +64,7 @@ const STATEMENTS = [
   'TABLE tenant',
   "SET TIME ZONE 'Asia/Tokyo'",
   'SET SESSION CHARACTERISTICS AS TRANSACTION ISOLATION LEVEL REPEATABLE READ',
-  "SET dynamic_library_path = 'elsewhere'",
+  "SET dynamic_library_path = '$libdir:/elsewhere'",
   "SET LOCAL work_mem = 'wrong'",
   "SET LOCAL app.tenant = 'local'",
   "SELECT set_config('app.' || 'tenant', 'computed', false)",
@@ -202,10 +205,6 @@ describe.skipIf(postgresBin === null)('sessions on one connection', () => {
   async function check(steps: readonly Step[]): Promise<string[]> {
     const direct = await Connection.open(twin.port, 'shop')
     const relayed = await Connection.open(port, 'shop')
-    // The node gives each session its startup settings, as a client would by SET.
-    await direct.query("SET application_name = 'differential'")
-    const withoutName = (lines: string[]): string[] =>
-      lines.map((line) => line.replace(/\(application_name,\w*\),?|NULL|null/g, ''))
     const fresh = await stateAt(port)
     const done: string[] = []
     const failed: string[] = []
@@ -214,7 +213,7 @@ describe.skipIf(postgresBin === null)('sessions on one connection', () => {
         answerOf(relayed, request),
         answerOf(direct, request),
       ])
-      expect(withoutName(actual), done.join('\n')).toEqual(withoutName(expected))
+      expect(actual, done.join('\n')).toEqual(expected)
       if (expected.some((line) => line.startsWith('ErrorResponse')))
         failed.push(`${describeRequest(request)}: ${direct.lastError}`)
     }
