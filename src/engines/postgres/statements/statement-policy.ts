@@ -164,6 +164,8 @@ export const HARMLESS_VOLATILE: ReadonlySet<string> = new Set([
   'pg_indexes_size',
   'pg_total_relation_size',
   'pg_tablespace_size',
+  'pg_partition_ancestors',
+  'pg_partition_tree',
 ])
 
 /** Common functions that count as reads when the catalog is unavailable. */

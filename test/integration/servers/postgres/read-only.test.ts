@@ -62,6 +62,8 @@ const READS = [
   'SELECT id, rank() OVER (ORDER BY id) FROM orders TABLESAMPLE system (100) GROUP BY ROLLUP (id)',
   "SELECT * FROM crosstab('SELECT id, 1, id FROM orders ORDER BY 1') AS t (a int, b int)",
   'SELECT * FROM pg_locks',
+  // psql calls the first to describe a table with foreign keys or triggers.
+  "SELECT pg_partition_ancestors('orders'), pg_partition_tree('orders')",
 ]
 const REFUSED = { code: expect.stringMatching(/^(42501|25006)$/) as string }
 
