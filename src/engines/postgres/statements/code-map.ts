@@ -31,7 +31,8 @@ export const Effect = {
  * A row of `CODE_QUERY`.
  * - `function`, with its body; `volatile`: a volatile function in C.
  * - `read`, `write`: code that runs when a relation is read, or changed.
- * - `opaque`: a foreign table or a domain. `primary`: a sequence or an unlogged table.
+ * - `opaque`: a foreign table, or a domain with its checks.
+ * - `primary`: a sequence or an unlogged table.
  * - `cascade`: a change of this table may change others. `operator`: a function behind a symbol.
  */
 export type StoredObject = readonly [

@@ -11,6 +11,7 @@ const NAMES_MAX = 10_000
 
 const USES_OF_FUNCTIONS = `pg_catalog.pg_depend
   WHERE refclassid = 'pg_catalog.pg_proc'::pg_catalog.regclass AND refobjid >= ${FIRST_USER_OID}`
+const DOMAIN_CHECKS = `pg_catalog.pg_constraint WHERE contypid >= ${FIRST_USER_OID}`
 const ONLY_AT_PRIMARY = `pg_catalog.pg_class
   WHERE relpersistence = 'u' OR relkind = 'S' AND relpersistence = 'p'`
 
@@ -19,11 +20,13 @@ const sumOf = (rows: string): string =>
   `(SELECT pg_catalog.sum(xmin::pg_catalog.text::pg_catalog.int8) FROM ${rows})`
 
 /**
- * An expression for the version of functions, views, and what uses a function. It needs no scan.
+ * An expression for the version of functions, views, the checks of domains, and what uses a
+ * function. It needs no scan.
  */
 export const CODE_VERSION = `pg_catalog.concat_ws('.', 'code',
   ${sumOf(`pg_catalog.pg_proc WHERE oid >= ${FIRST_USER_OID}`)},
   ${sumOf(`pg_catalog.pg_rewrite WHERE oid >= ${FIRST_USER_OID}`)},
+  ${sumOf(DOMAIN_CHECKS)},
   ${sumOf(USES_OF_FUNCTIONS)}, '')`
 /** The same, followed by the version of sequences and unlogged tables. */
 export const FULL_VERSION = `pg_catalog.concat(${CODE_VERSION}, ${sumOf(ONLY_AT_PRIMARY)})`
@@ -60,7 +63,9 @@ WITH stored AS (
     FROM pg_rewrite rule JOIN pg_class ON pg_class.oid = ev_class
     WHERE rule.oid >= ${FIRST_USER_OID} AND ev_action::text LIKE '%:funcid ${SET_CONFIG_OID} %'
   UNION ALL SELECT 'opaque', relname, NULL FROM pg_class WHERE relkind = 'f'
-  UNION ALL SELECT 'opaque', typname, NULL FROM pg_type WHERE typtype = 'd' AND oid >= ${FIRST_USER_OID}
+  UNION ALL SELECT 'opaque', typname, (
+    SELECT string_agg(pg_get_constraintdef(oid), ' ') FROM pg_constraint WHERE contypid = pg_type.oid
+  ) FROM pg_type WHERE typtype = 'd' AND oid >= ${FIRST_USER_OID}
   UNION ALL SELECT 'primary', relname, NULL FROM ${ONLY_AT_PRIMARY}
   UNION ALL SELECT 'cascade', relname, NULL FROM pg_class WHERE relhassubclass OR oid IN (
     SELECT confrelid FROM pg_constraint WHERE confupdtype IN ('c', 'n', 'd') OR confdeltype IN ('c', 'n', 'd'))

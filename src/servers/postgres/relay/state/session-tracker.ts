@@ -154,15 +154,18 @@ export class SessionTracker {
     if (marks.hasHiddenSetting) this.#hasHiddenSetting = true
     if (marks.hasHiddenSetting || marks.resets.includes('all'))
       this.#isHiddenSettingReset = !marks.hasHiddenSetting
-    for (const name of marks.settingNames)
-      if (this.#settingNames.size < SETTING_NAMES_MAX) this.#settingNames.add(name.toLowerCase())
-      else this.#hasHiddenSetting ||= !this.#settingNames.has(name.toLowerCase())
+    for (const name of marks.settingNames) this.#track(name.toLowerCase())
     if (marks === this.#lastMarks) return
     this.#lastMarks = marks
     for (const name of marks.names) if (this.#names.size < NAMES_MAX) this.#names.add(name)
     if (marks.mayLeaveState || this.#names.size >= NAMES_MAX) this.#mayHaveState = true
     if (marks.writes) this.#hasWritten = true
     if (this.#mayHaveState || this.#hasWritten) this.#handleTraces(link)
+  }
+
+  #track(setting: string): void {
+    if (this.#settingNames.size < SETTING_NAMES_MAX) this.#settingNames.add(setting)
+    else this.#hasHiddenSetting ||= !this.#settingNames.has(setting)
   }
 
   #handleReset(name: string): void {
@@ -338,6 +341,8 @@ export class SessionTracker {
     this.channels = channels
     this.#lastValue = lastValue ?? this.#lastValue
     this.#statements.reconcile(prepared)
+    // A setting outlasts the stored code that has given its name.
+    for (const [name, value] of settings) if (value !== '' && name.includes('.')) this.#track(name)
     this.#pin = pin ?? (this.#hasHiddenSetting || this.#hasLastingState ? UNREPORTED : null)
     // A setting with a dot stays on the connection as empty, also one of another client.
     const own = new Map(

@@ -136,8 +136,11 @@ function markStatement(
   const runsNoCode = PLAIN_COMMANDS.has(command) || SESSION_COMMANDS.has(command)
   if (!PLAIN_COMMANDS.has(command) && !READS.has(command)) marks.isPlain = false
   if (!runsNoCode && !READS.has(command) && !WRITES.has(command)) marks.mayLeaveState = true
-  // The body of a new function does not run yet.
-  if (command === 'create' && words.slice(1, 4).some((word) => ROUTINES.has(word))) return
+  // The body of a new function does not run yet. It may run and be dropped before the next question.
+  if (command === 'create' && words.slice(1, 4).some((word) => ROUTINES.has(word))) {
+    marks.settingNames = [...marks.settingNames, ...settingsIn(sql).names]
+    return
+  }
   if (SETS.test(sql)) markSettings(marks, withoutComments(sql, 'postgres'))
   if (command === 'set') markSet(marks, withoutComments(sql, 'postgres'))
   if (command === 'reset' || (command === 'set' && TO_DEFAULT.test(sql))) {

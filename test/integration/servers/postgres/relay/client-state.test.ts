@@ -101,6 +101,30 @@ describe.skipIf(postgresBin === null)('session state', () => {
       expect([await ask(bob, read), await ask(ann, read)]).toEqual(['', 'ann'])
     })
 
+    it('keeps a setting of the check of a new domain for its client alone', async () => {
+      const [ann, bob] = [await open(node), await open(node)]
+      const read = `SELECT coalesce(current_setting('app.${node}', true), '')`
+      await ask(ann, "SELECT set_tenant('ann')")
+      await ask(bob, read)
+      await server.sql(
+        `CREATE DOMAIN ${node}_tag AS text CHECK (set_config('app.${node}', VALUE, false) > '')`,
+      )
+      await ask(ann, `SELECT 'ann'::${node}_tag`)
+      expect([await ask(bob, read), await ask(ann, read)]).toEqual(['', 'ann'])
+    })
+
+    it('keeps a setting after the function that made it is dropped', async () => {
+      const [ann, bob] = [await open(node), await open(node)]
+      const create = (name: string): string =>
+        `CREATE FUNCTION once() RETURNS text RETURN set_config('app.${name}', '${name}', false)`
+      await server.sql(create('a'))
+      await ask(ann, 'SELECT once()')
+      await ask(bob, 'SELECT 1')
+      await ann.query(`DROP FUNCTION once; ${create('b')}; SELECT once(); DROP FUNCTION once`)
+      const read = "SELECT concat(current_setting('app.a', true), current_setting('app.b', true))"
+      expect([await ask(bob, read), await ask(ann, read)]).toEqual(['', 'ab'])
+    })
+
     it.each(['INSERT INTO audited VALUES (7)', 'UPDATE parents SET n = n + 1'])(
       'keeps the temporary table of a trigger for its client alone: %s',
       async (sql) => {
