@@ -86,12 +86,15 @@ const STATEMENTS = [
   'SELECT 1 / 0',
   ...FAILING_SAMPLES,
 ]
-/** Settings that a session may change, with another value. These would end or flood the test. */
-const SETTINGS = `SELECT format('SET %I = %L', name, CASE vartype
+/**
+ * Settings that a session may change, with another value. The excluded ones would end or flood the
+ * test. `temp_buffers` keeps its value: no reset lets it change after a temporary table was used.
+ */
+const SETTINGS = `SELECT format('SET %I = %L', name, CASE WHEN name = 'temp_buffers' THEN setting ELSE CASE vartype
     WHEN 'bool' THEN (NOT setting::bool)::text
     WHEN 'enum' THEN (SELECT max(v) FROM unnest(enumvals) v WHERE v <> setting)
     WHEN 'string' THEN setting
-    ELSE least(max_val::numeric, setting::numeric + CASE WHEN name ~ 'timeout' THEN 100000 ELSE 1 END)::text END)
+    ELSE least(max_val::numeric, setting::numeric + CASE WHEN name ~ 'timeout' THEN 100000 ELSE 1 END)::text END END)
   FROM pg_settings WHERE context IN ('user', 'superuser')
     AND name !~ '^(exit_on_error|debug_|force_parallel|post_auth|plpgsql|trace_|transaction_[ird])' ORDER BY name`
 
