@@ -255,6 +255,10 @@ describe.skipIf(postgresBin === null)('sessions on one connection', () => {
     expect(failed).toEqual([])
   })
 
+  it('leave no value of a sequence, which neither pins nor changes a setting', async () => {
+    await check([[simple('INSERT INTO orders DEFAULT VALUES')]])
+  })
+
   it.each(Array.from({ length: SEEDS }, (_, at) => at + 1))(
     'leave nothing, seed %i',
     async (seed) => {
