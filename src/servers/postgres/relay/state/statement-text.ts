@@ -136,7 +136,7 @@ function markStatement(
   const runsNoCode = PLAIN_COMMANDS.has(command) || SESSION_COMMANDS.has(command)
   if (!PLAIN_COMMANDS.has(command) && !READS.has(command)) marks.isPlain = false
   if (!runsNoCode && !READS.has(command) && !WRITES.has(command)) marks.mayLeaveState = true
-  // The body of a new function does not run yet. It may run and be dropped before the next question.
+  // The body of a new function does not run yet, but may run and be dropped before it is read.
   if (command === 'create' && words.slice(1, 4).some((word) => ROUTINES.has(word))) {
     marks.settingNames = [...marks.settingNames, ...settingsIn(sql).names]
     return

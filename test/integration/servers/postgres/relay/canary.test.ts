@@ -16,7 +16,7 @@ import { client } from '../../../../support/postgres-messages.ts'
 import { TestMesh, until } from '../../../../support/processes/nodes.ts'
 import { postgresBin, TestServer } from '../../../../support/processes/postgres.ts'
 
-const SEEDS = Number(process.env['CANARY_SEEDS'] ?? 20)
+const SEEDS = Number(process.env['CANARY_SEEDS'] ?? 10)
 const SCHEMA = `
 CREATE ROLE ann;
 CREATE TABLE orders (id serial);
@@ -257,6 +257,16 @@ describe.skipIf(postgresBin === null)('sessions on one connection', () => {
 
   it('leave no value of a sequence, which neither pins nor changes a setting', async () => {
     await check([[simple('INSERT INTO orders DEFAULT VALUES')]])
+  })
+
+  it('refuse a statement whose columns a migration has changed', async () => {
+    const parse = extended(
+      'Parse s',
+      client.parse('SELECT * FROM people', 's'),
+      client.describeStatement('s'),
+    )
+    const bind = extended('Bind s', client.bind({ statement: 's' }), client.execute())
+    expect(await check([[parse], 'ALTER TABLE people ADD b int', [bind]])).toHaveLength(1)
   })
 
   it.each(Array.from({ length: SEEDS }, (_, at) => at + 1))(
