@@ -3,6 +3,8 @@ import { FrontendMessage } from '../../../engines/postgres/wire/message-types.ts
 import { textAt } from '../../../engines/postgres/wire/message-fields.ts'
 import { MESSAGE_HEAD_BYTES, messageEnd } from '../../../engines/postgres/wire/message-splitter.ts'
 
+export const NO_BYTES: Buffer = Buffer.alloc(0)
+
 const { parse, bind, describe, execute, close, flush } = FrontendMessage
 
 /** Whether the server may keep its answer to a message of this type until a Sync or a Flush. */

@@ -21,6 +21,8 @@ export interface Loss extends Omit<LostWork, 'kinds' | 'isPipeline'> {
   readonly batches: LostBatches
   /** The messages sent since the server was last quiet; null if they were too large to keep. */
   readonly messages: Buffer | null
+  /** The SQL that they run; null if it is not known. */
+  readonly texts: readonly string[] | null
   readonly isInTransaction: boolean
 }
 
@@ -65,6 +67,11 @@ export class DeliveryMachine {
 
   get state(): State['name'] {
     return this.#state.name
+  }
+
+  /** The loss whose statements `handleKinds` waits for, or null. */
+  get loss(): Loss | null {
+    return this.#state.name === 'judging' ? this.#state.loss : null
   }
 
   /** Connections that were lost or left since the client last had an answer. */
@@ -139,8 +146,8 @@ export class DeliveryMachine {
   }
 
   handleKinds(kinds: Kinds): Verdict {
-    if (this.#state.name !== 'judging') throw new Error(`nothing is lost while ${this.state}`)
-    const { loss } = this.#state
+    const { loss } = this
+    if (loss === null) throw new Error(`nothing is lost while ${this.state}`)
     const { messages, wasInBlock } = loss
     const { ended, isOpen } = loss.batches
     const isPipeline =

@@ -8,8 +8,7 @@ import {
   MESSAGE_HEAD_BYTES,
   messageEnd,
 } from '../../../../engines/postgres/wire/message-splitter.ts'
-
-const NO_BYTES = Buffer.alloc(0)
+import { NO_BYTES } from '../client-batches.ts'
 
 export class Refusals {
   /** The status to report at the end of the refused batch; null while none is being skipped. */

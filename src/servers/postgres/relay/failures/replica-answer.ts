@@ -8,10 +8,10 @@ import {
 } from '../../../../engines/postgres/wire/message-splitter.ts'
 import { BackendMessage } from '../../../../engines/postgres/wire/message-types.ts'
 import type { ReportFields } from '../../wire/server-messages.ts'
+import { NO_BYTES } from '../client-batches.ts'
 import { isFatal, readReport } from './report.ts'
 
 const HELD_BYTES_MAX = 64 << 10
-const NO_BYTES = Buffer.alloc(0)
 
 /** SQLSTATEs with which a standby cancels a statement that conflicts with its recovery. */
 export const CONFLICT_CODES: ReadonlySet<string | undefined> = new Set(['40001', '40P01'])

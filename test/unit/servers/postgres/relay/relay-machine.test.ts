@@ -205,7 +205,7 @@ describe('prepared statements', () => {
     const session = attached().prepare('a').moved()
     session.client('P bad SELEC', 'C S a', 'S')
     session.server('1', 'Z I', 'E ERROR 42601', 'Z I')
-    expect(session.client(...RUN)).toEqual(['C S a', ...AGAIN])
+    expect(session.client(...RUN)).toEqual(['C S reedbase_own', 'D S a', 'S'])
   })
 
   it('are told apart in pipelined batches', () => {

@@ -12,6 +12,7 @@ const messages = clientMessages('Q SELECT 1')
 const lossOf = (changes: Partial<Loss> = {}): Loss => ({
   batches: { ended: 1, isOpen: false },
   messages,
+  texts: null,
   isInTransaction: false,
   wasInBlock: false,
   isAnswered: false,

@@ -1,0 +1,206 @@
+/** Moves a session, with its transaction block if that can move, to a server that fits its work. */
+import { cancelledError } from '../../../engines/engine-errors.ts'
+import { IN_HOT_STANDBY } from '../../../engines/postgres/links/server-link.ts'
+import type { StatementKind } from '../../../engines/postgres/statements/statement-kinds.ts'
+import { type ReportFields, ServerMessages } from '../wire/server-messages.ts'
+import { firstBatch } from './client-batches.ts'
+import {
+  BEGUN_ON_WORKER,
+  FAILED_ON_PURPOSE,
+  type ReopenedBlock,
+  REPLICA_BEHIND,
+  SNAPSHOT_ON_REPLICA,
+} from './failures/client-block.ts'
+import { CONFLICT_CODES, isReplicaRefusal } from './failures/replica-answer.ts'
+import { asFatal, ServerRefusal } from './failures/report.ts'
+import type { Forwarder } from './forwarder.ts'
+import type { Need } from './session-access.ts'
+import type { SessionParts } from './session-parts.ts'
+import type { Kinds } from './statement-access.ts'
+
+/** A read-only block waits this long for its replica before it moves to the primary. */
+const MOVE_BLOCK_AFTER_MS = 1_000
+/** The classes of SQLSTATEs for a wrong value, a missing right or a missing object. */
+const WRONG_SETTING = /^(?:22|42)/
+
+export class SessionMover {
+  readonly #parts: SessionParts
+  readonly #forwarder: Forwarder
+
+  constructor(parts: SessionParts, forwarder: Forwarder) {
+    this.#parts = parts
+    this.#forwarder = forwarder
+  }
+
+  /** The loss of earlier messages is dealt with before the session takes another connection. */
+  get #hasLoss(): boolean {
+    return this.#parts.session.delivery.state !== 'sending'
+  }
+
+  /** Gets a connection that fits the messages, with the client's block open. @throws MeshError */
+  async prepare(messages: Buffer): Promise<void> {
+    const { machine, link, access, session } = this.#parts
+    const { delivery } = session
+    const isIdle = machine.isIdle && (delivery.block === null || delivery.isBlockLost)
+    if (link.isOnReplica && (!isIdle || link.isPinned)) await this.#catchUp(messages)
+    const need = await access.find(messages, isIdle, delivery.refusal !== null)
+    if (this.#hasLoss) return
+    if (need === 'write' && link.isOnReplica && machine.isInTransaction && machine.isQuiet)
+      this.#takeBlockToPrimary(messages)
+    await this.connect(need)
+    if (!this.#hasLoss && delivery.block !== null && machine.isIdle)
+      await this.#reopen(delivery.block)
+  }
+
+  /** @throws ServerRefusal if the block cannot move, and the messages must not run where it is */
+  #takeBlockToPrimary(messages: Buffer): void {
+    const { machine, link, access, source } = this.#parts
+    const kinds = source.statements.known(this.#forwarder.textsOf(firstBatch(messages)).run)
+    const refusal = link.isOnWorker ? BEGUN_ON_WORKER : SNAPSHOT_ON_REPLICA
+    if (this.#mayMoveBlock(kinds)) return this.#moveBlock(refusal, kinds)
+    // A failed block refuses a single statement, but runs what follows a ROLLBACK.
+    const mustNotRun = machine.isFailed
+      ? link.isOnWorker && (kinds?.length ?? 0) > 1
+      : link.isOnWorker || kinds?.some(needsPrimary) === true
+    if (!mustNotRun) return
+    access.staysAtPrimary = true
+    throw new ServerRefusal(refusal)
+  }
+
+  /** Leaves a replica that has refused the messages. Returns false if they have to fail there. */
+  leaveRefusing(report: ReportFields): boolean {
+    const { link, access, source, session, runs } = this.#parts
+    const forwarder = this.#forwarder
+    const { messages, wasInBlock } = forwarder.sent
+    if (link.isOnWorker) return false
+    // The session's default isolation level is no property of its statements.
+    if (report['R'] === 'GetSerializableTransactionSnapshot') access.staysAtPrimary = true
+    else if (messages !== null && !wasInBlock && !CONFLICT_CODES.has(report['C']))
+      for (const sql of forwarder.textsOf(messages).named ?? [])
+        source.statements.handleRefused(sql)
+    const texts = forwarder.sentTexts()
+    const kinds = source.statements.known(texts)
+    const canMove = wasInBlock ? texts !== null && this.#mayMoveBlock(kinds) : this.#mayLeave()
+    if (!canMove || messages === null) return false
+    const block = wasInBlock ? forwarder.replicaBlock.reopen(report, kinds) : null
+    session.delivery.handleRefused(report, messages, block)
+    forwarder.abandon()
+    runs.handleLost(undefined)
+    return true
+  }
+
+  #mayLeave(): boolean {
+    const { link, session } = this.#parts
+    return link.isOnReplica && !link.isPinned && session.delivery.block === null
+  }
+
+  #mayMoveBlock(next: Kinds): boolean {
+    return this.#mayLeave() && this.#forwarder.replicaBlock.canMove(next)
+  }
+
+  #moveBlock(refusal: ReportFields, next: Kinds, cause: ReportFields | null = null): void {
+    const block = this.#forwarder.replicaBlock.reopen(refusal, next)
+    this.#parts.session.delivery.handleMoved(block, cause)
+    this.#forwarder.abandon()
+  }
+
+  /** Opens the client's block on the new connection. @throws MeshError if it cannot continue */
+  async #reopen({ sql, refusal }: ReopenedBlock): Promise<void> {
+    const { machine, link, access } = this.#parts
+    const outcome = { isRefused: false }
+    const query = machine.reopenBlock(sql, (error) => {
+      outcome.isRefused = error !== null && error['C'] !== FAILED_ON_PURPOSE
+    })
+    link.current?.write(query)
+    await this.#forwarder.untilReady()
+    if (refusal === null || !outcome.isRefused) return
+    access.staysAtPrimary = true
+    throw new ServerRefusal(refusal)
+  }
+
+  /**
+   * Waits until the replica that holds the session has what the messages must see. If that takes
+   * long, the session's block continues at the primary where it can. @throws MeshError
+   */
+  async #catchUp(messages: Buffer): Promise<void> {
+    const { machine, link, source } = this.#parts
+    const { consistency, statements } = source
+    const { current, signal } = link
+    if (current === null || consistency?.isConfirmed() !== false) return
+    const kinds = await statements.find(this.#forwarder.textsOf(firstBatch(messages)).run)
+    if (!this.#forwarder.replicaBlock.takesSnapshot(kinds)) return
+    const canMove = machine.isInTransaction && machine.isQuiet && this.#mayMoveBlock(kinds)
+    const limits = canMove ? { signal, withinMs: MOVE_BLOCK_AFTER_MS } : { signal }
+    if ((await consistency.catchUp(limits)) || link.current !== current) return
+    if (signal.aborted) throw cancelledError()
+    if (!canMove) throw new ServerRefusal(REPLICA_BEHIND)
+    this.#moveBlock(REPLICA_BEHIND, kinds, REPLICA_BEHIND)
+  }
+
+  /** Makes a connection ready for the next messages. @throws MeshError */
+  async connect(asked: Need): Promise<void> {
+    const { machine, link, access, source, session } = this.#parts
+    const forwarder = this.#forwarder
+    // Only the primary has notifications. The server may reveal a LISTEN, or a search path, as the
+    // session leaves.
+    const need = (): Need =>
+      machine.channels.length > 0 || access.needsCoordinator ? 'write' : asked
+    if (link.current !== null && machine.isIdle && !link.updatePin()) {
+      const isUnfit = need() !== access.current || link.current.fits?.() === false
+      if (isUnfit || (await source.consistency?.confirm()) === false) await this.#leave()
+    }
+    // No placement checks a session that stays where it is.
+    const isStaying = link.isPinned && machine.isIdle
+    const refusal = isStaying ? source.refusalOf?.(asked === 'write' ? asked : 'read') : null
+    if (refusal instanceof Error) throw refusal
+    while (link.current === null || forwarder.isBusy()) {
+      if (this.#hasLoss) return
+      if (link.current !== null) await forwarder.untilReady()
+      else {
+        access.current = need()
+        forwarder.replicaBlock.clear()
+        await link.take(access.current)
+      }
+    }
+    if (machine.setUpError !== null) await this.#handleSetUpError(machine.setUpError)
+    else if (session.state === 'queueing' && machine.isIdle) this.#reportSettings()
+  }
+
+  /** @throws ServerRefusal unless the primary takes the settings that a replica has refused */
+  async #handleSetUpError(error: ReportFields): Promise<void> {
+    const { link } = this.#parts
+    link.release('dirty')
+    // Such settings would fail each statement, also the one that resets them.
+    if (!link.isOnReplica && WRONG_SETTING.test(error['C'] ?? ''))
+      throw new ServerRefusal(asFatal(error))
+    if (!link.isOnReplica || !isReplicaRefusal(error)) throw new ServerRefusal(error)
+    await this.connect('write')
+  }
+
+  /** Releases the connection, unless the server shows state there that cannot move. */
+  async #leave(): Promise<void> {
+    const { link } = this.#parts
+    await this.#forwarder.untilReady()
+    if (link.current !== null && link.askBeforeLeaving()) await this.#forwarder.untilReady()
+    if (link.updatePin()) return
+    link.release('clean')
+    this.#forwarder.resumeClient()
+  }
+
+  /** Reports to the client the settings that differ on its new connection, but not its role. */
+  #reportSettings(): void {
+    const { machine, output } = this.#parts
+    const reports = machine.reportedSettings
+      .takeReports()
+      .filter(([name]) => name !== IN_HOT_STANDBY)
+    if (reports.length === 0) return
+    const messages = new ServerMessages()
+    for (const [name, value] of reports) messages.parameterStatus(name, value)
+    output.write(messages.take())
+  }
+}
+
+/** Whether a replica would give a wrong answer, or an error that no application expects. */
+function needsPrimary({ isGrantedByReplica, server, effect }: StatementKind): boolean {
+  return isGrantedByReplica === true || (server === 'primary' && effect === 'read')
+}

@@ -1,0 +1,229 @@
+/** Records a client's messages, and adds what its present server connection needs for them. */
+import type { LinkState } from '../../../../engines/postgres/links/server-link.ts'
+import { likelyTextAt, textAt } from '../../../../engines/postgres/wire/message-fields.ts'
+import {
+  MESSAGE_HEAD_BYTES,
+  messageEnd,
+} from '../../../../engines/postgres/wire/message-splitter.ts'
+import { FrontendMessage } from '../../../../engines/postgres/wire/message-types.ts'
+import { MessageWriter } from '../../../../engines/postgres/wire/message-writer.ts'
+import { PIN_REFUSED } from '../failures/server-errors.ts'
+import type { Statement } from '../state/client-statements.ts'
+import { marksOf, type TextMarks, UNKNOWN_TEXT } from '../state/statement-text.ts'
+import type { SessionRecords } from './session-records.ts'
+
+/** The byte in Describe and Close that selects a statement rather than a portal. */
+const OF_STATEMENT = 0x53
+const OWN_STATEMENT = 'reedbase_own'
+
+export interface RequestsDeps {
+  readonly link: () => LinkState
+  readonly pin: () => boolean
+  readonly mayPin: () => boolean
+  readonly mayShareListening: () => boolean
+  readonly isFailed: () => boolean
+}
+
+export class Requests {
+  readonly #session: SessionRecords
+  readonly #deps: RequestsDeps
+  /** The message to send in place of the current one. */
+  #replacement: Buffer | null = null
+  /**
+   * Messages to insert before the client's batch, which begins at `#batchStart`. That offset is -1
+   * if the batch began in an earlier chunk.
+   */
+  readonly #added: Buffer[] = []
+  #batchStart = -1
+  /** Name of the statement in the last Bind. */
+  #boundName = ''
+  isTerminated = false
+
+  constructor(session: SessionRecords, deps: RequestsDeps) {
+    this.#session = session
+    this.#deps = deps
+  }
+
+  /** Returns the client's messages as the server needs them. */
+  translate(messages: Buffer): Buffer {
+    const parts: Buffer[] = []
+    let from = 0
+    let at = 0
+    /** The place in `parts` before the client's batch, once some of the batch is there. */
+    let before = -1
+    for (let end = 0; at < messages.length; at = end) {
+      this.isTerminated = messages[at] === FrontendMessage.terminate
+      if (this.isTerminated) break
+      if (!this.#session.batches.isOpen) {
+        this.#batchStart = at
+        before = -1
+      }
+      end = messageEnd(messages, at)
+      this.#handleMessage(messages, at, end)
+      if (this.#added.length === 0 && this.#replacement === null) continue
+      const start = this.#batchStart < 0 ? at : this.#batchStart
+      if (before < 0 || this.#batchStart < 0) {
+        before = parts.push(messages.subarray(from, start))
+        from = start
+      }
+      // Insert before the whole batch, so that an error in it cannot make the server skip them.
+      parts.splice(before, 0, ...this.#added)
+      before += this.#added.splice(0).length
+      if (this.#replacement === null) continue
+      parts.push(messages.subarray(from, at), this.#replacement)
+      this.#replacement = null
+      from = end
+    }
+    this.#batchStart = -1
+    if (parts.length === 0 && !this.isTerminated) return messages
+    return this.#session.checks.held.pass([...parts, messages.subarray(from, at)])
+  }
+
+  #handleMessage(messages: Buffer, at: number, end: number): void {
+    const body = at + MESSAGE_HEAD_BYTES
+    switch (messages[at]) {
+      case FrontendMessage.sync:
+        if (this.#session.batches.handleSync()) this.#session.runs.handleSync()
+        return
+      case FrontendMessage.query:
+        this.#handleQuery(messages.toString('utf8', body, end - 1))
+        return
+      case FrontendMessage.functionCall:
+        this.#handleRun(UNKNOWN_TEXT)
+        this.#session.batches.end()
+        this.#session.runs.handleSync()
+        return
+      case FrontendMessage.copyData:
+        return
+      case FrontendMessage.copyDone:
+      case FrontendMessage.copyFail:
+        this.#session.batches.handleCopyEnd()
+        return
+      case FrontendMessage.bind:
+        this.#session.batches.isOpen = true
+        this.#bind(messages, body)
+        return
+      case FrontendMessage.execute:
+        this.#session.batches.isOpen = true
+        this.#session.batches.handleStatement()
+        this.#session.runs.handleExecute(messages, body, end)
+        return
+      case FrontendMessage.describe:
+        this.#session.batches.isOpen = true
+        if (messages[body] === OF_STATEMENT) this.#use(textAt(messages, body + 1))
+        return
+      case FrontendMessage.parse:
+        this.#session.batches.isOpen = true
+        this.#prepare(messages.subarray(at, end), messages.subarray(end))
+        return
+      case FrontendMessage.close:
+        this.#session.batches.isOpen = true
+        this.#close(messages[body] === OF_STATEMENT ? textAt(messages, body + 1) : null)
+        return
+      default:
+        this.#session.batches.isOpen = true
+    }
+  }
+
+  #bind(messages: Buffer, body: number): void {
+    const nameAt = messages[body] === 0 ? body + 1 : messages.indexOf(0, body) + 1
+    this.#boundName = likelyTextAt(messages, nameAt, this.#boundName)
+    const statement = this.#use(this.#boundName)
+    if (!this.#handleRun(statement?.marks ?? UNKNOWN_TEXT))
+      this.#replacement = new MessageWriter().bind(PIN_REFUSED, []).take()
+    const portal = nameAt === body + 1 ? '' : textAt(messages, body)
+    this.#session.runs.handleBind(portal, statement?.sql ?? '')
+  }
+
+  /** Returns the client's statement, after which the server has the same under that name. */
+  #use(name: string, isRun = true): Statement | null | undefined {
+    for (const part of this.#session.checks.provide(name, this.#batchStart < 0, isRun))
+      this.#added.push(part)
+    return this.#session.statements.synced(name)
+  }
+
+  /** Handles a statement that is about to run. Returns false if it must be refused. */
+  #handleRun(marks: TextMarks): boolean {
+    const link = this.#deps.link()
+    const pins = marks.pins || (marks.listens && !this.#deps.mayShareListening())
+    if (pins ? !this.#deps.pin() : this.#session.tracker.mayPin(marks) && !this.#deps.mayPin())
+      return false
+    this.#restoreFirst(marks)
+    this.#session.tracker.handleText(marks, link)
+    if (marks.callsLastval && this.#batchStart >= 0)
+      this.#runFirst(this.#session.tracker.takeLastval(link))
+    return true
+  }
+
+  /** Restores startup settings after a RESET, but leaves SET TRANSACTION the first place. */
+  #restoreFirst({ hasLocalSet }: TextMarks): void {
+    const isFirst = this.#batchStart >= 0 && this.#session.batches.statements === 0
+    if (isFirst && !hasLocalSet && !this.#deps.isFailed())
+      this.#runFirst(this.#session.tracker.restore())
+  }
+
+  /** Runs a statement before the client's batch. A simple query would remove its unnamed one. */
+  #runFirst(sql: string | null): void {
+    if (sql === null) return
+    const own = new MessageWriter().closeStatement(OWN_STATEMENT).parse(OWN_STATEMENT, sql, [])
+    own.bind(OWN_STATEMENT, []).execute().closeStatement(OWN_STATEMENT).sync()
+    this.#session.statements.handleInserted(this.#session.batches.current)
+    this.#session.batches.addOwn(false, () => undefined)
+    this.#added.push(own.take())
+  }
+
+  #prepare(message: Buffer, following: Buffer): void {
+    const name = textAt(message, MESSAGE_HEAD_BYTES)
+    if (name !== '') this.#use(name, this.#session.statements.synced(name) === undefined)
+    // If the name is still taken, a Bind that is on its way runs the earlier text.
+    if (name !== '' && this.#session.statements.isTaken(name))
+      this.#session.tracker.handleText(UNKNOWN_TEXT, this.#deps.link())
+    const describer = asksForShape(following, name) ? 'client' : 'relay'
+    const { current: batch, statements: after } = this.#session.batches
+    const { marks, sql } = this.#session.statements.prepare(name, message, {
+      batch,
+      after,
+      describer,
+    })
+    this.#restoreFirst(marks)
+    this.#session.runs.handleParse(sql)
+    if (marks.uses !== null) this.#use(marks.uses.name, marks.uses.isRun)
+    if (describer === 'relay')
+      this.#replacement = Buffer.concat([
+        message,
+        new MessageWriter().describeStatement(name).take(),
+      ])
+  }
+
+  #close(name: string | null): void {
+    if (name !== null) this.#use(name, false)
+    this.#session.statements.close(name, this.#session.batches.current)
+  }
+
+  #handleQuery(sql: string): void {
+    const marks = marksOf(sql)
+    const answer = marks.callsLastval
+      ? this.#session.tracker.answerLastval(sql, this.#deps.link())
+      : null
+    if (answer !== null) this.#replacement = new MessageWriter().query(answer).take()
+    else if (!this.#handleRun(marks))
+      this.#replacement = new MessageWriter().query(`EXECUTE ${PIN_REFUSED}`).take()
+    else if (marks.uses !== null) this.#use(marks.uses.name, marks.uses.isRun)
+    this.#session.statements.handleQuery(this.#session.batches.current)
+    this.#session.batches.handleStatement()
+    this.#session.batches.end()
+    this.#session.runs.handleQuery(sql)
+  }
+}
+
+/**
+ * Whether the server will describe a statement to the client, if at all, right after its Parse.
+ * An unnamed statement that is bound at once is not worth a question of the relay.
+ */
+function asksForShape(following: Buffer, name: string): boolean {
+  const body = MESSAGE_HEAD_BYTES
+  if (following[0] === FrontendMessage.describe)
+    return following[body] === OF_STATEMENT && textAt(following, body + 1) === name
+  if (following[0] !== FrontendMessage.bind || name !== '') return false
+  return following[following.indexOf(0, body) + 1] === 0
+}
