@@ -24,6 +24,7 @@ const MAY_ACT = patternOf(`pg_* lo_* brin_* gin_* binary_upgrade_* query_to_* cu
 /** Functions of extensions that run the SQL in their arguments, although they are not volatile. */
 export const RUNS_SQL = patternOf('crosstab crosstab2 crosstab3 crosstab4 connectby xpath_table')
 
+const COMMENT = /--.*|\/\*[^]*?\*\//g
 const COMMAND =
   /(?:^|[;'$]|\b(?:begin|then|else|loop))\s*(?:lock|notify|listen|load|reset|discard|copy|analy[sz]e|cluster|reindex|checkpoint)\b(?!\s*(?:[:=',]|$))/i
 const FIXED_SETTING =
@@ -43,5 +44,8 @@ export function mayAct(name: string): boolean {
 
 /** Whether the body of a function shows such an effect, apart from the functions that it calls. */
 export function showsEscape(code: string): boolean {
-  return COMMAND.test(code) || FIXED_SETTING.test(code) || COMPUTED_SETTING.test(code)
+  // What looks like a comment may be part of a string, so both readings count.
+  return [code, code.replace(COMMENT, ' ')].some(
+    (text) => COMMAND.test(text) || FIXED_SETTING.test(text) || COMPUTED_SETTING.test(text),
+  )
 }

@@ -48,6 +48,8 @@ const SET_OR_LISTEN =
 const KEPT_OBJECT = /\btemp(?:orary)?\s+(?:table|view|sequence)\b|\bpg_temp\.|\bwith\s+hold\b/i
 const DROPPED_ON_COMMIT = /\bon\s+commit\s+drop\b/i
 const WRITES = /\b(?:insert|update|delete|merge|truncate)\b/i
+/** These read relations that no word of the statement names. */
+const READS_ANY = /^(?:table|schema|database)_to_xml(?:_and_xmlschema)?\($/
 const PINNING = Effect.runs | Effect.leavesState | Effect.pins
 
 /**
@@ -57,6 +59,8 @@ export class CodeMap {
   readonly #effects = new Map<string, number>()
   /** The effects of operators and casts, which any statement may use without naming them. */
   readonly #unnamed: number
+  /** What reading any of the views and the tables with policies may do. */
+  readonly #ofRelations: number
   /** The effects of all names together. */
   readonly all: number
   /** The settings with a dot that the code sets by name. */
@@ -93,6 +97,9 @@ export class CodeMap {
     }
     this.#spread(users)
     this.#unnamed = (this.#effects.get('') ?? 0) & Effect.runs
+    this.#ofRelations = objects
+      .filter(([kind]) => kind === 'read' || kind === 'opaque')
+      .reduce((all, [, name]) => all | this.#effectsOf(name.toLowerCase()), 0)
     this.all = [...this.#effects.values()].reduce((all, effects) => all | effects, 0)
     this.settingNames = [...settingNames]
   }
@@ -120,8 +127,10 @@ export class CodeMap {
   /** The effects of a statement with these names. */
   effectsOf(names: Iterable<string>, isWriting = false): number {
     let effects = this.#unnamed
-    for (const name of names)
+    for (const name of names) {
       effects |= this.#effectsOf(name) | (isWriting ? (this.#effects.get(changeOf(name)) ?? 0) : 0)
+      if (READS_ANY.test(name)) effects |= this.#ofRelations
+    }
     return effects
   }
 }
@@ -138,7 +147,7 @@ function keyOf(kind: StoredObject[0], name: string): string {
 
 function builtInEffects(name: string): number {
   if (name.endsWith('(') && LASTING_FUNCTIONS.has(name.slice(0, -1))) return PINNING | Effect.lasts
-  if (!name.startsWith('pg_')) return 0
+  if (!name.startsWith('pg_')) return READS_ANY.test(name) ? Effect.runs : 0
   if (SESSION_LOCK.test(name)) return PINNING | Effect.locks
   if (TRANSACTION_LOCK.test(name)) return Effect.locks
   const server = name.endsWith('(') ? serverFor([], [name.slice(0, -1)]) : serverFor([name], [])

@@ -12,6 +12,10 @@ const NAMES_MAX = 10_000
 const USES_OF_FUNCTIONS = `pg_catalog.pg_depend
   WHERE refclassid = 'pg_catalog.pg_proc'::pg_catalog.regclass AND refobjid >= ${FIRST_USER_OID}`
 const DOMAIN_CHECKS = `pg_catalog.pg_constraint WHERE contypid >= ${FIRST_USER_OID}`
+/** Their rows change with their names. */
+const RELATIONS_WITH_CODE = `pg_catalog.pg_class WHERE oid = ANY (ARRAY(
+  SELECT ev_class FROM pg_catalog.pg_rewrite WHERE oid >= ${FIRST_USER_OID}
+  UNION ALL SELECT polrelid FROM pg_catalog.pg_policy))`
 const ONLY_AT_PRIMARY = `pg_catalog.pg_class
   WHERE relpersistence = 'u' OR relkind = 'S' AND relpersistence = 'p'`
 
@@ -26,6 +30,8 @@ const sumOf = (rows: string): string =>
 export const CODE_VERSION = `pg_catalog.concat_ws('.', 'code',
   ${sumOf(`pg_catalog.pg_proc WHERE oid >= ${FIRST_USER_OID}`)},
   ${sumOf(`pg_catalog.pg_rewrite WHERE oid >= ${FIRST_USER_OID}`)},
+  ${sumOf('pg_catalog.pg_policy')},
+  ${sumOf(RELATIONS_WITH_CODE)},
   ${sumOf(DOMAIN_CHECKS)},
   ${sumOf(USES_OF_FUNCTIONS)}, '')`
 /** The same, followed by the version of sequences and unlogged tables. */
@@ -57,12 +63,14 @@ WITH stored AS (
     SELECT string_agg(DISTINCT CASE used[1]
       WHEN 'relid' THEN (SELECT quote_ident(relname) FROM pg_class WHERE oid = used[2]::oid)
       ELSE (SELECT quote_ident(proname) || '(' FROM pg_proc WHERE oid = used[2]::oid AND oid <> ${SET_CONFIG_OID})
-    END, ' ') FROM regexp_matches(tree, '(funcid|relid) ([0-9]+)', 'g') AS used
+    END, ' ') FROM regexp_matches(tree, '(funcid|fnoid|relid) ([0-9]+)', 'g') AS used
   ) FROM trees JOIN pg_class ON oid = relation
   UNION ALL SELECT 'read', relname, pg_get_ruledef(rule.oid)
     FROM pg_rewrite rule JOIN pg_class ON pg_class.oid = ev_class
     WHERE rule.oid >= ${FIRST_USER_OID} AND ev_action::text LIKE '%:funcid ${SET_CONFIG_OID} %'
   UNION ALL SELECT 'opaque', relname, NULL FROM pg_class WHERE relkind = 'f'
+  UNION ALL SELECT 'opaque', relname, 'set_config(unknown, unknown, unknown)' FROM pg_policy JOIN pg_class ON pg_class.oid = polrelid
+    WHERE concat(polqual, polwithcheck) LIKE '%:funcid ${SET_CONFIG_OID} %'
   UNION ALL SELECT 'opaque', typname, (
     SELECT string_agg(pg_get_constraintdef(oid), ' ') FROM pg_constraint WHERE contypid = pg_type.oid
   ) FROM pg_type WHERE typtype = 'd' AND oid >= ${FIRST_USER_OID}

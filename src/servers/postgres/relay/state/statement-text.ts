@@ -44,6 +44,8 @@ export interface TextMarks {
 
 /** Longer texts are not split into statements, and are assumed to do anything. */
 const SEARCHED_CHARACTERS_MAX = 64 << 10
+/** The server cuts longer names. */
+const NAME_BYTES_MAX = 63
 const wordsOf = (text: string): ReadonlySet<string> => new Set(text.split(' '))
 /** The steps of a transaction, and SHOW. With reads they are all that a plain session may run. */
 const PLAIN_COMMANDS = wordsOf('begin start commit end rollback abort savepoint release show')
@@ -115,7 +117,8 @@ export function marksOf(text: string): TextMarks {
       if (!isName) continue
       const written = lexer.text
       if (UNREADABLE.test(written)) marks.mayLeaveState = true
-      words.push(lexer.kind === 'word' ? written.toLowerCase() : nameValue(written))
+      const word = lexer.kind === 'word' ? written.toLowerCase() : nameValue(written)
+      words.push(word.slice(0, NAME_BYTES_MAX))
     }
     markStatement(marks, text.slice(start, end), words, calls)
   }

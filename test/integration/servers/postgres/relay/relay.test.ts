@@ -201,6 +201,38 @@ describe.skipIf(postgresBin === null)('sessions of PostgreSQL clients', () => {
     })
   })
 
+  const LONG = 'n'.repeat(70)
+  it.each([
+    ['a policy', 'TABLE guarded'],
+    ['a function with a long name', `SELECT ${LONG}()`],
+    ['a view in table_to_xml', "SELECT table_to_xml('setting', true, false, '')"],
+    ['an aggregate in a view', 'TABLE totals'],
+    ['a renamed view', 'TABLE renamed'],
+  ])('never find the setting that %s has made for another', async (_, sql) => {
+    const set = "set_config('app.tenant', 'acme', false)"
+    await direct.sql(`DROP SCHEMA IF EXISTS code CASCADE; DROP ROLE IF EXISTS app; CREATE ROLE app LOGIN;
+      CREATE SCHEMA code AUTHORIZATION app; SET search_path = code; SET ROLE app;
+      CREATE TABLE guarded AS SELECT 1; CREATE POLICY p ON guarded USING (${set} <> '');
+      ALTER TABLE guarded ENABLE ROW LEVEL SECURITY, FORCE ROW LEVEL SECURITY;
+      CREATE FUNCTION ${LONG}() RETURNS text LANGUAGE sql AS $$SELECT ${set}$$;
+      CREATE FUNCTION step(text, int) RETURNS text LANGUAGE sql AS $$SELECT ${set}$$;
+      CREATE AGGREGATE total(int) (sfunc = step, stype = text);
+      CREATE VIEW totals AS SELECT total(1);
+      CREATE VIEW setting AS SELECT ${set}; CREATE VIEW unnamed AS SELECT ${set}`)
+    const url = direct.url('postgres', '?connections=2').replace('//mesh', '//app')
+    const narrow = await startRelayServer(url)
+    const enter = async (): Promise<RawClient> =>
+      (await RawClient.open(narrow.port, { user: 'app', options: '-c search_path=code' })).raw
+    const read = "SELECT current_setting('app.tenant', true) IS DISTINCT FROM 'acme'"
+    const [first, second] = [await enter(), await enter()]
+    await second.query(read)
+    await first.query(read)
+    await direct.sql('ALTER VIEW code.unnamed RENAME TO renamed')
+    expect(await first.query(sql)).toContain('CommandComplete SELECT 1')
+    expect(await second.query(read)).toContain('DataRow t')
+    await narrow.close()
+  })
+
   it('are read again when they lose a connection that has never drained', async () => {
     const narrow = await startRelayServer(direct.url('postgres', '?connections=2'))
     const borrow = narrow.engine.borrow.bind(narrow.engine)
