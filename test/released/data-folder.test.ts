@@ -61,6 +61,8 @@ async function moveToYesterday(folder: string, recordedOn: string): Promise<stri
   for (const entry of await readdir(folder, { recursive: true, withFileTypes: true })) {
     const path = join(entry.parentPath, entry.name)
     if (!entry.isFile() || !/\.(csv|json)$/.test(entry.name)) continue
+    // Its times must stay those in the log of the coordination group.
+    if (entry.name === 'mesh-settings.json') continue
     const text = await readFile(path, 'utf8')
     const moved = text
       .replaceAll(recordedOn, yesterday)
