@@ -48,7 +48,7 @@ const SET_OR_LISTEN =
 const KEPT_OBJECT = /\btemp(?:orary)?\s+(?:table|view|sequence)\b|\bpg_temp\.|\bwith\s+hold\b/i
 const DROPPED_ON_COMMIT = /\bon\s+commit\s+drop\b/i
 const WRITES = /\b(?:insert|update|delete|merge|truncate)\b/i
-/** These read relations that no word of the statement names. */
+/** Functions that read relations which the statement names only in a string, or not at all. */
 const READS_ANY = /^(?:table|schema|database)_to_xml(?:_and_xmlschema)?\($/
 const PINNING = Effect.runs | Effect.leavesState | Effect.pins
 
@@ -59,7 +59,7 @@ export class CodeMap {
   readonly #effects = new Map<string, number>()
   /** The effects of operators and casts, which any statement may use without naming them. */
   readonly #unnamed: number
-  /** What reading any of the views and the tables with policies may do. */
+  /** The effects of reading all views, and all tables with policies. */
   readonly #ofRelations: number
   /** The effects of all names together. */
   readonly all: number

@@ -12,7 +12,7 @@ const NAMES_MAX = 10_000
 const USES_OF_FUNCTIONS = `pg_catalog.pg_depend
   WHERE refclassid = 'pg_catalog.pg_proc'::pg_catalog.regclass AND refobjid >= ${FIRST_USER_OID}`
 const DOMAIN_CHECKS = `pg_catalog.pg_constraint WHERE contypid >= ${FIRST_USER_OID}`
-/** Their rows change with their names. */
+/** Views, and tables with rules or policies. Renaming one changes its row in `pg_class`. */
 const RELATIONS_WITH_CODE = `pg_catalog.pg_class WHERE oid = ANY (ARRAY(
   SELECT ev_class FROM pg_catalog.pg_rewrite WHERE oid >= ${FIRST_USER_OID}
   UNION ALL SELECT polrelid FROM pg_catalog.pg_policy))`

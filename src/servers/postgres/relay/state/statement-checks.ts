@@ -32,7 +32,7 @@ interface Describing {
 }
 
 const SYNC = new MessageWriter().sync().take()
-/** Does nothing, but is acknowledged as a Parse is, right before the description. */
+/** A Close without effect. Its CloseComplete shows that the next description is for the relay. */
 const MARKER = closeMessage('reedbase_own')
 const NONE: readonly Buffer[] = []
 

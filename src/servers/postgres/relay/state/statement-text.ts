@@ -44,7 +44,7 @@ export interface TextMarks {
 
 /** Longer texts are not split into statements, and are assumed to do anything. */
 const SEARCHED_CHARACTERS_MAX = 64 << 10
-/** The server cuts longer names. */
+/** PostgreSQL truncates identifiers to this length. */
 const NAME_BYTES_MAX = 63
 const wordsOf = (text: string): ReadonlySet<string> => new Set(text.split(' '))
 /** The steps of a transaction, and SHOW. With reads they are all that a plain session may run. */

@@ -4,7 +4,7 @@ import type { SessionTracker } from '../state/session-tracker.ts'
 import type { StatementChecks } from '../state/statement-checks.ts'
 import type { StatementRuns } from '../statement-runs.ts'
 
-/** What the relay knows of a session. Requests open its entries, and responses settle them. */
+/** The relay's records of a session. Requests add entries, and responses confirm or drop them. */
 export interface SessionRecords {
   readonly statements: ClientStatements
   readonly tracker: SessionTracker
