@@ -31,8 +31,6 @@ export interface LinkState {
   mayHaveTraces: boolean
   /** Settings that the server has reported by `ParameterStatus`. */
   readonly reported: Map<string, string>
-  /** The reported settings of the connection's login, to which RESET returns. */
-  readonly reportedAtLogin: ReadonlyMap<string, string>
   /** The server's process, which notifications name as their sender; 0 if it is not known. */
   readonly processId: number
 }
@@ -46,7 +44,6 @@ export function freshState(reported: Map<string, string>, processId = 0): LinkSt
     isPlain: true,
     mayHaveTraces: false,
     reported,
-    reportedAtLogin: new Map(reported),
     processId,
   }
 }

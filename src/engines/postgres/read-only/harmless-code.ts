@@ -29,7 +29,7 @@ const COMMAND =
   /(?:^|[;'$]|\b(?:begin|then|else|loop))\s*(?:lock|notify|listen|load|reset|discard|copy|analy[sz]e|cluster|reindex|checkpoint)\b(?!\s*(?:[:=',]|$))/i
 const FIXED_SETTING =
   /\bset(?:_config)?\b[^;,]{0,60}(?:_read_only|standard_conforming_strings|client_encoding)|\bread\s+write\b/i
-const COMPUTED_SETTING = /\bset_config"?\s*\((?!\s*'[\w.]+'(?:::text)?\s*,)/i
+const COMPUTED_SETTING = /\bset_config"?\s*(?:--|\/\*|\((?!\s*'[\w.]+'(?:::text)?\s*,))/i
 
 /** Whether a volatile function that is written in C only reports something. */
 export function isHarmlessFunction(name: string): boolean {

@@ -78,14 +78,17 @@ export class StatementClassifier {
     return { access, facts }
   }
 
-  /** Returns the kind of each statement of a text. @throws MeshError when it does not parse */
-  async kindsOf(sql: string): Promise<readonly StatementKind[]> {
+  /**
+   * Returns the kind of each statement of a text, by the own server's catalog or by `elsewhere`.
+   * @throws MeshError when it does not parse
+   */
+  async kindsOf(sql: string, elsewhere?: CodeCatalog): Promise<readonly StatementKind[]> {
     const kinds: StatementKind[] = []
     for (const kind of await this.#parser.kinds(sql)) {
       const { functions, tables, uses } = kind
-      const isRead = await this.#functions.areReads(functions)
+      const isRead = await (elsewhere ?? this.#functions).areReads(functions)
       const write = { ...WRITE, functions, tables, ...(uses && { uses }) }
-      const placed = await this.#code.place(isRead ? kind : write)
+      const placed = await (elsewhere ?? this.#code).place(isRead ? kind : write)
       // Only the server that has exported a snapshot knows it, and importers go to the primary.
       const exportsSnapshot = functions.some((name) => EXPORTS_SNAPSHOT.test(name))
       kinds.push(exportsSnapshot ? { ...placed, isGrantedByReplica: true } : placed)

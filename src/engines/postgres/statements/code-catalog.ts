@@ -4,11 +4,12 @@ import { mayAct } from '../read-only/harmless-code.ts'
 import { CodeMap, Effect } from './code-map.ts'
 import type { StatementFacts } from './statement-facts.ts'
 import type { StatementKind } from './statement-kinds.ts'
+import { KNOWN_READS } from './statement-policy.ts'
 import { CODE_QUERY, FULL_VERSION, StoredCode } from './stored-code.ts'
 
 /** After the first time the version is checked beside the statement, after the second before it. */
 const RECHECK_MS = 2_000
-const VALID_MS = 30_000
+const VALID_MS = 5_000
 /** Pause after a server has not answered, so that not every statement waits for it. */
 const RETRY_MS = 2_000
 const ONLY_BUILT_IN = new CodeMap([])
@@ -40,6 +41,17 @@ export class CodeCatalog {
     }
     // An old map also serves while the server cannot be asked for a newer one.
     return (this.#code.map ?? ONLY_BUILT_IN).effectsOf(names)
+  }
+
+  /** Whether none of the functions is volatile. Without a map only the usual ones pass. */
+  async areReads(functions: readonly string[]): Promise<boolean> {
+    await this.effectsOf({ functions, tables: [] })
+    const { map } = this.#code
+    return functions.every((name) =>
+      map === null
+        ? KNOWN_READS.has(name.replace(/^pg_catalog\./, ''))
+        : !map.isVolatile(nameOf(name)),
+    )
   }
 
   /** Whether the code behind the names may do what a read-only transaction does not stop. */

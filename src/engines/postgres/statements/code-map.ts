@@ -49,7 +49,10 @@ const KEPT_OBJECT = /\btemp(?:orary)?\s+(?:table|view|sequence)\b|\bpg_temp\.|\b
 const DROPPED_ON_COMMIT = /\bon\s+commit\s+drop\b/i
 const WRITES = /\b(?:insert|update|delete|merge|truncate)\b/i
 /** Functions that read relations which the statement names only in a string, or not at all. */
-const READS_ANY = /^(?:table|schema|database)_to_xml(?:_and_xmlschema)?\($/
+const READ_ANY = ['table', 'schema', 'database'].flatMap((what) => [
+  `${what}_to_xml(`,
+  `${what}_to_xml_and_xmlschema(`,
+])
 const PINNING = Effect.runs | Effect.leavesState | Effect.pins
 
 /**
@@ -57,10 +60,9 @@ const PINNING = Effect.runs | Effect.leavesState | Effect.pins
  */
 export class CodeMap {
   readonly #effects = new Map<string, number>()
+  readonly #volatile = new Set<string>()
   /** The effects of operators and casts, which any statement may use without naming them. */
   readonly #unnamed: number
-  /** The effects of reading all views, and all tables with policies. */
-  readonly #ofRelations: number
   /** The effects of all names together. */
   readonly all: number
   /** The settings with a dot that the code sets by name. */
@@ -68,6 +70,10 @@ export class CodeMap {
 
   constructor(objects: readonly StoredObject[]) {
     const users = new Map<string, string[]>()
+    const uses = (user: string, name: string): void => {
+      if (!users.has(name)) users.set(name, [])
+      users.get(name)?.push(user)
+    }
     const settingNames = new Set<string>()
     const hasTriggers = objects.some(([kind]) => kind === 'write')
     const withBody = new Set(objects.flatMap(([kind, name]) => (kind === 'function' ? name : [])))
@@ -78,6 +84,8 @@ export class CodeMap {
       else if (kind === 'cascade') this.#add(key, hasTriggers ? Effect.runs : 0)
       else if (kind === 'volatile') this.#add(key, HARMLESS_VOLATILE.has(name) ? 0 : Effect.runs)
       else if (kind !== 'read' && kind !== 'operator') this.#add(key, Effect.runs)
+      if (kind === 'volatile' && (withBody.has(written) || !HARMLESS_VOLATILE.has(name)))
+        this.#volatile.add(name)
       // `row.name` calls a function, too.
       if (kind === 'function') this.#add(name, Effect.runs)
       const isOpaque = kind === 'volatile' && !withBody.has(written)
@@ -90,18 +98,20 @@ export class CodeMap {
       if (settings.isHidden) this.#add(key, PINNING | Effect.hidesSetting)
       if (KEPT_OBJECT.test(code) && !DROPPED_ON_COMMIT.test(code)) this.#add(key, PINNING)
       const used = namesIn(code)
-      for (const one of WRITES.test(code) ? [...used, ...used.map(changeOf)] : used) {
-        if (!users.has(one)) users.set(one, [])
-        users.get(one)?.push(key)
-      }
+      for (const one of WRITES.test(code) ? [...used, ...used.map(changeOf)] : used) uses(key, one)
     }
+    for (const [kind, name] of objects)
+      if (kind === 'read' || kind === 'opaque')
+        for (const one of READ_ANY) uses(one, name.toLowerCase())
     this.#spread(users)
     this.#unnamed = (this.#effects.get('') ?? 0) & Effect.runs
-    this.#ofRelations = objects
-      .filter(([kind]) => kind === 'read' || kind === 'opaque')
-      .reduce((all, [, name]) => all | this.#effectsOf(name.toLowerCase()), 0)
     this.all = [...this.#effects.values()].reduce((all, effects) => all | effects, 0)
     this.settingNames = [...settingNames]
+  }
+
+  /** Whether a function of this name may write. */
+  isVolatile(name: string): boolean {
+    return this.#volatile.has(name)
   }
 
   /** Returns whether that was news. */
@@ -127,10 +137,8 @@ export class CodeMap {
   /** The effects of a statement with these names. */
   effectsOf(names: Iterable<string>, isWriting = false): number {
     let effects = this.#unnamed
-    for (const name of names) {
+    for (const name of names)
       effects |= this.#effectsOf(name) | (isWriting ? (this.#effects.get(changeOf(name)) ?? 0) : 0)
-      if (READS_ANY.test(name)) effects |= this.#ofRelations
-    }
     return effects
   }
 }
@@ -147,7 +155,7 @@ function keyOf(kind: StoredObject[0], name: string): string {
 
 function builtInEffects(name: string): number {
   if (name.endsWith('(') && LASTING_FUNCTIONS.has(name.slice(0, -1))) return PINNING | Effect.lasts
-  if (!name.startsWith('pg_')) return READS_ANY.test(name) ? Effect.runs : 0
+  if (!name.startsWith('pg_')) return READ_ANY.includes(name) ? Effect.runs : 0
   if (SESSION_LOCK.test(name)) return PINNING | Effect.locks
   if (TRANSACTION_LOCK.test(name)) return Effect.locks
   const server = name.endsWith('(') ? serverFor([], [name.slice(0, -1)]) : serverFor([name], [])

@@ -21,10 +21,11 @@ export const LASTING_FUNCTIONS: ReadonlySet<string> = new Set([
   'dblink_connect_u',
 ])
 
-const WORD = /(?<![\p{L}\p{N}_$])([\p{L}_][\p{L}\p{N}_$]*)(\s*\()?/gu
-const QUOTED = /"((?:[^"]|""){1,63})"(\s*\()?/g
+/** A name before a comment counts as a call, since the parenthesis may follow. */
+const WORD = /(?<![\p{L}\p{N}_$])([\p{L}_][\p{L}\p{N}_$]*)(\s*(?:\(|--|\/\*))?/gu
+const QUOTED = /"((?:[^"]|""){1,63})"(\s*(?:\(|--|\/\*))?/g
 const BLANK_CALL = ' '.repeat('set_config'.length)
-const CONFIG_NAME = /\bset_config"?\s*\(\s*(?:'([^']*)'(?:::text)?\s*,)?/gi
+const CONFIG_NAME = /\bset_config"?\s*(?:--|\/\*|\(\s*(?:'([^']*)'(?:::text)?\s*,)?)/gi
 const DOTTED_SET =
   /\bset\s+(?:session\s+)?((?:[\w$\u0080-\uffff]+|"[^"]+")(?:\.(?:[\w$\u0080-\uffff]+|"[^"]+"))+|"[^".]+\.[^"]+")\s*(?:=|\bto\b)/gi
 /** A string that begins a SET, and ends or has a placeholder before the name is complete. */

@@ -58,6 +58,8 @@ WITH stored AS (
   SELECT 'function', proname, CASE
     WHEN prokind = 'a' THEN (SELECT aggtransfn || '(' || aggfinalfn || '(' FROM pg_aggregate WHERE aggfnoid = oid)
     WHEN prosrc = '' THEN pg_get_functiondef(oid) ELSE prosrc END FROM stored
+  UNION ALL SELECT 'function', proname, pg_get_expr(proargdefaults, 0) FROM pg_proc
+    WHERE oid IN (SELECT oid FROM stored) AND proargdefaults::text LIKE '%:funcid %'
   UNION ALL SELECT DISTINCT 'volatile', proname, NULL FROM pg_proc WHERE provolatile = 'v'
   UNION ALL SELECT kind, relname, (
     SELECT string_agg(DISTINCT CASE used[1]
@@ -75,7 +77,11 @@ WITH stored AS (
     SELECT string_agg(pg_get_constraintdef(oid), ' ') FROM pg_constraint WHERE contypid = pg_type.oid
   ) FROM pg_type WHERE typtype = 'd' AND oid >= ${FIRST_USER_OID}
   UNION ALL SELECT 'primary', relname, NULL FROM ${ONLY_AT_PRIMARY}
-  UNION ALL SELECT 'cascade', relname, NULL FROM pg_class WHERE relhassubclass OR oid IN (
+  UNION ALL SELECT 'cascade', relname, (
+    SELECT 'update ' || string_agg(quote_ident(other.relname), ' ') FROM pg_class other WHERE other.oid IN (
+      SELECT inhrelid FROM pg_inherits WHERE inhparent = pg_class.oid
+      UNION ALL SELECT conrelid FROM pg_constraint WHERE confrelid = pg_class.oid)
+  ) FROM pg_class WHERE relhassubclass OR oid IN (
     SELECT confrelid FROM pg_constraint WHERE confupdtype IN ('c', 'n', 'd') OR confdeltype IN ('c', 'n', 'd'))
   UNION ALL SELECT 'operator', proname, quote_ident(proname) || '(' FROM stored WHERE oid IN (
     SELECT oprcode::oid FROM pg_operator UNION ALL SELECT castfunc FROM pg_cast)

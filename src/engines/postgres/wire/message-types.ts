@@ -20,6 +20,7 @@ export const FrontendMessage = {
 /** Messages of servers. */
 export const BackendMessage = {
   parseComplete: 0x31,
+  bindComplete: 0x32,
   closeComplete: 0x33,
   notification: 0x41,
   commandComplete: 0x43,

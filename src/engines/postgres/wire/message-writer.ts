@@ -37,10 +37,10 @@ export class MessageWriter extends MessageBuffer {
     return this.end(start)
   }
 
-  /** Binds the unnamed portal, with all result columns as text. */
-  bind(name: string, values: readonly BoundValue[]): this {
+  /** Binds a portal, with all result columns as text. */
+  bind(name: string, values: readonly BoundValue[], portal = ''): this {
     const start = this.begin('B')
-    this.text('')
+    this.text(portal)
     this.text(name)
     const hasBinary = values.some((value) => typeof value === 'object' && value !== null)
     this.out.int16(hasBinary ? values.length : 0)
@@ -53,10 +53,10 @@ export class MessageWriter extends MessageBuffer {
     return this.end(start)
   }
 
-  /** Runs the unnamed portal to its end. */
-  execute(): this {
+  /** Runs a portal to its end. */
+  execute(portal = ''): this {
     const start = this.begin('E')
-    this.text('')
+    this.text(portal)
     this.out.int32(0)
     return this.end(start)
   }
@@ -64,6 +64,13 @@ export class MessageWriter extends MessageBuffer {
   closeStatement(name: string): this {
     const start = this.begin('C')
     this.out.byte('S'.charCodeAt(0))
+    this.text(name)
+    return this.end(start)
+  }
+
+  closePortal(name: string): this {
+    const start = this.begin('C')
+    this.out.byte('P'.charCodeAt(0))
     this.text(name)
     return this.end(start)
   }

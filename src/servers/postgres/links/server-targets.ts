@@ -220,12 +220,7 @@ export class ServerTargets {
     const code = new CodeCatalog(async (sql) =>
       this.hasServerRoles(database) ? null : await this.#askCatalog(database, sql),
     )
-    return {
-      kindsOf: async (sql) => {
-        const kinds = await this.#deps.classifier.kindsOf(sql)
-        return await Promise.all(kinds.map((kind) => code.place(kind)))
-      },
-    }
+    return { kindsOf: (sql) => this.#deps.classifier.kindsOf(sql, code) }
   }
 
   /** Returns the judge of what a worker of a Citus cluster may run. It may ask through a peer. */

@@ -47,7 +47,7 @@ export class Batches {
   /** Statements in the batch that the client is sending. */
   statements = 0
   /** Statements that have succeeded in the batch being answered, and in the client's last one. */
-  #completing = 0
+  completing = 0
   completed = 0
 
   /** Number of the batch that the next message belongs to. */
@@ -104,7 +104,7 @@ export class Batches {
   }
 
   handleCompleted(): void {
-    this.#completing++
+    this.completing++
   }
 
   /** Inserts a whole batch of the relay's own before the client's current one. */
@@ -164,8 +164,8 @@ export class Batches {
   /** Returns the number of the batch that has ended. */
   handleReady(): number {
     const batch = this.#ended++
-    if (this.hidden === null) this.completed = this.#completing
-    this.#completing = 0
+    if (this.hidden === null) this.completed = this.completing
+    this.completing = 0
     while ((this.#earlyCopies[0]?.batch ?? Infinity) <= batch) this.#earlyCopies.shift()
     if (this.#own.length > 0) {
       const { hidden } = this
@@ -188,7 +188,7 @@ export class Batches {
     this.#isCopying = false
     this.#earlyCopies.length = 0
     this.statements = 0
-    this.#completing = 0
+    this.completing = 0
     return { ended, isOpen }
   }
 }

@@ -47,6 +47,8 @@ export interface LinkSource {
   handleSettings?(settings: ReadonlyMap<string, string>): void
   /** Classifies statements. All sessions of the database share it. */
   readonly statements: StatementAccess
+  /** Judges the statements of a read-only client. Absent: `statements`. */
+  readonly readerStatements?: () => StatementAccess
 }
 
 const sources = new WeakMap<PostgresEngine, LinkSource>()

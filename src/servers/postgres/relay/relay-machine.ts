@@ -18,10 +18,10 @@ import { ClientStatements } from './state/client-statements.ts'
 import { ReportedSettings } from './state/reported-settings.ts'
 import { type Question, SessionTracker } from './state/session-tracker.ts'
 import { StatementChecks } from './state/statement-checks.ts'
-import { marksOf } from './state/statement-text.ts'
 import { StatementRuns } from './statement-runs.ts'
 import { Requests } from './translation/requests.ts'
 import { Responses } from './translation/responses.ts'
+import { Restores } from './translation/restores.ts'
 
 const SYNC_MESSAGE = new MessageWriter().sync().take()
 const STATE_LOST = lostWith('what a function may have left there')
@@ -45,6 +45,7 @@ export class RelayMachine {
   readonly #statements = new ClientStatements()
   readonly #tracker: SessionTracker
   readonly #batches = new Batches()
+  readonly #restores: Restores
   readonly #requests: Requests
   readonly #responses: Responses
   #link: LinkState | null = null
@@ -68,7 +69,9 @@ export class RelayMachine {
     this.#deps = deps
     this.#tracker = new SessionTracker(this.#statements, startSettings, deps.code)
     this.#tracker.onSettings = deps.onSettings ?? null
+    this.#restores = new Restores(startSettings, this.#batches)
     const records = {
+      restores: this.#restores,
       statements: this.#statements,
       tracker: this.#tracker,
       batches: this.#batches,
@@ -90,7 +93,6 @@ export class RelayMachine {
       pin,
       mayPin,
       mayShareListening: () => this.#mayShareListening,
-      isFailed: () => this.isFailed,
     })
   }
 
@@ -246,8 +248,8 @@ export class RelayMachine {
 
   /** Returns the query that opens the client's block again. `finish` takes its error. */
   reopenBlock(sql: string, finish: (error: ReportFields | null) => void): Buffer {
-    this.#tracker.handleRepeated(marksOf(sql), this.#link as LinkState)
-    return this.#query(sql, ({ error }) => finish(error))
+    this.#tracker.handleRepeated(this.#link as LinkState)
+    return this.#query(this.#restores.inText(sql), ({ error }) => finish(error))
   }
 
   /** Returns a Sync that ends the client's batch, which has only prepared a statement. */
@@ -297,6 +299,7 @@ export class RelayMachine {
     this.#statements.handleLost()
     this.#checks.handleLost()
     this.#tracker.handleLost()
+    this.#restores.handleLost()
     this.#deps.listening?.handleLost()
     this.#isLeaving = false
     this.#link = null

@@ -60,7 +60,13 @@ export class RelaySession implements ClientSession, LinkReceiver {
     access.handleSettings(settings)
     const textOf = (name: string): string | undefined => machine.textOf(name)
     const guard =
-      rights?.writes === false ? new ReadOnlyGuard({ statements, textOf, settings }) : null
+      rights?.writes === false
+        ? new ReadOnlyGuard({
+            statements: source.readerStatements?.() ?? statements,
+            textOf,
+            settings,
+          })
+        : null
     const listening: Listening = new Listening({
       shared: sharedListenerOf(statements),
       channels: () => machine.channels,

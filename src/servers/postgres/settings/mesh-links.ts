@@ -8,6 +8,7 @@ import type { Access } from '../../../engines/engine.ts'
 import { namesPlace, type RouteHints } from '../../../sql/hints.ts'
 import { MeshError } from '../../../base/errors.ts'
 import { isCitus } from '../../../base/core/clusters.ts'
+import type { StatementClassifier } from '../../../engines/postgres/statements/classifier.ts'
 import type { WorkerStatements } from '../../../engines/postgres/statements/worker-statements.ts'
 import { type Home, refuseStrongReads } from '../../../queries/placement/writer-choice.ts'
 import type { RoleLinks } from '../links/role-links.ts'
@@ -49,6 +50,7 @@ export class MeshLinks implements LinkSource {
   readonly #home: Home = { peerId: null }
   readonly #deps: MeshLinksDeps
   readonly statements: StatementAccess
+  readonly readerStatements = (): StatementAccess => readerStatementsFor(this.#deps)
   readonly consistency: SessionConsistency
   /** Whether the client has got its greeting. Until then, a connection reads no data. */
   hasGreeted = false
@@ -200,15 +202,32 @@ function statementsFor({ inspection, database, role }: MeshLinksDeps): Statement
   if (local !== null && role === undefined) return localLinks(local).statements
   // Sessions with the same object share greetings, a listener and facts of the catalog. Those of
   // different roles must share none of these.
-  const owner = local ?? inspection
-  const key = JSON.stringify([database, role?.user])
+  return shared(local ?? inspection, JSON.stringify([database, role?.user]), () => {
+    const classifier = local ?? inspection.postgresServers.classifierOf(database)
+    return (sql) => classifier.kindsOf(sql)
+  })
+}
+
+/** A statement may run on the primary, and use code there that the local replica lacks. */
+function readerStatementsFor(deps: MeshLinksDeps): StatementAccess {
+  const { inspection, database, role } = deps
+  const engine = inspection.engineOf(database)
+  if (engine?.kind !== 'postgres' || role !== undefined) return statementsFor(deps)
+  const local = engine as PostgresEngine
+  return shared(local, 'readers', () => {
+    const latest = inspection.postgresServers.classifierOf(database)
+    return (sql) => (local.role === 'replica' ? latest : local).kindsOf(sql)
+  })
+}
+
+function shared(
+  owner: object,
+  key: string,
+  create: () => StatementClassifier['kindsOf'],
+): StatementAccess {
   let known = sharedStatements.get(owner)
   if (known === undefined) sharedStatements.set(owner, (known = new RecentMap(SHARED_MAX)))
-  let statements = known.get(key)
-  if (statements === undefined) {
-    const classifier = local ?? inspection.postgresServers.classifierOf(database)
-    statements = new StatementAccess((sql) => classifier.kindsOf(sql))
-  }
+  const statements = known.get(key) ?? new StatementAccess(create())
   known.set(key, statements)
   return statements
 }

@@ -24,6 +24,9 @@ CREATE FUNCTION put(text, text) RETURNS text STABLE LANGUAGE sql AS 'SELECT set_
 CREATE VIEW wiping AS SELECT wipe();
 CREATE VIEW holding AS SELECT hold();
 CREATE VIEW unlinking AS SELECT lo_unlink(7);
+CREATE FUNCTION commented() RETURNS bool STABLE LANGUAGE sql AS 'SELECT pg_try_advisory_lock /* key */ (6)';
+CREATE FUNCTION defaulted(b bool DEFAULT pg_try_advisory_lock(3)) RETURNS bool STABLE LANGUAGE sql AS 'SELECT b';
+CREATE VIEW as_xml AS SELECT table_to_xml('holding', true, true, '');
 CREATE VIEW totals AS SELECT total(), random();
 CREATE ROLE looker LOGIN;
 GRANT SELECT ON orders TO looker`
@@ -32,6 +35,9 @@ const QUERIES = [
   'SELECT * FROM wiping',
   'SELECT * FROM holding',
   'SELECT * FROM unlinking',
+  'SELECT commented()',
+  'SELECT defaulted()',
+  'SELECT * FROM as_xml',
   'WITH unlinking AS (SELECT * FROM unlinking) SELECT * FROM unlinking',
   "SELECT put('default_transaction_read_only', 'off')",
   "SELECT set_config('transaction_read_only', NULL, true)",
@@ -137,6 +143,13 @@ describe.skipIf(postgresBin === null)('read-only clients', () => {
       expect((await ann.query('SELECT * FROM orders WHERE id > $1', [0])).rowCount).toBe(5)
     },
   )
+
+  it('judges a user by the catalog at a node without a server, too', async () => {
+    await entry.rdb(['users:add', 'ann', '--read-only'], { stdin: 'a long password' })
+    const ann = await logIn({}, entry)
+    for (const sql of [...READS, "SELECT split_part('a.b', '.', 1)"]) await ann.query(sql)
+    for (const sql of QUERIES) await expect(ann.query(sql), sql).rejects.toMatchObject(REFUSED)
+  })
 
   it('refuses a startup setting that is not harmless', async () => {
     await expect(logIn({ options: '-c zero_damaged_pages=on' })).rejects.toMatchObject(REFUSED)

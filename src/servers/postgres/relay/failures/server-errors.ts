@@ -51,8 +51,11 @@ export class ServerErrors {
     return true
   }
 
-  /** Returns whether the error passes unchanged. `isHidden` means that it answers the relay. */
-  handle(report: ReportFields, isHidden: boolean): boolean {
+  /**
+   * Returns whether the error passes unchanged. `isHidden` means that it answers the relay.
+   * `positionOf` leads from the text that the server got to the client's.
+   */
+  handle(report: ReportFields, isHidden: boolean, positionOf: (at: number) => number): boolean {
     // Hold back a fatal error: the client's error depends on what becomes of its work.
     if (isFatal(report)) this.fatal = report
     if (isHidden || this.fatal !== null) return false
@@ -63,6 +66,12 @@ export class ServerErrors {
     }
     if (report['C'] === UNKNOWN_PORTAL && report['M']?.includes(CANCELLED_PORTAL) === true) {
       this.#replacement = new ServerMessages().error(QUERY_CANCELLED).take()
+      return false
+    }
+    const position = Number(report['P'] ?? 0)
+    if (positionOf(position) !== position) {
+      const moved = { ...report, P: String(positionOf(position)) }
+      this.#replacement = new ServerMessages().error(moved).take()
       return false
     }
     const refusal = report['M']?.includes(PIN_REFUSED) === true ? TOO_MANY_PINS : this.refusal

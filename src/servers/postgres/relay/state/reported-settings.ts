@@ -2,8 +2,6 @@
 export class ReportedSettings {
   #ofClient = new Map<string, string>()
   #ofServer = new Map<string, string>()
-  /** The settings of the client's greeting. */
-  #greeted: ReadonlyMap<string, string> | null = null
 
   /** Switches to the settings of the next connection. This class keeps the map up to date. */
   attach(reported: Map<string, string>): void {
@@ -13,7 +11,6 @@ export class ReportedSettings {
   /** Records settings that the client was sent although no connection has reported them. */
   assume(settings: ReadonlyMap<string, string>): void {
     this.#ofClient = new Map(settings)
-    this.#greeted = settings
   }
 
   /** Handles ParameterStatus. `isHidden` means that it answers the relay, not the client. */
@@ -22,21 +19,12 @@ export class ReportedSettings {
     if (!isHidden) this.#ofClient.set(name, value)
   }
 
-  /** Gives a setting the value of the greeting. Returns it, or null if the client has it. */
-  reset(name: string): string | null {
-    const value = this.#greeted?.get(name)
-    if (value === undefined || value === this.#ofClient.get(name)) return null
-    this.#ofClient.set(name, value)
-    return value
-  }
-
   /**
    * Returns the settings that must be reported to the client, since the server reports them only
    * per connection.
    */
   takeReports(): ReadonlyArray<readonly [name: string, value: string]> {
     const reported = this.#ofServer
-    this.#greeted ??= new Map(reported)
     const changed: Array<[string, string]> = []
     reported.forEach((value, name) => {
       if (this.#ofClient.get(name) !== value) changed.push([name, value])

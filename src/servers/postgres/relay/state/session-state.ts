@@ -9,6 +9,8 @@ export interface SessionState {
   readonly version: string
   /** Settings by name that differ from those of the login. */
   readonly settings: ReadonlyMap<string, string>
+  /** The settings to which some role or database gives a default. */
+  readonly defaults: readonly string[]
   /** Prepared statements, except those of the command PREPARE. */
   readonly prepared: readonly string[]
   /** State that cannot move to another connection; null if there is none. */
@@ -21,8 +23,10 @@ export interface SessionState {
 
 /** A temporary sequence that gives `lastval()` its value from an earlier connection. */
 const LASTVAL_SEQUENCE = 'pg_temp.reedbase_lastval'
+/** Stands for a `lastval()` that the session's present role may not read. */
+export const UNREADABLE_VALUE = '?'
 /** `lastval()` fails if it has no value, so a block passes it on in a local setting. */
-const READ_LASTVAL = `DO 'BEGIN PERFORM pg_catalog.set_config(''reedbase_relay.lastval'', pg_catalog.lastval()::pg_catalog.text, true); EXCEPTION WHEN OTHERS THEN NULL; END'`
+const READ_LASTVAL = `DO 'BEGIN PERFORM pg_catalog.set_config(''reedbase_relay.lastval'', pg_catalog.lastval()::pg_catalog.text, true); EXCEPTION WHEN insufficient_privilege THEN PERFORM pg_catalog.set_config(''reedbase_relay.lastval'', ''${UNREADABLE_VALUE}'', true); WHEN OTHERS THEN NULL; END'`
 
 /** Returns the version of the stored code, a space, and `lastval()` if it has a value. */
 export const LASTVAL_QUERY = `${READ_LASTVAL}; SELECT pg_catalog.concat(${CODE_VERSION}, ' ', pg_catalog.current_setting('reedbase_relay.lastval', true))`
@@ -50,8 +54,9 @@ export function stateQuery(settingNames: Iterable<string>): string {
 SELECT name, setting FROM listed WHERE source = 'session' AND name NOT IN ('transaction_isolation', 'transaction_read_only', 'transaction_deferrable')
 UNION ALL SELECT name, pg_catalog.current_setting(name, true) FROM pg_catalog.unnest(${textArray(settingNames)}) AS named (name) WHERE pg_catalog.current_setting(name, true) IS NOT NULL AND name NOT IN (SELECT pg_catalog.lower(name) FROM listed) AND name NOT IN ('role', 'session_authorization', 'seed')
 UNION ALL SELECT 'session_authorization', session_user::pg_catalog.text FROM pg_catalog.pg_stat_get_activity(pg_catalog.pg_backend_pid()) AS own WHERE own.usesysid <> (SELECT oid FROM pg_catalog.pg_roles WHERE rolname = session_user)
-UNION ALL SELECT 'role', pg_catalog.current_setting('role') WHERE pg_catalog.current_setting('role') <> 'none'
+UNION ALL SELECT 'role', pg_catalog.current_setting('role')
 ) AS set (name, setting)),
+'defaults', (SELECT pg_catalog.json_agg(DISTINCT pg_catalog.lower(pg_catalog.split_part(entry, '=', 1))) FROM pg_catalog.pg_db_role_setting, pg_catalog.unnest(setconfig) AS entry),
 'prepared', (SELECT pg_catalog.json_agg(name) FROM pg_catalog.pg_prepared_statements WHERE NOT from_sql),
 'channels', (SELECT pg_catalog.json_agg(name) FROM pg_catalog.pg_listening_channels() AS name),
 'lastValue', NULLIF(pg_catalog.current_setting('reedbase_relay.lastval', true), ''),
@@ -91,6 +96,7 @@ export function readState(value: string): SessionState {
   const read = JSON.parse(Buffer.from(value, 'hex').toString()) as {
     readonly version: string
     readonly settings: Readonly<Record<string, string>> | null
+    readonly defaults: readonly string[] | null
     readonly prepared: readonly string[] | null
     readonly channels: readonly string[] | null
     readonly pin: string | null
@@ -99,6 +105,7 @@ export function readState(value: string): SessionState {
   return {
     version: read.version,
     settings: new Map(Object.entries(read.settings ?? {})),
+    defaults: read.defaults ?? [],
     prepared: read.prepared ?? [],
     channels: read.channels ?? [],
     pin: read.pin,
@@ -118,12 +125,6 @@ export function settingsQuery(settings: ReadonlyMap<string, string>): string {
       return `SELECT pg_catalog.set_config(${quote(name)}, ${quote(value)}, false)`
     })
     .join('; ')
-}
-
-/** Returns the query that restores the settings, except those that the session has set since. */
-export function restoreQuery(settings: ReadonlyMap<string, string>): string {
-  const rows = [...settings].map(([name, value]) => `(${quote(name)}, ${quote(value)})`)
-  return `SELECT pg_catalog.set_config(start.name, start.value, false) FROM (VALUES ${rows.join()}) AS start (name, value) WHERE pg_catalog.lower(start.name) NOT IN (SELECT pg_catalog.lower(name) FROM pg_catalog.pg_settings WHERE source = 'session') AND (pg_catalog.strpos(start.name, '.') = 0 OR COALESCE(pg_catalog.current_setting(start.name, true), '') = '')`
 }
 
 /** Returns a connection to the settings of its login. */

@@ -14,10 +14,10 @@ import {
   lastvalStatement,
   readState,
   RESET_QUERY,
-  restoreQuery,
   settingsQuery,
   type SessionState,
   stateQuery,
+  UNREADABLE_VALUE,
 } from './session-state.ts'
 import { isDefinitionTag, isStateTag, type TextMarks } from './statement-text.ts'
 
@@ -72,10 +72,6 @@ export class SessionTracker {
   #pin: string | null = null
   #isAsking = false
   #mustRestore = false
-  /** Whether a RESET may have replaced startup settings with the server login's. */
-  #hasReset = false
-  /** The settings that the client has reset since the server was last asked. */
-  readonly #resets = new Set<string>()
   /** Receives the session's settings each time that the server has reported them. */
   onSettings: ((settings: ReadonlyMap<string, string>) => void) | null = null
 
@@ -140,19 +136,18 @@ export class SessionTracker {
     return this.#isAsking
   }
 
-  /** Whether the client has reset startup settings, which must be applied again. */
+  /** Whether stored code has reset startup settings, which must be applied again. */
   get mustRestore(): boolean {
     return this.#mustRestore
   }
 
   handleText(marks: TextMarks, link: LinkState): void {
     if (marks.changesState) this.#mustAsk = true
-    for (const name of marks.resets) this.#handleReset(name)
     if (!marks.isPlain) link.isPlain = false
     if (marks.hasLocalSet) this.#hasLocalSet = true
     if (marks.hasLastingState) this.#hasLastingState = true
     if (marks.hasHiddenSetting) this.#hasHiddenSetting = true
-    if (marks.hasHiddenSetting || marks.resets.includes('all'))
+    if (marks.hasHiddenSetting || marks.resetsAll)
       this.#isHiddenSettingReset = !marks.hasHiddenSetting
     for (const name of marks.settingNames) this.#track(name.toLowerCase())
     if (marks === this.#lastMarks) return
@@ -166,11 +161,6 @@ export class SessionTracker {
   #track(setting: string): void {
     if (this.#settingNames.size < SETTING_NAMES_MAX) this.#settingNames.add(setting)
     else this.#hasHiddenSetting ||= !this.#settingNames.has(setting)
-  }
-
-  #handleReset(name: string): void {
-    this.#hasReset = true
-    if (this.#resets.size < SETTING_NAMES_MAX) this.#resets.add(name)
   }
 
   #handleTraces(link: LinkState): void {
@@ -206,16 +196,7 @@ export class SessionTracker {
       this.#hasHiddenSetting = false
     // The text has shown which SET outlasts the transaction.
     if (tag !== 'SET' || !this.#hasLocalSet) this.#mustAsk = true
-    if (tag === 'RESET' || tag === 'DISCARD ALL') this.#hasReset = true
     if (tag === 'DISCARD ALL' || tag === 'DEALLOCATE ALL') this.#statements.handleAllRemoved()
-  }
-
-  /** Whether a reset may have taken this startup setting, which the relay then restores. */
-  mayBeReset(name: string): boolean {
-    const lower = name.toLowerCase()
-    return (
-      this.#hasReset && [...this.#startSettings.keys()].some((one) => one.toLowerCase() === lower)
-    )
   }
 
   /** Handles a change of a reported setting, which a function may have made. */
@@ -224,14 +205,12 @@ export class SessionTracker {
   }
 
   /** Handles statements of the client that the relay has run again, and whose tags it hides. */
-  handleRepeated({ resets }: TextMarks, link: LinkState): void {
+  handleRepeated(link: LinkState): void {
     link.isPlain = false
     this.#mustAsk = true
-    for (const name of resets) this.#handleReset(name)
   }
 
   handleTransactionEnd(): void {
-    this.#hasReset = false
     this.#isHiddenSettingReset = false
     this.#hasLocalSet = false
   }
@@ -302,11 +281,16 @@ export class SessionTracker {
     return {
       sql: LASTVAL_QUERY,
       finish: (value) => {
-        const [version, lastValue = null] = value?.split(' ') ?? []
-        if (lastValue !== '') this.#lastValue = lastValue
+        const [version, lastValue = UNREADABLE_VALUE] = value?.split(' ') ?? []
+        this.#handleLastValue(lastValue === '' ? null : lastValue)
         if (version === undefined || this.#isBasedOn(version, map)) this.#forgetStatements()
       },
     }
+  }
+
+  /** Without a value the connection has used no sequence, and the earlier one stays. */
+  #handleLastValue(value: string | null): void {
+    if (value !== null) this.#lastValue = value === UNREADABLE_VALUE ? null : value
   }
 
   #askState(link: LinkState): Question {
@@ -335,54 +319,42 @@ export class SessionTracker {
   }
 
   #handleState(
-    { settings, prepared, channels, pin, lastValue }: SessionState,
+    { settings, defaults, prepared, channels, pin, lastValue }: SessionState,
     link: LinkState,
   ): void {
     this.channels = channels
-    this.#lastValue = lastValue ?? this.#lastValue
+    this.#handleLastValue(lastValue)
     this.#statements.reconcile(prepared)
     // A setting outlasts the stored code that has given its name.
     for (const [name, value] of settings) if (value !== '' && name.includes('.')) this.#track(name)
     this.#pin = pin ?? (this.#hasHiddenSetting || this.#hasLastingState ? UNREPORTED : null)
     // A setting with a dot stays on the connection as empty, also one of another client.
+    const isUnset = (name: string, value: string): boolean =>
+      name === 'role' ? value === 'none' : value === '' && name.includes('.')
     const own = new Map(
       [...settings].filter(
-        ([name, value]) => value !== '' || !name.includes('.') || this.#settingNames.has(name),
+        ([name, value]) =>
+          !isUnset(name, value) ||
+          defaults.includes(name) ||
+          this.#hasStart(name) ||
+          (name !== 'role' && this.#settingNames.has(name)),
       ),
     )
     link.settings = settingsQuery(own)
     this.#settings = settingsQuery(this.#withStart(own))
     this.#mustRestore = link.settings !== this.#settings
-    this.#resets.clear()
     this.onSettings?.(own)
   }
 
-  /** Adds the startup settings that the client has reset. */
+  #hasStart(name: string): boolean {
+    return [...this.#startSettings.keys()].some((one) => one.toLowerCase() === name)
+  }
+
+  /** Adds the startup settings that stored code has reset. */
   #withStart(settings: ReadonlyMap<string, string>): ReadonlyMap<string, string> {
     const present = new Set([...settings.keys()].map((name) => name.toLowerCase()))
-    const all = new Map(settings)
-    for (const [name, value] of this.#startSettings) {
-      const key = name.toLowerCase()
-      const isEmpty = key === 'role' ? !present.has(key) : key.includes('.') && all.get(key) === ''
-      if (isEmpty ? this.#isReset(key) : !present.has(key)) all.set(isEmpty ? key : name, value)
-    }
-    return all
-  }
-
-  /** Whether the client has reset a setting that it could also have set to nothing. */
-  #isReset(name: string): boolean {
-    return this.#resets.has(name) || (name !== 'role' && this.#resets.has('all'))
-  }
-
-  /** Returns SQL that restores startup settings after a RESET, or null. */
-  restore(): string | null {
-    if (!this.#hasReset || this.#startSettings.size === 0) return null
-    this.#hasReset = false
-    const reset = [...this.#startSettings].filter(([name]) => {
-      const key = name.toLowerCase()
-      return (key !== 'role' && !key.includes('.')) || this.#isReset(key)
-    })
-    return reset.length === 0 ? null : restoreQuery(new Map(reset))
+    const missing = [...this.#startSettings].filter(([name]) => !present.has(name.toLowerCase()))
+    return new Map([...settings, ...missing])
   }
 
   /**

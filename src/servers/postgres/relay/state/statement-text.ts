@@ -28,8 +28,9 @@ export interface TextMarks {
   readonly callsLastval: boolean
   /** Whether it has a SET whose effect ends with the transaction. */
   readonly hasLocalSet: boolean
-  /** The settings that RESET or `SET … TO DEFAULT` names, in lower case, such as `all`. */
-  readonly resets: readonly string[]
+  /** Whether it may have RESET, DISCARD or `SET … TO DEFAULT`. */
+  readonly mayReset: boolean
+  readonly resetsAll: boolean
   /** The settings that it names. The server lists neither those of applications nor secret ones. */
   readonly settingNames: readonly string[]
   /** Whether it changes a setting of unknown name. */
@@ -72,7 +73,7 @@ const UNREADABLE = /[^\0-\x7f]|^u&/i
 const SETS = /\bset(?:_config)?\b/i
 const SETS_SEED = /^set\s+(?:\w+\s+)?"?seed\b|\bset_config"?\s*\(\s*'seed'/i
 const CALL = /\b[a-z_][\w$]{0,62}"?\s?\(/gi
-const TO_DEFAULT = /(?:=|\bto\b)\s*default\b|\btime\s+zone\s+(?:default|local)\b/i
+const RESETS = wordsOf('reset discard')
 
 type Marks = { -readonly [Key in keyof TextMarks]: TextMarks[Key] }
 
@@ -87,7 +88,8 @@ export const UNKNOWN_TEXT: TextMarks = {
   listens: false,
   callsLastval: false,
   hasLocalSet: false,
-  resets: [],
+  mayReset: false,
+  resetsAll: false,
   settingNames: [],
   hasHiddenSetting: false,
   hasLastingState: false,
@@ -101,7 +103,7 @@ export function marksOf(text: string): TextMarks {
   if (marks.mayLeaveState && SETS.test(text)) markSettings(marks, text)
   if (isLong) {
     const names = namesIn([...new Set(text.match(CALL))].join(' '))
-    return { ...marks, names, writes: true, changesState: true }
+    return { ...marks, names, writes: true, changesState: true, mayReset: true }
   }
   marks.isPlain = !MOMENT.test(text)
   const lexer = new SqlLexer(text, 'postgres')
@@ -146,11 +148,9 @@ function markStatement(
   }
   if (SETS.test(sql)) markSettings(marks, withoutComments(sql, 'postgres'))
   if (command === 'set') markSet(marks, withoutComments(sql, 'postgres'))
-  if (command === 'reset' || (command === 'set' && TO_DEFAULT.test(sql))) {
-    const name = words.slice(1).filter((word) => !['session', 'to', 'default'].includes(word))
-    marks.resets = [...marks.resets, name.join('.').toLowerCase()]
-  }
-  if (command === 'discard' && second === 'all') marks.resets = [...marks.resets, 'all', 'role']
+  const isDefault = command === 'set' && (words.at(-1) === 'default' || words.at(-1) === 'local')
+  if (isDefault || RESETS.has(command)) marks.mayReset = true
+  if (RESETS.has(command) && second === 'all') marks.resetsAll = true
   if (command === 'load') marks.hasLastingState = true
   if (command === 'listen') marks.listens = true
   if (command === 'prepare' && second !== 'transaction') marks.pins = true

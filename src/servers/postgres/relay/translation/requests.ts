@@ -10,18 +10,17 @@ import { MessageWriter } from '../../../../engines/postgres/wire/message-writer.
 import { PIN_REFUSED } from '../failures/server-errors.ts'
 import type { Statement } from '../state/client-statements.ts'
 import { marksOf, type TextMarks, UNKNOWN_TEXT } from '../state/statement-text.ts'
+import { OWN_STATEMENT } from './restores.ts'
 import type { SessionRecords } from './session-records.ts'
 
 /** The byte in Describe and Close that selects a statement rather than a portal. */
 const OF_STATEMENT = 0x53
-const OWN_STATEMENT = 'reedbase_own'
 
 export interface RequestsDeps {
   readonly link: () => LinkState
   readonly pin: () => boolean
   readonly mayPin: () => boolean
   readonly mayShareListening: () => boolean
-  readonly isFailed: () => boolean
 }
 
 export class Requests {
@@ -86,7 +85,7 @@ export class Requests {
         if (this.#session.batches.handleSync()) this.#session.runs.handleSync()
         return
       case FrontendMessage.query:
-        this.#handleQuery(messages.toString('utf8', body, end - 1))
+        this.#handleQuery(messages.toString('utf8', body, end - 1), messages.subarray(at, end))
         return
       case FrontendMessage.functionCall:
         this.#handleRun(UNKNOWN_TEXT)
@@ -105,6 +104,11 @@ export class Requests {
         return
       case FrontendMessage.execute:
         this.#session.batches.isOpen = true
+        if (this.#session.restores.hasPortals)
+          this.#replacement = this.#session.restores.inExecute(
+            textAt(messages, body),
+            messages.subarray(at, end),
+          )
         this.#session.batches.handleStatement()
         this.#session.runs.handleExecute(messages, body, end)
         return
@@ -132,6 +136,7 @@ export class Requests {
     if (!this.#handleRun(statement?.marks ?? UNKNOWN_TEXT))
       this.#replacement = new MessageWriter().bind(PIN_REFUSED, []).take()
     const portal = nameAt === body + 1 ? '' : textAt(messages, body)
+    this.#session.restores.handleBind(portal, statement?.marks.mayReset ? statement.sql : null)
     this.#session.runs.handleBind(portal, statement?.sql ?? '')
   }
 
@@ -148,18 +153,10 @@ export class Requests {
     const pins = marks.pins || (marks.listens && !this.#deps.mayShareListening())
     if (pins ? !this.#deps.pin() : this.#session.tracker.mayPin(marks) && !this.#deps.mayPin())
       return false
-    this.#restoreFirst(marks)
     this.#session.tracker.handleText(marks, link)
     if (marks.callsLastval && this.#batchStart >= 0)
       this.#runFirst(this.#session.tracker.takeLastval(link))
     return true
-  }
-
-  /** Restores startup settings after a RESET, but leaves SET TRANSACTION the first place. */
-  #restoreFirst({ hasLocalSet }: TextMarks): void {
-    const isFirst = this.#batchStart >= 0 && this.#session.batches.statements === 0
-    if (isFirst && !hasLocalSet && !this.#deps.isFailed())
-      this.#runFirst(this.#session.tracker.restore())
   }
 
   /** Runs a statement before the client's batch. A simple query would remove its unnamed one. */
@@ -185,7 +182,6 @@ export class Requests {
       after,
       describer,
     })
-    this.#restoreFirst(marks)
     this.#session.runs.handleParse(sql)
     if (marks.uses !== null) this.#use(marks.uses.name, marks.uses.isRun)
     if (describer === 'relay')
@@ -200,7 +196,7 @@ export class Requests {
     this.#session.statements.close(name, this.#session.batches.current)
   }
 
-  #handleQuery(sql: string): void {
+  #handleQuery(sql: string, message: Buffer): void {
     const marks = marksOf(sql)
     const answer = marks.callsLastval
       ? this.#session.tracker.answerLastval(sql, this.#deps.link())
@@ -208,7 +204,10 @@ export class Requests {
     if (answer !== null) this.#replacement = new MessageWriter().query(answer).take()
     else if (!this.#handleRun(marks))
       this.#replacement = new MessageWriter().query(`EXECUTE ${PIN_REFUSED}`).take()
-    else if (marks.uses !== null) this.#use(marks.uses.name, marks.uses.isRun)
+    else {
+      if (marks.uses !== null) this.#use(marks.uses.name, marks.uses.isRun)
+      if (marks.mayReset) this.#replacement = this.#session.restores.inQuery(sql, message)
+    }
     this.#session.statements.handleQuery(this.#session.batches.current)
     this.#session.batches.handleStatement()
     this.#session.batches.end()

@@ -7,7 +7,6 @@ import {
   MessageSplitter,
 } from '../../../../engines/postgres/wire/message-splitter.ts'
 import { BackendMessage } from '../../../../engines/postgres/wire/message-types.ts'
-import { ServerMessages } from '../../wire/server-messages.ts'
 import { readReport } from '../failures/report.ts'
 import type { ServerErrors } from '../failures/server-errors.ts'
 import type { Listening } from '../listening/listening.ts'
@@ -23,6 +22,7 @@ const LETTER_L = 0x4c
 /** Messages that the relay reads as a whole. All others pass in pieces as they arrive. */
 const INSPECTED: ReadonlySet<number> = new Set([
   BackendMessage.parseComplete,
+  BackendMessage.bindComplete,
   BackendMessage.closeComplete,
   BackendMessage.commandComplete,
   BackendMessage.error,
@@ -55,8 +55,6 @@ export class Responses {
   readonly #deps: ResponsesDeps
   readonly splitter = new MessageSplitter({ isMemoryReused: true })
   #transaction = IDLE
-  /** The ParameterStatus to send in place of the server's. */
-  #status: Buffer | null = null
 
   constructor(session: SessionRecords, deps: ResponsesDeps) {
     this.#session = session
@@ -96,8 +94,7 @@ export class Responses {
       if (!isRow && !this.#passes(type, chunk, at)) {
         parts ??= []
         parts.push(chunk.subarray(from, at))
-        const replacement = this.#status ?? this.#deps.errors.takeReplacement()
-        this.#status = null
+        const replacement = this.#deps.errors.takeReplacement()
         if (replacement !== null) parts.push(replacement)
         from = end
       }
@@ -130,6 +127,7 @@ export class Responses {
         this.#session.runs.handleReady(this.#transaction !== IDLE)
       }
       this.#session.checks.handleEnd()
+      this.#session.restores.handleReady()
       this.#session.statements.handleEnd(
         this.#session.batches.handleReady(),
         this.#session.batches.completed,
@@ -153,6 +151,7 @@ export class Responses {
       if (type === BackendMessage.dataRow) hidden.value = valueAt(chunk, at)
       return false
     }
+    if (this.#session.restores.hides(type)) return false
     if (type === BackendMessage.parseComplete || type === BackendMessage.closeComplete)
       return this.#session.checks.handleAcknowledged()
     if (type === BackendMessage.commandComplete) this.#handleTag(chunk, at)
@@ -177,6 +176,7 @@ export class Responses {
     }
     const tag = textAt(chunk, body)
     this.#session.tracker.handleTag(tag, this.#transaction === IDLE)
+    this.#session.restores.handleTag(tag, this.#session.batches.completing + 1)
     this.#session.runs.handleTag(tag)
   }
 
@@ -184,17 +184,10 @@ export class Responses {
     const name = textAt(chunk, at)
     const value = textAt(chunk, chunk.indexOf(0, at) + 1)
     const isHidden = this.#session.batches.hidden !== null
-    // RESET returns to the node's login, but the client expects its own startup settings.
-    const isReset =
-      !isHidden &&
-      this.#session.tracker.mayBeReset(name) &&
-      value === this.#deps.link().reportedAtLogin.get(name)
-    this.#deps.reportedSettings.handle(name, value, isHidden || isReset)
+    this.#deps.reportedSettings.handle(name, value, isHidden)
     const isIdle = !this.isInTransaction && this.#session.batches.isQuiet
     if (!isHidden && !isIdle) this.#session.tracker.handleReport()
-    const start = isReset ? this.#deps.reportedSettings.reset(name) : null
-    if (start !== null) this.#status = new ServerMessages().parameterStatus(name, start).take()
-    return !isHidden && !isReset
+    return !isHidden
   }
 
   #handleError(chunk: Buffer, at: number): boolean {
@@ -203,7 +196,9 @@ export class Responses {
     if (hidden !== null) hidden.error = report
     this.#session.batches.handleError()
     this.#session.checks.handleError()
-    const passes = this.#deps.errors.handle(report, hidden !== null)
+    const passes = this.#deps.errors.handle(report, hidden !== null, (position) =>
+      this.#session.restores.positionOf(position),
+    )
     if (hidden === null && this.#deps.errors.fatal === null)
       this.#session.runs.handleError(report['C'] ?? '')
     return passes

@@ -3,6 +3,7 @@ import type { ClientStatements } from '../state/client-statements.ts'
 import type { SessionTracker } from '../state/session-tracker.ts'
 import type { StatementChecks } from '../state/statement-checks.ts'
 import type { StatementRuns } from '../statement-runs.ts'
+import type { Restores } from './restores.ts'
 
 /** The relay's records of a session. Requests add entries, and responses confirm or drop them. */
 export interface SessionRecords {
@@ -11,4 +12,5 @@ export interface SessionRecords {
   readonly batches: Batches
   readonly checks: StatementChecks
   readonly runs: StatementRuns
+  readonly restores: Restores
 }

@@ -16,6 +16,10 @@ CREATE TABLE children (n int REFERENCES parents ON UPDATE CASCADE);
 INSERT INTO parents VALUES (0);
 INSERT INTO children VALUES (0);
 CREATE TABLE audited (n int);
+CREATE TABLE events (n int) PARTITION BY RANGE (n);
+CREATE TABLE all_events PARTITION OF events DEFAULT;
+CREATE FUNCTION remember() RETURNS trigger LANGUAGE plpgsql AS $$BEGIN PERFORM set_config('app.' || TG_ARGV[0], 'ann', false); RETURN NEW; END$$;
+CREATE TRIGGER remember AFTER INSERT ON all_events FOR EACH ROW EXECUTE FUNCTION remember('event');
 CREATE FUNCTION set_tenant(t text) RETURNS text STABLE LANGUAGE sql AS $$SELECT set_config('app.tenant', t, false)$$;
 CREATE FUNCTION set_any(n text, v text) RETURNS text LANGUAGE sql AS $$SELECT set_config(n, v, false)$$;
 CREATE FUNCTION enter(v text) RETURNS text LANGUAGE sql AS $$SELECT set_any('app.' || 'hidden', v)$$;
@@ -24,6 +28,7 @@ CREATE VIEW as_ann AS SELECT set_tenant('ann');
 CREATE FUNCTION audit() RETURNS trigger LANGUAGE plpgsql AS $$BEGIN CREATE TEMP TABLE basket AS SELECT NEW.n; RETURN NEW; END$$;
 CREATE TRIGGER audit BEFORE UPDATE ON children FOR EACH ROW EXECUTE FUNCTION audit();
 CREATE TRIGGER audit BEFORE INSERT ON audited FOR EACH ROW EXECUTE FUNCTION audit()`
+const SETTINGS = `SELECT concat_ws('|', current_setting('app.tenant'), current_setting('timezone'), lower(current_setting('search_path')))`
 
 describe.skipIf(postgresBin === null)('session state', () => {
   let folder: string
@@ -69,12 +74,13 @@ describe.skipIf(postgresBin === null)('session state', () => {
     await until('the locks to end', async () => (await locks()) === '0')
   })
 
-  async function open(node: string, database = 'shared'): Promise<pg.Client> {
+  async function open(node: string, database = 'shared', config: pg.ClientConfig = {}): Promise<pg.Client> {
     const client = new pg.Client({
       host: '127.0.0.1',
       port: ports.get(node),
       user: 'mesh',
       database,
+      ...config,
     })
     await client.connect()
     clients.push(client)
@@ -94,11 +100,42 @@ describe.skipIf(postgresBin === null)('session state', () => {
       ['a stable function', "SELECT set_tenant('ann')", 'app.tenant'],
       ['a view', 'SELECT * FROM as_ann', 'app.tenant'],
       ['a function that computes the name', "SELECT enter('ann')", 'app.hidden'],
+      ['the trigger of a partition', 'INSERT INTO events VALUES (1)', 'app.event'],
     ])('keeps a setting of %s for its client alone', async (_what, sql, name) => {
       const [ann, bob] = [await open(node), await open(node)]
       const read = `SELECT coalesce(current_setting('${name}', true), '')`
       await ask(ann, sql)
       expect([await ask(bob, read), await ask(ann, read)]).toEqual(['', 'ann'])
+    })
+
+    it.each([
+      `RESET ALL; ${SETTINGS}`,
+      `SET app.tenant = ''; RESET "app".tenant; SET TIME ZONE LOCAL; ${SETTINGS}`,
+      `;; SELECT 'é😀;'; SET search_path TO DEFAULT; SET LOCAL app.tenant = DEFAULT; ${SETTINGS}`,
+      "SELECT 'é😀'; RESET ALL; SELECT 1; RESET timezone; SELECT unknown",
+      "RESET ALL; SET app.tenant = ''",
+      'RESET ALL; BEGIN ISOLATION LEVEL SERIALIZABLE',
+      'SELECT 1 / 0; RESET ALL',
+      'RESET ALL; SELEC',
+      'DISCARD ALL;',
+      'DISCARD ALL; SELECT 1',
+      { name: 'reset', text: 'RESET ALL' },
+      { name: 'discard', text: 'DISCARD ALL' },
+    ])('returns to the startup settings as the server does: %j', async (query) => {
+      const options = '-c app.tenant=acme -c timezone=Asia/Tokyo -c search_path=Acme,\\ "B"'
+      const answers = []
+      for (const config of [{}, { port: server.port, database: 'postgres' }]) {
+        const client = await open(node, 'shared', { options, ...config })
+        const heard: unknown[] = []
+        client.connection.on('parameterStatus', (status) => heard.push(status))
+        const outcome = await client.query(typeof query === 'string' ? query : { ...query }).then(
+          (results) => [results].flat().map(({ command, rows }) => [command, rows]),
+          ({ code, position }: pg.DatabaseError) => [code, position],
+        )
+        const settings = await ask(client, SETTINGS)
+        answers.push({ outcome, heard, settings: String(settings).toLowerCase() })
+      }
+      expect(answers[0]).toEqual(answers[1])
     })
 
     it('keeps a setting of the check of a new domain for its client alone', async () => {

@@ -402,43 +402,15 @@ describe('settings', () => {
     expect(session.next()[0]).toContain('pg_trigger')
   })
 
-  it.each([
-    ["SET app.who = ''", 'C SET', false],
-    ['RESET app.who', 'C RESET', true],
-    ['RESET ALL', 'C RESET', true],
-  ])('of the start with a dot, after %s, return: %s', (sql, tag, returns) => {
-    const session = new Session(new Map([['app.who', 'admin']]))
-    session.attach(newLink())
-    session.server('C SET', 'Z I')
-    session.client(`Q ${sql}`)
-    session.server(tag, 'Z I')
-    session.next()
-    session.answerState({ settings: { 'app.who': '' } })
-    expect(session.next().join().includes('admin')).toBe(returns)
-  })
-
-  it('of the start return after RESET', () => {
+  it('of the start return after a function has reset them', () => {
     const session = new Session(new Map([['TimeZone', 'Asia/Tokyo']]))
     expect(session.attach(newLink())[0]).toContain('Asia/Tokyo')
-    session.server('C SET', 'C RESET', 'D x', 'C SELECT 1', 'Z I')
-    session.client('Q RESET ALL')
-    session.server('S TimeZone=UTC', 'C RESET', 'Z I')
+    session.server('C SET', 'Z I')
+    session.client('Q SELECT reset_zone()')
+    session.server('D x', 'C SELECT 1', 'S TimeZone=UTC', 'Z I')
     session.next()
     session.answerState({})
     expect(session.next()[0]).toContain('Asia/Tokyo')
-  })
-
-  it('of the start are what the client hears of after RESET', () => {
-    const session = new Session(new Map([['timezone', 'asia/tokyo']]))
-    session.attach(newLink())
-    session.server('S TimeZone=Asia/Tokyo', 'Z I')
-    session.machine.reportedSettings.takeReports()
-    session.client('Q RESET ALL', "Q SET TIME ZONE 'CET'", 'Q RESET ALL')
-    expect(session.server('C RESET', 'S TimeZone=UTC', 'Z I')).toEqual(['C RESET', 'Z I'])
-    // The relay restores the setting before the next query of the pipeline.
-    expect(session.server('1', '2', 'S TimeZone=Asia/Tokyo', 'C SELECT 1', 'Z I')).toEqual([])
-    expect(session.server('C SET', 'S TimeZone=CET', 'Z I')).toContain('S TimeZone=CET')
-    expect(session.server('C RESET', 'S TimeZone=UTC', 'Z I')).toContain('S TimeZone=Asia/Tokyo')
   })
 
   it('are reported when the connection has others', () => {

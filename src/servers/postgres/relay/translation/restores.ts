@@ -1,0 +1,162 @@
+/** Puts the startup settings back right after a statement that resets them, and hides that. */
+import { MESSAGE_HEAD_BYTES } from '../../../../engines/postgres/wire/message-splitter.ts'
+import { BackendMessage } from '../../../../engines/postgres/wire/message-types.ts'
+import { MessageWriter } from '../../../../engines/postgres/wire/message-writer.ts'
+import { dependsOnStringSetting } from '../../../../sql/lexer.ts'
+import type { Batches } from '../batches.ts'
+import { MAY_RESET, type Reset, resetsIn } from '../state/resets.ts'
+
+/** The name of the statement and of the portal that the relay runs within a client's batch. */
+export const OWN_STATEMENT = 'reedbase_own'
+/** The responses to one call of `run`. */
+const RESPONSES_OF_RUN = 6
+const ACKNOWLEDGEMENTS: ReadonlySet<number> = new Set([
+  BackendMessage.parseComplete,
+  BackendMessage.bindComplete,
+  BackendMessage.commandComplete,
+  BackendMessage.closeComplete,
+])
+const RESET_TAGS: ReadonlySet<string> = new Set(['RESET', 'SET', 'DISCARD ALL'])
+const PORTALS_MAX = 1_000
+
+/** Responses to hide once `after` statements of the batch have succeeded. */
+interface Insertion {
+  readonly batch: number
+  readonly after: number
+  readonly responses: number
+  /** The place and the length of the inserted text, in characters; 0 for messages. */
+  readonly at: number
+  readonly length: number
+}
+
+export class Restores {
+  readonly #start: ReadonlyMap<string, string>
+  readonly #batches: Batches
+  /** The statements that have to follow the run of a portal. */
+  readonly #portals = new Map<string, readonly string[]>()
+  #insertions: Insertion[] = []
+  #hiding = 0
+
+  constructor(start: ReadonlyMap<string, string>, batches: Batches) {
+    this.#start = start
+    this.#batches = batches
+  }
+
+  #resetsIn(sql: string): readonly Reset[] {
+    const isSearched = this.#start.size > 0 && MAY_RESET.test(sql) && !dependsOnStringSetting(sql)
+    return isSearched ? resetsIn(sql, this.#start) : []
+  }
+
+  /** Returns the text with its SET statements, for a query whose responses are all hidden. */
+  inText(sql: string): string {
+    return this.#resetsIn(sql).reduceRight(
+      (text, reset) => text.slice(0, reset.end) + insertedText(reset) + text.slice(reset.end),
+      sql,
+    )
+  }
+
+  /** Returns what to send in place of a Query message with this text, or null. */
+  inQuery(sql: string, message: Buffer): Buffer | null {
+    const resets = this.#resetsIn(sql)
+    // A text in another encoding than UTF-8 would not be written as it was read.
+    if (resets.length === 0 || !message.subarray(MESSAGE_HEAD_BYTES, -1).equals(Buffer.from(sql)))
+      return null
+    const discard = resets.find(({ isDiscard }) => isDiscard)
+    if (discard !== undefined) return this.#inDiscard(sql, discard)
+    for (const reset of resets)
+      this.#insert(reset.count, reset.sets.length, {
+        at: Array.from(sql.slice(0, reset.end)).length,
+        length: Array.from(insertedText(reset)).length,
+      })
+    return new MessageWriter().query(this.inText(sql)).take()
+  }
+
+  /** A query with DISCARD ALL may have no other statement, but a batch of messages may. */
+  #inDiscard(sql: string, { count, end, sets }: Reset): Buffer | null {
+    if (count > 1 || !/^[\s;]*$/.test(sql.slice(end)) || this.#batches.isOpen) return null
+    const writer = new MessageWriter().parse('', sql, []).bind('', []).execute().closeStatement('')
+    this.#insert(0, 2)
+    this.#insert(1, 1 + sets.length * RESPONSES_OF_RUN)
+    return sets.reduce(run, writer).sync().take()
+  }
+
+  /** `sql` is the text of the statement, or null if it resets nothing. */
+  handleBind(portal: string, sql: string | null): void {
+    if (this.#portals.size > 0) this.#portals.delete(portal)
+    const [reset] = sql === null ? [] : this.#resetsIn(sql)
+    if (reset !== undefined && this.#portals.size < PORTALS_MAX)
+      this.#portals.set(portal, reset.sets)
+  }
+
+  get hasPortals(): boolean {
+    return this.#portals.size > 0
+  }
+
+  /** Returns what to send in place of an Execute message, or null. */
+  inExecute(portal: string, message: Buffer): Buffer | null {
+    const sets = this.#portals.get(portal)
+    if (sets === undefined) return null
+    this.#portals.delete(portal)
+    this.#insert(1, sets.length * RESPONSES_OF_RUN)
+    return Buffer.concat([message, sets.reduce(run, new MessageWriter()).take()])
+  }
+
+  #insert(after: number, responses: number, text = { at: 0, length: 0 }): void {
+    const { current: batch, statements } = this.#batches
+    this.#insertions.push({ batch, after: statements + after, responses, ...text })
+  }
+
+  /** Whether a response of this type answers an inserted statement. */
+  hides(type: number): boolean {
+    if (this.#insertions.length === 0 || !ACKNOWLEDGEMENTS.has(type)) return false
+    const [first] = this.#insertions
+    if (first?.after === 0 && first.batch === this.#batches.answered) this.#hideNext(0)
+    if (this.#hiding === 0) return false
+    this.#hiding--
+    return true
+  }
+
+  /** Handles the tag of the client's `count`-th statement in the batch. */
+  handleTag(tag: string, count: number): void {
+    if (this.#insertions.length > 0 && RESET_TAGS.has(tag)) this.#hideNext(count)
+  }
+
+  #hideNext(count: number): void {
+    const at = this.#insertions.findIndex(({ responses }) => responses > 0)
+    const next = this.#insertions[at]
+    if (next === undefined || next.batch > this.#batches.answered || next.after > count) return
+    this.#hiding = next.responses
+    this.#insertions[at] = { ...next, responses: 0 }
+  }
+
+  /** Returns the position in the client's text for one in the text that the server has. */
+  positionOf(position: number): number {
+    let own = position
+    for (const { batch, at, length } of this.#insertions)
+      if (batch === this.#batches.answered && own > at + length) own -= length
+    return own
+  }
+
+  /** Call it when the server has answered a batch. */
+  handleReady(): void {
+    if (this.#insertions.length === 0) return
+    this.#hiding = 0
+    this.#insertions = this.#insertions.filter(({ batch }) => batch > this.#batches.answered)
+  }
+
+  handleLost(): void {
+    this.#hiding = 0
+    this.#insertions = []
+  }
+}
+
+function insertedText({ sets }: Reset): string {
+  return sets.map((set) => `; ${set}`).join('')
+}
+
+/** Runs a statement, and leaves the client's unnamed statement and portal alone. */
+function run(writer: MessageWriter, sql: string): MessageWriter {
+  writer.closeStatement(OWN_STATEMENT).parse(OWN_STATEMENT, sql, [])
+  writer.bind(OWN_STATEMENT, [], OWN_STATEMENT).execute(OWN_STATEMENT)
+  return writer.closePortal(OWN_STATEMENT).closeStatement(OWN_STATEMENT)
+}
