@@ -9,6 +9,7 @@ import {
 } from '../../../servers/access/tokens/tokens-file.ts'
 import { MeshError } from '../../../base/errors.ts'
 import { databaseNameForm, labelForm } from '../../../base/name-forms.ts'
+import { makeFolder } from '../../../mesh/membership/keys/keyring-file.ts'
 import { jsonText, nodeCommand, type ViewFlags, viewCommand } from '../../command.ts'
 import type { CliContext } from '../../context.ts'
 import type { LocalNode } from '../../local-node.ts'
@@ -51,6 +52,7 @@ export function configureTokensAdd(command: Command, context: CliContext): void 
         monitors: monitor === true,
         createdWallMs: context.wallMs(),
       }
+      await makeFolder(node.dataDir)
       await saveHttpTokens(node.dataDir, [...tokens, token])
       const { digest: _, ...shown } = token
       await context.stdout.write(

@@ -171,6 +171,30 @@ describe.skipIf(postgresBin === null)('read-only clients', () => {
     expect((await home.rdb(['doctor'])).stdout).toMatch(/as the node's role on one\n/)
   })
 
+  it('judges a user by code that the replica beside its node does not have yet', async () => {
+    const replica = await TestServer.replicaOf(server)
+    const behind = await mesh.start('behind', {
+      seeds: (await home.ready()).tcpMultiaddrs.slice(0, 1),
+      args: ['--postgres-listen', '127.0.0.1:0'],
+      databaseArgs: ['--db', `one=${replica.url()}`],
+    })
+    try {
+      await behind.ready()
+      await mesh.untilAllSee([home, entry, behind])
+      await behind.rdb(['users:add', 'ann', '--read-only'], { stdin: 'a long password' })
+      const ann = await logIn({ options: '-c reedbase.consistency=strong' }, behind)
+      await replica.sql('SELECT pg_wal_replay_pause()')
+      await server.sql('CREATE VIEW newly_holding AS SELECT hold(); CREATE TABLE newest ()')
+      await ann.query('TABLE newest')
+      await expect(ann.query('SELECT * FROM newly_holding')).rejects.toMatchObject(REFUSED)
+      for (const sql of READS) await ann.query(sql)
+    } finally {
+      await Promise.all(clients.splice(0).map((client) => client.end()))
+      await behind.rdb(['stop'])
+      await replica.remove()
+    }
+  })
+
   it('holds the transactions of a read-only peer to the same rules', async () => {
     await writeFile(join(home.dataDir, 'reedbase.yaml'), 'peers:\n  writes: none\n')
     expect(await home.rdb(['reload'])).toMatchObject({ code: 0 })

@@ -74,7 +74,11 @@ describe.skipIf(postgresBin === null)('session state', () => {
     await until('the locks to end', async () => (await locks()) === '0')
   })
 
-  async function open(node: string, database = 'shared', config: pg.ClientConfig = {}): Promise<pg.Client> {
+  async function open(
+    node: string,
+    database = 'shared',
+    config: pg.ClientConfig = {},
+  ): Promise<pg.Client> {
     const client = new pg.Client({
       host: '127.0.0.1',
       port: ports.get(node),

@@ -122,21 +122,6 @@ describe.skipIf(postgresBin === null)("sessions at a replica's node", () => {
     expect(await ask(other, 'SELECT current_user')).toBe('newcomer')
   })
 
-  it('judges a read-only user by code that the replica does not have yet', async () => {
-    const dataDir = join(folder, '1')
-    const password = 'a long password'
-    await fallBehind(
-      "CREATE FUNCTION hold() RETURNS int LANGUAGE plpgsql AS 'BEGIN LOCK notes; RETURN 1; END'",
-    )
-    const users = new UserFile(dataDir)
-    await users.add('ann', password, { readOnly: true })
-    try {
-      expect(await ask(await open({ user: 'ann', password }), 'SELECT hold()')).toBe('42501')
-    } finally {
-      await users.remove('ann')
-    }
-  })
-
   it.each(['ALL', 'SEQUENCES'])('forgets sequences at DISCARD %s', async (what) => {
     const session = await openOnReplica()
     await session.query("CREATE SEQUENCE IF NOT EXISTS ids; SELECT nextval('ids')")
