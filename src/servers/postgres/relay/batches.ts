@@ -40,6 +40,9 @@ export class Batches {
   /** The latest batch with an error. */
   #failed = -1
   #own: OwnBatch[] = []
+  #ownAdded = 0
+  /** Statements that the server has completed before a Sync that it ignored. */
+  #beforeIgnoredSync = 0
   /** The relay's own batch that the server is answering; null while it answers the client. */
   hidden: OwnBatch | null = null
   /** Whether the client has begun a batch and not ended it. */
@@ -47,7 +50,7 @@ export class Batches {
   /** Statements in the batch that the client is sending. */
   statements = 0
   /** Statements that have succeeded in the batch being answered, and in the client's last one. */
-  completing = 0
+  #completing = 0
   completed = 0
 
   /** Number of the batch that the next message belongs to. */
@@ -58,6 +61,20 @@ export class Batches {
   /** Number of the batch that the server is answering. */
   get answered(): number {
     return this.#ended
+  }
+
+  /** `current` and `answered` without the relay's own batches, which may yet be put before. */
+  get currentOfClient(): number {
+    return this.#sent - this.#ownAdded
+  }
+
+  get answeredOfClient(): number {
+    return this.#ended - (this.#ownAdded - this.#own.length)
+  }
+
+  /** The place of the statement that the server is running, counted like `statements`. */
+  get running(): number {
+    return this.#completing + 1 - this.#beforeIgnoredSync
   }
 
   /** Whether the server skips the rest of the batch that the client is sending. */
@@ -104,12 +121,13 @@ export class Batches {
   }
 
   handleCompleted(): void {
-    this.completing++
+    this.#completing++
   }
 
   /** Inserts a whole batch of the relay's own before the client's current one. */
   addOwn(isAwaited: boolean, finish: OwnBatch['finish']): void {
     const batch = this.#sent++
+    this.#ownAdded++
     const shape = { parameters: null, columns: null }
     this.#own.push({
       batch,
@@ -143,6 +161,7 @@ export class Batches {
     if (early === null) this.#syncs = 0
     this.#isCopying = early === null
     this.#ended += ignored
+    if (ignored > 0) this.#beforeIgnoredSync = this.#completing + 1
     this.isOpen ||= this.#sent === this.#ended
     return ignored
   }
@@ -164,8 +183,8 @@ export class Batches {
   /** Returns the number of the batch that has ended. */
   handleReady(): number {
     const batch = this.#ended++
-    if (this.hidden === null) this.completed = this.completing
-    this.completing = 0
+    if (this.hidden === null) this.completed = this.#completing
+    this.#completing = this.#beforeIgnoredSync = 0
     while ((this.#earlyCopies[0]?.batch ?? Infinity) <= batch) this.#earlyCopies.shift()
     if (this.#own.length > 0) {
       const { hidden } = this
@@ -188,7 +207,7 @@ export class Batches {
     this.#isCopying = false
     this.#earlyCopies.length = 0
     this.statements = 0
-    this.completing = 0
+    this.#completing = this.#beforeIgnoredSync = 0
     return { ended, isOpen }
   }
 }

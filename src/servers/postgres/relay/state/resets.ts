@@ -59,7 +59,11 @@ export function resetsIn(sql: string, start: ReadonlyMap<string, string>): Reset
 
 function setsAfter(tokens: readonly string[], start: ReadonlyMap<string, string>): string[] {
   const [command, ...rest] = tokens
-  if (command === 'discard') return rest[0] === 'all' ? setsOf([...allOf(start), ...IDENTITY]) : []
+  if (command === 'discard') {
+    const sets = rest[0] === 'all' ? setsOf([...allOf(start), ...IDENTITY]) : []
+    // DISCARD ALL commits at once, so what follows it must not undo these.
+    return sets.length === 0 ? [] : ['BEGIN', ...sets, 'COMMIT']
+  }
   if (command === 'reset') return setsOf(rest.join() === 'all' ? allOf(start) : namesOf(rest))
   const isDefault = rest.at(-1) === 'default' || rest.slice(-2).join() === 'zone,local'
   if (command !== 'set' || !isDefault) return []

@@ -92,6 +92,7 @@ export class Requests {
         this.#session.batches.end()
         this.#session.runs.handleSync()
         return
+      case FrontendMessage.flush:
       case FrontendMessage.copyData:
         return
       case FrontendMessage.copyDone:
@@ -193,11 +194,13 @@ export class Requests {
 
   #close(name: string | null): void {
     if (name !== null) this.#use(name, false)
+    else this.#session.restores.forgetPortals()
     this.#session.statements.close(name, this.#session.batches.current)
   }
 
   #handleQuery(sql: string, message: Buffer): void {
     const marks = marksOf(sql)
+    this.#session.restores.forgetPortals()
     const answer = marks.callsLastval
       ? this.#session.tracker.answerLastval(sql, this.#deps.link())
       : null
@@ -206,7 +209,7 @@ export class Requests {
       this.#replacement = new MessageWriter().query(`EXECUTE ${PIN_REFUSED}`).take()
     else {
       if (marks.uses !== null) this.#use(marks.uses.name, marks.uses.isRun)
-      if (marks.mayReset) this.#replacement = this.#session.restores.inQuery(sql, message)
+      if (marks.mayReset) this.#replacement = this.#session.restores.inQuery(message)
     }
     this.#session.statements.handleQuery(this.#session.batches.current)
     this.#session.batches.handleStatement()

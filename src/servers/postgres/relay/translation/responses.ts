@@ -124,10 +124,10 @@ export class Responses {
       if (this.#session.batches.expectsNoReady) return true
       if (hidden === null) {
         this.#deps.errors.refusal = null
+        this.#session.restores.handleReady()
         this.#session.runs.handleReady(this.#transaction !== IDLE)
       }
       this.#session.checks.handleEnd()
-      this.#session.restores.handleReady()
       this.#session.statements.handleEnd(
         this.#session.batches.handleReady(),
         this.#session.batches.completed,
@@ -176,7 +176,7 @@ export class Responses {
     }
     const tag = textAt(chunk, body)
     this.#session.tracker.handleTag(tag, this.#transaction === IDLE)
-    this.#session.restores.handleTag(tag, this.#session.batches.completing + 1)
+    this.#session.restores.handleTag(tag)
     this.#session.runs.handleTag(tag)
   }
 

@@ -1,4 +1,5 @@
 /** Puts the startup settings back right after a statement that resets them, and hides that. */
+import { isUtf8 } from 'node:buffer'
 import { MESSAGE_HEAD_BYTES } from '../../../../engines/postgres/wire/message-splitter.ts'
 import { BackendMessage } from '../../../../engines/postgres/wire/message-types.ts'
 import { MessageWriter } from '../../../../engines/postgres/wire/message-writer.ts'
@@ -55,12 +56,14 @@ export class Restores {
     )
   }
 
-  /** Returns what to send in place of a Query message with this text, or null. */
-  inQuery(sql: string, message: Buffer): Buffer | null {
+  /** Returns what to send in place of a Query message, or null. */
+  inQuery(message: Buffer): Buffer | null {
+    const bytes = message.subarray(MESSAGE_HEAD_BYTES, -1)
+    // Text in any other encoding keeps its bytes as Latin-1.
+    const encoding = isUtf8(bytes) ? 'utf8' : 'latin1'
+    const sql = bytes.toString(encoding)
     const resets = this.#resetsIn(sql)
-    // A text in another encoding than UTF-8 would not be written as it was read.
-    if (resets.length === 0 || !message.subarray(MESSAGE_HEAD_BYTES, -1).equals(Buffer.from(sql)))
-      return null
+    if (resets.length === 0) return null
     const discard = resets.find(({ isDiscard }) => isDiscard)
     if (discard !== undefined) return this.#inDiscard(sql, discard)
     for (const reset of resets)
@@ -68,7 +71,9 @@ export class Restores {
         at: Array.from(sql.slice(0, reset.end)).length,
         length: Array.from(insertedText(reset)).length,
       })
-    return new MessageWriter().query(this.inText(sql)).take()
+    const query = Buffer.from(`Q\0\0\0\0${this.inText(sql)}\0`, encoding)
+    query.writeInt32BE(query.length - 1, 1)
+    return query
   }
 
   /** A query with DISCARD ALL may have no other statement, but a batch of messages may. */
@@ -88,6 +93,11 @@ export class Restores {
       this.#portals.set(portal, reset.sets)
   }
 
+  /** Call it when the name of a portal may become that of a cursor. */
+  forgetPortals(): void {
+    if (this.#portals.size > 0) this.#portals.clear()
+  }
+
   get hasPortals(): boolean {
     return this.#portals.size > 0
   }
@@ -102,7 +112,7 @@ export class Restores {
   }
 
   #insert(after: number, responses: number, text = { at: 0, length: 0 }): void {
-    const { current: batch, statements } = this.#batches
+    const { currentOfClient: batch, statements } = this.#batches
     this.#insertions.push({ batch, after: statements + after, responses, ...text })
   }
 
@@ -110,21 +120,21 @@ export class Restores {
   hides(type: number): boolean {
     if (this.#insertions.length === 0 || !ACKNOWLEDGEMENTS.has(type)) return false
     const [first] = this.#insertions
-    if (first?.after === 0 && first.batch === this.#batches.answered) this.#hideNext(0)
+    if (first?.after === 0 && first.batch === this.#batches.answeredOfClient) this.#hideNext(0)
     if (this.#hiding === 0) return false
     this.#hiding--
     return true
   }
 
-  /** Handles the tag of the client's `count`-th statement in the batch. */
-  handleTag(tag: string, count: number): void {
-    if (this.#insertions.length > 0 && RESET_TAGS.has(tag)) this.#hideNext(count)
+  handleTag(tag: string): void {
+    if (this.#insertions.length > 0 && RESET_TAGS.has(tag)) this.#hideNext(this.#batches.running)
   }
 
   #hideNext(count: number): void {
     const at = this.#insertions.findIndex(({ responses }) => responses > 0)
     const next = this.#insertions[at]
-    if (next === undefined || next.batch > this.#batches.answered || next.after > count) return
+    if (next === undefined || next.batch > this.#batches.answeredOfClient || next.after > count)
+      return
     this.#hiding = next.responses
     this.#insertions[at] = { ...next, responses: 0 }
   }
@@ -133,7 +143,7 @@ export class Restores {
   positionOf(position: number): number {
     let own = position
     for (const { batch, at, length } of this.#insertions)
-      if (batch === this.#batches.answered && own > at + length) own -= length
+      if (batch === this.#batches.answeredOfClient && own > at + length) own -= length
     return own
   }
 
@@ -141,7 +151,9 @@ export class Restores {
   handleReady(): void {
     if (this.#insertions.length === 0) return
     this.#hiding = 0
-    this.#insertions = this.#insertions.filter(({ batch }) => batch > this.#batches.answered)
+    this.#insertions = this.#insertions.filter(
+      ({ batch }) => batch > this.#batches.answeredOfClient,
+    )
   }
 
   handleLost(): void {

@@ -98,6 +98,12 @@ describe('prepared statements', () => {
     expect(session.client(...RUN)).toEqual(RUN)
   })
 
+  it('leave no batch open after a Flush that follows their Sync', () => {
+    const session = attached().prepare('a')
+    session.client('H')
+    expect(session.machine.isIdle).toBe(true)
+  })
+
   it('are prepared again on another connection, and run once they have the same columns', () => {
     const session = attached().prepare('a').moved()
     expect(session.client(...RUN)).toEqual(AGAIN)
@@ -411,6 +417,32 @@ describe('settings', () => {
     session.next()
     session.answerState({})
     expect(session.next()[0]).toContain('Asia/Tokyo')
+  })
+
+  describe('of the start', () => {
+    const OWN = ['3', '1', '2', 'C SET', '3', '3']
+    const inTokyo = (session = new Session(new Map([['TimeZone', 'Asia/Tokyo']]))): Session => {
+      session.attach(newLink())
+      session.server('C SET', 'Z I')
+      return session
+    }
+
+    it('return unseen, also if a check is put before their batch', () => {
+      const session = inTokyo(inTokyo().prepare('a'))
+      session.client('P  RESET ALL', 'B ', 'E', 'B a', 'E', 'S')
+      expect(session.server('1', 't', 'T id', 'Z I')).toEqual([])
+      expect(session.due().join()).toContain('Asia/Tokyo')
+      const [reset, rest] = [
+        ['1', '2', 'C RESET'],
+        ['2', 'C SELECT 1', 'Z I'],
+      ]
+      expect(session.server(...reset, ...OWN, ...rest)).toEqual([...reset, ...rest])
+    })
+
+    it('are committed after DISCARD ALL, so that a later error does not undo them', () => {
+      const sent = inTokyo().client('P  DISCARD ALL', 'B ', 'E', 'P  SELEC', 'S')
+      expect(sent.join()).toMatch(/DISCARD ALL.*BEGIN.*Asia\/Tokyo.*COMMIT.*SELEC/)
+    })
   })
 
   it('are reported when the connection has others', () => {
