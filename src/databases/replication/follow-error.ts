@@ -13,6 +13,13 @@ export class NoStateError extends MeshError {
   }
 }
 
+/** The file of a primary is gone, unreadable or damaged. Its followers are not to blame. */
+export class SourceFault extends MeshError {
+  constructor(message: string, nextStep: string, cause?: unknown) {
+    super('ERR_FOLLOW', message, { nextStep, cause, details: { started: 'no' } })
+  }
+}
+
 export function handoverError(message: string, nextStep: string, cause?: unknown): MeshError {
   return new MeshError('ERR_HANDOVER', message, { nextStep, cause })
 }

@@ -229,7 +229,7 @@ export class Copy {
     const follower = world.copies.find(({ name }) => name === to) as Copy
     const state = this.#state(this.history as History)
     const answer = this.once(ROUND_MS, false, (hasArrived) => {
-      tenure.handleRound(this.nowMs, round, hasArrived)
+      tenure.handleRound(this.nowMs, round, hasArrived ? 'arrived' : 'failed')
     })
     world.send(this.name, to, () =>
       follower.#later(0, () => {

@@ -7,7 +7,7 @@
  * Otherwise it keeps the hashes and tries again; after some attempts, new writes wait for it.
  *
  * Small commits change only the log. For all others the engine says which blocks it has written.
- * When it cannot, the whole file is hashed.
+ * When it cannot, the whole file is hashed. No state has a damaged block.
  */
 import { closeSync, fdatasync, fstatSync, realpathSync, statSync } from 'node:fs'
 import { promisify } from 'node:util'
@@ -25,7 +25,7 @@ import {
   DUCKDB_HEAD_BYTES,
 } from '../core/blocks.ts'
 import { type BlockPlace, type FileEntry, logNameOf } from '../core/state.ts'
-import { followError, NoStateError } from '../follow-error.ts'
+import { followError, NoStateError, SourceFault } from '../follow-error.ts'
 import {
   forEachBlock,
   hashOf,
@@ -36,6 +36,7 @@ import {
   withOpen,
 } from '../hashes.ts'
 import type { Capture, CaptureDeps, Captured } from './capture.ts'
+import { checkpointOf, findDamaged, unsoundIn } from './checksums.ts'
 import { type Commits, NO_COMMITS, readCommits } from './committed-log.ts'
 import { originOf } from './history-file.ts'
 
@@ -82,6 +83,10 @@ export class DatabaseCapture implements Capture {
   #taken: Taken | null = null
   /** The hash of each block as it was read last, also in an attempt that failed. */
   #hashes: string[] = []
+  /** DuckDB's numbers of the blocks with a wrong checksum, by the index of their hash. */
+  readonly #unsound = new Map<number, readonly number[]>()
+  /** What the last attempt has found damaged. A block that is being written looks so only once. */
+  #damage: string | null = null
   #hashedInode: bigint | null = null
   /** Blocks that were written since they were read. */
   #stale: Set<number> | 'all' = 'all'
@@ -121,7 +126,7 @@ export class DatabaseCapture implements Capture {
       return { files, origin: originOf(inode, head, log?.size ?? 0) }
     } catch (error) {
       if (error instanceof MeshError) throw error
-      throw followError(
+      throw new SourceFault(
         `${path}, the source of ${database}, cannot be read: ${errorMessage(error)}`,
         'Put it back, or mount its disk. Followers keep their data meanwhile.',
         error,
@@ -199,6 +204,7 @@ export class DatabaseCapture implements Capture {
         hasStale || this.#unwrittenLook !== look || last?.file.hashes !== this.#hashes
       const entry = last !== null && !isListed ? last.file : await this.#hashFile(file, head, look)
       if (entry === null) return 'changed'
+      const damage = isListed ? await this.#findDamage(file, head) : null
       let logEntry = known?.log ?? null
       if (log !== undefined && commits.size > before.size) {
         logEntry = await this.#hashLog(log, commits.size, logEntry)
@@ -210,6 +216,10 @@ export class DatabaseCapture implements Capture {
       if (isListed && (await this.#isCheckpointing(commits))) return 'changed'
       if (!head.equals(await readRecent(file, HEAD))) return 'changed'
       if (statSync(this.#deps.path, { bigint: true }).ino !== inode) return 'changed'
+      const isConfirmed = damage === this.#damage
+      this.#damage = damage
+      if (damage !== null && isConfirmed) throw this.#damageError(damage)
+      if (damage !== null) return 'changed'
       return { inode, head, logId, commits, file: entry, log: logEntry }
     } finally {
       if (log !== undefined) closeSync(log.fd)
@@ -229,9 +239,13 @@ export class DatabaseCapture implements Capture {
       (index) => stale === 'all' || stale.has(index) || index >= hashes.length - 1,
     )
     const rangeOf = (index: number): ByteRange => blockRange(layout, layout.root, size, index)
+    const checkpoint = checkpointOf(head)
     await forEachBlock(file, indexes, rangeOf, (index, bytes) => {
       signal.throwIfAborted()
       const hash = (hashes[index] = hashOf(bytes))
+      const unsound = checkpoint === null ? [] : unsoundIn(checkpoint, rangeOf(index).offset, bytes)
+      if (unsound.length > 0) this.#unsound.set(index, unsound)
+      else this.#unsound.delete(index)
       const isInFlux = stale === 'all' ? hash !== old[index] : stale.has(index)
       if (old.length > 0 && isInFlux) this.#cache.set(hash, Buffer.from(bytes))
     })
@@ -239,6 +253,29 @@ export class DatabaseCapture implements Capture {
     this.#stale = new Set()
     this.#unwrittenLook = look
     return this.#listed !== null || lookOf(this.#realPath) === look ? { size, hashes } : null
+  }
+
+  /** Names a damaged part of the file, which the next attempt reads again. */
+  async #findDamage(file: OpenFile, head: Buffer): Promise<string | null> {
+    const checkpoint = checkpointOf(head)
+    if (checkpoint === null) {
+      this.#stale = 'all'
+      return 'a header'
+    }
+    for (const index of this.#unsound.keys())
+      if (index >= this.#hashes.length) this.#unsound.delete(index)
+    const block = await findDamaged(file, checkpoint, [...this.#unsound.values()].flat())
+    if (block === null) return null
+    for (const index of this.#unsound.keys()) this.#markStale(index)
+    return `block ${block}`
+  }
+
+  #damageError(damage: string): SourceFault {
+    const { database, path } = this.#deps
+    return new SourceFault(
+      `${path}, the source of ${database}, is damaged: ${damage} has a wrong checksum`,
+      'Check its disk. Followers keep their sound data: let one take over, or restore a backup.',
+    )
   }
 
   async #hashLog(log: OpenFile, size: number, old: FileEntry | null): Promise<FileEntry> {
@@ -341,7 +378,7 @@ export class DatabaseCapture implements Capture {
   #checkHead(head: Buffer): void {
     const { database, path } = this.#deps
     if (head.length < HEAD.length || head.toString('latin1', 8, 12) !== 'DUCK')
-      throw followError(
+      throw new SourceFault(
         `${path}, the source of ${database}, is no longer a DuckDB file`,
         'Put the file back. Followers keep their data meanwhile.',
       )

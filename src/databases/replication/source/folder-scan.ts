@@ -60,7 +60,11 @@ export class FolderScan {
       if (this.files.size > FILES_MAX) throw new Error(`it has more than ${FILES_MAX} files`)
       if (entry.name === 'lost+found') continue
       const inner = `${name}/${entry.name}`
-      if (!isPlainName(entry.name)) throw new Error(`the name ${inner} has a backslash`)
+      if (!isPlainName(entry.name)) {
+        // Such a name cannot travel. Only a file that no query reads may be left out.
+        if (entry.isFile() && formatOf(entry.name) === null) continue
+        throw new Error(`the name ${inner} has a backslash`)
+      }
       try {
         const written = join(folder, entry.name)
         const path = entry.isSymbolicLink() ? realpathSync(written) : written

@@ -20,7 +20,7 @@ import {
   relationTo,
 } from '../core/lineage.ts'
 import type { BlockPlace, Description, Stamp, State } from '../core/state.ts'
-import { diskError } from '../follow-error.ts'
+import { diskError, SourceFault } from '../follow-error.ts'
 import { digestOf } from '../hashes.ts'
 import type { BlockQuestion, Publisher, StateAnswer, StateQuestion } from '../types.ts'
 import type { Capture, CaptureDeps } from './capture.ts'
@@ -65,6 +65,8 @@ export class Source implements Publisher {
   /** Whether `#next` was given out as a position, so that such a state must come. */
   #isPromised = true
   #suspects: BlockPlace[] = []
+  #fault: SourceFault | null = null
+  #failedAtMs = -Infinity
   #taking: Promise<{ readonly state: State; readonly freshAtMs: number }> | null = null
 
   private constructor(deps: SourceDeps, history: History) {
@@ -115,6 +117,22 @@ export class Source implements Publisher {
   /** The newest state that was taken; null before the first. */
   get state(): State | null {
     return this.#recent.at(-1) ?? null
+  }
+
+  /** What is wrong with the file, by the last attempt to take a state; null if nothing is. */
+  get fault(): SourceFault | null {
+    return this.#fault
+  }
+
+  /** When a state could last not be taken, for whatever reason. */
+  get failedAtMs(): number {
+    return this.#failedAtMs
+  }
+
+  /** Tries to take a new state, so that `fault` and `failedAtMs` are up to date. */
+  async check(): Promise<void> {
+    this.handleChange()
+    await Promise.allSettled([this.latest()])
   }
 
   /** The last few states, the newest last. */
@@ -216,6 +234,8 @@ export class Source implements Publisher {
       .catch((error: unknown) => {
         this.#isPromised = true
         this.#changedAtMs = -Infinity
+        this.#failedAtMs = clock.nowMs()
+        if (error instanceof SourceFault && !this.#closing.signal.aborted) this.#fault = error
         throw diskError(database, folder, error)
       })
       .finally(() => {
@@ -231,6 +251,7 @@ export class Source implements Publisher {
     this.#isPromised = false
     this.#changedAtMs = null
     const { files, origin } = await this.#capture.take(this.#suspects.splice(0))
+    this.#fault = null
     const last = this.state
     const digest = files === last?.files ? last.digest : digestOf(files)
     const freshAtMs = this.#changedAtMs ?? clock.nowMs()

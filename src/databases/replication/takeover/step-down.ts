@@ -1,9 +1,13 @@
 /** Makes a follower of a primary that finds another writer in the record. */
+import { mkdir, rename } from 'node:fs/promises'
+import { join } from 'node:path'
+import { ignoreMissing } from '../../../base/files/atomic-write.ts'
 import { pause, type Clock } from '../../../base/time/clock.ts'
 import type { Log } from '../../../base/log.ts'
 import { lookOf } from '../handover/home.ts'
 import { leaveFile, seedFollower } from '../handover/leaving.ts'
 import { grantOf } from '../handover/standing.ts'
+import { unmergedFolderOf, unmergedNameOf } from '../paths.ts'
 import type { Replica } from '../replica.ts'
 import { readOrigin } from '../source/history-file.ts'
 import type { Source } from '../source/source.ts'
@@ -14,6 +18,8 @@ import type { Tenure } from './tenure.ts'
 
 /** Stands for the id of a handover in the grant of a primary that was not asked. */
 const TAKEN = 'takeover'
+/** Stands for the look of a file that was left faulty, and equals no look of a file. */
+const FAULTY = 'faulty'
 const RETRY_MS = 2_000
 
 export interface SteppingDown {
@@ -39,7 +45,9 @@ export async function stepDown(deps: SteppingDown): Promise<void> {
   for (; !closing.aborted; await pause(clock, RETRY_MS, closing)) {
     try {
       await replica.untilSettled()
-      await replica.exclusively(source, () => follow(deps))
+      await replica.exclusively(source, () =>
+        source.fault === null ? follow(deps) : followAnew(deps),
+      )
       log.warn({ database }, `${record.writer.name} has taken over ${database}. This node follows.`)
       return
     } catch (error) {
@@ -74,4 +82,25 @@ async function follow({ replica, source, tenure, record, log }: SteppingDown): P
   await replica.saveStanding({ part: 'follower', grant, offer: null })
   follower.yieldTo(record.epoch, true)
   replica.becomeFollower(follower, leaveFile(replica, source, grant))
+}
+
+/** Fetches the whole database, and keeps the faulty file. No later primary overwrites it. */
+async function followAnew({ replica, source, record, log }: SteppingDown): Promise<void> {
+  const { history, path, description } = source
+  const { database, folder, ownPath } = replica
+  const follower = await replica.openFollower()
+  const granted = { ...history, epoch: record.epoch }
+  const grant = { ...record.writer, id: TAKEN, history: granted, look: FAULTY }
+  await replica.saveStanding({ part: 'follower', grant, offer: null })
+  follower.yieldTo(record.epoch, true)
+  replica.becomeFollower(follower, async (closeEngine) => {
+    await closeEngine()
+    await source.close()
+    if (ownPath !== null) return
+    const aside = join(unmergedFolderOf(folder), unmergedNameOf(description.root, history))
+    await mkdir(unmergedFolderOf(folder), { recursive: true, mode: 0o700 })
+    for (const ending of ['.wal', ''])
+      await rename(path + ending, aside + ending).catch(ignoreMissing)
+    log.warn({ database }, `What was left of the faulty file of ${database} is now ${aside}.`)
+  })
 }

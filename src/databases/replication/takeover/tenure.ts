@@ -3,13 +3,13 @@ import { background } from '../../../base/background.ts'
 import { errorMessage, MeshError } from '../../../base/errors.ts'
 import type { Log } from '../../../base/log.ts'
 import { Changes } from '../../../base/time/changes.ts'
-import { type Clock, pause } from '../../../base/time/clock.ts'
+import { type Clock, pause, waitAtMost } from '../../../base/time/clock.ts'
 import { MachineTimer } from '../../../base/time/machine-timer.ts'
 import type { Source } from '../source/source.ts'
 import type { RecordRequest } from './core/known-record.ts'
 import { type NamedNode, NO_POLICY, type Policy, type WriterRecord } from './core/record.ts'
 import { byFitness } from './core/succession.ts'
-import { TenureMachine } from './core/tenure-machine.ts'
+import { type RoundOutcome, TenureMachine } from './core/tenure-machine.ts'
 import { ABOUT_VOTERS, refusalOf } from './options.ts'
 import { Shipper } from './shipper.ts'
 import { StoredRecord } from './stored-record.ts'
@@ -24,6 +24,9 @@ const WRITE_WAIT_MS = 40_000
 /** A commit waits this long for a lease that has run out. */
 const LAPSED_WAIT_MS = 5_000
 const READ_WAIT_MS = 3_000
+/** After its source has failed to give a state, a follower may need this long to ask again. */
+const ASKS_AGAIN_MS = 5_000
+const FAULT_CHECK_MS = 1_000
 
 export interface TenureDeps {
   readonly database: string
@@ -58,6 +61,7 @@ export class Tenure {
   #listed: string | null = null
   #followerFailure = 'it is down'
   #isReleasing = false
+  #isFaulty = false
   #hasWritten = false
 
   constructor(deps: TenureDeps) {
@@ -88,6 +92,7 @@ export class Tenure {
   get hold(): string | null {
     const { deposedBy } = this
     if (deposedBy !== null) return `${deposedBy.writer.name} has taken over its writes`
+    if (this.#isFaulty) return this.#deps.source.fault?.message ?? 'its file is being checked'
     if (this.#isFirst || this.#running?.machine.hasClaimed === true) return null
     return 'coordination has not confirmed yet that it still has the writes'
   }
@@ -111,6 +116,8 @@ export class Tenure {
       return refuse(`it needs a synchronous follower, and ${unarmed}`, ABOUT_VOTERS)
     const obstacle =
       this.#running === null ? 'lease' : this.#running.machine.obstacle(clock.nowMs())
+    const { fault } = this.#deps.source
+    if (fault !== null) return refuse(fault.message, fault.nextStep)
     if (obstacle === 'lease')
       return refuse(hold ?? 'its lease has run out, since no quorum answers', ABOUT_VOTERS)
     if (obstacle === null) return null
@@ -253,6 +260,8 @@ export class Tenure {
     const running = this.#running
     if (running === null || this.#closing.signal.aborted) return
     const { machine, timer } = running
+    if (this.#deps.source.fault !== null && !this.#isFaulty && !this.#isFree)
+      background(this.#standAside(machine))
     const effects = machine.next(this.#deps.clock.nowMs(), this.#candidates)
     if (this.#shipper !== null && this.#shipper.link.peerId !== machine.shipsTo) this.#unlink()
     for (const effect of effects)
@@ -263,17 +272,42 @@ export class Tenure {
     this.#changes.notify()
   }
 
+  /** Gives up the writes until the file is sound again, or another node has taken over. */
+  async #standAside(machine: TenureMachine): Promise<void> {
+    const { database, source, clock, log } = this.#deps
+    const { message, nextStep } = source.fault ?? {}
+    log.error({ database }, `${message}. This node takes no more writes. ${nextStep}`)
+    this.#setFaulty(machine, true)
+    while (!this.#isOver && source.fault !== null) {
+      await pause(clock, FAULT_CHECK_MS, this.#closing.signal)
+      if (!this.#isOver) await source.check()
+    }
+    if (this.#isOver) return
+    log.info({ database }, `The file of ${database} is sound again.`)
+    this.#setFaulty(machine, false)
+    this.handleNews()
+  }
+
+  #setFaulty(machine: TenureMachine, isFaulty: boolean): void {
+    this.#isFaulty = isFaulty
+    machine.handleFault(isFaulty)
+    this.#announce()
+  }
+
+  #announce(): void {
+    if (this.hold === this.#announced) return
+    this.#announced = this.hold
+    this.#deps.onChange()
+  }
+
   async #askRecord({ machine, stored }: Running, request: RecordRequest): Promise<void> {
-    const { clock, source, onChange } = this.#deps
+    const { clock, source } = this.#deps
     const answer = await stored.ask(request, this.#closing.signal)
     if (this.#closing.signal.aborted) return
     machine.handleRecord(clock.nowMs(), answer)
     this.look()
     if (machine.hasClaimed && machine.deposedBy === null) this.#logFollower(machine)
-    if (this.hold !== this.#announced) {
-      this.#announced = this.hold
-      onChange()
-    }
+    this.#announce()
     if (!machine.isReleased || this.#isReleasing) return
     this.#isReleasing = true
     // If this fails, the next start asks the record again.
@@ -288,18 +322,25 @@ export class Tenure {
       ...this.#deps,
       link: new SyncLink(to.peerId, mesh),
     }))
-    let hasArrived = true
+    let outcome: RoundOutcome = 'arrived'
     try {
       await shipper.ship()
     } catch (error) {
-      hasArrived = false
       if (this.#shipper === shipper) {
         this.#followerFailure = errorMessage(error)
         this.#unlink()
       }
+      outcome = await this.#explainFailure()
     }
-    machine.handleRound(this.#deps.clock.nowMs(), round, hasArrived)
+    machine.handleRound(this.#deps.clock.nowMs(), round, outcome)
     this.#advance()
+  }
+
+  /** Finds out whether a round has failed because of this node. */
+  async #explainFailure(): Promise<RoundOutcome> {
+    const { source, clock } = this.#deps
+    if (!this.#isOver) await waitAtMost(clock, FAULT_CHECK_MS, source.check())
+    return clock.nowMs() - source.failedAtMs < ASKS_AGAIN_MS ? 'delayed' : 'failed'
   }
 
   #unlink(): void {

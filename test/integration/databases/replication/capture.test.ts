@@ -117,6 +117,49 @@ describe('the capture of a DuckDB file', () => {
     expect(duckdb.library_version()).toBe(`v${DUCKDB_VERSION}`)
   })
 
+  const changeBytesAt = async (offset: number): Promise<void> => {
+    const file = await open(path, 'r+')
+    await file.write('garbage!', offset)
+    await file.close()
+  }
+
+  it.each([16_384, 262_144])(
+    'takes no state with damage that DuckDB would meet, in blocks of %i bytes',
+    async (blockBytes) => {
+      await rm(path)
+      await prepareFile(join(folder, 'other.duckdb'), [
+        `ATTACH '${path.replaceAll("'", "''")}' AS made (BLOCK_SIZE ${blockBytes})`,
+        'USE made',
+        'CREATE TABLE gone AS SELECT hash(n) FROM range(100000) AS r(n)',
+        'CHECKPOINT made',
+        TABLE.replace('300000', '60000'),
+        'CHECKPOINT made',
+        'DROP TABLE gone',
+        'CHECKPOINT made',
+      ])
+      const sound = await readFile(path)
+      const sum = 'SELECT bit_xor(h) + max(n) FROM t'
+      const expected = await query(await capture.take([]), sum)
+      const outcomes = new Set<string | null>()
+      for (let at = 12_288 + 100; at < sound.length; at += Math.max(blockBytes, 7 * 16_384)) {
+        await writeFile(path, sound)
+        await changeBytesAt(at)
+        const all = [...Array(20).keys()].map((index) => ({ file: layout.root, index }))
+        const state = await capture.take(all).catch((error: Error) => error)
+        outcomes.add(state instanceof Error ? state.constructor.name : await query(state, sum))
+      }
+      expect(outcomes).toEqual(new Set([expected, 'SourceFault']))
+    },
+  )
+
+  it('takes no state with a damaged header, and takes one after the repair', async () => {
+    const sound = await readFile(path)
+    await changeBytesAt(4096 + 2000)
+    await expect(capture.take([])).rejects.toThrow('a header has a wrong checksum')
+    await writeFile(path, sound)
+    await expectWhole(300_000)
+  })
+
   it('has the hashes of the file after each kind of write, from the list alone', async () => {
     await opened()
     const first = await expectWhole(300_000)

@@ -1,4 +1,5 @@
 /** Real processes: two copies of a DuckDB file, and a third voter without data. */
+import { rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
 import type { GroupView } from '../../../../src/coordination/views.ts'
@@ -100,4 +101,16 @@ describe('a primary with failover=auto and sync=1', () => {
       }, PATIENT)
     },
   )
+
+  it('gives way when its file is gone, and follows again', { timeout: 200_000 }, async () => {
+    await write(-1)
+    const { primary, follower } = await listedPair()
+    const own = join(nodes['b']?.dataDir ?? '', 'copies', 'sales', 'primary')
+    await rm(join(primary === 'a' ? mesh.folder : own, 'sales.duckdb'))
+    await vi.waitUntil(() => isPrimary(follower), PATIENT)
+    await write(-2)
+    expect(await ask('/*+ rdb: consistency=strong */ SELECT count(*) FROM t WHERE n < 0')).toBe('2')
+    expect(await nodes[primary]?.logOfThisLife()).toContain('This node takes no more writes')
+    expect(await listedPair()).toEqual({ primary: follower, follower: primary })
+  })
 })

@@ -9,6 +9,9 @@
  *                            └──────────────── commits wait for it ───────────────────┘
  *
  * So whichever follower the record names has every acknowledged commit.
+ *
+ * A follower is never dropped for what is wrong at the primary. A primary with a faulty file falls
+ * silent and leaves the record alone, so that the follower takes over.
  */
 import { KnownRecord, type RecordAnswer, type RecordRequest } from './known-record.ts'
 import {
@@ -41,6 +44,9 @@ export type TenureEffect =
   /** Ends with `handleRound`. */
   | { readonly kind: 'round'; readonly round: number; readonly to: NamedNode }
 
+/** `delayed`: the primary had no state to give. `failed`: the follower has not taken it. */
+export type RoundOutcome = 'arrived' | 'delayed' | 'failed'
+
 interface SyncFollower {
   readonly node: NamedNode
   step: 'tried' | 'awaited' | 'listed' | 'dropped'
@@ -49,6 +55,7 @@ interface SyncFollower {
   running: { readonly round: number; readonly sinceMs: number } | null
   nextRoundMs: number
   failingSinceMs?: number
+  isDelayed?: boolean
 }
 
 export interface TenureStart {
@@ -69,6 +76,7 @@ export class TenureMachine {
   #deposedBy: WriterRecord | null = null
   #leaseUntilMs = -Infinity
   #follower: SyncFollower | null = null
+  #isFaulty = false
   #rounds = 0
   #wantedRound = 0
   #deadlineMs = Infinity
@@ -164,16 +172,25 @@ export class TenureMachine {
     this.#hasClaimed ||= asked.request.kind === 'change'
     const listed = this.policy.isSynchronous ? record.follower : null
     if (!this.#hasClaimed) this.#follower = listed && followerAt(listed, 'listed')
-    else if (!record.isChallenged) this.#leaseUntilMs = asked.sentMs + LEASE_MS * HELD_SHARE
+    else if (!record.isChallenged && !this.#isFaulty)
+      this.#leaseUntilMs = asked.sentMs + LEASE_MS * HELD_SHARE
   }
 
-  handleRound(nowMs: number, round: number, hasArrived: boolean): void {
+  /** Whether the primary's own file is gone or damaged. */
+  handleFault(isFaulty: boolean): void {
+    this.#isFaulty = isFaulty
+    if (isFaulty) this.#leaseUntilMs = -Infinity
+  }
+
+  handleRound(nowMs: number, round: number, outcome: RoundOutcome): void {
     const follower = this.#follower
     if (follower?.running?.round !== round) return
     const { sinceMs } = follower.running
     follower.running = null
     follower.nextRoundMs = nowMs + FAILED_MS.resting
-    if (!hasArrived) return this.#drop(nowMs, follower)
+    follower.isDelayed = outcome === 'delayed' && follower.step !== 'tried'
+    if (follower.isDelayed) return
+    if (outcome !== 'arrived') return this.#drop(nowMs, follower)
     follower.confirmed = round
     follower.nextRoundMs = follower.step === 'listed' ? nowMs + HEARTBEAT_MS : nowMs
     if (follower.step === 'awaited') follower.step = 'listed'
@@ -188,8 +205,10 @@ export class TenureMachine {
   next(nowMs: number, candidates: readonly NamedNode[]): TenureEffect[] {
     this.#deadlineMs = Infinity
     if (this.#deposedBy !== null || this.isReleased) return []
-    if (this.#hasClaimed) this.#chooseFollower(nowMs, candidates)
-    const effects = [...this.#beginRound(nowMs), ...this.#askRecord(nowMs)]
+    if (this.#hasClaimed && !this.#isFaulty) this.#chooseFollower(nowMs, candidates)
+    const effects = this.#isFaulty
+      ? this.#known.readIfDue(nowMs)
+      : [...this.#beginRound(nowMs), ...this.#askRecord(nowMs)]
     this.#wakeAt(this.#known.nextReadMs)
     return effects
   }
@@ -231,7 +250,10 @@ export class TenureMachine {
     const follower = this.#follower
     if (follower?.running !== null || follower.step === 'dropped') return []
     if (nowMs >= this.#leaseUntilMs) return []
-    const mayRest = follower.confirmed >= this.#wantedRound || isInherited(follower)
+    const mayRest =
+      follower.confirmed >= this.#wantedRound ||
+      isInherited(follower) ||
+      follower.isDelayed === true
     if (mayRest && nowMs < follower.nextRoundMs) {
       this.#wakeAt(follower.nextRoundMs)
       return []

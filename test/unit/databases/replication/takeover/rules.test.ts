@@ -101,9 +101,35 @@ describe('a restarted primary', () => {
   it('keeps a follower listed that may refuse its file', () => {
     const machine = claimed()
     machine.next(0, [b])
-    machine.handleRound(1, 1, false)
+    machine.handleRound(1, 1, 'failed')
     expect(machine.next(1, [b])).toEqual([])
     expect(machine.next(5_001, [])).toMatchObject([{ record: { follower: null } }])
+  })
+
+  it('never unlists its follower for a state that it could not give', () => {
+    const machine = claimed()
+    machine.next(0, [b])
+    machine.handleRound(1, 1, 'arrived')
+    expect(machine.next(500, [b])).toMatchObject([{ kind: 'round', round: 2 }])
+    machine.wantRound()
+    machine.handleRound(501, 2, 'delayed')
+    expect(machine.next(501, [b])).toEqual([])
+    expect(machine.next(1_001, [b])[0]).toMatchObject({ kind: 'round', to: b })
+    expect(machine.mayAcknowledge(1_001, 2)).toBe(false)
+  })
+
+  it('with a faulty file falls silent, and lets a challenge stand', () => {
+    const machine = claimed()
+    machine.handleFault(true)
+    expect(machine.next(1_000, [])).toEqual([{ kind: 'read' }])
+    machine.handleRecord(1_000, { kind: 'found', record: first, version: 2 })
+    expect(machine.obstacle(1_000)).toBe('lease')
+    machine.next(2_000, [])
+    const record = { ...first, isChallenged: true }
+    machine.handleRecord(2_000, { kind: 'found', record, version: 3 })
+    expect(machine.next(2_000, [b])).toEqual([])
+    machine.handleFault(false)
+    expect(machine.next(2_000, [b])).toMatchObject([{ record: { isChallenged: false } }])
   })
 
   it('brings its policy into a group that is founded anew', () => {
