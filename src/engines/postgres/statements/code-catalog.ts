@@ -17,22 +17,24 @@ const ONLY_BUILT_IN = new CodeMap([])
 /** Runs SQL, and returns the value of its last statement; null if the server is unavailable. */
 export type CodeQuery = (sql: string) => Promise<string | null>
 
+type Used = Pick<StatementFacts, 'functions' | 'tables'>
+
 export class CodeCatalog {
   readonly #query: CodeQuery
   readonly #code = new StoredCode()
   #checking: Promise<void> | null = null
   #failedMs = -Infinity
+  readonly #mustKnow: () => boolean
 
-  constructor(query: CodeQuery) {
+  /** While `mustKnow` holds and the server cannot be asked, no new name is harmless. */
+  constructor(query: CodeQuery, mustKnow: () => boolean = () => false) {
     this.#query = query
+    this.#mustKnow = mustKnow
   }
 
   /** Returns the statement's effects, as a sum of `Effect`. */
-  async effectsOf({
-    functions,
-    tables,
-  }: Pick<StatementFacts, 'functions' | 'tables'>): Promise<number> {
-    const names = [...tables.map(nameOf), ...functions.map((name) => `${nameOf(name)}(`)]
+  async effectsOf(used: Used): Promise<number> {
+    const names = namesOf(used)
     if (names.length === 0) return 0
     if (!this.#code.isConfirmed(names, RECHECK_MS)) {
       const checked = this.#check(names)
@@ -54,6 +56,12 @@ export class CodeCatalog {
     )
   }
 
+  #isUnknown(used: Used): boolean {
+    if (this.#failedMs === -Infinity || !this.#mustKnow()) return false
+    const names = namesOf(used)
+    return names.length > 0 && !this.#code.isConfirmed(names, Infinity)
+  }
+
   /** Whether the code behind the names may do what a read-only transaction does not stop. */
   #escapes(names: readonly string[]): boolean {
     const { map } = this.#code
@@ -64,7 +72,7 @@ export class CodeCatalog {
   /** Returns the kind with what the code behind its names changes: its server, and its harm. */
   async place(written: StatementKind): Promise<StatementKind> {
     const effects = await this.effectsOf(written)
-    const escapes = this.#escapes(written.harmless?.names ?? [])
+    const escapes = this.#isUnknown(written) || this.#escapes(written.harmless?.names ?? [])
     const kind = escapes ? { ...written, harmless: undefined } : written
     if ((effects & (Effect.locks | Effect.pins)) !== 0)
       return { ...kind, server: 'primary', isGrantedByReplica: true }
@@ -90,9 +98,13 @@ export class CodeCatalog {
 
   async #valueOf(sql: string): Promise<string | null> {
     const value = await this.#query(sql)
-    if (value === null) this.#failedMs = performance.now()
+    this.#failedMs = value === null ? performance.now() : -Infinity
     return value
   }
+}
+
+function namesOf({ functions, tables }: Used): string[] {
+  return [...tables.map(nameOf), ...functions.map((name) => `${nameOf(name)}(`)]
 }
 
 function nameOf(qualified: string): string {

@@ -217,8 +217,9 @@ export class ServerTargets {
    * peer. With `roles=server` it has no login there, and goes by the parser alone.
    */
   classifierOf(database: string): Pick<StatementClassifier, 'kindsOf'> {
-    const code = new CodeCatalog(async (sql) =>
-      this.hasServerRoles(database) ? null : await this.#askCatalog(database, sql),
+    const code = new CodeCatalog(
+      async (sql) => (this.hasServerRoles(database) ? null : await this.#askCatalog(database, sql)),
+      () => !this.hasServerRoles(database) && this.ownerOf(database).local === null,
     )
     return { kindsOf: (sql) => this.#deps.classifier.kindsOf(sql, code) }
   }

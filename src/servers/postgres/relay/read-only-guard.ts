@@ -16,7 +16,7 @@ import { textAt } from '../../../engines/postgres/wire/message-fields.ts'
 import { MESSAGE_HEAD_BYTES, messageEnd } from '../../../engines/postgres/wire/message-splitter.ts'
 import { FrontendMessage } from '../../../engines/postgres/wire/message-types.ts'
 import { MessageWriter } from '../../../engines/postgres/wire/message-writer.ts'
-import { dependsOnStringSetting } from '../../../sql/lexer.ts'
+import { dependsOnStringSetting, SqlLexer } from '../../../sql/lexer.ts'
 import { SettingError } from '../settings/setting-error.ts'
 import { firstBatch } from './client-batches.ts'
 import { FORBIDDEN_TEXT } from './failures/server-errors.ts'
@@ -131,10 +131,19 @@ export class ReadOnlyGuard {
     const isForeign = this.#hasOtherEncoding ? NOT_ASCII.test(sql) : sql.includes(NOT_UTF8)
     if ((isForeign && QUOTING.test(sql)) || (this.#isReset && dependsOnStringSetting(sql)))
       return null
+    // The catalog has the names in UTF-8, so it would not know these.
+    if (isForeign && hasForeignName(sql)) return null
     const kinds = await this.#deps.statements.find([sql])
     const statements = kinds?.flatMap(({ harmless }) => harmless ?? []) ?? []
     return statements.length === kinds?.length ? statements : null
   }
+}
+
+function hasForeignName(sql: string): boolean {
+  const lexer = new SqlLexer(sql, 'postgres')
+  while (lexer.next() !== null)
+    if (lexer.kind !== 'string' && NOT_ASCII.test(lexer.text)) return true
+  return false
 }
 
 function refused(message: Buffer): Buffer {

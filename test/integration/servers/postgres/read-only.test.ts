@@ -151,6 +151,13 @@ describe.skipIf(postgresBin === null)('read-only clients', () => {
     for (const sql of QUERIES) await expect(ann.query(sql), sql).rejects.toMatchObject(REFUSED)
   })
 
+  it('refuses names that the server reads in another encoding, but not such strings', async () => {
+    const ann = await logIn()
+    await ann.query("SET client_encoding = 'LATIN1'")
+    await ann.query("SELECT 'ö'")
+    await expect(ann.query('SELECT löschen()')).rejects.toMatchObject(REFUSED)
+  })
+
   it('refuses a startup setting that is not harmless', async () => {
     await expect(logIn({ options: '-c zero_damaged_pages=on' })).rejects.toMatchObject(REFUSED)
   })
