@@ -33,7 +33,8 @@ export const Effect = {
  * - `read`, `write`: code that runs when a relation is read, or changed.
  * - `opaque`: a foreign table, or a domain with its checks.
  * - `primary`: a sequence or an unlogged table.
- * - `cascade`: a change of this table may change others. `operator`: a function behind a symbol.
+ * - `cascade`: a change of this table may change others. `operator`: code that runs without its
+ *   name, as behind a symbol, or as the check of a domain within another type.
  */
 export type StoredObject = readonly [
   kind: 'function' | 'volatile' | 'read' | 'write' | 'opaque' | 'primary' | 'cascade' | 'operator',

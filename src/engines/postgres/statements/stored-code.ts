@@ -85,6 +85,9 @@ WITH stored AS (
     SELECT confrelid FROM pg_constraint WHERE confupdtype IN ('c', 'n', 'd') OR confdeltype IN ('c', 'n', 'd'))
   UNION ALL SELECT 'operator', proname, quote_ident(proname) || '(' FROM stored WHERE oid IN (
     SELECT oprcode::oid FROM pg_operator UNION ALL SELECT castfunc FROM pg_cast)
+  UNION ALL SELECT 'operator', typname, quote_ident(typname) FROM pg_type WHERE oid IN (
+    SELECT contypid FROM ${DOMAIN_CHECKS} AND (oid IN (SELECT objid FROM ${USES_OF_FUNCTIONS})
+      OR conbin::text LIKE '%:funcid ${SET_CONFIG_OID} %'))
 )
 SELECT encode(convert_to(json_build_array(${FULL_VERSION},
   (SELECT json_agg(json_build_array(kind, name, code)) FROM objects))::text, 'UTF8'), 'hex')`

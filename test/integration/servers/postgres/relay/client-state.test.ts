@@ -142,6 +142,15 @@ describe.skipIf(postgresBin === null)('session state', () => {
       expect(answers[0]).toEqual(answers[1])
     })
 
+    it('keeps a setting of a domain within another type for its client alone', async () => {
+      await server.sql(`CREATE DOMAIN ${node}_id AS text CHECK (set_tenant(VALUE) > '')`)
+      const [ann, bob] = [await open(node), await open(node)]
+      const read = "SELECT coalesce(current_setting('app.tenant', true), '')"
+      await ask(ann, `SELECT '{ann}'::_${node}_id`)
+      expect([await ask(bob, read), await ask(ann, read)]).toEqual(['', 'ann'])
+      await server.sql(`DROP DOMAIN ${node}_id`)
+    })
+
     it('keeps a setting of the check of a new domain for its client alone', async () => {
       const [ann, bob] = [await open(node), await open(node)]
       const read = `SELECT coalesce(current_setting('app.${node}', true), '')`
