@@ -85,7 +85,7 @@ export class DatabaseCapture implements Capture {
   #hashes: string[] = []
   /** DuckDB's numbers of the blocks with a wrong checksum, by the index of their hash. */
   readonly #unsound = new Map<number, readonly number[]>()
-  /** What the last attempt has found damaged. A block that is being written looks so only once. */
+  /** The damage that the last attempt found. A block being written looks damaged only once. */
   #damage: string | null = null
   #hashedInode: bigint | null = null
   /** Blocks that were written since they were read. */

@@ -119,12 +119,12 @@ export class Source implements Publisher {
     return this.#recent.at(-1) ?? null
   }
 
-  /** What is wrong with the file, by the last attempt to take a state; null if nothing is. */
+  /** The fault of the file at the last attempt to take a state; null if it had none. */
   get fault(): SourceFault | null {
     return this.#fault
   }
 
-  /** When a state could last not be taken, for whatever reason. */
+  /** The time of the last failed attempt to take a state, whatever its reason. */
   get failedAtMs(): number {
     return this.#failedAtMs
   }

@@ -18,7 +18,7 @@ import type { Tenure } from './tenure.ts'
 
 /** Stands for the id of a handover in the grant of a primary that was not asked. */
 const TAKEN = 'takeover'
-/** Stands for the look of a file that was left faulty, and equals no look of a file. */
+/** A value that `lookOf` never returns, so that a faulty file is never overwritten. */
 const FAULTY = 'faulty'
 const RETRY_MS = 2_000
 

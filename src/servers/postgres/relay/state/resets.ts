@@ -16,6 +16,7 @@ export interface Reset {
   readonly sets: readonly string[]
 }
 
+/** Words without which a text resets nothing. */
 export const MAY_RESET = /\b(?:reset|discard|default|local)\b/i
 const KEYWORD_NAMES: ReadonlyMap<string, readonly string[]> = new Map([
   ['time zone', ['timezone']],

@@ -9,7 +9,7 @@ import { MAY_RESET, type Reset, resetsIn } from '../state/resets.ts'
 
 /** The name of the statement and of the portal that the relay runs within a client's batch. */
 export const OWN_STATEMENT = 'reedbase_own'
-/** The responses to one call of `run`. */
+/** The number of messages with which the server answers one call of `run`. */
 const RESPONSES_OF_RUN = 6
 const ACKNOWLEDGEMENTS: ReadonlySet<number> = new Set([
   BackendMessage.parseComplete,
