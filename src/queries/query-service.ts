@@ -69,7 +69,7 @@ export class QueryService {
     this.#transactions = new Transactions({
       ...deps,
       placement: this.#placement,
-      beginPart: async (...given) => await this.#across().beginPart(...given),
+      beginBranch: async (...given) => await this.#across().beginBranch(...given),
       countRunning: (change) => {
         this.#countRunning(change)
       },

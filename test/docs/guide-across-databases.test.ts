@@ -193,7 +193,7 @@ describe.skipIf(postgresBin === null)('transactions across databases', () => {
     expect(tables.map(({ name }) => name)).toEqual(['stock', 't'])
   })
 
-  it('leaves foreign transactions alone, and one of a replaced decider to the operator', async () => {
+  it('leaves foreign transactions alone, and one of a replaced site to the operator', async () => {
     const nameOf = (peerId: string): string => {
       const register = {
         decider: 'stock',
@@ -201,7 +201,7 @@ describe.skipIf(postgresBin === null)('transactions across databases', () => {
         key: `${peerId}.${'0'.repeat(12)}`,
         version: 1,
       }
-      return writeName({ mesh: 'f'.repeat(12), register, part: 0 })
+      return writeName({ mesh: 'f'.repeat(12), register, branch: 0 })
     }
     const foreign = nameOf('stranger')
     for (const name of [foreign, nameOf(entry.runtime?.peerId ?? '')])

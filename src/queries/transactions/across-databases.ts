@@ -21,7 +21,7 @@ export interface AcrossDatabases {
   ): Promise<QueryResponse> | null
   /** Holds a request until its database shows a reported commit; null if it need not wait. */
   untilVisible(request: QueryRequest, signal: AbortSignal): Promise<void> | null
-  beginPart(
+  beginBranch(
     engine: QueryEngine,
     request: QueryRequest,
     options: BeginOptions,

@@ -47,7 +47,7 @@ export interface OpenTransactionsDeps extends LocalRunDeps {
   readonly refusalOf: (access: QueryRequest['access']) => MeshError | null
   readonly countRunning: (change: 1 | -1) => void
   /** Absent on a node that takes no part in transactions across databases. */
-  readonly beginPart?: AcrossDatabases['beginPart']
+  readonly beginBranch?: AcrossDatabases['beginBranch']
   /** A transaction that wrote was committed, or may have been. */
   readonly onWritten: (database: string, session: string | null) => void
 }
@@ -119,7 +119,7 @@ export class OpenTransactions {
   }
 
   async #beginAtEngine(id: string, request: QueryRequest, context: BeginContext): Promise<Open> {
-    const { table, engines, beginPart } = this.#deps
+    const { table, engines, beginBranch } = this.#deps
     const { database, access, priority, visited, lastResort } = request
     const { signal, deadlineMs } = context
     const engine = engines.get(database)
@@ -140,8 +140,8 @@ export class OpenTransactions {
     try {
       return await this.#beginInSlot(id, request, context, {
         begin:
-          isPart && beginPart !== undefined
-            ? (options) => beginPart(engine, request, options)
+          isPart && beginBranch !== undefined
+            ? (options) => beginBranch(engine, request, options)
             : engine.begin.bind(engine),
         releaseSlot: releaseSlot ?? (() => undefined),
       })

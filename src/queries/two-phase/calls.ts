@@ -9,26 +9,26 @@ import { isActive } from '../../mesh/membership/core/members/member-table.ts'
 import type { Member } from '../../mesh/membership/core/types.ts'
 import { readName, writeName } from './core/prepared-names.ts'
 import type { Presence } from './core/recovery.ts'
-import { coordinatorOf, LOG, type Outcome, type Register, type Ruling } from './core/registers.ts'
+import { coordinatorOf, LOG, type Outcome, type Register, type Decision } from './core/registers.ts'
 import type { Listing } from './core/sweep.ts'
 import { CALL_TYPE, type Shared } from './deps.ts'
 import type { LogDecisions } from './log-decisions.ts'
-import type { PreparedPartView } from './views.ts'
+import type { PreparedBranchView } from './views.ts'
 
 export interface FinishRequest {
   readonly database: string
   readonly name: string
   readonly outcome: Outcome
-  /** The store in which the part was prepared; null for any. */
+  /** The store in which the branch was prepared; null for any. */
   readonly store: string | null
 }
 
 export interface CallHandlers {
   readonly holds: (register: Pick<Register, 'key' | 'version'>) => Promise<boolean>
-  readonly settle: (register: Register) => Promise<Ruling>
+  readonly settle: (register: Register) => Promise<Decision>
   readonly list: (database: string) => Promise<Listing>
-  readonly doubts: (database: string) => Promise<PreparedPartView[]>
-  /** Resolves when the part is not prepared any more, with a position that covers its end. */
+  readonly doubts: (database: string) => Promise<PreparedBranchView[]>
+  /** Resolves when the branch is not prepared any more, with a position that covers its end. */
   readonly finish: (request: FinishRequest) => Promise<string | null>
 }
 
@@ -82,12 +82,12 @@ export class Calls {
     }
   }
 
-  /** Aborts a transaction unless it is decided. @throws MeshError if the decider does not answer */
-  settle(register: Register): Promise<Ruling> {
-    const { decider } = register
-    return decider === LOG
+  /** Aborts a transaction unless it is decided. @throws MeshError if the site does not answer */
+  settle(register: Register): Promise<Decision> {
+    const { decider: site } = register
+    return site === LOG
       ? this.#deps.agreed.settle(register)
-      : this.atPrimary(decider, 'settle', register)
+      : this.atPrimary(site, 'settle', register)
   }
 
   /** @throws MeshError */
@@ -138,11 +138,11 @@ export class Calls {
 
 /** Whether a value from a peer is a register that fits into the name of a prepared transaction. */
 export function isRegister(value: unknown): value is Register {
-  const { decider, identity, key, version } = (value ?? {}) as Fields
-  if (![decider, identity, key].every((text) => typeof text === 'string')) return false
+  const { decider: site, identity, key, version } = (value ?? {}) as Fields
+  if (![site, identity, key].every((text) => typeof text === 'string')) return false
   if (!Number.isSafeInteger(version)) return false
   const register = value as Register
-  return readName(writeName({ mesh: register.identity, register, part: 0 })) !== null
+  return readName(writeName({ mesh: register.identity, register, branch: 0 })) !== null
 }
 
 /** A member on probation counts as failed, although it has returned. */

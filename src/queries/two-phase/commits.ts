@@ -12,7 +12,7 @@ import type { RegisterPool } from './core/register-pool.ts'
 import { LOG, type Outcome, type Register, transactionId, writeMarker } from './core/registers.ts'
 import type { Shared } from './deps.ts'
 import type { LogDecisions } from './log-decisions.ts'
-import type { Part } from './part.ts'
+import type { Branch } from './branch.ts'
 
 interface CommitsDeps extends Shared {
   readonly calls: Calls
@@ -20,11 +20,11 @@ interface CommitsDeps extends Shared {
   readonly agreed: LogDecisions
   readonly group: () => string
   readonly mesh: () => string
-  readonly onUse: (decider: string) => void
+  readonly onUse: (site: string) => void
 }
 
 export interface Committed {
-  readonly parts: readonly Part[]
+  readonly branches: readonly Branch[]
   readonly register: Register
   readonly session: string | null
 }
@@ -46,7 +46,7 @@ const REFUSALS = /^ERR_(?:SQL|TRANSACTION_(?:ABORTED|CONFLICT|BUSY))$/
 
 export class Commits {
   readonly #deps: CommitsDeps
-  /** Commits that their clients know of, and that some part does not show yet. */
+  /** Commits that their clients know of, and that some branch does not show yet. */
   readonly #unfinished = new Set<Run>()
   /** The coordination group in which the free registers of the log were made. */
   #group = ''
@@ -68,12 +68,12 @@ export class Commits {
 
   /** @throws MeshError ERR_QUERY_AMBIGUOUS; after any other error, nothing was committed */
   run(committed: Committed): Promise<void> {
-    const { parts, register } = committed
+    const { branches, register } = committed
     const machine = new Commit(
-      parts.map(({ database }) => database),
+      branches.map(({ database }) => database),
       register.decider,
     )
-    const participants = parts.flatMap(({ database, store }) =>
+    const participants = branches.flatMap(({ database, store }) =>
       store === null ? [] : [{ database, store }],
     )
     const run: Run = {
@@ -120,7 +120,7 @@ export class Commits {
       if (clock.nowMs() >= untilMs)
         throw new MeshError(
           'ERR_TOO_STALE',
-          `${database} has yet to commit its part of a transaction across databases`,
+          `${database} has yet to commit its branch of a transaction across databases`,
           {
             nextStep:
               'Try again when its primary is back, or read without that commit: with consistency=eventual, outside its session.',
@@ -164,26 +164,26 @@ export class Commits {
       return machine.handleDecided(clock.nowMs(), decided)
     }
     if (effect.kind === 'settle') {
-      const ruling = await calls.settle(register).catch(fail)
-      return machine.handleSettled(clock.nowMs(), ruling)
+      const decision = await calls.settle(register).catch(fail)
+      return machine.handleSettled(clock.nowMs(), decision)
     }
     const { database } = effect
-    const index = run.parts.findIndex((part) => part.database === database)
-    const part = run.parts[index] as Part
-    const name = writeName({ mesh: run.mesh, register, part: index })
+    const index = run.branches.findIndex((branch) => branch.database === database)
+    const branch = run.branches[index] as Branch
+    const name = writeName({ mesh: run.mesh, register, branch: index })
     const work =
       effect.kind === 'prepare'
-        ? part.prepare(part.store === null ? run.marker : name)
-        : this.#finish(run, part, name, effect.outcome)
+        ? branch.prepare(branch.store === null ? run.marker : name)
+        : this.#finish(run, branch, name, effect.outcome)
     const isDone = (await work.catch(fail)) !== null
     return effect.kind === 'prepare'
       ? machine.handlePrepared(clock.nowMs(), database, isDone)
       : machine.handleFinished(clock.nowMs(), database, isDone)
   }
 
-  async #decide({ parts, register, marker }: Run): Promise<number> {
+  async #decide({ branches, register, marker }: Run): Promise<number> {
     const { agreed, pool } = this.#deps
-    const deciding = parts.find(({ database }) => database === register.decider)
+    const deciding = branches.find(({ database }) => database === register.decider)
     if (deciding !== undefined) {
       await deciding.commit()
       return register.version + 1
@@ -194,17 +194,17 @@ export class Commits {
     throw new MeshError('ERR_TRANSACTION_CONFLICT', 'recovery has rolled the transaction back')
   }
 
-  async #finish({ session }: Run, part: Part, name: string, outcome: Outcome): Promise<void> {
+  async #finish({ session }: Run, branch: Branch, name: string, outcome: Outcome): Promise<void> {
     const { calls, queries, membership } = this.#deps
-    const { database, store } = part
-    if (outcome === 'commit' && part.isOpen) return await part.commit()
-    await part.close()
+    const { database, store } = branch
+    if (outcome === 'commit' && branch.isOpen) return await branch.commit()
+    await branch.close()
     const position = await calls.atPrimary(database, 'finish', { database, name, outcome, store })
     if (outcome === 'abort') return
     const { placement } = queries.service
-    placement.handleWritten(database, session, (part.route?.executedBy ?? membership.self).peerId)
+    placement.handleWritten(database, session, (branch.route?.executedBy ?? membership.self).peerId)
     if (session === null || position === null) return
-    part.position = position
+    branch.position = position
     queries.service.sessions.handlePosition(database, session, position)
   }
 
@@ -213,7 +213,7 @@ export class Commits {
     { outcome, unfinished }: Extract<CommitEffect, { kind: 'answer' }>,
   ): Promise<void> {
     const { counters, queries, membership, log } = this.#deps
-    const { parts, register, session, failure, answer } = run
+    const { branches, register, session, failure, answer } = run
     const id = transactionId(register)
     counters.across[
       ({ commit: 'committed', abort: 'rolledBack', unknown: 'unknown' } as const)[outcome]
@@ -221,9 +221,12 @@ export class Commits {
     if (unfinished.length > 0) this.#unfinished.add(run)
     if (outcome === 'commit') {
       if (unfinished.length > 0)
-        log.warn({ id, unfinished, err: failure }, 'a committed transaction has unfinished parts')
-      // The answer to the commit of the DuckDB part may have been lost.
-      const deciding = parts.find(({ store }) => store === null)
+        log.warn(
+          { id, unfinished, err: failure },
+          'a committed transaction has unfinished branches',
+        )
+      // The answer to the commit of the DuckDB branch may have been lost.
+      const deciding = branches.find(({ store }) => store === null)
       if (failure !== null && deciding !== undefined) {
         const { peerId } = deciding.route?.executedBy ?? membership.self
         queries.service.placement.handleWritten(deciding.database, session, peerId)
@@ -231,7 +234,7 @@ export class Commits {
       return answer.resolve()
     }
     // Wait for the rollbacks, so that an immediate retry finds no locks.
-    await Promise.all(parts.map((part) => part.close()))
+    await Promise.all(branches.map((branch) => branch.close()))
     answer.reject(outcome === 'abort' ? abortError(failure) : unknownError(id, failure))
   }
 }

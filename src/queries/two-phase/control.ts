@@ -10,8 +10,8 @@ export interface Deps {
 export const twoPhaseMethods = {
   transactions: method({}, async ({ twoPhase }: Deps) => (await twoPhase.load()).inDoubt.list()),
   /**
-   * Finishes the prepared parts of a transaction, unless its decider knows another outcome. Answers
-   * with a stream, because the wait for a silent decider may exceed the timeout of a call.
+   * Finishes the prepared branches of a transaction, unless its site knows another outcome. Answers
+   * with a stream, because the wait for a silent site may exceed the timeout of a call.
    */
   'transactions-resolve': method(
     { id: nameOf('transaction', 64), outcome: oneOf(['commit', 'abort'], 'the outcome') },

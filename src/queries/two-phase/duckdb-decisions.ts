@@ -2,7 +2,7 @@
  * The registers in a DuckDB database, at its primary: rows of a table that clients cannot reach.
  *
  * Every change of a row updates its version. DuckDB refuses that to a transaction whose snapshot
- * is older than the last update, so a part cannot commit once recovery has written its register.
+ * is older than the last update, so a branch cannot commit once recovery has written its register.
  */
 import { MeshError, notStarted } from '../../base/errors.ts'
 import { Semaphore } from '../../base/semaphore.ts'
@@ -14,10 +14,10 @@ import { DECISIONS_SCHEMA } from '../../sql/decisions-schema.ts'
 import { sqlString } from '../../sql/quoting.ts'
 import {
   abortMarker,
-  type Decisions,
+  type SiteState,
   judge,
   type Register,
-  type Ruling,
+  type Decision,
   type StoredRegister,
 } from './core/registers.ts'
 
@@ -37,7 +37,7 @@ const TABLE = `${DECISIONS_SCHEMA}.decisions`
 const IDENTITY_KEY = ''
 const HAS_TABLE = `SELECT 1 FROM system.main.duckdb_tables() WHERE database_name = current_database()
   AND schema_name = '${DECISIONS_SCHEMA}' AND table_name = 'decisions'`
-const NO_DECISIONS: Decisions = { identity: null, floor: 0, registers: [] }
+const NO_DECISIONS: SiteState = { identity: null, floor: 0, registers: [] }
 const TIMEOUT_MS = 20_000
 const WAITING_MAX = 1_024
 
@@ -50,7 +50,7 @@ export class DuckDbDecisions {
     this.#deps = deps
   }
 
-  read(): Promise<Decisions> {
+  read(): Promise<SiteState> {
     return this.#transact(readDecisions)
   }
 
@@ -84,14 +84,14 @@ export class DuckDbDecisions {
     }
   }
 
-  /** Adds the commit marker to a part. @throws MeshError ERR_TRANSACTION_LOST, _CONFLICT */
-  async mark(part: EngineTransaction, register: Register, marker: string): Promise<void> {
-    if (!(await swap(runnerOf(part, this.#deps.signal), register, marker)))
+  /** Adds the commit marker to a branch. @throws MeshError ERR_TRANSACTION_LOST, _CONFLICT */
+  async mark(branch: EngineTransaction, register: Register, marker: string): Promise<void> {
+    if (!(await swap(runnerOf(branch, this.#deps.signal), register, marker)))
       throw notStarted('ERR_TRANSACTION_LOST', 'recovery has rolled the transaction back')
   }
 
   /** Aborts the transaction unless it is decided. */
-  settle(register: Register): Promise<Ruling> {
+  settle(register: Register): Promise<Decision> {
     return this.#transact(async (run) => {
       const found = judge(register, await readDecisions(run))
       if (found !== null) return found
@@ -104,7 +104,7 @@ export class DuckDbDecisions {
   remove(register: StoredRegister): Promise<void> {
     const { key, version } = register
     return this.#transact(async (run) => {
-      // A deletion alone does not conflict with the update of a part that began earlier.
+      // A deletion alone does not conflict with the update of a branch that began earlier.
       if (!(await swap(run, register, ''))) return
       await run(`DELETE FROM ${TABLE} WHERE key = ${sqlString(key)}`)
       await run(
@@ -124,7 +124,7 @@ export class DuckDbDecisions {
     return withDeadline({ clock, timeoutMs: TIMEOUT_MS, signal: stopped, timeoutError }, (signal) =>
       this.#turn.run(async () => {
         const transaction = await engine.begin?.({ access: 'write', signal })
-        if (transaction === undefined) throw new Error('a decider has transactions')
+        if (transaction === undefined) throw new Error('a commit point site has transactions')
         try {
           const result = await work(runnerOf(transaction, signal))
           await transaction.commit()
@@ -138,7 +138,7 @@ export class DuckDbDecisions {
   }
 }
 
-async function readDecisions(run: Run): Promise<Decisions> {
+async function readDecisions(run: Run): Promise<SiteState> {
   if ((await run(HAS_TABLE)).length === 0) return NO_DECISIONS
   const rows = (await run(`SELECT key, version, value FROM ${TABLE}`)).map(
     ([key = '', version, value = '']) => ({ key, version: Number(version), value }),

@@ -1,6 +1,6 @@
 /**
  * Transactions across databases at the node where they enter the mesh. The client sees one
- * transaction. Its begin opens a part in each database, and each statement goes to one of them.
+ * transaction. Its begin opens a branch in each database, and each statement goes to one of them.
  */
 import { background, guarded } from '../../base/background.ts'
 import { RecentMap } from '../../base/core/recent-map.ts'
@@ -24,7 +24,7 @@ import { DATABASES_MAX } from './core/prepared-names.ts'
 import type { RegisterPool } from './core/register-pool.ts'
 import type { Register } from './core/registers.ts'
 import type { Shared } from './deps.ts'
-import { Part } from './part.ts'
+import { Branch } from './branch.ts'
 
 interface EntryDeps extends Shared {
   readonly pool: RegisterPool
@@ -35,7 +35,7 @@ interface Open {
   readonly id: string
   readonly owner: StreamRemote
   readonly session: string | null
-  readonly parts: Part[]
+  readonly branches: Branch[]
   /** Settles when the transaction has ended. */
   readonly lease: PromiseWithResolvers<void>
   /** Null if the transaction only reads. */
@@ -54,10 +54,10 @@ const DONE = { done: true, value: undefined } as const
 export class Entry {
   readonly #deps: EntryDeps
   readonly #open = new Map<string, Open>()
-  /** Bounds the whole transaction. Its parts have no idle limit: they wait for one another. */
+  /** Bounds the whole transaction. Its branches have no idle limit: they wait for one another. */
   readonly #table: TransactionTable
   readonly #timer: MachineTimer
-  /** Bounds the begins for each list of databases, so that first parts cannot take all slots. */
+  /** Bounds the begins for each list of databases, so that first branches cannot take all slots. */
   readonly #queues = new RecentMap<string, Semaphore>(QUEUES_MAX)
 
   constructor(deps: EntryDeps) {
@@ -71,14 +71,14 @@ export class Entry {
     deps.signal.addEventListener('abort', () => this.#timer.stop())
   }
 
-  /** @throws MeshError ERR_TRANSACTION_UNSUPPORTED, ERR_NO_COORDINATION, and a part's errors */
+  /** @throws MeshError ERR_TRANSACTION_UNSUPPORTED, ERR_NO_COORDINATION, and a branch's errors */
   async begin(
     request: QueryRequest,
     id: string,
     { remote, signal, rights = null }: QueryContext,
   ): Promise<QueryResponse> {
     const { clock, options } = this.#deps
-    const requests = this.#partRequests(request)
+    const requests = this.#branchRequests(request)
     if (rights !== null) for (const { database } of requests) checkDatabase(rights, database)
     const refusal = this.#table.begin(clock.nowMs(), id)
     if (refusal === 'known')
@@ -89,7 +89,7 @@ export class Entry {
       id,
       owner: remote,
       session: request.hints.session ?? null,
-      parts: requests.map((one) => new Part(this.#deps, one, remote)),
+      branches: requests.map((one) => new Branch(this.#deps, one, remote)),
       lease: Promise.withResolvers(),
       register: null,
       brokenIn: null,
@@ -106,11 +106,11 @@ export class Entry {
     this.#queues.set(list, queue)
     try {
       for (const one of requests) await this.#deps.commits.untilVisible(one, signal)
-      await queue.run(() => this.#beginParts(open, request.access !== 'read'), signal)
+      await queue.run(() => this.#beginBranches(open, request.access !== 'read'), signal)
       if (ISOLATION.test(request.sql)) await this.#isolate(open, request, signal)
     } catch (error) {
       await this.#rollBack(open, error)
-      // The first failure may be the loss of a part that had begun.
+      // The first failure may be the loss of a branch that had begun.
       await open.lease.promise
     }
     this.#handleFinish(id)
@@ -136,12 +136,12 @@ export class Entry {
   }
 
   /**
-   * Returns the begins of the parts in the order that all nodes use, so that two transactions do
+   * Returns the begins of the branches in the order that all nodes use, so that two transactions do
    * not wait for each other's slots. DuckDB comes last: its snapshot should be young.
    */
-  #partRequests(request: QueryRequest): QueryRequest[] {
-    const parts = readParts(request)
-    const names = parts.map(({ database }) => database)
+  #branchRequests(request: QueryRequest): QueryRequest[] {
+    const branches = readParts(request)
+    const names = branches.map(({ database }) => database)
     const isValid = names.every(isDatabaseName) && new Set(names).size === names.length
     if (!isValid || names.length < 2 || names.length > DATABASES_MAX)
       throw new MeshError(
@@ -153,45 +153,45 @@ export class Entry {
         },
       )
     const duckDb = names.filter((name) => this.#isDuckDb(name))
-    if (request.access !== 'read') refuseSeveralDeciders(duckDb)
+    if (request.access !== 'read') refuseSeveralSites(duckDb)
     const rankOf = (name: string): string => `${Number(duckDb.includes(name))}${name}`
-    return parts
+    return branches
       .sort((one, other) => (rankOf(one.database) < rankOf(other.database) ? -1 : 1))
-      .map((part) => ({ ...request, ...part, sql: 'BEGIN', parameters: [] }))
+      .map((branch) => ({ ...request, ...branch, sql: 'BEGIN', parameters: [] }))
   }
 
-  async #beginParts(open: Open, isWrite: boolean): Promise<void> {
+  async #beginBranches(open: Open, isWrite: boolean): Promise<void> {
     const { pool, commits, clock } = this.#deps
     const keep = (register: Register): void => {
       if (open.state === 'beginning' && open.register === null) open.register = register
       else pool.release(clock.nowMs(), register)
     }
-    for (const part of open.parts) {
-      const offered = isWrite ? pool.take(clock.nowMs(), part.database) : null
+    for (const branch of open.branches) {
+      const offered = isWrite ? pool.take(clock.nowMs(), branch.database) : null
       try {
-        await part.begin(offered, (error) => background(this.#rollBack(open, error)))
+        await branch.begin(offered, (error) => background(this.#rollBack(open, error)))
       } catch (error) {
-        throw part.named(error)
+        throw branch.named(error)
       } finally {
         if (offered !== null) pool.drop(offered)
       }
-      if (part.register !== null) pool.use(part.register)
-      if (part.register !== null) keep(part.register)
+      if (branch.register !== null) pool.use(branch.register)
+      if (branch.register !== null) keep(branch.register)
       if (open.state !== 'beginning') throw goneError()
     }
-    refuseSeveralDeciders(open.parts.flatMap(({ register }) => register?.decider ?? []))
+    refuseSeveralSites(open.branches.flatMap(({ register }) => register?.decider ?? []))
     if (isWrite && open.register === null) keep(await commits.takeLogRegister().catch(explainLog))
     if (open.state !== 'beginning') throw goneError()
     open.state = 'open'
   }
 
-  /** Sets the isolation level of the parts. DuckDB's snapshot meets every level but one. */
-  async #isolate({ parts }: Open, begin: QueryRequest, signal: AbortSignal): Promise<void> {
+  /** Sets the isolation level of the branches. DuckDB's snapshot meets every level but one. */
+  async #isolate({ branches }: Open, begin: QueryRequest, signal: AbortSignal): Promise<void> {
     const isSerializable = isolationLevelOf(begin.sql) === 'serializable'
-    for (const part of parts) {
-      if (this.#isDuckDb(part.database) && !isSerializable) continue
-      const request = { ...begin, database: part.database, parameters: [] }
-      await readToEnd((await part.statement(request, signal)).batches)
+    for (const branch of branches) {
+      if (this.#isDuckDb(branch.database) && !isSerializable) continue
+      const request = { ...begin, database: branch.database, parameters: [] }
+      await readToEnd((await branch.statement(request, signal)).batches)
     }
   }
 
@@ -202,8 +202,8 @@ export class Entry {
 
   async #statement(open: Open, request: QueryRequest, signal: AbortSignal): Promise<QueryResponse> {
     const { database } = request
-    const part = open.parts.find((one) => one.database === database)
-    if (part === undefined)
+    const branch = open.branches.find((one) => one.database === database)
+    if (branch === undefined)
       throw notStarted('ERR_OPTION_INVALID', `the transaction did not begin in ${database}`)
     if (open.brokenIn !== null && open.brokenIn !== database) throw abortedError()
     const explain = (error: unknown): unknown => {
@@ -214,7 +214,7 @@ export class Entry {
     const handleEnded = (): void => this.#handleFinish(open.id)
     this.#table.handleStart(this.#deps.clock.nowMs(), open.id)
     try {
-      const response = await part.statement(request, signal)
+      const response = await branch.statement(request, signal)
       if (open.brokenIn === database) open.brokenIn = null
       return { ...response, batches: new PassedBatches(response.batches, { explain, handleEnded }) }
     } catch (error) {
@@ -225,15 +225,15 @@ export class Entry {
 
   /** Neither the client's departure nor a limit changes the outcome from now on. */
   async #commit(open: Open): Promise<void> {
-    const { parts, register, session } = open
+    const { branches, register, session } = open
     if (open.brokenIn !== null) {
       await this.#rollBack(open, null)
       throw abortedError()
     }
     open.state = 'ending'
     try {
-      if (register === null) await Promise.all(parts.map((part) => part.commit()))
-      else await this.#deps.commits.run({ parts, register, session })
+      if (register === null) await Promise.all(branches.map((branch) => branch.commit()))
+      else await this.#deps.commits.run({ branches, register, session })
     } finally {
       this.#end(open, 'committed')
     }
@@ -247,7 +247,7 @@ export class Entry {
     if (open.register !== null) pool.release(clock.nowMs(), open.register)
     // Report a loss at once: the client's next step would only learn that the transaction is gone.
     if (error !== null) open.lease.reject(toError(error))
-    await Promise.all(open.parts.map((part) => part.close()))
+    await Promise.all(open.branches.map((branch) => branch.close()))
     this.#end(open, 'rolled-back')
   }
 
@@ -264,19 +264,19 @@ export class Entry {
   }
 }
 
-/** An answer without rows. It has the route of the first part, and the positions of all. */
-function answerOf({ parts }: Open): QueryResponse {
+/** An answer without rows. It has the route of the first branch, and the positions of all. */
+function answerOf({ branches }: Open): QueryResponse {
   return {
     format: 'raw',
-    header: writePositions(parts),
-    route: parts[0]?.route ?? null,
+    header: writePositions(branches),
+    route: branches[0]?.route ?? null,
     batches: { [Symbol.asyncIterator]: () => ({ next: () => Promise.resolve(DONE) }) },
     trailer: () => null,
   }
 }
 
 /** @throws MeshError ERR_TRANSACTION_UNSUPPORTED */
-function refuseSeveralDeciders(databases: readonly string[]): void {
+function refuseSeveralSites(databases: readonly string[]): void {
   if (databases.length < 2) return
   throw new MeshError(
     'ERR_TRANSACTION_UNSUPPORTED',

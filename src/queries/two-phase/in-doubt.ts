@@ -4,14 +4,14 @@ import type { Calls } from './calls.ts'
 import { type PreparedName, readName } from './core/prepared-names.ts'
 import { coordinatorOf, LOG, type Outcome, outcomeOf, transactionId } from './core/registers.ts'
 import type { Shared } from './deps.ts'
-import type { PreparedPartView, TransactionsView } from './views.ts'
+import type { PreparedBranchView, TransactionsView } from './views.ts'
 
 interface InDoubtDeps extends Shared {
   readonly calls: Calls
 }
 
-/** The primaries list only parts whose names they can read. */
-const registerOf = ({ name }: PreparedPartView): PreparedName['register'] =>
+/** The primaries list only branches whose names they can read. */
+const registerOf = ({ name }: PreparedBranchView): PreparedName['register'] =>
   (readName(name) as PreparedName).register
 
 export class InDoubt {
@@ -40,15 +40,16 @@ export class InDoubt {
       ),
     )
     // Two names of the mesh may stand for one database of a server.
-    const byName = new Map(listed.flat().map((part) => [part.name, part]))
+    const byName = new Map(listed.flat().map((branch) => [branch.name, branch]))
     const all = [...byName.values()]
       .filter(({ name }) => readName(name) !== null)
       .sort((one, other) => one.sinceWallMs - other.sinceWallMs)
-    const byId = Map.groupBy(all, (part) => transactionId(registerOf(part)))
-    const transactions = [...byId].map(([id, parts]) => {
-      const register = registerOf(parts[0] as PreparedPartView)
-      const decider = register.decider === LOG ? null : register.decider
-      return { id, coordinator: membership.nameOf(coordinatorOf(register)), decider, parts }
+    const byId = Map.groupBy(all, (branch) => transactionId(registerOf(branch)))
+    const transactions = [...byId].map(([id, branches]) => {
+      const register = registerOf(branches[0] as PreparedBranchView)
+      const site = register.decider === LOG ? null : register.decider
+      const coordinator = membership.nameOf(coordinatorOf(register))
+      return { id, coordinator, decider: site, parts: branches }
     })
     return { transactions, unreachable }
   }
@@ -59,25 +60,26 @@ export class InDoubt {
    */
   async resolve(id: string, outcome: Outcome): Promise<{ readonly finished: readonly string[] }> {
     const { calls, log } = this.#deps
-    const { parts = [] } = (await this.list()).transactions.find((one) => one.id === id) ?? {}
-    if (parts[0] === undefined)
+    const { parts: branches = [] } =
+      (await this.list()).transactions.find((one) => one.id === id) ?? {}
+    if (branches[0] === undefined)
       throw refusal(`no transaction ${id} is in doubt`, 'List them with rdb transactions.')
-    const register = registerOf(parts[0])
+    const register = registerOf(branches[0])
     if ((await calls.presence(register)) === 'holds')
       throw refusal(`the coordinator of ${id} is committing it`, 'Wait for it, or stop that node.')
-    // The command exists for deciders that are gone, so their silence does not stop it.
-    const ruling = await calls.settle(register).catch(() => null)
-    const known = ruling === null ? null : outcomeOf(ruling.verdict)
+    // The command exists for commit point sites that are gone, so their silence does not stop it.
+    const decision = await calls.settle(register).catch(() => null)
+    const known = decision === null ? null : outcomeOf(decision.verdict)
     if (known !== null && known !== outcome)
       throw refusal(
-        `${id} was ${known === 'commit' ? 'committed' : 'rolled back'}, as its decider knows`,
+        `${id} was ${known === 'commit' ? 'committed' : 'rolled back'}, as its site knows`,
         'Wait for recovery to finish it, or choose that outcome.',
       )
-    for (const { database, name } of parts) {
+    for (const { database, name } of branches) {
       await calls.atPrimary(database, 'finish', { database, name, outcome, store: null })
       log.warn({ database, prepared: name, outcome }, 'an operator has resolved a transaction')
     }
-    return { finished: parts.map(({ database }) => database) }
+    return { finished: branches.map(({ database }) => database) }
   }
 }
 

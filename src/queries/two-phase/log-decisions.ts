@@ -4,11 +4,11 @@ import { MeshError } from '../../base/errors.ts'
 import { type Coordination, DECISIONS_PREFIX } from '../../coordination/coordination.ts'
 import {
   abortMarker,
-  type Decisions,
+  type SiteState,
   judge,
   LOG,
   type Register,
-  type Ruling,
+  type Decision,
   type StoredRegister,
 } from './core/registers.ts'
 
@@ -32,7 +32,7 @@ export class LogDecisions {
   }
 
   /** @throws MeshError ERR_NO_COORDINATION */
-  async read(): Promise<Decisions> {
+  async read(): Promise<SiteState> {
     const { agreement, group, signal } = this.#deps
     const before = group()
     const values = await agreement.values(DECISIONS_PREFIX, signal)
@@ -68,7 +68,7 @@ export class LogDecisions {
   }
 
   /** Aborts the transaction unless it is decided. @throws MeshError ERR_NO_COORDINATION */
-  async settle(register: Register): Promise<Ruling> {
+  async settle(register: Register): Promise<Decision> {
     const found = judge(register, await this.read())
     if (found !== null) return found
     const version = await this.write(register, abortMarker(register))

@@ -39,7 +39,7 @@ export function openTwoPhase(deps: TwoPhaseDeps): TwoPhasePlane {
     begin: async (...given) => (await load()).entry.begin(...given),
     step: (...given) => loaded?.entry.step(...given) ?? null,
     untilVisible: (...given) => loaded?.commits.untilVisible(...given) ?? null,
-    beginPart: async (...given) => (await load()).participants.begin(...given),
+    beginBranch: async (...given) => (await load()).participants.begin(...given),
   }
   const doubts = (): LocalDoubtView[] => loaded?.recoveries.doubts() ?? []
   return {

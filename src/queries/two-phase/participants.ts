@@ -1,4 +1,4 @@
-/** Begins the parts of transactions across databases that run at this node. */
+/** Begins the branches of transactions across databases that run at this node. */
 import { MeshError, notStarted } from '../../base/errors.ts'
 import type { BeginOptions, EngineTransaction, QueryEngine } from '../../engines/engine.ts'
 import type { QueryRequest } from '../../query-protocol/wire/types.ts'
@@ -11,10 +11,10 @@ import { DuckDbDecisions } from './duckdb-decisions.ts'
 
 interface ParticipantsDeps extends Shared {
   readonly newId: () => string
-  readonly onUse: (decider: string) => void
+  readonly onUse: (site: string) => void
 }
 
-/** The answer to the begin of a part: its PostgreSQL store, or its register in DuckDB. */
+/** The answer to the begin of a branch: its PostgreSQL store, or its register in DuckDB. */
 type PartOffer = { readonly store: string } | Register
 
 export class Participants {
@@ -58,15 +58,15 @@ export class Participants {
     const refusal = await engine.partRefusal(this.#replicasOf(database))
     if (refusal !== null) throw refusal
     if (prepared === undefined) {
-      // The part's snapshot must have the register.
+      // The branch's snapshot must have the register.
       const decisions = this.decisionsOf(database)
       this.#deps.onUse(database)
       const register = await this.#registerFor(decisions, request, options.signal)
-      return decidingPart(await engine.begin(options), decisions, register)
+      return decidingBranch(await engine.begin(options), decisions, register)
     }
     const { store } = await prepared.identify()
     const transaction = await engine.begin({ ...options, isPart: true })
-    return partOf(transaction, { store }, async (name) => {
+    return branchOf(transaction, { store }, async (name) => {
       if (readName(name) === null || transaction.prepare === undefined) throw malformed()
       await transaction.prepare(name)
     })
@@ -85,29 +85,29 @@ export class Participants {
   /** Returns the register that the coordinator has offered if it is valid, or else a new one. */
   async #registerFor(
     decisions: DuckDbDecisions,
-    { database: decider, parameters: [identity, key, version], visited }: QueryRequest,
+    { database: site, parameters: [identity, key, version], visited }: QueryRequest,
     signal: AbortSignal,
   ): Promise<Register> {
-    const offered = { decider, identity, key, version }
+    const offered = { decider: site, identity, key, version }
     if (isRegister(offered) && (await decisions.has(offered, signal))) return offered
     return await decisions.create(visited[0] ?? this.#deps.membership.self.peerId)
   }
 }
 
-/** The prepare of the DuckDB part brings the marker, which the part writes with its commit. */
-function decidingPart(
+/** The prepare of the DuckDB branch brings the marker, which the branch writes with its commit. */
+function decidingBranch(
   transaction: EngineTransaction,
   decisions: DuckDbDecisions,
   register: Register,
 ): PartTransaction {
   let marker: string | null = null
-  const part = partOf(transaction, register, (text) => {
+  const branch = branchOf(transaction, register, (text) => {
     if (readMarker(text)?.version !== register.version) return Promise.reject(malformed())
     marker = text
     return Promise.resolve()
   })
   return {
-    ...part,
+    ...branch,
     commit: async () => {
       try {
         if (marker === null) throw malformed()
@@ -121,7 +121,7 @@ function decidingPart(
   }
 }
 
-function partOf(
+function branchOf(
   transaction: EngineTransaction,
   offer: PartOffer,
   prepare: (text: string) => Promise<void>,
@@ -137,5 +137,5 @@ function partOf(
 }
 
 function malformed(): MeshError {
-  return notStarted('ERR_PROTOCOL', 'a part of a transaction got no valid prepare')
+  return notStarted('ERR_PROTOCOL', 'a branch of a transaction got no valid prepare')
 }

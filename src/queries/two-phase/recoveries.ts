@@ -9,12 +9,12 @@ import { type Doubt, Recovery, type RecoveryEffect } from './core/recovery.ts'
 import { coordinatorOf, LOG, type Outcome } from './core/registers.ts'
 import type { Listing } from './core/sweep.ts'
 import type { Shared } from './deps.ts'
-import type { LocalDoubtView, PreparedPartView } from './views.ts'
+import type { LocalDoubtView, PreparedBranchView } from './views.ts'
 
 interface RecoveriesDeps extends Shared {
   readonly calls: Calls
   readonly isOwn: (name: PreparedName) => boolean
-  readonly onUse: (decider: string) => void
+  readonly onUse: (site: string) => void
 }
 
 interface Watched {
@@ -96,7 +96,7 @@ export class Recoveries {
   }
 
   /** @throws MeshError ERR_NOT_PRIMARY, ERR_NOT_SERVING */
-  async describe(database: string): Promise<PreparedPartView[]> {
+  async describe(database: string): Promise<PreparedBranchView[]> {
     const { membership, isOwn } = this.#deps
     const watched = this.#primaryOf(database)
     const all = await watched.prepared.list({ withLocks: true })
@@ -111,7 +111,7 @@ export class Recoveries {
     })
   }
 
-  /** Finishes a part for its coordinator, or for an operator. @throws MeshError */
+  /** Finishes a branch for its coordinator, or for an operator. @throws MeshError */
   async finish({ database, name, outcome, store }: FinishRequest): Promise<string | null> {
     const watched = this.#primaryOf(database)
     // A transaction that is missing in another database may still be prepared in its own.
@@ -179,8 +179,8 @@ export class Recoveries {
       return machine.handlePresence(clock.nowMs(), name, presence)
     }
     if (effect.register.decider === LOG) onUse(LOG)
-    const ruling = await calls.settle(effect.register).catch(fail)
-    return machine.handleVerdict(clock.nowMs(), name, ruling?.verdict ?? null)
+    const decision = await calls.settle(effect.register).catch(fail)
+    return machine.handleVerdict(clock.nowMs(), name, decision?.verdict ?? null)
   }
 
   async #scan(watched: Watched): Promise<string[] | 'off' | null> {
@@ -205,13 +205,13 @@ export class Recoveries {
     if (doubt === undefined || doubt.obstacle === null)
       return 'its coordinator or recovery is at work'
     const { register, obstacle } = doubt
-    const decider = register.decider === LOG ? 'the coordination log' : register.decider
+    const site = register.decider === LOG ? 'the coordination log' : register.decider
     const failure = seen.get(name)?.failure ?? ''
     return {
       'coordinator-silent': `${this.#deps.membership.nameOf(coordinatorOf(register))} does not answer`,
-      'decider-silent': `${decider} has the decision and does not answer: ${failure}`,
-      'decider-replaced': `${decider} was replaced, and the decision may be lost`,
-      'decider-restored': `${decider} has gone back to an earlier state, and the decision may be lost`,
+      'site-silent': `${site} has the decision and does not answer: ${failure}`,
+      'site-replaced': `${site} was replaced, and the decision may be lost`,
+      'site-restored': `${site} has gone back to an earlier state, and the decision may be lost`,
       'finish-failed': `the server did not finish it: ${failure}`,
     }[obstacle]
   }

@@ -18,7 +18,7 @@ interface SweepsDeps extends Shared {
 }
 
 interface Swept {
-  readonly decider: string
+  readonly site: string
   readonly machine: Sweep
   readonly timer: MachineTimer
 }
@@ -34,41 +34,44 @@ export class Sweeps {
     })
   }
 
-  handleUse(decider: string): void {
+  handleUse(site: string): void {
     const { clock, signal } = this.#deps
     if (signal.aborted) return
-    const { machine, timer } = this.#swept.get(decider) ?? this.#add(decider)
+    const { machine, timer } = this.#swept.get(site) ?? this.#add(site)
     machine.handleUse(clock.nowMs())
     timer.rearm()
   }
 
-  #add(decider: string): Swept {
+  #add(site: string): Swept {
     const machine = new Sweep()
     const timer = new MachineTimer(this.#deps.clock, machine, (nowMs) =>
       background(this.#perform(swept, machine.handleTimeout(nowMs))),
     )
-    const swept: Swept = { decider, machine, timer }
-    this.#swept.set(decider, swept)
+    const swept: Swept = { site, machine, timer }
+    this.#swept.set(site, swept)
     return swept
   }
 
   /** Performs the effects one after the other, and only then waits for the next sweep. */
   async #perform(swept: Swept, effects: SweepEffect[]): Promise<void> {
-    const { decider, machine, timer } = swept
+    const { site, machine, timer } = swept
     const { clock, signal, log } = this.#deps
     for (let effect = effects.pop(); effect !== undefined; effect = effects.pop()) {
       if (signal.aborted) return
       try {
         effects.push(...(await this.#ask(swept, effect)))
       } catch (error) {
-        log.debug({ err: error, decider }, 'a sweep of decisions failed, and will be repeated')
+        log.debug(
+          { err: error, decider: site },
+          'a sweep of decisions failed, and will be repeated',
+        )
         if (effect.kind === 'read') machine.handleRead(clock.nowMs(), null)
       }
     }
     timer.rearm()
   }
 
-  async #ask({ decider, machine }: Swept, effect: SweepEffect): Promise<SweepEffect[]> {
+  async #ask({ site, machine }: Swept, effect: SweepEffect): Promise<SweepEffect[]> {
     const { calls, agreed, localDecisions, databases, clock } = this.#deps
     if (effect.kind === 'ask')
       return machine.handlePresence(effect.register, await calls.presence(effect.register))
@@ -77,9 +80,9 @@ export class Sweeps {
       return machine.handleListings(effect.register, await Promise.all(listings))
     }
     // The next primary sweeps a database whose writes have moved.
-    if (decider !== LOG && databases.get(decider).local?.role !== 'primary')
+    if (site !== LOG && databases.get(site).local?.role !== 'primary')
       return machine.handleRead(clock.nowMs(), [])
-    const decisions = decider === LOG ? agreed : localDecisions(decider)
+    const decisions = site === LOG ? agreed : localDecisions(site)
     if (effect.kind === 'remove') return await decisions.remove(effect.register).then(() => [])
     const { registers } = await decisions.read()
     return machine.handleRead(clock.nowMs(), registers)

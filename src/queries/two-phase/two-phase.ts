@@ -58,7 +58,7 @@ export class TwoPhase {
       agreed,
       localDecisions: (database) => this.participants.decisionsOf(database),
     })
-    const onUse = (decider: string): void => sweeps.handleUse(decider)
+    const onUse = (site: string): void => sweeps.handleUse(site)
     this.calls = calls
     this.participants = new Participants({ ...deps, newId, onUse })
     this.recoveries = new Recoveries({ ...deps, calls, isOwn, onUse })

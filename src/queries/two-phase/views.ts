@@ -1,7 +1,7 @@
 /** Transactions in doubt, as operators see them. */
 
 /** A prepared transaction in one PostgreSQL database. */
-export interface PreparedPartView {
+export interface PreparedBranchView {
   readonly database: string
   /** Name of the node beside the primary. */
   readonly node: string
@@ -21,17 +21,17 @@ export interface InDoubtView {
   readonly coordinator: string
   /** The DuckDB database that has the decision; null for the coordination group or etcd. */
   readonly decider: string | null
-  readonly parts: readonly PreparedPartView[]
+  readonly parts: readonly PreparedBranchView[]
 }
 
 export interface TransactionsView {
   /** The oldest first. */
   readonly transactions: readonly InDoubtView[]
-  /** PostgreSQL databases that could not be asked, and may hold further parts. */
+  /** PostgreSQL databases that could not be asked, and may hold further branches. */
   readonly unreachable: ReadonlyArray<{ readonly database: string; readonly reason: string }>
 }
 
-/** The parts in doubt at one local primary, for the status and the alert. */
+/** The branches in doubt at one local primary, for the status and the alert. */
 export interface LocalDoubtView {
   readonly database: string
   readonly count: number

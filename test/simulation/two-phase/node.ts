@@ -23,7 +23,7 @@ import {
   LOG,
   type Outcome,
   type Register,
-  type Ruling,
+  type Decision,
   writeMarker,
 } from '../../../src/queries/two-phase/core/registers.ts'
 import { Sweep, type SweepEffect } from '../../../src/queries/two-phase/core/sweep.ts'
@@ -137,11 +137,11 @@ export class SimulatedNode {
         )
         return machine.handleDecided(this.run.nowMs(), decided)
       } else if (effect.kind === 'settle') {
-        const ruling = await this.#settle(register)
-        return machine.handleSettled(this.run.nowMs(), ruling)
+        const decision = await this.#settle(register)
+        return machine.handleSettled(this.run.nowMs(), decision)
       } else {
         const { database } = effect
-        const name = writeName({ mesh: MESH, register, part: databases.indexOf(database) })
+        const name = writeName({ mesh: MESH, register, branch: databases.indexOf(database) })
         const work = (store: Store): void => {
           if (effect.kind === 'finish') store.finish(name, effect.outcome)
           else if (store !== vault) store.prepare(id, name)
@@ -191,21 +191,21 @@ export class SimulatedNode {
         const presence = await this.#presence(effect.register)
         return machine.handlePresence(this.run.nowMs(), name, presence)
       }
-      const ruling = await this.#settle(effect.register)
-      return machine.handleVerdict(this.run.nowMs(), name, ruling?.verdict ?? null)
+      const decision = await this.#settle(effect.register)
+      return machine.handleVerdict(this.run.nowMs(), name, decision?.verdict ?? null)
     }
     this.#drive(machine, ask)(machine.wake())
     this.#site.wires.world.notePromises()
   }
 
-  /** Returns the function that reports a use of the decider. */
-  #startSweep(decider: string): () => void {
+  /** Returns the function that reports a use of the commit point site. */
+  #startSweep(site: string): () => void {
     const { vault } = this.#site
     const machine = new Sweep()
     const ask = async (effect: SweepEffect): Promise<SweepEffect[]> => {
       if (effect.kind === 'read') {
         const read =
-          decider === LOG
+          site === LOG
             ? await this.#agreed.read().catch(orNull)
             : { registers: [...vault.registers.values()] }
         return machine.handleRead(this.#hastyMs(), read?.registers ?? null)
@@ -226,7 +226,7 @@ export class SimulatedNode {
           (await Promise.all(listings)).filter((one) => one !== null),
         )
       }
-      if (decider === LOG) await this.#agreed.remove(register).catch(orNull)
+      if (site === LOG) await this.#agreed.remove(register).catch(orNull)
       else vault.remove(register)
       return []
     }
@@ -253,7 +253,7 @@ export class SimulatedNode {
     return holds === null ? 'silent' : holds ? 'holds' : 'left'
   }
 
-  #settle(register: Register): Promise<Ruling | null> {
+  #settle(register: Register): Promise<Decision | null> {
     const settling =
       register.decider === LOG
         ? this.#agreed.settle(register)

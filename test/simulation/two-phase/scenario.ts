@@ -29,7 +29,7 @@ const FOREIGN_NAMES = [
       key: `p9.${'0'.repeat(12)}`,
       version: 1,
     },
-    part: 0,
+    branch: 0,
   }),
 ]
 

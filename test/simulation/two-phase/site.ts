@@ -5,7 +5,7 @@ import {
   judge,
   type Outcome,
   type Register,
-  type Ruling,
+  type Decision,
   type StoredRegister,
 } from '../../../src/queries/two-phase/core/registers.ts'
 import type { Run } from '../consensus/host.ts'
@@ -93,7 +93,7 @@ export class DecidingStore extends Store {
   /** The database was replaced or restored, and takes no further transactions. */
   isDamaged = false
 
-  /** Begins a part, and returns its register. */
+  /** Begins a branch, and returns its register. */
   begin(transaction: number, offered: Register | null, newKey: string): Register {
     if (this.isDamaged) throw lostError()
     this.open.add(transaction)
@@ -109,7 +109,7 @@ export class DecidingStore extends Store {
     return this.#write(register, marker)
   }
 
-  settle(register: Register): Ruling {
+  settle(register: Register): Decision {
     const { identity, floor } = this
     const found = judge(register, { identity, floor, registers: [...this.registers.values()] })
     return found ?? { verdict: 'abort', version: this.#write(register, abortMarker(register)) }

@@ -29,7 +29,7 @@ const SPLIT = /is split|wrong answer/
 
 const BREAKS: ReadonlyArray<readonly [what: string, found: RegExp, remove: () => void]> = [
   [
-    'a decision before all parts are prepared',
+    'a decision before all branches are prepared',
     SPLIT,
     () =>
       alter(
@@ -45,8 +45,8 @@ const BREAKS: ReadonlyArray<readonly [what: string, found: RegExp, remove: () =>
       alter(
         Commit,
         'handleSettled',
-        (original) => (nowMs, ruling) =>
-          original(nowMs, ruling ?? { verdict: 'abort', version: 1e6 }),
+        (original) => (nowMs, decision) =>
+          original(nowMs, decision ?? { verdict: 'abort', version: 1e6 }),
       ),
   ],
   [
@@ -88,7 +88,7 @@ const BREAKS: ReadonlyArray<readonly [what: string, found: RegExp, remove: () =>
       ),
   ],
   [
-    'a register that is used again before all parts have committed',
+    'a register that is used again before all branches have committed',
     SPLIT,
     () =>
       alter(
@@ -146,7 +146,7 @@ const BREAKS: ReadonlyArray<readonly [what: string, found: RegExp, remove: () =>
       ),
   ],
   [
-    'a recovery that trusts a replaced decider',
+    'a recovery that trusts a replaced commit point site',
     SPLIT,
     () =>
       alter(
@@ -157,7 +157,7 @@ const BREAKS: ReadonlyArray<readonly [what: string, found: RegExp, remove: () =>
       ),
   ],
   [
-    'a recovery that trusts a restored decider',
+    'a recovery that trusts a restored commit point site',
     SPLIT,
     () =>
       alter(
@@ -191,7 +191,7 @@ it('commits everywhere or nowhere, and leaves nothing in doubt', async () => {
 describe('the simulation finds', () => {
   it.each(BREAKS)('%s', async (what, found, remove) => {
     remove()
-    // Only every tenth seed damages the decider, or is slow.
+    // Only every tenth seed damages the commit point site, or is slow.
     const [first, step] = /replaced|restored/.test(what)
       ? [1, 10]
       : /slow/.test(what)

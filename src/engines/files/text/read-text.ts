@@ -18,11 +18,11 @@ import { findDiffering } from './text-partitions.ts'
 import {
   foreignFileNotices,
   hasColumnsInOrder,
-  keptParts,
+  keptSegments,
   type KeptRows,
-  type Part,
-  storeParts,
-} from './text-parts.ts'
+  type Segment,
+  storeSegments,
+} from './text-segments.ts'
 import { resumeText } from './text-resume.ts'
 import type { TextSource } from './text-source.ts'
 import { createTable, insertError, insertRows, planSources, type TablePlan } from './text-table.ts'
@@ -52,70 +52,72 @@ async function read(
   context: ReadContext,
   isGrowing: boolean,
 ): Promise<ReadTable | null> {
-  const parts: Part[] = []
+  const segments: Segment[] = []
   for (const [index, batch] of batches.entries()) {
-    parts.push(...(await openParts(batch, context, isGrowing)))
+    segments.push(...(await openSegments(batch, context, isGrowing)))
     context.onProgress((FINDING_SHARE * (index + 1)) / batches.length)
   }
-  const plan = await planSources(parts, context)
+  const plan = await planSources(segments, context)
   await createTable(plan, context)
-  const placed = await insertParts(parts, plan, 0, context, true)
-  const [first] = parts
-  const resume = first?.files.length === 1 && parts.length === 1 ? resumeOf(first) : null
-  if (parts.every((part) => isUnchanged(part, isGrowing))) return tableOf(placed, plan, resume)
+  const placed = await insertSegments(segments, plan, 0, context, true)
+  const [first] = segments
+  const resume = first?.files.length === 1 && segments.length === 1 ? resumeOf(first) : null
+  if (segments.every((segment) => isUnchanged(segment, isGrowing)))
+    return tableOf(placed, plan, resume)
   await runStatement(context.connection, `DROP TABLE ${context.target}`)
   return null
 }
 
 export const updateTextFiles: UpdateFiles = (files, unchanged, before, context) =>
   interruptible(context.connection, context.signal, async () => {
-    const parts = keptParts(
+    const segments = keptSegments(
       before.parts ?? '[]',
       files.filter(({ name }) => unchanged.has(name)),
     )
-    if (parts.length === 0) return null
-    const kept = new Set(parts.flatMap((part) => part.files))
+    if (segments.length === 0) return null
+    const kept = new Set(segments.flatMap((segment) => segment.files))
     const others = files.filter((file) => !kept.has(file))
     for (const batch of batchesOf(others, bytesOf))
-      parts.push(...(await openParts(batch, context, false)))
+      segments.push(...(await openSegments(batch, context, false)))
     const positions = new Map(files.map((file, index) => [file, index]))
-    const positionOf = ({ files: [file] }: Part): number => positions.get(file as SourceFile) ?? 0
-    parts.sort((a, b) => positionOf(a) - positionOf(b))
-    const plan = await planSources(parts, context)
+    const positionOf = ({ files: [file] }: Segment): number =>
+      positions.get(file as SourceFile) ?? 0
+    segments.sort((a, b) => positionOf(a) - positionOf(b))
+    const plan = await planSources(segments, context)
     const isSame =
       isDeepStrictEqual(columnsOf(plan), before.columns) &&
-      hasColumnsInOrder(parts, files) &&
-      parts.every(({ from }, at) => 'source' in from || from.conversion === conversion(plan, at))
+      hasColumnsInOrder(segments, files) &&
+      segments.every(({ from }, at) => 'source' in from || from.conversion === conversion(plan, at))
     if (!isSame) return null
-    let placed: PlacedPart[]
+    let placed: PlacedSegment[]
     try {
-      placed = await insertParts(parts, plan, before.rows, context, false)
+      placed = await insertSegments(segments, plan, before.rows, context, false)
     } catch (error) {
       // A type from the settings does not fit. The full read that follows reports where.
       if (readFailure(error).kind === 'Conversion') return null
       throw error
     }
-    if (!parts.every((part) => isUnchanged(part, false))) return null
+    if (!segments.every((segment) => isUnchanged(segment, false))) return null
     const rowsOf = new Map(
-      placed.flatMap((part) => part.files.map((file, at) => [file, part.from.ranges[at]])),
+      placed.flatMap((segment) => segment.files.map((file, at) => [file, segment.from.ranges[at]])),
     )
     const { ranges, moved } = arrangeRows(files.flatMap((file) => rowsOf.get(file) ?? []))
-    const arranged = placed.map((part) => ({
-      ...part,
-      from: { ...part.from, ranges: part.from.ranges.map(moved) },
+    const arranged = placed.map((segment) => ({
+      ...segment,
+      from: { ...segment.from, ranges: segment.from.ranges.map(moved) },
     }))
     return { read: tableOf(arranged, plan, null), ranges }
   })
 
-async function openParts(
+async function openSegments(
   batch: readonly SourceFile[],
   context: ReadContext,
   isGrowing: boolean,
-): Promise<Part[]> {
-  const parts: Part[] = []
+): Promise<Segment[]> {
+  const segments: Segment[] = []
   for (const { files, source, merged } of await openBatch(batch, context, isGrowing)) {
     const { layout, evidence, encoding, notices } = source
-    parts.push({
+    segments.push({
       files,
       // Formats hold functions, and only serve to find the rows.
       facts: { layout: { ...layout, formats: [] }, evidence, encoding, notices },
@@ -124,28 +126,28 @@ async function openParts(
       from: merged === undefined ? { source } : { source, rows: merged.map(({ rows }) => rows) },
     })
   }
-  return parts
+  return segments
 }
 
-type PlacedPart = Part & { readonly from: KeptRows }
+type PlacedSegment = Segment & { readonly from: KeptRows }
 
 /**
  * Adds the rows of the open sources.
  * @param explains whether to find the cell that does not convert; that fails in a transaction
  */
-async function insertParts(
-  parts: readonly Part[],
+async function insertSegments(
+  segments: readonly Segment[],
   plan: TablePlan,
   rowsBefore: number,
   context: ReadContext,
   explains: boolean,
-): Promise<PlacedPart[]> {
-  const placed: PlacedPart[] = []
+): Promise<PlacedSegment[]> {
+  const placed: PlacedSegment[] = []
   let start = rowsBefore
-  for (const [index, part] of parts.entries()) {
-    const { files, from } = part
+  for (const [index, segment] of segments.entries()) {
+    const { files, from } = segment
     if (!('source' in from)) {
-      placed.push({ ...part, from })
+      placed.push({ ...segment, from })
       continue
     }
     const values = plan.values[index] ?? []
@@ -155,9 +157,9 @@ async function insertParts(
       },
     )
     const ranges = placeRows(from.rows ?? [rows], start)
-    placed.push({ ...part, from: { conversion: conversion(plan, index), ranges } })
+    placed.push({ ...segment, from: { conversion: conversion(plan, index), ranges } })
     start += rows
-    context.onProgress(FINDING_SHARE + ((1 - FINDING_SHARE) * (index + 1)) / parts.length)
+    context.onProgress(FINDING_SHARE + ((1 - FINDING_SHARE) * (index + 1)) / segments.length)
   }
   return placed
 }
@@ -182,23 +184,32 @@ async function explain(
   )
 }
 
-function tableOf(parts: readonly PlacedPart[], plan: TablePlan, resume: string | null): ReadTable {
+function tableOf(
+  segments: readonly PlacedSegment[],
+  plan: TablePlan,
+  resume: string | null,
+): ReadTable {
   return {
     columns: columnsOf(plan),
-    rows: parts.flatMap(({ from }) => from.ranges).reduce((sum, { rows }) => sum + rows, 0),
-    encodings: [...new Set(parts.map(({ facts }) => facts.encoding))],
+    rows: segments.flatMap(({ from }) => from.ranges).reduce((sum, { rows }) => sum + rows, 0),
+    encodings: [...new Set(segments.map(({ facts }) => facts.encoding))],
     notices: [
       ...plan.notices,
-      ...bounded([...parts.flatMap(({ facts }) => facts.notices), ...foreignFileNotices(parts)]),
+      ...bounded([
+        ...segments.flatMap(({ facts }) => facts.notices),
+        ...foreignFileNotices(segments),
+      ]),
     ],
     resume,
     // Only the table of a folder can get further files.
-    ...(parts[0]?.files[0]?.name.includes('/') === true ? { parts: storeParts(parts) } : {}),
+    ...(segments[0]?.files[0]?.name.includes('/') === true
+      ? { parts: storeSegments(segments) }
+      : {}),
   }
 }
 
 /** Added lines are not compared with partitions, so a file with such a column is read in full. */
-function resumeOf({ files, from, facts }: Part): string | null {
+function resumeOf({ files, from, facts }: Segment): string | null {
   const keys = files.flatMap(({ partitions }) => Object.keys(partitions))
   const hasTwin = keys.some((key) => facts.layout.names.some((name) => isSameName(name, key)))
   return 'source' in from && !hasTwin ? resumeText(from.source) : null
@@ -235,7 +246,7 @@ function bytesOf({ path, name }: SourceFile): number {
 }
 
 /** Merged files were read at once, so a later change cannot tear their rows. */
-function isUnchanged({ files: [file, other], from }: Part, isGrowing: boolean): boolean {
+function isUnchanged({ files: [file, other], from }: Segment, isGrowing: boolean): boolean {
   if (file === undefined || other !== undefined || !('source' in from)) return true
   return isGrowing
     ? bytesOf(file) >= from.source.fileBytes

@@ -1,17 +1,17 @@
 /**
- * The coordinator's side of one commit across databases: prepare all parts, decide, finish. It
+ * The coordinator's side of one commit across databases: prepare all branches, decide, finish. It
  * keeps nothing on disk. Whatever it leaves undone, recovery finishes (recovery.ts).
  *
  * The driver answers each `prepare`, `decide`, `settle` and `finish` exactly once, if need be with
  * a failure after a timeout. A failure never proves that the request had no effect.
  */
-import { type Outcome, outcomeOf, type Ruling } from './registers.ts'
+import { type Outcome, outcomeOf, type Decision } from './registers.ts'
 
 export type CommitEffect =
   | { readonly kind: 'prepare'; readonly database: string }
-  /** Write the commit marker. In a DuckDB database, this commits its part as well. */
+  /** Write the commit marker. In a DuckDB database, this commits its branch as well. */
   | { readonly kind: 'decide' }
-  /** Write the abort marker unless the register has changed, and report the ruling. */
+  /** Write the abort marker unless the register has changed, and report the decision. */
   | { readonly kind: 'settle' }
   | { readonly kind: 'finish'; readonly database: string; readonly outcome: Outcome }
   /** Answer the client. The databases in `unfinished` do not show the commit yet. */
@@ -23,20 +23,20 @@ export type CommitEffect =
   /** Reuse the register at this version. With null, leave it to recovery. */
   | { readonly kind: 'release'; readonly version: number | null }
 
-/** The version of the register after a commit; `refused` if the decider has reported a failure. */
+/** The version of the register after a commit; `refused` if the site has reported a failure. */
 export type Decided = number | 'refused' | 'unanswered'
 
-/** Longest time for which the client waits for the parts, or for a ruling. */
+/** Longest time for which the client waits for the branches, or for a decision. */
 export const ANSWER_WAIT_MS = 5_000
-/** Longest time for which the coordinator repeats the commit of a part. */
+/** Longest time for which the coordinator repeats the commit of a branch. */
 export const FINISH_MS_MAX = 3_600_000
 const RETRY_MS = 250
 
 export class Commit {
   readonly #databases: readonly string[]
-  /** The PostgreSQL parts that are not finished. */
+  /** The PostgreSQL branches that are not finished. */
   readonly #unfinished: Set<string>
-  /** The parts whose `prepare` or `finish` is under way. */
+  /** The branches whose `prepare` or `finish` is under way. */
   readonly #asked = new Set<string>()
   #phase: 'preparing' | 'deciding' | 'settling' | 'finishing' = 'preparing'
   #hasFailed = false
@@ -51,13 +51,13 @@ export class Commit {
   #retryAtMs: number | null = null
   #giveUpAtMs = Infinity
 
-  /** @param decider the DuckDB database among `databases`, if there is one */
-  constructor(databases: readonly string[], decider: string) {
+  /** @param site the DuckDB database among `databases`, if there is one */
+  constructor(databases: readonly string[], site: string) {
     this.#databases = databases
-    this.#unfinished = new Set(databases.filter((database) => database !== decider))
+    this.#unfinished = new Set(databases.filter((database) => database !== site))
   }
 
-  /** Whether this machine still tries to commit the part in a database. */
+  /** Whether this machine still tries to commit the branch in a database. */
   isCommitting(database: string): boolean {
     return this.#outcome === 'commit' && this.#unfinished.has(database)
   }
@@ -80,7 +80,7 @@ export class Commit {
       this.#phase = 'deciding'
       return [{ kind: 'decide' }]
     }
-    // Nobody else writes a commit marker, so the parts need not wait for the abort marker.
+    // Nobody else writes a commit marker, so the branches need not wait for the abort marker.
     this.#answer = 'abort'
     return [...this.#finish(nowMs, 'abort'), this.#settle()]
   }
@@ -97,18 +97,19 @@ export class Commit {
     return [this.#settle()]
   }
 
-  /** @param ruling null if the decider did not answer */
-  handleSettled(nowMs: number, ruling: Ruling | null): CommitEffect[] {
+  /** @param decision null if the commit point site did not answer */
+  handleSettled(nowMs: number, decision: Decision | null): CommitEffect[] {
     this.#isSettling = false
-    if (ruling?.verdict === 'abort') this.#version = ruling.version
+    if (decision?.verdict === 'abort') this.#version = decision.version
     if (this.#phase !== 'settling') return this.#conclude()
-    if (ruling === null) {
+    if (decision === null) {
       if (!this.#isAnswered) this.#retryAtMs = nowMs + RETRY_MS
       return []
     }
-    const outcome = outcomeOf(ruling.verdict)
+    const outcome = outcomeOf(decision.verdict)
     // The register also moves on after a commit that recovery has finished everywhere.
-    if (ruling.verdict === 'commit' || ruling.verdict === 'abort') this.#answer = ruling.verdict
+    if (decision.verdict === 'commit' || decision.verdict === 'abort')
+      this.#answer = decision.verdict
     else if (this.#isRefused && outcome !== null) this.#answer = 'abort'
     return outcome === null ? this.#conclude() : this.#finish(nowMs, outcome)
   }
@@ -117,7 +118,7 @@ export class Commit {
     this.#asked.delete(database)
     if (isFinished) this.#unfinished.delete(database)
     else if (this.#outcome === 'commit') {
-      // Only a sweep, which looks at all parts, may remove this commit marker.
+      // Only a sweep, which looks at all branches, may remove this commit marker.
       this.#version = null
       this.#retryAtMs ??= nowMs + RETRY_MS
     }

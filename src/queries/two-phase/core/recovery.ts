@@ -15,11 +15,7 @@ export type Presence = 'holds' | 'left' | 'silent'
 
 /** Why a transaction is still prepared. */
 export type Obstacle =
-  | 'coordinator-silent'
-  | 'decider-silent'
-  | 'decider-replaced'
-  | 'decider-restored'
-  | 'finish-failed'
+  'coordinator-silent' | 'site-silent' | 'site-replaced' | 'site-restored' | 'finish-failed'
 
 export type RecoveryEffect =
   /** List the prepared transactions. */
@@ -46,7 +42,7 @@ export const IDLE_SCAN_MS = 1_000
 export const BUSY_SCAN_MS = 200
 /** Time after which a coordinator that is a member and does not answer counts as gone. */
 export const SILENCE_MS_MAX = 10_000
-/** Time between two questions to a decider that cannot tell the outcome. */
+/** Time between two questions to a commit point site that cannot tell the outcome. */
 const DOUBT_RETRY_MS = 2_000
 
 export class Recovery {
@@ -93,17 +89,17 @@ export class Recovery {
     return this.#wait(entry, presence === 'silent' ? 'coordinator-silent' : null, nowMs)
   }
 
-  /** @param verdict null if the decider did not answer */
+  /** @param verdict null if the commit point site did not answer */
   handleVerdict(nowMs: number, name: string, verdict: Verdict | null): RecoveryEffect[] {
     const entry = this.#entries.get(name)
     if (entry === undefined) return []
-    // The versions of a restored decider rise again, until it looks as if it had lost nothing.
-    if (entry.obstacle === 'decider-restored' && verdict !== 'commit' && verdict !== 'abort')
-      return this.#wait(entry, 'decider-restored', nowMs + DOUBT_RETRY_MS)
-    if (verdict === null) return this.#wait(entry, 'decider-silent', nowMs)
+    // The versions of a restored site rise again, until it looks as if it had lost nothing.
+    if (entry.obstacle === 'site-restored' && verdict !== 'commit' && verdict !== 'abort')
+      return this.#wait(entry, 'site-restored', nowMs + DOUBT_RETRY_MS)
+    if (verdict === null) return this.#wait(entry, 'site-silent', nowMs)
     const outcome = outcomeOf(verdict)
     if (outcome !== null) return [{ kind: 'finish', name, outcome }]
-    const obstacle = verdict === 'replaced' ? 'decider-replaced' : 'decider-restored'
+    const obstacle = verdict === 'replaced' ? 'site-replaced' : 'site-restored'
     return this.#wait(entry, obstacle, nowMs + DOUBT_RETRY_MS)
   }
 

@@ -12,10 +12,10 @@ export class RegisterPool {
   /** Versions of the registers in use, by key. */
   readonly #used = new Map<string, number>()
 
-  /** Takes the free register of a decider that was released last; null if it has none. */
-  take(nowMs: number, decider: string): Register | null {
+  /** Takes the free register of a commit point site that was released last; null if it has none. */
+  take(nowMs: number, site: string): Register | null {
     this.#expire(nowMs)
-    const free = [...this.#free.values()].findLast(({ register }) => register.decider === decider)
+    const free = [...this.#free.values()].findLast(({ register }) => register.decider === site)
     if (free === undefined) return null
     this.#free.delete(free.register.key)
     this.use(free.register)
@@ -37,10 +37,10 @@ export class RegisterPool {
     this.#free.set(register.key, { register, sinceMs: nowMs })
   }
 
-  /** Forgets the free registers of a decider that has refused one: it may have been replaced. */
-  forget(decider: string): void {
+  /** Forgets the free registers of a site that has refused one: it may have been replaced. */
+  forget(site: string): void {
     for (const [key, { register }] of this.#free)
-      if (register.decider === decider) this.#free.delete(key)
+      if (register.decider === site) this.#free.delete(key)
   }
 
   /** Whether this coordinator may still decide with this version of the register. */

@@ -2,6 +2,7 @@
  * The decision about a transaction across databases is one compare-and-set of a register: a row in
  * its DuckDB database, or else an agreed value. The coordinator writes a commit marker and recovery
  * an abort marker, both on condition of the same version, so the first writer wins.
+ * The place of the register is the commit point site, as in Oracle's distributed transactions.
  *
  * Versions only rise. A marker may therefore be overwritten or deleted without letting a late
  * commit succeed, and a coordinator uses one register for one transaction after the other.
@@ -9,14 +10,14 @@
 
 export type Outcome = 'commit' | 'abort'
 
-/** The decider of transactions without a DuckDB database: the coordination group, or etcd. */
+/** The site of transactions without a DuckDB database: the coordination group, or etcd. */
 export const LOG = ''
 
 /** A register at one version, which decides one transaction. */
 export interface Register {
-  /** The name of a DuckDB database, or `LOG`. */
+  /** The commit point site: the name of a DuckDB database, or `LOG`. Peers read this key. */
   readonly decider: string
-  /** Distinguishes the decider from an earlier or later one of the same name. */
+  /** Distinguishes the commit point site from an earlier or later one of the same name. */
   readonly identity: string
   /** `PEER_ID.RANDOM`, with the PeerId of the coordinator. */
   readonly key: string
@@ -30,9 +31,9 @@ export interface StoredRegister {
   readonly value: string
 }
 
-/** The registers of a decider at one moment. */
-export interface Decisions {
-  /** The identity of the decider; null until it has its first register. */
+/** The registers of a commit point site at one moment. */
+export interface SiteState {
+  /** The identity of the commit point site; null until it has its first register. */
   readonly identity: string | null
   /** No deleted register had a higher version, and every new register gets a higher one. */
   readonly floor: number
@@ -55,13 +56,13 @@ export interface Marker {
 
 /**
  * - `passed`: the register has moved on. The transaction has aborted, or has committed everywhere.
- * - `replaced`, `restored`: the decider is another one, or has gone back to an earlier state. It
+ * - `replaced`, `restored`: the site is another one, or has gone back to an earlier state. It
  *   may have lost a commit marker.
  */
 export type Verdict = Outcome | 'passed' | 'replaced' | 'restored'
 
 /** A verdict, and the version that the register has now; 0 if it is gone. */
-export interface Ruling {
+export interface Decision {
   readonly verdict: Verdict
   readonly version: number
 }
@@ -86,7 +87,7 @@ export function readMarker(value: string): Marker | null {
 }
 
 /** Returns null while the transaction is undecided: only a write of the register decides it. */
-export function judge(register: Register, decisions: Decisions): Ruling | null {
+export function judge(register: Register, decisions: SiteState): Decision | null {
   const stored = decisions.registers.find(({ key }) => key === register.key)
   const version = stored?.version ?? 0
   const marker = readMarker(stored?.value ?? '')
@@ -97,7 +98,7 @@ export function judge(register: Register, decisions: Decisions): Ruling | null {
   return version === register.version ? null : { verdict: 'passed', version }
 }
 
-/** The outcome for a part that is still prepared; null if the verdict proves nothing. */
+/** The outcome for a branch that is still prepared; null if the verdict proves nothing. */
 export function outcomeOf(verdict: Verdict): Outcome | null {
   if (verdict === 'replaced' || verdict === 'restored') return null
   return verdict === 'commit' ? 'commit' : 'abort'

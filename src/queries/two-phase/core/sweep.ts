@@ -1,9 +1,9 @@
 /**
- * Deletes the registers of one decider that no coordinator uses any more. A commit marker stays
+ * Deletes the registers of one site that no coordinator uses any more. A commit marker stays
  * until each of its participants has shown that it no longer holds the transaction: all of them
  * were prepared before the marker was written, so none can appear later.
  *
- * Sweeps begin when the decider is used, and end when it has no registers. The driver answers each
+ * Sweeps begin when the site is used, and end when it has no registers. The driver answers each
  * `read`. A question or a removal that fails is repeated by the next sweep.
  */
 import { readName } from './prepared-names.ts'
@@ -35,13 +35,13 @@ export class Sweep {
   #dueMs: number | null = null
   #isReading = false
 
-  /** A register of the decider was created or written. */
+  /** A register of the commit point site was created or written. */
   handleUse(nowMs: number): SweepEffect[] {
     this.#dueMs ??= nowMs + SWEEP_MS
     return []
   }
 
-  /** @param registers null if the decider did not answer */
+  /** @param registers null if the commit point site did not answer */
   handleRead(nowMs: number, registers: readonly StoredRegister[] | null): SweepEffect[] {
     this.#isReading = false
     if (registers?.length !== 0) this.#dueMs = nowMs + SWEEP_MS
@@ -61,10 +61,10 @@ export class Sweep {
 
   /** @param listings those of the databases that have answered */
   handleListings(register: StoredRegister, listings: readonly Listing[]): SweepEffect[] {
-    const hasPart = (name: string): boolean => readName(name)?.register.key === register.key
+    const hasBranch = (name: string): boolean => readName(name)?.register.key === register.key
     const isFinished = ({ database, store }: Participant): boolean =>
       listings.some(
-        (one) => one.database === database && one.store === store && !one.names.some(hasPart),
+        (one) => one.database === database && one.store === store && !one.names.some(hasBranch),
       )
     const participants = readMarker(register.value)?.participants ?? []
     return participants.every(isFinished) ? [{ kind: 'remove', register }] : []

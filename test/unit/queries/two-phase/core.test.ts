@@ -9,7 +9,7 @@ const register = {
   key: `${'P'.repeat(54)}.${'0'.repeat(12)}`,
   version: Number.MAX_SAFE_INTEGER,
 }
-const longest = { mesh: 'f'.repeat(12), register, part: 15 }
+const longest = { mesh: 'f'.repeat(12), register, branch: 15 }
 const name = writeName(longest)
 
 it('fits the longest name into the 199 bytes of PostgreSQL', () => {
@@ -17,7 +17,7 @@ it('fits the longest name into the 199 bytes of PostgreSQL', () => {
   expect(readName(name)).toEqual(longest)
 })
 
-it('reports a decided commit in time, with the part whose reads must wait', () => {
+it('reports a decided commit in time, with the branch whose reads must wait', () => {
   const commit = new Commit(['orders', 'stock'], 'stock')
   commit.start()
   for (const database of ['orders', 'stock']) commit.handlePrepared(0, database, true)
@@ -32,7 +32,7 @@ it('reports a decided commit in time, with the part whose reads must wait', () =
   expect([commit.isCommitting('orders'), commit.isOver]).toEqual([false, true])
 })
 
-it('keeps doubting a restored decider whose versions have risen again', () => {
+it('keeps doubting a restored commit point site whose versions have risen again', () => {
   const recovery = new Recovery(() => true)
   recovery.handleScan(0, [name])
   recovery.handleVerdict(0, name, 'restored')

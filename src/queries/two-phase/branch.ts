@@ -1,4 +1,4 @@
-/** The coordinator's handle on one part: a transaction that is placed like any other. */
+/** The coordinator's handle on one branch: a transaction that is placed like any other. */
 import { randomBytes } from 'node:crypto'
 import { background } from '../../base/background.ts'
 import { decodeDetails, MeshError, notStarted } from '../../base/errors.ts'
@@ -18,11 +18,11 @@ type PartDeps = Pick<Shared, 'queries' | 'clock'>
 const STEP_TIMEOUT_MS = 20_000
 const ROLLBACK_TIMEOUT_MS = 5_000
 
-export class Part {
+export class Branch {
   readonly database: string
-  /** Identifies the database of a PostgreSQL part that writes; otherwise null. */
+  /** Identifies the database of a PostgreSQL branch that writes; otherwise null. */
   store: string | null = null
-  /** The register of a DuckDB part that writes; otherwise null. */
+  /** The register of a DuckDB branch that writes; otherwise null. */
   register: Register | null = null
   route: RouteReport | null = null
   /** The position of the commit, if the session wants it. */
@@ -47,7 +47,7 @@ export class Part {
   }
 
   /**
-   * @param onLost called if the part ends by itself
+   * @param onLost called if the branch ends by itself
    * @throws MeshError if no transaction can begin on the database
    */
   async begin(offered: Register | null, onLost: (error: unknown) => void): Promise<void> {
@@ -65,21 +65,21 @@ export class Part {
     const { store, ...register } = decodeDetails(Buffer.from(header).toString())
     if (typeof store === 'string' && /^\w{1,32}$/.test(store)) this.store = store
     else if (isRegister(register) && register.decider === this.database) this.register = register
-    else throw notStarted('ERR_PROTOCOL', `the part in ${this.database} began without an offer`)
+    else throw notStarted('ERR_PROTOCOL', `the branch in ${this.database} began without an offer`)
   }
 
   statement(request: QueryRequest, signal: AbortSignal): Promise<QueryResponse> {
     return this.#send('statement', request, signal)
   }
 
-  /** @param text the name of the prepared transaction; for a DuckDB part, the commit marker */
+  /** @param text the name of the prepared transaction; for a DuckDB branch, the commit marker */
   async prepare(text: string): Promise<void> {
     await this.#step('prepare', [text], STEP_TIMEOUT_MS).catch((error: unknown) => {
-      throw this.named(error, `${this.database} could not prepare its part: `)
+      throw this.named(error, `${this.database} could not prepare its branch: `)
     })
   }
 
-  /** Adds the database to an error, because the caller cannot tell which part has failed. */
+  /** Adds the database to an error, because the caller cannot tell which branch has failed. */
   named(error: unknown, prefix = ''): unknown {
     if (!(error instanceof MeshError)) return error
     const details = { ...error.details, part: this.database }
@@ -94,7 +94,7 @@ export class Part {
     }
   }
 
-  /** Rolls the part back unless it is prepared, and frees its connection. Never rejects. */
+  /** Rolls the branch back unless it is prepared, and frees its connection. Never rejects. */
   async close(): Promise<void> {
     // If the step fails, the end of the begin has the same effect.
     if (this.#isOpen) await Promise.allSettled([this.#step('rollback', [], ROLLBACK_TIMEOUT_MS)])

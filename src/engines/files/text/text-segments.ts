@@ -10,7 +10,8 @@ import type { SourceFiles } from './text-partitions.ts'
 import type { TextSource } from './text-source.ts'
 import type { PlannedSource } from './text-table.ts'
 
-export interface Part extends SourceFiles {
+/** The files of a table that are read as one source of text. */
+export interface Segment extends SourceFiles {
   readonly facts: PlannedSource & Pick<TextSource, 'encoding' | 'notices'>
   /** The names of the columns of each file. */
   readonly headers: ReadonlyArray<readonly string[]>
@@ -25,15 +26,17 @@ export interface KeptRows {
   readonly ranges: readonly RowRange[]
 }
 
-interface StoredPart extends Pick<Part, 'facts' | 'differing'>, KeptRows {
+interface StoredSegment extends Pick<Segment, 'facts' | 'differing'>, KeptRows {
   readonly names: readonly string[]
   /** The distinct headers as JSON, and the position of each file's among them. */
   readonly headers: readonly string[]
   readonly headerOf: readonly number[]
 }
 
-export function storeParts(parts: ReadonlyArray<Part & { readonly from: KeptRows }>): string {
-  const stored = parts.map(({ files, facts, differing, headers: own, from }): StoredPart => {
+export function storeSegments(
+  segments: ReadonlyArray<Segment & { readonly from: KeptRows }>,
+): string {
+  const stored = segments.map(({ files, facts, differing, headers: own, from }): StoredSegment => {
     const written = own.map((header) => JSON.stringify(header))
     const headers = [...new Set(written)]
     const headerOf = written.map((header) => headers.indexOf(header))
@@ -42,26 +45,31 @@ export function storeParts(parts: ReadonlyArray<Part & { readonly from: KeptRows
   return JSON.stringify(stored)
 }
 
-/** Returns the stored parts whose files are all among the given ones. */
-export function keptParts(stored: string, files: readonly SourceFile[]): Part[] {
+/** Returns the stored segments whose files are all among the given ones. */
+export function keptSegments(stored: string, files: readonly SourceFile[]): Segment[] {
   const byName = new Map(files.map((file) => [file.name, file]))
-  return (JSON.parse(stored) as StoredPart[]).flatMap((part) => {
-    const { names, facts, differing, conversion, ranges } = part
+  return (JSON.parse(stored) as StoredSegment[]).flatMap((segment) => {
+    const { names, facts, differing, conversion, ranges } = segment
     const own = names.flatMap((name) => byName.get(name) ?? [])
     if (own.length < names.length) return []
-    const distinct = part.headers.map((header) => JSON.parse(header) as string[])
-    const headers = part.headerOf.map((index) => distinct[index] ?? [])
+    const distinct = segment.headers.map((header) => JSON.parse(header) as string[])
+    const headers = segment.headerOf.map((index) => distinct[index] ?? [])
     return [{ files: own, facts, differing, headers, from: { conversion, ranges } }]
   })
 }
 
 /**
- * Whether the parts name their columns in the order in which the files do. A new file that sorts
- * between the files of a part may be the first to name a column.
+ * Whether the segments name their columns in the order in which the files do. A new file that sorts
+ * between the files of a segment may be the first to name a column.
  */
-export function hasColumnsInOrder(parts: readonly Part[], files: readonly SourceFile[]): boolean {
+export function hasColumnsInOrder(
+  segments: readonly Segment[],
+  files: readonly SourceFile[],
+): boolean {
   const headers = new Map(
-    parts.flatMap((part) => part.files.map((file, index) => [file, part.headers[index] ?? []])),
+    segments.flatMap((segment) =>
+      segment.files.map((file, index) => [file, segment.headers[index] ?? []]),
+    ),
   )
   const orderOf = (sorted: readonly SourceFile[]): string[][] =>
     [
@@ -73,9 +81,9 @@ export function hasColumnsInOrder(parts: readonly Part[], files: readonly Source
 
 /** Reports the files that share no column with the first one, as when they lack the header. */
 export function foreignFileNotices(
-  parts: ReadonlyArray<Part & { readonly from: KeptRows }>,
+  segments: ReadonlyArray<Segment & { readonly from: KeptRows }>,
 ): TableNotice[] {
-  const [first, ...others] = parts
+  const [first, ...others] = segments
     .flatMap(({ files, headers, from }) =>
       files.flatMap(({ name }, at) =>
         from.ranges[at]?.rows === 0 ? [] : { name, header: headers[at] ?? [] },
