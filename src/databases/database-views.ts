@@ -11,7 +11,7 @@ import type { MembershipPlane } from '../mesh/membership/open-membership.ts'
 import { differenceView } from './copies/difference-views.ts'
 import type { Database, RemoteCopy } from './database.ts'
 import type { Databases } from './databases.ts'
-import { isWaitingPrimary, partOf } from './replication/core/part.ts'
+import { isWaitingPrimary, copyRoleOf } from './replication/core/offered-role.ts'
 import type { CopyWatch } from './replication/watch/open-watch.ts'
 import { ABOUT_VOTERS, refusalOf } from './replication/takeover/options.ts'
 import { replicaOf } from './replication/open-replication.ts'
@@ -257,7 +257,11 @@ function serverProblem(
   if (offer !== null && isWaitingPrimary(peerId, offer)) return waiting
   const refused = database.refusedPrimary(peerId)
   if (refused === null)
-    return offer?.server?.isOrphaned !== true ? null : partOf(offer) === 'plain' ? orphaned : behind
+    return offer?.server?.isOrphaned !== true
+      ? null
+      : copyRoleOf(offer) === 'plain'
+        ? orphaned
+        : behind
   const what =
     refused.isSource === true
       ? 'its copy is a second source, which the mesh does not use'
@@ -267,7 +271,7 @@ function serverProblem(
 
 /** Rounds the lag. A primary or a source follows no other copy, so its lag is null. */
 function shownLagMs(offer: DatabaseOffer | null, lagMs: number | null): number | null {
-  const isFirst = offer !== null && (offer.role === 'primary' || partOf(offer) === 'source')
+  const isFirst = offer !== null && (offer.role === 'primary' || copyRoleOf(offer) === 'source')
   return isFirst || lagMs === null ? null : Math.round(lagMs)
 }
 
@@ -293,9 +297,9 @@ export function copyProblem(
 
 /** Says why the settings `failover` and `sync` of the local primary are not in force. */
 function unarmedProblem(database: Database): CopyProblemView | null {
-  const tenure = replicaOf(database)?.part?.tenure ?? null
-  const unarmed = tenure?.unarmed ?? null
-  if (tenure === null || unarmed === null) return null
-  const reason = refusalOf(tenure.policy, database.name, unarmed)
+  const lease = replicaOf(database)?.lease ?? null
+  const unarmed = lease?.unarmed ?? null
+  if (lease === null || unarmed === null) return null
+  const reason = refusalOf(lease.policy, database.name, unarmed)
   return { reason, nextStep: `${ABOUT_VOTERS} The setting then takes effect by itself.` }
 }

@@ -27,7 +27,7 @@ import type { RouteHints } from '../sql/hints.ts'
 import { TableComparison } from './copies/table-comparison.ts'
 import { awaitWrite } from './local/await-write.ts'
 import { LocalCopy } from './local/local-copy.ts'
-import { partOf } from './replication/core/part.ts'
+import { copyRoleOf } from './replication/core/offered-role.ts'
 import type { PrimaryMemory } from './writer/core/primary-choice.ts'
 import type { RefusedPrimary } from './writer/refused-primary.ts'
 import { WaitingWrites } from './writer/waiting-writes.ts'
@@ -127,7 +127,9 @@ export class Database {
       ...shared,
       engine: () => {
         const { offer } = this
-        return offer === null || partOf(offer) === 'follower' ? null : (this.#local?.engine ?? null)
+        return offer === null || copyRoleOf(offer) === 'follower'
+          ? null
+          : (this.#local?.engine ?? null)
       },
     })
   }
@@ -255,7 +257,7 @@ export class Database {
   /** Whether the copy at a node is the primary of a followed DuckDB database. */
   isSourceAt(peerId: string): boolean {
     const offer = peerId === this.#deps.self.peerId ? this.offer : this.#offerAt(peerId)
-    return offer !== null && partOf(offer) === 'source' && this.isPrimaryAt(peerId)
+    return offer !== null && copyRoleOf(offer) === 'source' && this.isPrimaryAt(peerId)
   }
 
   /** Returns the position that a read at a node requires; null if a server must be asked. */
@@ -489,7 +491,7 @@ export class Database {
     if (offer === null) return this.#holders.delete(record.peerId) && this.handleGone(record.peerId)
     this.#holders.add(record.peerId)
     // A follower reports no tables, so those of a copy that it has replaced would stay.
-    if (partOf(offer) === 'follower') this.#tables.forget(record.peerId)
+    if (copyRoleOf(offer) === 'follower') this.#tables.forget(record.peerId)
     const isServer = this.#writer.handleOffer(record, offer)
     this.#writer.checkRivals(record, offer)
     return isServer

@@ -14,7 +14,7 @@ import type { MembershipPlane } from '../../mesh/membership/open-membership.ts'
 import type { Database, RemoteCopy } from '../database.ts'
 import type { Databases } from '../databases.ts'
 import type { PeerCopy } from './core/choose-peers.ts'
-import { isWaitingPrimary } from './core/part.ts'
+import { isWaitingPrimary } from './core/offered-role.ts'
 import { followError, unfitError } from './follow-error.ts'
 import type { Handovers } from './handover/handovers.ts'
 import type { NamedPeer } from './handover/side.ts'
@@ -115,14 +115,14 @@ export async function openReplication(
     (await handovers()).answer(from, bytes),
   )
 
-  /** The started copies, each with the source that was in use at the last look. */
+  /** The started copies, each with the source that was in use when it was last checked. */
   const started = new WeakMap<Replica, string | null>()
   const resuming = new Set<string>()
   const replicas = (): Replica[] => databases.served().flatMap((served) => replicaOf(served) ?? [])
   const primaries = (): Replica[] =>
-    replicas().filter(({ role, part }) => role === 'primary' && part !== null)
-  const isAutomatic = ({ policy, part }: Replica): boolean =>
-    policy?.isAutomatic === true && part?.tenure?.unarmed === null
+    replicas().filter(({ role, source }) => role === 'primary' && source !== null)
+  const isAutomatic = ({ policy, lease }: Replica): boolean =>
+    policy?.isAutomatic === true && lease?.unarmed === null
   const startAll = (): void => {
     for (const replica of replicas()) {
       const { database, note } = replica
@@ -130,12 +130,12 @@ export async function openReplication(
       const inUse = databases.get(database).primary?.peerId ?? null
       started.set(replica, inUse)
       if (before !== undefined) {
-        if (inUse !== before) replica.part?.follower?.handleNewSource()
+        if (inUse !== before) replica.follower?.handleNewSource()
         continue
       }
       replica.start(peersOf(database, deps))
       if (note !== null) deps.log.info({ database }, note)
-      if (replica.standing === null && !existsSync(lentPathOf(replica.folder))) continue
+      if (replica.savedRole === null && !existsSync(lentPathOf(replica.folder))) continue
       const resumed = handovers().then((all) => all.resume(replica))
       resuming.add(database)
       background(
@@ -146,7 +146,7 @@ export async function openReplication(
   /** Starts the engines of followers whose primary is busy, so that moved reads need not wait. */
   const warmUpFollowers = (): void => {
     for (const replica of replicas()) {
-      if ((replica.part?.follower?.served ?? null) === null) continue
+      if ((replica.follower?.served ?? null) === null) continue
       const { primary } = databases.get(replica.database)
       const report = primary === null ? null : load.peers.get(primary.peerId)
       if (report === null || report.cpuPercent < BUSY_CPU_PERCENT) continue
@@ -186,7 +186,7 @@ export function peersOf(name: string, { membership, latency, databases }: Replic
     name: membership.nameOf(peerId),
     isUp: state !== 'failed' && state !== 'left',
     takesWrites: role === 'primary',
-    part:
+    role:
       server === undefined ? 'plain' : server.report?.state === 'primary' ? 'source' : 'follower',
     identity: server?.report?.system ?? null,
     roundTripMs: latency.health.latencyTo(peerId),
@@ -204,7 +204,7 @@ export function peersOf(name: string, { membership, latency, databases }: Replic
     copies: () => allowed().filter(isDuckDb).map(copyOf),
     sourceInUse: () => databases.get(name).primary?.peerId ?? null,
     unfit: () => {
-      const own = allowed().filter((copy) => copyOf(copy).part !== 'follower' || !isDuckDb(copy))
+      const own = allowed().filter((copy) => copyOf(copy).role !== 'follower' || !isDuckDb(copy))
       if (own[0] !== undefined)
         return own.some(isDuckDb) ? null : unfitError(name, own[0].offer.engine)
       const waiting = allowed().find(({ peerId, offer }) => isWaitingPrimary(peerId, offer))

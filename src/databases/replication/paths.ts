@@ -13,7 +13,7 @@ export function historyPathOf(folder: string): string {
 }
 
 /** The file exists while a handover overrides the settings of the copy, or is not finished. */
-export function standingPathOf(folder: string): string {
+export function savedRolePathOf(folder: string): string {
   return join(folder, 'handover.json')
 }
 

@@ -1,5 +1,5 @@
 /**
- * The part of one local copy in replication, and the engine that serves its files. A copy with
+ * The replication role of one local copy, and the engine that serves its files. A copy with
  * files of its own is plain until a peer first asks to follow it, and a source from then on. A
  * handover turns a source into a follower, and a follower into a source.
  */
@@ -22,14 +22,16 @@ import { DUCKDB_VERSION } from '../../engines/duckdb/version.ts'
 import type { DatabaseRole } from '../../engines/engine.ts'
 import { replicaError } from '../../engines/engine-errors.ts'
 import type { RemoteEngine } from '../../engines/processes/remote-engine.ts'
-import { CopyPositions, type Part } from './copy-positions.ts'
+import { CopyPositions } from './copy-positions.ts'
+import type { CopyRole, FollowerRole, SourceRole } from './copy-role.ts'
 import { bytesOf, type Description, type State } from './core/state.ts'
 import { followError, handoverError, refusalError, unwritableError } from './follow-error.ts'
 import type { Follower } from './follower/follower.ts'
-import type { Standing } from './handover/standing.ts'
-import { historyPathOf, primaryFolderOf, standingPathOf } from './paths.ts'
+import type { SavedRole } from './handover/saved-role.ts'
+import { historyPathOf, primaryFolderOf, savedRolePathOf } from './paths.ts'
 import type { Source } from './source/source.ts'
 import { NO_POLICY, type Policy } from './takeover/core/record.ts'
+import type { WriterLease } from './takeover/writer-lease.ts'
 import type {
   BlockQuestion,
   FollowSettings,
@@ -57,7 +59,7 @@ export interface CopySettings extends Pick<ServedFiles, 'path' | 'role' | 'table
   readonly takeover?: Policy | undefined
 }
 
-/** Cleans up after a former part. It is called when the last query on its engine has ended. */
+/** Cleans up after a former role. It is called when the last query on its engine has ended. */
 export type Retirement = (closeEngine: () => Promise<void>) => Promise<void>
 
 /** A handover waits this long for the queries that have outlasted the one before. */
@@ -87,15 +89,15 @@ export class Replica implements Publisher {
   readonly #closing = new AbortController()
   readonly #positions: CopyPositions
   readonly #listeners = new Set<() => void>()
-  #part: Part | null = null
+  #copyRole: CopyRole = { kind: 'plain' }
   /** Null for a follower. */
   #own: ServedFiles | null = null
   #engine: { readonly remote: RemoteEngine; readonly settings: string } | null = null
   #peers: Peers | null = null
   #founding: Promise<Source> | null = null
-  #standing: Standing | null = null
+  #savedRole: SavedRole | null = null
   #generation = 0
-  /** The engine of the former part, until its queries have ended. */
+  /** The engine of the former role, until its queries have ended. */
   #retiring: { readonly engine: RemoteEngine | null; readonly done: Promise<void> } | null = null
   readonly #beforeClose: Array<() => Promise<unknown>> = []
   #changing: Promise<unknown> = Promise.resolve()
@@ -107,15 +109,16 @@ export class Replica implements Publisher {
     this.log = deps.log
     this.#settings = settings
     this.#deps = deps
-    this.#positions = new CopyPositions(database, () => this.#part as Part, clock.wallMs())
+    const role = (): SourceRole | FollowerRole => this.#copyRole as SourceRole | FollowerRole
+    this.#positions = new CopyPositions(database, role, clock.wallMs())
     this.gate = new WriteGate({
       refusal: () => this.#writeRefusal(),
-      onEnded: () => this.#part?.source?.handleChange(),
+      onEnded: () => this.source?.handleChange(),
     })
   }
 
   /**
-   * Opens the copy in the part that its settings name, unless a handover has changed that.
+   * Opens the copy in the role that its settings name, unless a handover has changed that.
    * @throws MeshError ERR_DATABASE_PATH, ERR_DATA_DIR_UNUSABLE
    */
   static async open(settings: CopySettings, deps: ReplicaDeps): Promise<Replica> {
@@ -131,16 +134,16 @@ export class Replica implements Publisher {
 
   async #open(): Promise<void> {
     const [settings, deps] = [this.#settings, this.#deps]
-    const standing = existsSync(standingPathOf(deps.folder))
-      ? await (await import('./handover/standing.ts')).readStanding(deps.folder)
+    const savedRole = existsSync(savedRolePathOf(deps.folder))
+      ? await (await import('./handover/saved-role.ts')).readSavedRole(deps.folder)
       : null
-    this.#standing = standing
-    if (standing === null ? settings.follow !== undefined : standing.part === 'follower') {
-      this.#part = { follower: await this.openFollower() }
+    this.#savedRole = savedRole
+    if (savedRole === null ? settings.follow !== undefined : savedRole.part === 'follower') {
+      this.#copyRole = { kind: 'follower', follower: await this.openFollower() }
       openReplicas.add(this)
       return
     }
-    const own = await this.#inspect(standing?.part === 'primary' ? standing.description : null)
+    const own = await this.#inspect(savedRole?.part === 'primary' ? savedRole.description : null)
     this.#own = own
     if (settings.takeover !== undefined && own.kind !== 'duckdb')
       throw unwritableError(deps.database)
@@ -152,18 +155,18 @@ export class Replica implements Publisher {
       (await (
         await import('./source/history-file.ts')
       ).checkHistory(deps.database, deps.folder, deps.log))
-    if (hasHistory || settings.takeover !== undefined) this.#part = await this.#openSource(own)
+    if (hasHistory || settings.takeover !== undefined) this.#copyRole = await this.#openSource(own)
     await this.#serve(own)
   }
 
   /** The record of the last handover; null if the settings hold. */
-  get standing(): Standing | null {
-    return this.#standing
+  get savedRole(): SavedRole | null {
+    return this.#savedRole
   }
 
   /** The settings of takeover at a primary; null at other copies, and without any. */
   get policy(): Policy | null {
-    return this.#part?.tenure?.policy ?? null
+    return this.lease?.policy ?? null
   }
 
   /** Aborts when the copy closes. */
@@ -174,7 +177,7 @@ export class Replica implements Publisher {
   /** The configured path, if the primary is or will be there. */
   get ownPath(): string | null {
     const { follow, role, path } = this.#settings
-    return follow === undefined && role === 'primary' && this.#standing?.part !== 'primary'
+    return follow === undefined && role === 'primary' && this.#savedRole?.part !== 'primary'
       ? path
       : null
   }
@@ -186,32 +189,43 @@ export class Replica implements Publisher {
 
   /** Says how a handover has made the copy differ from its settings; null if it does not. */
   get note(): string | null {
-    const standing = this.#standing
+    const savedRole = this.#savedRole
     const { database } = this
     const { follow, path } = this.#settings
-    if (standing === null) return null
-    if (standing.part === 'primary')
-      return `Since a handover or takeover this node has the primary of ${database}, whatever its settings say: ${this.homeOf(standing.description)}.`
-    if (standing.offer !== null)
-      return `A handover of ${database} from ${standing.offer.name} is not finished. It completes or is undone while both nodes run.`
+    if (savedRole === null) return null
+    if (savedRole.part === 'primary')
+      return `Since a handover or takeover this node has the primary of ${database}, whatever its settings say: ${this.primaryPathOf(savedRole.description)}.`
+    if (savedRole.offer !== null)
+      return `A handover of ${database} from ${savedRole.offer.name} is not finished. It completes or is undone while both nodes run.`
     return follow === undefined
       ? `Since a handover or takeover this node follows ${database}, whatever its settings say, and ${path} is no longer current. rdb db:promote ${database} brings the writes back.`
       : null
   }
 
   /** The path at which this node has the database whenever it is its primary. */
-  homeOf({ root }: Pick<Description, 'root'>): string {
+  primaryPathOf({ root }: Pick<Description, 'root'>): string {
     return this.ownPath ?? join(primaryFolderOf(this.folder), root)
   }
 
-  /** Null for a plain copy. */
-  get part(): Part | null {
-    return this.#part
+  get copyRole(): CopyRole {
+    return this.#copyRole
+  }
+
+  get source(): Source | null {
+    return this.#copyRole.kind === 'source' ? this.#copyRole.source : null
+  }
+
+  get lease(): WriterLease | null {
+    return this.#copyRole.kind === 'source' ? this.#copyRole.lease : null
+  }
+
+  get follower(): Follower | null {
+    return this.#copyRole.kind === 'follower' ? this.#copyRole.follower : null
   }
 
   /** Null for a plain copy. */
   get positions(): CopyPositions | null {
-    return this.#part === null ? null : this.#positions
+    return this.#copyRole.kind === 'plain' ? null : this.#positions
   }
 
   /** Null until a follower has its first state. */
@@ -225,7 +239,7 @@ export class Replica implements Publisher {
 
   /** Why a follower serves nothing; null if it does, and for other copies. */
   get unready(): MeshError | null {
-    const follower = this.#part?.follower
+    const follower = this.follower
     if (follower?.served !== null) return null
     const { doneBytes = 0, totalBytes = 0 } = follower.progress ?? {}
     const share = totalBytes === 0 ? '' : ` (${Math.floor((100 * doneBytes) / totalBytes)} %)`
@@ -244,16 +258,16 @@ export class Replica implements Publisher {
   /** Connects the copy to the mesh. Further calls do nothing. */
   start(peers: Peers): void {
     this.#peers ??= peers
-    this.#part?.follower?.start(this.#peers)
+    this.follower?.start(this.#peers)
   }
 
   async answerState(question: StateQuestion, signal: AbortSignal): Promise<StateAnswer> {
     const { database } = this
     const name = this.#peers?.self.name ?? 'the source'
-    if (this.#part?.follower !== undefined) return await this.#part.follower.answerState(question)
-    if (this.#part === null && question.held !== null)
+    if (this.follower !== null) return await this.follower.answerState(question)
+    if (this.source === null && question.held !== null)
       throw refusalError('other-database', database, name)
-    const source = this.#part?.source ?? (await this.#found())
+    const source = this.source ?? (await this.#found())
     const { refusal } = this.#positions
     if (refusal !== null)
       throw followError(
@@ -261,13 +275,13 @@ export class Replica implements Publisher {
         `Wait a moment. If it lasts, see rdb db:nodes ${database}.`,
       )
     const answer = await source.answerState(question, signal)
-    if ((await this.#part?.tenure?.mayPublish(question.asker, signal)) === false)
+    if ((await this.lease?.mayPublish(question.asker, signal)) === false)
       throw followError(
         `${name} waits for the synchronous follower of ${database}, or for its lease`,
         'Wait: the copy goes on by itself.',
       )
     // After a handover this state may lack writes, however fresh it is here.
-    if (this.#part?.source === source)
+    if (this.source === source)
       return source.history.isAgreed === true
         ? { ...answer, mayTakeOver: this.#peers?.mayTakeWrites(question.asker ?? '') }
         : answer
@@ -278,7 +292,7 @@ export class Replica implements Publisher {
   }
 
   async answerBlock(question: BlockQuestion, signal: AbortSignal): Promise<Uint8Array | null> {
-    const publisher: Publisher | undefined = this.#part?.source ?? this.#part?.follower
+    const publisher: Publisher | null = this.source ?? this.follower
     return (await publisher?.answerBlock(question, signal)) ?? null
   }
 
@@ -298,13 +312,13 @@ export class Replica implements Publisher {
     })
   }
 
-  async saveStanding(standing: Standing | null): Promise<void> {
-    const { writeStanding } = await import('./handover/standing.ts')
-    await writeStanding(this.folder, standing)
-    this.#standing = standing
+  async saveRole(savedRole: SavedRole | null): Promise<void> {
+    const { writeSavedRole } = await import('./handover/saved-role.ts')
+    await writeSavedRole(this.folder, savedRole)
+    this.#savedRole = savedRole
   }
 
-  /** Waits until nothing is left of a former part. @throws MeshError ERR_HANDOVER */
+  /** Waits until nothing is left of a former role. @throws MeshError ERR_HANDOVER */
   async untilSettled(): Promise<void> {
     await waitAtMost(this.#deps.clock, RETIRING_MS, this.#retiring?.done ?? Promise.resolve())
     if (this.#retiring === null) return
@@ -315,13 +329,13 @@ export class Replica implements Publisher {
   }
 
   /**
-   * Runs changes of the part one after another, since handover and takeover may both want one.
-   * Skips the work if the copy has closed, or no longer has the part `from`.
+   * Runs changes of the role one after another, since handover and takeover may both want one.
+   * Skips the work if the copy has closed, or no longer has the role `from`.
    */
   exclusively(from: Source | Follower | null, work: () => Promise<void>): Promise<void> {
     const done = this.#changing.then(async () => {
-      const part = this.#part?.source ?? this.#part?.follower
-      if (from === null || (part === from && !this.closing.aborted)) await work()
+      const present = this.source ?? this.follower
+      if (from === null || (present === from && !this.closing.aborted)) await work()
     })
     this.#changing = Promise.allSettled([done])
     return done
@@ -334,26 +348,26 @@ export class Replica implements Publisher {
     // Without a state, because its files were damaged since, the follower mends them first.
     const files = state === undefined ? null : filesOf(state, store.pathOf(state.description))
     // Ends the questions that the source holds.
-    this.#part?.source?.handleChange()
-    background(Promise.resolve(this.#part?.tenure?.close()))
+    this.source?.handleChange()
+    background(Promise.resolve(this.lease?.close()))
     this.#own = null
-    this.#change({ follower }, files, retire)
+    this.#change({ kind: 'follower', follower }, files, retire)
     if (this.#peers !== null) follower.start(this.#peers)
   }
 
-  /** Records that the file at `homeOf` is the primary, and serves it. It may be repeated. */
+  /** Records that the file at `primaryPathOf` is the primary, and serves it. It may be repeated. */
   async becomeSource(follower: Follower, description: Description): Promise<void> {
     const isConfigured = this.ownPath !== null
     const own = await this.#inspect(isConfigured ? null : description)
-    const part = await this.#openSource(own)
-    await this.saveStanding(isConfigured ? null : { part: 'primary', description })
+    const role = await this.#openSource(own)
+    await this.saveRole(isConfigured ? null : { part: 'primary', description })
     await follower.close()
     this.#own = own
-    this.#change(part, own, async (closeEngine) => {
+    this.#change(role, own, async (closeEngine) => {
       await closeEngine()
       await follower.remove()
     })
-    if (part.tenure !== null) this.warmUp()
+    if (role.lease !== null) this.warmUp()
   }
 
   /** Opens the database, or keeps it open. Starting an engine process takes most of a second. */
@@ -371,14 +385,14 @@ export class Replica implements Publisher {
 
   async close(): Promise<void> {
     this.#closing.abort()
-    await Promise.all([this.#part?.tenure?.close(), ...this.#beforeClose.map((wait) => wait())])
+    await Promise.all([this.lease?.close(), ...this.#beforeClose.map((wait) => wait())])
     await this.#changing
     await this.#retiring?.engine?.close()
     await this.#retiring?.done
     await this.#founding?.catch(() => undefined)
-    await this.#part?.follower?.close()
+    await this.follower?.close()
     await Promise.resolve(this.#engine?.remote.close()).finally(() => openReplicas.delete(this))
-    await this.#part?.source?.close()
+    await this.source?.close()
   }
 
   /** The DuckDB files of this copy. The node itself writes those of a follower. */
@@ -387,7 +401,7 @@ export class Replica implements Publisher {
     const own = this.#own
     if (own !== null)
       return own.kind === 'duckdb' ? [{ database, path: own.path, role: own.role }] : []
-    if (this.#part?.follower?.store.served?.state.description.kind !== 'duckdb') return []
+    if (this.follower?.store.served?.state.description.kind !== 'duckdb') return []
     const slots = globSync('slots/*/*', { cwd: folder })
     return slots.map((name) => ({ database, path: join(folder, name), role: 'primary' }))
   }
@@ -410,14 +424,16 @@ export class Replica implements Publisher {
    */
   async #inspect(taken: Description | null): Promise<ServedFiles> {
     const { path, role, tables, strict }: Omit<CopySettings, 'follow' | 'takeover'> =
-      taken === null ? this.#settings : { ...taken, path: this.homeOf(taken), role: 'primary' }
+      taken === null
+        ? this.#settings
+        : { ...taken, path: this.primaryPathOf(taken), role: 'primary' }
     const found = await inspectDatabasePath(this.database, path, role)
     const inode = await inodeAt(path)
     const owners = (): FileOwners => ({ inode, others: this.#otherFiles() })
     return { ...found, path, role, tables, strict, isFollowed: false, owners }
   }
 
-  #change(part: Part, files: ServedFiles | null, retire: Retirement): void {
+  #change(role: CopyRole, files: ServedFiles | null, retire: Retirement): void {
     const { database, log } = this.#deps
     const { engine } = this
     const done = Promise.resolve(engine?.untilIdle())
@@ -429,7 +445,7 @@ export class Replica implements Publisher {
         this.#retiring = null
       })
     this.#retiring = { engine, done }
-    this.#part = part
+    this.#copyRole = role
     this.#generation++
     this.#engine = null
     if (files !== null) this.#openEngine(files)
@@ -442,11 +458,11 @@ export class Replica implements Publisher {
     if (own === null || this.closing.aborted)
       throw notStarted('ERR_NOT_SERVING', `${this.database} is being closed on this node`)
     this.#founding ??= this.#openSource(own)
-      .then((part) => {
-        this.#part = part
+      .then((role) => {
+        this.#copyRole = role
         this.#notify()
         this.#peers?.claimIfVacant()
-        return part.source
+        return role.source
       })
       .finally(() => {
         this.#founding = null
@@ -454,7 +470,7 @@ export class Replica implements Publisher {
     return this.#founding
   }
 
-  async #openSource(own: ServedFiles): Promise<Extract<Part, { source: Source }>> {
+  async #openSource(own: ServedFiles): Promise<SourceRole> {
     const { path, kind, role, tables, strict } = own
     const { openSource } = await import('./source/open-source.ts')
     const source = await openSource({
@@ -467,12 +483,16 @@ export class Replica implements Publisher {
     })
     const { takeover, follow } = this.#settings
     const isWatched = takeover !== undefined || source.history.isAgreed === true
-    if (!isWatched || role !== 'primary') return { source, tenure: null }
-    const { Tenure } = await import('./takeover/tenure.ts')
+    if (!isWatched || role !== 'primary') return { kind: 'source', source, lease: null }
+    const { WriterLease } = await import('./takeover/writer-lease.ts')
     // A node whose settings make it a follower has no policy of its own.
     const policy = takeover ?? (follow === undefined ? NO_POLICY : null)
     const onChange = (): void => this.#notify()
-    return { source, tenure: new Tenure({ ...this.#deps, source, policy, onChange }) }
+    return {
+      kind: 'source',
+      source,
+      lease: new WriterLease({ ...this.#deps, source, policy, onChange }),
+    }
   }
 
   async #serveState(state: State, path: string): Promise<void> {

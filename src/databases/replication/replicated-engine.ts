@@ -58,8 +58,8 @@ export class ReplicatedEngine implements QueryEngine {
   }
 
   get confirmRead(): QueryEngine['confirmRead'] {
-    const tenure = this.replica.part?.tenure
-    return tenure?.confirmRead.bind(tenure)
+    const lease = this.replica.lease
+    return lease?.confirmRead.bind(lease)
   }
 
   lagMs(): number | null {
@@ -67,8 +67,7 @@ export class ReplicatedEngine implements QueryEngine {
   }
 
   isReady(): boolean {
-    const { part, engine } = this.replica
-    return part?.follower?.served !== null && engine?.isReady() === true
+    return this.#servedEngine?.isReady() === true
   }
 
   refusal(): MeshError | null {
@@ -76,7 +75,7 @@ export class ReplicatedEngine implements QueryEngine {
   }
 
   problem(): MeshError | null {
-    return this.replica.part?.follower?.problem ?? null
+    return this.replica.follower?.problem ?? null
   }
 
   onChange(listener: () => void): () => void {
@@ -84,15 +83,14 @@ export class ReplicatedEngine implements QueryEngine {
   }
 
   async dataVersion(): Promise<string | null> {
-    const follower = this.replica.part?.follower
+    const follower = this.replica.follower
     await follower?.guard.vet()
     const version = (await this.replica.engine?.dataVersion()) ?? null
     return follower?.served === follower?.shown ? version : null
   }
 
   classify(sql: string, signal?: AbortSignal): Promise<Access> {
-    const { part, engine } = this.replica
-    return ((part?.follower?.served === null ? null : engine) ?? this.#parser).classify(sql, signal)
+    return (this.#servedEngine ?? this.#parser).classify(sql, signal)
   }
 
   tablesOf(sql: string): readonly string[] {
@@ -105,35 +103,36 @@ export class ReplicatedEngine implements QueryEngine {
 
   /** A follower's files are verified by their hashes, and its lag is no difference. */
   async tableDigests(): Promise<readonly TableDigest[] | null> {
-    return this.replica.part?.follower === undefined ? await this.#serving().tableDigests() : null
+    return this.replica.follower === null ? await this.#serving().tableDigests() : null
   }
 
   execute(request: EngineRequest): Promise<EngineResult> {
-    const { engine, part } = this.replica
-    return part === null && engine !== null ? engine.execute(request) : this.#execute(request)
+    const { engine, copyRole } = this.replica
+    return copyRole.kind === 'plain' && engine !== null
+      ? engine.execute(request)
+      : this.#execute(request)
   }
 
   async #execute(request: EngineRequest): Promise<EngineResult> {
     const { gate } = this.replica
     const endedBefore = gate.ended
-    await this.replica.part?.follower?.guard.vet()
-    const tenure = this.replica.part?.tenure ?? null
+    await this.replica.follower?.guard.vet()
+    const { lease } = this.replica
     const engine = this.#serving()
-    const result = await (tenure === null
+    const result = await (lease === null
       ? engine.execute(request)
-      : confirmedResult({ engine, tenure, gate }, request))
+      : confirmedResult({ engine, lease, gate }, request))
     if (request.wantsPosition !== true || gate.ended === endedBefore) return result
     return { ...result, position: () => this.#writtenPosition() }
   }
 
   async begin(options: BeginOptions): Promise<EngineTransaction> {
-    await this.replica.part?.follower?.guard.vet()
-    const { part, gate } = this.replica
-    const tenure = part?.tenure ?? null
+    await this.replica.follower?.guard.vet()
+    const { lease, gate } = this.replica
     const engine = this.#serving()
-    const transaction = await (tenure === null
+    const transaction = await (lease === null
       ? engine.begin(options)
-      : confirmedTransaction({ engine, tenure, gate }, options))
+      : confirmedTransaction({ engine, lease, gate }, options))
     if (options.wantsPosition !== true || options.access === 'read') return transaction
     return {
       execute: (request) => transaction.execute(request),
@@ -162,10 +161,16 @@ export class ReplicatedEngine implements QueryEngine {
     return this.replica.close()
   }
 
+  /** Null while a follower has no state to serve. */
+  get #servedEngine(): Replica['engine'] {
+    const { copyRole, engine } = this.replica
+    return copyRole.kind === 'follower' && copyRole.follower.served === null ? null : engine
+  }
+
   #writtenPosition(): string | null {
-    const { part } = this.replica
+    const { source, follower } = this.replica
     // The writes may have moved since. The first state of this follower has all of them.
-    const stamp = part?.source?.position() ?? part?.follower?.shown ?? null
+    const stamp = source?.position() ?? follower?.shown ?? null
     return stamp === null ? null : positionText(stamp)
   }
 

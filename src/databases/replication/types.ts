@@ -1,4 +1,4 @@
-/** The seams between a copy's part in replication, its engine, and the mesh. */
+/** The seams between a copy's role in replication, its engine, and the mesh. */
 import type { MeshError } from '../../base/errors.ts'
 import type { PeerStreams } from '../../base/streams/streams.ts'
 import type { PeerCopy } from './core/choose-peers.ts'

@@ -1,7 +1,7 @@
 /** Finds databases with several primaries that all take writes: for alerts and `rdb doctor`. */
 import type { DatabaseOffer } from '../../mesh/membership/core/types.ts'
 import type { MemberView } from '../../mesh/membership/views.ts'
-import { partOf } from '../replication/core/part.ts'
+import { copyRoleOf } from '../replication/core/offered-role.ts'
 
 export interface RivalPrimaries {
   readonly database: string
@@ -35,7 +35,7 @@ export function rivalPrimaries(members: readonly MemberView[]): RivalPrimaries[]
  */
 export function isFormerSource(offer: DatabaseOffer, members: readonly MemberView[]): boolean {
   const report = offer.server?.report ?? null
-  if (report === null || partOf(offer) !== 'source') return false
+  if (report === null || copyRoleOf(offer) !== 'source') return false
   return members.some(({ record }) => {
     const inUse = record.databases.find(({ name }) => name === offer.name)?.server?.inUse
     return inUse?.system === report.system && inUse.timeline > report.timeline

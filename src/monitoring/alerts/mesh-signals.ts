@@ -7,7 +7,7 @@ import type { Signal } from './core/alert-book.ts'
 import type { PartitionStatusView } from '../../mesh/membership/partitions/views.ts'
 import type { MemberView } from '../../mesh/membership/views.ts'
 import type { EventView } from '../events/views.ts'
-import { isWaitingPrimary, partOf } from '../../databases/replication/core/part.ts'
+import { isWaitingPrimary, copyRoleOf } from '../../databases/replication/core/offered-role.ts'
 import type { DatabaseView } from '../../databases/views.ts'
 
 export interface MeshFacts {
@@ -155,7 +155,7 @@ function databaseSignal(
 
 function isFollowerAt(node: string, database: string, members: readonly MemberView[]): boolean {
   const offers = members.find(({ name }) => name === node)?.record.databases ?? []
-  return offers.some((offer) => offer.name === database && partOf(offer) === 'follower')
+  return offers.some((offer) => offer.name === database && copyRoleOf(offer) === 'follower')
 }
 
 /**

@@ -12,12 +12,12 @@ import { syncFolder, writeFileAtomically } from '../../base/files/atomic-write.t
 import { openDataFolder } from '../../base/files/data-folder.ts'
 import { markRestored } from '../../coordination/fencing/record-file.ts'
 import { type RestoredVote, revokeRestoredVote } from '../../coordination/group/restored-vote.ts'
-import { readStanding } from '../../databases/replication/handover/standing.ts'
+import { readSavedRole } from '../../databases/replication/handover/saved-role.ts'
 import {
   COPIES_FOLDER,
   historyPathOf,
   primaryFolderOf,
-  standingPathOf,
+  savedRolePathOf,
 } from '../../databases/replication/paths.ts'
 import { readHistory } from '../../databases/replication/source/history-file.ts'
 import { databaseOf } from '../../engines/duckdb/file/log-file.ts'
@@ -158,14 +158,14 @@ async function keepRecordedCopies(
       peerIdIn(dataDir),
     ])
     if (history.status === 'rejected') continue
-    const staysAsItIs = !withDatabases && existsSync(standingPathOf(join(dataDir, copy)))
+    const staysAsItIs = !withDatabases && existsSync(savedRolePathOf(join(dataDir, copy)))
     if (history.value?.isAgreed !== true && !staysAsItIs) continue
     if (owner.status === 'fulfilled' && owner.value !== peerId) continue
     const isPrimary = await isPromoted(join(dataDir, copy))
     const staged = join(staging, copy)
     const dropped = [
       historyPathOf(staged),
-      standingPathOf(staged),
+      savedRolePathOf(staged),
       ...(isPrimary ? [] : [primaryFolderOf(staged)]),
     ]
     for (const path of dropped) await rm(path, { recursive: true, force: true })
@@ -193,8 +193,8 @@ async function demotedCopies(
 }
 
 async function isPromoted(copy: string): Promise<boolean> {
-  const [standing] = await Promise.allSettled([readStanding(copy)])
-  return standing.status === 'fulfilled' && standing.value?.part === 'primary'
+  const [savedRole] = await Promise.allSettled([readSavedRole(copy)])
+  return savedRole.status === 'fulfilled' && savedRole.value?.part === 'primary'
 }
 
 /** Lets a service read the files that root restores into its folder. */

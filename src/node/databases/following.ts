@@ -10,7 +10,7 @@ import { fetchedCopyOf, unmergedFiles } from '../../databases/replication/copy-f
 import { followError, unfitError } from '../../databases/replication/follow-error.ts'
 import type { Follower } from '../../databases/replication/follower/follower.ts'
 import { replicaOf } from '../../databases/replication/open-replication.ts'
-import { copyFolderOf, standingPathOf } from '../../databases/replication/paths.ts'
+import { copyFolderOf, savedRolePathOf } from '../../databases/replication/paths.ts'
 import { type FetchProgress, rateOf } from '../../databases/replication/progress-text.ts'
 import { servedNodes } from '../../queries/routing/served-nodes.ts'
 import type { DatabaseRegistry, Unregistration } from './database-registry.ts'
@@ -56,10 +56,10 @@ export class Following {
   ): Promise<RegistryView> {
     const { registry, databases } = this.#deps
     const known = registry.get(name)
-    const follower = (): Follower | undefined => replicaOf(databases.get(name))?.part?.follower
+    const follower = (): Follower | null => replicaOf(databases.get(name))?.follower ?? null
     if (known !== undefined && known.follow === undefined) {
       // A former primary follows since a handover, although its settings name a path.
-      if (follower() !== undefined && Object.keys(settings).length === 0) {
+      if (follower() !== null && Object.keys(settings).length === 0) {
         if (reset) follower()?.reset()
         return registry.view(name)
       }
@@ -109,9 +109,9 @@ export class Following {
       const replica = replicaOf(database)
       if (replica === null || registry.isStopped)
         throw followError(`this node has stopped following ${name}`, 'Run the command again.')
-      const follower = replica.part?.follower
+      const follower = replica.follower
       // The copy has taken over the writes.
-      if (follower === undefined) return
+      if (follower === null) return
       const { problem, progress, isConfirmed } = follower
       if (isConfirmed && problem === null && database.local?.ready === true) return
       const atMs = clock.nowMs()
@@ -198,8 +198,8 @@ export class Following {
     const copy = fetchedCopyOf(dataDir, name)
     if (copy === null) return null
     const database = databases.get(name)
-    const part = replicaOf(database)?.part
-    if (copy.isPrimary || part?.source !== undefined) return 'this copy is its primary'
+    const role = replicaOf(database)?.copyRole
+    if (copy.isPrimary || role?.kind === 'source') return 'this copy is its primary'
     if (await hasPartInHandover(copy.folder)) return 'it still has a part in a handover'
     const { readHeldState } = await import('../../databases/replication/follower/held-state.ts')
     const held = await readHeldState(copy.folder).catch((error: unknown) => {
@@ -208,7 +208,8 @@ export class Following {
     })
     if (held === null) return null
     if (held instanceof MeshError) return held.message.replace(/\.$/, '')
-    if (part?.follower.isRefusing === true) return 'its source lacks data that this copy has'
+    if (role?.kind === 'follower' && role.follower.isRefusing)
+      return 'its source lacks data that this copy has'
     const hasSource = database.remoteCopies().some(({ offer: { server }, state, ready }) => {
       const report = state === 'alive' && ready ? server?.report : null
       return report?.state === 'primary' && report.system === held.stamp.identity
@@ -219,14 +220,14 @@ export class Following {
 
 /** A former primary keeps its record. That is spent once the copy has a state of the next one. */
 async function hasPartInHandover(folder: string): Promise<boolean> {
-  if (!existsSync(standingPathOf(folder))) return false
-  const { readStanding } = await import('../../databases/replication/handover/standing.ts')
+  if (!existsSync(savedRolePathOf(folder))) return false
+  const { readSavedRole } = await import('../../databases/replication/handover/saved-role.ts')
   const { readHeldState } = await import('../../databases/replication/follower/held-state.ts')
   try {
-    const standing = await readStanding(folder)
-    if (standing?.part !== 'follower' || standing.offer !== null) return true
+    const savedRole = await readSavedRole(folder)
+    if (savedRole?.part !== 'follower' || savedRole.offer !== null) return true
     const held = (await readHeldState(folder))?.stamp
-    const granted = standing.grant?.history
+    const granted = savedRole.grant?.history
     if (held === undefined || granted === undefined) return true
     // Another identity means that an operator has reset the copy since.
     return held.identity === granted.identity && held.epoch < granted.epoch

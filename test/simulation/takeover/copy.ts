@@ -16,10 +16,10 @@ import {
   yieldOf,
 } from '../../../src/databases/replication/takeover/core/succession.ts'
 import {
-  type Sight,
+  type Observation,
   SuccessorMachine,
 } from '../../../src/databases/replication/takeover/core/successor-machine.ts'
-import { TenureMachine } from '../../../src/databases/replication/takeover/core/tenure-machine.ts'
+import { LeaseMachine } from '../../../src/databases/replication/takeover/core/lease-machine.ts'
 import { type Commit, contains, EMPTY, type World } from './world.ts'
 
 interface State {
@@ -51,10 +51,10 @@ export class Copy {
   #life = 0
   isUp = false
   pausedUntilMs = 0
-  tenure: TenureMachine | null = null
+  lease: LeaseMachine | null = null
   successor: SuccessorMachine | null = null
   /** The mesh's opinion of the other nodes, which lags and errs. */
-  readonly sights = new Map<string, Sight['writer']>()
+  readonly sights = new Map<string, Observation['writer']>()
   waiting: Array<() => boolean> = []
   readonly #world: World
   readonly #rate: number
@@ -77,7 +77,7 @@ export class Copy {
   }
 
   get isPrimary(): boolean {
-    return this.tenure?.hasClaimed === true && this.tenure.deposedBy === null
+    return this.lease?.hasClaimed === true && this.lease.deposedBy === null
   }
 
   found(policy: Policy): void {
@@ -88,7 +88,7 @@ export class Copy {
   kill(): void {
     this.#life++
     this.isUp = this.#isChanging = this.#isRefusing = this.#hasWritten = false
-    this.tenure = this.successor = this.#armedMs = this.#freshAtMs = null
+    this.lease = this.successor = this.#armedMs = this.#freshAtMs = null
     this.waiting = []
     this.#yieldedTo = 0
   }
@@ -107,7 +107,7 @@ export class Copy {
       const run = `${this.name}${++this.#runs}`
       this.history = nextRun({ ...this.history, origin }, run, origin)
       const { epoch } = this.history
-      this.tenure = new TenureMachine({ self: this.node, epoch, policy: this.policy })
+      this.lease = new LeaseMachine({ self: this.node, epoch, policy: this.policy })
     }
     this.look()
   }
@@ -128,7 +128,7 @@ export class Copy {
   notify(): void {
     if (this.#world.isCut(this.name, 'quorum')) return this.#world.after(1_000, () => this.notify())
     this.#later(this.#world.below(300), () =>
-      (this.tenure ?? this.successor)?.handleNews(this.nowMs),
+      (this.lease ?? this.successor)?.handleNews(this.nowMs),
     )
   }
 
@@ -140,16 +140,16 @@ export class Copy {
   serve(kind: 'writes' | 'reads'): void {
     const before = this.#world.promised
     this.#later(0, () => {
-      const { tenure, history } = this
-      if (tenure === null || history === null || !this.isPrimary) return
+      const { lease, history } = this
+      if (lease === null || history === null || !this.isPrimary) return
       if (kind === 'writes') {
-        if (tenure.obstacle(this.nowMs) !== null) return
+        if (lease.obstacle(this.nowMs) !== null) return
         this.#hasWritten = true
         this.data = { parent: this.data, length: this.data.length + 1 }
       }
       const { data } = this
       const test = kind === 'writes' ? 'mayAcknowledge' : 'isConfirmed'
-      this.#untilRound(tenure, test, () => this.#world.judge(kind, before, data, history.epoch))
+      this.#untilRound(lease, test, () => this.#world.judge(kind, before, data, history.epoch))
     })
   }
 
@@ -169,10 +169,10 @@ export class Copy {
   }
 
   look(): void {
-    const { tenure, successor } = this
-    if (tenure !== null) this.#lookAsPrimary(tenure)
+    const { lease, successor } = this
+    if (lease !== null) this.#lookAsPrimary(lease)
     else if (successor !== null) this.#lookAsFollower(successor)
-    const dueMs = (tenure ?? successor)?.nextDeadlineMs() ?? null
+    const dueMs = (lease ?? successor)?.nextDeadlineMs() ?? null
     if (dueMs === null || (this.#armedMs !== null && this.#armedMs <= dueMs)) return
     this.#armedMs = dueMs
     this.#later(Math.max(0, dueMs - this.nowMs) / this.#rate + 0.01, () => {
@@ -190,15 +190,11 @@ export class Copy {
     this.look()
   }
 
-  #untilRound(
-    tenure: TenureMachine,
-    test: 'mayAcknowledge' | 'isConfirmed',
-    done: () => void,
-  ): void {
-    const round = tenure.wantRound()
+  #untilRound(lease: LeaseMachine, test: 'mayAcknowledge' | 'isConfirmed', done: () => void): void {
+    const round = lease.wantRound()
     const untilMs = this.nowMs + CLIENT_MS
     this.waiting.push(() => {
-      if (!tenure[test](this.nowMs, round)) return this.nowMs < untilMs
+      if (!lease[test](this.nowMs, round)) return this.nowMs < untilMs
       done()
       return false
     })
@@ -210,26 +206,26 @@ export class Copy {
     return { stamp, data }
   }
 
-  #lookAsPrimary(tenure: TenureMachine): void {
+  #lookAsPrimary(lease: LeaseMachine): void {
     const world = this.#world
     const candidates = world.copies.filter(({ name }) => this.sights.get(name) === 'following')
-    for (const effect of tenure.next(
+    for (const effect of lease.next(
       this.nowMs,
       candidates.map(({ node }) => node),
     ))
-      if (effect.kind === 'round') this.#ship(tenure, effect.round, effect.to.name)
-      else world.ask(this, effect, (answer) => tenure.handleRecord(this.nowMs, answer))
+      if (effect.kind === 'round') this.#ship(lease, effect.round, effect.to.name)
+      else world.ask(this, effect, (answer) => lease.handleRecord(this.nowMs, answer))
     if (this.waiting.length > 0) this.waiting = this.waiting.filter((waits) => waits())
-    const record = tenure.deposedBy
+    const record = lease.deposedBy
     if (record !== null) this.#change(() => this.#stepDown(record))
   }
 
-  #ship(tenure: TenureMachine, round: number, to: string): void {
+  #ship(lease: LeaseMachine, round: number, to: string): void {
     const world = this.#world
     const follower = world.copies.find(({ name }) => name === to) as Copy
     const state = this.#state(this.history as History)
     const answer = this.once(ROUND_MS, false, (hasArrived) => {
-      tenure.handleRound(this.nowMs, round, hasArrived ? 'arrived' : 'failed')
+      lease.handleRound(this.nowMs, round, hasArrived ? 'arrived' : 'failed')
     })
     world.send(this.name, to, () =>
       follower.#later(0, () => {
@@ -268,14 +264,14 @@ export class Copy {
     const source = world.copies.find(({ name }) => this.sights.get(name) === 'up')
     if (source === undefined || world.isCut(this.name, source.name)) return
     source.#later(0, () => {
-      const { tenure, history } = source
-      if (tenure === null || history === null || !source.isPrimary) return
+      const { lease, history } = source
+      if (lease === null || history === null || !source.isPrimary) return
       const state = source.#state(history)
       const accept = (): unknown => this.#isChanging || this.#accept(state)
       const publish = (): void =>
         world.send(source.name, this.name, () => this.#later(0, accept, life))
-      if ((tenure.awaited?.name ?? this.name) === this.name) publish()
-      else source.#untilRound(tenure, 'isConfirmed', publish)
+      if ((lease.awaited?.name ?? this.name) === this.name) publish()
+      else source.#untilRound(lease, 'isConfirmed', publish)
     })
   }
 
@@ -286,8 +282,8 @@ export class Copy {
     const watched = record?.writer.name === this.name ? this.grantedTo : record?.writer
     const writer = watched ? (this.sights.get(watched.name) ?? 'absent') : 'up'
     const stalenessMs = this.#freshAtMs === null ? null : nowMs - this.#freshAtMs
-    const sight = { held, writer, stalenessMs, isRefusing: this.#isRefusing }
-    for (const effect of successor.next(nowMs, sight))
+    const observed = { held, writer, stalenessMs, isRefusing: this.#isRefusing }
+    for (const effect of successor.next(nowMs, observed))
       if (effect.kind !== 'poll')
         world.ask(this, effect, (answer) => successor.handleRecord(this.nowMs, answer))
       else this.#later(1 + world.below(500), () => successor.handlePoll(this.nowMs, world.below(2)))

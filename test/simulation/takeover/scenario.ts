@@ -97,10 +97,10 @@ function gossip(world: World): void {
     for (const other of world.copies) {
       const isSilent = other.pausedUntilMs > world.nowMs || world.isCut(copy.name, other.name)
       const part = other.isPrimary ? 'up' : other.held === null ? 'absent' : 'following'
-      const sight = isSilent || !other.isUp ? 'dead' : part
-      if (other === copy || copy.sights.get(other.name) === sight) continue
+      const observed = isSilent || !other.isUp ? 'dead' : part
+      if (other === copy || copy.sights.get(other.name) === observed) continue
       if (world.below(isSilent ? 12 : 2) > 0) continue
-      copy.sights.set(other.name, sight)
+      copy.sights.set(other.name, observed)
       copy.poke()
     }
 }

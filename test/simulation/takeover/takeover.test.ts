@@ -2,7 +2,7 @@
 import { afterEach, expect, it, vi } from 'vitest'
 import { KnownRecord } from '../../../src/databases/replication/takeover/core/known-record.ts'
 import { SuccessorMachine } from '../../../src/databases/replication/takeover/core/successor-machine.ts'
-import { TenureMachine } from '../../../src/databases/replication/takeover/core/tenure-machine.ts'
+import { LeaseMachine } from '../../../src/databases/replication/takeover/core/lease-machine.ts'
 import { runTakeover } from './scenario.ts'
 
 const SEEDS_MAX = 1_000
@@ -19,15 +19,15 @@ it('loses no acknowledged write, has one writer, and recovers', () => {
 it.each<[string, () => unknown, RegExp]>([
   [
     'the wait for the follower',
-    () => vi.spyOn(TenureMachine.prototype, 'wantRound').mockReturnValue(0),
+    () => vi.spyOn(LeaseMachine.prototype, 'wantRound').mockReturnValue(0),
     UNSAFE,
   ],
   [
     'the end of the lease',
     () => {
-      const { isConfirmed } = TenureMachine.prototype
-      return vi.spyOn(TenureMachine.prototype, 'isConfirmed').mockImplementation(function (
-        this: TenureMachine,
+      const { isConfirmed } = LeaseMachine.prototype
+      return vi.spyOn(LeaseMachine.prototype, 'isConfirmed').mockImplementation(function (
+        this: LeaseMachine,
         _nowMs,
         round,
       ) {

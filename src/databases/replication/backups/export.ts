@@ -56,8 +56,8 @@ export async function exportDatabase(deps: ExportDeps, options: WriteOptions): P
     const { stamp, files } = await writeState(next, options)
     return { from, epoch: stamp.epoch, sequence: stamp.sequence, bytes: bytesOf(files), isCurrent }
   } catch (error) {
-    const source = replica?.positions?.refusal === null ? replica.part?.source : undefined
-    if (!(error instanceof NoStateError) || source === undefined) throw error
+    const source = replica?.positions?.refusal === null ? replica.source : null
+    if (!(error instanceof NoStateError) || source === null) throw error
     const { epoch, sequence } = source.position()
     await writeCopy(source.path, options, error)
     return { from, epoch, sequence, bytes: (await stat(options.path)).size, isCurrent }
@@ -71,13 +71,13 @@ async function chooseCopy(
   { owner, replica, peers, isLocal }: ExportDeps,
   { database, signal }: WriteOptions,
 ): Promise<{ readonly peer: PeerCopy | null; readonly isCurrent: boolean }> {
-  const local = replica?.part?.follower
+  const local = replica?.follower ?? undefined
   if (isLocal && replica !== null) return { peer: null, isCurrent: local === undefined }
   // This is how an operator saves the data that a reset would discard.
   if (local?.isRefusing === true && local.served !== null) return { peer: null, isCurrent: false }
   const [nearest] = peers
     .copies()
-    .filter(({ part, isUp, identity }) => part === 'follower' && isUp && identity !== null)
+    .filter(({ role, isUp, identity }) => role === 'follower' && isUp && identity !== null)
     .sort((a, b) => (a.roundTripMs ?? Infinity) - (b.roundTripMs ?? Infinity))
   const follower = local === undefined || local.served === null ? nearest : null
   const other = chooseSource(peers.copies(), peers.sourceInUse())
@@ -105,8 +105,8 @@ async function localState(
   signal: AbortSignal,
 ): ReturnType<NextState> {
   // A state that is being taken may have begun before the last write, and a watcher may lag.
-  replica.part?.source?.handleChange()
-  await replica.part?.source?.latest()
+  replica.source?.handleChange()
+  await replica.source?.latest()
   const { state } = await replica.answerState(question, signal)
   const { sequence } = state.stamp
   return {

@@ -6,7 +6,7 @@ export interface PeerCopy {
   readonly isUp: boolean
   readonly takesWrites: boolean
   /** `plain`: a copy that nobody has followed yet. */
-  readonly part: 'source' | 'follower' | 'plain'
+  readonly role: 'source' | 'follower' | 'plain'
   /** Null for a plain copy, and for a follower without a state. */
   readonly identity: string | null
   /** Null while it is not measured. */
@@ -23,13 +23,13 @@ const HELPERS_MAX = 3
  * @param inUse the PeerId of the source that the mesh has agreed on
  */
 export function chooseSource(copies: readonly PeerCopy[], inUse: string | null): PeerCopy | null {
-  const rank = ({ peerId, part, takesWrites, isUp }: PeerCopy): number =>
+  const rank = ({ peerId, role, takesWrites, isUp }: PeerCopy): number =>
     8 * Number(takesWrites) +
-    4 * Number(isUp && (takesWrites || part === 'source')) +
-    2 * Number(part === 'source') +
-    Number(part === 'source' ? peerId === inUse : isUp)
+    4 * Number(isUp && (takesWrites || role === 'source')) +
+    2 * Number(role === 'source') +
+    Number(role === 'source' ? peerId === inUse : isUp)
   const [best = null] = copies
-    .filter(({ part }) => part !== 'follower')
+    .filter(({ role }) => role !== 'follower')
     .sort((a, b) => rank(b) - rank(a) || (a.peerId < b.peerId ? -1 : 1))
   return best
 }
@@ -53,7 +53,7 @@ export function chooseBlockPeers(
 ): BlockPeer[] {
   const sourceMs = source.roundTripMs ?? Infinity
   const near = copies
-    .filter((copy) => copy.part === 'follower' && copy.isUp && copy.peerId !== source.peerId)
+    .filter((copy) => copy.role === 'follower' && copy.isUp && copy.peerId !== source.peerId)
     .filter((copy) => (copy.identity ?? identity) === identity)
     .filter(({ roundTripMs }) => sourceMs > NEAR_MS && (roundTripMs ?? Infinity) < sourceMs / 2)
     .sort((a, b) => (a.roundTripMs ?? 0) - (b.roundTripMs ?? 0))

@@ -18,7 +18,7 @@ import {
 } from '../core/state.ts'
 import { hashFile, hashOf, readBlock, withFile } from '../hashes.ts'
 import type { FetchBlock, WantedBlock } from '../transfer/fetcher.ts'
-import { foldersOf, lookAt, lookOfStats, looksIn } from './looks.ts'
+import { foldersOf, statAt, statText, statsIn } from './file-stats.ts'
 
 export interface BuildOptions {
   /** A slot that stays as it is meanwhile. Its files and blocks are used before any is fetched. */
@@ -41,8 +41,8 @@ export class Slot {
   readonly path: string
   readonly layout: Layout
   #files = new Map<string, FileEntry>()
-  /** The look of each file when the slot last wrote or hashed it. */
-  #looks = new Map<string, string>()
+  /** The stat of each file when the slot last wrote or hashed it. */
+  #fileStats = new Map<string, string>()
   /** The file that is being appended to. */
   #growing: string | null = null
   /** The place of each hash. Made when first needed, and dropped when the slot changes. */
@@ -70,30 +70,30 @@ export class Slot {
   /** Sizes by a name that hard links to one file share. */
   *sizes(): Generator<readonly [name: string, bytes: number]> {
     for (const [file, { size }] of this.#files)
-      yield [this.#looks.get(file) ?? this.pathOf(file), size]
+      yield [this.#fileStats.get(file) ?? this.pathOf(file), size]
   }
 
   /** Makes the next `scan` or `build` hash these files again; by default all. */
   distrust(files: Iterable<string> = this.#files.keys()): void {
-    for (const file of files) this.#looks.delete(file)
+    for (const file of files) this.#fileStats.delete(file)
   }
 
-  /** Whether a file or folder is, by its look, as the slot has left it, or rightly absent. */
+  /** Whether a file or folder is, by its stat, as the slot has left it, or rightly absent. */
   isIntact(name: string): boolean {
     const path = this.pathOf(name)
     if (name === this.#growing) return true
-    if (this.#files.has(name)) return lookAt(path) === this.#looks.get(name)
+    if (this.#files.has(name)) return statAt(path) === this.#fileStats.get(name)
     return existsSync(path) === this.folders.has(name)
   }
 
   /** Lists the names that may not be intact. */
   async suspects(): Promise<string[]> {
-    const found = await looksIn(this.path)
+    const found = await statsIn(this.path)
     const { folders } = this
     const isKnown = (name: string): boolean => this.#files.has(name) || folders.has(name)
     return [
       ...[...this.#files.keys()].filter(
-        (file) => found.get(file) !== (this.#looks.get(file) ?? ''),
+        (file) => found.get(file) !== (this.#fileStats.get(file) ?? ''),
       ),
       ...[...found.keys()].filter((name) => !isKnown(name)),
     ]
@@ -114,18 +114,18 @@ export class Slot {
   /** Hashes the files that are not as the slot has left them. Deletes what no state can hold. */
   async scan(signal: AbortSignal): Promise<void> {
     await mkdir(this.path, { recursive: true, mode: 0o700 })
-    const found = await looksIn(this.path)
+    const found = await statsIn(this.path)
     const files = new Map<string, FileEntry>()
-    const looks = new Map<string, string>()
-    for (const [name, look] of found)
-      if (look !== null && belongsTo(this.layout, name)) looks.set(name, look)
-    await inParallel(looks, FILES_AT_ONCE, async ([name, look]) => {
-      const known = look === this.#looks.get(name) ? this.#files.get(name) : undefined
+    const fileStats = new Map<string, string>()
+    for (const [name, fileStat] of found)
+      if (fileStat !== null && belongsTo(this.layout, name)) fileStats.set(name, fileStat)
+    await inParallel(fileStats, FILES_AT_ONCE, async ([name, fileStat]) => {
+      const known = fileStat === this.#fileStats.get(name) ? this.#files.get(name) : undefined
       if (known === undefined) await chmod(this.pathOf(name), this.#modeOf(name))
       files.set(name, known ?? (await hashFile(this.pathOf(name), this.layout, name, signal)))
     })
     this.#files = files
-    this.#looks = looks
+    this.#fileStats = fileStats
     this.#places = null
     const { folders } = this
     for (const name of found.keys()) {
@@ -211,7 +211,7 @@ export class Slot {
     const wasIntact = this.isIntact(file)
     const note = (stats: Stats, known: FileEntry): void => {
       this.#files.set(file, known)
-      if (wasIntact && stats.size === known.size) this.#looks.set(file, lookOfStats(stats))
+      if (wasIntact && stats.size === known.size) this.#fileStats.set(file, statText(stats))
     }
     this.#growing = file
     await withFile(this.pathOf(file), 'a', async (handle) => {
@@ -238,9 +238,9 @@ export class Slot {
     { beside, onBytes }: BuildOptions,
   ): Promise<boolean> {
     if (beside === null || this.layout.kind === 'duckdb') return false
-    const look = beside.#looks.get(file)
+    const fileStat = beside.#fileStats.get(file)
     if (!isSameEntry(beside.files.get(file), entry)) return false
-    if (look !== lookAt(beside.pathOf(file))) return false
+    if (fileStat !== statAt(beside.pathOf(file))) return false
     if (this.#files.has(file)) await this.#remove(file)
     try {
       await link(beside.pathOf(file), this.pathOf(file))
@@ -248,7 +248,7 @@ export class Slot {
       return false // The file system has no links, or the file is gone: copy or fetch it.
     }
     this.#files.set(file, entry)
-    this.#looks.set(file, look)
+    this.#fileStats.set(file, fileStat)
     onBytes(entry.size)
     return true
   }
@@ -287,7 +287,7 @@ export class Slot {
         onBytes(length)
       }).finally(async () => {
         await handle.chmod(this.#modeOf(file))
-        this.#looks.set(file, lookOfStats(await handle.stat()))
+        this.#fileStats.set(file, statText(await handle.stat()))
       })
     })
     if (!hashes.includes(UNKNOWN)) this.#files.set(file, entry)
@@ -327,7 +327,7 @@ export class Slot {
 
   async #remove(file: string): Promise<void> {
     this.#files.delete(file)
-    this.#looks.delete(file)
+    this.#fileStats.delete(file)
     await rm(this.pathOf(file), { force: true })
   }
 

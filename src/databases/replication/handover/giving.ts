@@ -12,10 +12,10 @@ import { handoverError } from '../follow-error.ts'
 import type { Follower } from '../follower/follower.ts'
 import type { Source } from '../source/source.ts'
 import type { Answer } from '../wire/handover.ts'
-import { lookOf } from './home.ts'
+import { statOf } from './primary-file.ts'
 import { leaveFile, seedFollower } from './leaving.ts'
 import { HOLD_MS, type NamedPeer, RETRY_MS, type SideDeps } from './side.ts'
-import { type Grant, grantOf, readStanding } from './standing.ts'
+import { type Grant, grantOf, readSavedRole } from './saved-role.ts'
 
 /** Running writes and advisory locks must end within this time. */
 const DRAIN_MS = 5_000
@@ -41,7 +41,7 @@ export class Giving {
 
   constructor(deps: SideDeps) {
     this.#deps = deps
-    this.#machine = new Giver(grantOf(deps.replica.standing))
+    this.#machine = new Giver(grantOf(deps.replica.savedRole))
     this.#timer = new MachineTimer(deps.clock, this.#machine, (nowMs) => {
       this.#machine.handleTimeout(nowMs)
       this.#settle()
@@ -95,7 +95,7 @@ export class Giving {
       await granting
       return await this.commit(peer, id)
     }
-    const grant = grantOf(this.#deps.replica.standing)
+    const grant = grantOf(this.#deps.replica.savedRole)
     if (verdict === 'granted' && grant?.id === id)
       return { type: 'granted', history: grant.history }
     // A grant that is no longer recorded was undone by a takeover.
@@ -117,8 +117,8 @@ export class Giving {
   /** @throws MeshError ERR_HANDOVER */
   #source(): Source {
     const { replica, database, self, signal } = this.#deps
-    const source = replica.part?.source
-    if (source !== undefined && replica.role === 'primary' && !signal.aborted) return source
+    const { source } = replica
+    if (source !== null && replica.role === 'primary' && !signal.aborted) return source
     throw handoverError(
       `${self.name} does not take the writes of ${database}`,
       `See rdb db:nodes ${database} for its primary.`,
@@ -168,7 +168,7 @@ export class Giving {
       const follower = await this.#prepared?.follower
       if (follower === undefined) throw new Error('the writes are paused without a preparation')
       const history = grantedHistory(source.history, id)
-      ready = { source, follower, grant: { ...peer, id, history, look: await lookOf(source.path) } }
+      ready = { source, follower, grant: { ...peer, id, history, look: await statOf(source.path) } }
     } catch (error) {
       this.#refuse(error)
       return
@@ -188,10 +188,10 @@ export class Giving {
     const { replica, folder, clock, signal } = this.#deps
     for (;;) {
       try {
-        await replica.saveStanding({ part: 'follower', grant, offer: null })
+        await replica.saveRole({ part: 'follower', grant, offer: null })
         return true
       } catch (error) {
-        const [found] = await Promise.allSettled([readStanding(folder)])
+        const [found] = await Promise.allSettled([readSavedRole(folder)])
         if (found.status === 'fulfilled' && grantOf(found.value)?.id !== grant.id) {
           this.#refuse(error)
           return false

@@ -89,7 +89,7 @@ export class Handovers {
     const { databases, peersOf, clock, log } = this.#deps
     const { database } = replica
     const copies = peersOf(database).copies()
-    if (!copies.some(({ part }) => part === 'follower')) return
+    if (!copies.some(({ role }) => role === 'follower')) return
     const ready = databases
       .get(database)
       .candidates()
@@ -101,7 +101,7 @@ export class Handovers {
       return (roundTripMs ?? LENDING_MS) + (isBehind ? LENDING_MS : 0)
     }
     const candidates = copies
-      .filter(({ part, isUp }) => part === 'follower' && isUp)
+      .filter(({ role, isUp }) => role === 'follower' && isUp)
       .filter(({ peerId }) => peersOf(database).mayTakeWrites(peerId))
       .filter(({ peerId }) => ready.some((copy) => copy.peerId === peerId))
       .sort((a, b) => rank(a) - rank(b))
@@ -137,8 +137,8 @@ export class Handovers {
     let reason = 'this copy has not caught up'
     let tries = 0
     for (; tries < RETURN_TRIES && clock.nowMs() < untilMs; await pause(clock, RETRY_MS, signal)) {
-      const follower = replica.part?.follower
-      if (follower === undefined || signal.aborted) return
+      const follower = replica.follower
+      if (follower === null || signal.aborted) return
       if ((follower.lagMs ?? Infinity) >= CAUGHT_UP_MS) continue
       if (chooseSource(peers.copies(), peers.sourceInUse())?.takesWrites !== true) continue
       tries++

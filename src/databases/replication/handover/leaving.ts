@@ -4,8 +4,8 @@ import type { Follower } from '../follower/follower.ts'
 import { hashOf } from '../hashes.ts'
 import type { Replica, Retirement } from '../replica.ts'
 import type { Source } from '../source/source.ts'
-import { lookOf, removeDatabaseFile } from './home.ts'
-import type { Grant } from './standing.ts'
+import { statOf, removeDatabaseFile } from './primary-file.ts'
+import type { Grant } from './saved-role.ts'
 
 const SEED_ROUNDS = 3
 
@@ -32,14 +32,14 @@ export async function seedFollower(
 export function leaveFile(replica: Replica, source: Source, grant: Grant): Retirement {
   const { path } = source
   return async (closeEngine) => {
-    const isAsLeft = (await lookOf(path)) === grant.look
+    const isAsLeft = (await statOf(path)) === grant.look
     await closeEngine()
     await source.close()
     if (replica.ownPath === null) await removeDatabaseFile(path)
     else if (isAsLeft) {
       // Closing moves what is left of the log into the file.
-      const left = { ...grant, look: await lookOf(path) }
-      await replica.saveStanding({ part: 'follower', grant: left, offer: null })
+      const left = { ...grant, look: await statOf(path) }
+      await replica.saveRole({ part: 'follower', grant: left, offer: null })
     }
   }
 }

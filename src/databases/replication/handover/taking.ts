@@ -11,9 +11,9 @@ import type { Follower } from '../follower/follower.ts'
 import { readOrigin, writeHistory } from '../source/history-file.ts'
 import type { Peers } from '../types.ts'
 import type { Answer, Question } from '../wire/handover.ts'
-import { Home } from './home.ts'
+import { PrimaryFile } from './primary-file.ts'
 import { HOLD_MS, type NamedPeer, RETRY_MS, type SideDeps } from './side.ts'
-import { grantOf, type Offer, offerOf } from './standing.ts'
+import { grantOf, type Offer, offerOf } from './saved-role.ts'
 
 export interface TakingDeps extends SideDeps {
   readonly peers: Peers
@@ -31,7 +31,7 @@ const STUCK_MS = 10_000
 interface Attempt {
   readonly giver: NamedPeer
   readonly follower: Follower
-  home?: Home
+  file?: PrimaryFile
   paused?: { readonly id: string; readonly stamp: Stamp }
   history?: History
   /** Why the handover is called off, or does not advance. */
@@ -50,10 +50,10 @@ export class Taking {
 
   /** Completes or undoes the handover that the last run of this node has left open. */
   resume(): void {
-    const { standing, part } = this.#deps.replica
-    const offer = offerOf(standing)
-    if (offer !== null && part?.follower !== undefined && this.#attempt === null)
-      this.#begin({ giver: offer, follower: part.follower }, true)
+    const { savedRole, follower } = this.#deps.replica
+    const offer = offerOf(savedRole)
+    if (offer !== null && follower !== null && this.#attempt === null)
+      this.#begin({ giver: offer, follower }, true)
   }
 
   /**
@@ -78,14 +78,14 @@ export class Taking {
   /** @throws MeshError ERR_HANDOVER; ERR_DATABASE_UNKNOWN for data files */
   #check(): Attempt {
     const { replica, database, self, peers } = this.#deps
-    const follower = replica.part?.follower
+    const follower = replica.follower
     if (replica.engine?.isReadOnly === true)
       throw new MeshError(
         'ERR_DATABASE_UNKNOWN',
         `${database} consists of data files, which take no writes, so there are none to move`,
         { nextStep: 'Change the files at their source. Its followers get them from there.' },
       )
-    if (follower === undefined)
+    if (follower === null)
       throw handoverError(
         `${self.name} serves ${database} from a file of its own, and does not follow the primary`,
         `Run the command at a follower. rdb db:follow ${database} makes one.`,
@@ -123,7 +123,7 @@ export class Taking {
     let reason: unknown = null
     while (step !== null && !signal.aborted) {
       // A takeover may promote the follower at any step.
-      if (replica.part?.follower !== attempt.follower) {
+      if (replica.follower !== attempt.follower) {
         attempt.isOver = true
         return
       }
@@ -181,13 +181,13 @@ export class Taking {
         await replica.exclusively(attempt.follower, () => this.#install(attempt))
         break
       case 'withdraw': {
-        const offer = offerOf(replica.standing)
-        if (offer !== null) await this.#homeOf(attempt, offer)
+        const offer = offerOf(replica.savedRole)
+        if (offer !== null) await this.#fileOf(attempt, offer)
         await replica.exclusively(attempt.follower, () => this.#record(null))
         break
       }
       case 'cancel':
-        await Promise.all([this.#ask(attempt, { ask: 'cancel' }), attempt.home?.removeWork()])
+        await Promise.all([this.#ask(attempt, { ask: 'cancel' }), attempt.file?.removeWork()])
     }
     return 'done'
   }
@@ -239,9 +239,9 @@ export class Taking {
             `Run the command again when rdb db:nodes ${database} shows little lag.`,
           )
         )
-      const home = await this.#homeOf(attempt, state)
-      const isWhole = await home.build(state, follower.store, signal)
-      const inode = await home.sync()
+      const file = await this.#fileOf(attempt, state)
+      const isWhole = await file.build(state, follower.store, signal)
+      const inode = await file.sync()
       if (isWhole) return { state, inode }
     }
     return null
@@ -253,40 +253,46 @@ export class Taking {
     if (history === undefined) throw new Error('the writes are not granted')
     const offer = this.#recorded()
     const { description } = offer
-    const path = replica.homeOf(description)
-    const home = await this.#homeOf(attempt, offer)
-    if (!(await home.isPlaced(offer.inode))) {
-      if (!(await home.hasWork(offer.digest, signal))) {
+    const path = replica.primaryPathOf(description)
+    const file = await this.#fileOf(attempt, offer)
+    if (!(await file.isPlaced(offer.inode))) {
+      if (!(await file.hasWork(offer.digest, signal))) {
         const built = await this.#build(attempt, offer.stamp, LAST_STATE_MS)
         if (built === null) throw new Error('this copy changed while it was read')
         await this.#record({ ...offer, digest: built.state.digest, inode: built.inode })
       }
-      await home.placeFor(replica)
+      await file.placeFor(replica)
     }
-    await home.syncPlace()
-    await home.removeWork()
+    await file.syncPlace()
+    await file.removeWork()
     await writeHistory(folder, { ...history, origin: await readOrigin(path) })
     await replica.becomeSource(follower, description)
     const note = replica.note === null ? '' : ` ${replica.note}`
     log.info({ database }, `The writes of ${database} are taken over from ${giver.name}.${note}`)
   }
 
-  async #homeOf(attempt: Attempt, { description }: Pick<State, 'description'>): Promise<Home> {
-    attempt.home ??= await Home.at(this.#deps.replica.homeOf(description), description)
-    return attempt.home
+  async #fileOf(
+    attempt: Attempt,
+    { description }: Pick<State, 'description'>,
+  ): Promise<PrimaryFile> {
+    attempt.file ??= await PrimaryFile.at(
+      this.#deps.replica.primaryPathOf(description),
+      description,
+    )
+    return attempt.file
   }
 
   #recorded(): Offer {
-    const offer = offerOf(this.#deps.replica.standing)
+    const offer = offerOf(this.#deps.replica.savedRole)
     if (offer === null) throw new Error('no offer is recorded')
     return offer
   }
 
   #record(offer: Offer | null): Promise<void> {
     const { replica } = this.#deps
-    const grant = grantOf(replica.standing)
+    const grant = grantOf(replica.savedRole)
     const isPlain = grant === null && offer === null
-    return replica.saveStanding(isPlain ? null : { part: 'follower', grant, offer })
+    return replica.saveRole(isPlain ? null : { part: 'follower', grant, offer })
   }
 
   #ask(

@@ -96,7 +96,7 @@ export class DatabaseCapture implements Capture {
    * While the file has this stat, the hashes hold without a list. A write within the same tick of
    * the file system's clock matters only once a header or a commit refers to it, which clears this.
    */
-  #unwrittenLook: string | null = null
+  #unwrittenStat: string | null = null
   /** New writes wait until then, or until the capture has ended. */
   #holdUntilMs = -Infinity
   #nextHoldMs = -Infinity
@@ -118,9 +118,9 @@ export class DatabaseCapture implements Capture {
       else if (this.#taken !== null) this.#taken = { ...this.#taken, logId: null }
     }
     try {
-      const looks = this.#looks()
+      const fileStats = this.#fileStats()
       const { inode, head, file, log } = await this.#takeValid()
-      this.#watchFor(looks)
+      this.#watchFor(fileStats)
       const files = new Map([[layout.root, file]])
       if (log !== null) files.set(this.#logName, log)
       return { files, origin: originOf(inode, head, log?.size ?? 0) }
@@ -195,14 +195,15 @@ export class DatabaseCapture implements Capture {
       const known = last?.logId === logId && last.commits.size <= logSize ? last : null
       const before = known?.commits ?? NO_COMMITS
       const commits = log === undefined ? before : await readCommits(log, logSize, before)
-      if (last === null || commits.withBlocks > before.withBlocks) this.#unwrittenLook = null
+      if (last === null || commits.withBlocks > before.withBlocks) this.#unwrittenStat = null
       if (commits.obstacle !== null) return commits.obstacle
 
-      const look = lookOf(this.#realPath)
+      const fileStat = statOf(this.#realPath)
       const hasStale = this.#stale === 'all' || this.#stale.size > 0
       const isListed =
-        hasStale || this.#unwrittenLook !== look || last?.file.hashes !== this.#hashes
-      const entry = last !== null && !isListed ? last.file : await this.#hashFile(file, head, look)
+        hasStale || this.#unwrittenStat !== fileStat || last?.file.hashes !== this.#hashes
+      const entry =
+        last !== null && !isListed ? last.file : await this.#hashFile(file, head, fileStat)
       if (entry === null) return 'changed'
       const damage = isListed ? await this.#findDamage(file, head) : null
       let logEntry = known?.log ?? null
@@ -227,7 +228,7 @@ export class DatabaseCapture implements Capture {
   }
 
   /** Returns null if the file has changed in ways that are unknown. */
-  async #hashFile(file: OpenFile, head: Buffer, look: string): Promise<FileEntry | null> {
+  async #hashFile(file: OpenFile, head: Buffer, fileStat: string): Promise<FileEntry | null> {
     const { layout, signal } = this.#deps
     await this.#list()
     const { size } = fstatSync(file.fd)
@@ -251,8 +252,8 @@ export class DatabaseCapture implements Capture {
     })
     this.#hashes = hashes
     this.#stale = new Set()
-    this.#unwrittenLook = look
-    return this.#listed !== null || lookOf(this.#realPath) === look ? { size, hashes } : null
+    this.#unwrittenStat = fileStat
+    return this.#listed !== null || statOf(this.#realPath) === fileStat ? { size, hashes } : null
   }
 
   /** Names a damaged part of the file, which the next attempt reads again. */
@@ -312,7 +313,7 @@ export class DatabaseCapture implements Capture {
     const listed = (await engine()?.writtenBlocks(holdMs)) ?? null
     this.#listed = listed
     if (listed === null || listed.session !== before?.session) {
-      if (this.#unwrittenLook !== lookOf(this.#realPath)) this.#stale = 'all'
+      if (this.#unwrittenStat !== statOf(this.#realPath)) this.#stale = 'all'
     } else if (listed.ranges === null || listed.turn !== before.turn + 1) this.#stale = 'all'
     for (const { offset, length } of listed?.ranges ?? []) {
       const last = blockAt(layout, layout.root, offset + length - 1)
@@ -357,21 +358,21 @@ export class DatabaseCapture implements Capture {
   }
 
   /** Reports changes that no client's write has caused, once. */
-  #watchFor(looks: string, sinceMs = this.#deps.clock.nowMs()): void {
+  #watchFor(fileStats: string, sinceMs = this.#deps.clock.nowMs()): void {
     const { clock, signal, onChange } = this.#deps
     if (signal.aborted) return
     this.#watch = clock.setTimer(WATCH_MS, () => {
       const restMs = clock.nowMs() - sinceMs
       if (restMs >= FORGET_MS) this.#cache.clear()
-      if (this.#looks() !== looks) return onChange()
-      if (restMs < REST_MS || this.#taken?.log === null) return this.#watchFor(looks, sinceMs)
+      if (this.#fileStats() !== fileStats) return onChange()
+      if (restMs < REST_MS || this.#taken?.log === null) return this.#watchFor(fileStats, sinceMs)
       this.#wantsCheckpoint = true
       onChange()
     })
   }
 
-  #looks(): string {
-    return `${lookOf(this.#deps.path)} ${lookOf(`${this.#realPath}.wal`)}`
+  #fileStats(): string {
+    return `${statOf(this.#deps.path)} ${statOf(`${this.#realPath}.wal`)}`
   }
 
   /** @throws MeshError ERR_FOLLOW */
@@ -391,7 +392,7 @@ export class DatabaseCapture implements Capture {
 }
 
 /** Differs after a change of the file, except within one tick of the file system's clock. */
-function lookOf(path: string): string {
+function statOf(path: string): string {
   try {
     const stats = statSync(path, { bigint: true, throwIfNoEntry: false })
     return `${stats?.ino} ${stats?.size} ${stats?.mtimeNs} ${stats?.ctimeNs}`

@@ -49,7 +49,7 @@ export class FolderCapture implements Capture {
       const scan = await this.#scan()
       if (layout.kind === 'duckdb') this.#checkOneLog(scan.root)
       const isChanged = (name: string): boolean =>
-        this.#hashed.get(name)?.look !== scan.files.get(name)?.look
+        this.#hashed.get(name)?.fileStat !== scan.files.get(name)?.fileStat
       const isQuiet =
         scan.files.size === this.#hashed.size && ![...scan.files.keys()].some(isChanged)
       if (isQuiet || (rounds > 1 && clock.nowMs() > restlessAtMs)) {
@@ -92,7 +92,7 @@ export class FolderCapture implements Capture {
     const hashed = new Map<string, HashedFile>()
     await inParallel(files, FILES_AT_ONCE, async ([name, found]) => {
       const known = this.#hashed.get(name)
-      if (known?.look === found.look) hashed.set(name, { ...found, entry: known.entry })
+      if (known?.fileStat === found.fileStat) hashed.set(name, { ...found, entry: known.entry })
       else if (found.path === null) hashed.set(name, { ...found, entry: EMPTY })
       else {
         const entry = await hashFile(found.path, layout, name, signal).catch(ignoreMissing)

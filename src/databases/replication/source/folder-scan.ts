@@ -16,10 +16,10 @@ export interface FoundFile {
   /** Without symbolic links. Null for a file that is listed as empty. */
   readonly path: string | null
   /** Differs after any change of the file. */
-  readonly look: string
+  readonly fileStat: string
 }
 
-const WITHHELD: FoundFile = { path: null, look: '' }
+const WITHHELD: FoundFile = { path: null, fileStat: '' }
 /** Stands for the content of a folder that the engine does not enter. */
 const PLACEHOLDER = '.keep'
 const DEPTH_MAX = 20
@@ -84,7 +84,7 @@ export class FolderScan {
   #addFile(path: string, name: string): void {
     const found = statSync(path, { throwIfNoEntry: false })
     if (found === undefined) return
-    const look = `${found.ino} ${found.size} ${found.mtimeMs} ${found.ctimeMs}`
-    this.files.set(name, found.isFile() ? { path, look } : WITHHELD)
+    const fileStat = `${found.ino} ${found.size} ${found.mtimeMs} ${found.ctimeMs}`
+    this.files.set(name, found.isFile() ? { path, fileStat } : WITHHELD)
   }
 }

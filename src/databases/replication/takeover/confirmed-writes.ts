@@ -9,7 +9,7 @@ import type { BeginOptions, EngineRequest, EngineTransaction } from '../../../en
 import type { RemoteEngine } from '../../../engines/processes/remote-engine.ts'
 import { type EngineResult, readToEnd } from '../../../query-protocol/results/encoded-result.ts'
 import type { WriteGate } from '../write-gate.ts'
-import type { Tenure } from './tenure.ts'
+import type { WriterLease } from './writer-lease.ts'
 
 /** A refused write waits at its entry node, where it takes no slot from reads. */
 const BEGIN_WAIT_MS = 250
@@ -22,7 +22,7 @@ const SHOWS_DATA: ReadonlySet<string> = new Set(['ERR_SQL', 'ERR_TRANSACTION_CON
 
 interface Primary {
   readonly engine: RemoteEngine
-  readonly tenure: Tenure
+  readonly lease: WriterLease
   readonly gate: WriteGate
 }
 
@@ -30,18 +30,18 @@ export async function confirmedResult(
   primary: Primary,
   request: EngineRequest,
 ): Promise<EngineResult> {
-  const { engine, tenure } = primary
+  const { engine, lease } = primary
   const { sql, signal, isWrite } = request
   if (isWrite !== true && (await engine.classify(sql, signal)) === 'read')
     return await engine.execute(request)
-  await tenure.admit(BEGIN_WAIT_MS)
+  await lease.admit(BEGIN_WAIT_MS)
   let result: EngineResult | undefined
   try {
     return await confirmed(primary, async () => (result = await engine.execute(request)))
   } catch (error) {
     await result?.batches[Symbol.asyncIterator]().return?.()
     // Nothing was kept, so the write may run again at the next primary.
-    if (showsData(error)) await confirmShown(tenure, 'ERR_NOT_PRIMARY', signal)
+    if (showsData(error)) await confirmShown(lease, 'ERR_NOT_PRIMARY', signal)
     throw error
   }
 }
@@ -50,14 +50,14 @@ export async function confirmedTransaction(
   primary: Primary,
   options: BeginOptions,
 ): Promise<EngineTransaction> {
-  const { engine, tenure, gate } = primary
+  const { engine, lease, gate } = primary
   if (options.access === 'read') return await withSnapshot(await engine.begin(options), options)
-  await tenure.admit(BEGIN_WAIT_MS)
+  await lease.admit(BEGIN_WAIT_MS)
   const transaction = await engine.begin(options)
   // The transaction may end without a commit, so its snapshot needs a confirmation of its own.
   let isSnapshotSafe = gate.unconfirmed === 0
   const confirmStatement = ({ signal }: EngineRequest): Promise<void> =>
-    confirmShown(tenure, 'ERR_TRANSACTION_LOST', AbortSignal.any([signal, options.signal]))
+    confirmShown(lease, 'ERR_TRANSACTION_LOST', AbortSignal.any([signal, options.signal]))
   return {
     execute: async (request) => {
       let result: EngineResult | undefined
@@ -74,23 +74,23 @@ export async function confirmedTransaction(
     },
     rollback: () => transaction.rollback(),
     commit: async () => {
-      await tenure.admit(COMMIT_WAIT_MS).catch(async (error: unknown) => {
+      await lease.admit(COMMIT_WAIT_MS).catch(async (error: unknown) => {
         await transaction.rollback()
         throw notStarted('ERR_TRANSACTION_LOST', errorMessage(error))
       })
       await confirmed(primary, () => transaction.commit()).catch(async (error: unknown) => {
-        if (showsData(error)) await confirmShown(tenure, 'ERR_TRANSACTION_LOST')
+        if (showsData(error)) await confirmShown(lease, 'ERR_TRANSACTION_LOST')
         throw error
       })
     },
   }
 }
 
-async function confirmed<T>({ tenure, gate }: Primary, commit: () => Promise<T>): Promise<T> {
+async function confirmed<T>({ lease, gate }: Primary, commit: () => Promise<T>): Promise<T> {
   gate.unconfirmed++
   try {
     const outcome = await commit()
-    await tenure.confirmWrite()
+    await lease.confirmWrite()
     return outcome
   } finally {
     gate.unconfirmed--
@@ -107,11 +107,11 @@ function showsData(error: unknown): boolean {
  * @throws MeshError with `code` if they are not; ERR_QUERY_CANCELLED
  */
 async function confirmShown(
-  tenure: Tenure,
+  lease: WriterLease,
   code: 'ERR_NOT_PRIMARY' | 'ERR_TRANSACTION_LOST',
   signal?: AbortSignal,
 ): Promise<void> {
-  const confirming = tenure.confirmWrite().catch((cause: unknown) => {
+  const confirming = lease.confirmWrite().catch((cause: unknown) => {
     const message =
       'the statement has seen commits that the primary could not get confirmed, and nothing of it was kept'
     throw new MeshError(code, message, { details: { started: 'no' }, cause })

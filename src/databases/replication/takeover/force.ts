@@ -27,7 +27,7 @@ export async function* force(
   if (found.kind !== 'found') throw stored.failure ?? signal.reason
   const { record } = found
   if (record === null || !isInForce(record.policy)) throw noRecordError(database)
-  if (mesh.sightOf(record.writer.peerId) === 'up') throw aliveError(database, record)
+  if (mesh.statusOf(record.writer.peerId) === 'up') throw aliveError(database, record)
   if (follower.served === null || follower.mayTakeOver === false)
     throw handoverError(
       `${mesh.self.name} cannot take the writes: ${replica.unready?.message ?? `peers.writes at ${record.writer.name} does not allow it`}`,
@@ -37,7 +37,7 @@ export async function* force(
   const untilMs = mesh.clock.nowMs() + FORCING_MS_MAX
   successor.force(true)
   try {
-    while (replica.part?.source === undefined) {
+    while (replica.source === null) {
       signal.throwIfAborted()
       const known = successor.record ?? record
       if (!successor.isForced && known.writer.peerId !== mesh.self.peerId)

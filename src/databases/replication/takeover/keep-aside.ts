@@ -3,7 +3,7 @@ import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Log } from '../../../base/log.ts'
 import type { Follower } from '../follower/follower.ts'
-import { Home } from '../handover/home.ts'
+import { PrimaryFile } from '../handover/primary-file.ts'
 import { unmergedFolderOf, unmergedNameOf } from '../paths.ts'
 import type { Replica } from '../replica.ts'
 
@@ -15,12 +15,12 @@ export async function keepAside(replica: Replica, { store }: Follower, log: Log)
   const { description, stamp } = state
   const path = join(unmergedFolderOf(replica.folder), unmergedNameOf(description.root, stamp))
   if (existsSync(path)) return
-  const home = await Home.at(path, description)
-  if (!(await home.build(state, store, closing))) throw new Error('the copy is damaged')
-  await home.sync()
-  await home.place(true)
-  await home.syncPlace()
-  await home.removeWork()
+  const file = await PrimaryFile.at(path, description)
+  if (!(await file.build(state, store, closing))) throw new Error('the copy is damaged')
+  await file.sync()
+  await file.place(true)
+  await file.syncPlace()
+  await file.removeWork()
   log.warn(
     { database, path },
     `This copy of ${database} may have commits that the new primary lacks. It is kept as ${path}: compare it, and delete it when you are done.`,

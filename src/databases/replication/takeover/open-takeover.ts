@@ -10,7 +10,7 @@ import type { Policy, WriterRecord } from './core/record.ts'
 import { ABOUT_VOTERS, refusalOf } from './options.ts'
 import type * as Sides from './sides.ts'
 import type { Successor } from './successor.ts'
-import type { Tenure } from './tenure.ts'
+import type { WriterLease } from './writer-lease.ts'
 import { SYNC_PROTOCOL, type TakeoverMesh } from './types.ts'
 
 export interface TakeoverDeps extends ReplicationDeps {
@@ -39,8 +39,8 @@ export async function openTakeover(deps: TakeoverDeps): Promise<Takeover> {
   const { membership, databases, coordination, clock, log } = deps
   const counters = { dropped: 0 }
   const successors = new Map<Replica, Successor>()
-  const seen = new WeakSet<Replica | Tenure>()
-  const deposed = new WeakSet<Tenure>()
+  const seen = new WeakSet<Replica | WriterLease>()
+  const deposed = new WeakSet<WriterLease>()
   const streams = new Set<ByteStream>()
   let sides: typeof Sides | null = null
   let isRunning = false
@@ -52,16 +52,16 @@ export async function openTakeover(deps: TakeoverDeps): Promise<Takeover> {
     successors.delete(replica)
     await successor?.close()
   }
-  const lookAt = (replica: Replica, loaded: typeof Sides): void => {
-    const { source, tenure, follower } = replica.part ?? {}
+  const refreshCopy = (replica: Replica, loaded: typeof Sides): void => {
+    const { source, lease, follower } = replica
     const held = follower?.shown?.mark ? follower.shown : null
     const known = successors.get(replica)
-    if (known?.follower !== follower || known?.identity !== held?.identity)
+    if ((known?.follower ?? null) !== follower || known?.identity !== held?.identity)
       background(endSuccessor(replica))
     if (replica.closing.aborted) return
     if (!seen.has(replica)) {
       replica.beforeClose(() => endSuccessor(replica))
-      replica.onChange(lookSoon)
+      replica.onChange(refreshSoon)
     }
     seen.add(replica)
     const mayBegin = !isRetired && !successors.has(replica) && coordination.agreement.isOpen
@@ -70,28 +70,28 @@ export async function openTakeover(deps: TakeoverDeps): Promise<Takeover> {
       const { identity } = held
       successors.set(replica, new loaded.Successor({ replica, follower, identity, mesh }))
     }
-    successors.get(replica)?.look()
-    if (!source || !tenure) return
-    if (!seen.has(tenure)) tenure.start(meshOf(replica.database, deps))
-    seen.add(tenure)
-    tenure.look()
-    const record = tenure.deposedBy
-    if (record === null || deposed.has(tenure)) return
-    deposed.add(tenure)
-    background(loaded.stepDown({ replica, source, tenure, record, clock, log }))
+    successors.get(replica)?.refresh()
+    if (!source || !lease) return
+    if (!seen.has(lease)) lease.start(meshOf(replica.database, deps))
+    seen.add(lease)
+    lease.refresh()
+    const record = lease.deposedBy
+    if (record === null || deposed.has(lease)) return
+    deposed.add(lease)
+    background(loaded.stepDown({ replica, source, lease, record, clock, log }))
   }
-  const look = (): void => {
+  const refresh = (): void => {
     if (!isRunning) return
     const { isOpen } = coordination.agreement
     const concerned = replicas().filter(
-      ({ part, policy }) => policy !== null || (isOpen && part?.follower !== undefined),
+      ({ follower, policy }) => policy !== null || (isOpen && follower !== null),
     )
     for (const replica of new Set([...concerned, ...successors.keys()]))
-      if (sides !== null) lookAt(replica, sides)
-    if (sides === null && concerned.length > 0) background(load().then(look))
+      if (sides !== null) refreshCopy(replica, sides)
+    if (sides === null && concerned.length > 0) background(load().then(refresh))
   }
   // Listeners are called in the middle of other changes.
-  const lookSoon = (): void => background(Promise.resolve().then(look))
+  const refreshSoon = (): void => background(Promise.resolve().then(refresh))
   const load = async (): Promise<typeof Sides> => (sides ??= await import('./sides.ts'))
 
   const serve = async (stream: ByteStream): Promise<void> => {
@@ -117,25 +117,25 @@ export async function openTakeover(deps: TakeoverDeps): Promise<Takeover> {
     },
     { inboundStreamsMax: STREAMS_MAX, isDirect: true },
   )
-  membership.listeners.add({ handleEvent: lookSoon, handleGone: lookSoon })
-  databases.listeners.add({ handleOffers: lookSoon })
+  membership.listeners.add({ handleEvent: refreshSoon, handleGone: refreshSoon })
+  databases.listeners.add({ handleOffers: refreshSoon })
   coordination.agreement.observe({
     handleValuesChanged: () => {
       if (!isRunning) return
       for (const successor of successors.values()) successor.handleNews()
-      for (const { part } of replicas()) part?.tenure?.handleNews()
-      lookSoon()
+      for (const { lease } of replicas()) lease?.handleNews()
+      refreshSoon()
     },
   })
   return {
     counters,
     start: () => {
       isRunning = true
-      look()
+      refresh()
     },
     recordOf: (database) => {
       const replica = replicaOf(databases.get(database))
-      return (replica && (replica.part?.tenure ?? successors.get(replica))?.record) ?? null
+      return (replica && (replica.lease ?? successors.get(replica))?.record) ?? null
     },
     check: (database, policy) => {
       const needsVoters = policy.isAutomatic || !coordination.agreement.isOpen
@@ -162,7 +162,7 @@ export async function openTakeover(deps: TakeoverDeps): Promise<Takeover> {
       for (const stream of streams) stream.abort(new Error('this node stops'))
       await Promise.all([
         ...[...successors.keys()].map(endSuccessor),
-        ...replicas().flatMap(({ part }) => part?.tenure?.close() ?? []),
+        ...replicas().flatMap(({ lease }) => lease?.close() ?? []),
       ])
     },
   }
@@ -187,15 +187,15 @@ function meshOf(database: string, deps: TakeoverDeps): TakeoverMesh {
     followers: (identity) =>
       peers
         .copies()
-        .filter((copy) => copy.part === 'follower' && copy.isUp && copy.identity === identity)
+        .filter((copy) => copy.role === 'follower' && copy.isUp && copy.identity === identity)
         .map(({ peerId, name, roundTripMs }) => {
           const capacity = members.member(peerId)?.signed.record.capacity ?? 1
           return { peerId, name, roundTripMs, capacity }
         }),
-    sightOf: (writer) => {
+    statusOf: (writer) => {
       const copy = peers.copies().find(({ peerId }) => peerId === writer)
       if (copy?.isUp === false) return 'dead'
-      if (copy?.part === 'source') return 'up'
+      if (copy?.role === 'source') return 'up'
       return (copy?.identity ?? null) === null ? 'absent' : 'following'
     },
     contender: (writer) => ({

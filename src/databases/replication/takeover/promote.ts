@@ -7,7 +7,7 @@ import { mkdir, stat } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import type { State } from '../core/state.ts'
 import type { Follower } from '../follower/follower.ts'
-import { Home } from '../handover/home.ts'
+import { PrimaryFile } from '../handover/primary-file.ts'
 import type { Replica } from '../replica.ts'
 import { readOrigin, writeHistory } from '../source/history-file.ts'
 import type { Cut } from './core/record.ts'
@@ -28,30 +28,30 @@ export async function promote({ replica, follower, receiver, cut }: Promotion): 
     await follower.close()
     const state = follower.store.served?.state
     if (state === undefined) throw new Error('the copy is damaged')
-    const path = replica.homeOf(state.description)
-    const home = await buildHome(replica, follower, state, path)
-    await home.sync()
-    await home.placeFor(replica)
-    await home.appendLog(await receiver.logAfter(state))
-    await home.syncPlace()
-    await home.removeWork()
+    const path = replica.primaryPathOf(state.description)
+    const file = await buildFile(replica, follower, state, path)
+    await file.sync()
+    await file.placeFor(replica)
+    await file.appendLog(await receiver.logAfter(state))
+    await file.syncPlace()
+    await file.removeWork()
     const history = historyAfter(cut, state.stamp, randomBytes(8).toString('hex'))
     await writeHistory(replica.folder, { ...history, origin: await readOrigin(path) })
     await replica.becomeSource(follower, state.description)
   })
 }
 
-async function buildHome(
+async function buildFile(
   { folder, closing }: Replica,
   { store }: Follower,
   state: State,
   path: string,
-): Promise<Home> {
+): Promise<PrimaryFile> {
   await mkdir(dirname(path), { recursive: true, mode: 0o700 })
-  const home = await Home.at(path, state.description)
+  const file = await PrimaryFile.at(path, state.description)
   // A file cannot be renamed onto another disk.
-  if ((await stat(home.folder)).dev === (await stat(folder)).dev)
-    return home.with(await store.takeSpare(closing))
-  if (await home.build(state, store, closing)) return home
+  if ((await stat(file.folder)).dev === (await stat(folder)).dev)
+    return file.with(await store.takeSpare(closing))
+  if (await file.build(state, store, closing)) return file
   throw new Error('the copy is damaged')
 }

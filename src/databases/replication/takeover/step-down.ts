@@ -4,9 +4,9 @@ import { join } from 'node:path'
 import { ignoreMissing } from '../../../base/files/atomic-write.ts'
 import { pause, type Clock } from '../../../base/time/clock.ts'
 import type { Log } from '../../../base/log.ts'
-import { lookOf } from '../handover/home.ts'
+import { statOf } from '../handover/primary-file.ts'
 import { leaveFile, seedFollower } from '../handover/leaving.ts'
-import { grantOf } from '../handover/standing.ts'
+import { grantOf } from '../handover/saved-role.ts'
 import { unmergedFolderOf, unmergedNameOf } from '../paths.ts'
 import type { Replica } from '../replica.ts'
 import { readOrigin } from '../source/history-file.ts'
@@ -14,26 +14,26 @@ import type { Source } from '../source/source.ts'
 import type { WriterRecord } from './core/record.ts'
 import { hasUnmerged } from './core/succession.ts'
 import { keepAside } from './keep-aside.ts'
-import type { Tenure } from './tenure.ts'
+import type { WriterLease } from './writer-lease.ts'
 
 /** Stands for the id of a handover in the grant of a primary that was not asked. */
 const TAKEN = 'takeover'
-/** A value that `lookOf` never returns, so that a faulty file is never overwritten. */
+/** A value that `statOf` never returns, so that a faulty file is never overwritten. */
 const FAULTY = 'faulty'
 const RETRY_MS = 2_000
 
 export interface SteppingDown {
   readonly replica: Replica
   readonly source: Source
-  readonly tenure: Tenure
+  readonly lease: WriterLease
   readonly record: WriterRecord
   readonly clock: Clock
   readonly log: Log
 }
 
 /** The epoch of the record by which the copy has stepped down as primary; 0 if it has not. */
-export function deposedIn({ standing }: Replica): number {
-  const grant = grantOf(standing)
+export function deposedIn({ savedRole }: Replica): number {
+  const grant = grantOf(savedRole)
   return grant?.id === TAKEN ? grant.history.epoch : 0
 }
 
@@ -61,10 +61,10 @@ export async function stepDown(deps: SteppingDown): Promise<void> {
   }
 }
 
-async function follow({ replica, source, tenure, record, log }: SteppingDown): Promise<void> {
+async function follow({ replica, source, lease, record, log }: SteppingDown): Promise<void> {
   const { history, path } = source
   // Writes that are still running were never acknowledged, and will not be.
-  const left = { history, mark: (await readOrigin(path)).mark, hasWritten: tenure.hasWritten }
+  const left = { history, mark: (await readOrigin(path)).mark, hasWritten: lease.hasWritten }
   const isMerged = !hasUnmerged(record, left)
   // A takeover may have got the epoch that a handover gave to this copy, which never wrote in it.
   const epoch = Math.max(1, Math.min(history.epoch, record.epoch - 1))
@@ -78,8 +78,8 @@ async function follow({ replica, source, tenure, record, log }: SteppingDown): P
     throw error
   }
   const granted = { ...history, epoch: record.epoch }
-  const grant = { ...record.writer, id: TAKEN, history: granted, look: await lookOf(path) }
-  await replica.saveStanding({ part: 'follower', grant, offer: null })
+  const grant = { ...record.writer, id: TAKEN, history: granted, look: await statOf(path) }
+  await replica.saveRole({ part: 'follower', grant, offer: null })
   follower.yieldTo(record.epoch, true)
   replica.becomeFollower(follower, leaveFile(replica, source, grant))
 }
@@ -91,7 +91,7 @@ async function followAnew({ replica, source, record, log }: SteppingDown): Promi
   const follower = await replica.openFollower()
   const granted = { ...history, epoch: record.epoch }
   const grant = { ...record.writer, id: TAKEN, history: granted, look: FAULTY }
-  await replica.saveStanding({ part: 'follower', grant, offer: null })
+  await replica.saveRole({ part: 'follower', grant, offer: null })
   follower.yieldTo(record.epoch, true)
   replica.becomeFollower(follower, async (closeEngine) => {
     await closeEngine()

@@ -6,7 +6,7 @@ import { MachineTimer } from '../../../base/time/machine-timer.ts'
 import { withDeadline } from '../../../base/time/with-deadline.ts'
 import type { Stamp } from '../core/state.ts'
 import type { Follower } from '../follower/follower.ts'
-import { grantOf } from '../handover/standing.ts'
+import { grantOf } from '../handover/saved-role.ts'
 import type { Replica } from '../replica.ts'
 import type { Frame } from '../wire/messages.ts'
 import type { RecordRequest } from './core/known-record.ts'
@@ -53,7 +53,7 @@ export class Successor {
     this.identity = identity
     this.#deps = deps
     this.#machine = new SuccessorMachine(mesh.clock.nowMs(), { peerId, name })
-    this.#timer = new MachineTimer(mesh.clock, this.#machine, () => this.look())
+    this.#timer = new MachineTimer(mesh.clock, this.#machine, () => this.refresh())
     this.#stored = new StoredRecord(replica.database, identity, mesh)
     this.#receiver = new Receiver(replica.folder, follower)
   }
@@ -70,29 +70,29 @@ export class Successor {
   force(isWanted: boolean): void {
     if (isWanted) this.#machine.force(this.#deps.mesh.clock.nowMs())
     else this.#machine.cancelForce()
-    this.look()
+    this.refresh()
   }
 
   /** Some agreed value has changed. */
   handleNews(): void {
     this.#machine.handleNews(this.#deps.mesh.clock.nowMs())
-    this.look()
+    this.refresh()
   }
 
   /** Call it when a member or the copy may have changed. */
-  look(): void {
+  refresh(): void {
     if (this.#closing.signal.aborted) return
     const { follower, mesh } = this.#deps
     const { record } = this
     const held = this.#held
     const watched = this.#watched
-    const writer = watched === undefined ? 'up' : mesh.sightOf(watched)
+    const writer = watched === undefined ? 'up' : mesh.statusOf(watched)
     // Without a known staleness, a follower does not take over by itself.
     const stalenessMs = follower.mayTakeOver === false ? null : follower.stalenessMs
-    const sight = { held, writer, stalenessMs, isRefusing: follower.isRefusing }
+    const observed = { held, writer, stalenessMs, isRefusing: follower.isRefusing }
     // A primary that has given up its lease would not notice a challenge.
     if (record !== null && !isInForce(record.policy)) this.#machine.cancelForce()
-    for (const effect of this.#machine.next(mesh.clock.nowMs(), sight))
+    for (const effect of this.#machine.next(mesh.clock.nowMs(), observed))
       background(effect.kind === 'poll' ? this.#poll() : this.#askRecord(effect))
     this.#timer.rearm()
     if (this.#work !== null || record === null) return
@@ -112,7 +112,7 @@ export class Successor {
     const { mesh } = this.#deps
     const isWriter = peerId === (this.record?.writer.peerId ?? mesh.sourceInUse())
     if (!isWriter && peerId !== mesh.sourceInUse()) throw new Error('it follows another primary')
-    if (this.follower.isRefusing) this.look()
+    if (this.follower.isRefusing) this.refresh()
     this.#checkFence()
     if (isWriter) this.#machine.handleHeard(mesh.clock.nowMs())
     if (!this.follower.store.hasSpare) await this.#makeSpare()
@@ -143,7 +143,7 @@ export class Successor {
     const { replica, mesh } = this.#deps
     const writer = this.record?.writer.peerId
     if (writer !== mesh.self.peerId) return writer
-    const grant = grantOf(replica.standing)
+    const grant = grantOf(replica.savedRole)
     // Otherwise the taker writes without asking the record.
     return grant?.history.isAgreed === true ? grant.peerId : undefined
   }
@@ -169,7 +169,7 @@ export class Successor {
     const { mesh } = this.#deps
     const answer = await this.#stored.ask(request, this.#closing.signal)
     this.#machine.handleRecord(mesh.clock.nowMs(), answer)
-    this.look()
+    this.refresh()
   }
 
   #asRival(): Rival | null {
@@ -195,10 +195,10 @@ export class Successor {
     const own = this.#asRival()
     const better = rivals.filter((rival) => own === null || byFreshness(rival, own) < 0)
     this.#machine.handlePoll(mesh.clock.nowMs(), better.length)
-    this.look()
+    this.refresh()
   }
 
-  /** Work that fails is begun again by the next look. */
+  /** Work that fails is begun again by the next refresh. */
   #begin(work: Promise<void>): void {
     const { replica, mesh } = this.#deps
     const { database } = replica
@@ -215,7 +215,7 @@ export class Successor {
       })
       .finally(() => {
         this.#work = null
-        this.look()
+        this.refresh()
       })
     background(this.#work)
   }
@@ -228,7 +228,7 @@ export class Successor {
     this.#isPromoting = true
     await promote({ replica, follower, receiver: this.#receiver, cut })
     this.#closing.abort()
-    if (replica.part?.source === undefined) return
+    if (replica.source === null) return
     const note = replica.note === null ? '' : ` ${replica.note}`
     mesh.log.warn(
       { database, epoch: record.epoch },

@@ -5,7 +5,7 @@ import type { Coordination } from '../../../coordination/coordination.ts'
 import type { Peers } from '../types.ts'
 import type { NamedNode } from './core/record.ts'
 import type { Contender } from './core/succession.ts'
-import type { Sight } from './core/successor-machine.ts'
+import type { Observation } from './core/successor-machine.ts'
 
 export const SYNC_PROTOCOL = '/reedbase/sync/1.0'
 
@@ -19,7 +19,7 @@ export interface TakeoverMesh extends Pick<
   readonly lackOfVoters: () => string | null
   /** The other copies that are up and follow the database with this identity. */
   readonly followers: (identity: string) => Array<Contender & NamedNode>
-  readonly sightOf: (writer: string) => Sight['writer']
+  readonly statusOf: (writer: string) => Observation['writer']
   /** This node, as a contender for the writes of a primary. */
   readonly contender: (writer: string) => Contender
   readonly clock: Clock

@@ -16,13 +16,12 @@ export function replicationView(
   takeover: TakeoverView | null,
 ): ReplicationView | null {
   const replica = replicaOf(database)
-  const part = replica?.part ?? null
-  if (replica === null || part === null) return null
-  const { source, tenure, follower } = part
+  if (replica === null || replica.copyRole.kind === 'plain') return null
+  const role = replica.copyRole
   const unmerged = unmergedFiles(dataDir, database.name).slice(0, UNMERGED_SHOWN_MAX)
   const extras = { ...(takeover && { takeover }), ...(unmerged.length > 0 && { unmerged }) }
-  if (source === undefined) {
-    const { served, activity, lagMs, progress, diskBytes, problem } = follower
+  if (role.kind === 'follower') {
+    const { served, activity, lagMs, progress, diskBytes, problem } = role.follower
     return {
       part: 'follower',
       activity,
@@ -37,8 +36,8 @@ export function replicationView(
       ...extras,
     }
   }
-  const { history, state } = source
-  const hold = tenure?.hold ?? null
+  const { history, state } = role.source
+  const hold = role.lease?.hold ?? null
   const refused =
     hold === null ? database.refusedPrimary(self) : { reason: hold, nextStep: ABOUT_HOLD }
   return {

@@ -75,7 +75,7 @@ export class LocalChecks {
   }
 
   states({ database }: { readonly database: string }): Answers['states'] {
-    const { source, follower } = replicaOf(this.#deps.databases.get(database))?.part ?? {}
+    const { source, follower } = replicaOf(this.#deps.databases.get(database)) ?? {}
     const served = follower?.store.served?.state
     const states = source?.recent ?? (served === undefined ? [] : [served])
     return {
@@ -120,9 +120,9 @@ export class LocalChecks {
 }
 
 async function checkFiles(replica: Replica, work: Work): Promise<Omit<Findings, 'tables'>> {
-  const { source, follower } = replica.part ?? {}
-  if (source !== undefined) return await checkSource(source, () => replica.gate.running > 0, work)
-  const damaged = follower === undefined ? [] : await checkFollower(follower, work)
+  const { source, follower } = replica
+  if (source !== null) return await checkSource(source, () => replica.gate.running > 0, work)
+  const damaged = follower === null ? [] : await checkFollower(follower, work)
   return { damaged: damaged.slice(0, NAMED_MAX), skipped: 0 }
 }
 

@@ -10,7 +10,7 @@ import type {
   ReplicationView,
   VerificationProgress,
 } from '../../views.ts'
-import { partOf } from '../core/part.ts'
+import { copyRoleOf } from '../core/offered-role.ts'
 import { followError } from '../follow-error.ts'
 import type { Replication } from '../open-replication.ts'
 import type { Takeover, TakeoverDeps } from '../takeover/open-takeover.ts'
@@ -84,7 +84,7 @@ export class CopyWatch implements Stoppable {
       database
         .remoteCopies()
         .filter(({ state }) => state === 'alive' || state === 'suspect')
-        .filter(({ peerId, offer }) => partOf(offer) !== 'plain' && access.isAllowed(peerId))
+        .filter(({ peerId, offer }) => copyRoleOf(offer) !== 'plain' && access.isAllowed(peerId))
         .map(({ peerId, state }) => ({ name: database.name, peerId, state })),
     )
     const alive = remote.filter(({ state }) => state === 'alive').map(({ peerId }) => peerId)

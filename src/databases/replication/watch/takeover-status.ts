@@ -13,11 +13,11 @@ export interface TakeoverStatusDeps extends Pick<TakeoverDeps, 'membership' | 'c
 
 /** Returns null unless the primary has the setting `failover=auto` or `sync=1`. */
 export function takeoverView(database: Database, deps: TakeoverStatusDeps): TakeoverView | null {
-  const tenure = replicaOf(database)?.part?.tenure
+  const lease = replicaOf(database)?.lease
   const record = deps.takeover.recordOf(database.name)
-  const policy = tenure?.policy ?? record?.policy
+  const policy = lease?.policy ?? record?.policy
   if (policy === undefined || !(policy.isAutomatic || policy.isSynchronous)) return null
-  const refusal = tenure?.unarmed ?? null
+  const refusal = lease?.unarmed ?? null
   const unrecorded = refusal === null ? 'coordination has not answered yet' : 'it is refused'
   return {
     failover: policy.isAutomatic ? 'auto' : 'manual',

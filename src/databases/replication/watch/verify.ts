@@ -12,7 +12,7 @@ import type { DatabaseOffer } from '../../../mesh/membership/core/types.ts'
 import type { MembershipPlane } from '../../../mesh/membership/open-membership.ts'
 import type { Database } from '../../database.ts'
 import type { VerificationProgress, VerifiedCopyView } from '../../views.ts'
-import { isWaitingPrimary, partOf } from '../core/part.ts'
+import { isWaitingPrimary, copyRoleOf } from '../core/offered-role.ts'
 import type { Answers, Ask, Findings } from './wire.ts'
 
 export interface VerifyDeps {
@@ -84,7 +84,7 @@ function copiesOf(database: Database, { membership: { self, nameOf } }: VerifyDe
             ? null
             : notCompared(`it is served by the engine ${offer.engine}`)
       const checked = { doneBytes: 0, totalBytes: 0, findings: null }
-      const part = isWaitingPrimary(peerId, offer) ? 'source' : partOf(offer)
+      const part = isWaitingPrimary(peerId, offer) ? 'source' : copyRoleOf(offer)
       return { node: nameOf(peerId), peerId, part, offer, checked, outcome }
     })
     .sort((a, b) => rank(b) - rank(a) || a.node.localeCompare(b.node))

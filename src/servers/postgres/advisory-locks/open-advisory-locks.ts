@@ -44,7 +44,7 @@ export async function openAdvisoryLocks(deps: AdvisoryLocksDeps): Promise<Adviso
       const replica = replicaOf(databases.get(database))
       if (replica === null) return () => undefined
       // The session's node may not know yet that this one has handed the writes over.
-      return replica.part?.follower === undefined ? replica.gate.enterLocks() : null
+      return replica.follower === null ? replica.gate.enterLocks() : null
     })
     const refusalFor =
       (remote: StreamRemote): LockRefusal =>

@@ -82,7 +82,7 @@ describe('the choice of peers', () => {
     name: peerId,
     isUp: true,
     takesWrites: false,
-    part: 'plain',
+    role: 'plain',
     identity: null,
     roundTripMs: 1,
     ...more,
@@ -92,11 +92,11 @@ describe('the choice of peers', () => {
     const copies = [
       copy('a'),
       copy('b', { takesWrites: true, isUp: false }),
-      copy('c', { part: 'follower' }),
+      copy('c', { role: 'follower' }),
     ]
     expect(chooseSource(copies, null)?.peerId).toBe('b')
     expect(chooseSource([copy('b'), copy('a')], null)?.peerId).toBe('a')
-    expect(chooseSource([copy('a'), copy('b', { part: 'source', isUp: false })], 'b')?.peerId).toBe(
+    expect(chooseSource([copy('a'), copy('b', { role: 'source', isUp: false })], 'b')?.peerId).toBe(
       'b',
     )
   })
@@ -107,7 +107,7 @@ describe('the choice of peers', () => {
       copy('c'),
       copy('d', { roundTripMs: 70 }),
       copy('e', { identity: '9' }),
-    ].map((one) => ({ ...one, part: 'follower' as const }))
+    ].map((one) => ({ ...one, role: 'follower' as const }))
     expect(chooseBlockPeers(followers, copy('s', { roundTripMs: 80 }), '1', 'b')).toEqual([
       { peerId: 'c', mayWait: false },
       { peerId: 'a', mayWait: true },

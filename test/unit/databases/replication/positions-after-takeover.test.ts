@@ -1,14 +1,16 @@
 import { describe, expect, it } from 'vitest'
-import { CopyPositions, type Part } from '../../../../src/databases/replication/copy-positions.ts'
+import { CopyPositions } from '../../../../src/databases/replication/copy-positions.ts'
+import type { SourceRole } from '../../../../src/databases/replication/copy-role.ts'
 
 /** A primary that has taken over from state 5 of epoch 1. */
 function reach(position: string, isLossless: boolean): Promise<string> {
   const cuts = [{ epoch: 1, run: 'r', sequence: 5, mark: null, nextEpoch: 2, isLossless }]
-  const part = {
+  const role = {
+    kind: 'source',
     source: { history: { identity: '7', epoch: 2 } },
-    tenure: { hold: null, record: { cuts } },
-  } as unknown as Part
-  return new CopyPositions('sales', () => part, 0).untilReached(
+    lease: { hold: null, record: { cuts } },
+  } as unknown as SourceRole
+  return new CopyPositions('sales', () => role, 0).untilReached(
     position,
     new AbortController().signal,
   )

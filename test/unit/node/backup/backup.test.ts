@@ -8,7 +8,7 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { openDataFolder } from '../../../../src/base/files/data-folder.ts'
 import { silentLog } from '../../../../src/base/log.ts'
 import { readGroup, writeGroup } from '../../../../src/coordination/group/group-file.ts'
-import { writeStanding } from '../../../../src/databases/replication/handover/standing.ts'
+import { writeSavedRole } from '../../../../src/databases/replication/handover/saved-role.ts'
 import { writeHistory } from '../../../../src/databases/replication/source/history-file.ts'
 import { loadOrCreateIdentity } from '../../../../src/mesh/identity.ts'
 import { encodeArchive, type Manifest } from '../../../../src/node/backup/archive.ts'
@@ -316,7 +316,7 @@ describe('the DuckDB files of a data folder', () => {
       await restore()
       await put(`new/${primary}`)
       const root = 'far.duckdb'
-      await writeStanding(at('new/copies/far'), {
+      await writeSavedRole(at('new/copies/far'), {
         part: 'primary',
         description: { kind: 'duckdb', root, tables: {}, strict: false, duckdb: '2.0.0' },
       })

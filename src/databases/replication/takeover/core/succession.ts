@@ -49,7 +49,7 @@ export function hasUnmerged(record: WriterRecord, { history, mark, hasWritten }:
   const [cut, ...later] = cutsSince(record, history)
   if (cut === undefined || later.some(({ epoch }) => epoch <= cut.epoch)) return true
   const before = history.ended.at(-1)
-  // Opening a file moves its mark, so the mark at the start stands for the run before.
+  // Opening a file advances its log position, so the one recorded at the start is used.
   const last = hasWritten || before?.run !== cut.run ? { run: history.run, mark } : before
   if (last.run !== cut.run || last.mark === null || cut.mark === null) return true
   return isBehind(cut.mark, last.mark)

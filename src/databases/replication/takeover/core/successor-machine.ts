@@ -30,7 +30,7 @@ const TURN_MS = 2_000
 /** Time for the taker of a handover to claim the record. The giver steps in before the others. */
 const HANDOVER_MS = { giver: 20_000, others: 30_000 } as const
 
-export interface Sight {
+export interface Observation {
   /** The newest state that the copy could take over from; null if it is not whole. */
   readonly held: Stamp | null
   /** Null unless the primary has confirmed the copy since this node started. */
@@ -127,11 +127,11 @@ export class SuccessorMachine {
     this.#forced = null
   }
 
-  /** Call it after each input, at the deadline, and when the sight may have changed. */
-  next(nowMs: number, sight: Sight): SuccessorEffect[] {
+  /** Call it after each input, at the deadline, and when the observation may have changed. */
+  next(nowMs: number, observed: Observation): SuccessorEffect[] {
     const known = this.#known
     const { record } = known
-    const { held, writer } = sight
+    const { held, writer } = observed
     this.#deadlineMs = Infinity
     if (writer !== 'up' && this.#awaySinceMs === null) known.readBy(nowMs)
     this.#deadSinceMs = writer === 'dead' ? (this.#deadSinceMs ?? nowMs) : null
@@ -139,13 +139,18 @@ export class SuccessorMachine {
     // A notice of a change can be lost.
     if (writer !== 'up' && isInForce(record?.policy ?? NO_POLICY)) known.readBy(nowMs + LEASE_MS)
     const mayAct = known.isSettled && record !== null && held !== null && !this.isGranted(held)
-    const steps = mayAct ? this.#step(nowMs, record, held, sight) : []
+    const steps = mayAct ? this.#step(nowMs, record, held, observed) : []
     const effects = [...steps, ...known.readIfDue(nowMs)]
     this.#wakeAt(known.nextReadMs)
     return effects
   }
 
-  #step(nowMs: number, record: WriterRecord, held: Stamp, sight: Sight): SuccessorEffect[] {
+  #step(
+    nowMs: number,
+    record: WriterRecord,
+    held: Stamp,
+    observed: Observation,
+  ): SuccessorEffect[] {
     const { seenMs } = this.#known
     const { policy, isChallenged } = record
     // A primary without these settings holds no lease, so nothing would stop it.
@@ -158,15 +163,16 @@ export class SuccessorMachine {
     if (!policy.isAutomatic || held.epoch !== record.epoch) return []
     const awayMs = this.#awaySinceMs ?? Infinity
     if (record.writer.peerId === this.#self.peerId)
-      return sight.writer === 'dead' || this.#isDue(nowMs, awayMs + HANDOVER_MS.giver)
+      return observed.writer === 'dead' || this.#isDue(nowMs, awayMs + HANDOVER_MS.giver)
         ? this.#take(nowMs, record, held)
         : []
-    if (sight.writer === 'following' && !this.#isDue(nowMs, awayMs + HANDOVER_MS.others)) return []
-    if (!policy.isSynchronous) return this.#outwait(nowMs, record, held, sight)
+    if (observed.writer === 'following' && !this.#isDue(nowMs, awayMs + HANDOVER_MS.others))
+      return []
+    if (!policy.isSynchronous) return this.#outwait(nowMs, record, held, observed)
     if (record.follower?.peerId !== this.#self.peerId) return []
     // The mesh may hold a primary for dead that has been heard since.
     const isDead = this.#heardMs <= (this.#deadSinceMs ?? -Infinity)
-    if (isDead || sight.isRefusing) return this.#take(nowMs, record, held)
+    if (isDead || observed.isRefusing) return this.#take(nowMs, record, held)
     const silentMs = this.#heardMs + SILENT_MS
     if (isChallenged)
       return this.#isDue(nowMs, Math.max(silentMs, seenMs + CLEARING_MS))
@@ -176,10 +182,15 @@ export class SuccessorMachine {
     return this.#isDue(nowMs, dueMs) ? this.#challenge(nowMs, record) : []
   }
 
-  #outwait(nowMs: number, record: WriterRecord, held: Stamp, sight: Sight): SuccessorEffect[] {
+  #outwait(
+    nowMs: number,
+    record: WriterRecord,
+    held: Stamp,
+    observed: Observation,
+  ): SuccessorEffect[] {
     const { seenMs } = this.#known
-    if (this.#awaySinceMs === null || sight.stalenessMs === null) return []
-    if (sight.stalenessMs - (nowMs - this.#awaySinceMs) > LAG_MS_MAX) return []
+    if (this.#awaySinceMs === null || observed.stalenessMs === null) return []
+    if (observed.stalenessMs - (nowMs - this.#awaySinceMs) > LAG_MS_MAX) return []
     if (!record.isChallenged)
       return this.#isDue(nowMs, this.#challengedMs + LEASE_MS) ? this.#challenge(nowMs, record) : []
     if (!this.#isDue(nowMs, seenMs + LEASE_MS)) return []

@@ -17,7 +17,7 @@ function setUp(execute: () => Promise<unknown>, unconfirmed = 0) {
   const transaction = { execute, commit: fails, rollback: () => Promise.resolve() }
   const primary = {
     engine: { execute, begin: () => Promise.resolve(transaction) },
-    tenure: { admit: () => Promise.resolve(), confirmWrite: () => round.promise },
+    lease: { admit: () => Promise.resolve(), confirmWrite: () => round.promise },
     gate: { unconfirmed },
   } as unknown as Parameters<typeof confirmedResult>[0]
   const { signal } = caller

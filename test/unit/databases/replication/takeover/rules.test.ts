@@ -13,7 +13,7 @@ import {
   yieldOf,
 } from '../../../../../src/databases/replication/takeover/core/succession.ts'
 import { SuccessorMachine } from '../../../../../src/databases/replication/takeover/core/successor-machine.ts'
-import { TenureMachine } from '../../../../../src/databases/replication/takeover/core/tenure-machine.ts'
+import { LeaseMachine } from '../../../../../src/databases/replication/takeover/core/lease-machine.ts'
 import {
   policyOf,
   takeoverProblem,
@@ -89,8 +89,8 @@ it.each([
 })
 
 describe('a restarted primary', () => {
-  const claimed = (): TenureMachine => {
-    const machine = new TenureMachine({ self: a, epoch: 1, policy: null })
+  const claimed = (): LeaseMachine => {
+    const machine = new LeaseMachine({ self: a, epoch: 1, policy: null })
     for (const version of [1, 2]) {
       machine.next(0, [b])
       machine.handleRecord(0, { kind: 'found', record: first, version })
@@ -141,31 +141,31 @@ describe('a restarted primary', () => {
 })
 
 describe('the listed follower', () => {
-  const sight = { held, writer: 'up', stalenessMs: 0, isRefusing: false } as const
+  const observed = { held, writer: 'up', stalenessMs: 0, isRefusing: false } as const
   const knowing = (record: WriterRecord): SuccessorMachine => {
     const machine = new SuccessorMachine(0, b)
-    machine.next(0, sight)
+    machine.next(0, observed)
     machine.handleRecord(0, { kind: 'found', record, version: 1 })
     return machine
   }
 
   it('fences a primary that lacks its commits, and takes over', () => {
     const machine = knowing(first)
-    expect(machine.next(0, { ...sight, isRefusing: true })).toMatchObject([
+    expect(machine.next(0, { ...observed, isRefusing: true })).toMatchObject([
       { record: { writer: b } },
     ])
     expect(machine.isFenced(held)).toBe(true)
   })
 
   it('leaves time for a handover', () => {
-    const effects = knowing(first).next(10_000, { ...sight, writer: 'following' })
+    const effects = knowing(first).next(10_000, { ...observed, writer: 'following' })
     expect(effects).toEqual([{ kind: 'read' }])
   })
 
   it('cannot be forced on a primary that holds no lease', () => {
     const machine = knowing({ ...first, policy: NO_POLICY })
     machine.force(0)
-    expect(machine.next(0, sight)).toEqual([{ kind: 'read' }])
+    expect(machine.next(0, observed)).toEqual([{ kind: 'read' }])
     expect(machine.isForced).toBe(false)
   })
 })

@@ -1,9 +1,9 @@
-/** The record of a copy's part after a handover. It overrides the settings `role` and `follow`. */
+/** The record of a copy's role after a handover. It overrides the settings `role` and `follow`. */
 import { mkdir, rm } from 'node:fs/promises'
 import * as z from 'zod'
 import { syncFolder } from '../../../base/files/atomic-write.ts'
 import { readJsonFile, writeJsonFile } from '../../../base/files/json-file.ts'
-import { standingPathOf } from '../paths.ts'
+import { savedRolePathOf } from '../paths.ts'
 import { historySchema } from '../source/history-file.ts'
 import { descriptionSchema, stampSchema } from '../wire/messages.ts'
 
@@ -19,7 +19,7 @@ const offerSchema = z.object({
   inode: z.string(),
 })
 
-const standingSchema = z.discriminatedUnion('part', [
+const savedRoleSchema = z.discriminatedUnion('part', [
   /** The primary is in the copy's folder. One at the configured path needs no record. */
   z.object({ part: z.literal('primary'), description: descriptionSchema }),
   z.object({
@@ -30,34 +30,34 @@ const standingSchema = z.discriminatedUnion('part', [
   }),
 ])
 
-export type Standing = z.infer<typeof standingSchema>
+export type SavedRole = z.infer<typeof savedRoleSchema>
 export type Offer = z.infer<typeof offerSchema>
-export type Grant = NonNullable<Extract<Standing, { part: 'follower' }>['grant']>
+export type Grant = NonNullable<Extract<SavedRole, { part: 'follower' }>['grant']>
 
-const STANDING_BYTES_MAX = 8 * 2 ** 20
+const SAVED_ROLE_BYTES_MAX = 8 * 2 ** 20
 
 /** @throws MeshError ERR_DATA_DIR_UNUSABLE */
-export function readStanding(folder: string): Promise<Standing | null> {
-  return readJsonFile(standingPathOf(folder), {
-    bytesMax: STANDING_BYTES_MAX,
-    read: (fields) => standingSchema.safeParse(fields).data ?? null,
+export function readSavedRole(folder: string): Promise<SavedRole | null> {
+  return readJsonFile(savedRolePathOf(folder), {
+    bytesMax: SAVED_ROLE_BYTES_MAX,
+    read: (fields) => savedRoleSchema.safeParse(fields).data ?? null,
     nextStep:
       'Find the primary with rdb db:nodes at another node. If it is elsewhere, delete this file and set follow for the database. Otherwise serve the file in the folder primary beside it with role=primary.',
   })
 }
 
 /** Null removes the record. */
-export async function writeStanding(folder: string, standing: Standing | null): Promise<void> {
+export async function writeSavedRole(folder: string, savedRole: SavedRole | null): Promise<void> {
   await mkdir(folder, { recursive: true, mode: 0o700 })
-  if (standing !== null) return await writeJsonFile(standingPathOf(folder), standing)
-  await rm(standingPathOf(folder), { force: true })
+  if (savedRole !== null) return await writeJsonFile(savedRolePathOf(folder), savedRole)
+  await rm(savedRolePathOf(folder), { force: true })
   await syncFolder(folder)
 }
 
-export function grantOf(standing: Standing | null): Grant | null {
-  return standing?.part === 'follower' ? standing.grant : null
+export function grantOf(savedRole: SavedRole | null): Grant | null {
+  return savedRole?.part === 'follower' ? savedRole.grant : null
 }
 
-export function offerOf(standing: Standing | null): Offer | null {
-  return standing?.part === 'follower' ? standing.offer : null
+export function offerOf(savedRole: SavedRole | null): Offer | null {
+  return savedRole?.part === 'follower' ? savedRole.offer : null
 }

@@ -1,5 +1,5 @@
 /**
- * The place of a node's primary file, and the work file beside it that will replace it. The home is
+ * The place of a node's primary file, and the work file beside it that will replace it. The place is
  * the configured path of a primary, and otherwise a file in the copy's folder.
  */
 import { appendFile, chmod, copyFile, realpath, rename, rm, stat } from 'node:fs/promises'
@@ -12,11 +12,11 @@ import type { CopyStore } from '../follower/copy-store.ts'
 import { Slot } from '../follower/slot.ts'
 import { digestOf, hashOf, withFile } from '../hashes.ts'
 import type { Replica } from '../replica.ts'
-import { grantOf } from './standing.ts'
+import { grantOf } from './saved-role.ts'
 
 const LOG_ENDINGS = ['.wal', '.wal.checkpoint', '.wal.recovery', '.wal.owner']
 
-export class Home {
+export class PrimaryFile {
   /** Without symbolic links. */
   readonly #path: string
   readonly #work: Slot
@@ -26,20 +26,23 @@ export class Home {
     this.#work = work
   }
 
-  static async at(path: string, layout: Layout): Promise<Home> {
+  static async at(path: string, layout: Layout): Promise<PrimaryFile> {
     if ((await stat(path).catch(ignoreMissing))?.isFile() === false)
       throw handoverError(`${path} is not a file`, 'Move it away, or correct the path.')
     const real = (await realpath(path).catch(ignoreMissing)) ?? path
-    return new Home(real, new Slot(join(dirname(real), `.${basename(real)}.handover`), layout))
+    return new PrimaryFile(
+      real,
+      new Slot(join(dirname(real), `.${basename(real)}.handover`), layout),
+    )
   }
 
   get folder(): string {
     return dirname(this.#path)
   }
 
-  /** The same home, with a slot on its disk as the work file. */
-  with(work: Slot): Home {
-    return new Home(this.#path, work)
+  /** The same place, with a slot on its disk as the work file. */
+  with(work: Slot): PrimaryFile {
+    return new PrimaryFile(this.#path, work)
   }
 
   /** Brings the work file to a state of the store. Returns false if the store has moved on. */
@@ -73,7 +76,7 @@ export class Home {
   }
 
   /**
-   * Moves the work file home. After a crash it can be repeated, until `isPlaced` holds.
+   * Moves the work file into place. After a crash it can be repeated, until `isPlaced` holds.
    * @param mayOverwrite whether the old file may be deleted; otherwise it is kept aside
    * @returns the new path of the old file, if it was kept
    */
@@ -101,8 +104,8 @@ export class Home {
 
   /** Like `place`. A file at the configured path is kept if it has changed since it was left. */
   async placeFor(replica: Replica): Promise<void> {
-    const { database, ownPath, standing, log } = replica
-    const isAsLeft = (await lookOf(this.#path)) === grantOf(standing)?.look
+    const { database, ownPath, savedRole, log } = replica
+    const isAsLeft = (await statOf(this.#path)) === grantOf(savedRole)?.look
     const aside = await this.place(ownPath === null || isAsLeft)
     if (aside !== null)
       log.warn({ database }, `${ownPath} has changed while it was not served. It is now ${aside}.`)
@@ -125,7 +128,7 @@ export class Home {
 }
 
 /** Differs after any change of a DuckDB file or its log. */
-export async function lookOf(path: string): Promise<string> {
+export async function statOf(path: string): Promise<string> {
   const real = (await realpath(path).catch(ignoreMissing)) ?? path
   const found = await Promise.all(
     [real, `${real}.wal`].map((file) => stat(file, { bigint: true }).catch(ignoreMissing)),

@@ -9,7 +9,7 @@ import type { Source } from '../source/source.ts'
 import type { RecordRequest } from './core/known-record.ts'
 import { type NamedNode, NO_POLICY, type Policy, type WriterRecord } from './core/record.ts'
 import { byFitness } from './core/succession.ts'
-import { type RoundOutcome, TenureMachine } from './core/tenure-machine.ts'
+import { type RoundOutcome, LeaseMachine } from './core/lease-machine.ts'
 import { ABOUT_VOTERS, refusalOf } from './options.ts'
 import { Shipper } from './shipper.ts'
 import { StoredRecord } from './stored-record.ts'
@@ -28,7 +28,7 @@ const READ_WAIT_MS = 3_000
 const ASKS_AGAIN_MS = 5_000
 const FAULT_CHECK_MS = 1_000
 
-export interface TenureDeps {
+export interface WriterLeaseDeps {
   readonly database: string
   readonly source: Source
   /** Null keeps the policy of the record. */
@@ -40,14 +40,14 @@ export interface TenureDeps {
 }
 
 interface Running {
-  readonly machine: TenureMachine
+  readonly machine: LeaseMachine
   readonly timer: MachineTimer
   readonly stored: StoredRecord
   readonly mesh: TakeoverMesh
 }
 
-export class Tenure {
-  readonly #deps: TenureDeps
+export class WriterLease {
+  readonly #deps: WriterLeaseDeps
   readonly #closing = new AbortController()
   readonly #changes: Changes
   /** Whether the primary had no record at its start, so that nobody can have replaced it. */
@@ -64,7 +64,7 @@ export class Tenure {
   #isFaulty = false
   #hasWritten = false
 
-  constructor(deps: TenureDeps) {
+  constructor(deps: WriterLeaseDeps) {
     this.#deps = deps
     this.#changes = new Changes(deps.clock)
     this.#isFirst = deps.source.history.isAgreed !== true
@@ -127,7 +127,7 @@ export class Tenure {
     )
   }
 
-  /** Connects the tenure to the mesh. Further calls do nothing. */
+  /** Connects the lease to the mesh. Further calls do nothing. */
   start(mesh: TakeoverMesh): void {
     this.#starting ??= this.#start(mesh)
     background(this.#starting)
@@ -136,11 +136,11 @@ export class Tenure {
   /** Some agreed value has changed. */
   handleNews(): void {
     this.#running?.machine.handleNews(this.#deps.clock.nowMs())
-    this.look()
+    this.refresh()
   }
 
   /** Call it when a member may have changed. */
-  look(): void {
+  refresh(): void {
     const { identity } = this.#deps.source.history
     const mesh = this.#running?.mesh
     const allowed = mesh?.followers(identity).filter(({ peerId }) => mesh.mayTakeWrites(peerId))
@@ -210,7 +210,7 @@ export class Tenure {
   }
 
   /** Begins a round. Returns a test for its end. */
-  #want(isDone: (machine: TenureMachine, nowMs: number, round: number) => boolean): () => boolean {
+  #want(isDone: (machine: LeaseMachine, nowMs: number, round: number) => boolean): () => boolean {
     // Before the machine runs, its first round will do.
     const round = this.#running?.machine.wantRound() ?? 1
     this.#advance()
@@ -226,10 +226,10 @@ export class Tenure {
     if (this.#isFirst) await this.#arm(mesh, stored)
     if (this.#closing.signal.aborted) return
     const { peerId, name } = mesh.self
-    const machine = new TenureMachine({ self: { peerId, name }, epoch, policy })
-    const timer = new MachineTimer(clock, machine, () => this.look())
+    const machine = new LeaseMachine({ self: { peerId, name }, epoch, policy })
+    const timer = new MachineTimer(clock, machine, () => this.refresh())
     this.#running = { machine, timer, stored, mesh }
-    this.look()
+    this.refresh()
   }
 
   /** Waits for coordination, then notes on disk that a record may exist. */
@@ -273,7 +273,7 @@ export class Tenure {
   }
 
   /** Gives up the writes until the file is sound again, or another node has taken over. */
-  async #standAside(machine: TenureMachine): Promise<void> {
+  async #standAside(machine: LeaseMachine): Promise<void> {
     const { database, source, clock, log } = this.#deps
     const { message, nextStep } = source.fault ?? {}
     log.error({ database }, `${message}. This node takes no more writes. ${nextStep}`)
@@ -288,7 +288,7 @@ export class Tenure {
     this.handleNews()
   }
 
-  #setFaulty(machine: TenureMachine, isFaulty: boolean): void {
+  #setFaulty(machine: LeaseMachine, isFaulty: boolean): void {
     this.#isFaulty = isFaulty
     machine.handleFault(isFaulty)
     this.#announce()
@@ -305,7 +305,7 @@ export class Tenure {
     const answer = await stored.ask(request, this.#closing.signal)
     if (this.#closing.signal.aborted) return
     machine.handleRecord(clock.nowMs(), answer)
-    this.look()
+    this.refresh()
     if (machine.hasClaimed && machine.deposedBy === null) this.#logFollower(machine)
     this.#announce()
     if (!machine.isReleased || this.#isReleasing) return
@@ -348,7 +348,7 @@ export class Tenure {
     this.#shipper = null
   }
 
-  #logFollower({ record, policy }: TenureMachine): void {
+  #logFollower({ record, policy }: LeaseMachine): void {
     const { database, log } = this.#deps
     const before = this.#listed
     const listed = record?.follower?.name ?? null

@@ -8,34 +8,34 @@ import { ignoreMissing } from '../../../base/files/atomic-write.ts'
 const FILES_A_TURN = 500
 
 /** Leaves out the time of the last change of status, which each new hard link sets. */
-export function lookOfStats({ ino, size, mtimeMs }: Stats): string {
+export function statText({ ino, size, mtimeMs }: Stats): string {
   return `${ino} ${size} ${mtimeMs}`
 }
 
 /** Returns null unless the path is a plain file. */
-export function lookAt(path: string): string | null {
+export function statAt(path: string): string | null {
   try {
     const stats = lstatSync(path)
-    return stats.isFile() ? lookOfStats(stats) : null
+    return stats.isFile() ? statText(stats) : null
   } catch {
     return null // Whatever the reason, the file cannot be served.
   }
 }
 
-/** Lists all that is in a folder, each folder before its content. Only files have a look. */
-export async function looksIn(root: string): Promise<Map<string, string | null>> {
-  const looks = new Map<string, string | null>()
+/** Lists all that is in a folder, each folder before its content. Only files have a stat. */
+export async function statsIn(root: string): Promise<Map<string, string | null>> {
+  const fileStats = new Map<string, string | null>()
   const folders = ['']
   for (const folder of folders) {
     const entries = await readdir(join(root, folder), { withFileTypes: true }).catch(ignoreMissing)
     for (const entry of entries ?? []) {
       const name = folder + entry.name
-      looks.set(name, entry.isFile() ? lookAt(`${root}/${name}`) : null)
+      fileStats.set(name, entry.isFile() ? statAt(`${root}/${name}`) : null)
       if (entry.isDirectory()) folders.push(`${name}/`)
-      if (looks.size % FILES_A_TURN === 0) await nextTurn()
+      if (fileStats.size % FILES_A_TURN === 0) await nextTurn()
     }
   }
-  return looks
+  return fileStats
 }
 
 /** Returns the folders that lead to these files. */

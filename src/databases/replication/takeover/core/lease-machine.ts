@@ -26,11 +26,11 @@ import {
 /** An idle primary begins a round this often, so that its follower hears of it. */
 export const HEARTBEAT_MS = 400
 const RENEWAL_MS = 1_000
-/** Clocks of two machines differ by far less than the rest. */
+/** The primary uses 95 % of its lease, to allow for clock drift. */
 const HELD_SHARE = 0.95
 /** A follower whose round takes longer is still catching up. */
 const QUICK_ROUND_MS = 1_000
-/** A follower that has failed is tried again after the first time, and last until the second. */
+/** A follower that has failed is tried again after 500 ms, and ranks last for 60 s. */
 const FAILED_MS = { resting: 500, remembered: 60_000 } as const
 /**
  * A primary may have started from an older file. The follower that was listed before then takes
@@ -38,7 +38,7 @@ const FAILED_MS = { resting: 500, remembered: 60_000 } as const
  */
 const INHERITED_MS = 5_000
 
-export type TenureEffect =
+export type LeaseEffect =
   /** Ends with `handleRecord`. */
   | RecordRequest
   /** Ends with `handleRound`. */
@@ -58,15 +58,15 @@ interface SyncFollower {
   isDelayed?: boolean
 }
 
-export interface TenureStart {
+export interface LeaseStart {
   readonly self: NamedNode
   readonly epoch: number
   /** Null keeps the policy of the record. */
   readonly policy: Policy | null
 }
 
-export class TenureMachine {
-  readonly #start: TenureStart
+export class LeaseMachine {
+  readonly #start: LeaseStart
   readonly #known = new KnownRecord()
   readonly #failedAtMs = new Map<string, number>()
   /** A change of an earlier run may still be under way, until one of this run has succeeded. */
@@ -81,7 +81,7 @@ export class TenureMachine {
   #wantedRound = 0
   #deadlineMs = Infinity
 
-  constructor(start: TenureStart) {
+  constructor(start: LeaseStart) {
     this.#start = start
   }
 
@@ -97,7 +97,7 @@ export class TenureMachine {
     return this.#hasClaimed
   }
 
-  /** The record that has ended this tenure; null while it lasts. */
+  /** The record that has ended this lease; null while it lasts. */
   get deposedBy(): WriterRecord | null {
     return this.#deposedBy
   }
@@ -202,7 +202,7 @@ export class TenureMachine {
    * Call it after each input, and at the deadline.
    * @param candidates the followers that are up, the best first
    */
-  next(nowMs: number, candidates: readonly NamedNode[]): TenureEffect[] {
+  next(nowMs: number, candidates: readonly NamedNode[]): LeaseEffect[] {
     this.#deadlineMs = Infinity
     if (this.#deposedBy !== null || this.isReleased) return []
     if (this.#hasClaimed && !this.#isFaulty) this.#chooseFollower(nowMs, candidates)
@@ -246,7 +246,7 @@ export class TenureMachine {
   }
 
   /** A primary without its lease falls silent, so that its follower takes over. */
-  #beginRound(nowMs: number): TenureEffect[] {
+  #beginRound(nowMs: number): LeaseEffect[] {
     const follower = this.#follower
     if (follower?.running !== null || follower.step === 'dropped') return []
     if (nowMs >= this.#leaseUntilMs) return []
@@ -262,7 +262,7 @@ export class TenureMachine {
     return [{ kind: 'round', round: this.#rounds, to: follower.node }]
   }
 
-  #askRecord(nowMs: number): TenureEffect[] {
+  #askRecord(nowMs: number): LeaseEffect[] {
     const known = this.#known
     const { self, epoch } = this.#start
     const { record } = known
