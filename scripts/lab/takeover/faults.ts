@@ -5,7 +5,7 @@ import { runCommand } from '../ownership.ts'
 import type { Site } from './site.ts'
 import { HOSTS } from './voting-hosts.ts'
 
-type Heal = () => unknown
+export type Heal = () => unknown
 /** `other` is the primary, or its follower if `host` is the primary. */
 type Fault = (site: Site, host: number, other: number) => Heal | Promise<Heal>
 

@@ -8,8 +8,9 @@ import { eventually, OWN_COPY } from '../copies/site.ts'
 import { LabError } from '../lab-error.ts'
 import { Clients, isWrite, SCHEMA } from './clients.ts'
 import { describeCall, type Kept, KEPT_SQL, lostWrites, strayWrites } from './judge.ts'
+import type { SickFaultName } from './sick-faults.ts'
 import { type Plan, Site } from './site.ts'
-import { DATABASE, HOSTS, SYNCHRONOUS } from './voting-hosts.ts'
+import { DATABASE, HOSTS, type Parts, SYNCHRONOUS } from './voting-hosts.ts'
 
 const EXAMPLES_MAX = 10
 
@@ -21,6 +22,11 @@ export interface Settings {
   /** The size of a table that nobody changes. */
   readonly megabytes: number
   readonly checkout: string | undefined
+  /** The kinds of faults in the scenario `sick`, and their place; undefined for all. */
+  readonly faults: readonly SickFaultName[] | undefined
+  readonly at: keyof Parts | undefined
+  /** The number of its first fault, from 1. */
+  readonly from: number
 }
 
 export interface Scenario {
@@ -36,6 +42,8 @@ export class Run implements Report {
   readonly random: Random
   readonly site: Site
   readonly clients: Clients
+  /** The fault with which new hosts go on, if these have not recovered from the one before. */
+  resumeFrom: number | null = null
 
   private constructor(site: Site, settings: Settings) {
     this.settings = settings
@@ -44,13 +52,15 @@ export class Run implements Report {
     this.clients = new Clients(site, createRandom(settings.seed + 1))
   }
 
-  static async of(scenario: Scenario, folder: string, settings: Settings): Promise<Report> {
+  static async of(scenario: Scenario, folder: string, settings: Settings): Promise<Run> {
+    const plan = await scenario.plan(folder)
+    const megabytes = Math.max(settings.megabytes, plan.megabytesMin ?? 0)
     // These rows take 8 bytes each, and do not compress.
-    const ballast = `SELECT hash(range) AS n FROM range(${(settings.megabytes * 1e6) / 8})`
+    const ballast = `SELECT hash(range) AS n FROM range(${(megabytes * 1e6) / 8})`
     const site = new Site(folder, {
       ...{ copies: 3, settings: SYNCHRONOUS, hasOwnDisks: false, checkout: settings.checkout },
       schema: `${SCHEMA}; CREATE TABLE ballast AS ${ballast}`,
-      ...(await scenario.plan(folder)),
+      ...plan,
     })
     const run = new Run(site, settings)
     try {

@@ -11,12 +11,12 @@ import { describeCall, KEPT_SQL, lostWrites, unorderedRegisters } from './judge.
 import type { Run, Scenario } from './run.ts'
 import { HOSTS, type Parts, SYNCHRONOUS } from './voting-hosts.ts'
 
-const MIXED: Habit = {
+export const MIXED: Habit = {
   weights: { read: 40, write: 30, swap: 40, transaction: 40, insert: 46, bulk: 1, ddl: 3 },
   pauseMs: 120,
 }
 /** A client that only reads goes on while the others wait for their writes. */
-const READER: Habit = { weights: { read: 3, 'read-transaction': 1 }, pauseMs: 120 }
+export const READER: Habit = { weights: { read: 3, 'read-transaction': 1 }, pauseMs: 120 }
 export const INSERTER: Habit = { weights: { insert: 1 }, pauseMs: 40 }
 
 /** A long fault outlasts the lease, and the mesh's verdict on a silent member. */

@@ -3,13 +3,18 @@ import { type ChildProcess, spawn } from 'node:child_process'
 import { copyFileSync, existsSync, mkdirSync, readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { copyFolderOf, unmergedFolderOf } from '../../../src/databases/replication/paths.ts'
+import {
+  copyFolderOf,
+  primaryFolderOf,
+  unmergedFolderOf,
+} from '../../../src/databases/replication/paths.ts'
 import { addressOf } from '../addresses.ts'
 import { createFile, createHost } from '../copies/site.ts'
 import type { LabNode } from '../lab-node.ts'
 import { LabNetwork } from '../network.ts'
 import { runCommand } from '../ownership.ts'
 import { createMeshKey } from '../programs.ts'
+import { DiskShim } from './disk-shim.ts'
 import { DATABASE, HOSTS, VotingHosts } from './voting-hosts.ts'
 
 export const POSTGRES_PORT = 7432
@@ -26,6 +31,10 @@ export interface Plan {
   readonly schema: string
   /** Whether each host has a disk of its own, in memory, which can be filled. */
   readonly hasOwnDisks: boolean
+  /** Whether those disks can be made to fail. */
+  readonly hasShim?: boolean
+  /** The least size of the table that nobody changes. */
+  readonly megabytesMin?: number
   /** More flags for the first host. */
   readonly flags?: readonly string[]
   readonly checkout: string | undefined
@@ -34,6 +43,8 @@ export interface Plan {
 export class Site extends VotingHosts {
   readonly plan: Plan
   readonly network = new LabNetwork(HOSTS.length)
+  /** Null unless the plan asks for it, and the machine can build it. */
+  readonly shim: DiskShim | null
   readonly #relays: ChildProcess[] = []
   readonly #mounts: string[] = []
 
@@ -41,6 +52,7 @@ export class Site extends VotingHosts {
     super(folder, plan.settings)
     this.plan = plan
     process.once('exit', this.#remove)
+    this.shim = plan.hasShim === true ? DiskShim.build(folder) : null
   }
 
   /** The hosts that have a copy. */
@@ -60,6 +72,14 @@ export class Site extends VotingHosts {
   /** The folder with the Unix socket that leads to the PostgreSQL port of a host. */
   socketsOf(host: number): string {
     return join(this.folder, `port${host}`)
+  }
+
+  /** The database file that a host serves now, as primary or as follower. */
+  async fileOf(host: number): Promise<string> {
+    const folder = copyFolderOf(this.diskOf(host), DATABASE)
+    const name = `${DATABASE}.duckdb`
+    if ((await this.ownCopyAt(host))?.part !== 'source') return join(folder, 'served', name)
+    return host === 0 ? this.#file : join(primaryFolderOf(folder), name)
   }
 
   /** The files in which a host has kept aside commits that a takeover has left behind. */
@@ -94,6 +114,7 @@ export class Site extends VotingHosts {
     const [program = '', ...args] = network.on(host, relay)
     this.#relays.push(spawn(program, args, { stdio: ['pipe', 'ignore', 'inherit'] }))
     const seeds = HOSTS.filter((other) => other !== host).map((other) => `${addressOf(other)}:7400`)
+    const prefix = this.shim?.attach(host, this.diskOf(host)) ?? []
     return createHost(folder, host, {
       flags: [
         ...['--listen', `${addressOf(host)}:7400`, ...seeds.flatMap((seed) => ['--seed', seed])],
@@ -101,7 +122,7 @@ export class Site extends VotingHosts {
         ...(host === 0 ? ['--db', `${DATABASE}=${this.#file},role=primary,${settings}`] : []),
         ...(host === 0 ? flags : host < plan.copies ? ['--follow', DATABASE] : []),
       ],
-      wrap: (command) => network.on(host, command),
+      wrap: (command) => network.on(host, [...prefix, ...command]),
       ...(checkout === undefined ? {} : { checkout }),
     })
   }

@@ -3,7 +3,12 @@ import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { callControlOnce } from '../../../src/base/control/control-client.ts'
 import type { GroupView } from '../../../src/coordination/views.ts'
-import type { NodesView, NodeView, PromotionView } from '../../../src/databases/views.ts'
+import type {
+  NodesView,
+  NodeView,
+  PromotionView,
+  ReplicationView,
+} from '../../../src/databases/views.ts'
 import type { ControlRequest } from '../../../test/support/control-requests.ts'
 import { eventually } from '../copies/site.ts'
 import type { LabNode } from '../lab-node.ts'
@@ -47,6 +52,11 @@ export abstract class VotingHosts {
   /** The copies as one host shows them. */
   async copiesAt(host: number): Promise<readonly NodeView[]> {
     return (await this.#ask<NodesView>(host, { method: 'nodes', database: DATABASE })).nodes
+  }
+
+  /** The state of a host's own copy; undefined while it is neither source nor follower. */
+  async ownCopyAt(host: number): Promise<ReplicationView | undefined> {
+    return (await this.copiesAt(host)).find(({ type }) => type === 'local')?.replication
   }
 
   /** @throws Error unless a host leads a group whose voters are all up */
