@@ -2,7 +2,8 @@
 import { realpath, stat } from 'node:fs/promises'
 import { basename, dirname, relative, sep } from 'node:path'
 import { errorMessage, MeshError } from '../../base/errors.ts'
-import { FolderListing, isWithin } from '../../engines/files/tables/folder-listing.ts'
+import { FolderListing } from '../../engines/files/tables/folder-listing.ts'
+import { isWithin } from '../../engines/files/tables/readable-paths.ts'
 import {
   formatOf,
   stemOf,

@@ -99,12 +99,16 @@ export async function readBlock(path: string, range: ByteRange): Promise<Buffer 
   return bytes?.length === range.length ? bytes : null
 }
 
-/** @param name the name of the file in a state */
+/**
+ * @param name the name of the file in a state
+ * @param onBlock gets each block in a buffer that is used again afterwards
+ */
 export function hashFile(
   path: string,
   layout: Layout,
   name: string,
   signal: AbortSignal,
+  onBlock?: (bytes: Buffer, offset: number, hash: string) => void,
 ): Promise<FileEntry> {
   return withFile(path, 'r', async (file) => {
     const { size } = await file.stat()
@@ -113,6 +117,7 @@ export function hashFile(
     await forEachBlock(file, hashes.keys(), rangeOf, (index, bytes) => {
       signal.throwIfAborted()
       hashes[index] = hashOf(bytes)
+      onBlock?.(bytes, rangeOf(index).offset, hashes[index])
     })
     return { size, hashes }
   })

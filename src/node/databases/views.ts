@@ -106,6 +106,8 @@ export interface ExportView {
   readonly bytes: number
   /** False if writes from before the export may be missing, as when the source is down. */
   readonly isCurrent: boolean
+  /** Files that the source could not read or send. Their tables fail in the export, too. */
+  readonly standIns?: readonly string[]
 }
 
 export interface KeptStateView {

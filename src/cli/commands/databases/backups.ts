@@ -32,9 +32,14 @@ export function configureExport(command: Command, context: CliContext): void {
         }),
         context,
       ),
-    text: ({ database, path, from, sequence, bytes, isCurrent }) => {
-      const note = `${context.stdout.style('yellow', 'note:')} That copy is not known to have the latest writes: see rdb db:nodes ${database}.\n`
-      return `Wrote state ${sequence} of ${database} from ${from} to ${path} (${formatBytes(bytes)}).\n${isCurrent ? '' : note}`
+    text: ({ database, path, from, sequence, bytes, isCurrent, standIns = [] }) => {
+      const note = (text: string): string => `${context.stdout.style('yellow', 'note:')} ${text}\n`
+      const stale = `That copy is not known to have the latest writes: see rdb db:nodes ${database}.`
+      return [
+        `Wrote state ${sequence} of ${database} from ${from} to ${path} (${formatBytes(bytes)}).\n`,
+        isCurrent ? '' : note(stale),
+        ...standIns.map((file) => note(`${file} has no data: the source could not send it.`)),
+      ].join('')
     },
   })
 }

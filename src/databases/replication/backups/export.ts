@@ -1,10 +1,12 @@
 /** Chooses the copy that an export reads, and writes its state. */
 import { stat } from 'node:fs/promises'
+import { join } from 'node:path'
 import { MeshError } from '../../../base/errors.ts'
 import type { Clock } from '../../../base/time/clock.ts'
+import { readStandIn } from '../../../engines/files/tables/stand-ins.ts'
 import type { Database } from '../../database.ts'
 import { chooseSource, type PeerCopy } from '../core/choose-peers.ts'
-import { bytesOf } from '../core/state.ts'
+import { bytesOf, type Files } from '../core/state.ts'
 import { followError, NoStateError } from '../follow-error.ts'
 import { hashOf } from '../hashes.ts'
 import type { Replica } from '../replica.ts'
@@ -30,6 +32,8 @@ export interface Exported {
   readonly from: string
   /** False if the source could not confirm that the state has every write before the export. */
   readonly isCurrent: boolean
+  /** The paths of the stand-ins in the export; absent without any. */
+  readonly standIns?: readonly string[]
 }
 
 const CATCH_UP_MS = 5_000
@@ -53,8 +57,11 @@ export async function exportDatabase(deps: ExportDeps, options: WriteOptions): P
   }
   const from = (peer ?? peers.self).name
   try {
-    const { stamp, files } = await writeState(next, options)
-    return { from, epoch: stamp.epoch, sequence: stamp.sequence, bytes: bytesOf(files), isCurrent }
+    const { stamp, files, description } = await writeState(next, options)
+    const { epoch, sequence } = stamp
+    const standIns = description.kind === 'duckdb' ? [] : standInsOf(files, options.path)
+    const exported = { from, epoch, sequence, bytes: bytesOf(files), isCurrent }
+    return standIns.length === 0 ? exported : { ...exported, standIns }
   } catch (error) {
     const source = replica?.positions?.refusal === null ? replica.source : null
     if (!(error instanceof NoStateError) || source === null) throw error
@@ -64,6 +71,13 @@ export async function exportDatabase(deps: ExportDeps, options: WriteOptions): P
   } finally {
     ended.abort()
   }
+}
+
+function standInsOf(files: Files, root: string): string[] {
+  return [...files].flatMap(([file, { size }]) => {
+    const path = join(root, ...file.split('/').slice(1))
+    return readStandIn(path, size) === null ? [] : path
+  })
 }
 
 /** Prefers a follower, the nearest first, to spare the source. A null `peer` is the local copy. */

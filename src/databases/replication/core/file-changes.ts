@@ -14,7 +14,7 @@ export const CHANGE_BLOCKS_MAX = 1_024
 export const FILES_MAX = 200_000
 /** 4 TB of data. Their hashes take about 1 GB of memory. */
 const BLOCKS_MAX = 2 ** 24
-const NAME_CHARACTERS_MAX = 1_024
+export const NAME_CHARACTERS_MAX = 1_024
 
 export function* changesBetween(before: Files, after: Files): Generator<FileChange> {
   if (before === after) return
@@ -110,6 +110,7 @@ export function belongsTo(layout: Layout, file: string): boolean {
   return file === layout.root || (layout.kind === 'duckdb' && file === logNameOf(layout))
 }
 
+/** Allows a backslash, unless the name would lead upwards where that separates folders. */
 export function isPlainName(name: string): boolean {
-  return name !== '' && name !== '.' && name !== '..' && !/[/\\\0]/.test(name)
+  return name !== '' && name !== '.' && !/[/\0]|(?:^|\\)\.\.(?:\\|$)/.test(name)
 }

@@ -38,6 +38,8 @@ export interface Capture {
    * @throws MeshError ERR_FOLLOW
    */
   take(suspects: readonly BlockPlace[]): Promise<Captured>
+  /** Whether the last state has an earlier version of a file, which the disk has no more. */
+  isHeldBack?(file: string): boolean
   /** Returns a block that is kept in memory, which may be one of a state that is long gone. */
   cached?(hash: string): Uint8Array | null
   /**

@@ -4,37 +4,57 @@
  * two scans find the same.
  *
  * A folder that never rests still gets states. A file of lines that grows is then taken up to its
- * last whole line, and any other file that still changes stays as it was in the last state.
+ * last whole line, and any other file that still changes stays as it was in the last state. So does
+ * a Parquet file that has lost its footer. Without a version that followers can get, they get a
+ * stand-in, so that no table silently lacks a file.
  */
 import { existsSync } from 'node:fs'
 import { realpath } from 'node:fs/promises'
+import { LruMap } from '../../../base/core/lru-map.ts'
 import { errorMessage } from '../../../base/errors.ts'
-import { ignoreMissing } from '../../../base/files/atomic-write.ts'
+import { isMissing } from '../../../base/files/atomic-write.ts'
 import { inParallel } from '../../../base/in-parallel.ts'
 import { pause } from '../../../base/time/clock.ts'
+import { fileFault } from '../../../engines/files/tables/readable-paths.ts'
+import { FileFault } from '../../../engines/files/tables/stand-ins.ts'
 import { blockAt, blockRange, type ByteRange } from '../core/blocks.ts'
-import { type BlockPlace, type FileEntry, type Files, NO_FILES } from '../core/state.ts'
-import { followError, NoStateError } from '../follow-error.ts'
-import { hashFile, hashOf, readBlock } from '../hashes.ts'
+import { type BlockPlace, isSameEntry } from '../core/state.ts'
+import { followError, NoStateError, SourceFault } from '../follow-error.ts'
+import { hashOf, readBlock } from '../hashes.ts'
 import type { Capture, CaptureDeps, Captured } from './capture.ts'
-import { FolderScan, type FoundFile } from './folder-scan.ts'
+import { type FileVersion, readVersion, standInFor } from './file-versions.ts'
+import { FolderScan, type FoundFile, isPathFault } from './folder-scan.ts'
 import { FolderWatch } from './folder-watch.ts'
-
-interface HashedFile extends FoundFile {
-  readonly entry: FileEntry
-}
 
 const QUIET_MS = 150
 const RESTLESS_MS = 1_000
+/** A Parquet file with new bytes and its old footer may be half overwritten: it rests longer. */
+const OVERWRITTEN_QUIET_MS = 750
+/** A Parquet file without a footer counts as being rewritten until it has rested this long. */
+const REWRITE_PAUSE_MS_MAX = 5 * 60_000
+/** A damaged DuckDB file is read again after this time, even if it has not changed. */
+const DAMAGE_RECHECK_MS = 60_000
 const FILES_AT_ONCE = 8
-const EMPTY: FileEntry = { size: 0, hashes: [] }
+/** 32 MiB. */
+const CACHED_BLOCKS = 128
 const OF_LINES = /\.(?:csv|tsv|jsonl|ndjson)$/i
+
+const BEING_WRITTEN = standInFor(
+  new FileFault(
+    'is being written at the source, which has no whole version of it',
+    'Try again when its writer has finished. Write a new file under a hidden name, and rename it.',
+  ),
+)
 
 export class FolderCapture implements Capture {
   readonly #deps: CaptureDeps
   readonly #watch: FolderWatch
-  #hashed = new Map<string, HashedFile>()
-  #taken: Files = NO_FILES
+  /** The files as they were read last. */
+  #read = new Map<string, FileVersion>()
+  /** The files of the last state. */
+  #taken = new Map<string, FileVersion>()
+  /** Blocks of rewritten Parquet files, for followers that are slower than the next rewrite. */
+  readonly #cache = new LruMap<Buffer>(CACHED_BLOCKS)
 
   constructor(deps: CaptureDeps) {
     this.#deps = deps
@@ -43,36 +63,45 @@ export class FolderCapture implements Capture {
 
   async take(suspects: readonly BlockPlace[]): Promise<Captured> {
     const { layout, signal, clock } = this.#deps
-    for (const { file } of suspects) this.#hashed.delete(file)
+    // A version that a follower cannot get would keep all other files from it.
+    for (const { file } of suspects) {
+      this.#read.delete(file)
+      this.#taken.delete(file)
+    }
     const restlessAtMs = layout.kind === 'duckdb' ? Infinity : clock.nowMs() + RESTLESS_MS
+    let first: FolderScan | null = null
     for (let rounds = 0; ; rounds++) {
       const scan = await this.#scan()
+      first ??= scan
       if (layout.kind === 'duckdb') this.#checkOneLog(scan.root)
-      const isChanged = (name: string): boolean =>
-        this.#hashed.get(name)?.fileStat !== scan.files.get(name)?.fileStat
       const isQuiet =
-        scan.files.size === this.#hashed.size && ![...scan.files.keys()].some(isChanged)
+        scan.files.size === this.#read.size &&
+        [...scan.files.keys()].every((name) => this.#isSettled(name, scan))
       if (isQuiet || (rounds > 1 && clock.nowMs() > restlessAtMs)) {
-        const files = new Map<string, FileEntry>()
-        for (const [name, hashed] of this.#hashed) {
-          const entry = isChanged(name) ? await this.#settledPart(name, hashed) : hashed.entry
-          if (entry !== undefined) files.set(name, entry)
-        }
         if (!isQuiet) this.#deps.onChange()
-        this.#taken = files
+        if (layout.kind === 'duckdb') this.#checkSound()
+        this.#taken = await this.#chooseVersions(first, scan)
+        const files = new Map(Array.from(this.#taken, ([name, { entry }]) => [name, entry]))
         return { files, origin: null }
       }
       const quiet = pause(clock, QUIET_MS, signal)
-      await this.#hash(scan)
+      await this.#readChanged(scan)
       await quiet
       signal.throwIfAborted()
     }
   }
 
+  isHeldBack(file: string): boolean {
+    return this.#taken.get(file) !== this.#read.get(file)
+  }
+
+  cached(hash: string): Uint8Array | null {
+    return this.#cache.get(hash) ?? null
+  }
+
   async read(file: string, range: ByteRange): Promise<Uint8Array | null> {
-    const path = this.#hashed.get(file)?.path ?? null
-    if (path === null || (await realpath(path).catch(ignoreMissing)) !== path) return null
-    return await readBlock(path, range)
+    const version = this.#taken.get(file) ?? this.#read.get(file)
+    return version?.standIn ?? (await readFrom(version?.path ?? null, range))
   }
 
   async #scan(): Promise<FolderScan> {
@@ -87,35 +116,82 @@ export class FolderCapture implements Capture {
     }
   }
 
-  async #hash({ files }: FolderScan): Promise<void> {
-    const { layout, signal } = this.#deps
-    const hashed = new Map<string, HashedFile>()
+  async #readChanged({ files }: FolderScan): Promise<void> {
+    const read = new Map<string, FileVersion>()
     await inParallel(files, FILES_AT_ONCE, async ([name, found]) => {
-      const known = this.#hashed.get(name)
-      if (known?.fileStat === found.fileStat) hashed.set(name, { ...found, entry: known.entry })
-      else if (found.path === null) hashed.set(name, { ...found, entry: EMPTY })
-      else {
-        const entry = await hashFile(found.path, layout, name, signal).catch(ignoreMissing)
-        if (entry !== undefined) hashed.set(name, { ...found, entry })
+      const known = this.#read.get(name)
+      try {
+        const isKnown = known?.fileStat === found.fileStat
+        read.set(name, isKnown ? known : await this.#readVersion(name, found))
+      } catch (error) {
+        if (!isMissing(error)) throw this.#unreadable(error)
       }
-    }).catch((error: unknown) => {
-      throw this.#unreadable(error)
     })
-    this.#hashed = hashed
+    this.#read = read
   }
 
-  /** Returns what may be published of a file that has changed again since it was hashed. */
-  async #settledPart(name: string, { entry }: HashedFile): Promise<FileEntry | undefined> {
+  async #readVersion(name: string, found: FoundFile): Promise<FileVersion> {
+    const isRewritten = this.#taken.get(name)?.footer !== undefined
+    const blocks = new Map<string, Buffer>()
+    const version = await readVersion(this.#deps, name, found, (bytes, _, hash) => {
+      if (isRewritten && blocks.size < CACHED_BLOCKS) blocks.set(hash, Buffer.from(bytes))
+    })
+    if (version.footer !== null) for (const [hash, bytes] of blocks) this.#cache.set(hash, bytes)
+    return version
+  }
+
+  /** Whether a file is still as it was read, and has rested long enough. */
+  #isSettled(name: string, scan: FolderScan): boolean {
+    const [read, last] = [this.#read.get(name), this.#taken.get(name)]
+    if (read === undefined || read.fileStat !== scan.files.get(name)?.fileStat) return false
+    const hasOldFooter = hasFooter(last) && read.footer === last.footer
+    if (!hasOldFooter || isSameEntry(read.entry, last.entry)) return true
+    return this.#deps.clock.nowMs() - read.readAtMs >= OVERWRITTEN_QUIET_MS
+  }
+
+  /** @param first the scan with which the state was begun */
+  async #chooseVersions(first: FolderScan, scan: FolderScan): Promise<Map<string, FileVersion>> {
+    const nowMs = this.#deps.clock.nowMs()
+    const chosen = new Map<string, FileVersion>()
+    for (const [name, read] of this.#read) {
+      const last = this.#taken.get(name)
+      if (this.#isSettled(name, scan)) {
+        const isRewritten = read.footer === null && nowMs - read.readAtMs < REWRITE_PAUSE_MS_MAX
+        chosen.set(name, isRewritten && hasFooter(last) ? last : read)
+        continue
+      }
+      const version = (await this.#wholeLines(name, read)) ?? last
+      if (version !== undefined) chosen.set(name, version)
+      // A file that has come since the first scan may wait for the next state.
+      else if (first.files.has(name) && scan.files.has(name))
+        chosen.set(name, { ...BEING_WRITTEN, fileStat: '', readAtMs: nowMs })
+    }
+    return chosen
+  }
+
+  /** Cuts a file of lines that has grown since it was read after its last whole line. */
+  async #wholeLines(name: string, version: FileVersion): Promise<FileVersion | null> {
     const { layout } = this.#deps
-    const last = this.#taken.get(name)
-    if (!OF_LINES.test(name) || entry.size === 0) return last
+    const { entry, path } = version
+    if (!OF_LINES.test(name) || entry.size === 0) return null
     const index = blockAt(layout, name, entry.size - 1)
     const range = blockRange(layout, name, entry.size, index)
-    const bytes = await this.read(name, range)
+    const bytes = await readFrom(path, range)
     const end = (bytes?.lastIndexOf(0x0a) ?? -1) + 1
-    if (bytes === null || end === 0 || hashOf(bytes) !== entry.hashes[index]) return last
+    if (bytes === null || end === 0 || hashOf(bytes) !== entry.hashes[index]) return null
     const hashes = [...entry.hashes.slice(0, index), hashOf(bytes.subarray(0, end))]
-    return { size: range.offset + end, hashes }
+    return { ...version, entry: { size: range.offset + end, hashes } }
+  }
+
+  #checkSound(): void {
+    const { database, path, layout, clock } = this.#deps
+    const { damage = null, readAtMs = 0 } = this.#read.get(layout.root) ?? {}
+    if (damage === null) return
+    if (clock.nowMs() - readAtMs > DAMAGE_RECHECK_MS) this.#read.delete(layout.root)
+    throw new SourceFault(
+      `${path}, the source of ${database}, is damaged: ${damage} has a wrong checksum`,
+      'Check its disk, and put a sound file in its place. Followers keep their data, and rdb db:export there saves it.',
+    )
   }
 
   /** A state has one log. After a kill during a checkpoint, the last commits are in a second. */
@@ -136,5 +212,19 @@ export class FolderCapture implements Capture {
       'Put them back there, or mount their disk. Followers keep their data meanwhile.',
       error,
     )
+  }
+}
+
+function hasFooter(version: FileVersion | undefined): version is FileVersion {
+  return typeof version?.footer === 'string'
+}
+
+/** Returns null if the file is gone or out of reach, or a link has taken its place. */
+async function readFrom(path: string | null, range: ByteRange): Promise<Buffer | null> {
+  try {
+    return path !== null && (await realpath(path)) === path ? await readBlock(path, range) : null
+  } catch (error) {
+    if (isPathFault(fileFault(error))) return null
+    throw error
   }
 }

@@ -1,30 +1,43 @@
 /**
  * Lists the files that a source publishes. Followers get the content of data files only: a folder
  * may hold anything else, which no query could read. Other files are listed as empty, because their
- * names decide notices, and whether a folder is a table of a data lake.
+ * names decide notices, and whether a folder is a table of a data lake. A data file or folder that
+ * cannot be read or sent is listed with its fault, and followers get a stand-in for it.
  */
-import { readdirSync, realpathSync, statSync } from 'node:fs'
-import { dirname, join, sep } from 'node:path'
+import { type Dirent, realpathSync, statSync } from 'node:fs'
+import { dirname, join, posix } from 'node:path'
 import { setImmediate as nextTurn } from 'node:timers/promises'
-import { isMissing } from '../../../base/files/atomic-write.ts'
+import { lakePartFault } from '../../../engines/files/lake/lake-formats.ts'
+import { statOf } from '../../../engines/files/tables/file-stat.ts'
+import {
+  folderFault,
+  isFolder,
+  readableFile,
+  readFolder,
+  realPathWithin,
+} from '../../../engines/files/tables/readable-paths.ts'
+import { FileFault, FOLDER_STAND_IN } from '../../../engines/files/tables/stand-ins.ts'
 import { formatOf } from '../../../engines/files/tables/table-files.ts'
 import type { Layout } from '../core/blocks.ts'
-import { FILES_MAX, isPlainName } from '../core/file-changes.ts'
+import { belongsTo, FILES_MAX, isPlainName, NAME_CHARACTERS_MAX } from '../core/file-changes.ts'
 import { logNameOf } from '../core/state.ts'
 
 export interface FoundFile {
-  /** Without symbolic links. Null for a file that is listed as empty. */
+  /** Without symbolic links. Null for a file whose content is not sent. */
   readonly path: string | null
   /** Differs after any change of the file. */
   readonly fileStat: string
+  readonly fault?: FileFault
 }
 
 const WITHHELD: FoundFile = { path: null, fileStat: '' }
-/** Stands for the content of a folder that the engine does not enter. */
+/** Stands for the content of a folder that is empty, or that the engine does not enter. */
 const PLACEHOLDER = '.keep'
 const DEPTH_MAX = 20
 /** Calls are synchronous, which is ten times cheaper. Other work gets a turn after this many. */
 const ENTRIES_A_TURN = 256
+/** Errors that concern one path. Any other may mean a failing disk, and fails the whole state. */
+const PATH_ERRORS = ['EACCES', 'EPERM', 'ENOENT', 'ELOOP', 'ENOTDIR', 'ENAMETOOLONG']
 
 export class FolderScan {
   /** By their names in a state. */
@@ -33,58 +46,124 @@ export class FolderScan {
   readonly folders = new Map<string, number>()
   /** The served file or folder, without symbolic links. */
   readonly root: string
+  readonly #layout: Layout
   #entries = 0
 
-  private constructor(root: string) {
+  private constructor(root: string, layout: Layout) {
     this.root = root
+    this.#layout = layout
   }
 
   /** @throws the file system's error */
   static async of(path: string, layout: Layout): Promise<FolderScan> {
-    const scan = new FolderScan(realpathSync(path))
-    const { root } = scan
-    if (layout.kind === 'folder') await scan.#addFolder(root, layout.root, [])
-    else {
-      scan.folders.set(dirname(root), statSync(dirname(root)).ino)
-      scan.#addFile(root, layout.root)
-      if (layout.kind === 'duckdb') scan.#addFile(`${root}.wal`, logNameOf(layout))
-    }
+    const scan = new FolderScan(realpathSync.native(path), layout)
+    if (layout.kind === 'folder') await scan.#addRoot()
+    else scan.#addSingle()
     return scan
   }
 
-  async #addFolder(folder: string, name: string, above: readonly string[]): Promise<void> {
+  async #addRoot(): Promise<void> {
+    const name = this.#layout.root
+    const fault = lakePartFault(this.root)
+    if (fault !== null) this.#add(`${name}/${FOLDER_STAND_IN}`, faulty(fault))
+    const entries = fault === null ? readFolder(this.root) : []
+    await this.#addEntries(this.root, name, entries, [])
+  }
+
+  #addSingle(): void {
+    const folder = dirname(this.root)
     this.folders.set(folder, statSync(folder).ino)
-    const inside = [...above, folder]
-    for (const entry of readdirSync(folder, { withFileTypes: true })) {
+    const paths = new Map([[this.#layout.root, this.root]])
+    if (this.#layout.kind === 'duckdb') paths.set(logNameOf(this.#layout), `${this.root}.wal`)
+    for (const [name, path] of paths) {
+      const stats = statSync(path, { throwIfNoEntry: false })
+      if (stats !== undefined)
+        this.files.set(name, stats.isFile() ? { path, fileStat: fileStatOf(path) } : WITHHELD)
+    }
+  }
+
+  /** @param above the real paths of the folders that lead to this one */
+  async #addEntries(
+    folder: string,
+    name: string,
+    entries: readonly Dirent[],
+    above: readonly string[],
+  ): Promise<void> {
+    const inode = statOf(folder)?.ino
+    if (inode !== undefined) this.folders.set(folder, inode)
+    for (const entry of entries) {
       if (++this.#entries % ENTRIES_A_TURN === 0) await nextTurn()
       if (this.files.size > FILES_MAX) throw new Error(`it has more than ${FILES_MAX} files`)
       if (entry.name === 'lost+found') continue
       const inner = `${name}/${entry.name}`
-      if (!isPlainName(entry.name)) {
-        // Such a name cannot travel. Only a file that no query reads may be left out.
-        if (entry.isFile() && formatOf(entry.name) === null) continue
-        throw new Error(`the name ${inner} has a backslash`)
-      }
-      try {
-        const written = join(folder, entry.name)
-        const path = entry.isSymbolicLink() ? realpathSync(written) : written
-        const isFolder = (entry.isSymbolicLink() ? statSync(path) : entry).isDirectory()
-        const isServed = path.startsWith(this.root + sep) && !entry.name.startsWith('.')
-        if (!isFolder && isServed && formatOf(entry.name) !== null) this.#addFile(path, inner)
-        else if (!isFolder) this.files.set(inner, WITHHELD)
-        else if (isServed && !inside.includes(path) && inside.length < DEPTH_MAX)
-          await this.#addFolder(path, inner, inside)
-        else this.files.set(`${inner}/${PLACEHOLDER}`, WITHHELD)
-      } catch (error) {
-        if (!isMissing(error)) throw error
-      }
+      if (isFolder(entry)) await this.#addFolder(entry, inner, [...above, folder])
+      else this.#add(inner, formatOf(entry.name) === null ? WITHHELD : this.#dataFile(entry))
     }
   }
 
-  #addFile(path: string, name: string): void {
-    const found = statSync(path, { throwIfNoEntry: false })
-    if (found === undefined) return
-    const fileStat = `${found.ino} ${found.size} ${found.mtimeMs} ${found.ctimeMs}`
-    this.files.set(name, found.isFile() ? { path, fileStat } : WITHHELD)
+  async #addFolder(entry: Dirent, name: string, above: readonly string[]): Promise<void> {
+    const before = this.files.size
+    if (!entry.name.startsWith('.') && above.length < DEPTH_MAX) {
+      let path: string
+      let entries: Dirent[]
+      try {
+        path = realPathWithin(this.root, join(entry.parentPath, entry.name))
+        entries = above.includes(path) ? [] : readFolder(path)
+      } catch (error) {
+        this.#add(`${name}/${FOLDER_STAND_IN}`, faulty(folderFault(error)))
+        return
+      }
+      await this.#addEntries(path, name, entries, above)
+    }
+    if (this.files.size === before) this.#add(`${name}/${PLACEHOLDER}`, WITHHELD)
   }
+
+  #dataFile(entry: Dirent): FoundFile {
+    const written = join(entry.parentPath, entry.name)
+    const fileStat = fileStatOf(written)
+    // Hashing finds the other faults of a plain file, once for each change.
+    if (entry.isFile() && fileStat !== '') return { path: written, fileStat }
+    try {
+      const path = readableFile(this.root, written)
+      return { path, fileStat: `${fileStat} ${path}` }
+    } catch (error) {
+      return faulty(error as FileFault)
+    }
+  }
+
+  /** Replaces a path that no follower accepts by one in the same table. */
+  #add(name: string, found: FoundFile): void {
+    if (belongsTo(this.#layout, name)) {
+      this.files.set(name, found)
+      return
+    }
+    let sent = name
+      .split('/')
+      .map((part) => (isPlainName(part) ? part : part.replaceAll('\\', '-')))
+      .join('/')
+    const file = posix.basename(sent)
+    while (sent.length > NAME_CHARACTERS_MAX) sent = posix.join(sent, '../..', file)
+    const fault = new FileFault(
+      `stands for a file that cannot be sent to followers: its path has over ${NAME_CHARACTERS_MAX} characters, or .. beside a backslash`,
+      'Rename the file at the source, or run the query there.',
+    )
+    this.files.set(sent, found === WITHHELD ? found : faulty(fault))
+  }
+}
+
+/** Whether a stand-in may carry the fault. Otherwise followers keep the files that they have. */
+export function isPathFault({ cause }: FileFault): boolean {
+  return cause === undefined || PATH_ERRORS.includes((cause as NodeJS.ErrnoException).code ?? '')
+}
+
+/** @throws the file system's error, unless a stand-in may carry it */
+function faulty(fault: FileFault): FoundFile {
+  if (!isPathFault(fault)) throw fault.cause
+  return { path: null, fileStat: fault.message, fault }
+}
+
+/** Empty for a file that is missing or out of reach. */
+function fileStatOf(path: string): string {
+  const stat = statOf(path)
+  return stat === null ? '' : `${stat.ino} ${stat.size} ${stat.mtimeMs} ${stat.ctimeMs}`
 }

@@ -16,14 +16,18 @@ export interface FileStat {
 export const TICK_MS = 12
 
 /**
- * Follows links, and returns null for a missing file. The call blocks for about 4 µs; a promise
- * costs ten times that.
+ * Follows links, and returns null for a file that is missing or out of reach. The call blocks for
+ * about 4 µs; a promise costs ten times that.
  */
 export function statOf(path: string): FileStat | null {
-  const found = statSync(path, { throwIfNoEntry: false })
-  if (found === undefined) return null
-  const { ino, size, mtimeMs, ctimeMs } = found
-  return { ino, size, mtimeMs, ctimeMs }
+  try {
+    const found = statSync(path, { throwIfNoEntry: false })
+    if (found === undefined) return null
+    const { ino, size, mtimeMs, ctimeMs } = found
+    return { ino, size, mtimeMs, ctimeMs }
+  } catch {
+    return null // The reader of the file reports the error, for its table alone.
+  }
 }
 
 export function isSameStat(a: FileStat | null, b: FileStat | null): boolean {

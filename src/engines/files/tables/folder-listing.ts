@@ -2,13 +2,15 @@
  * Lists the data files of a folder, and detects added, removed and renamed files by the timestamps
  * of the folders alone.
  */
-import { type Dirent, readdirSync, realpathSync, statSync } from 'node:fs'
-import { basename, join, posix, sep } from 'node:path'
+import { type Dirent, realpathSync } from 'node:fs'
+import { basename, join, posix } from 'node:path'
 import { pathError } from '../../duckdb/database-path.ts'
-import { logSegment } from '../lake/delta-segment.ts'
-import { DELTA_LOG, lakeAbove, type LakeFormat, lakeFormatOf } from '../lake/lake-formats.ts'
+import { type LogSegment, logSegment } from '../lake/delta-segment.ts'
+import { DELTA_LOG, type LakeFormat, lakeFormatOf, lakePartFault } from '../lake/lake-formats.ts'
 import { type FileStat, isSameStat, statOf, unsettledMs } from './file-stat.ts'
 import { isMarker, type PassedEntry, passedNotices, type PassReason } from './passed-over.ts'
+import { folderFault, isFolder, readFolder, realPathWithin } from './readable-paths.ts'
+import { FOLDER_STAND_IN, readStandIn } from './stand-ins.ts'
 import {
   formatOf,
   groupTables,
@@ -122,16 +124,13 @@ class FolderWalk {
   /** @param only the one subfolder to list; null for the whole root */
   start(only: string | null): void {
     const path = join(this.#root, only ?? '')
-    const lake = lakeAbove(path)
-    if (lake === null) {
+    const fault = lakePartFault(path) ?? readStandIn(join(path, FOLDER_STAND_IN))
+    if (fault === null) {
       this.#walk(only ?? '', only === null ? [] : [this.#root])
       return
     }
-    this.#entries(only ?? '')
-    this.#refuseLake(only ?? '', {
-      message: `${path} is a part of the ${lake.format} table ${lake.path}, and its files may hold deleted rows`,
-      nextStep: `Serve ${lake.path} instead.`,
-    })
+    this.#watch(path)
+    this.#refuseLake(only ?? '', fault.problemOf(path))
   }
 
   /** `folder` is relative to the root, and empty for the root itself; `above` has real paths. */
@@ -152,7 +151,7 @@ class FolderWalk {
       const name = posix.join(folder, entry.name)
       const hidden = hiddenReason(entry.name, above.length)
       if (entry.name === 'lost+found') continue
-      if (this.#isFolder(entry, name)) {
+      if (isFolder(entry)) {
         if (hidden === null) this.#enter(name, inside)
         else if (!isMarker(entry.name)) this.#pass(`${name}/`, hidden)
       } else if (hidden === null && formatOf(entry.name) !== null) this.files.push(name)
@@ -160,13 +159,17 @@ class FolderWalk {
     }
   }
 
-  /** Lists a folder, and records its state so that a change of it is noticed. */
   #entries(folder: string): Dirent[] {
     const path = join(this.#root, folder)
+    this.#watch(path)
+    return readFolder(path)
+  }
+
+  /** Records the state of a folder, so that a change of it is noticed. */
+  #watch(path: string): void {
     const stat = statOf(path)
     const isSettled = stat !== null && unsettledMs(stat, Date.now()) === 0
     this.folders.push({ path, stat: isSettled ? stat : null })
-    return readdirSync(path, { withFileTypes: true })
   }
 
   #pass(name: string, reason: PassReason): void {
@@ -184,7 +187,14 @@ class FolderWalk {
       return
     }
     const log = posix.join(folder, DELTA_LOG)
-    const segment = logSegment(this.#entries(log).map(({ name }) => name))
+    let segment: LogSegment
+    try {
+      realPathWithin(this.#root, join(this.#root, log))
+      segment = logSegment(this.#entries(log).map(({ name }) => name))
+    } catch (error) {
+      this.#refuseLake(folder, folderFault(error).problemOf(log))
+      return
+    }
     if ('fault' in segment)
       this.#refuseLake(folder, {
         message: `${shown} is a Delta table that cannot be read: its log ${segment.fault}`,
@@ -202,26 +212,17 @@ class FolderWalk {
     this.lakes.push({ table, format: 'parquet', files, problem })
   }
 
-  #isFolder(entry: Dirent, name: string): boolean {
-    if (!entry.isSymbolicLink()) return entry.isDirectory()
-    return statSync(join(this.#root, name), { throwIfNoEntry: false })?.isDirectory() ?? false
-  }
-
   #enter(name: string, above: readonly string[]): void {
     if (above.length > DEPTH_MAX) {
       this.#pass(`${name}/`, 'deep')
       return
     }
     try {
-      const real = realpathSync.native(join(this.#root, name))
-      if (!isWithin(this.#root, real)) this.#refuse(name, outsideProblem(name, real))
-      else if (above.includes(real)) this.#pass(`${name}/`, 'loop')
+      const real = realPathWithin(this.#root, join(this.#root, name))
+      if (above.includes(real)) this.#pass(`${name}/`, 'loop')
       else this.#walk(name, above)
     } catch (error) {
-      this.#refuse(name, {
-        message: `${name} cannot be read: ${(error as Error).message}`,
-        nextStep: 'Let the node read it, or take it out of the folder.',
-      })
+      this.#refuse(name, folderFault(error).problemOf(name))
     }
   }
 
@@ -243,16 +244,4 @@ function hiddenReason(name: string, depth: number): PassReason | null {
 
 function topOf(name: string): string {
   return name.split('/', 1)[0] ?? name
-}
-
-/** `real` is a real path, without links. */
-export function isWithin(root: string, real: string): boolean {
-  return real.startsWith(root.endsWith(sep) ? root : root + sep)
-}
-
-export function outsideProblem(name: string, real: string): TableProblem {
-  return {
-    message: `${name} is a link out of the folder, to ${real}`,
-    nextStep: 'Put a copy into the folder, or serve the other folder.',
-  }
 }

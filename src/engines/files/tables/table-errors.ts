@@ -1,36 +1,18 @@
 /**
  * Refuses files that cannot be tables, and distinguishes errors of files from errors of the cache.
  */
-import { accessSync, constants, realpathSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { MeshError } from '../../../base/errors.ts'
 import { readFailure } from '../../duckdb/sql-error.ts'
-import { isWithin, outsideProblem } from './folder-listing.ts'
+import { fileFault, readableFile } from './readable-paths.ts'
 import type { TableProblem } from './table-files.ts'
 
-/**
- * Returns the real path of a regular file within the folder. Refuses links that leave the folder,
- * and special files such as pipes, whose read would never end.
- * @throws MeshError ERR_TABLE_FILE
- */
+/** Returns the real path of a file that a table may read. @throws MeshError ERR_TABLE_FILE */
 export function checkedPath(root: string, name: string): string {
-  const path = join(root, name)
   try {
-    const real = realpathSync.native(path)
-    if (!isWithin(root, real)) throw tableError(outsideProblem(name, real))
-    if (!statSync(real).isFile())
-      throw tableError({
-        message: `${name} is not a regular file`,
-        nextStep: 'Take it out of the folder: pipes, sockets and devices cannot be served.',
-      })
-    accessSync(real, constants.R_OK)
-    return real
+    return readableFile(root, join(root, name))
   } catch (error) {
-    if (error instanceof MeshError) throw error
-    throw tableError({
-      message: `${name} cannot be read: ${(error as Error).message}`,
-      nextStep: 'Check that the file exists and that the node may read it.',
-    })
+    throw tableError(fileFault(error).problemOf(name))
   }
 }
 
