@@ -36,6 +36,9 @@ const leaveCheckMs = 20
 const announcementAgeMsMax = 120_000
 const warningIntervalMs = 60_000
 
+/** After a shorter suspicion, TCP retransmits soon enough by itself. */
+const STALLING_SUSPICION_MS = 4_000
+
 /** Receives member events. Listeners are called in the order in which their planes opened. */
 export interface MemberListener {
   /** A member joined, changed its record or its state, or the path to it changed. */
@@ -70,6 +73,7 @@ export interface MembershipDriverDeps extends Omit<SyncDriverDeps, 'perform'> {
     | 'ping'
     | 'connectedPeers'
     | 'hangUp'
+    | 'replaceStalled'
   >
   readonly addresses: MemberAddresses
   readonly probePort: PortProbe
@@ -352,6 +356,10 @@ export class MembershipDriver {
         log.debug({ peerId, err: error }, 'the connection to a failed member did not close')
       })
     }
+    if (type === 'member-refuted' && (event.suspicionMs ?? 0) >= STALLING_SUSPICION_MS)
+      mesh.replaceStalled(peerId).catch((error: unknown) => {
+        log.debug({ peerId, err: error }, 'a stalled connection could not be replaced')
+      })
     if (type === 'member-failed' || type === 'member-left')
       listeners.notify((listener) => listener.handleGone?.(peerId))
   }

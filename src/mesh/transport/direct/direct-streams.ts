@@ -211,6 +211,11 @@ export class DirectStreams {
     }
   }
 
+  /** Ends the direct streams of a connection, so that they do not move to another one. */
+  cutOwnedBy(connection: Connection): void {
+    for (const live of this.#live) if (live.owner === connection) reset(live.secured)
+  }
+
   stop(): void {
     this.#stopped = true
     for (const live of this.#live) reset(live.secured)

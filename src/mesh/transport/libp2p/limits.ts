@@ -21,6 +21,8 @@ export const MESH_LIMITS = Object.freeze({
   dialTimeoutMs: 5_000,
   /** Time to open a stream on an existing connection. */
   openTimeoutMs: 5_000,
+  /** Time for a connection to answer after a long silence of its peer; then it is replaced. */
+  stalledAfterMs: 750,
   /** Streams that one peer may have open here, over all protocols. */
   inboundStreamsMax: 128,
   /** Time for a ping. */

@@ -102,7 +102,8 @@ export class Mesh implements PeerStreams {
           timeoutMs: limits.goodbyeTimeoutMs,
           responseBytesMax: 0,
         }),
-      isAnswering: (connection) => this.#streams.isAccepted(connection, PING_PROTOCOL),
+      isAnswering: (connection, withinMs) =>
+        this.#streams.isAccepted(connection, PING_PROTOCOL, withinMs),
     })
     this.#gossip = new Gossip({
       service: network.services.gossip ?? null,
@@ -253,6 +254,15 @@ export class Mesh implements PeerStreams {
   /** Says goodbye to a peer and closes its connections, if there are any. */
   async hangUp(peerId: string): Promise<void> {
     await this.#connections.hangUp(peerId)
+  }
+
+  /**
+   * Replaces the connections to a member that do not answer at once, and ends their streams. After
+   * a cut, TCP waits about as long again as the cut has lasted before it retransmits.
+   * @throws MeshError ERR_PEER_UNREACHABLE, ERR_CLUSTER_KEY; the old connections then stay
+   */
+  async replaceStalled(peerId: string): Promise<void> {
+    await this.#connections.replaceStalled(peerId)
   }
 
   /**

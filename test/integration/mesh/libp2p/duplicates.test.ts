@@ -4,7 +4,7 @@ import { type AddressInfo, connect, createServer, type Socket } from 'node:net'
 import { generateKeyPair } from '@libp2p/crypto/keys'
 import { afterEach, describe, expect, it, onTestFinished } from 'vitest'
 import type { ByteStream } from '../../../../src/base/streams/streams.ts'
-import { createRig, createTurnableClock, until } from './rig.ts'
+import { addressOf, createRig, createTurnableClock, until } from './rig.ts'
 
 const rig = createRig()
 const echo = '/test/echo/1.0'
@@ -86,5 +86,37 @@ describe('a duplicate connection with a stream', () => {
     await pass(20_000, second)
     expect(await isEchoed).toBe(false)
     await until(() => node.counters().connections === 1)
+  })
+})
+
+describe('a connection that may have stalled', () => {
+  /** Returns a node that is connected to a member through a relay, with a direct stream. */
+  async function connectThroughRelay() {
+    const [node, member] = [await rig.mesh(), await rig.mesh()]
+    await member.handle(echo, (stream) => stream.onBytes((bytes) => stream.send(bytes)), {
+      inboundStreamsMax: 2,
+      isDirect: true,
+    })
+    const relay = await startRelay(member.port)
+    await node.dial(`127.0.0.1:${relay.port}`)
+    node.setMembers([addressOf(member)])
+    return { node, member, relay, stream: await node.openDirect(member.peerId, echo) }
+  }
+
+  it('stays with its streams if the member answers on it', async () => {
+    const { node, member, stream } = await connectThroughRelay()
+    await node.replaceStalled(member.peerId)
+    expect(await echoed(stream)).toBe(true)
+    expect(node.counters().connectionsOpened).toBe(1)
+  })
+
+  it('is replaced otherwise, which ends its streams and reports no crash', async () => {
+    const { node, member, relay, stream } = await connectThroughRelay()
+    relay.silence()
+    const isEchoed = echoed(stream)
+    await node.replaceStalled(member.peerId)
+    expect(await isEchoed).toBe(false)
+    expect(await echoed(await node.openDirect(member.peerId, echo))).toBe(true)
+    expect(node.counters()).toMatchObject({ connections: 1, connectionsBroken: 0 })
   })
 })

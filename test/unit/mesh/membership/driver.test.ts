@@ -1,5 +1,5 @@
 /** The driver between the real machine, the real codecs and signatures, and a mesh in memory. */
-import { beforeEach, describe, expect, it } from 'vitest'
+import { beforeEach, describe, expect, it, vi } from 'vitest'
 import { MemberAddresses } from '../../../../src/mesh/membership/addresses/member-addresses.ts'
 import { Membership } from '../../../../src/mesh/membership/core/membership.ts'
 import { parseMembershipOptions } from '../../../../src/mesh/membership/core/options.ts'
@@ -40,6 +40,9 @@ class Node {
   handleSyncRequest: (from: string, bytes: Uint8Array) => Uint8Array | Promise<Uint8Array> = () =>
     new Uint8Array()
   handleConnection: Parameters<MembershipDriverDeps['mesh']['onConnection']>[0] = () => undefined
+
+  /** The peers whose connections were checked for a stall. */
+  readonly checked: string[] = []
 
   constructor(world: World, signer: RecordSigner, name: string) {
     const datagrams = world.datagrams.open({ peerId: signer.peerId })
@@ -109,6 +112,10 @@ class Node {
         connectedPeers: () => [],
         ping: () => Promise.reject(new Error('no connection')),
         hangUp: () => Promise.resolve(),
+        replaceStalled: (peerId) => {
+          this.checked.push(peerId)
+          return Promise.resolve()
+        },
       },
       isAllowed: () => true,
       probePort: () => Promise.resolve(this.port),
@@ -186,6 +193,27 @@ describe('joining', () => {
     const a = await startNode(0, 'a')
     expect(await a.driver.sync('nobody')).toBe(false)
     expect(a.driver.counters.syncFailures).toBe(1)
+  })
+})
+
+describe('a member that refutes a suspicion', () => {
+  it.each([
+    [1, 0],
+    [6, 1],
+  ])('after %i s has its connections checked %i times', async (seconds, checks) => {
+    // An unconfirmed suspicion lasts longer where another member could confirm it.
+    const [a, b] = await pair()
+    const c = await startNode(2, 'c')
+    await c.driver.sync(a.record.peerId)
+    c.driver.becomeAlive()
+    await run(3)
+    const cut = vi.spyOn(world.datagrams, 'deliver').mockReturnValue()
+    for (let step = 0; step < 100 && !a.states().includes('b suspect'); step++) await run(0.1)
+    await run(seconds)
+    cut.mockRestore()
+    await run(3)
+    expect(a.states()).toContain('b alive')
+    expect(a.checked.filter((peerId) => peerId === b.record.peerId)).toHaveLength(checks)
   })
 })
 

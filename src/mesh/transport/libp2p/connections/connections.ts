@@ -43,7 +43,7 @@ export interface ConnectionsDeps extends MeshDeps {
   /** Sends a goodbye request; rejects when the peer does not answer it. */
   readonly sayGoodbye: (connection: Connection) => Promise<unknown>
   /** Whether the peer answers on this connection in time. Never rejects. */
-  readonly isAnswering: (connection: Connection) => Promise<boolean>
+  readonly isAnswering: (connection: Connection, withinMs: number) => Promise<boolean>
 }
 
 /** The far ends of the open connections to a peer. */
@@ -89,7 +89,7 @@ export class Connections {
       isSystemProtocol: (protocol) => systemProtocols.some((system) => protocol.startsWith(system)),
       isRetiring: (connection) => !this.#isCurrent(connection),
       isCarrying: (connection) => direct.isUsed(connection),
-      isAnswering: deps.isAnswering,
+      isAnswering: (connection) => deps.isAnswering(connection, limits.openTimeoutMs),
     })
     this.#rekeying = new Rekeying({
       self,
@@ -247,6 +247,22 @@ export class Connections {
     if (this.#table.all(peerId).length === 0) return
     await this.#sayGoodbye(peerId)
     await this.#table.close(peerId)
+  }
+
+  async replaceStalled(peerId: string): Promise<void> {
+    const { isAnswering, limits, direct } = this.#deps
+    const all = this.#table.all(peerId)
+    const answers = await Promise.all(all.map((one) => isAnswering(one, limits.stalledAfterMs)))
+    const stalled = all.filter((_, index) => answers[index] === false)
+    const peer = this.#redial.addresses(peerId)
+    if (stalled.length === 0 || peer === null) return
+    // The dial comes first, because the end of the last connection would suggest a crash.
+    const hasOther = this.#table.all(peerId).some((one) => !stalled.includes(one))
+    if (!hasOther) await this.dialAgain(peer)
+    for (const connection of stalled) {
+      direct.cutOwnedBy(connection)
+      connection.abort(new Error('The connection has stalled, and is replaced.'))
+    }
   }
 
   /** Returns the peer's listening addresses: the dialled one, or those given for the member. */

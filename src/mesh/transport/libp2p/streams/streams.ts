@@ -129,14 +129,14 @@ export class Streams {
     return this.#wrap(stream, connection)
   }
 
-  /** Whether the peer accepts a stream on this connection within `limits.openTimeoutMs`. */
-  async isAccepted(connection: Connection, protocol: string): Promise<boolean> {
-    const { options, limits } = this.#deps
+  /** Whether the peer accepts a stream on this connection in time. */
+  async isAccepted(connection: Connection, protocol: string, timeoutMs: number): Promise<boolean> {
+    const { options } = this.#deps
     const peerId = connection.remotePeer.toString()
-    const timeoutError = (): Error => new Error(`No answer came within ${limits.openTimeoutMs} ms.`)
+    const timeoutError = (): Error => new Error(`No answer came within ${timeoutMs} ms.`)
     try {
       const stream = await withDeadline(
-        { clock: options.clock, timeoutMs: limits.openTimeoutMs, timeoutError },
+        { clock: options.clock, timeoutMs, timeoutError },
         (signal) => this.openOn(connection, protocol, signal),
       )
       await stream.close()
