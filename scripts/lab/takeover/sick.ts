@@ -49,11 +49,14 @@ async function play(run: Run): Promise<void> {
   clients.start([MIXED, MIXED, READER])
   await clients.untilWritten(HOSTS, 0)
   try {
+    let copied = await untilCopiesAreGood(run)
     for (const [index, step] of [...steps.entries()].slice(settings.from - 1)) {
       const kind = `${step.name} at the ${step.at}`
       const label = `fault ${index + 1}, ${kind}`
       try {
-        times.set(kind, [...(times.get(kind) ?? []), await disturb(run, step, label)])
+        times.set(kind, [...(times.get(kind) ?? []), await disturb(run, step, label, copied)])
+        copied = await untilCopiesAreGood(run)
+        removeUnmerged(run)
       } catch (error) {
         if (!(error instanceof LabError)) throw error
         if (index + 1 < steps.length) run.resumeFrom = index + 2
@@ -93,8 +96,17 @@ function chooseSteps(run: Run): Step[] {
   return steps.slice(0, settings.runs)
 }
 
-/** Runs one fault, heals it and judges the copies. @throws LabError if they do not recover */
-async function disturb(run: Run, { name, at, offsetRatio }: Step, label: string): Promise<Times> {
+/**
+ * Runs one fault and heals it.
+ * @param copied the writes that every copy had before
+ * @throws LabError if the copies do not recover
+ */
+async function disturb(
+  run: Run,
+  { name, at, offsetRatio }: Step,
+  label: string,
+  copied: readonly Call[],
+): Promise<Times> {
   const { site, clients } = run
   const fault: SickFault = SICK_FAULTS[name]
   const violate = (text: string): void => {
@@ -105,7 +117,6 @@ async function disturb(run: Run, { name, at, offsetRatio }: Step, label: string)
   const host = roles[at]
   const other = at === 'primary' ? roles.follower : roles.primary
   const healthy = HOSTS.filter((one) => one !== host)
-  const copied = await untilCopiesAreGood(run)
   const loggedLength = site.logOf(roles.primary).length
 
   run.progress(`${label}, host${host}`)
@@ -143,8 +154,6 @@ async function disturb(run: Run, { name, at, offsetRatio }: Step, label: string)
   const logged = site.logOf(roles.primary).slice(loggedLength)
   if (fault.keepsRoles === true && logged.includes('is no longer the synchronous'))
     violate('a client has ended synchronous copying')
-  await untilCopiesAreGood(run)
-  removeUnmerged(run)
   return { pauseMs, followMs }
 }
 
