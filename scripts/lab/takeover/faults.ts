@@ -5,6 +5,8 @@ import { runCommand } from '../ownership.ts'
 import type { Site } from './site.ts'
 import { HOSTS } from './voting-hosts.ts'
 
+const FILLED_BYTES = 16 * 2 ** 20
+
 export type Heal = () => unknown
 /** `other` is the primary, or its follower if `host` is the primary. */
 type Fault = (site: Site, host: number, other: number) => Heal | Promise<Heal>
@@ -32,10 +34,18 @@ export const FAULTS = {
     ]),
   'full-disk': (site, host) => {
     const filler = join(site.diskOf(host), 'filler')
+    const { blocks, bavail, bsize } = statfsSync(site.diskOf(host))
+    const resize = (bytes: number): string =>
+      runCommand(['mount', '-o', `remount,size=${bytes}`, site.diskOf(host)])
+    // Filling the whole disk would stop the lab's clients for seconds.
+    resize((blocks - bavail) * bsize + FILLED_BYTES)
     // The node may free or take room at any moment, so writing goes on until it fails.
     while (statfsSync(site.diskOf(host)).bavail > 0)
       runCommand(['sh', '-c', 'cat /dev/zero >> "$0" || true', filler])
-    return () => rmSync(filler, { force: true })
+    return () => {
+      rmSync(filler, { force: true })
+      resize(blocks * bsize)
+    }
   },
 } as const satisfies Record<string, Fault>
 
