@@ -1,5 +1,5 @@
 /** Control methods of `rdb db:tables`, `rdb db:verify` and `rdb db:promote`. */
-import { flag, invalid, nameOf, nullable } from '../base/control/fields.ts'
+import { flag, invalid, nameOf, nullable, oneOf } from '../base/control/fields.ts'
 import { method } from '../base/control/methods.ts'
 import type { QueryEngine } from '../engines/engine.ts'
 import { findMember } from '../mesh/membership/member-lookup.ts'
@@ -8,6 +8,7 @@ import { tableReports } from './copies/table-reports.ts'
 import type { DatabaseViews } from './database-views.ts'
 import type { Databases } from './databases.ts'
 import type { Replication } from './replication/open-replication.ts'
+import type { ChangePolicy } from './replication/takeover/open-policy-changes.ts'
 import type { Takeover } from './replication/takeover/open-takeover.ts'
 import type { CopyWatch } from './replication/watch/open-watch.ts'
 import type { NodesView, PromotionView } from './views.ts'
@@ -17,6 +18,7 @@ export interface Deps {
   readonly databases: Pick<Databases, 'get'>
   readonly replication: Pick<Replication, 'promote'>
   readonly takeover: Pick<Takeover, 'force'>
+  readonly changePolicy: ChangePolicy
   readonly membership: MembershipPlane
   readonly databaseViews: Pick<DatabaseViews, 'differences'>
   readonly copyWatch: Pick<CopyWatch, 'verify'>
@@ -52,6 +54,27 @@ export const databaseMethods = {
   'database-promote': method(
     { database: databaseName, to: nullable(nameOf('node', nodeCharactersMax)), isRepeat: flag },
     (deps: Deps, { database, to, isRepeat }) => promote(deps, database, to, isRepeat),
+  ),
+  /**
+   * Changes the settings of takeover at the primary. Null leaves a setting as it is. Streams,
+   * because it may wait for voters.
+   */
+  'database-failover': method(
+    {
+      database: databaseName,
+      failover: nullable(oneOf(['auto', 'manual'], 'failover')),
+      isSynchronous: nullable(flag),
+      withoutFollower: nullable(oneOf(['continue', 'block'], 'withoutFollower')),
+    },
+    async function* (deps: Deps, { database, failover, isSynchronous, withoutFollower }) {
+      deps.servedNodes(database)
+      const settings = {
+        ...(failover !== null && { failover }),
+        ...(isSynchronous !== null && { sync: isSynchronous ? (1 as const) : (0 as const) }),
+        ...(withoutFollower !== null && { withoutFollower }),
+      }
+      yield { database, ...(await deps.changePolicy({ database, settings })) }
+    },
   ),
   /** Takes over from a primary that is gone. Streams what may be lost, then the outcome. */
   'database-take-over': method(

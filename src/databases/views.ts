@@ -212,3 +212,5 @@ export interface NodeView {
   /** Sentences about takeover and unmerged files; absent without any. */
   readonly notes?: readonly string[]
 }
+
+export type TakeoverSettings = Pick<TakeoverView, 'failover' | 'sync' | 'withoutFollower'>

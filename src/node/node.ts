@@ -27,6 +27,7 @@ import { openLatency } from '../mesh/latency/open-latency.ts'
 import { MemberViews } from '../mesh/member-views.ts'
 import { openDatabases } from '../databases/open-databases.ts'
 import { openReplication } from '../databases/replication/open-replication.ts'
+import { openPolicyChanges } from '../databases/replication/takeover/open-policy-changes.ts'
 import { openTakeover } from '../databases/replication/takeover/open-takeover.ts'
 import { openCopyWatch } from '../databases/replication/watch/open-watch.ts'
 import { DatabaseViews } from '../databases/database-views.ts'
@@ -94,6 +95,7 @@ export async function startNode(given: NodeOptions, deps: StartDeps): Promise<In
     const replication = closers.keep('replication', await openReplication({ ...mesh, databases }))
     const takeover = await openTakeover({ ...mesh, databases, coordination })
     closers.keep('takeover', takeover)
+    const changePolicy = openPolicyChanges({ ...mesh, databases, messages, takeover })
     const copyWatch = await openCopyWatch({
       ...mesh,
       databases,
@@ -137,7 +139,7 @@ export async function startNode(given: NodeOptions, deps: StartDeps): Promise<In
     }
     const restarts = closers.keep('restarts', await openRestarts({ ...planes, identity, origin }))
     const own = { ...start, restarts, close: closers.close }
-    const control = await openControl({ ...planes, ...own, takeover })
+    const control = await openControl({ ...planes, ...own, takeover, changePolicy })
     closers.keep('control', control)
     control.shutdown.onDrain((boundMs) => serverLinks.served.drain(boundMs))
     control.shutdown.onDrain((boundMs) => messages.drain(boundMs))

@@ -221,6 +221,11 @@ export const commandGroups: Readonly<Record<string, readonly CommandEntry[]>> = 
       load: async () => (await import('./databases/promote.ts')).configurePromote,
     },
     {
+      name: 'db:failover',
+      summary: 'show or change who takes over the writes of a DuckDB database',
+      load: async () => (await import('./databases/failover.ts')).configureFailover,
+    },
+    {
       name: 'db:routing:config',
       summary: 'show or change the thresholds and strategy of a database',
       load: async () => (await import('./databases/routing-config.ts')).configureRouting,

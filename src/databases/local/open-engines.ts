@@ -127,7 +127,7 @@ async function openDatabase(
 
 function specOf(
   { name, threads, memoryBytes, serveStaleMs }: DatabaseOptions,
-  { path, role, kind, bytes, tables, strict, isFollowed, owners }: ServedFiles,
+  { path, role, kind, bytes, tables, strict, isFollowed, owners, hasLease }: ServedFiles,
   { options, dataDir }: EnginesDeps,
 ): ConstructorParameters<typeof RemoteEngine>[0] {
   const database = {
@@ -153,6 +153,6 @@ function specOf(
     isReadOnly: kind !== 'duckdb',
     isStrict: strictTables(strict, tables),
     bytes,
-    options: () => ({ ...database, owners: owners?.() }),
+    options: () => ({ ...database, owners: owners?.(), commitsSchemaAlone: hasLease?.() === true }),
   }
 }

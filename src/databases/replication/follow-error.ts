@@ -20,6 +20,16 @@ export class SourceFault extends MeshError {
   }
 }
 
+/** The path of a primary leads to a file that lacks its writes. */
+export class OtherFileFault extends SourceFault {
+  constructor(database: string, path: string) {
+    super(
+      `${path} is not the file of ${database} that this node has written, or is an older one`,
+      `Put the right file back, or let a follower take over. To go on with this file and give up the other writes, run rdb db:promote ${database} --force on this node.`,
+    )
+  }
+}
+
 export function handoverError(message: string, nextStep: string, cause?: unknown): MeshError {
   return new MeshError('ERR_HANDOVER', message, { nextStep, cause })
 }

@@ -31,6 +31,7 @@ import type { SavedRole } from './handover/saved-role.ts'
 import { historyPathOf, primaryFolderOf, savedRolePathOf } from './paths.ts'
 import type { Source } from './source/source.ts'
 import { NO_POLICY, type Policy } from './takeover/core/record.ts'
+import type { Successor } from './takeover/successor.ts'
 import type { WriterLease } from './takeover/writer-lease.ts'
 import type {
   BlockQuestion,
@@ -51,6 +52,8 @@ export interface ServedFiles extends Pick<Description, 'kind' | 'tables' | 'stri
   readonly isFollowed: boolean
   /** Absent for followed files. */
   readonly owners?: () => FileOwners
+  /** Whether a follower may take over. Absent for followed files. */
+  readonly hasLease?: () => boolean
 }
 
 /** The settings of a database. With `follow`, the others do not count. */
@@ -84,6 +87,8 @@ export class Replica implements Publisher {
   readonly log: Log
   readonly traffic: Traffic = { sentBytes: 0, receivedBytes: 0 }
   readonly gate: WriteGate
+  /** Set while the copy follows a primary that coordination has a record of. */
+  successor: Pick<Successor, 'force' | 'mayReplaceWriter'> | null = null
   readonly #settings: CopySettings
   readonly #deps: ReplicaDeps
   readonly #closing = new AbortController()
@@ -113,7 +118,7 @@ export class Replica implements Publisher {
     this.#positions = new CopyPositions(database, role, clock.wallMs())
     this.gate = new WriteGate({
       refusal: () => this.#writeRefusal(),
-      onEnded: () => this.source?.handleChange(),
+      onEnded: () => this.source?.handleWrite(),
     })
   }
 
@@ -237,10 +242,11 @@ export class Replica implements Publisher {
     return (this.positions?.refusal ?? null) === null ? (this.#own?.role ?? 'replica') : 'replica'
   }
 
-  /** Why a follower serves nothing; null if it does, and for other copies. */
+  /** Why the copy serves nothing; null if it does. */
   get unready(): MeshError | null {
-    const follower = this.follower
-    if (follower?.served !== null) return null
+    const { follower } = this
+    if (follower === null) return this.lease?.wrongData ?? null
+    if (follower.served !== null) return null
     const { doneBytes = 0, totalBytes = 0 } = follower.progress ?? {}
     const share = totalBytes === 0 ? '' : ` (${Math.floor((100 * doneBytes) / totalBytes)} %)`
     const work = { checking: 'being checked', mending: 'damaged, and is being mended' }
@@ -299,14 +305,16 @@ export class Replica implements Publisher {
   /** Returns a follower that has not started. @throws MeshError ERR_DATA_DIR_UNUSABLE */
   async openFollower(): Promise<Follower> {
     const { Follower } = await import('./follower/follower.ts')
+    const { database, log } = this
     return await Follower.open({
       ...this.#deps,
       settings: this.#settings.follow ?? { bandwidthBytes: null },
       traffic: this.traffic,
       serve: (state, path) => this.#serveState(state, path),
-      untilReleased: async ({ path }) => {
+      untilReleased: async ({ path }, cancels) => {
         const folder = (await realpath(path).catch(ignoreMissing)) ?? path
-        if (this.#own === null) await this.engine?.untilReleased(folder)
+        if (cancels === true) log.warn({ database }, cancelledReadersText(database))
+        if (this.#own === null) await this.engine?.untilReleased(folder, cancels)
       },
       onChange: () => this.#notify(),
     })
@@ -370,6 +378,17 @@ export class Replica implements Publisher {
     if (role.lease !== null) this.warmUp()
   }
 
+  /** Gives a primary a new lease. No write may run: it would be acknowledged without that. */
+  async renewLease(policy: Policy): Promise<void> {
+    const source = this.source ?? (await this.#found())
+    await this.lease?.close()
+    const lease = await this.#openLease(source)
+    lease.command(policy)
+    this.#copyRole = { kind: 'source', source, lease }
+    this.#notify()
+    await this.engine?.commitSchemaAlone(true)
+  }
+
   /** Opens the database, or keeps it open. Starting an engine process takes most of a second. */
   warmUp(): void {
     const { database, log } = this.#deps
@@ -430,7 +449,8 @@ export class Replica implements Publisher {
     const found = await inspectDatabasePath(this.database, path, role)
     const inode = await inodeAt(path)
     const owners = (): FileOwners => ({ inode, others: this.#otherFiles() })
-    return { ...found, path, role, tables, strict, isFollowed: false, owners }
+    const hasLease = (): boolean => this.lease?.isReleased === false
+    return { ...found, path, role, tables, strict, isFollowed: false, owners, hasLease }
   }
 
   #change(role: CopyRole, files: ServedFiles | null, retire: Retirement): void {
@@ -481,18 +501,22 @@ export class Replica implements Publisher {
       engine: () => (this.#own === own ? this.engine : null),
       isWriting: () => this.gate.running > 0,
     })
+    const isWatched = this.#settings.takeover !== undefined || source.history.isAgreed === true
+    const lease = isWatched && role === 'primary' ? await this.#openLease(source) : null
+    return { kind: 'source', source, lease }
+  }
+
+  async #openLease(source: Source): Promise<WriterLease> {
     const { takeover, follow } = this.#settings
-    const isWatched = takeover !== undefined || source.history.isAgreed === true
-    if (!isWatched || role !== 'primary') return { kind: 'source', source, lease: null }
     const { WriterLease } = await import('./takeover/writer-lease.ts')
-    // A node whose settings make it a follower has no policy of its own.
-    const policy = takeover ?? (follow === undefined ? NO_POLICY : null)
-    const onChange = (): void => this.#notify()
-    return {
-      kind: 'source',
+    return new WriterLease({
+      ...this.#deps,
       source,
-      lease: new WriterLease({ ...this.#deps, source, policy, onChange }),
-    }
+      engine: () => (this.source === source ? this.engine : null),
+      // A node whose settings make it a follower has no policy of its own.
+      policy: takeover ?? (follow === undefined ? NO_POLICY : null),
+      onChange: () => this.#notify(),
+    })
   }
 
   async #serveState(state: State, path: string): Promise<void> {
@@ -516,6 +540,10 @@ export class Replica implements Publisher {
   #notify(): void {
     for (const listener of this.#listeners) listener()
   }
+}
+
+function cancelledReadersText(database: string): string {
+  return `Queries and transactions that still read an old state of ${database} are cancelled, because the primary waits for this copy. Run long ones at another copy.`
 }
 
 function filesOf({ description, files }: State, path: string): ServedFiles {

@@ -90,7 +90,7 @@ export class ReplicatedEngine implements QueryEngine {
   }
 
   classify(sql: string, signal?: AbortSignal): Promise<Access> {
-    return (this.#servedEngine ?? this.#parser).classify(sql, signal)
+    return (this.#servedEngine ?? this.#parser).classify(sql, signal).catch(this.#handleError)
   }
 
   tablesOf(sql: string): readonly string[] {
@@ -121,7 +121,7 @@ export class ReplicatedEngine implements QueryEngine {
     const engine = this.#serving()
     const result = await (lease === null
       ? engine.execute(request)
-      : confirmedResult({ engine, lease, gate }, request))
+      : confirmedResult({ engine, lease, gate }, request).catch(this.#handleError))
     if (request.wantsPosition !== true || gate.ended === endedBefore) return result
     return { ...result, position: () => this.#writtenPosition() }
   }
@@ -132,7 +132,7 @@ export class ReplicatedEngine implements QueryEngine {
     const engine = this.#serving()
     const transaction = await (lease === null
       ? engine.begin(options)
-      : confirmedTransaction({ engine, lease, gate }, options))
+      : confirmedTransaction({ engine, lease, gate }, options).catch(this.#handleError))
     if (options.wantsPosition !== true || options.access === 'read') return transaction
     return {
       execute: (request) => transaction.execute(request),
@@ -161,10 +161,13 @@ export class ReplicatedEngine implements QueryEngine {
     return this.replica.close()
   }
 
-  /** Null while a follower has no state to serve. */
+  readonly #handleError = (error: unknown): never => {
+    this.replica.lease?.handleError(error)
+    throw error
+  }
+
   get #servedEngine(): Replica['engine'] {
-    const { copyRole, engine } = this.replica
-    return copyRole.kind === 'follower' && copyRole.follower.served === null ? null : engine
+    return this.replica.unready === null ? this.replica.engine : null
   }
 
   #writtenPosition(): string | null {

@@ -35,6 +35,8 @@ export interface DuckDbOptions {
   readonly serveStaleMs?: number | null
   /** The node writes the files itself, as it follows another copy. */
   readonly isFollowed?: boolean
+  /** Each change of the schema commits as a checkpoint, so that a follower can have it at once. */
+  readonly commitsSchemaAlone?: boolean
   readonly owners?: FileOwners | undefined
   /** Opens a database in memory instead of `path`. */
   readonly memory?: MemoryContent
@@ -66,8 +68,13 @@ export interface DuckDbEngine extends QueryEngine {
   define?(statements: readonly OwnStatement[]): Promise<void>
   /** Makes later queries see the files as they are now. Only for a followed DuckDB file. */
   advance?(): void
-  /** Resolves when no query reads the followed DuckDB file in this folder any more. */
-  untilReleased?(folder: string): Promise<void>
+  /** Changes `DuckDbOptions.commitsSchemaAlone`. Only for a DuckDB file that is written. */
+  commitSchemaAlone?(isOn: boolean): void
+  /**
+   * Resolves when no query reads the followed DuckDB file in this folder any more.
+   * @param cancels ends those queries and transactions
+   */
+  untilReleased?(folder: string, cancels?: boolean): Promise<void>
   /**
    * Answers once the engine's own checkpoints have ended. New writes then wait until the next call,
    * for `holdMs` at most. Only for a DuckDB file that is written.

@@ -38,7 +38,15 @@ export interface EngineCommands {
   checkpoint: EngineCommands['create']
   advance: { readonly takes: { readonly database: string }; readonly gives: null }
   release: {
-    readonly takes: { readonly database: string; readonly folder: string }
+    readonly takes: {
+      readonly database: string
+      readonly folder: string
+      readonly cancels: boolean
+    }
+    readonly gives: null
+  }
+  schemaAlone: {
+    readonly takes: { readonly database: string; readonly isOn: boolean }
     readonly gives: null
   }
   /** Gives null if the database is closed by now. */

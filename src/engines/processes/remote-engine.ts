@@ -146,9 +146,7 @@ export class RemoteEngine implements QueryEngine {
       },
     }
     this.#deps = deps
-    this.#readiness = new FileReadiness(deps.clock, () =>
-      this.#ask('version', { database: this.#key }),
-    )
+    this.#readiness = new FileReadiness(deps.clock, () => this.open())
     this.#suspects = new SuspectQueries(this.database)
   }
 
@@ -259,6 +257,11 @@ export class RemoteEngine implements QueryEngine {
     await this.#ask('classify', { database: this.#key, sql: 'SELECT 1' })
   }
 
+  /** Opens the database if it is closed. @throws MeshError with the reason why it cannot */
+  async open(): Promise<void> {
+    await this.#ask('version', { database: this.#key })
+  }
+
   /** Makes later queries see the new state of a followed database. */
   async advance(): Promise<void> {
     const database = this.#key
@@ -266,12 +269,17 @@ export class RemoteEngine implements QueryEngine {
     this.#handleWrite()
   }
 
+  /** Tells an open database of a change of `DuckDbOptions.commitsSchemaAlone`. */
+  async commitSchemaAlone(isOn: boolean): Promise<void> {
+    await this.#askIfOpen((process) => process.ask('schemaAlone', { database: this.#key, isOn }))
+  }
+
   /** Resolves when no query reads the earlier state of a followed database in this folder. */
-  async untilReleased(folder: string): Promise<void> {
+  async untilReleased(folder: string, cancels = false): Promise<void> {
     const database = this.#key
     // Queries of data files look up their paths as they go, so each may read any recent state.
     if (this.isReadOnly) await this.#deps.processes.untilRunningEnd(database)
-    else await this.#askIfOpen((process) => process.ask('release', { database, folder }))
+    else await this.#askIfOpen((process) => process.ask('release', { database, folder, cancels }))
   }
 
   /** See `DuckDbEngine.writtenBlocks`. Returns null while the database is closed. */

@@ -86,6 +86,8 @@ export interface MembershipPlane extends AccessControl, Stoppable, Omit<Joining,
   start(): Promise<void>
   /** Joins through the seeds, or runs alone when none answers. */
   join(): Promise<void>
+  /** Whether a seed may lead to another node. */
+  hasSeeds(): boolean
   leave(): void
   counters(): object
 }
@@ -198,6 +200,7 @@ export async function openMembership(given: MembershipDeps): Promise<MembershipP
       driver,
       ...accessControl,
       ...joining,
+      hasSeeds: () => seeds.hasOthers,
       start: async () => {
         mesh.onGossip('members', (from, bytes) => driver.handleAnnouncement(from, bytes))
         await reachability.start()

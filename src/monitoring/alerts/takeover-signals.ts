@@ -1,4 +1,5 @@
 /** Signals about the takeover of local primaries, and about unmerged files. */
+import type { TakeoverView } from '../../databases/views.ts'
 import type { MonitoredStatus } from '../status-view.ts'
 import type { Signal } from './core/alert-book.ts'
 
@@ -10,11 +11,16 @@ export function takeoverSignals(
     const signal = (rule: Signal['rule'], detail: string | null | undefined): Signal[] =>
       typeof detail === 'string' ? [{ rule, subject, node, value: 1, detail }] : []
     const takeover = replication?.part === 'source' ? replication.takeover : undefined
-    const isArmed = takeover?.failover === 'auto' && takeover.refusal === null
     return [
       ...signal('takeoverRefused', takeover?.refusal),
-      ...signal('noSuccessor', isArmed ? takeover.obstacle : null),
+      ...signal('noSuccessor', takeover?.refusal === null ? lackOf(takeover) : null),
       ...signal('unmerged', replication?.unmerged?.join(', ')),
     ]
   })
+}
+
+/** With `failover=manual` nobody takes over by itself, but a follower must have the writes. */
+function lackOf({ failover, obstacle, synchronousFollower }: TakeoverView): string | null {
+  if (failover === 'auto') return obstacle
+  return synchronousFollower === null ? 'no follower is synchronous' : null
 }

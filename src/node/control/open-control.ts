@@ -33,6 +33,7 @@ import type { ServerInspection } from '../../servers/inspection.ts'
 import { type Announced, nodeStatus, type StatusDeps } from '../status.ts'
 import type { MessagesPlane } from '../../mesh/messages/open-messages.ts'
 import type { Replication } from '../../databases/replication/open-replication.ts'
+import type { ChangePolicy } from '../../databases/replication/takeover/open-policy-changes.ts'
 import type { Takeover } from '../../databases/replication/takeover/open-takeover.ts'
 import { type RestartsPlane, RETURN_MS } from '../restarts/open-restarts.ts'
 import type { Restarter } from '../restarts/own-restart.ts'
@@ -75,6 +76,7 @@ interface ControlDeps extends StatusDeps, SettingsAtStart {
   readonly cost: CostPlane
   readonly replication: Replication
   readonly takeover: Takeover
+  readonly changePolicy: ChangePolicy
   readonly restarts: RestartsPlane
   readonly messages: MessagesPlane
   /** How the command line started the node; null when a program did. */

@@ -49,6 +49,7 @@ export const registryMethods = {
   'database-register': method(
     { name: databaseName, entry: databaseEntry, save },
     async function* ({ registry }: Deps, request, signal): AsyncGenerator<RegistryProgress> {
+      await registry.untilVoters(request.name, request.entry)
       yield { kind: 'done', view: await registry.register(request, signal) }
     },
   ),

@@ -44,6 +44,7 @@ export async function createDatabase(
       'Give the path of a file that ends in .duckdb, or none for a file in the data folder.',
       path,
     )
+  await registry.untilVoters(name, entry)
   checkNewName({ registry, databaseViews }, name, entry)
   if (given === null) await makeFolder(dirname(path))
   await engines.processes.create(name, path)

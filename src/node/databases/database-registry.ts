@@ -42,7 +42,7 @@ export interface DatabaseRegistryDeps {
   readonly owners: Pick<Databases, 'handleAdded' | 'handleRemoved'>
   readonly uses: Pick<EngineUses, 'openTransactions' | 'running' | 'untilIdle' | 'cutOff'>
   readonly routing: Pick<DatabaseRouting, 'adopt' | 'forget'>
-  readonly takeover: Pick<Takeover, 'check'>
+  readonly takeover: Pick<Takeover, 'check' | 'untilVoters'>
   readonly open: (database: DatabaseOptions) => Promise<QueryEngine>
   /** Drops cached results: the name now stands for another database. */
   readonly forgetResults: (database: string) => void
@@ -113,6 +113,12 @@ export class DatabaseRegistry {
     this.#checkFree(name)
     if (database.takeover !== undefined) this.#deps.takeover.check(name, database.takeover)
     return database
+  }
+
+  /** Waits a while for the voters that the settings need, if they are about to come. */
+  async untilVoters(name: string, entry: DatabaseEntry): Promise<void> {
+    const { takeover } = this.parse(name, entry)
+    if (takeover !== undefined) await this.#deps.takeover.untilVoters(takeover)
   }
 
   /**

@@ -172,7 +172,7 @@ export function configureUnregister(command: Command, context: CliContext): void
   })
 }
 
-function addTakeoverOptions(command: Command): void {
+export function addTakeoverOptions(command: Command): void {
   for (const [flags, help, choices] of [
     ['--failover <mode>', 'auto: a follower takes over when this primary dies', ['auto', 'manual']],
     ['--sync <n>', '1: a write is acknowledged once a follower has it on disk', ['0', '1']],

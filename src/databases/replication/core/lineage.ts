@@ -11,6 +11,8 @@ import type { Mark, Stamp } from './state.ts'
 export interface Origin {
   /** With the tag of an export, since copying one over the file keeps the inode. */
   readonly inode: string
+  /** The random name that DuckDB has given the database. Files in older formats have none. */
+  readonly databaseId?: string | undefined
   /** The hash of its headers. */
   readonly head: string
   readonly mark: Mark
@@ -33,8 +35,13 @@ export interface History {
   /** The oldest first. */
   readonly ended: readonly EndedRun[]
   readonly origin: Origin | null
-  /** Coordination may have a record of the writer, which must be asked before any write. */
+  /**
+   * Coordination may have a record of the writer, which must be asked before any write. False: it
+   * has none, nor one of another database with this name. Absent: nobody has asked.
+   */
   readonly isAgreed?: boolean | undefined
+  /** A state that has all commits of the file. Saved only while no engine has the file open. */
+  readonly completeAt?: Pick<Stamp, 'run' | 'sequence'> | undefined
 }
 
 export const RELATIONS = [
@@ -60,13 +67,23 @@ export function nextRun(history: History, run: string, origin: Origin | null): H
   const isSameFile = known?.inode === origin?.inode || known?.head === origin?.head
   const last = { run: history.run, sequence: history.reserved, mark: origin?.mark ?? null }
   const ended = isSameFile ? [...history.ended, last].slice(-RUNS_MAX) : []
-  return { ...history, run, ended, origin }
+  const { completeAt: _completeAt, ...kept } = history
+  return { ...kept, run, ended, origin }
 }
 
 /** Whether the file was replaced or has gone back since it was seen last, within a run. */
 export function isBreak(before: Origin | null, after: Origin | null): boolean {
   if (before === null || after === null) return false
   return before.inode !== after.inode || isBehind(after.mark, before.mark)
+}
+
+/** Whether a file is another than the known one, or an earlier version of it. */
+export function isOtherFile(known: Origin | null, found: Origin): boolean {
+  if (known === null || known.head === found.head) return false
+  const isRenamed = known.databaseId !== undefined && known.databaseId !== found.databaseId
+  return (
+    isRenamed || known.inode !== found.inode || found.mark.checkpoints <= known.mark.checkpoints
+  )
 }
 
 export function relationTo(held: Stamp, history: History): Relation {

@@ -25,7 +25,9 @@ export interface CopyStoreDeps {
   readonly database: string
   readonly folder: string
   /** Resolves when no query reads the slot that was served until now. Never rejects. */
-  readonly untilReleased: (slot: Slot) => Promise<void>
+  readonly untilReleased: (slot: Slot, cancels?: boolean) => Promise<void>
+  /** Whether the next state is worth more than the queries that still read an earlier one. */
+  readonly mayCancelReaders?: () => boolean
   readonly signal: AbortSignal
   readonly clock: Clock
 }
@@ -343,6 +345,12 @@ export class CopyStore {
     const slot = free()
     if (slot !== undefined) return slot
     if (fitting().length + 1 < SLOTS_MAX[layout.kind]) return this.#newSlot(layout)
+    const [oldest] = fitting()
+    if (oldest !== undefined && this.#deps.mayCancelReaders?.() === true) {
+      await this.#deps.untilReleased(oldest, true)
+      await this.#released.until(() => free() !== undefined, READERS_WAIT_MS, signal)
+      if (free() === oldest) return oldest
+    }
     throw followError(
       `queries or transactions still read earlier states of ${database}, so there is no room for the next`,
       'End them, or wait: the copy goes on by itself.',

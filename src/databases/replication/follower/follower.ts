@@ -60,6 +60,8 @@ export class Follower implements Publisher {
   mayTakeOver: boolean | undefined
   /** The epoch of the writer's record by which the served state was last judged. */
   judgedEpoch = 0
+  /** Whether the primary's commits wait for this copy. */
+  isSynchronous = false
   readonly #deps: FollowerDeps
   readonly #closing = new AbortController()
   /** Notified after each block and each step. */
@@ -91,7 +93,11 @@ export class Follower implements Publisher {
     this.#held = held
     this.#firstCopyLog = new FirstCopyLog(deps)
     this.#changes = new Changes(clock)
-    this.store = new CopyStore({ ...deps, signal: this.#closing.signal })
+    this.store = new CopyStore({
+      ...deps,
+      mayCancelReaders: () => this.isSynchronous,
+      signal: this.#closing.signal,
+    })
     const { keep } = deps.settings
     const read = this.store.read.bind(this.store)
     const { signal } = this.#closing
@@ -228,7 +234,7 @@ export class Follower implements Publisher {
     return this.#isOpened ? 'mending' : 'checking'
   }
 
-  /** Hurries, and returns whether the condition holds within the time. */
+  /** Polls now, then waits for the condition. Returns whether it holds in time. */
   async until(holds: () => boolean, withinMs: number, signal?: AbortSignal): Promise<boolean> {
     if (holds()) return true
     this.#machine.urge(this.#deps.clock.nowMs())

@@ -6,15 +6,24 @@ import { appendFile, chmod, copyFile, realpath, rename, rm, stat } from 'node:fs
 import { basename, dirname, join } from 'node:path'
 import { ignoreMissing, syncFolder } from '../../../base/files/atomic-write.ts'
 import type { Layout } from '../core/blocks.ts'
-import { logNameOf, type State } from '../core/state.ts'
+import type { History } from '../core/lineage.ts'
+import { type Description, logNameOf, type State } from '../core/state.ts'
 import { handoverError } from '../follow-error.ts'
 import type { CopyStore } from '../follower/copy-store.ts'
+import type { Follower } from '../follower/follower.ts'
 import { Slot } from '../follower/slot.ts'
 import { digestOf, hashOf, withFile } from '../hashes.ts'
 import type { Replica } from '../replica.ts'
+import { readOrigin, writeHistory } from '../source/history-file.ts'
 import { grantOf } from './saved-role.ts'
 
 const LOG_ENDINGS = ['.wal', '.wal.checkpoint', '.wal.recovery', '.wal.owner']
+
+interface Installation {
+  readonly follower: Follower
+  readonly description: Description
+  readonly history: History
+}
 
 export class PrimaryFile {
   /** Without symbolic links. */
@@ -115,6 +124,14 @@ export class PrimaryFile {
   async appendLog(commits: Uint8Array): Promise<void> {
     if (commits.length === 0) return
     await appendFile(`${this.#path}.wal`, commits, { mode: 0o600, flush: true })
+  }
+
+  /** Makes the placed file the primary, in place of the follower. It can be repeated. */
+  async install(replica: Replica, { follower, description, history }: Installation): Promise<void> {
+    await this.syncPlace()
+    await this.removeWork()
+    await writeHistory(replica.folder, { ...history, origin: await readOrigin(this.#path) })
+    await replica.becomeSource(follower, description)
   }
 
   /** Makes `place` durable. */

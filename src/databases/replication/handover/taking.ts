@@ -8,7 +8,7 @@ import type { History } from '../core/lineage.ts'
 import type { Stamp, State } from '../core/state.ts'
 import { handoverError } from '../follow-error.ts'
 import type { Follower } from '../follower/follower.ts'
-import { readOrigin, writeHistory } from '../source/history-file.ts'
+import type { Replica } from '../replica.ts'
 import type { Peers } from '../types.ts'
 import type { Answer, Question } from '../wire/handover.ts'
 import { PrimaryFile } from './primary-file.ts'
@@ -42,6 +42,8 @@ interface Attempt {
 export class Taking {
   readonly #deps: TakingDeps
   #attempt: Attempt | null = null
+  /** Set while this copy takes over from a primary that cannot hand its writes over. */
+  #takeover: { readonly untilMs: number } | null = null
   #running: Promise<void> = Promise.resolve()
 
   constructor(deps: TakingDeps) {
@@ -62,8 +64,12 @@ export class Taking {
    */
   async take(isRepeat: boolean): Promise<boolean> {
     const { replica, clock } = this.#deps
+    if (!isRepeat) this.#takeover = null
     const isBusy = this.#attempt !== null && this.#attempt.isOver !== true
     if (!isBusy && replica.role === 'primary') return true
+    if (!isBusy && replica.successor?.mayReplaceWriter === true)
+      this.#beginTakeover(replica.successor)
+    if (!isBusy && this.#takeover !== null) return await this.#untilTakenOver(this.#takeover)
     const attempt =
       this.#attempt !== null && (isBusy || isRepeat) ? this.#attempt : this.#begin(this.#check())
     await waitAtMost(clock, HOLD_MS, this.#running)
@@ -73,6 +79,26 @@ export class Taking {
 
   async close(): Promise<void> {
     await this.#running
+  }
+
+  #beginTakeover(successor: NonNullable<Replica['successor']>): void {
+    this.#takeover ??= { untilMs: this.#deps.clock.nowMs() + CATCH_UP_MS }
+    successor.force(true)
+  }
+
+  /** Returns false if it takes longer. @throws MeshError ERR_HANDOVER */
+  async #untilTakenOver({ untilMs }: { readonly untilMs: number }): Promise<boolean> {
+    const { replica, database, self, clock, signal } = this.#deps
+    await pause(clock, RETRY_MS, signal)
+    const isDone = replica.role === 'primary'
+    if (!isDone && clock.nowMs() < untilMs) return false
+    this.#takeover = null
+    if (isDone) return true
+    replica.successor?.force(false)
+    throw handoverError(
+      `the takeover of ${database} at ${self.name} has not finished`,
+      'Look at rdb coordination:status and the log of this node, and run the command again.',
+    )
   }
 
   /** @throws MeshError ERR_HANDOVER; ERR_DATABASE_UNKNOWN for data files */
@@ -93,8 +119,8 @@ export class Taking {
     const giver = chooseSource(peers.copies(), peers.sourceInUse())
     if (giver?.isUp !== true)
       throw handoverError(
-        `${giver?.name ?? 'the node'} with the primary of ${database} is down, and only a running primary can hand its writes over`,
-        `Start that node: it may have writes that no follower has. If it had failover=auto or sync=1, rdb db:promote ${database} --force takes over without it.`,
+        `${giver?.name ?? 'the node'} with the primary of ${database} is down or cannot write, and only a sound primary can hand its writes over`,
+        `Start or repair that node: it may have writes that no follower has. If it had failover=auto or sync=1, rdb db:promote ${database} --force takes over without it.`,
       )
     if (!giver.takesWrites)
       throw handoverError(
@@ -248,12 +274,11 @@ export class Taking {
   }
 
   async #install(attempt: Attempt): Promise<void> {
-    const { replica, database, folder, signal, log } = this.#deps
+    const { replica, database, signal, log } = this.#deps
     const { follower, history, giver } = attempt
     if (history === undefined) throw new Error('the writes are not granted')
     const offer = this.#recorded()
     const { description } = offer
-    const path = replica.primaryPathOf(description)
     const file = await this.#fileOf(attempt, offer)
     if (!(await file.isPlaced(offer.inode))) {
       if (!(await file.hasWork(offer.digest, signal))) {
@@ -263,10 +288,7 @@ export class Taking {
       }
       await file.placeFor(replica)
     }
-    await file.syncPlace()
-    await file.removeWork()
-    await writeHistory(folder, { ...history, origin: await readOrigin(path) })
-    await replica.becomeSource(follower, description)
+    await file.install(replica, { follower, description, history })
     const note = replica.note === null ? '' : ` ${replica.note}`
     log.info({ database }, `The writes of ${database} are taken over from ${giver.name}.${note}`)
   }

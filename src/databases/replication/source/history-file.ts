@@ -1,4 +1,5 @@
 /** The history of a source, and where its DuckDB file stands. */
+import { fstatSync } from 'node:fs'
 import { mkdir, realpath, rm, stat } from 'node:fs/promises'
 import * as z from 'zod'
 import { MeshError } from '../../../base/errors.ts'
@@ -8,7 +9,7 @@ import type { Log } from '../../../base/log.ts'
 import { DUCKDB_HEAD_BYTES } from '../core/blocks.ts'
 import type { History, Origin } from '../core/lineage.ts'
 import { exportTagOf } from '../export-tag.ts'
-import { hashOf, readRange, withFile } from '../hashes.ts'
+import { hashOf, readRange, readRecent, withFile, withOpen } from '../hashes.ts'
 import { historyPathOf } from '../paths.ts'
 import { markSchema, stampSchema } from '../wire/messages.ts'
 
@@ -20,13 +21,22 @@ export const historySchema = z.object({
   run,
   reserved: sequence,
   ended: z.array(z.object({ run, sequence, mark })).readonly(),
-  origin: z.object({ inode: z.string(), head: z.string(), mark: markSchema }).nullable(),
+  origin: z
+    .object({
+      inode: z.string(),
+      databaseId: z.string().optional(),
+      head: z.string(),
+      mark: markSchema,
+    })
+    .nullable(),
   isAgreed: z.boolean().optional(),
+  completeAt: z.object({ run, sequence }).optional(),
 })
 
 const HISTORY_BYTES_MAX = 2 ** 20
 /** A checkpoint writes its number into one of two headers, by turns. */
 const CHECKPOINT_NUMBER_OFFSETS = [4096 + 8, 2 * 4096 + 8]
+const DATABASE_ID = { start: 124, end: 140 } as const
 
 /** @throws MeshError ERR_DATA_DIR_UNUSABLE */
 export function readHistory(folder: string): Promise<History | null> {
@@ -69,7 +79,13 @@ export function originOf(inode: bigint, head: Buffer, logBytes: number): Origin 
   )
   const mark = { checkpoints: Math.max(...numbers), logBytes }
   const tag = exportTagOf(head)
-  return { inode: tag === '' ? String(inode) : `${inode} ${tag}`, head: hashOf(head), mark }
+  const databaseId = head.toString('hex', DATABASE_ID.start, DATABASE_ID.end)
+  return {
+    inode: tag === '' ? String(inode) : `${inode} ${tag}`,
+    ...(/[^0]/.test(databaseId) && { databaseId }),
+    head: hashOf(head),
+    mark,
+  }
 }
 
 /** Reads where a DuckDB file stands while no engine writes it. */
@@ -78,5 +94,13 @@ export function readOrigin(path: string): Promise<Origin> {
     const head = await readRange(file, { offset: 0, length: DUCKDB_HEAD_BYTES })
     const log = await stat(`${await realpath(path)}.wal`).catch(ignoreMissing)
     return originOf((await file.stat({ bigint: true })).ino, head, log?.size ?? 0)
+  })
+}
+
+/** Like `readOrigin` without the log. It is cheap, and an engine may write the file meanwhile. */
+export function readHeaders(path: string): Promise<Origin> {
+  return withOpen(path, async (file) => {
+    const head = await readRecent(file, { offset: 0, length: DUCKDB_HEAD_BYTES })
+    return originOf(fstatSync(file.fd, { bigint: true }).ino, head, 0)
   })
 }

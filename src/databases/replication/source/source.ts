@@ -6,6 +6,8 @@
  */
 import { randomBytes } from 'node:crypto'
 import { setImmediate as nextTurn } from 'node:timers/promises'
+import { isDeepStrictEqual } from 'node:util'
+import type { MeshError } from '../../../base/errors.ts'
 import type { Log } from '../../../base/log.ts'
 import { Changes } from '../../../base/time/changes.ts'
 import type { Clock } from '../../../base/time/clock.ts'
@@ -15,16 +17,17 @@ import {
   firstRun,
   type History,
   isBreak,
+  isOtherFile,
   nextRun,
   type Origin,
   relationTo,
 } from '../core/lineage.ts'
 import type { BlockPlace, Description, Stamp, State } from '../core/state.ts'
-import { diskError, SourceFault } from '../follow-error.ts'
+import { diskError, NoStateError, OtherFileFault, SourceFault } from '../follow-error.ts'
 import { digestOf } from '../hashes.ts'
 import type { BlockQuestion, Publisher, StateAnswer, StateQuestion } from '../types.ts'
 import type { Capture, CaptureDeps } from './capture.ts'
-import { readHistory, readOrigin, writeHistory } from './history-file.ts'
+import { readHeaders, readHistory, readOrigin, writeHistory } from './history-file.ts'
 
 export interface SourceDeps {
   readonly database: string
@@ -66,7 +69,14 @@ export class Source implements Publisher {
   #isPromised = true
   #suspects: BlockPlace[] = []
   #fault: SourceFault | null = null
+  #failure: MeshError | null = null
   #failedAtMs = -Infinity
+  /** Whether the run of the history has ended, because another file has been in its place. */
+  #needsRun = false
+  /** The sequence number from which states have all commits; null before the first write. */
+  #writtenAt: number | null = null
+  /** See `History.completeAt`; for the file as this run has found it. */
+  #foundCompleteAt: History['completeAt']
   #taking: Promise<{ readonly state: State; readonly freshAtMs: number }> | null = null
 
   private constructor(deps: SourceDeps, history: History) {
@@ -90,9 +100,15 @@ export class Source implements Publisher {
     const known = await readHistory(deps.folder)
     const origin = deps.isWritable ? await readOrigin(deps.path) : null
     const identity = String(randomBytes(8).readBigUInt64BE())
+    if (known?.isAgreed === true && origin !== null && isOtherFile(known.origin, origin)) {
+      const source = new Source(deps, { ...known, completeAt: undefined })
+      source.#noteOtherFile()
+      return source
+    }
     const history =
       known === null ? firstRun(identity, newRun(), origin) : nextRun(known, newRun(), origin)
     const source = new Source(deps, history)
+    if (isDeepStrictEqual(known?.origin, origin)) source.#foundCompleteAt = known?.completeAt
     // A full disk must not keep the database from being served. Taking a state tries again.
     await source
       .#save(() => history)
@@ -124,6 +140,18 @@ export class Source implements Publisher {
     return this.#fault
   }
 
+  /** Why the last attempt to take a state has failed, unless a checkpoint has only delayed it. */
+  get failure(): MeshError | null {
+    return this.#failure
+  }
+
+  /** A state that has all commits of the file; absent if none is known. */
+  get completeAt(): History['completeAt'] {
+    if (this.#deps.isWriting()) return undefined
+    const sequence = this.#writtenAt
+    return sequence === null ? this.#foundCompleteAt : { run: this.#history.run, sequence }
+  }
+
   /** The time of the last failed attempt to take a state, whatever its reason. */
   get failedAtMs(): number {
     return this.#failedAtMs
@@ -135,17 +163,41 @@ export class Source implements Publisher {
     await Promise.allSettled([this.latest()])
   }
 
+  /** Looks only at the headers of the file. Returns whether it is free of a known fault. */
+  async checkHeaders(): Promise<boolean> {
+    const known = this.#history.origin
+    const [found] = await Promise.allSettled([readHeaders(this.#deps.path)])
+    if (found.status === 'rejected') await this.check()
+    else if (this.#history.isAgreed === true && isOtherFile(known, found.value))
+      this.#noteOtherFile()
+    return this.#fault === null
+  }
+
+  /** Goes on with the file that is there. Followers that have other data then refuse it. */
+  async acceptFile(): Promise<void> {
+    await this.#taking?.catch(() => undefined)
+    const origin = await readOrigin(this.#deps.path)
+    await this.#save((history) => ({ ...nextRun(history, newRun(), origin), ended: [] }))
+    this.#needsRun = false
+    await this.check()
+  }
+
   /** The last few states, the newest last. */
   get recent(): readonly State[] {
     return this.#recent
   }
 
   /** Saves `History.isAgreed`. @throws MeshError ERR_DATA_DIR_UNUSABLE */
-  async setAgreed(isAgreed: boolean): Promise<void> {
+  async setAgreed(isAgreed: History['isAgreed']): Promise<void> {
     await this.#save((history) => ({ ...history, isAgreed }))
   }
 
   /** Call it after each write, before its client hears of it. */
+  handleWrite(): void {
+    this.#writtenAt = this.#next
+    this.handleChange()
+  }
+
   handleChange(): void {
     this.#changedAtMs ??= this.#deps.clock.nowMs()
     this.#changes.notify()
@@ -217,8 +269,10 @@ export class Source implements Publisher {
     try {
       const known = this.#history.origin
       const found = isWritable ? await readOrigin(path) : null
-      const origin = isBreak(known, found) ? known : found
-      await this.#save((history) => ({ ...history, origin, reserved: this.#next }))
+      const isOther = this.#history.isAgreed === true && found !== null && isOtherFile(known, found)
+      const origin = isOther || isBreak(known, found) ? known : found
+      const completeAt = origin === found ? this.completeAt : undefined
+      await this.#save((history) => ({ ...history, origin, completeAt, reserved: this.#next }))
     } catch (error) {
       log.debug({ database, err: error }, 'the end of the run was not recorded, as after a crash')
     }
@@ -236,7 +290,9 @@ export class Source implements Publisher {
         this.#changedAtMs = -Infinity
         this.#failedAtMs = clock.nowMs()
         if (error instanceof SourceFault && !this.#closing.signal.aborted) this.#fault = error
-        throw diskError(database, folder, error)
+        const failure = diskError(database, folder, error)
+        this.#failure = error instanceof NoStateError ? null : failure
+        throw failure
       })
       .finally(() => {
         this.#taking = null
@@ -251,11 +307,13 @@ export class Source implements Publisher {
     this.#isPromised = false
     this.#changedAtMs = null
     const { files, origin } = await this.#capture.take(this.#suspects.splice(0))
-    this.#fault = null
+    if (this.#history.isAgreed === true && origin && isOtherFile(this.#history.origin, origin))
+      throw this.#noteOtherFile()
+    this.#fault = this.#failure = null
     const last = this.state
     const digest = files === last?.files ? last.digest : digestOf(files)
     const freshAtMs = this.#changedAtMs ?? clock.nowMs()
-    if (digest === last?.digest && !wasPromised && !this.#isPromised) {
+    if (digest === last?.digest && !wasPromised && !this.#isPromised && !this.#needsRun) {
       this.#next--
       return { state: last, freshAtMs }
     }
@@ -270,7 +328,7 @@ export class Source implements Publisher {
   /** Makes the history cover a state, and saves it if the next start depends on that. */
   async #advance(sequence: number, origin: Origin | null): Promise<void> {
     const before = this.#history
-    const isNewRun = this.state !== null && isBreak(before.origin, origin)
+    const isNewRun = this.#needsRun || (this.state !== null && isBreak(before.origin, origin))
     const history = isNewRun ? nextRun(before, newRun(), origin) : { ...before, origin }
     // One more is needed for the position of a write that comes after this state.
     const isUsedUp = sequence + 1 >= history.reserved
@@ -281,6 +339,14 @@ export class Source implements Publisher {
         reserved: isUsedUp ? sequence + RESERVED : history.reserved,
       }))
     else this.#history = history
+    this.#needsRun = false
+  }
+
+  #noteOtherFile(): SourceFault {
+    this.#needsRun = true
+    this.#writtenAt = null
+    this.#foundCompleteAt = undefined
+    return (this.#fault = new OtherFileFault(this.#deps.database, this.#deps.path))
   }
 
   /** Saves run one after another, each on the history that the last has left. */

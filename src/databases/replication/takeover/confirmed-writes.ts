@@ -68,6 +68,7 @@ export async function confirmedTransaction(
         return result
       } catch (error) {
         await result?.batches[Symbol.asyncIterator]().return?.()
+        lease.handleError(error)
         if (showsData(error)) await confirmStatement(request)
         throw error
       }
@@ -79,6 +80,7 @@ export async function confirmedTransaction(
         throw notStarted('ERR_TRANSACTION_LOST', errorMessage(error))
       })
       await confirmed(primary, () => transaction.commit()).catch(async (error: unknown) => {
+        lease.handleError(error)
         if (showsData(error)) await confirmShown(lease, 'ERR_TRANSACTION_LOST')
         throw error
       })
@@ -98,7 +100,7 @@ async function confirmed<T>({ lease, gate }: Primary, commit: () => Promise<T>):
 }
 
 function showsData(error: unknown): boolean {
-  return error instanceof MeshError && SHOWS_DATA.has(error.code)
+  return error instanceof MeshError && SHOWS_DATA.has(error.code) && error.details['kind'] !== 'IO'
 }
 
 /**

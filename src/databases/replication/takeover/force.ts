@@ -6,6 +6,7 @@ import { handoverError } from '../follow-error.ts'
 import { isInForce, type WriterRecord } from './core/record.ts'
 import { StoredRecord } from './stored-record.ts'
 import type { Successor, SuccessorDeps } from './successor.ts'
+import type { WriterLease } from './writer-lease.ts'
 
 const POLL_MS = 100
 const FORCING_MS_MAX = 60_000
@@ -52,6 +53,15 @@ export async function* force(
   } finally {
     successor.force(false)
   }
+}
+
+/** Makes a primary go on with its file, although the mesh knows other data. @throws MeshError */
+export async function* forceOwnFile(
+  lease: WriterLease,
+  signal: AbortSignal,
+): AsyncGenerator<string, void, void> {
+  yield 'The file of this node becomes the database. Writes that it lacks are given up, and each follower keeps its data until rdb db:follow --reset is run there.'
+  await lease.acceptData(signal)
 }
 
 function riskOf(record: WriterRecord, { follower }: Successor, self: string): string {

@@ -3,6 +3,7 @@ import { background } from '../../../base/background.ts'
 import type { Stoppable } from '../../../base/closers.ts'
 import { MeshError, toError } from '../../../base/errors.ts'
 import type { ByteStream } from '../../../base/streams/streams.ts'
+import { pause } from '../../../base/time/clock.ts'
 import type { CoordinationPlane } from '../../../coordination/open-coordination.ts'
 import { peersOf, replicaOf, type ReplicationDeps } from '../open-replication.ts'
 import type { Replica } from '../replica.ts'
@@ -25,6 +26,10 @@ export interface Takeover extends Stoppable {
   recordOf(database: string): WriterRecord | null
   /** @throws MeshError ERR_OPTION_INVALID if coordination cannot keep the promise of a policy */
   check(database: string, policy: Policy): void
+  /** Waits a while if the policy needs voters that a new group is about to get. */
+  untilVoters(policy: Policy): Promise<void>
+  /** Call it when a copy has got a lease. */
+  refresh(): void
   /** Yields what may be lost, then takes over from a primary that is gone. @throws MeshError */
   force(database: string, signal: AbortSignal): AsyncGenerator<string, void, void>
   /** Call it when the node begins to stop: its followers then neither confirm nor take over. */
@@ -32,6 +37,8 @@ export interface Takeover extends Stoppable {
 }
 
 const VOTERS_MIN = 3
+const VOTERS_WAIT_MS = 20_000
+const VOTERS_POLL_MS = 100
 /** A primary has a stream for each of its databases. */
 const STREAMS_MAX = 300
 
@@ -50,6 +57,7 @@ export async function openTakeover(deps: TakeoverDeps): Promise<Takeover> {
   const endSuccessor = async (replica: Replica): Promise<void> => {
     const successor = successors.get(replica)
     successors.delete(replica)
+    replica.successor = null
     await successor?.close()
   }
   const refreshCopy = (replica: Replica, loaded: typeof Sides): void => {
@@ -70,6 +78,7 @@ export async function openTakeover(deps: TakeoverDeps): Promise<Takeover> {
       const { identity } = held
       successors.set(replica, new loaded.Successor({ replica, follower, identity, mesh }))
     }
+    replica.successor = successors.get(replica) ?? null
     successors.get(replica)?.refresh()
     if (!source || !lease) return
     if (!seen.has(lease)) lease.start(meshOf(replica.database, deps))
@@ -137,6 +146,18 @@ export async function openTakeover(deps: TakeoverDeps): Promise<Takeover> {
       const replica = replicaOf(databases.get(database))
       return (replica && (replica.lease ?? successors.get(replica))?.record) ?? null
     },
+    refresh,
+    untilVoters: async ({ isAutomatic }) => {
+      const untilMs = clock.nowMs() + VOTERS_WAIT_MS
+      const mayComeSoon = (): boolean => {
+        const found = coordinationOf(deps)
+        if (found !== 'open') return found === 'unknown'
+        const mayVote = membership.members.aliveCount + 1 >= VOTERS_MIN
+        return isAutomatic && mayVote && lackOfVoters(coordination) !== null
+      }
+      while (isRunning && mayComeSoon() && clock.nowMs() < untilMs)
+        await pause(clock, VOTERS_POLL_MS)
+    },
     check: (database, policy) => {
       const needsVoters = policy.isAutomatic || !coordination.agreement.isOpen
       const lack = needsVoters ? lackOfVoters(coordination) : null
@@ -146,9 +167,11 @@ export async function openTakeover(deps: TakeoverDeps): Promise<Takeover> {
       throw new MeshError('ERR_OPTION_INVALID', message, { nextStep: ABOUT_VOTERS })
     },
     force: async function* (database, signal) {
-      const { force, noRecordError } = await load()
+      const { force, forceOwnFile, noRecordError } = await load()
       const replica = replicaOf(databases.get(database))
       if (replica?.role === 'primary') return
+      if (replica !== null && replica.lease?.wrongData)
+        return yield* forceOwnFile(replica.lease, signal)
       const successor = replica === null ? undefined : successors.get(replica)
       if (replica === null || successor === undefined) throw noRecordError(database)
       yield* force(successor, { replica, mesh: meshOf(database, deps) }, signal)
@@ -176,6 +199,13 @@ export function lackOfVoters({ etcd, group }: TakeoverDeps['coordination']): str
   return `a takeover needs ${VOTERS_MIN} voters, of which one may hold no data, and ${found}`
 }
 
+function coordinationOf({ coordination, membership }: TakeoverDeps): 'open' | 'none' | 'unknown' {
+  if (coordination.agreement.isOpen) return 'open'
+  const others = membership.members.members()
+  if (others.length === 0) return membership.hasSeeds() ? 'unknown' : 'none'
+  return others.some(({ signed }) => signed.record.coordination) ? 'unknown' : 'none'
+}
+
 function meshOf(database: string, deps: TakeoverDeps): TakeoverMesh {
   const { membership, latency, coordination, clock, log } = deps
   const { members, self } = membership
@@ -183,6 +213,7 @@ function meshOf(database: string, deps: TakeoverDeps): TakeoverMesh {
   return {
     ...peers,
     agreement: coordination.agreement,
+    coordination: () => coordinationOf(deps),
     lackOfVoters: () => lackOfVoters(coordination),
     followers: (identity) =>
       peers

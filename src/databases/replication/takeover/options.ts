@@ -1,5 +1,6 @@
 /** The settings `failover`, `sync` and `withoutFollower` of a DuckDB primary. */
 import { choice, inRange } from '../../../base/options/forms.ts'
+import type { TakeoverSettings } from '../../views.ts'
 import { isInForce, type Policy } from './core/record.ts'
 
 export const TAKEOVER_FORMS = {
@@ -26,6 +27,14 @@ export function policyOf({ failover, sync, withoutFollower }: Values): Policy | 
     blocksAlone: withoutFollower === 'block',
   }
   return isInForce(policy) ? policy : null
+}
+
+export function settingsOf({ isAutomatic, isSynchronous, blocksAlone }: Policy): TakeoverSettings {
+  return {
+    failover: isAutomatic ? 'auto' : 'manual',
+    sync: isSynchronous ? 1 : 0,
+    withoutFollower: blocksAlone ? 'block' : 'continue',
+  }
 }
 
 /** Writes a policy as the configuration file has it; null for a default. */

@@ -9,7 +9,6 @@ import type { State } from '../core/state.ts'
 import type { Follower } from '../follower/follower.ts'
 import { PrimaryFile } from '../handover/primary-file.ts'
 import type { Replica } from '../replica.ts'
-import { readOrigin, writeHistory } from '../source/history-file.ts'
 import type { Cut } from './core/record.ts'
 import { historyAfter } from './core/succession.ts'
 import type { Receiver } from './receiver.ts'
@@ -33,11 +32,8 @@ export async function promote({ replica, follower, receiver, cut }: Promotion): 
     await file.sync()
     await file.placeFor(replica)
     await file.appendLog(await receiver.logAfter(state))
-    await file.syncPlace()
-    await file.removeWork()
     const history = historyAfter(cut, state.stamp, randomBytes(8).toString('hex'))
-    await writeHistory(replica.folder, { ...history, origin: await readOrigin(path) })
-    await replica.becomeSource(follower, state.description)
+    await file.install(replica, { follower, description: state.description, history })
   })
 }
 

@@ -52,7 +52,8 @@ export class Receiver {
         if (isSameLog(place, end) && place.logBytes <= end.logBytes && isNew)
           await tail.append({ ...place, bytes }, served)
       }
-      return { type: 'held', sequence: state.stamp.sequence, place: tail.endOf(served) }
+      const { doneBytes } = follower.progress ?? {}
+      return { type: 'held', sequence: state.stamp.sequence, place: tail.endOf(served), doneBytes }
     })
   }
 

@@ -7,9 +7,10 @@ import { readLogAfter } from '../source/log-end.ts'
 import type { Source } from '../source/source.ts'
 import { isSameLog, type LogPlace } from './core/log-tail.ts'
 import type { SyncLink } from './sync-link.ts'
-import type { Question } from './wire.ts'
+import type { Answer, Question } from './wire.ts'
 
-const ROUND_MS_MAX = 30_000
+/** A round fails after this long without progress, or in all. */
+const ROUND_MS_MAX = { stalled: 30_000, whole: 600_000 } as const
 const PIECE_BYTES_MAX = 2 ** 20
 
 export interface ShipperDeps {
@@ -34,14 +35,18 @@ export class Shipper {
   async ship(): Promise<void> {
     if (await this.#shipLog()) return
     const { database, source, clock } = this.#deps
-    const untilMs = clock.nowMs() + ROUND_MS_MAX
+    const startedMs = clock.nowMs()
     const { sequence } = source.position()
-    while (clock.nowMs() < untilMs) {
+    let progress = { doneBytes: 0, atMs: startedMs }
+    const limitMs = (): number =>
+      Math.min(progress.atMs + ROUND_MS_MAX.stalled, startedMs + ROUND_MS_MAX.whole)
+    while (clock.nowMs() < limitMs()) {
       const { run } = source.history
-      const held = await this.#ask({ type: 'state', database, run, sequence })
+      const { doneBytes = 0, ...held } = await this.#ask({ type: 'state', database, run, sequence })
       if (held.place.run === run && held.sequence >= sequence) return
+      if (doneBytes > progress.doneBytes) progress = { doneBytes, atMs: clock.nowMs() }
     }
-    throw new Error(`it has not caught up within ${ROUND_MS_MAX / 1000} s`)
+    throw new Error(`it has not caught up within ${Math.round((limitMs() - startedMs) / 1000)} s`)
   }
 
   async #shipLog(): Promise<boolean> {
@@ -54,10 +59,7 @@ export class Shipper {
     return isSameLog(held.place, place) && held.place.logBytes >= place.logBytes + bytes.length
   }
 
-  async #ask(
-    question: Question,
-    bytes?: Uint8Array,
-  ): Promise<{ readonly sequence: number; readonly place: LogPlace }> {
+  async #ask(question: Question, bytes?: Uint8Array): Promise<Extract<Answer, { type: 'held' }>> {
     const answer = await this.link.ask(question, bytes)
     if (answer.type !== 'held') throw new Error(`it has answered ${answer.type}`)
     this.#place = answer.place

@@ -2,4 +2,4 @@
 export { stepDown } from './step-down.ts'
 export { Successor } from './successor.ts'
 export { answerOn } from './sync-link.ts'
-export { force, noRecordError } from './force.ts'
+export { force, forceOwnFile, noRecordError } from './force.ts'

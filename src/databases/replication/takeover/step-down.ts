@@ -64,7 +64,8 @@ export async function stepDown(deps: SteppingDown): Promise<void> {
 async function follow({ replica, source, lease, record, log }: SteppingDown): Promise<void> {
   const { history, path } = source
   // Writes that are still running were never acknowledged, and will not be.
-  const left = { history, mark: (await readOrigin(path)).mark, hasWritten: lease.hasWritten }
+  const { mark } = await readOrigin(path)
+  const left = { history, mark, hasWritten: lease.hasWritten, completeAt: source.completeAt }
   const isMerged = !hasUnmerged(record, left)
   // A takeover may have got the epoch that a handover gave to this copy, which never wrote in it.
   const epoch = Math.max(1, Math.min(history.epoch, record.epoch - 1))

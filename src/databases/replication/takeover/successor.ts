@@ -66,6 +66,15 @@ export class Successor {
     return this.#machine.isForced
   }
 
+  /** Whether the writer's node is up but gives no writes away, and this copy has all of them. */
+  get mayReplaceWriter(): boolean {
+    const { record, follower } = this
+    const { mesh } = this.#deps
+    if (record?.follower?.peerId !== mesh.self.peerId || follower.served?.epoch !== record.epoch)
+      return false
+    return mesh.statusOf(record.writer.peerId) === 'absent'
+  }
+
   /** Begins or calls off a takeover that an operator has ordered. */
   force(isWanted: boolean): void {
     if (isWanted) this.#machine.force(this.#deps.mesh.clock.nowMs())
@@ -84,6 +93,7 @@ export class Successor {
     if (this.#closing.signal.aborted) return
     const { follower, mesh } = this.#deps
     const { record } = this
+    follower.isSynchronous = record?.follower?.peerId === mesh.self.peerId
     const held = this.#held
     const watched = this.#watched
     const writer = watched === undefined ? 'up' : mesh.statusOf(watched)

@@ -8,6 +8,8 @@ import type { Contender } from './core/succession.ts'
 import type { Observation } from './core/successor-machine.ts'
 
 export const SYNC_PROTOCOL = '/reedbase/sync/1.0'
+/** The type of the message that changes the settings of takeover at the primary. */
+export const SETTINGS_TYPE = 'reedbase.takeover.settings'
 
 /** The rest of the mesh, as the takeover of one database sees it. */
 export interface TakeoverMesh extends Pick<
@@ -15,6 +17,8 @@ export interface TakeoverMesh extends Pick<
   'self' | 'streams' | 'sourceInUse' | 'mayTakeWrites'
 > {
   readonly agreement: Pick<Coordination, 'values' | 'change'>
+  /** `unknown`: the mesh may have a group that this node has not heard of. */
+  readonly coordination: () => 'open' | 'none' | 'unknown'
   /** Why coordination cannot decide a takeover; null if it can. */
   readonly lackOfVoters: () => string | null
   /** The other copies that are up and follow the database with this identity. */

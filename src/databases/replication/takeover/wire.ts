@@ -6,16 +6,18 @@ import { CUTS_MAX } from './core/record.ts'
 const { epoch, run, sequence } = stampSchema.shape
 const count = z.int().nonnegative()
 const node = z.object({ peerId: z.string().max(256), name: z.string().max(256) })
+const policy = z.object({
+  isAutomatic: z.boolean(),
+  isSynchronous: z.boolean(),
+  blocksAlone: z.boolean(),
+})
 
 export const recordSchema = z.object({
   epoch,
   writer: node,
   follower: node.nullable(),
-  policy: z.object({
-    isAutomatic: z.boolean(),
-    isSynchronous: z.boolean(),
-    blocksAlone: z.boolean(),
-  }),
+  policy,
+  configured: policy.optional(),
   isChallenged: z.boolean(),
   cuts: z
     .array(
@@ -46,7 +48,13 @@ export const questionSchema = z.discriminatedUnion('type', [
 
 export const answerSchema = z.discriminatedUnion('type', [
   /** The follower has this on disk: a state, and the log up to the place. */
-  z.object({ type: z.literal('held'), sequence, place: placeSchema }),
+  z.object({
+    type: z.literal('held'),
+    sequence,
+    place: placeSchema,
+    /** The bytes that it has of the state which it is fetching. */
+    doneBytes: count.optional(),
+  }),
   z.object({
     type: z.literal('rival'),
     epoch,

@@ -3,22 +3,29 @@ import { background } from '../../../base/background.ts'
 import { errorMessage, MeshError } from '../../../base/errors.ts'
 import type { Log } from '../../../base/log.ts'
 import { Changes } from '../../../base/time/changes.ts'
-import { type Clock, pause, waitAtMost } from '../../../base/time/clock.ts'
+import { type Clock, waitAtMost } from '../../../base/time/clock.ts'
 import { MachineTimer } from '../../../base/time/machine-timer.ts'
+import type { RemoteEngine } from '../../../engines/processes/remote-engine.ts'
+import { handoverError, OtherFileFault } from '../follow-error.ts'
 import type { Source } from '../source/source.ts'
 import type { RecordRequest } from './core/known-record.ts'
-import { type NamedNode, NO_POLICY, type Policy, type WriterRecord } from './core/record.ts'
+import {
+  LEASE_MS,
+  type NamedNode,
+  NO_POLICY,
+  type Policy,
+  type WriterRecord,
+} from './core/record.ts'
 import { byFitness } from './core/succession.ts'
 import { type RoundOutcome, LeaseMachine } from './core/lease-machine.ts'
-import { ABOUT_VOTERS, refusalOf } from './options.ts'
+import { FaultWatch } from './fault-watch.ts'
+import { FirstStart } from './first-start.ts'
+import { ABOUT_VOTERS } from './options.ts'
 import { Shipper } from './shipper.ts'
 import { StoredRecord } from './stored-record.ts'
 import { SyncLink } from './sync-link.ts'
 import type { TakeoverMesh } from './types.ts'
 
-const ARMING_POLL_MS = 500
-/** Most obstacles pass sooner, as while the nodes start. */
-const LOGGED_AFTER_MS = 5_000
 /** Longer than a round may take, and than unlisting a follower after that. */
 const WRITE_WAIT_MS = 40_000
 /** A commit waits this long for a lease that has run out. */
@@ -27,11 +34,13 @@ const READ_WAIT_MS = 3_000
 /** After its source has failed to give a state, a follower may need this long to ask again. */
 const ASKS_AGAIN_MS = 5_000
 const FAULT_CHECK_MS = 1_000
+const COMMAND_WAIT_MS = 7_000
 
 export interface WriterLeaseDeps {
   readonly database: string
   readonly source: Source
-  /** Null keeps the policy of the record. */
+  readonly engine: () => RemoteEngine | null
+  /** See `LeaseStart.policy`. */
   readonly policy: Policy | null
   /** Called when `hold` has changed. */
   readonly onChange: () => void
@@ -50,29 +59,35 @@ export class WriterLease {
   readonly #deps: WriterLeaseDeps
   readonly #closing = new AbortController()
   readonly #changes: Changes
-  /** Whether the primary had no record at its start, so that nobody can have replaced it. */
-  readonly #isFirst: boolean
+  /** Null if the primary may have had a record at its start, and so may have been replaced. */
+  readonly #first: FirstStart | null
+  readonly #faults: FaultWatch
+  #mesh: TakeoverMesh | null = null
+  #commanded: Policy | null = null
   #starting: Promise<void> | null = null
   #running: Running | null = null
   #shipper: Shipper | null = null
   #candidates: readonly NamedNode[] = []
-  #unarmed = 'this node has just started'
   #announced: string | null
   #listed: string | null = null
   #followerFailure = 'it is down'
-  #isReleasing = false
-  #isFaulty = false
+  #releasing: Promise<unknown> | null = null
+  #fault: MeshError | null = null
   #hasWritten = false
 
   constructor(deps: WriterLeaseDeps) {
     this.#deps = deps
     this.#changes = new Changes(deps.clock)
-    this.#isFirst = deps.source.history.isAgreed !== true
+    const shared = { ...deps, signal: this.#closing.signal, onChange: () => this.#advance() }
+    const isFirst = deps.source.history.isAgreed !== true
+    this.#first = isFirst ? new FirstStart({ ...shared, policy: () => this.policy }) : null
+    const hasSuccessor = (): boolean => this.policy.isAutomatic && this.#candidates.length > 0
+    this.#faults = new FaultWatch({ ...shared, hasSuccessor })
     this.#announced = this.hold
   }
 
   get policy(): Policy {
-    return this.#running?.machine.policy ?? this.#deps.policy ?? NO_POLICY
+    return this.#running?.machine.policy ?? this.#commanded ?? this.#deps.policy ?? NO_POLICY
   }
 
   get record(): WriterRecord | null {
@@ -88,18 +103,36 @@ export class WriterLease {
     return this.#hasWritten
   }
 
+  /** Why this node cannot write, because of its file, its disk or its engine; null if it can. */
+  get fault(): MeshError | null {
+    return this.#fault
+  }
+
+  /** The error for all queries while the file is not the database that the mesh knows. */
+  get wrongData(): MeshError | null {
+    const { fault } = this.#deps.source
+    return fault instanceof OtherFileFault ? fault : (this.#first?.nameTaken ?? null)
+  }
+
   /** Why the copy must not present itself as the primary; null if it may. */
   get hold(): string | null {
     const { deposedBy } = this
     if (deposedBy !== null) return `${deposedBy.writer.name} has taken over its writes`
-    if (this.#isFaulty) return this.#deps.source.fault?.message ?? 'its file is being checked'
-    if (this.#isFirst || this.#running?.machine.hasClaimed === true) return null
+    const fault = this.wrongData ?? this.#fault
+    if (fault !== null) return fault.message
+    if (this.#first !== null) return this.#first.hold
+    if (this.#running?.machine.hasClaimed === true) return null
     return 'coordination has not confirmed yet that it still has the writes'
   }
 
   /** Why the settings `failover` and `sync` are not in force; null if they are. */
   get unarmed(): string | null {
-    return this.#deps.source.history.isAgreed === true || !this.#isFirst ? null : this.#unarmed
+    return this.#first?.unarmed ?? null
+  }
+
+  /** Whether the record says that nobody takes over, so that this lease has no more use. */
+  get isReleased(): boolean {
+    return this.#running?.machine.isReleased === true
   }
 
   /** The error for a write that could not be acknowledged; null if it may begin. */
@@ -112,12 +145,12 @@ export class WriterLease {
         details: { database, started: 'no' },
       })
     if (this.#isFree) return null
+    const fault = this.wrongData ?? this.#faults.fault
+    if (fault !== null) return refuse(fault.message, fault.nextStep)
     if (unarmed !== null)
-      return refuse(`it needs a synchronous follower, and ${unarmed}`, ABOUT_VOTERS)
+      return refuse(hold ?? `it needs a synchronous follower, and ${unarmed}`, ABOUT_VOTERS)
     const obstacle =
       this.#running === null ? 'lease' : this.#running.machine.obstacle(clock.nowMs())
-    const { fault } = this.#deps.source
-    if (fault !== null) return refuse(fault.message, fault.nextStep)
     if (obstacle === 'lease')
       return refuse(hold ?? 'its lease has run out, since no quorum answers', ABOUT_VOTERS)
     if (obstacle === null) return null
@@ -129,6 +162,7 @@ export class WriterLease {
 
   /** Connects the lease to the mesh. Further calls do nothing. */
   start(mesh: TakeoverMesh): void {
+    this.#mesh ??= mesh
     this.#starting ??= this.#start(mesh)
     background(this.#starting)
   }
@@ -139,7 +173,49 @@ export class WriterLease {
     this.refresh()
   }
 
-  /** Call it when a member may have changed. */
+  /** Takes the error of any statement, which may show a fault of this node. */
+  handleError(error: unknown): void {
+    if (this.#isFree || this.#isOver) return
+    this.#faults.handleError(error)
+    this.#advance()
+  }
+
+  /** Replaces the policy, whatever the settings of any node say. */
+  command(policy: Policy): void {
+    this.#commanded = policy
+    this.#running?.machine.handlePolicy(policy)
+    this.#advance()
+  }
+
+  /** Resolves when the record has the policy. @throws MeshError ERR_NO_COORDINATION */
+  async untilAgreed(): Promise<void> {
+    const isAgreed = (): boolean => this.#running?.machine.isPolicyAgreed === true
+    await this.#changes.until(() => this.#isOver || isAgreed(), COMMAND_WAIT_MS)
+    if (isAgreed() && !this.#isOver) return
+    throw new MeshError(
+      'ERR_NO_COORDINATION',
+      `coordination has not confirmed the settings of ${this.#deps.database}: ${this.hold ?? this.unarmed ?? 'no quorum answers'}`,
+      { nextStep: `They may still take effect. ${ABOUT_VOTERS}` },
+    )
+  }
+
+  /** Goes on with the file in spite of `wrongData`. @throws MeshError */
+  async acceptData(signal: AbortSignal): Promise<void> {
+    const { database, source } = this.#deps
+    if (source.fault instanceof OtherFileFault) {
+      await this.#changes.until(() => this.#isOver, LEASE_MS, signal)
+      signal.throwIfAborted()
+      if (!this.#isOver) await source.acceptFile()
+    } else if (this.#mesh !== null) await this.#first?.replaceNamesakes(this.#mesh, signal)
+    await this.#changes.until(() => this.#isOver || this.hold === null, COMMAND_WAIT_MS, signal)
+    if (this.hold === null) return
+    throw handoverError(
+      `this node does not have the writes of ${database}: ${this.hold}`,
+      ABOUT_VOTERS,
+    )
+  }
+
+  /** Call it when a member or the engine may have changed. */
   refresh(): void {
     const { identity } = this.#deps.source.history
     const mesh = this.#running?.mesh
@@ -160,6 +236,7 @@ export class WriterLease {
   async confirmWrite(): Promise<void> {
     const { database, clock } = this.#deps
     const untilMs = clock.nowMs() + WRITE_WAIT_MS
+    await this.#checkFile()
     const isSafe = this.#want((machine, nowMs, round) => machine.mayAcknowledge(nowMs, round))
     const limitMs = (): number => {
       const leaseUntilMs = this.#running?.machine.leaseUntilMs ?? -Infinity
@@ -179,7 +256,8 @@ export class WriterLease {
 
   /** Whether this is still the primary, and no takeover can lose what was committed so far. */
   async confirmRead(signal?: AbortSignal): Promise<boolean> {
-    if (this.unarmed !== null) return true
+    if (this.unarmed !== null) return this.hold === null
+    await this.#checkFile()
     const isSafe = this.#want((machine, nowMs, round) => machine.isConfirmed(nowMs, round))
     await this.#changes.until(() => this.#isOver || isSafe(), READ_WAIT_MS, signal)
     return isSafe()
@@ -196,7 +274,7 @@ export class WriterLease {
     this.#running?.timer.stop()
     this.#shipper?.link.close()
     this.#changes.notify()
-    await this.#starting
+    await Promise.all([this.#starting, this.#releasing])
   }
 
   get #isOver(): boolean {
@@ -205,8 +283,14 @@ export class WriterLease {
 
   /** Whether no record lets anybody take over, and no setting holds writes back. */
   get #isFree(): boolean {
-    if (this.unarmed !== null) return !this.policy.blocksAlone
-    return this.#running?.machine.isReleased === true
+    if (this.unarmed !== null) return this.hold === null && !this.policy.blocksAlone
+    return this.isReleased
+  }
+
+  /** A round would notice that the file was replaced, but there is none without a follower. */
+  async #checkFile(): Promise<void> {
+    if (!this.#isFree && this.#running?.machine.awaited === null)
+      await this.#deps.source.checkHeaders()
   }
 
   /** Begins a round. Returns a test for its end. */
@@ -223,45 +307,28 @@ export class WriterLease {
     const { database, source, policy, clock } = this.#deps
     const { identity, epoch } = source.history
     const stored = new StoredRecord(database, identity, mesh)
-    if (this.#isFirst) await this.#arm(mesh, stored)
+    await this.#first?.run(mesh)
     if (this.#closing.signal.aborted) return
     const { peerId, name } = mesh.self
     const machine = new LeaseMachine({ self: { peerId, name }, epoch, policy })
+    if (this.#commanded !== null) machine.handlePolicy(this.#commanded)
     const timer = new MachineTimer(clock, machine, () => this.refresh())
     this.#running = { machine, timer, stored, mesh }
     this.refresh()
   }
 
-  /** Waits for coordination, then notes on disk that a record may exist. */
-  async #arm(mesh: TakeoverMesh, stored: StoredRecord): Promise<void> {
-    const { database, source, clock, log } = this.#deps
-    const { signal } = this.#closing
-    const loggedAtMs = clock.nowMs() + LOGGED_AFTER_MS
-    let logged = ''
-    for (; !signal.aborted; await pause(clock, ARMING_POLL_MS, signal)) {
-      try {
-        const lack = this.policy.isAutomatic ? mesh.lackOfVoters() : null
-        if (lack !== null) throw new Error(lack)
-        await stored.ask({ kind: 'read' }, signal)
-        signal.throwIfAborted()
-        if (stored.failure !== null) throw stored.failure
-        await source.setAgreed(true)
-        return
-      } catch (error) {
-        this.#unarmed = errorMessage(error)
-      }
-      if (clock.nowMs() < loggedAtMs || logged === this.#unarmed) continue
-      logged = this.#unarmed
-      log.warn({ database }, `${refusalOf(this.policy, database, logged)}. ${ABOUT_VOTERS}`)
-    }
-  }
-
   #advance(): void {
     const running = this.#running
-    if (running === null || this.#closing.signal.aborted) return
+    if (this.#closing.signal.aborted) return
+    if (running !== null) this.#drive(running)
+    this.#announce()
+    this.#changes.notify()
+  }
+
+  #drive(running: Running): void {
     const { machine, timer } = running
-    if (this.#deps.source.fault !== null && !this.#isFaulty && !this.#isFree)
-      background(this.#standAside(machine))
+    if (!this.#isFree && !this.#isOver) this.#faults.refresh()
+    this.#noteFault(machine)
     const effects = machine.next(this.#deps.clock.nowMs(), this.#candidates)
     if (this.#shipper !== null && this.#shipper.link.peerId !== machine.shipsTo) this.#unlink()
     for (const effect of effects)
@@ -269,29 +336,20 @@ export class WriterLease {
         effect.kind === 'round' ? this.#ship(running, effect) : this.#askRecord(running, effect),
       )
     timer.rearm()
-    this.#changes.notify()
   }
 
-  /** Gives up the writes until the file is sound again, or another node has taken over. */
-  async #standAside(machine: LeaseMachine): Promise<void> {
-    const { database, source, clock, log } = this.#deps
-    const { message, nextStep } = source.fault ?? {}
-    log.error({ database }, `${message}. This node takes no more writes. ${nextStep}`)
-    this.#setFaulty(machine, true)
-    while (!this.#isOver && source.fault !== null) {
-      await pause(clock, FAULT_CHECK_MS, this.#closing.signal)
-      if (!this.#isOver) await source.check()
-    }
-    if (this.#isOver) return
-    log.info({ database }, `The file of ${database} is sound again.`)
-    this.#setFaulty(machine, false)
-    this.handleNews()
-  }
-
-  #setFaulty(machine: LeaseMachine, isFaulty: boolean): void {
-    this.#isFaulty = isFaulty
-    machine.handleFault(isFaulty)
-    this.#announce()
+  /** Gives up the writes until the fault has passed, or another node has taken over. */
+  #noteFault(machine: LeaseMachine): void {
+    const { database, clock, log } = this.#deps
+    const fault = this.#isFree ? null : this.#faults.fault
+    const isNews = (fault === null) !== (this.#fault === null)
+    this.#fault = fault
+    if (!isNews || this.#isOver) return
+    machine.handleFault(fault !== null)
+    machine.handleNews(clock.nowMs())
+    if (fault === null) log.info({ database }, `This node can write ${database} again.`)
+    else
+      log.error({ database }, `${fault.message}. This node takes no more writes. ${fault.nextStep}`)
   }
 
   #announce(): void {
@@ -301,17 +359,18 @@ export class WriterLease {
   }
 
   async #askRecord({ machine, stored }: Running, request: RecordRequest): Promise<void> {
-    const { clock, source } = this.#deps
+    const { clock, source, engine } = this.#deps
     const answer = await stored.ask(request, this.#closing.signal)
     if (this.#closing.signal.aborted) return
     machine.handleRecord(clock.nowMs(), answer)
     this.refresh()
     if (machine.hasClaimed && machine.deposedBy === null) this.#logFollower(machine)
-    this.#announce()
-    if (!machine.isReleased || this.#isReleasing) return
-    this.#isReleasing = true
     // If this fails, the next start asks the record again.
-    await Promise.allSettled([source.setAgreed(false)])
+    if (machine.isReleased)
+      this.#releasing ??= Promise.allSettled([
+        source.setAgreed(false),
+        engine()?.commitSchemaAlone(false),
+      ])
   }
 
   async #ship(
@@ -340,7 +399,8 @@ export class WriterLease {
   async #explainFailure(): Promise<RoundOutcome> {
     const { source, clock } = this.#deps
     if (!this.#isOver) await waitAtMost(clock, FAULT_CHECK_MS, source.check())
-    return clock.nowMs() - source.failedAtMs < ASKS_AGAIN_MS ? 'delayed' : 'failed'
+    const isOwn = this.#faults.fault !== null || clock.nowMs() - source.failedAtMs < ASKS_AGAIN_MS
+    return isOwn ? 'delayed' : 'failed'
   }
 
   #unlink(): void {

@@ -38,8 +38,11 @@ export function replicationView(
   }
   const { history, state } = role.source
   const hold = role.lease?.hold ?? null
+  const fault = role.lease?.wrongData ?? role.lease?.fault
   const refused =
-    hold === null ? database.refusedPrimary(self) : { reason: hold, nextStep: ABOUT_HOLD }
+    hold === null
+      ? database.refusedPrimary(self)
+      : { reason: hold, nextStep: fault?.nextStep ?? ABOUT_HOLD }
   return {
     part: 'source',
     activity: refused === null ? 'serving' : 'unused',

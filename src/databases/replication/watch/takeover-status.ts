@@ -6,6 +6,7 @@ import { replicaOf } from '../open-replication.ts'
 import type { WriterRecord } from '../takeover/core/record.ts'
 import { LAG_MS_MAX } from '../takeover/core/successor-machine.ts'
 import type { Takeover, TakeoverDeps } from '../takeover/open-takeover.ts'
+import { settingsOf } from '../takeover/options.ts'
 
 export interface TakeoverStatusDeps extends Pick<TakeoverDeps, 'membership' | 'coordination'> {
   readonly takeover: Pick<Takeover, 'recordOf'>
@@ -20,9 +21,7 @@ export function takeoverView(database: Database, deps: TakeoverStatusDeps): Take
   const refusal = lease?.unarmed ?? null
   const unrecorded = refusal === null ? 'coordination has not answered yet' : 'it is refused'
   return {
-    failover: policy.isAutomatic ? 'auto' : 'manual',
-    sync: policy.isSynchronous ? 1 : 0,
-    withoutFollower: policy.blocksAlone ? 'block' : 'continue',
+    ...settingsOf(policy),
     synchronousFollower: record?.follower?.name ?? null,
     refusal,
     obstacle: record === null ? unrecorded : obstacleTo(record, database, deps),

@@ -44,7 +44,11 @@ export class SingleWrites {
   }
 
   /** @throws MeshError ERR_QUERY_CANCELLED with nothing kept; the errors of `attempt` */
-  async run<T>(signal: AbortSignal, attempt: (seniority: number) => Promise<T>): Promise<T> {
+  async run<T>(
+    signal: AbortSignal,
+    attempt: (seniority: number) => Promise<T>,
+    mayRepeat?: (conflict: MeshError) => boolean,
+  ): Promise<T> {
     const { writers, users } = this.#deps
     const seniority = writers.nextSeniority()
     let awaited: readonly Writer[] = []
@@ -55,6 +59,7 @@ export class SingleWrites {
         return await attempt(seniority)
       } catch (error) {
         if (!(error instanceof MeshError) || error.code !== 'ERR_TRANSACTION_CONFLICT') throw error
+        if (mayRepeat?.(error) === false) throw error
         // Its own commit may have been counted. With nobody else around, waiting cannot help.
         const isAlone = !wasShared && users() === 0 && writers.commits <= commits + 1
         if (isAlone && failures > FAILURES_BEFORE_TURN) throw error

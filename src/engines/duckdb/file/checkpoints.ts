@@ -5,7 +5,8 @@
  * DuckDB refuses a checkpoint while a transaction has changes or is older than a change of the
  * schema. The log is then enough, and the checkpoint stays due. It is not enough for a computed
  * column (schema-changes.ts). Such a commit waits until it is alone, and is written as a checkpoint
- * and not to the log, so that a kill leaves all of it or nothing.
+ * and not to the log, so that a kill leaves all of it or nothing. Nor is it enough for a follower,
+ * so every change of the schema commits like that where a follower may have to take over.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
 import duckdb from '@duckdb/node-bindings'
@@ -27,7 +28,9 @@ export const CHECKPOINT_SETTINGS = {
   auto_checkpoint_skip_wal_threshold: '0',
 } as const
 
-/** Longest wait of a commit for the other statements and transactions. New ones wait as long. */
+/** Longest wait of a commit for the transactions that are open. Nothing else waits meanwhile. */
+const OPEN_WAIT_MS = 10_000
+/** Longest wait after that for the other statements and transactions. New ones wait as long. */
 const ALONE_WAIT_MS = 5_000
 /** New writes wait this long for a checkpoint that the running ones prevent. */
 const MAKE_WAY_MS = 250
@@ -36,6 +39,8 @@ const MAKE_WAY_AGAIN_MS = 5_000
 const COLLECT_MS = 2_000
 /** Makes every commit go to the log, where a checkpoint then announces itself to the node. */
 const ALWAYS_LOG = `SET GLOBAL auto_checkpoint_skip_wal_threshold = ${Number.MAX_SAFE_INTEGER}`
+const NOT_ALONE =
+  'this change of the schema commits only while nothing else uses the database; it was rolled back'
 const POLL_MS = 10
 const NEVER = new AbortController().signal
 
@@ -50,12 +55,24 @@ export interface CheckpointsDeps {
   readonly log: Log
 }
 
+/** Others have kept using the database, so that a commit was not alone in time. */
+export class NotAloneError extends MeshError {
+  constructor() {
+    super('ERR_TRANSACTION_CONFLICT', NOT_ALONE, {
+      nextStep: 'End the open transactions and long queries, and send it again.',
+    })
+  }
+}
+
 export class Checkpoints {
   readonly #deps: CheckpointsDeps
   /** The tail of the queue of statements on the connection. */
   #queue: Promise<unknown> = Promise.resolve()
   /** Resolves when the commit that must be alone has ended. */
   #alone: Promise<void> | null = null
+  /** Settles when that commit, which no longer waits for others, has its checkpoint. */
+  #committing: Promise<unknown> = Promise.resolve()
+  #hasAloneCommit = false
   #isDue = false
   readonly #written: WrittenBlocks
   /** New writes wait until each of these has resolved. */
@@ -88,7 +105,7 @@ export class Checkpoints {
     const endEarlier = this.#endNodesHold
     this.#endNodesHold = holdMs > 0 ? this.#holdWrites(holdMs) : null
     endEarlier?.()
-    await this.#alone
+    await this.#committing
     if (this.#isClosed) throw closedError()
     return await this.#inTurn(async () => {
       if (!this.#written.isOn) await runStatement(this.#deps.connection, ALWAYS_LOG)
@@ -98,7 +115,7 @@ export class Checkpoints {
 
   /** Like `checkpoint`, but writes that keep overlapping do not prevent it. */
   async insist(): Promise<boolean> {
-    await this.#alone
+    await this.#committing
     if (await this.checkpoint()) return true
     if (!this.#isDue || performance.now() < this.#makeWayAtMs) return false
     const endHold = this.#holdWrites(MAKE_WAY_MS)
@@ -146,27 +163,18 @@ export class Checkpoints {
 
   /**
    * Commits the one transaction of the caller as a checkpoint.
+   * @param haveEnded whether the other transactions that were open at the call have ended
    * @throws MeshError ERR_TRANSACTION_CONFLICT without calling `commit`; ERR_QUERY_AMBIGUOUS
    */
-  async commitAlone(commit: () => Promise<void>): Promise<void> {
-    const { users, database } = this.#deps
-    if (this.#alone !== null) throw notAloneError()
-    const { promise, resolve } = Promise.withResolvers<void>()
-    this.#alone = promise
+  async commitAlone(commit: () => Promise<void>, haveEnded: () => boolean): Promise<void> {
+    // Two of them would wait for each other.
+    if (this.#hasAloneCommit) throw new MeshError('ERR_TRANSACTION_CONFLICT', NOT_ALONE)
+    this.#hasAloneCommit = true
     try {
-      if (!(await within(ALONE_WAIT_MS, () => users() <= 1))) throw notAloneError()
-      await this.#configure((name, value) => `SET GLOBAL ${name} = ${value}`)
-      await commit().finally(() => this.#configure((name) => `RESET GLOBAL ${name}`, ALWAYS_LOG))
-      // DuckDB has used the log after all if the engine's own reads were in the way.
-      if (!(await within(ALONE_WAIT_MS, () => this.checkpoint())))
-        throw new MeshError(
-          'ERR_QUERY_AMBIGUOUS',
-          `the change of ${database} is committed, but its checkpoint failed: after a crash the column may have other values`,
-          { nextStep: 'Look at the log and the disk of the node, then run CHECKPOINT.' },
-        )
+      if (!(await within(OPEN_WAIT_MS, haveEnded))) throw new NotAloneError()
+      await this.#commitPausingOthers(commit)
     } finally {
-      this.#alone = null
-      resolve()
+      this.#hasAloneCommit = false
     }
   }
 
@@ -182,6 +190,31 @@ export class Checkpoints {
     this.#endNodesHold?.()
     await this.#queue
     duckdb.disconnect_sync(this.#deps.connection)
+  }
+
+  async #commitPausingOthers(commit: () => Promise<void>): Promise<void> {
+    const { promise, resolve } = Promise.withResolvers<void>()
+    this.#alone = promise
+    try {
+      if (!(await within(ALONE_WAIT_MS, () => this.#deps.users() <= 1))) throw new NotAloneError()
+      this.#committing = promise
+      await this.#commitAsCheckpoint(commit)
+    } finally {
+      this.#alone = null
+      resolve()
+    }
+  }
+
+  async #commitAsCheckpoint(commit: () => Promise<void>): Promise<void> {
+    await this.#configure((name, value) => `SET GLOBAL ${name} = ${value}`)
+    await commit().finally(() => this.#configure((name) => `RESET GLOBAL ${name}`, ALWAYS_LOG))
+    // DuckDB has used the log after all if the engine's own reads were in the way.
+    if (await within(ALONE_WAIT_MS, () => this.checkpoint())) return
+    throw new MeshError(
+      'ERR_QUERY_AMBIGUOUS',
+      `the change of ${this.#deps.database} is committed, but its checkpoint failed: followers lack it, and a crash may change the values that it has computed`,
+      { nextStep: 'Look at the log and the disk of the node, then run CHECKPOINT.' },
+    )
   }
 
   /** Returns the function that ends the hold before its time. */
@@ -220,19 +253,14 @@ export class Checkpoints {
 }
 
 /** Polls, because neither DuckDB nor the pools report the end of a transaction. */
-async function within(ms: number, isDone: () => boolean | Promise<boolean>): Promise<boolean> {
+export async function within(
+  ms: number,
+  isDone: () => boolean | Promise<boolean>,
+): Promise<boolean> {
   const untilMs = performance.now() + ms
   while (!(await isDone())) {
     if (performance.now() >= untilMs) return false
     await sleep(POLL_MS)
   }
   return true
-}
-
-function notAloneError(): MeshError {
-  return new MeshError(
-    'ERR_TRANSACTION_CONFLICT',
-    'an ALTER TABLE that computes a column commits only while nothing else uses the database; it was rolled back',
-    { nextStep: 'End the open transactions and long queries, and send it again.' },
-  )
 }

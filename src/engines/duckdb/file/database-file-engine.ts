@@ -7,6 +7,7 @@ import { background } from '../../../base/background.ts'
 import { MeshError, notStarted } from '../../../base/errors.ts'
 import { firstWord } from '../../../sql/statements.ts'
 import type { EngineResult } from '../../../query-protocol/results/encoded-result.ts'
+import { cancelledError } from '../../engine-errors.ts'
 import type { Access, BeginOptions, EngineRequest, EngineTransaction } from '../../engine.ts'
 import type { TableDigest, TableReport } from '../../file-tables.ts'
 import { DatabaseTables } from '../../files/tables/database-tables.ts'
@@ -16,13 +17,16 @@ import { Engine } from '../duckdb-engine.ts'
 import type { DuckDbOptions, WrittenSince } from '../duckdb-options.ts'
 import { type EngineFailure, readFailure, sqlError } from '../sql-error.ts'
 import type { StatementClassifier } from '../statements/classifier.ts'
-import { Checkpoints } from './checkpoints.ts'
+import { Checkpoints, NotAloneError, within } from './checkpoints.ts'
 import type { FileWatch } from './file-watch.ts'
 import { logPathOf } from './log-file.ts'
-import { kindOfWrite, type WriteKind } from './schema-changes.ts'
+import { isTemporary, kindOfWrite } from './schema-changes.ts'
 
 /** Kinds of error that never invalidate a database. */
 const HARMLESS = /^(?:Parser|Binder|Catalog|Constraint|Conversion|Permission)$/
+
+/** `schema`: a checkpoint follows the commit. `alone`: the commit is a checkpoint. */
+type CommitKind = 'rows' | 'schema' | 'alone'
 
 export interface DatabaseFileDeps {
   readonly instance: duckdb.Database
@@ -35,6 +39,8 @@ export interface DatabaseFileDeps {
 export class DatabaseFileEngine extends Engine {
   readonly watch: FileWatch
   readonly checkpoints: Checkpoints
+  /** See `DuckDbOptions.commitsSchemaAlone`. */
+  commitsSchemaAlone = false
   readonly #options: DuckDbOptions
   readonly #tables: DatabaseTables
   readonly #singleWrites: SingleWrites
@@ -101,13 +107,12 @@ export class DatabaseFileEngine extends Engine {
       this.role === 'primary' &&
       (request.isWrite === true || (await this.classify(sql, signal)) === 'write')
     if (!isWrite) return await this.#start('read', signal, () => super.execute(request))
-    const kind = kindOfWrite(request)
+    const kind = this.#kindOf(request)
+    if (kind === 'alone') return await this.#executeAlone(request)
     const ended = AbortSignal.any([signal, this.#leaving.signal])
     const write = { ...request, sql: withoutForce(sql), signal: ended }
     const result = await this.#singleWrites.run(signal, (seniority) =>
-      kind === 'computed'
-        ? this.#executeInTransaction(request)
-        : this.#start('write', signal, () => this.#commit(() => super.execute(write, seniority))),
+      this.#start('write', signal, () => this.#commit(() => super.execute(write, seniority))),
     )
     if (kind === 'schema') await this.checkpoints.checkpoint()
     return result
@@ -166,6 +171,33 @@ export class DatabaseFileEngine extends Engine {
     }
   }
 
+  #kindOf(request: EngineRequest): CommitKind {
+    const kind = kindOfWrite(request)
+    if (kind !== 'schema') return kind === 'computed' ? 'alone' : kind
+    return this.commitsSchemaAlone && !isTemporary(request.sql) ? 'alone' : kind
+  }
+
+  /** Returns a test for the end of the transactions that are open now, or of the wait for them. */
+  #endOfOpen(signal: AbortSignal, own?: EngineTransaction): () => boolean {
+    const open = [...this.#transactions].filter((transaction) => transaction !== own)
+    return () => signal.aborted || !open.some((transaction) => this.#transactions.has(transaction))
+  }
+
+  /** Waits for the open transactions first, so that it is in nobody's way meanwhile. */
+  async #executeAlone(request: EngineRequest): Promise<EngineResult> {
+    const { signal } = request
+    // The timeout of the statement ends the wait.
+    await within(Infinity, this.#endOfOpen(signal))
+    if (signal.aborted) throw cancelledError({ started: 'no' })
+    // Each repetition would hold the other statements back again.
+    const mayRepeat = (conflict: MeshError): boolean => !(conflict instanceof NotAloneError)
+    return await this.#singleWrites.run(
+      signal,
+      () => this.#executeInTransaction(request),
+      mayRepeat,
+    )
+  }
+
   async #executeInTransaction(request: EngineRequest): Promise<EngineResult> {
     const transaction = await this.#begin({ access: 'write', signal: request.signal })
     try {
@@ -178,7 +210,7 @@ export class DatabaseFileEngine extends Engine {
   }
 
   #guard(transaction: EngineTransaction, mayWrite: boolean, life: AbortSignal): EngineTransaction {
-    const kinds = new Set<WriteKind>()
+    const kinds = new Set<CommitKind>()
     // A large transaction writes blocks before its commit.
     const run = <T>(work: () => Promise<T>): Promise<T> =>
       mayWrite ? this.watch.write(work) : work()
@@ -198,17 +230,17 @@ export class DatabaseFileEngine extends Engine {
     return {
       execute: async (request) => {
         if (this.#leaving.signal.aborted || this.watch.change() !== null) await checkServed()
-        if (mayWrite) kinds.add(kindOfWrite(request))
+        if (mayWrite) kinds.add(this.#kindOf(request))
         return await this.#checked(() => run(() => transaction.execute(request)))
       },
       commit: async () => {
         await checkServed()
         const commit = (): Promise<void> =>
           mayWrite ? this.#commit(() => transaction.commit()) : transaction.commit()
+        const commitAlone = (): Promise<void> =>
+          this.checkpoints.commitAlone(commit, this.#endOfOpen(life, transaction))
         try {
-          await this.#checked(() =>
-            kinds.has('computed') ? this.checkpoints.commitAlone(commit) : commit(),
-          )
+          await this.#checked(() => (kinds.has('alone') ? commitAlone() : commit()))
         } catch (error) {
           // The transaction stays open, unlike after every other failure.
           if (!(error instanceof MeshError) || error.code !== 'ERR_TRANSACTION_BUSY')

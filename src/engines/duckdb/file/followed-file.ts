@@ -99,24 +99,18 @@ export class FollowedFile implements DuckDbEngine {
     background(retired)
   }
 
-  async untilReleased(folder: string): Promise<void> {
+  async untilReleased(folder: string, cancels = false): Promise<void> {
     if (this.#current?.folder === folder) this.advance()
+    const earlier = [...this.#retiring].filter(([state]) => state.folder === folder)
     await Promise.allSettled(
-      Array.from(this.#retiring, async ([state, retired]) => state.folder === folder && retired),
+      earlier.map(([state, retired]) => (cancels ? endState(state, retired) : retired)),
     )
   }
 
   async close(): Promise<void> {
     this.#isClosed = true
     this.advance()
-    await Promise.allSettled(
-      Array.from(this.#retiring, async ([{ instance }, retired]) => {
-        const { tables, engine } = await instance
-        await tables.close()
-        await engine.close()
-        await retired
-      }),
-    )
+    await Promise.allSettled(Array.from(this.#retiring, (earlier) => endState(...earlier)))
   }
 
   async #use<T>(work: (instance: Instance) => Promise<T>): Promise<T> {
@@ -181,4 +175,12 @@ export class FollowedFile implements DuckDbEngine {
       path,
     )
   }
+}
+
+/** Cancels the queries and transactions of an earlier state. */
+async function endState({ instance }: OpenState, retired: Promise<void>): Promise<void> {
+  const { tables, engine } = await instance
+  await tables.close()
+  await engine.close()
+  await retired
 }

@@ -36,6 +36,14 @@ export function kindOfWrite({ sql, timeZone }: Pick<EngineRequest, 'sql' | 'time
   return isFilled && has('NOT') && mayVary(tokens.slice(indexOf('DEFAULT'))) ? 'computed' : 'schema'
 }
 
+/** Whether a statement makes a temporary object, which never reaches the log. */
+export function isTemporary(sql: string): boolean {
+  const words = outlineSql(sql)
+    .tokens.slice(0, 4)
+    .map(({ text }) => text)
+  return /^CREATE (?:OR REPLACE )?TEMP(?:ORARY)?(?: |$)/.test(words.join(' '))
+}
+
 /** Any call counts, because a macro can have any name. */
 function mayVary(tokens: readonly SqlToken[]): boolean {
   return tokens.some(({ kind, text }, at) => {

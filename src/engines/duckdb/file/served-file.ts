@@ -43,12 +43,14 @@ export class ServedFile implements DuckDbEngine {
   #earlierLog: LogOwner | null = null
   #foreignLogSinceMs: number | null = null
   #openings = 0
+  #commitsSchemaAlone: boolean
   #isCatchingUp = false
   #isClosed = false
 
   private constructor(options: DuckDbOptions, path: string) {
     this.#options = options
     this.#path = path
+    this.#commitsSchemaAlone = options.commitsSchemaAlone === true
   }
 
   /** @throws MeshError ERR_DATABASE_PATH */
@@ -120,6 +122,11 @@ export class ServedFile implements DuckDbEngine {
 
   checkpoint(): Promise<boolean> {
     return this.#use((engine) => engine.checkpoints.insist())
+  }
+
+  commitSchemaAlone(isOn: boolean): void {
+    this.#commitsSchemaAlone = isOn
+    if (this.#current !== null) this.#current.commitsSchemaAlone = isOn
   }
 
   async close(): Promise<void> {
@@ -256,6 +263,7 @@ export class ServedFile implements DuckDbEngine {
     // a full disk, and the database would serve no reads either.
     const isRecovered = this.role === 'primary' && engine.watch.owner !== null
     if (isRecovered && this.#refusal === null) await engine.checkpoints.checkpoint()
+    engine.commitsSchemaAlone = this.#commitsSchemaAlone
     this.#openings++
     return engine
   }

@@ -69,8 +69,12 @@ export class HostedDatabases {
       ;(await this.#engines.get(database))?.advance?.()
       return null
     },
-    release: async ({ database, folder }) => {
-      await (await this.#engines.get(database))?.untilReleased?.(folder)
+    release: async ({ database, folder, cancels }) => {
+      await (await this.#engines.get(database))?.untilReleased?.(folder, cancels)
+      return null
+    },
+    schemaAlone: async ({ database, isOn }) => {
+      ;(await this.#engines.get(database))?.commitSchemaAlone?.(isOn)
       return null
     },
     written: async ({ database, holdMs }) => {

@@ -104,6 +104,11 @@ export class Seeds {
       }))
   }
 
+  /** Whether a seed may lead to another node. */
+  get hasOthers(): boolean {
+    return this.#seeds.some(({ peerId }) => peerId !== this.#deps.selfPeerId)
+  }
+
   /** Resolves after the first sync, or when no address answered. */
   async join(): Promise<void> {
     this.#hasBegun = true

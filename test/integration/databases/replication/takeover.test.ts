@@ -1,5 +1,5 @@
 /** Real processes: two copies of a DuckDB file, and a third voter without data. */
-import { rm } from 'node:fs/promises'
+import { readdir, rename, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
 import type { GroupView } from '../../../../src/coordination/views.ts'
@@ -112,5 +112,68 @@ describe('a primary with failover=auto and sync=1', () => {
     expect(await ask('/*+ rdb: consistency=strong */ SELECT count(*) FROM t WHERE n < 0')).toBe('2')
     expect(await nodes[primary]?.logOfThisLife()).toContain('This node takes no more writes')
     expect(await listedPair()).toEqual({ primary: follower, follower: primary })
+  })
+
+  it('lets a change of the schema wait for an open transaction, and stays synchronous', async () => {
+    const { primary } = await listedPair()
+    const client = await connect({ dataDir: nodes[primary]?.dataDir ?? '' })
+    let isCreated = false
+    let creating: Promise<unknown> = Promise.resolve()
+    await client.transaction('sales', async (open) => {
+      await collect((await open.query('DELETE FROM t WHERE n = -1')).rows())
+      creating = ask('CREATE TABLE other (n INTEGER)').then(() => (isCreated = true))
+      for (let n = -10; n > -20; n--) await ask(`INSERT INTO t VALUES (${n})`)
+      expect(isCreated).toBe(false)
+    })
+    await creating
+    await client.close()
+    expect(await ask('INSERT INTO other VALUES (1)')).toBe('1')
+  })
+
+  it('takes other settings from any node, and lets a follower replace a faulty primary', async () => {
+    const change = async (...flags: string[]) =>
+      await nodes['witness']?.rdb(['db:failover', 'sales', ...flags])
+    expect((await change('--failover', 'manual', '--sync', '0'))?.stdout).toContain(
+      'manual, sync=0',
+    )
+    await write(-20)
+    expect((await change('--without-follower', 'block'))?.stderr).toContain('needs sync=1')
+    expect((await change('--sync', '1'))?.stdout).toContain('failover=manual, sync=1')
+    await vi.waitFor(async () => {
+      const shown = await nodes['witness']?.rdb(['db:nodes', 'sales'])
+      expect(shown?.stdout).toMatch(/failover=manual.* Synchronous follower: [ab]/)
+    }, PATIENT)
+    const { primary, follower } = await listedPair()
+    await write(-21)
+    const own = join(nodes['b']?.dataDir ?? '', 'copies', 'sales', 'primary')
+    const other = join(mesh.folder, 'other.duckdb')
+    await prepareFile(other, ['CREATE TABLE t (n INTEGER PRIMARY KEY)'])
+    await rename(other, join(primary === 'a' ? mesh.folder : own, 'sales.duckdb'))
+    await vi.waitUntil(async () => !(await isPrimary(primary)), PATIENT)
+    await vi.waitFor(async () => {
+      const promoted = await nodes['witness']?.rdb(['db:promote', 'sales', '--to', follower])
+      expect(promoted?.stdout).toContain(`go to ${follower}`)
+    }, PATIENT)
+    const counting = '/*+ rdb: consistency=strong */ SELECT count(*) FROM t WHERE n <= -20'
+    expect(await vi.waitFor(() => ask(counting), PATIENT)).toBe('2')
+    expect((await change())?.stdout).toContain('failover=manual, sync=1')
+  })
+
+  it('serves nothing from a new disk under the old name, until an operator says so', async () => {
+    for (const name of ['a', 'b']) nodes[name]?.child.kill('SIGKILL')
+    await Promise.all([nodes['a']?.exited, nodes['b']?.exited])
+    await rm(join(nodes['a']?.dataDir ?? '', 'copies'), { recursive: true })
+    for (const file of await readdir(mesh.folder))
+      if (file.startsWith('sales.duckdb')) await rm(join(mesh.folder, file))
+    await prepareFile(join(mesh.folder, 'sales.duckdb'), ['CREATE TABLE t (n INTEGER PRIMARY KEY)'])
+    await start('a')
+    await vi.waitFor(async () => {
+      const shown = await nodes['a']?.rdb(['db:nodes', 'sales'])
+      expect(shown?.stdout).toContain('coordination knows another database called sales')
+    }, PATIENT)
+    await expect(ask('SELECT count(*) FROM t')).rejects.toThrow()
+    expect((await nodes['a']?.rdb(['db:promote', 'sales', '--force']))?.stdout).toContain('go to a')
+    await write(1)
+    expect(await ask('SELECT count(*) FROM t')).toBe('1')
   })
 })

@@ -99,7 +99,7 @@ function setUp({
         slowLimits.set(name, limits)
       },
     },
-    takeover: { check: () => undefined },
+    takeover: { check: () => undefined, untilVoters: () => Promise.resolve() },
     forgetResults: (name) => {
       calls.push(`results ${name}`)
     },

@@ -16,6 +16,7 @@
 import { KnownRecord, type RecordAnswer, type RecordRequest } from './known-record.ts'
 import {
   isInForce,
+  isSamePolicy,
   LEASE_MS,
   type NamedNode,
   NO_POLICY,
@@ -61,7 +62,7 @@ interface SyncFollower {
 export interface LeaseStart {
   readonly self: NamedNode
   readonly epoch: number
-  /** Null keeps the policy of the record. */
+  /** The settings of this node. They replace the record's policy when they have changed. */
   readonly policy: Policy | null
 }
 
@@ -76,6 +77,7 @@ export class LeaseMachine {
   #deposedBy: WriterRecord | null = null
   #leaseUntilMs = -Infinity
   #follower: SyncFollower | null = null
+  #commanded: Policy | null = null
   #isFaulty = false
   #rounds = 0
   #wantedRound = 0
@@ -90,7 +92,17 @@ export class LeaseMachine {
   }
 
   get policy(): Policy {
-    return this.#start.policy ?? this.#last?.policy ?? NO_POLICY
+    const [own, last] = [this.#start.policy, this.#last]
+    if (this.#commanded !== null || last === null) return this.#commanded ?? own ?? NO_POLICY
+    return own === null || isSamePolicy(own, last.configured ?? last.policy) ? last.policy : own
+  }
+
+  /** Whether the record is this primary's, and has its policy. */
+  get isPolicyAgreed(): boolean {
+    const { record, isInDoubt } = this.#known
+    return (
+      this.#hasClaimed && !isInDoubt && record !== null && isSamePolicy(record.policy, this.policy)
+    )
   }
 
   get hasClaimed(): boolean {
@@ -104,7 +116,7 @@ export class LeaseMachine {
 
   /** The record says that nobody takes over, so that no lease is needed any more. */
   get isReleased(): boolean {
-    return this.#hasClaimed && this.#deposedBy === null && !isInForce(this.policy)
+    return this.isPolicyAgreed && this.#deposedBy === null && !isInForce(this.policy)
   }
 
   get leaseUntilMs(): number {
@@ -176,7 +188,12 @@ export class LeaseMachine {
       this.#leaseUntilMs = asked.sentMs + LEASE_MS * HELD_SHARE
   }
 
-  /** Whether the primary's own file is gone or damaged. */
+  /** An operator has changed the policy. Do not call it once `isReleased` holds. */
+  handlePolicy(policy: Policy): void {
+    this.#commanded = policy
+  }
+
+  /** Whether the primary cannot write, because of its file, its disk or its engine. */
   handleFault(isFaulty: boolean): void {
     this.#isFaulty = isFaulty
     if (isFaulty) this.#leaseUntilMs = -Infinity
@@ -268,15 +285,19 @@ export class LeaseMachine {
     const { record } = known
     const follower = this.#follower?.step === 'listed' ? this.#follower.node : null
     const isRight =
-      this.#hasClaimed &&
-      !known.isInDoubt &&
+      this.isPolicyAgreed &&
       record?.epoch === epoch &&
       !record.isChallenged &&
       record.follower?.peerId === follower?.peerId
     if (isRight || !known.isSettled) return known.readIfDue(nowMs)
     const { policy } = this
     const cuts = this.#last?.cuts ?? []
-    return known.change(nowMs, { epoch, writer: self, follower, policy, isChallenged: false, cuts })
+    const configured = this.#start.policy ?? this.#last?.configured ?? this.#last?.policy ?? policy
+    const changed = { epoch, writer: self, follower, policy, isChallenged: false, cuts }
+    return known.change(
+      nowMs,
+      isSamePolicy(configured, policy) ? changed : { ...changed, configured },
+    )
   }
 
   #wakeAt(atMs: number): void {

@@ -40,6 +40,8 @@ export interface WriterRecord {
   /** The synchronous follower. */
   readonly follower: NamedNode | null
   readonly policy: Policy
+  /** The settings of the node with `role=primary`, if a command has changed the policy since. */
+  readonly configured?: Policy | undefined
   readonly isChallenged: boolean
   /** The last takeovers, the oldest first. */
   readonly cuts: readonly Cut[]
@@ -49,6 +51,14 @@ export const CUTS_MAX = 64
 
 export function isInForce({ isAutomatic, isSynchronous }: Policy): boolean {
   return isAutomatic || isSynchronous
+}
+
+export function isSamePolicy(a: Policy, b: Policy): boolean {
+  return (
+    a.isAutomatic === b.isAutomatic &&
+    a.isSynchronous === b.isSynchronous &&
+    a.blocksAlone === b.blocksAlone
+  )
 }
 
 /** The takeovers that have happened since a state. */

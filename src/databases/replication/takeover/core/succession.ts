@@ -42,12 +42,17 @@ export interface Left {
   readonly mark: Mark
   /** Whether the present run has let any write begin. */
   readonly hasWritten: boolean
+  /** See `History.completeAt`. */
+  readonly completeAt?: History['completeAt']
 }
 
 /** Whether the file may have commits that a takeover has left behind. In doubt it has. */
-export function hasUnmerged(record: WriterRecord, { history, mark, hasWritten }: Left): boolean {
+export function hasUnmerged(record: WriterRecord, left: Left): boolean {
+  const { history, mark, hasWritten, completeAt } = left
   const [cut, ...later] = cutsSince(record, history)
   if (cut === undefined || later.some(({ epoch }) => epoch <= cut.epoch)) return true
+  // Checkpoints move the file on without a commit.
+  if (completeAt?.run === cut.run && completeAt.sequence <= cut.sequence) return false
   const before = history.ended.at(-1)
   // Opening a file advances its log position, so the one recorded at the start is used.
   const last = hasWritten || before?.run !== cut.run ? { run: history.run, mark } : before

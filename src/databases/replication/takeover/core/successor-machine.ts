@@ -213,10 +213,10 @@ export class SuccessorMachine {
     const cut = { epoch, run, sequence, mark, nextEpoch, isLossless }
     this.#isTaking = true
     return this.#known.change(nowMs, {
+      ...record,
       epoch: nextEpoch,
       writer: this.#self,
       follower: null,
-      policy: record.policy,
       isChallenged: false,
       cuts: [...record.cuts, cut].slice(-CUTS_MAX),
     })

@@ -1,0 +1,135 @@
+/**
+ * Finds out whether a primary can write. It asks the file, the disk and the engine, and does so only
+ * after something has failed: a statement may fail for reasons of its own.
+ */
+import { open, realpath, rm } from 'node:fs/promises'
+import { basename, dirname, join } from 'node:path'
+import { background } from '../../../base/background.ts'
+import { errorMessage, MeshError } from '../../../base/errors.ts'
+import { type Clock, pause } from '../../../base/time/clock.ts'
+import type { RemoteEngine } from '../../../engines/processes/remote-engine.ts'
+import { followError } from '../follow-error.ts'
+import type { Source } from '../source/source.ts'
+
+const CHECK_MS = 500
+/** A write to the file that has failed counts this long, so that a follower can take over. */
+const FAILED_WRITE_MS = 4_000
+/** A checkpoint needs a few blocks. */
+const PROBE_BYTES = 2 ** 20
+/** Errors that say nothing about the node. */
+const OF_CLIENTS: ReadonlySet<string> = new Set([
+  'ERR_SQL',
+  'ERR_TRANSACTION_CONFLICT',
+  'ERR_QUERY_CANCELLED',
+  'ERR_NOT_PRIMARY',
+])
+
+export interface FaultWatchDeps {
+  readonly database: string
+  readonly source: Source
+  readonly engine: () => Pick<RemoteEngine, 'open' | 'refusal'> | null
+  /** Whether a follower would take over by itself. */
+  readonly hasSuccessor: () => boolean
+  readonly onChange: () => void
+  readonly signal: AbortSignal
+  readonly clock: Clock
+}
+
+export class FaultWatch {
+  readonly #deps: FaultWatchDeps
+  #found: MeshError | null = null
+  #failedWrite: { readonly fault: MeshError; readonly untilMs: number } | null = null
+  #watching: Promise<void> | null = null
+  #isSuspect = false
+
+  constructor(deps: FaultWatchDeps) {
+    this.#deps = deps
+  }
+
+  /** Why the primary cannot write; null if it can. */
+  get fault(): MeshError | null {
+    return this.#deps.source.fault ?? this.#failedWrite?.fault ?? this.#found
+  }
+
+  /** Call it when the source or the engine may have changed. */
+  refresh(): void {
+    const { source, engine } = this.#deps
+    const refusal = engine()?.refusal() ?? null
+    if (refusal !== null) this.#noteFailedWrite(refusal)
+    if ((refusal ?? source.fault ?? source.failure) !== null) this.#suspect()
+  }
+
+  /** Takes the error of any statement. */
+  handleError(error: unknown): void {
+    if (!(error instanceof MeshError)) return
+    const isOfDisk = /^(?:IO|fatal)$/i.test(String(error.details['kind']))
+    if (isOfDisk) this.#noteFailedWrite(error)
+    if (isOfDisk || !OF_CLIENTS.has(error.code)) this.#suspect()
+  }
+
+  /** DuckDB names the file that it could not write. A spill file is no reason to step aside. */
+  #noteFailedWrite({ message }: MeshError): void {
+    const { source, hasSuccessor, clock } = this.#deps
+    const isOfFile = [`.wal"`, `${basename(source.path)}"`].some((end) => message.includes(end))
+    if (!isOfFile || !hasSuccessor() || this.#failedWrite !== null) return
+    const fault = this.#diskFault(message)
+    this.#failedWrite = { fault, untilMs: clock.nowMs() + FAILED_WRITE_MS }
+  }
+
+  #suspect(): void {
+    this.#isSuspect = true
+    if (this.#watching !== null || this.#deps.signal.aborted) return
+    this.#watching = this.#watch().finally(() => {
+      this.#watching = null
+    })
+    background(this.#watching)
+  }
+
+  async #watch(): Promise<void> {
+    const { clock, signal, onChange } = this.#deps
+    while (!signal.aborted && (this.#isSuspect || this.fault !== null)) {
+      this.#isSuspect = false
+      this.#found = await this.#findFault()
+      if (clock.nowMs() >= (this.#failedWrite?.untilMs ?? Infinity)) this.#failedWrite = null
+      onChange()
+      await pause(clock, CHECK_MS, signal)
+    }
+  }
+
+  async #findFault(): Promise<MeshError | null> {
+    const { database, source, engine } = this.#deps
+    if ((source.fault ?? source.failure) !== null) await source.check()
+    else await source.checkHeaders()
+    if (source.fault !== null) return null
+    const [written] = await Promise.allSettled([probeBeside(source.path)])
+    if (written.status === 'rejected') return this.#diskFault(errorMessage(written.reason))
+    const [opened] = await Promise.allSettled([engine()?.open()])
+    if (opened.status === 'fulfilled') return source.failure
+    return followError(
+      `the engine of ${database} does not open it: ${errorMessage(opened.reason)}`,
+      'Look at the log, the memory and the disk of that node.',
+    )
+  }
+
+  #diskFault(reason: string): MeshError {
+    const { database, source } = this.#deps
+    return followError(
+      `${source.path}, the source of ${database}, cannot be written: ${reason.replace(/\.$/, '')}`,
+      `Free some space on its disk, or repair it. rdb db:promote ${database} at the synchronous follower moves the writes there.`,
+    )
+  }
+}
+
+/** Writes and syncs a file on the disk of another. @throws the file system's error */
+async function probeBeside(path: string): Promise<void> {
+  const real = await realpath(path)
+  const probe = join(dirname(real), `.${basename(real)}.probe`)
+  const file = await open(probe, 'w', 0o600)
+  try {
+    await file.writeFile(Buffer.alloc(PROBE_BYTES, 1))
+    await file.datasync()
+  } finally {
+    await file.close()
+    await rm(probe, { force: true })
+  }
+}
