@@ -65,7 +65,10 @@ export class DatabaseFileEngine extends Engine {
     this.watch = watch
     this.#tables = new DatabaseTables({ database, instance, log, writes: () => this.writes })
     const users = (): number => this.#starting + this.counts().running + this.#transactions.size
-    this.#singleWrites = new SingleWrites({ writers: this.writers, users })
+    this.#singleWrites = new SingleWrites({
+      writers: this.writers,
+      users: () => users() + this.#tables.queries,
+    })
     this.checkpoints = new Checkpoints({
       database,
       connection,

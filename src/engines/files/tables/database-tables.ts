@@ -63,9 +63,15 @@ export class DatabaseTables {
   #state: State | null = null
   /** The tail of the queue of reads, which run one after the other. */
   #readings: Promise<void> = Promise.resolve()
+  #queries = 0
 
   constructor(deps: DatabaseTablesDeps) {
     this.#deps = deps
+  }
+
+  /** The number of running queries. Like a client's read, each can prevent a checkpoint. */
+  get queries(): number {
+    return this.#queries
   }
 
   async reports(): Promise<TableReport[]> {
@@ -166,12 +172,14 @@ export class DatabaseTables {
     const { signal } = this.#closing
     return await engineThreads.run(signal, async () => {
       const connection = await duckdb.connect(this.#deps.instance)
+      this.#queries++
       try {
         return await interruptible(connection, signal, async () =>
           strings(await duckdb.query(connection, sql)),
         )
       } finally {
         duckdb.disconnect_sync(connection)
+        this.#queries--
       }
     })
   }

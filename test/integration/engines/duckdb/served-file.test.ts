@@ -179,6 +179,21 @@ describe('a change of the schema', () => {
   })
 })
 
+describe("a client's CHECKPOINT", () => {
+  it('waits while the engine hashes the tables in the background', async () => {
+    const engine = await open('primary', await make('shop.duckdb', 1))
+    await ask(engine, 'CREATE TABLE wide AS SELECT range AS n FROM range(20000000)')
+    const hashing = { hasEnded: false }
+    const reports = engine.tables().finally(() => (hashing.hasEnded = true))
+    // DuckDB refuses a checkpoint while a reader is older than an update.
+    while (!hashing.hasEnded) {
+      await ask(engine, 'UPDATE t SET day = day + 1')
+      await ask(engine, 'CHECKPOINT')
+    }
+    await reports
+  })
+})
+
 describe('a read that runs as a write', () => {
   it('does not make its own log look like that of another program', async () => {
     const engine = await open('primary', await make('shop.duckdb', 1))
