@@ -27,6 +27,7 @@ import type { CopyRole, FollowerRole, SourceRole } from './copy-role.ts'
 import { bytesOf, type Description, type State } from './core/state.ts'
 import { followError, handoverError, refusalError, unwritableError } from './follow-error.ts'
 import type { Follower } from './follower/follower.ts'
+import type { Giving } from './handover/giving.ts'
 import type { SavedRole } from './handover/saved-role.ts'
 import { historyPathOf, primaryFolderOf, savedRolePathOf } from './paths.ts'
 import type { Source } from './source/source.ts'
@@ -87,6 +88,8 @@ export class Replica implements Publisher {
   readonly log: Log
   readonly traffic: Traffic = { sentBytes: 0, receivedBytes: 0 }
   readonly gate: WriteGate
+  /** Set once the copy has had to do with a handover. */
+  giving: Pick<Giving, 'abandon'> | null = null
   /** Set while the copy follows a primary that coordination has a record of. */
   successor: Pick<Successor, 'force' | 'mayReplaceWriter'> | null = null
   readonly #settings: CopySettings

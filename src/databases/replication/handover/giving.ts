@@ -110,6 +110,11 @@ export class Giving {
   async close(): Promise<void> {
     this.#timer.stop()
     await this.#granting
+    await this.abandon()
+  }
+
+  /** Gives up the prepared slots, whose folder the copy needs when it is taken over. */
+  async abandon(): Promise<void> {
     this.#discard()
     await this.#discarding
   }

@@ -229,6 +229,7 @@ export class Handovers {
       peers: peersOf(database),
       ask: (peer, question, asking) => this.#ask(peer, question, asking),
     })
+    replica.giving = giving
     replica.beforeClose(() => Promise.all([giving.close(), taking.close()]))
     const sides = { giving, taking, signal }
     this.#sides.set(replica, sides)

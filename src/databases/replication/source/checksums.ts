@@ -5,6 +5,7 @@
 import { DUCKDB_HEAD_BYTES } from '../core/blocks.ts'
 import { type OpenFile, readRange } from '../hashes.ts'
 
+export const FIRST_SUM = 5381n
 const WORD_BYTES = 8
 const HEADER_BYTES = DUCKDB_HEAD_BYTES / 3
 /** Offsets in the two headers that checkpoints write by turns. */
@@ -24,13 +25,28 @@ export interface Checkpoint {
 
 export function hasChecksum(block: Buffer): boolean {
   if (block.length < WORD_BYTES || block.length % WORD_BYTES !== 0) return false
-  const aligned = block.byteOffset % WORD_BYTES === 0 ? block : Uint8Array.from(block)
-  const words = new BigUint64Array(aligned.buffer, aligned.byteOffset, block.length / WORD_BYTES)
-  const sum = BigUint64Array.of(5381n)
+  return addToChecksum(FIRST_SUM, block.subarray(WORD_BYTES)) === block.readBigUInt64LE()
+}
+
+/** Continues a checksum. Only the last piece may end within a word. */
+export function addToChecksum(before: bigint, piece: Buffer): bigint {
+  const aligned = piece.byteOffset % WORD_BYTES === 0 ? piece : Uint8Array.from(piece)
+  const count = Math.floor(piece.length / WORD_BYTES)
+  const words = new BigUint64Array(aligned.buffer, aligned.byteOffset, count)
+  const sum = BigUint64Array.of(before)
   // The array cuts each result to 64 bits, which lets the compiler use machine words.
-  for (let at = 1; at < words.length; at++)
+  for (let at = 0; at < count; at++)
     sum[0] = (sum[0] as bigint) ^ BigInt.asUintN(64, (words[at] as bigint) * 0xbf58476d1ce4e5b9n)
-  return sum[0] === words[0]
+  const rest = piece.subarray(count * WORD_BYTES)
+  return rest.length === 0 ? (sum[0] as bigint) : (sum[0] as bigint) ^ murmurOf(rest)
+}
+
+/** MurmurHash64A of less than a word, with DuckDB's seed. */
+function murmurOf(rest: Buffer): bigint {
+  const scaled = (value: bigint): bigint => BigInt.asUintN(64, value * 0xc6a4a7935bd1e995n)
+  const mixed = (value: bigint): bigint => value ^ (value >> 47n)
+  const word = Buffer.concat([rest], WORD_BYTES).readBigUInt64LE()
+  return mixed(scaled(mixed(scaled(0xe17a1465n ^ scaled(BigInt(rest.length)) ^ word))))
 }
 
 /** Returns null if a header is damaged. */

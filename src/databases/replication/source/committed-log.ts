@@ -3,8 +3,9 @@
  * grows. After a header, each entry is its length, its checksum, and a payload that begins with the
  * entry's type.
  */
-import { BLOCK_BYTES } from '../core/blocks.ts'
+import { BLOCK_BYTES, type ByteRange } from '../core/blocks.ts'
 import { type OpenFile, readRecent } from '../hashes.ts'
+import { addToChecksum, FIRST_SUM } from './checksums.ts'
 
 export interface Commits {
   /** The end of the last whole commit; 0 without one. */
@@ -15,8 +16,9 @@ export interface Commits {
   /**
    * Why the log cannot travel before the next checkpoint has ended. `schema`: a replay of DDL may
    * fail or compute other values. `checkpoint`: one has begun, and later commits go to another log.
+   * `damage`: an entry has a wrong checksum, and only the engine's memory has its rows.
    */
-  readonly obstacle: 'schema' | 'checkpoint' | null
+  readonly obstacle: 'schema' | 'checkpoint' | 'damage' | null
 }
 
 export const NO_COMMITS: Commits = { size: 0, count: 0, withBlocks: 0, obstacle: null }
@@ -25,6 +27,7 @@ const LOG_START = Buffer.from('640062650002', 'hex')
 const HEADER_END = Buffer.from('ffff', 'hex')
 /** With the format of DuckDB 2.0, the header has the 16 bytes of the file's identity here. */
 const IDENTITY_FIELD = Buffer.from('660010', 'hex')
+const CHECKSUM_AT = 8
 const FRAME_BYTES = 16
 /** The number of a field, then the type. */
 const TYPE_AT = FRAME_BYTES + 2
@@ -53,9 +56,14 @@ export async function readCommits(log: OpenFile, size: number, known: Commits): 
       continue
     }
     const type = bytes.readUInt8(TYPE_AT)
-    at += FRAME_BYTES + Number(bytes.readBigUInt64LE())
+    const entry = { offset: at + FRAME_BYTES, length: Number(bytes.readBigUInt64LE()) }
+    at = entry.offset + entry.length
     if (type === TYPE.checkpoint) return { ...commits, obstacle: 'checkpoint' }
     if (at > size) break
+    const payload = bytes.subarray(FRAME_BYTES, FRAME_BYTES + entry.length)
+    const isRead = payload.length === entry.length
+    const checksum = isRead ? addToChecksum(FIRST_SUM, payload) : await checksumOf(log, entry)
+    if (checksum !== bytes.readBigUInt64LE(CHECKSUM_AT)) return { ...commits, obstacle: 'damage' }
     if (type === TYPE.blocks) pending.hasBlocks = true
     else if (type !== TYPE.commit) pending.hasSchema ||= !ROW_TYPES.has(type)
     else if (pending.hasSchema) return { ...commits, obstacle: 'schema' }
@@ -66,6 +74,15 @@ export async function readCommits(log: OpenFile, size: number, known: Commits): 
     }
   }
   return commits
+}
+
+async function checksumOf(log: OpenFile, { offset, length }: ByteRange): Promise<bigint> {
+  let sum = FIRST_SUM
+  for (let done = 0; done < length; done += BLOCK_BYTES) {
+    const range = { offset: offset + done, length: Math.min(BLOCK_BYTES, length - done) }
+    sum = addToChecksum(sum, await readRecent(log, range))
+  }
+  return sum
 }
 
 /** Returns Infinity for a header that is not whole yet. */

@@ -168,7 +168,7 @@ export class DatabaseCapture implements Capture {
       if (clock.nowMs() >= untilMs) break
       if (attempt === FREE_ATTEMPTS) untilMs = clock.nowMs() + ATTEMPTS_MS_MAX
       // This also waits for a checkpoint that the engine has begun, and recovers after a kill.
-      if (outcome === 'schema' || (outcome === 'checkpoint' && attempt > FREE_ATTEMPTS))
+      if (outcome === 'schema' || (outcome !== 'changed' && attempt > FREE_ATTEMPTS))
         await this.#checkpointFor(outcome)
       await pause(clock, RETRY_MS * attempt, signal)
       signal.throwIfAborted()
@@ -209,6 +209,7 @@ export class DatabaseCapture implements Capture {
       let logEntry = known?.log ?? null
       if (log !== undefined && commits.size > before.size) {
         logEntry = await this.#hashLog(log, commits.size, logEntry)
+        if (logEntry === null) return 'damage'
         // A follower must not get a commit that a power cut can take from the source.
         await promisify(fdatasync)(log.fd)
       }
@@ -279,12 +280,17 @@ export class DatabaseCapture implements Capture {
     )
   }
 
-  async #hashLog(log: OpenFile, size: number, old: FileEntry | null): Promise<FileEntry> {
+  /** Returns null if commits have changed that were read before. */
+  async #hashLog(log: OpenFile, size: number, old: FileEntry | null): Promise<FileEntry | null> {
     const { layout } = this.#deps
     const hashes = old?.hashes.slice(0, blockAt(layout, this.#logName, old.size)) ?? []
     while (hashes.length < blockCount(layout, this.#logName, size)) {
       const range = blockRange(layout, this.#logName, size, hashes.length)
-      hashes.push(this.#keep(await readRecent(log, range)))
+      const bytes = await readRecent(log, range)
+      const before = old?.hashes[hashes.length]
+      const oldBytes = (old?.size ?? 0) - range.offset
+      if (before !== undefined && hashOf(bytes.subarray(0, oldBytes)) !== before) return null
+      hashes.push(this.#keep(bytes))
     }
     return { size, hashes }
   }
@@ -328,7 +334,18 @@ export class DatabaseCapture implements Capture {
 
   /** @throws MeshError ERR_FOLLOW */
   async #checkpointFor(obstacle: NonNullable<Commits['obstacle']>): Promise<void> {
-    const { database, engine } = this.#deps
+    const { database, engine, log } = this.#deps
+    if (obstacle === 'damage') {
+      // An engine that is closed no longer has the rows, and cannot open such a log.
+      const [outcome] = await Promise.allSettled([engine()?.checkpoint()])
+      if (outcome.status === 'rejected' || outcome.value !== true)
+        throw this.#damageError('its log')
+      log.warn(
+        { database },
+        `The log of ${database} was damaged, and a checkpoint has replaced it. Check the disk.`,
+      )
+      return
+    }
     if ((await engine()?.checkpoint()) === true || obstacle === 'checkpoint') return
     throw new NoStateError(
       `a change of the schema of ${database} travels with its checkpoint, which is delayed`,

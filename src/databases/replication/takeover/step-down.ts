@@ -45,9 +45,10 @@ export async function stepDown(deps: SteppingDown): Promise<void> {
   for (; !closing.aborted; await pause(clock, RETRY_MS, closing)) {
     try {
       await replica.untilSettled()
-      await replica.exclusively(source, () =>
-        source.fault === null ? follow(deps) : followAnew(deps),
-      )
+      await replica.exclusively(source, async () => {
+        await replica.giving?.abandon()
+        await (source.fault === null ? follow(deps) : followAnew(deps))
+      })
       log.warn({ database }, `${record.writer.name} has taken over ${database}. This node follows.`)
       return
     } catch (error) {

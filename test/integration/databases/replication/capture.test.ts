@@ -232,6 +232,24 @@ describe('the capture of a DuckDB file', () => {
     expect(await query(state, 'SELECT count(*) FROM u')).toBe('0')
   })
 
+  it.each([true, false])(
+    'replaces a damaged log by a checkpoint (read before: %s)',
+    async (isRead) => {
+      for (let length = 0; length < 9; length++)
+        await run(`INSERT INTO t SELECT 0, 0 FROM range(${length + 1})`)
+      await run('INSERT INTO t SELECT 0, range FROM range(50000)')
+      await run('UPDATE t SET h = 1 WHERE n = 7')
+      if (isRead) expect((await capture.take([])).files.size).toBe(2)
+      const log = await open(`${path}.wal`, 'r+')
+      await log.write('garbage!', (await log.stat()).size - 45)
+      await log.close()
+      await run('INSERT INTO t VALUES (0, 0)')
+      const state = await capture.take([])
+      expect(state.files.size).toBe(1)
+      expect(await query(state, 'SELECT count(*) FROM t')).toBe('350046')
+    },
+  )
+
   it('checkpoints a long log, and still has the state before', async () => {
     await opened()
     await capture.take([])
