@@ -179,7 +179,8 @@ groups:
       - alert: ReedbaseNoSuccessor
         expr:
           max without (instance, failover, sync, without_follower, follower)
-          (reedbase_takeover_ready{failover="auto"}) == 0
+          (reedbase_takeover_ready{failover="auto"} or reedbase_takeover_ready{sync="1",
+          follower=""}) == 0
         for: 1m
         labels: { severity: warning, rule: noSuccessor }
         annotations:
