@@ -20,6 +20,10 @@ export function parseFields(json: string | Uint8Array): Fields {
   }
 }
 
+export function encodeJson(value: unknown): Uint8Array {
+  return Buffer.from(JSON.stringify(value))
+}
+
 export function fieldsOf(value: unknown): Fields {
   return typeof value === 'object' && value !== null ? (value as Fields) : {}
 }

@@ -278,11 +278,11 @@ export const CODECS = {
   ),
   'client question': codec(
     (bytes) => present(clients.decodeQuestion(bytes)),
-    (value) => clients.encodeExchange(value),
+    (value) => clients.CLIENT_REQUESTS.question.encode(value),
   ),
   'client answer': codec(
     (bytes) => present(clients.decodeAnswer(bytes)),
-    (value) => clients.encodeExchange(value),
+    (value) => clients.CLIENT_REQUESTS.answer.encode(value),
   ),
   'protocol name': codec(
     (bytes) => present(PROTOCOLS.find((name) => name === text(bytes)) ?? null),

@@ -3,16 +3,9 @@ import type { Mesh } from '../../mesh/transport/libp2p/mesh.ts'
 import type { SettingState } from './core/settings.ts'
 import { errorMessage, MeshError } from '../../base/errors.ts'
 import { isUnknownProtocol } from '../../base/streams/streams.ts'
-import {
-  decodeSettingsAnswer,
-  decodeSettingsQuestion,
-  encodeSettingsAnswer,
-  encodeSettingsQuestion,
-  MESH_SETTINGS_BYTES_MAX,
-  MESH_SETTINGS_PROTOCOL,
-  type SettingsAnswer,
-} from './wire/mesh-settings.ts'
-import { REQUEST_TIMEOUT_MS, collectAnswers } from '../../mesh/membership/ask-members.ts'
+import { SETTINGS_REQUESTS, type SettingsAnswer } from './wire/mesh-settings.ts'
+import { collectAnswers } from '../../mesh/membership/ask-members.ts'
+import { PeerRequests } from '../../mesh/membership/peer-requests.ts'
 import type { SettingsFollower } from './follower.ts'
 import type { AllowedMember } from '../../mesh/membership/access/peer-access.ts'
 
@@ -36,24 +29,22 @@ export interface MemberReportsDeps {
 export class MemberReports {
   readonly counters = { answered: 0, malformed: 0 }
   readonly #deps: MemberReportsDeps
+  readonly #requests: PeerRequests<number, SettingsAnswer>
 
   constructor(deps: MemberReportsDeps) {
     this.#deps = deps
+    this.#requests = new PeerRequests(deps.mesh, SETTINGS_REQUESTS, this.counters)
   }
 
   async start(): Promise<void> {
-    await this.#deps.mesh.onRequest(
-      MESH_SETTINGS_PROTOCOL,
-      MESH_SETTINGS_BYTES_MAX,
-      (from, bytes) => this.#answer(from, bytes),
-    )
+    await this.#requests.serve((from, version) => this.#answer(from, version))
   }
 
   /** Asks all members that are up, sorted by name. A member behind `version` catches up first. */
   async ask(version: number): Promise<MemberReport[]> {
     const answers = await collectAnswers(
       this.#deps.members(),
-      (peerId, signal) => this.#request(peerId, version, signal),
+      (peerId, signal) => this.#requests.ask(peerId, version, signal),
       (error) =>
         isUnknownProtocol(error)
           ? 'runs an older version, which has no settings of the mesh'
@@ -66,30 +57,12 @@ export class MemberReports {
     }))
   }
 
-  async #request(peerId: string, version: number, signal: AbortSignal): Promise<SettingsAnswer> {
-    const bytes = await this.#deps.mesh.request(
-      peerId,
-      MESH_SETTINGS_PROTOCOL,
-      encodeSettingsQuestion(version),
-      { timeoutMs: REQUEST_TIMEOUT_MS, responseBytesMax: MESH_SETTINGS_BYTES_MAX, signal },
-    )
-    const answer = decodeSettingsAnswer(bytes)
-    if (answer.ok) return answer.value
-    this.counters.malformed++
-    throw new MeshError('ERR_PROTOCOL', `its answer about settings is ${answer.reason}`)
-  }
-
-  async #answer(from: string, bytes: Uint8Array): Promise<Uint8Array> {
+  async #answer(from: string, version: number): Promise<SettingsAnswer> {
     const { mesh, follower, states } = this.#deps
-    const question = decodeSettingsQuestion(bytes)
-    if (!question.ok) {
-      this.counters.malformed++
-      throw new MeshError('ERR_PROTOCOL', `a question about settings is ${question.reason}`)
-    }
     if (!mesh.hasCurrentKey(from))
       throw new MeshError('ERR_CLUSTER_KEY', `${from} has proved no current cluster key`)
     this.counters.answered++
-    await follower.catchUp(question.value)
-    return encodeSettingsAnswer({ version: follower.version, states: states() })
+    await follower.catchUp(version)
+    return { version: follower.version, states: states() }
   }
 }

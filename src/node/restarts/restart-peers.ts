@@ -1,27 +1,16 @@
 /** Asks members about restarts, and answers their questions (wire/restarts.ts). */
-import type { Mesh } from '../../mesh/transport/libp2p/mesh.ts'
+import { PeerRequests, type RequestMesh } from '../../mesh/membership/peer-requests.ts'
 import { background } from '../../base/background.ts'
 import type { RestartPlan } from './core/plan.ts'
 import type { NodeReport } from './core/restart-machine.ts'
-import { MeshError } from '../../base/errors.ts'
 import type { Log } from '../../base/log.ts'
-import {
-  decodeNodeReport,
-  decodeRestartQuestion,
-  encodeNodeReport,
-  encodeRestartQuestion,
-  RESTART_MESSAGE_BYTES_MAX,
-  RESTART_PROTOCOL,
-  type RestartQuestion,
-} from './wire/restarts.ts'
+import { RESTART_REQUESTS, type RestartQuestion } from './wire/restarts.ts'
 import type { AgreedPlan } from './agreed-plan.ts'
 import type { OwnRestart } from './own-restart.ts'
 
-const answerMsMax = 2_000
-
 export interface RestartPeersDeps {
   readonly self: { readonly peerId: string; readonly run: number }
-  readonly mesh: Pick<Mesh, 'request' | 'onRequest'>
+  readonly mesh: RequestMesh
   readonly plan: Pick<AgreedPlan, 'orderFor'>
   readonly own: OwnRestart
   /** Returns whether the node may restart this one (`peers.settings`). */
@@ -34,18 +23,15 @@ export interface RestartPeersDeps {
 export class RestartPeers {
   readonly counters = { malformed: 0 }
   readonly #deps: RestartPeersDeps
+  readonly #requests: PeerRequests<RestartQuestion, NodeReport>
 
   constructor(deps: RestartPeersDeps) {
     this.#deps = deps
+    this.#requests = new PeerRequests(deps.mesh, RESTART_REQUESTS, this.counters)
   }
 
   async start(): Promise<void> {
-    await this.#deps.mesh.onRequest(RESTART_PROTOCOL, RESTART_MESSAGE_BYTES_MAX, (from, bytes) => {
-      const question = decodeRestartQuestion(bytes)
-      if (question.ok) return encodeNodeReport(this.#answer(from, question.value))
-      this.counters.malformed++
-      throw new MeshError('ERR_PROTOCOL', `a question about restarts is ${question.reason}`)
-    })
+    await this.#requests.serve((from, question) => this.#answer(from, question))
   }
 
   /**
@@ -53,16 +39,8 @@ export class RestartPeers {
    * @throws MeshError
    */
   async ask(peerId: string, question: RestartQuestion): Promise<NodeReport> {
-    const { self, mesh } = this.#deps
-    if (peerId === self.peerId) return this.#answer(peerId, question)
-    const bytes = await mesh.request(peerId, RESTART_PROTOCOL, encodeRestartQuestion(question), {
-      timeoutMs: answerMsMax,
-      responseBytesMax: RESTART_MESSAGE_BYTES_MAX,
-      signal: AbortSignal.timeout(answerMsMax),
-    })
-    const report = decodeNodeReport(bytes)
-    if (report.ok) return report.value
-    throw new MeshError('ERR_PROTOCOL', `the report of ${peerId} is ${report.reason}`)
+    if (peerId === this.#deps.self.peerId) return this.#answer(peerId, question)
+    return await this.#requests.ask(peerId, question)
   }
 
   #answer(from: string, question: RestartQuestion): NodeReport {

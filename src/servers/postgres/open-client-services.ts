@@ -5,24 +5,20 @@ import type { Databases } from '../../databases/databases.ts'
 import type { PostgresEngine, ServerRole } from '../../engines/postgres/engine-options.ts'
 import { isActive } from '../../mesh/membership/core/members/member-table.ts'
 import type { MembershipPlane } from '../../mesh/membership/open-membership.ts'
+import { PeerRequests } from '../../mesh/membership/peer-requests.ts'
 import { CancelRequests } from './cancel-requests.ts'
 import { checkServed, type DatabaseCheckDeps } from './login/database-check.ts'
 import { challengeAt, checkProofAt } from './login/role-scram.ts'
 import { RoleWarnings } from './login/role-warnings.ts'
 import {
   type AskPeer,
-  CLIENTS_PROTOCOL,
-  decodeAnswer,
-  decodeQuestion,
-  encodeExchange,
+  CLIENT_REQUESTS,
   NO_ANSWER,
   type PeerAnswer,
   type PeerQuestion,
-  QUESTION_BYTES_MAX,
 } from './wire/peer-questions.ts'
 import type { ReportFields } from './wire/server-messages.ts'
 
-const REQUEST = { timeoutMs: 2_000, responseBytesMax: QUESTION_BYTES_MAX }
 /** Copies that are asked about a role, one after the other. */
 const COPIES_ASKED_MAX = 3
 /** Steps of SCRAM logins at peers. A peer takes 8 requests, and cancel requests need some. */
@@ -53,11 +49,10 @@ export async function openClientServices(deps: ClientServicesDeps): Promise<Clie
       .members()
       .filter(isActive)
       .map(({ signed }) => signed.record.peerId)
+  const requests = new PeerRequests(mesh, CLIENT_REQUESTS)
   const ask: AskPeer = async (peerId, question) => {
     try {
-      return decodeAnswer(
-        await mesh.request(peerId, CLIENTS_PROTOCOL, encodeExchange(question), REQUEST),
-      )
+      return await requests.ask(peerId, question)
     } catch (error) {
       // Members of version 0.2 do not know the protocol.
       log.debug(
@@ -106,23 +101,15 @@ export async function openClientServices(deps: ClientServicesDeps): Promise<Clie
     )
   }
   const cancels = new CancelRequests({ peerId: self.peerId, peers, ask, clock })
-  await mesh.onRequest(CLIENTS_PROTOCOL, QUESTION_BYTES_MAX, async (from, bytes) => {
-    const question = decodeQuestion(bytes)
-    if (question === null) return encodeExchange(NO_ANSWER)
-    if (question.ask === 'cancel') {
+  await requests.serve(async (from, question) => {
+    if (question?.ask === 'cancel') {
       // The key is the permission, as at the port for clients.
       const key = Buffer.from(question.key, 'hex')
-      return encodeExchange({
-        ...NO_ANSWER,
-        isCancelled: cancels.keys.cancel({ ...question, key }),
-      })
+      return { ...NO_ANSWER, isCancelled: cancels.keys.cancel({ ...question, key }) }
     }
-    if (!permissions.allows('queries', [from])) return encodeExchange(NO_ANSWER)
-    if (question.ask !== 'role') return encodeExchange(await answerScram(question))
-    return encodeExchange({
-      ...NO_ANSWER,
-      role: await localRoleOf(question.database, question.name),
-    })
+    if (question === null || !permissions.allows('queries', [from])) return NO_ANSWER
+    if (question.ask !== 'role') return await answerScram(question)
+    return { ...NO_ANSWER, role: await localRoleOf(question.database, question.name) }
   })
   const check: DatabaseCheckDeps = {
     databases,

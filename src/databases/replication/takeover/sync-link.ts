@@ -1,7 +1,7 @@
 /** The two ends of a stream between copies, on which one question at a time is answered. */
-import { background, guarded } from '../../../base/background.ts'
-import { errorMessage, toError } from '../../../base/errors.ts'
-import { FrameReader, FrameWriter, OversizedFrameError } from '../../../base/streams/framing.ts'
+import { background } from '../../../base/background.ts'
+import { errorMessage } from '../../../base/errors.ts'
+import { MessageStream } from '../../../base/streams/message-stream.ts'
 import type { ByteStream } from '../../../base/streams/streams.ts'
 import { withDeadline } from '../../../base/time/with-deadline.ts'
 import { decodeFrame, encodeHead, type Frame } from '../wire/messages.ts'
@@ -15,7 +15,7 @@ const REASON_CHARACTERS_MAX = 2_000
 export class SyncLink {
   readonly peerId: string
   readonly #mesh: Pick<TakeoverMesh, 'streams' | 'clock'>
-  #open: { readonly stream: ByteStream; readonly writer: FrameWriter } | null = null
+  #stream: MessageStream | null = null
   #asked: PromiseWithResolvers<Answer> | null = null
   #failure: Error | null = null
 
@@ -26,9 +26,8 @@ export class SyncLink {
 
   /** @throws Error with the reason, after which the link is closed */
   async ask(question: Question, bytes?: Uint8Array): Promise<Answer> {
-    const { stream, writer } = this.#open ?? (await this.#connect())
+    const { writer } = this.#stream ?? (await this.#connect(question.database))
     if (this.#failure !== null) throw this.#failure
-    stream.meter?.assign('replication', question.database)
     const timer = this.#mesh.clock.setTimer(ANSWER_MS, () => this.close(silentError()))
     this.#asked = Promise.withResolvers()
     const { promise } = this.#asked
@@ -43,31 +42,30 @@ export class SyncLink {
   close(reason: Error = new Error('its connection has ended')): Error {
     if (this.#failure !== null) return this.#failure
     this.#failure = reason
-    this.#open?.writer.close()
-    this.#open?.stream.abort(reason)
+    this.#stream?.close(reason)
     this.#asked?.reject(reason)
     return reason
   }
 
-  async #connect(): Promise<{ readonly stream: ByteStream; readonly writer: FrameWriter }> {
+  async #connect(database: string): Promise<MessageStream> {
     const { streams, clock } = this.#mesh
     const deadline = { clock, timeoutMs: ANSWER_MS, timeoutError: silentError }
     const stream = await withDeadline(deadline, (opening) =>
       streams.openDirect(this.peerId, SYNC_PROTOCOL, opening),
     )
-    if (this.#failure !== null) stream.abort(this.#failure)
-    readFrames(
-      stream,
-      (error) => this.close(error),
-      (frame) => {
-        const answer = decodeFrame(frame, answerSchema)?.message
-        if (answer === undefined || this.#asked === null) throw new Error('its answer is malformed')
-        this.#asked.resolve(answer)
+    stream.meter?.assign('replication', database)
+    this.#stream = new MessageStream(stream)
+    if (this.#failure !== null) this.#stream.close(this.#failure)
+    this.#stream.listen({
+      decode: (frame) => decodeFrame(frame, answerSchema),
+      onMessage: ({ message }) => {
+        if (this.#asked === null) throw new Error('it has answered without a question')
+        this.#asked.resolve(message)
         this.#asked = null
       },
-    )
-    this.#open = { stream, writer: new FrameWriter(stream) }
-    return this.#open
+      onClose: (reason) => this.close(reason),
+    })
+    return this.#stream
   }
 }
 
@@ -81,13 +79,8 @@ export interface AnswerDeps {
 
 /** Answers until the stream ends. */
 export function answerOn(stream: ByteStream, { answer, onDropped, onEnded }: AnswerDeps): void {
-  const writer = new FrameWriter(stream)
-  const close = (error = new Error('the link has ended')): void => {
-    if (error instanceof OversizedFrameError) onDropped()
-    writer.close()
-    stream.abort(error)
-    onEnded()
-  }
+  const messages = new MessageStream(stream)
+  const { writer } = messages
   let isAnswering = false
   const reply = async (question: Frame<Question>): Promise<void> => {
     const answered = await answer(question).catch((error: unknown): Answer => {
@@ -97,32 +90,16 @@ export function answerOn(stream: ByteStream, { answer, onDropped, onEnded }: Ans
     isAnswering = false
     writer.push(encodeHead(answered))
   }
-  readFrames(stream, close, (frame) => {
-    const question = decodeFrame(frame, questionSchema)
-    if (question === null || isAnswering) {
-      onDropped()
-      throw new Error('a question is malformed, or comes too early')
-    }
-    isAnswering = true
-    background(reply(question), close)
+  messages.listen({
+    decode: (frame) => decodeFrame(frame, questionSchema),
+    onMessage: (question) => {
+      if (isAnswering) throw new Error('a question comes before the last answer')
+      isAnswering = true
+      background(reply(question), (error) => messages.close(error))
+    },
+    onViolation: onDropped,
+    onClose: onEnded,
   })
-}
-
-function readFrames(
-  stream: ByteStream,
-  close: (error?: Error) => void,
-  onFrame: (frame: Uint8Array) => void,
-): void {
-  const reader = new FrameReader(onFrame)
-  stream.onBytes((bytes) => {
-    try {
-      reader.push(bytes)
-    } catch (error) {
-      close(toError(error))
-    }
-  })
-  stream.onEnd(guarded(() => close()))
-  stream.onClose(guarded(() => close()))
 }
 
 function silentError(): Error {

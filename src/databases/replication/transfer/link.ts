@@ -1,7 +1,6 @@
 /** A stream to one peer, on which a follower asks for the states and blocks of one database. */
-import { guarded } from '../../../base/background.ts'
 import { errorMessage, isErrorCode, MeshError } from '../../../base/errors.ts'
-import { FrameReader, FrameWriter } from '../../../base/streams/framing.ts'
+import { MessageStream } from '../../../base/streams/message-stream.ts'
 import { type ByteStream, isUnknownProtocol } from '../../../base/streams/streams.ts'
 import type { Clock, Timer } from '../../../base/time/clock.ts'
 import { withDeadline } from '../../../base/time/with-deadline.ts'
@@ -49,8 +48,7 @@ type Question<Message = Request> = Message extends Request
 
 export class Link {
   readonly #deps: LinkDeps
-  readonly #stream: ByteStream
-  readonly #writer: FrameWriter
+  readonly #stream: MessageStream
   readonly #asked = new Map<number, PromiseWithResolvers<Frame<Answer>>>()
   #lastId = 0
   /** The last state that the peer has sent. It sends only how the next differs. */
@@ -58,25 +56,25 @@ export class Link {
   #changed = new ChangedFiles(NO_FILES)
   #heardMs = 0
   #silence: Timer | null = null
-  #failure: MeshError | null = null
 
   private constructor(deps: LinkDeps, stream: ByteStream) {
     this.#deps = deps
-    this.#stream = stream
     stream.meter?.assign('replication', deps.database)
-    this.#writer = new FrameWriter(stream)
-    const reader = new FrameReader((frame) => this.#receive(frame))
-    stream.onBytes((bytes) => {
-      this.#heardMs = deps.clock.nowMs()
-      deps.traffic.receivedBytes += bytes.length
-      try {
-        reader.push(bytes)
-      } catch (error) {
-        this.#fail(invalidError(deps, error))
-      }
+    this.#stream = new MessageStream(stream, () => lostError(deps))
+    this.#stream.listen({
+      decode: decodeAnswer,
+      onMessage: (frame) => this.#receive(frame),
+      onBytes: (count) => {
+        this.#heardMs = deps.clock.nowMs()
+        deps.traffic.receivedBytes += count
+      },
+      onViolation: (error) => this.#refuse(error),
+      onClose: (reason) => {
+        this.#silence?.cancel()
+        for (const asked of this.#asked.values()) asked.reject(reason)
+        this.#asked.clear()
+      },
     })
-    stream.onEnd(guarded(() => this.close()))
-    stream.onClose(guarded(() => this.close()))
   }
 
   /** @throws MeshError ERR_FOLLOW */
@@ -95,7 +93,7 @@ export class Link {
   }
 
   get isOpen(): boolean {
-    return this.#failure === null
+    return this.#stream.reason === null
   }
 
   /** Ask for one state at a time. @throws MeshError */
@@ -113,7 +111,7 @@ export class Link {
       this.#changed = new ChangedFiles(files)
       return { state: this.#state, relation, freshMs, mayTakeOver: message.mayTakeOver }
     } catch (error) {
-      throw this.#fail(invalidError(this.#deps, error))
+      throw this.#refuse(error)
     }
   }
 
@@ -129,28 +127,26 @@ export class Link {
         wireBytes: bytes.length,
       }
     } catch (error) {
-      throw this.#fail(invalidError(this.#deps, error))
+      throw this.#refuse(error)
     }
   }
 
   close(): void {
-    this.#fail(lostError(this.#deps))
+    this.#stream.close()
   }
 
   #ask(question: Question): Promise<Frame<Answer>> {
-    if (this.#failure !== null) return Promise.reject(this.#failure)
+    if (this.#stream.reason !== null) return Promise.reject(this.#stream.reason)
     const { database, clock } = this.#deps
     const answer = Promise.withResolvers<Frame<Answer>>()
     if (this.#asked.size === 0) this.#heardMs = clock.nowMs()
     this.#asked.set(++this.#lastId, answer)
     this.#silence ??= clock.setTimer(SILENCE_MS, () => this.#checkSilence())
-    this.#writer.push(encodeHead({ ...question, id: this.#lastId, database }))
+    this.#stream.writer.push(encodeHead({ ...question, id: this.#lastId, database }))
     return answer.promise
   }
 
-  #receive(bytes: Uint8Array): void {
-    const frame = decodeAnswer(bytes)
-    if (frame === null) throw new Error('this version cannot read it')
+  #receive(frame: Frame<Answer>): void {
     const { message } = frame
     if (message.type === 'working') return
     if (message.type === 'changes') {
@@ -177,15 +173,8 @@ export class Link {
     else this.close()
   }
 
-  #fail(error: MeshError): MeshError {
-    if (this.#failure !== null) return this.#failure
-    this.#failure = error
-    this.#silence?.cancel()
-    this.#writer.close()
-    this.#stream.abort(error)
-    for (const asked of this.#asked.values()) asked.reject(error)
-    this.#asked.clear()
-    return error
+  #refuse(error: unknown): Error {
+    return this.#stream.close(invalidError(this.#deps, error))
   }
 }
 

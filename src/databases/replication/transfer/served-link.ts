@@ -1,8 +1,8 @@
 /** Answers the requests of one peer's link. */
-import { background, guarded } from '../../../base/background.ts'
-import { MeshError, toError, toMeshError } from '../../../base/errors.ts'
-import { FrameReader, FrameWriter } from '../../../base/streams/framing.ts'
-import type { ByteStream } from '../../../base/streams/streams.ts'
+import { background } from '../../../base/background.ts'
+import { MeshError, toMeshError } from '../../../base/errors.ts'
+import { MessageStream } from '../../../base/streams/message-stream.ts'
+import type { ByteStream, StreamRemote } from '../../../base/streams/streams.ts'
 import type { Clock, Timer } from '../../../base/time/clock.ts'
 import { CHANGE_BLOCKS_MAX, changesBetween, type FileChange } from '../core/file-changes.ts'
 import { NO_FILES, type State } from '../core/state.ts'
@@ -32,8 +32,8 @@ type RequestOf<Type> = Extract<Request, { type: Type }>
 
 export class ServedLink {
   readonly #deps: ServedLinkDeps
-  readonly #stream: ByteStream
-  readonly #writer: FrameWriter
+  readonly #remote: StreamRemote
+  readonly #stream: MessageStream
   readonly #closing = new AbortController()
   #open = 0
   #sent: State | null = null
@@ -42,19 +42,18 @@ export class ServedLink {
 
   constructor(stream: ByteStream, deps: ServedLinkDeps) {
     this.#deps = deps
-    this.#stream = stream
-    this.#writer = new FrameWriter(stream)
-    const reader = new FrameReader((frame) => this.#receive(frame), REQUEST_BYTES_MAX)
-    stream.onBytes((bytes) => {
-      try {
-        reader.push(bytes)
-      } catch (error) {
-        deps.onDropped()
-        this.close(toError(error))
-      }
+    this.#remote = stream.remote
+    this.#stream = new MessageStream(stream)
+    this.#stream.listen({
+      frameBytesMax: REQUEST_BYTES_MAX,
+      decode: decodeRequest,
+      onMessage: ({ message }) => this.#receive(message),
+      onViolation: deps.onDropped,
+      onClose: (reason) => {
+        this.#closing.abort(reason)
+        this.#working?.cancel()
+      },
     })
-    stream.onEnd(guarded(() => this.close()))
-    stream.onClose(guarded(() => this.close()))
   }
 
   /** Aborts when the link has closed. */
@@ -62,17 +61,11 @@ export class ServedLink {
     return this.#closing.signal
   }
 
-  close(error: Error = new Error('the link has ended')): void {
-    if (this.signal.aborted) return
-    this.#closing.abort(error)
-    this.#working?.cancel()
-    this.#writer.close()
-    this.#stream.abort(error)
+  close(error?: Error): void {
+    this.#stream.close(error)
   }
 
-  #receive(frame: Uint8Array): void {
-    const request = decodeRequest(frame)?.message
-    if (request === undefined) throw new Error('a request is malformed')
+  #receive(request: Request): void {
     // An answer that is on its way out still counts, although the peer may have it already.
     if (this.#open >= 2 * REQUESTS_MAX || (request.type === 'state' && this.#isAnsweringState))
       throw new Error('too many requests are open')
@@ -96,7 +89,7 @@ export class ServedLink {
       this.#send({ id: request.id, type: 'error', code, message: shown, nextStep: step })
       if (!(error instanceof MeshError)) throw error
     } finally {
-      await this.#writer.flushed()
+      await this.#stream.writer.flushed()
       this.#open--
     }
   }
@@ -106,7 +99,7 @@ export class ServedLink {
     copy: Publisher & { readonly traffic: Traffic },
   ): Promise<void> {
     const { id } = request
-    const { remote } = this.#stream
+    const remote = this.#remote
     const question = remote.kind === 'peer' ? { ...request, asker: remote.peerId } : request
     this.#isAnsweringState = true
     try {
@@ -114,7 +107,7 @@ export class ServedLink {
       const { stamp, description, files, digest } = state
       for (const changes of inFrames(changesBetween(this.#sent?.files ?? NO_FILES, files))) {
         // The last changes and the answer share a send.
-        await this.#writer.flushed()
+        await this.#stream.writer.flushed()
         copy.traffic.sentBytes += this.#send({ id, type: 'changes', changes })
       }
       const described = description === this.#sent?.description ? {} : { description }
@@ -138,22 +131,25 @@ export class ServedLink {
     }
     const packed = mayCompress ? await packBlock(block) : null
     const bytes = packed ?? block
-    await this.#writer.flushed()
-    this.#writer.pushLarge(encodeHead({ id, type: 'block', isCompressed: packed !== null }), bytes)
+    await this.#stream.writer.flushed()
+    this.#stream.writer.pushLarge(
+      encodeHead({ id, type: 'block', isCompressed: packed !== null }),
+      bytes,
+    )
     copy.traffic.sentBytes += bytes.length
   }
 
   #reportWorking(): void {
     this.#working = null
     if (this.#open === 0) return
-    if (!this.#writer.isBlocked) this.#send({ id: 0, type: 'working' })
+    if (!this.#stream.writer.isBlocked) this.#send({ id: 0, type: 'working' })
     this.#working = this.#deps.clock.setTimer(WORKING_MS, () => this.#reportWorking())
   }
 
   /** Returns the number of bytes. */
   #send(answer: Answer): number {
     const head = encodeHead(answer)
-    this.#writer.push(head)
+    this.#stream.writer.push(head)
     return head.length
   }
 }

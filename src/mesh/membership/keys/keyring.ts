@@ -19,18 +19,10 @@ import {
 import type { Mesh } from '../../transport/libp2p/mesh.ts'
 import { MeshError, errorMessage } from '../../../base/errors.ts'
 import type { KeysMemberView, KeysView } from './views.ts'
-import {
-  decodeKeysAnswer,
-  decodeKeysQuestion,
-  encodeKeysAnswer,
-  encodeKeysQuestion,
-  KEYS_MESSAGE_BYTES_MAX,
-  KEYS_PROTOCOL,
-  type KeysAnswer,
-  type KeysQuestion,
-} from './wire/keys.ts'
+import { encodeKeysAnswer, KEYS_REQUESTS, type KeysAnswer, type KeysQuestion } from './wire/keys.ts'
 import type { AllowedMember } from '../access/peer-access.ts'
-import { REQUEST_TIMEOUT_MS, collectAnswers, type MemberAnswer } from '../ask-members.ts'
+import { collectAnswers, type MemberAnswer } from '../ask-members.ts'
+import { PeerRequests } from '../peer-requests.ts'
 import { joinRings } from '../joining/target.ts'
 import { EMPTY_RING, KeyringStore, type KeyringStoreDeps, RING_BOUNDS } from './keyring-store.ts'
 import { type ComparisonDeps, Comparisons } from '../comparisons.ts'
@@ -52,6 +44,7 @@ export class KeyringService {
   readonly #deps: KeyringServiceDeps
   readonly #store: KeyringStore
   readonly #comparisons: Comparisons
+  readonly #requests: PeerRequests<KeysQuestion, KeysAnswer>
   readonly #counters = {
     comparisons: 0,
     comparisonFailures: 0,
@@ -62,6 +55,7 @@ export class KeyringService {
 
   constructor(deps: KeyringServiceDeps) {
     this.#deps = deps
+    this.#requests = new PeerRequests(deps.mesh, KEYS_REQUESTS, this.#counters)
     this.#store = new KeyringStore(deps)
     this.#comparisons = new Comparisons(deps, {
       name: 'keyrings',
@@ -82,10 +76,7 @@ export class KeyringService {
   }
 
   async start(): Promise<void> {
-    const { mesh } = this.#deps
-    await mesh.onRequest(KEYS_PROTOCOL, KEYS_MESSAGE_BYTES_MAX, (from, bytes) =>
-      this.#answer(from, bytes),
-    )
+    await this.#requests.serve((from, question) => this.#answer(from, question))
     this.#comparisons.start()
   }
 
@@ -186,27 +177,19 @@ export class KeyringService {
     await this.#store.replace((ring) => joinRings(ring, keys))
   }
 
-  async #answer(from: string, bytes: Uint8Array): Promise<Uint8Array> {
-    const decoded = decodeKeysQuestion(bytes)
-    if (!decoded.ok || this.#store.ring === null) {
+  async #answer(from: string, { ring: theirs, keys, wanted }: KeysQuestion): Promise<KeysAnswer> {
+    if (this.#store.ring === null) {
       this.#counters.malformed++
-      throw new MeshError(
-        'ERR_PROTOCOL',
-        decoded.ok ? 'this node has no keyring' : `a request about keys is ${decoded.reason}`,
-      )
+      throw new MeshError('ERR_PROTOCOL', 'this node has no keyring')
     }
     if (!this.#deps.mesh.hasCurrentKey(from)) {
       this.#counters.strangers++
-      return encodeKeysAnswer({ ring: EMPTY_RING, keys: [], refused: 'stranger' })
+      return { ring: EMPTY_RING, keys: [], refused: 'stranger' }
     }
-    const { ring: theirs, keys, wanted } = decoded.value
     const refused = theirs === null ? null : await this.#accept(from, theirs, keys)
     const ring = this.#store.require()
-    return encodeKeysAnswer({
-      ring: summarize(ring),
-      refused,
-      keys: ring.keys.filter(({ fingerprint }) => wanted.includes(fingerprint)),
-    })
+    const given = ring.keys.filter(({ fingerprint }) => wanted.includes(fingerprint))
+    return { ring: summarize(ring), refused, keys: given }
   }
 
   async #accept(
@@ -258,25 +241,15 @@ export class KeyringService {
   /** Renews the connection first: right after a removal none may prove a current key. */
   async #ask(peerId: string, question: KeysQuestion, signal: AbortSignal): Promise<KeysAnswer> {
     const { mesh } = this.#deps
-    const details = { peerId }
     await mesh.renew(peerId, signal)
     if (question.keys.length > 0 && !mesh.hasCurrentKey(peerId))
       throw new MeshError(
         'ERR_PEER_UNREACHABLE',
         `no connection to ${peerId} proves a current cluster key`,
-        { details },
+        { details: { peerId } },
       )
-    const bytes = await mesh.request(peerId, KEYS_PROTOCOL, encodeKeysQuestion(question), {
-      timeoutMs: REQUEST_TIMEOUT_MS,
-      responseBytesMax: KEYS_MESSAGE_BYTES_MAX,
-      signal,
-    })
-    const answer = decodeKeysAnswer(bytes)
-    if (!answer.ok)
-      throw new MeshError('ERR_PROTOCOL', `the response of ${peerId} is ${answer.reason}`, {
-        details,
-      })
-    const { refused } = answer.value
+    const answer = await this.#requests.ask(peerId, question, signal)
+    const { refused } = answer
     if (refused !== null)
       throw new MeshError(
         'ERR_PROTOCOL',
@@ -285,7 +258,7 @@ export class KeyringService {
           : `${peerId} refused: ${refused}`,
         { details: { peerId, refused } },
       )
-    return answer.value
+    return answer
   }
 
   async #reconcileAll(): Promise<KeysView> {

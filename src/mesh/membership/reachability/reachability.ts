@@ -3,19 +3,16 @@
  * mesh, which paths the members themselves report as degraded. Only one end sees a path that works
  * one way, so only all reports together show where packets are lost.
  */
-import type { Mesh } from '../../transport/libp2p/mesh.ts'
 import type { Member, Path, PathFinding } from '../core/types.ts'
 import type { Clock } from '../../../base/time/clock.ts'
 import type { DegradedPathView, MeshReachabilityView, PathView } from '../views.ts'
 import {
-  decodeReachability,
-  encodeReachability,
-  REACHABILITY_ANSWER_BYTES_MAX,
-  REACHABILITY_PROTOCOL,
-  type ReachabilityAnswer,
   type DegradedPath,
+  REACHABILITY_REQUESTS,
+  type ReachabilityAnswer,
 } from './wire/reachability.ts'
-import { askMembers, REQUEST_TIMEOUT_MS, ROUND_MS_MAX } from '../ask-members.ts'
+import { askMembers, ROUND_MS_MAX } from '../ask-members.ts'
+import { PeerRequests, type RequestMesh } from '../peer-requests.ts'
 import { pathView } from '../to-views.ts'
 import { errorMessage } from '../../../base/errors.ts'
 import { isActive } from '../core/members/member-table.ts'
@@ -36,7 +33,7 @@ const order: readonly PathFinding[] = [
 
 interface ReachabilityDeps {
   readonly selfPeerId: string
-  readonly mesh: Pick<Mesh, 'request' | 'onRequest'>
+  readonly mesh: RequestMesh
   readonly paths: () => readonly Path[]
   readonly members: () => readonly Member[]
   readonly isAllowed: (peerId: string) => boolean
@@ -51,15 +48,17 @@ interface Report extends ReachabilityAnswer {
 export class ReachabilityService {
   readonly counters = { asked: 0, answered: 0, malformed: 0 }
   readonly #deps: ReachabilityDeps
+  readonly #requests: PeerRequests<null, ReachabilityAnswer>
 
   constructor(deps: ReachabilityDeps) {
     this.#deps = deps
+    this.#requests = new PeerRequests(deps.mesh, REACHABILITY_REQUESTS, this.counters)
   }
 
   async start(): Promise<void> {
-    await this.#deps.mesh.onRequest(REACHABILITY_PROTOCOL, 0, () => {
+    await this.#requests.serve(() => {
       this.counters.answered++
-      return encodeReachability(this.#degradedPaths())
+      return { troubled: this.#degradedPaths(), omitted: 0 }
     })
   }
 
@@ -115,20 +114,7 @@ export class ReachabilityService {
   ): Promise<Report | { readonly peerId: string; readonly problem: string }> {
     this.counters.asked++
     try {
-      const bytes = await this.#deps.mesh.request(
-        peerId,
-        REACHABILITY_PROTOCOL,
-        new Uint8Array(0),
-        {
-          timeoutMs: REQUEST_TIMEOUT_MS,
-          responseBytesMax: REACHABILITY_ANSWER_BYTES_MAX,
-          signal,
-        },
-      )
-      const decoded = decodeReachability(bytes)
-      if (decoded.ok) return { peerId, ...decoded.value }
-      this.counters.malformed++
-      return { peerId, problem: `its answer is ${decoded.reason}` }
+      return { peerId, ...(await this.#requests.ask(peerId, null, signal)) }
     } catch (error) {
       const message = errorMessage(error)
       return {

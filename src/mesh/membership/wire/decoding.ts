@@ -16,6 +16,22 @@ export type DecodedFromOthers<Value> =
     }
   | { readonly ok: false; readonly reason: string }
 
+/** The wire format of a request between peers (peer-requests.ts). */
+export interface RequestProtocol<Question, Answer> {
+  readonly id: string
+  readonly timeoutMs?: number
+  /** Bounds an answer, and a question unless `questionBytesMax` does. */
+  readonly bytesMax: number
+  readonly questionBytesMax?: number
+  readonly question: Codec<Question>
+  readonly answer: Codec<Answer>
+}
+
+interface Codec<Message> {
+  readonly encode: (message: Message) => Uint8Array
+  readonly decode: (bytes: Uint8Array) => Decoded<Message>
+}
+
 export function refuse(reason: string): { readonly ok: false; readonly reason: string } {
   return { ok: false, reason }
 }

@@ -20,7 +20,12 @@ import {
 import type { SettingState } from '../core/settings.ts'
 import type { AgreedValue } from '../../../coordination/coordination.ts'
 import { isLabel } from '../../../base/name-forms.ts'
-import { type Decoded, isCount, refuse } from '../../../mesh/membership/wire/decoding.ts'
+import {
+  type Decoded,
+  isCount,
+  refuse,
+  type RequestProtocol,
+} from '../../../mesh/membership/wire/decoding.ts'
 import { isSignedBy, signingKeyOf } from '../../../mesh/membership/wire/signatures.ts'
 import { type Fields, fieldsOf, parseFields } from '../../../base/json-fields.ts'
 
@@ -130,6 +135,13 @@ export interface SettingsAnswer {
   readonly version: number
   /** States of the settings that are not applied as agreed, by key. */
   readonly states: ReadonlyMap<string, SettingState>
+}
+
+export const SETTINGS_REQUESTS: RequestProtocol<number, SettingsAnswer> = {
+  id: MESH_SETTINGS_PROTOCOL,
+  bytesMax: MESH_SETTINGS_BYTES_MAX,
+  question: { encode: encodeSettingsQuestion, decode: decodeSettingsQuestion },
+  answer: { encode: encodeSettingsAnswer, decode: decodeSettingsAnswer },
 }
 
 export function encodeSettingsQuestion(version: number): Uint8Array {

@@ -10,9 +10,14 @@
  * - `{ "ask": "failed", "text": TEXT }`: why the sender does not start again.
  */
 import type { NodeReport } from '../core/restart-machine.ts'
-import { type Decoded, isCount, refuse } from '../../../mesh/membership/wire/decoding.ts'
+import {
+  type Decoded,
+  isCount,
+  refuse,
+  type RequestProtocol,
+} from '../../../mesh/membership/wire/decoding.ts'
 import { cleanText, isPlanId } from './restart-fields.ts'
-import { isListOf, parseFields } from '../../../base/json-fields.ts'
+import { encodeJson, isListOf, parseFields } from '../../../base/json-fields.ts'
 import { isDatabaseName } from '../../../base/name-forms.ts'
 import { hasPeerIdForm } from '../../../mesh/transport/cluster.ts'
 
@@ -34,8 +39,14 @@ export type RestartQuestion =
   | { readonly ask: 'away'; readonly forMs: number }
   | { readonly ask: 'failed'; readonly text: string }
 
-export function encodeRestartQuestion(question: RestartQuestion): Uint8Array {
-  return Buffer.from(JSON.stringify(question))
+export const encodeRestartQuestion: (question: RestartQuestion) => Uint8Array = encodeJson
+
+export const RESTART_REQUESTS: RequestProtocol<RestartQuestion, NodeReport> = {
+  id: RESTART_PROTOCOL,
+  timeoutMs: 2_000,
+  bytesMax: RESTART_MESSAGE_BYTES_MAX,
+  question: { encode: encodeRestartQuestion, decode: decodeRestartQuestion },
+  answer: { encode: encodeNodeReport, decode: decodeNodeReport },
 }
 
 export function encodeNodeReport(report: NodeReport): Uint8Array {

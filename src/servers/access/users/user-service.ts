@@ -14,18 +14,14 @@ import { mergeUsers, type UserRecord } from './core/users.ts'
 import { MeshError } from '../../../base/errors.ts'
 import type { Coordination } from '../../../coordination/coordination.ts'
 import {
-  decodeUsersAnswer,
-  decodeUsersQuestion,
-  encodeUsersAnswer,
-  encodeUsersQuestion,
-  USERS_MESSAGE_BYTES_MAX,
-  USERS_PROTOCOL,
+  USERS_REQUESTS,
   type UsersAnswer,
   type UsersAnswerRefusal,
   type UsersQuestion,
 } from './wire/users.ts'
 import type { UserChangeView } from './views.ts'
-import { REQUEST_TIMEOUT_MS, collectAnswers } from '../../../mesh/membership/ask-members.ts'
+import { collectAnswers } from '../../../mesh/membership/ask-members.ts'
+import { PeerRequests } from '../../../mesh/membership/peer-requests.ts'
 import { agreeOnChange } from './agreed-change.ts'
 import type { UserStore } from './user-store.ts'
 import { type ComparisonDeps, Comparisons } from '../../../mesh/membership/comparisons.ts'
@@ -52,9 +48,11 @@ export class UserService {
   /** Settles when every change that the nodes may have agreed on is stored. */
   #committing: Promise<unknown> = Promise.resolve()
   readonly #comparisons: Comparisons
+  readonly #requests: PeerRequests<UsersQuestion, UsersAnswer>
 
   constructor(deps: UserServiceDeps) {
     this.#deps = deps
+    this.#requests = new PeerRequests(deps.mesh, USERS_REQUESTS, this.counters)
     this.#comparisons = new Comparisons(deps, {
       name: 'users',
       counters: this.counters,
@@ -64,11 +62,8 @@ export class UserService {
 
   /** @param agreement orders changes across nodes, once there is a coordination group */
   async start(agreement: UserAgreement | null = null): Promise<void> {
-    const { mesh } = this.#deps
     this.#agreement = agreement
-    await mesh.onRequest(USERS_PROTOCOL, USERS_MESSAGE_BYTES_MAX, (from, bytes) =>
-      this.#answer(from, bytes),
-    )
+    await this.#requests.serve((from, question) => this.#answer(from, question))
     this.#comparisons.start()
   }
 
@@ -110,29 +105,18 @@ export class UserService {
     }
   }
 
-  async #answer(from: string, bytes: Uint8Array): Promise<Uint8Array> {
+  async #answer(from: string, { digest, users, wanted }: UsersQuestion): Promise<UsersAnswer> {
     const { store, mesh } = this.#deps
-    const question = decodeUsersQuestion(bytes)
-    if (!question.ok) {
-      this.counters.malformed++
-      throw new MeshError('ERR_PROTOCOL', `a question about users is ${question.reason}`)
-    }
     if (!mesh.hasCurrentKey(from))
-      return encodeUsersAnswer({
-        digest: '0'.repeat(64),
-        versions: null,
-        users: [],
-        refused: 'stranger',
-      })
-    const { digest, users, wanted } = question.value
+      return { digest: '0'.repeat(64), versions: null, users: [], refused: 'stranger' }
     await this.#committing
     const refused = await this.#accept(from, users)
-    return encodeUsersAnswer({
+    return {
       digest: store.digest,
       versions: digest === store.digest ? null : [...store.users.values()],
       users: recordsOf(store.users, wanted),
       refused,
-    })
+    }
   }
 
   /** Merges a peer's records. Returns why one was refused, or null. */
@@ -190,14 +174,7 @@ export class UserService {
     if (lackedThere.length > 0 && !mesh.hasCurrentKey(peerId))
       throw refusal(peerId, 'stranger', false)
     const question: UsersQuestion = { digest: store.digest, users: lackedThere, wanted: lackedHere }
-    const bytes = await mesh.request(peerId, USERS_PROTOCOL, encodeUsersQuestion(question), {
-      timeoutMs: REQUEST_TIMEOUT_MS,
-      responseBytesMax: USERS_MESSAGE_BYTES_MAX,
-      signal,
-    })
-    const answer = decodeUsersAnswer(bytes)
-    if (answer.ok) return answer.value
-    throw new MeshError('ERR_PROTOCOL', `the answer of ${peerId} about users is ${answer.reason}`)
+    return await this.#requests.ask(peerId, question, signal)
   }
 }
 

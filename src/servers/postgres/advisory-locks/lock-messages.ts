@@ -2,8 +2,9 @@
  * `/reedbase/advisory-locks/1.0`: one stream carries the lock requests of all sessions of a node to
  * the node of a primary. Each frame is a JSON object. The locks end with the stream.
  */
-import { fieldsOf, isListOf, parseFields } from '../../../base/json-fields.ts'
-import { FrameReader, FrameWriter, OversizedFrameError } from '../../../base/streams/framing.ts'
+import { guarded } from '../../../base/background.ts'
+import { encodeJson, fieldsOf, isListOf, parseFields } from '../../../base/json-fields.ts'
+import { MessageStream } from '../../../base/streams/message-stream.ts'
 import type { ByteStream } from '../../../base/streams/streams.ts'
 import type { Lock } from './core/lock-table.ts'
 
@@ -79,37 +80,17 @@ export function overStream<In, Out>(
   decode: (bytes: Uint8Array) => In | null,
   local: Endpoint<In>,
 ): Endpoint<Out> {
-  const writer = new FrameWriter(stream)
-  let isClosed = false
+  const messages = new MessageStream(stream)
   const close = (): void => {
-    if (isClosed) return
-    isClosed = true
-    writer.close()
-    stream.abort(new Error('the stream of advisory locks has ended'))
-    local.close()
+    messages.close()
   }
-  const reader = new FrameReader((frame) => {
-    const message = decode(frame)
-    if (message === null) close()
-    else if (!isClosed) local.handle(message)
-  })
+  const onMessage = guarded((message: In) => local.handle(message), close)
   // The caller needs the returned endpoint before the first message is handled.
-  queueMicrotask(() => {
-    stream.onClose(close)
-    stream.onEnd(close)
-    stream.onBytes((bytes) => {
-      try {
-        reader.push(bytes)
-      } catch (error) {
-        close()
-        if (!(error instanceof OversizedFrameError)) throw error
-      }
-    })
-  })
+  queueMicrotask(() => messages.listen({ decode, onMessage, onClose: () => local.close() }))
   return {
     handle: (message) => {
-      writer.push(Buffer.from(JSON.stringify(message)))
-      if (writer.queuedBytes > UNSENT_BYTES_MAX) close()
+      messages.writer.push(encodeJson(message))
+      if (messages.writer.queuedBytes > UNSENT_BYTES_MAX) close()
     },
     close,
   }

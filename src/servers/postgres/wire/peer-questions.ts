@@ -2,8 +2,9 @@
  * `/reedbase/postgres-clients/1.0`: what a node asks a peer on behalf of its PostgreSQL clients.
  * A question and its answer are one JSON object each.
  */
-import { fieldsOf, parseFields } from '../../../base/json-fields.ts'
+import { encodeJson, fieldsOf, parseFields } from '../../../base/json-fields.ts'
 import { readKeys, type ScramKeys } from '../../../engines/postgres/connections/scram-keys.ts'
+import type { RequestProtocol } from '../../../mesh/membership/wire/decoding.ts'
 import type { ScramChallenge } from '../login/role-scram.ts'
 import type { ScramProof } from '../login/scram.ts'
 import type { ServerRole } from '../../../engines/postgres/engine-options.ts'
@@ -32,8 +33,13 @@ export interface PeerAnswer {
 
 export const NO_ANSWER: PeerAnswer = { isCancelled: null, role: null }
 
-export function encodeExchange(value: PeerQuestion | PeerAnswer): Uint8Array {
-  return Buffer.from(JSON.stringify(value))
+/** A question that this version does not know reads as null, and gets `NO_ANSWER`. */
+export const CLIENT_REQUESTS: RequestProtocol<PeerQuestion | null, PeerAnswer> = {
+  id: CLIENTS_PROTOCOL,
+  timeoutMs: 2_000,
+  bytesMax: QUESTION_BYTES_MAX,
+  question: { encode: encodeJson, decode: (bytes) => ({ ok: true, value: decodeQuestion(bytes) }) },
+  answer: { encode: encodeJson, decode: (bytes) => ({ ok: true, value: decodeAnswer(bytes) }) },
 }
 
 /** Returns null for a malformed question, and for one of a later version. */

@@ -17,7 +17,7 @@ import {
   type RingRefusal,
   type RingSummary,
 } from '../core/ring.ts'
-import { type Decoded, isCount, refuse } from '../../wire/decoding.ts'
+import { type Decoded, isCount, refuse, type RequestProtocol } from '../../wire/decoding.ts'
 import { clusterKeyBytes, keyFingerprint } from '../../../transport/cluster.ts'
 import { type Fields, isListOf, isMapping } from '../../../../base/json-fields.ts'
 
@@ -46,6 +46,13 @@ export interface KeysAnswer {
 
 export const encodeKeysQuestion: (question: KeysQuestion) => Uint8Array = encode
 export const encodeKeysAnswer: (answer: KeysAnswer) => Uint8Array = encode
+
+export const KEYS_REQUESTS: RequestProtocol<KeysQuestion, KeysAnswer> = {
+  id: KEYS_PROTOCOL,
+  bytesMax: KEYS_MESSAGE_BYTES_MAX,
+  question: { encode: encode, decode: decodeKeysQuestion },
+  answer: { encode: encode, decode: decodeKeysAnswer },
+}
 
 /** Never throws. */
 export function decodeKeysQuestion(bytes: Uint8Array): Decoded<KeysQuestion> {

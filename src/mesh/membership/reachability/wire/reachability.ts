@@ -5,9 +5,10 @@
  * long the finding has held and LOST the probes lost in a row. Working paths are left out, so that
  * the response stays small in a mesh of any size.
  */
+import { parseFields } from '../../../../base/json-fields.ts'
 import type { PathFinding } from '../../core/types.ts'
 import { hasPeerIdForm } from '../../../transport/cluster.ts'
-import { type Decoded, isCount, refuse } from '../../wire/decoding.ts'
+import { type Decoded, isCount, refuse, type RequestProtocol } from '../../wire/decoding.ts'
 
 export const REACHABILITY_PROTOCOL = '/reedbase/reachability/1.0'
 /** Size of a reachability response. */
@@ -38,6 +39,14 @@ export interface ReachabilityAnswer {
   readonly omitted: number
 }
 
+export const REACHABILITY_REQUESTS: RequestProtocol<null, ReachabilityAnswer> = {
+  id: REACHABILITY_PROTOCOL,
+  bytesMax: REACHABILITY_ANSWER_BYTES_MAX,
+  questionBytesMax: 0,
+  question: { encode: () => new Uint8Array(0), decode: () => ({ ok: true, value: null }) },
+  answer: { encode: ({ troubled }) => encodeReachability(troubled), decode: decodeReachability },
+}
+
 /** Encodes the first paths and counts the rest. */
 export function encodeReachability(troubled: readonly DegradedPath[]): Uint8Array {
   const paths = troubled
@@ -54,14 +63,7 @@ export function encodeReachability(troubled: readonly DegradedPath[]): Uint8Arra
 /** Never throws. */
 export function decodeReachability(bytes: Uint8Array): Decoded<ReachabilityAnswer> {
   if (bytes.length > REACHABILITY_ANSWER_BYTES_MAX) return refuse('too long')
-  let message: { readonly paths?: unknown; readonly omitted?: unknown } | null
-  try {
-    message = JSON.parse(Buffer.from(bytes).toString('utf8')) as typeof message
-  } catch {
-    return refuse('not JSON')
-  }
-  const paths = message?.paths
-  const omitted = message?.omitted
+  const { paths, omitted } = parseFields(bytes)
   if (!Array.isArray(paths) || paths.length > REACHABILITY_PATHS_MAX || !isCount(omitted))
     return refuse('no list of paths')
   const troubled: DegradedPath[] = []

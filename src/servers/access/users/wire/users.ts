@@ -27,8 +27,19 @@ import {
   type UserVersion,
 } from '../core/users.ts'
 import { isLabel, isDatabaseName } from '../../../../base/name-forms.ts'
-import { type Decoded, isCount, refuse } from '../../../../mesh/membership/wire/decoding.ts'
-import { type Fields, fieldsOf, isListOf, parseFields } from '../../../../base/json-fields.ts'
+import {
+  type Decoded,
+  isCount,
+  refuse,
+  type RequestProtocol,
+} from '../../../../mesh/membership/wire/decoding.ts'
+import {
+  encodeJson,
+  type Fields,
+  fieldsOf,
+  isListOf,
+  parseFields,
+} from '../../../../base/json-fields.ts'
 
 export const USERS_PROTOCOL = '/reedbase/users/1.0'
 /** Size limit of a question or answer about users. */
@@ -61,8 +72,13 @@ export function usersDigest(users: Users): string {
   return createHash('sha256').update(versions.join('')).digest('hex')
 }
 
-export function encodeUsersQuestion(question: UsersQuestion): Uint8Array {
-  return Buffer.from(JSON.stringify(question))
+export const encodeUsersQuestion: (question: UsersQuestion) => Uint8Array = encodeJson
+
+export const USERS_REQUESTS: RequestProtocol<UsersQuestion, UsersAnswer> = {
+  id: USERS_PROTOCOL,
+  bytesMax: USERS_MESSAGE_BYTES_MAX,
+  question: { encode: encodeUsersQuestion, decode: decodeUsersQuestion },
+  answer: { encode: encodeUsersAnswer, decode: decodeUsersAnswer },
 }
 
 export function encodeUsersAnswer({ versions, ...answer }: UsersAnswer): Uint8Array {

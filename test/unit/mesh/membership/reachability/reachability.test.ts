@@ -60,7 +60,7 @@ function setUp({
   denied?: readonly string[]
 }) {
   const asked: string[] = []
-  let serve: (() => Uint8Array) | null = null
+  let serve: (() => Uint8Array | Promise<Uint8Array>) | null = null
   const clock = new VirtualClock()
   const service = new ReachabilityService({
     selfPeerId: peerId('db1'),
@@ -76,7 +76,7 @@ function setUp({
         return answer instanceof Error ? Promise.reject(answer) : Promise.resolve(answer)
       },
       onRequest: (_protocol, _bytesMax, handler) => {
-        serve = () => handler(peerId('db2'), new Uint8Array(0)) as Uint8Array
+        serve = () => handler(peerId('db2'), new Uint8Array(0))
         return Promise.resolve()
       },
     },
@@ -128,7 +128,10 @@ describe('paths from the local node', () => {
       ['a', false],
       ['b', true],
     ])
-    expect(decodeReachability(served())).toEqual({ ok: true, value: { troubled: [], omitted: 0 } })
+    expect(decodeReachability(await served())).toEqual({
+      ok: true,
+      value: { troubled: [], omitted: 0 },
+    })
   })
 
   it('are reported to others when degraded and the member is up', async () => {
@@ -137,7 +140,7 @@ describe('paths from the local node', () => {
       paths: [path('a', 'direct'), path('b', 'inbound-only', 7), path('c', 'none')],
     })
     await service.start()
-    expect(decodeReachability(served())).toEqual({
+    expect(decodeReachability(await served())).toEqual({
       ok: true,
       value: {
         troubled: [
