@@ -86,7 +86,9 @@ export class CopyPositions implements FailoverServer {
       if (wanted?.system !== source.history.identity) return positionText(source.position())
       const record = lease?.record ?? null
       const isEarlier = record !== null && wanted.timeline < source.history.epoch
-      return isEarlier ? this.#carriedOver(wanted, source.history, record) : text
+      if (isEarlier) return this.#carriedOver(wanted, source.history, record)
+      // A position of a later epoch shows a takeover that this node has not heard of yet.
+      if (wanted.timeline <= source.history.epoch) return text
     }
     if (role.kind === 'follower' && (await reaches(role.follower, wanted, signal))) return text
     throw new MeshError('ERR_TOO_STALE', `this copy of ${this.#database} lacks a recent write`, {

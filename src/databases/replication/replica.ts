@@ -8,7 +8,6 @@ import { realpath } from 'node:fs/promises'
 import { basename, join } from 'node:path'
 import { background } from '../../base/background.ts'
 import { errorMessage, type MeshError, notStarted } from '../../base/errors.ts'
-import { ignoreMissing } from '../../base/files/atomic-write.ts'
 import type { Log } from '../../base/log.ts'
 import { type Clock, waitAtMost } from '../../base/time/clock.ts'
 import { inspectDatabasePath } from '../../engines/duckdb/database-path.ts'
@@ -78,6 +77,8 @@ export interface ReplicaDeps {
   readonly folder: string
   /** Engines that are open at the same time have different generations. */
   readonly makeEngine: (files: ServedFiles, gate: WriteGate, generation: number) => RemoteEngine
+  /** The open copies of the process. A simulated process has its own. */
+  readonly neighbours?: Set<Replica>
   readonly clock: Clock
   readonly log: Log
 }
@@ -94,6 +95,7 @@ export class Replica implements Publisher {
   successor: Pick<Successor, 'force' | 'mayReplaceWriter'> | null = null
   readonly #settings: CopySettings
   readonly #deps: ReplicaDeps
+  readonly #neighbours: Set<Replica>
   readonly #closing = new AbortController()
   readonly #positions: CopyPositions
   readonly #listeners = new Set<() => void>()
@@ -117,6 +119,7 @@ export class Replica implements Publisher {
     this.log = deps.log
     this.#settings = settings
     this.#deps = deps
+    this.#neighbours = deps.neighbours ?? openReplicas
     const role = (): SourceRole | FollowerRole => this.#copyRole as SourceRole | FollowerRole
     this.#positions = new CopyPositions(database, role, clock.wallMs())
     this.gate = new WriteGate({
@@ -134,7 +137,7 @@ export class Replica implements Publisher {
     try {
       await replica.#open()
     } catch (error) {
-      openReplicas.delete(replica)
+      replica.#neighbours.delete(replica)
       throw error
     }
     return replica
@@ -148,7 +151,7 @@ export class Replica implements Publisher {
     this.#savedRole = savedRole
     if (savedRole === null ? settings.follow !== undefined : savedRole.part === 'follower') {
       this.#copyRole = { kind: 'follower', follower: await this.openFollower() }
-      openReplicas.add(this)
+      this.#neighbours.add(this)
       return
     }
     const own = await this.#inspect(savedRole?.part === 'primary' ? savedRole.description : null)
@@ -156,7 +159,7 @@ export class Replica implements Publisher {
     if (settings.takeover !== undefined && own.kind !== 'duckdb')
       throw unwritableError(deps.database)
     // Of two copies that open at once, only the later one sees the other.
-    openReplicas.add(this)
+    this.#neighbours.add(this)
     for (const use of this.#files()) await checkUnowned(use, this.#otherFiles())
     const hasHistory =
       existsSync(historyPathOf(deps.folder)) &&
@@ -315,7 +318,7 @@ export class Replica implements Publisher {
       traffic: this.traffic,
       serve: (state, path) => this.#serveState(state, path),
       untilReleased: async ({ path }, cancels) => {
-        const folder = (await realpath(path).catch(ignoreMissing)) ?? path
+        const folder = await realpath(path).catch(() => path)
         if (cancels === true) log.warn({ database }, cancelledReadersText(database))
         if (this.#own === null) await this.engine?.untilReleased(folder, cancels)
       },
@@ -413,7 +416,7 @@ export class Replica implements Publisher {
     await this.#retiring?.done
     await this.#founding?.catch(() => undefined)
     await this.follower?.close()
-    await Promise.resolve(this.#engine?.remote.close()).finally(() => openReplicas.delete(this))
+    await Promise.resolve(this.#engine?.remote.close()).finally(() => this.#neighbours.delete(this))
     await this.source?.close()
   }
 
@@ -429,7 +432,7 @@ export class Replica implements Publisher {
   }
 
   #otherFiles(): FileUse[] {
-    return [...openReplicas].flatMap((other) => (other === this ? [] : other.#files()))
+    return [...this.#neighbours].flatMap((other) => (other === this ? [] : other.#files()))
   }
 
   /** The entry node places a refused write again, once it knows a primary. */

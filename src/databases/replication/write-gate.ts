@@ -17,6 +17,11 @@ export class WriteGate {
   #locks = 0
   /** Writes that may have committed, and wait for their follower or lease. */
   unconfirmed = 0
+  /**
+   * Set while the file may have an unconfirmed commit that no write waits for: from an earlier run,
+   * or from a write whose outcome is unknown. Each such write sets a new value.
+   */
+  doubt: symbol | null = Symbol()
 
   constructor(deps: WriteGateDeps) {
     this.#deps = deps

@@ -130,6 +130,11 @@ export class FollowerMachine {
     this.#orphanedAtMs = nowMs + ORPHANED_AFTER_MS
   }
 
+  /** The driver has read the record of the last run only now. It ends with `handleOpened`. */
+  handleHeld(held: StateSummary | null): void {
+    this.#held = held
+  }
+
   handleOpened(nowMs: number, isWhole: boolean): FollowerEffect | null {
     this.#isWhole = isWhole
     return this.#rest(nowMs)
@@ -210,8 +215,9 @@ export class FollowerMachine {
     const held = this.#held
     if (held === null || this.#isReset) return null
     const { epoch } = this.#takeover
-    if (stamp.identity === held.stamp.identity && held.stamp.epoch < epoch && stamp.epoch === epoch)
-      return null
+    const isLater = stamp.identity === held.stamp.identity && stamp.epoch > held.stamp.epoch
+    // A damaged copy has nothing to keep aside, and only the new primary can mend it.
+    if (isLater && (stamp.epoch === epoch || !this.#isWhole)) return null
     // The same files under another stamp overwrite nothing.
     if (digest === held.digest && relation !== 'older-epoch') return null
     if (relation !== 'follows') return relation

@@ -135,7 +135,7 @@ export class CopyStore {
     const log = slot.pathOf(logNameOf(description))
     if (((await stat(log).catch(ignoreMissing))?.size ?? 0) > logBytes)
       await (logBytes === 0 ? rm(log) : truncate(log, logBytes))
-    this.#spares.push(slot)
+    this.#spares = [slot]
     await slot.scan(signal)
     if (digestOf(slot.files) !== digest) return
     await this.#link(slot)

@@ -68,7 +68,7 @@ export class Follower implements Publisher {
   readonly #changes: Changes
   readonly #machine: FollowerMachine
   readonly #timer: MachineTimer
-  readonly #held: HeldState | null
+  #held: HeldState | null
   readonly #keeper: Keeper | null
   #connected: { readonly peers: Peers; readonly fetcher: Fetcher } | null = null
   #answered: { readonly state: State; readonly source: PeerCopy } | null = null
@@ -84,6 +84,8 @@ export class Follower implements Publisher {
   #lostRecord: MeshError | null = null
   #lacksSource = false
   #isOpened = false
+  /** The disk has failed while the files of the last run were checked. They may be sound. */
+  #isUnchecked = false
   /** The most that any try has had of the next state, and when it got there. */
   #furthest: { readonly bytes: number; readonly atMs: number }
 
@@ -124,6 +126,7 @@ export class Follower implements Publisher {
       follower.#lostRecord = followError(
         error.message.replace(/\.$/, ''),
         `Run rdb db:follow ${deps.database} --reset on the follower's node, which makes its copy equal to the source.`,
+        error.cause,
       )
       return follower
     }
@@ -135,19 +138,7 @@ export class Follower implements Publisher {
     const { signal } = this.#closing
     const fetcher = new Fetcher({ ...this.#deps, ...this.#deps.settings, peers, signal })
     this.#connected = { peers, fetcher }
-    this.#run(async () => {
-      const opening = this.store.served === null ? this.store.open(this.#held) : Promise.resolve()
-      await opening.finally(() => {
-        this.#isOpened = true
-        this.#furthest = { bytes: 0, atMs: this.#deps.clock.nowMs() }
-      })
-      const state = this.store.served?.state
-      this.#shown = state?.stamp ?? null
-      if (state !== undefined) await this.#deps.serve(state, this.store.pathOf(state.description))
-      else if (this.#held !== null) this.#logDamage()
-      if (state !== undefined) this.#keeper?.handleServed(state)
-      return this.#machine.handleOpened(this.#deps.clock.nowMs(), this.store.served !== null)
-    })
+    this.#run(() => this.#openFiles())
   }
 
   /** Before `start`: builds a state from local blocks. Returns false if some were missing. */
@@ -307,6 +298,22 @@ export class Follower implements Publisher {
     await this.store.remove()
   }
 
+  async #openFiles(): Promise<FollowerEffect | null> {
+    this.#isUnchecked = true
+    const opening = this.store.served === null ? this.store.open(this.#held) : Promise.resolve()
+    await opening.finally(() => {
+      this.#isOpened = true
+      this.#furthest = { bytes: 0, atMs: this.#deps.clock.nowMs() }
+    })
+    this.#isUnchecked = false
+    const state = this.store.served?.state
+    this.#shown = state?.stamp ?? null
+    if (state !== undefined) await this.#deps.serve(state, this.store.pathOf(state.description))
+    else if (this.#held !== null) this.#logDamage()
+    if (state !== undefined) this.#keeper?.handleServed(state)
+    return this.#machine.handleOpened(this.#deps.clock.nowMs(), this.store.served !== null)
+  }
+
   #runSeeding<T>(work: () => Promise<T>): Promise<T> {
     const done = this.#step.then(() => {
       this.#closing.signal.throwIfAborted()
@@ -369,6 +376,13 @@ export class Follower implements Publisher {
     fetcher: Fetcher,
   ): Promise<FollowerEffect | null> {
     const { database, clock, log } = this.#deps
+    // With a cause the record could not be read, and may be sound.
+    if (this.#lostRecord?.cause !== undefined) {
+      this.#held = await readHeldState(this.#deps.folder)
+      this.#lostRecord = null
+      this.#machine.handleHeld(this.#held)
+      return await this.#openFiles()
+    }
     const mended = await this.store.mend()
     if (mended !== null) {
       await this.#deps.serve(mended, this.store.pathOf(mended.description))
@@ -377,6 +391,8 @@ export class Follower implements Publisher {
     }
     const source = chooseSource(peers.copies(), peers.sourceInUse())
     if (this.#lostRecord !== null) throw this.#lostRecord
+    // Without a source these files are all that is left, and a takeover may need them.
+    if (this.#isUnchecked && source?.isUp !== true) return await this.#openFiles()
     // The first answer of a large source takes long, and the old reason would be shown meanwhile.
     if (this.#lacksSource && source?.isUp === true) this.#noteSuccess()
     this.#lacksSource = source?.isUp !== true
@@ -411,6 +427,7 @@ export class Follower implements Publisher {
     const { state, source } = this.#answered
     const progress = { doneBytes: 0, totalBytes: bytesOf(state.files) }
     const isFirst = this.served === null
+    this.#isUnchecked = false
     this.#progress = progress
     try {
       this.#missed = await this.store.advance(state, {

@@ -55,7 +55,7 @@ export async function confirmedTransaction(
   await lease.admit(BEGIN_WAIT_MS)
   const transaction = await engine.begin(options)
   // The transaction may end without a commit, so its snapshot needs a confirmation of its own.
-  let isSnapshotSafe = gate.unconfirmed === 0
+  let isSnapshotSafe = gate.unconfirmed === 0 && gate.doubt === null
   const confirmStatement = ({ signal }: EngineRequest): Promise<void> =>
     confirmShown(lease, 'ERR_TRANSACTION_LOST', AbortSignal.any([signal, options.signal]))
   return {
@@ -92,8 +92,13 @@ async function confirmed<T>({ lease, gate }: Primary, commit: () => Promise<T>):
   gate.unconfirmed++
   try {
     const outcome = await commit()
+    const { doubt } = gate
     await lease.confirmWrite()
+    if (gate.doubt === doubt) gate.doubt = null
     return outcome
+  } catch (error) {
+    if (!showsData(error)) gate.doubt = Symbol()
+    throw error
   } finally {
     gate.unconfirmed--
   }

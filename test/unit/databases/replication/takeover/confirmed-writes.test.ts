@@ -17,8 +17,12 @@ function setUp(execute: () => Promise<unknown>, unconfirmed = 0) {
   const transaction = { execute, commit: fails, rollback: () => Promise.resolve() }
   const primary = {
     engine: { execute, begin: () => Promise.resolve(transaction) },
-    lease: { admit: () => Promise.resolve(), confirmWrite: () => round.promise },
-    gate: { unconfirmed },
+    lease: {
+      admit: () => Promise.resolve(),
+      confirmWrite: () => round.promise,
+      handleError: () => undefined,
+    },
+    gate: { unconfirmed, doubt: null },
   } as unknown as Parameters<typeof confirmedResult>[0]
   const { signal } = caller
   const request = { sql: 'INSERT', parameters: [], isWrite: true, signal }
@@ -37,7 +41,7 @@ function setUp(execute: () => Promise<unknown>, unconfirmed = 0) {
     await settle(3)
     return seen
   }
-  return { round, caller, start }
+  return { round, caller, start, primary }
 }
 
 describe('what may show an unconfirmed commit', () => {
@@ -71,6 +75,16 @@ describe('what may show an unconfirmed commit', () => {
     caller.abort()
     await settle(3)
     expect(seen.outcome).toBe('ERR_QUERY_CANCELLED')
+  })
+
+  it('includes the snapshot after a write whose outcome is unknown, until one is confirmed', async () => {
+    const { round, start, primary } = setUp(answers)
+    round.reject(new MeshError('ERR_QUERY_AMBIGUOUS', 'not confirmed'))
+    expect((await start('single')).outcome).toBe('ERR_QUERY_AMBIGUOUS')
+    expect((await start('statement')).outcome).toBe('ERR_TRANSACTION_LOST')
+    primary.lease.confirmWrite = () => Promise.resolve()
+    await start('single')
+    expect(primary.gate).toEqual({ unconfirmed: 0, doubt: null })
   })
 
   it('does not delay a transaction whose snapshot is confirmed', async () => {
