@@ -8,6 +8,9 @@ const heapTests = [
   'test/unit/base/process/buffer-collection.test.ts',
 ]
 
+/** Simulations that replace calls of Node.js, and so need a process of their own. */
+const replacingTests = ['test/simulation/replication/*.test.ts']
+
 /**
  * Meshes that live through minutes of failures, long simulations, PostgreSQL servers in every
  * setting, and guides that run from their first command to their last: `npm run test:long`. The
@@ -133,7 +136,7 @@ const long = [
   'test/integration/servers/postgres/catalog/migrations.test.ts',
   'test/released/sql-answers.test.ts',
   'test/simulation/consensus/consensus.test.ts',
-  'test/simulation/two-phase/two-phase.test.ts',
+  'test/simulation/two-phase/safeguards.test.ts',
   'test/simulation/coordinates.test.ts',
   'test/simulation/membership-scenarios.test.ts',
   'test/simulation/routing.test.ts',
@@ -181,7 +184,7 @@ export default defineConfig({
             'test/{unit,property,contract,simulation,fuzz,differential,round-trip}/**/*.test.ts',
             ...releasedPure,
           ],
-          exclude: [...heapTests, ...long],
+          exclude: [...heapTests, ...replacingTests, ...long],
         },
       },
       // Tests with sockets, engines and processes.
@@ -189,7 +192,11 @@ export default defineConfig({
         extends: true,
         test: {
           name: 'real',
-          include: ['test/{integration,docs,released}/**/*.test.ts', ...heapTests],
+          include: [
+            'test/{integration,docs,released}/**/*.test.ts',
+            ...heapTests,
+            ...replacingTests,
+          ],
           exclude: [...long, ...root, ...releasedPure],
         },
       },

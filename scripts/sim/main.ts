@@ -6,12 +6,11 @@
 import { readFlags } from '../flags.ts'
 import { checkConsensus } from './consensus.ts'
 import { checkCopies } from './copies.ts'
+import { checkDrivers } from './drivers.ts'
 import type { ExperimentInput } from './experiment.ts'
 import { EXPERIMENTS } from './experiments/index.ts'
 import { report } from './report.ts'
 import type { Figures } from './statistics.ts'
-import { checkTakeover } from './takeover.ts'
-import { checkTransactions } from './transactions.ts'
 
 const NODES_MAX = 10_000
 const SEEDS_MAX = 1000
@@ -91,8 +90,8 @@ async function main(): Promise<number> {
     const seeds = integer(values.seeds, values.seed === undefined ? 200 : 1, 1, CONSENSUS_SEEDS_MAX)
     if (first === null) return refuse('--seed takes an integer from 0 on')
     if (seeds === null) return refuse(`--seeds takes an integer from 1 to ${CONSENSUS_SEEDS_MAX}`)
-    if (name === 'takeover') return checkTakeover(first, seeds)
-    if (name === 'transactions') return await checkTransactions(first, seeds)
+    if (name === 'takeover' || name === 'transactions')
+      return await checkDrivers(name, first, seeds)
     return name === 'copies' ? checkCopies(first, seeds) : await checkConsensus(first, seeds)
   }
   if (name === 'report') {

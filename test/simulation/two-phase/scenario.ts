@@ -1,24 +1,25 @@
 /**
- * Runs transactions across two PostgreSQL databases and a DuckDB database, while coordinators,
- * participants and voters are killed at any step, paused and suspected, and messages are lost or
- * late. Then everybody returns, and the outcome is judged.
+ * Runs transactions across databases while nodes are killed at any step, frozen and suspected,
+ * databases fail, and messages are lost or late. Then all recover, and the outcome is judged.
  */
-import { DEFAULT_PACE } from '../../../src/coordination/raft/core/pace.ts'
+import { DECISIONS_PREFIX } from '../../../src/coordination/coordination.ts'
 import { writeName } from '../../../src/queries/two-phase/core/prepared-names.ts'
-import type { SimulatedClient } from '../consensus/client.ts'
-import { SimulatedGroup } from '../consensus/group.ts'
-import { Host } from '../consensus/host.ts'
-import { World } from '../consensus/world.ts'
-import { SimulatedNode, type Site, type Transfer } from './node.ts'
-import { DecidingStore, type Process, Store, Wires } from './site.ts'
+import { SWEEP_MS } from '../../../src/queries/two-phase/core/sweep.ts'
+import { QUORUM } from '../processes/coordination.ts'
+import type { Host } from './host.ts'
+import { type Transfer, World } from './world.ts'
 
-const VOTERS = 3
-const FAULTS_FROM_MS = 2_500
-const FAULTS_UNTIL_MS = 9_000
-/** Late messages take up to 8 s, and a lost answer of the voters as long. */
-const CALM_UNTIL_MS = 22_000
-const END_MS = 27_000
+const FAULTS_MS = 6_000
+/** Long enough for two sweeps to see a commit that a database has not finished. */
+const LONG_OUTAGE_MS = 2.5 * SWEEP_MS
+const RECOVERY_MS_MAX = 10 * SWEEP_MS
 const TRANSFERS = 24
+const LISTS = [
+  ['east', 'vault'],
+  ['vault', 'west', 'east'],
+  ['east', 'west'],
+  ['west', 'east'],
+]
 const FOREIGN_NAMES = [
   'of another program',
   writeName({
@@ -33,162 +34,130 @@ const FOREIGN_NAMES = [
   }),
 ]
 
+/** `slow` has no faults. `replaced` and `restored` lose the registers of the DuckDB database. */
+export type Kind = 'faults' | 'slow' | 'replaced' | 'restored'
+
+const KINDS: readonly Kind[] = ['slow', 'replaced', 'restored', ...Array<Kind>(7).fill('faults')]
+
 export interface Figures {
   committed: number
   rolledBack: number
   /** Transactions whose client got no outcome. */
   unanswered: number
-  kills: number
 }
 
-/** @throws Error that names the broken rule */
-export async function runTwoPhase(seed: number): Promise<Figures> {
+/** @throws BrokenRule */
+export async function runTwoPhase(
+  seed: number,
+  kind = KINDS[seed % KINDS.length],
+): Promise<Figures> {
   const world = new World(seed)
-  const figures = { committed: 0, rolledBack: 0, unanswered: 0, kills: 0 }
-  // One run in ten is slow and has no faults. In one, the DuckDB database loses its registers.
-  const isSlow = seed % 10 === 0
-  const damage = seed % 10 !== 1 ? null : world.pick(['replaced', 'restored'] as const)
-  const hasLog = damage === null && world.chance(0.6)
-  const { site, start } = createSite(world, hasLog, isSlow ? 15 : 60)
-  const { wires, vault } = site
-  if (isSlow) wires.delayMsMax = 300
-  else world.after(FAULTS_FROM_MS, () => startFaults(site, start, figures))
-  world.after(FAULTS_UNTIL_MS, () => {
-    wires.onStep = () => undefined
-    wires.lossRatio = wires.lateRatio = site.suspicionRatio = 0
-    wires.delayMsMax = 5
-  })
-  if (damage !== null)
-    world.after(world.between(4_000, FAULTS_UNTIL_MS), () => vault.damage(damage))
-  const lists = [
-    ['east', 'vault'],
-    ['east', 'west', 'vault'],
-    ...(hasLog
-      ? [
-          ['east', 'west'],
-          ['west', 'east'],
-        ]
-      : []),
-  ]
-  const transfers: Transfer[] = []
-  for (let id = 0; id < TRANSFERS; id++)
-    world.after(world.between(FAULTS_FROM_MS, FAULTS_UNTIL_MS), () => {
-      const node = world.pick([...site.nodes.values()])
-      const transfer: Transfer = { id, databases: world.pick(lists), answer: 'unknown' }
-      node.run.arrive(() => {
-        transfers.push(transfer)
-        node.transact(transfer).catch((error: unknown) => world.fail(error))
+  const { cluster, scheduler, hosts, east, vault } = world
+  const figures = { committed: 0, rolledBack: 0, unanswered: 0 }
+  for (const name of FOREIGN_NAMES) east.store.prepared.set(name, { transfer: -2, sinceWallMs: 0 })
+  await cluster.run(async () => {
+    await scheduler.pass(100)
+    if (kind === 'slow') cluster.network.delayMsMax = 300
+    else startFaults(world)
+    if (kind === 'replaced' || kind === 'restored')
+      scheduler.after(1_500 + scheduler.below(FAULTS_MS - 1_500), () => vault.store.damage(kind))
+    for (let count = 0; count < TRANSFERS; count++)
+      scheduler.after(scheduler.below(FAULTS_MS), () => {
+        const { node } = scheduler.pick(hosts)
+        cluster.runAt(node.process, () => world.transfer(node, scheduler.pick(LISTS)))
       })
-    })
-  await world.runUntil(CALM_UNTIL_MS)
-  for (const node of site.nodes.values()) node.sweep()
-  await world.runUntil(END_MS)
-  for (const transfer of transfers) {
-    const isKept = checkTransfer(site, transfer)
-    if (isSlow && !isKept)
-      throw new Error(`transaction ${transfer.id} was only slow, and was aborted`)
-    figures[isKept ? 'committed' : 'rolledBack']++
-    if (transfer.answer === 'unknown') figures.unanswered++
-  }
-  checkLeftovers(site)
+    await scheduler.pass(FAULTS_MS)
+    endFaults(world)
+    await recover(world)
+    for (const transfer of world.transfers) {
+      const isKept = checkTransfer(world, transfer)
+      if (kind === 'slow' && !isKept)
+        throw new Error(`transaction ${transfer.id} was only slow, and was aborted`)
+      figures[isKept ? 'committed' : 'rolledBack']++
+      if (transfer.answer === 'unknown') figures.unanswered++
+    }
+    checkLeftovers(world)
+  })
   return figures
 }
 
-function createSite(
-  world: World,
-  hasLog: boolean,
-  haste: number,
-): { site: Site; start: (database: string) => void } {
-  const vault = new DecidingStore()
-  const stores = new Map([
-    ['east', new Store()],
-    ['west', new Store()],
-    ['vault', vault],
-  ])
-  const group = hasLog
-    ? new SimulatedGroup(world, { voters: VOTERS, clients: 0, pace: DEFAULT_PACE, drift: 0.01 })
-    : null
-  let ids = 0
-  const newId = (): string => (++ids).toString(16).padStart(12, '0')
-  const site: Site = {
-    wires: new Wires(world),
-    group,
-    nodes: new Map(),
-    stores,
-    vault,
-    suspicionRatio: 0,
-    haste,
-    newId,
-  }
-  for (const name of FOREIGN_NAMES) stores.get('east')?.prepared.set(name, -1)
-  const start = (database: string): void => {
-    const at = [...stores.keys()].indexOf(database)
-    const node = new SimulatedNode(site, new Host(world, VOTERS + at, 1), database)
-    site.nodes.set(database, node)
-    const client: Pick<SimulatedClient, 'run' | 'handleAnswer' | 'handleLeader'> = {
-      run: node.run,
-      handleAnswer: (number, answer) =>
-        site.wires.send(() => node.run.arrive(() => node.client.handleAnswer(number, answer))),
-      handleLeader: (leader) => node.run.arrive(() => (node.leader = leader)),
+function startFaults({ cluster, scheduler, hosts }: World): void {
+  const { network, coordination } = cluster
+  const stepRatio = scheduler.pick([0.002, 0.005, 0.015])
+  const suspicionRatio = scheduler.pick([0, 0.05, 0.3])
+  network.lossRatio = scheduler.pick([0, 0.01, 0.05])
+  network.lateRatio = scheduler.pick([0, 0.01, 0.05])
+  network.delayMsMax = scheduler.pick([2, 50, 200])
+  coordination.lateRatio = scheduler.pick([0, 0.2])
+  const strike = (host: Host): void => {
+    const { process } = host.node
+    if (!process.isRunning) return
+    const forMs =
+      scheduler.pick([500, 500, 4_000, 4_000, LONG_OUTAGE_MS]) * (0.8 + scheduler.random() / 5)
+    const fault = scheduler.pick(['kill', 'kill', 'freeze', 'cut', 'failing database'] as const)
+    scheduler.note(`FAULT ${fault} at ${process.name} for ${Math.round(forMs)} ms`)
+    if (fault === 'freeze') process.frozenUntilMs = scheduler.nowMs + forMs
+    else if (fault === 'cut') scheduler.after(forMs, network.cut(process.name, QUORUM))
+    else if (fault === 'kill') {
+      process.isAlive = false
+      scheduler.after(forMs, () => host.start())
+    } else {
+      host.failureRatio = scheduler.pick([0.2, 1])
+      scheduler.after(forMs, () => (host.failureRatio = 0))
     }
-    if (group !== null) group.clients[at] = client as SimulatedClient
   }
-  for (const database of stores.keys()) start(database)
-  return { site, start }
+  for (const host of hosts)
+    host.onStep = () => {
+      const [one, other] = [scheduler.pick(hosts), scheduler.pick(hosts)]
+      if (scheduler.chance(suspicionRatio)) one.node.membership.declareFailed(other.store.name)
+      if (scheduler.chance(stepRatio)) strike(one)
+    }
 }
 
-function startFaults(site: Site, start: (database: string) => void, figures: Figures): void {
-  const { wires, group, nodes, stores } = site
-  const { world } = wires
-  const stepRatio = world.pick([0.003, 0.01, 0.03])
-  wires.lossRatio = world.pick([0, 0.02, 0.1])
-  wires.lateRatio = world.pick([0, 0.02, 0.1])
-  wires.delayMsMax = world.pick([5, 50, 300])
-  site.suspicionRatio = world.pick([0, 0.2, 0.9])
-  const downMs = (): number => world.between(10, world.pick([500, 4_000]))
-  const killVoter = (): void => {
-    const at = world.pick([0, 1, 2])
-    const voter = group?.voters[at]
-    if (voter === undefined || voter.run.isEnded) return
-    figures.kills++
-    group?.kill(at)
-    world.after(downMs(), () => voter.start())
-  }
-  wires.onStep = ({ number, run }: Process): void => {
-    if (world.chance(stepRatio / 2)) killVoter()
-    if (run.isEnded || run.isPaused || !world.chance(stepRatio)) return
-    if (world.chance(0.3)) {
-      run.pause()
-      return world.after(downMs(), () => run.resume())
-    }
-    const [database = ''] = [...nodes].find(([, node]) => node.number === number) ?? []
-    figures.kills++
-    run.end()
-    stores.get(database)?.open.clear()
-    world.after(downMs(), () => start(database))
-  }
+function endFaults({ cluster: { network, coordination }, hosts }: World): void {
+  for (const host of hosts) host.onStep = () => undefined
+  network.lossRatio = network.lateRatio = coordination.lateRatio = 0
+  network.delayMsMax = 2
+}
+
+/** Sweeps begin when a site is used, so each site gets a last transaction at the end. */
+async function recover(world: World): Promise<void> {
+  const { cluster, scheduler, hosts, vault } = world
+  const isWell = ({ node, failureRatio, store }: Host): boolean =>
+    node.process.isRunning && failureRatio === 0 && !cluster.network.isCut(store.name, QUORUM)
+  await scheduler.until(() => hosts.every(isWell), LONG_OUTAGE_MS)
+  await scheduler.pass(10_000)
+  for (const databases of [
+    ['east', 'vault'],
+    ['east', 'west'],
+  ])
+    cluster.runAt(vault.node.process, () => world.transfer(vault.node, databases))
+  await scheduler.pass(5_000)
+  await scheduler.until(() => registersOf(world).length === 0, RECOVERY_MS_MAX)
+}
+
+function registersOf({ cluster, vault }: World): string[] {
+  const agreed = cluster.coordination.values(DECISIONS_PREFIX).map(({ key }) => key)
+  return [...agreed, ...(vault.store.rows?.keys() ?? [])].filter((key) => key.includes('.'))
 }
 
 /** Returns whether the transaction is committed. */
-function checkTransfer({ stores, vault }: Site, { id, databases, answer }: Transfer): boolean {
-  const kept = databases.filter((database) => stores.get(database)?.committed.has(id))
-  const inDoubt = databases.filter((database) =>
-    [...(stores.get(database)?.prepared.values() ?? [])].includes(id),
-  )
-  if (inDoubt.length > 0 && !vault.isDamaged)
+function checkTransfer(world: World, { id, databases, answer }: Transfer): boolean {
+  const kept = databases.filter((database) => world.host(database).store.committed.has(id))
+  const inDoubt = world.doubtsOf(id)
+  if (inDoubt.length > 0 && !(world.vault.store.isDamaged && databases.includes('vault')))
     throw new Error(`transaction ${id} stays in doubt in ${inDoubt.join()}`)
   if (kept.length > 0 && kept.length + inDoubt.length < databases.length)
-    throw new Error(
-      `transaction ${id} in ${databases.join()} is split: only ${kept.join()} committed`,
-    )
+    throw new Error(`transaction ${id} is split: only ${kept.join()} committed`)
   if (answer === (kept.length > 0 ? 'abort' : 'commit'))
     throw new Error(`the client of transaction ${id} got the wrong answer ${answer}`)
   return kept.length > 0
 }
 
-function checkLeftovers({ stores, vault, group }: Site): void {
-  if (!FOREIGN_NAMES.every((name) => stores.get('east')?.prepared.has(name)))
+function checkLeftovers(world: World): void {
+  if (!FOREIGN_NAMES.every((name) => world.east.store.prepared.has(name)))
     throw new Error('a foreign transaction was finished')
-  const agreed = group?.leader?.voter?.state.values('transactions/p') ?? []
-  if (vault.registers.size + agreed.length > 0) throw new Error('registers are left over')
+  if (registersOf(world).length > 0) throw new Error('registers are left over')
+  if (world.hosts.some(({ node }) => node.service.open.size > 0))
+    throw new Error('a branch is left open')
 }

@@ -1,0 +1,180 @@
+/** Proves that the simulation notices the removal of each safeguard. */
+import { expect, it, onTestFinished } from 'vitest'
+import { Commit } from '../../../src/queries/two-phase/core/commit.ts'
+import { Recovery } from '../../../src/queries/two-phase/core/recovery.ts'
+import { RegisterPool } from '../../../src/queries/two-phase/core/register-pool.ts'
+import { Sweep } from '../../../src/queries/two-phase/core/sweep.ts'
+import { LogDecisions } from '../../../src/queries/two-phase/log-decisions.ts'
+import { SimulatedCoordination } from '../processes/coordination.ts'
+import { replaceMethod } from '../processes/replace-method.ts'
+import { firstBrokenRule } from '../processes/seeds.ts'
+import { type Kind, runTwoPhase } from './scenario.ts'
+
+/** Replaces a method until the end of the test. */
+function alter<T extends object, Name extends keyof T>(
+  { prototype }: { readonly prototype: T },
+  name: Name,
+  change: (original: T[Name], self: T) => T[Name],
+): void {
+  onTestFinished(replaceMethod(prototype, name, change))
+}
+
+const SPLIT = /is split|wrong answer|misses transaction/
+
+const BREAKS: ReadonlyArray<readonly [what: string, found: RegExp, remove: () => void]> = [
+  [
+    'a decision before all branches are prepared',
+    SPLIT,
+    () =>
+      alter(
+        Commit,
+        'handlePrepared',
+        (original) => (nowMs, database) => original(nowMs, database, true),
+      ),
+  ],
+  [
+    'a rollback after a decision without an answer',
+    SPLIT,
+    () =>
+      alter(
+        Commit,
+        'handleSettled',
+        (original) => (nowMs, decision) =>
+          original(nowMs, decision ?? { verdict: 'abort', version: 1e6 }),
+      ),
+  ],
+  [
+    'a client that is told of an abort because the marker is gone',
+    /wrong answer/,
+    () =>
+      alter(
+        Commit,
+        'handleDecided',
+        (original) => (nowMs, decided) =>
+          original(nowMs, decided === 'unanswered' ? 'refused' : decided),
+      ),
+  ],
+  [
+    'an abort without a marker',
+    SPLIT,
+    () =>
+      alter(
+        LogDecisions,
+        'write',
+        (original) => (register, marker) =>
+          marker.startsWith('abort')
+            ? Promise.resolve(register.version)
+            : original(register, marker),
+      ),
+  ],
+  [
+    'a commit marker that ignores the version',
+    SPLIT,
+    () =>
+      alter(
+        SimulatedCoordination,
+        'change',
+        (original) => (change, from) =>
+          original(
+            change.value?.startsWith('commit') === true ? { ...change, ifVersion: null } : change,
+            from,
+          ),
+      ),
+  ],
+  [
+    'a register that is used again before all branches have committed',
+    SPLIT,
+    () =>
+      alter(
+        Commit,
+        'handleFinished',
+        (original) => (nowMs, database) => original(nowMs, database, true),
+      ),
+  ],
+  [
+    'a version that is used again after an abort',
+    /is split|wrong answer|in doubt/,
+    () => {
+      alter(Commit, 'handlePrepared', (original, self) => (nowMs, database, isPrepared) => {
+        const effects = original(nowMs, database, isPrepared)
+        const others = effects.filter(({ kind }) => kind !== 'settle')
+        if (others.length < effects.length)
+          self.handleSettled(nowMs, { verdict: 'abort', version: -1 })
+        return others
+      })
+      const versions = new Map<string, number>()
+      alter(
+        RegisterPool,
+        'use',
+        (original) => (register) => (
+          versions.set(register.key, register.version),
+          original(register)
+        ),
+      )
+      alter(
+        RegisterPool,
+        'release',
+        (original) => (nowMs, register) =>
+          original(
+            nowMs,
+            register.version === -1
+              ? { ...register, version: versions.get(register.key) ?? 0 }
+              : register,
+          ),
+      )
+    },
+  ],
+  [
+    'a sweep that does not look at the participants',
+    SPLIT,
+    () => alter(Sweep, 'handleListings', () => (register) => [{ kind: 'remove', register }]),
+  ],
+  [
+    'a recovery that stops scanning',
+    /in doubt/,
+    () =>
+      alter(
+        Recovery,
+        'nextDeadlineMs',
+        (original, self) => () => (self.doubts.length > 0 ? original() : null),
+      ),
+  ],
+  [
+    'a recovery that trusts a replaced commit point site',
+    SPLIT,
+    () =>
+      alter(
+        Recovery,
+        'handleVerdict',
+        (original) => (nowMs, name, verdict) =>
+          original(nowMs, name, verdict === 'replaced' ? 'passed' : verdict),
+      ),
+  ],
+  [
+    'a recovery that trusts a restored commit point site',
+    SPLIT,
+    () =>
+      alter(
+        Recovery,
+        'handleVerdict',
+        (original) => (nowMs, name, verdict) =>
+          original(nowMs, name, verdict === 'restored' ? 'passed' : verdict),
+      ),
+  ],
+  [
+    'a recovery that does not wait for a slow coordinator',
+    /only slow/,
+    () =>
+      alter(
+        Recovery,
+        'handlePresence',
+        (original) => (nowMs, name) => original(nowMs, name, 'left'),
+      ),
+  ],
+]
+
+it.each(BREAKS)('finds %s', async (what, found, remove) => {
+  remove()
+  const kind = (/replaced|restored|slow/.exec(what)?.[0] ?? 'faults') as Kind
+  expect(await firstBrokenRule((seed) => runTwoPhase(seed, kind), 1_000)).toMatch(found)
+})
