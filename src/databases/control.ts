@@ -7,7 +7,7 @@ import type { MembershipPlane } from '../mesh/membership/open-membership.ts'
 import { tableReports } from './copies/table-reports.ts'
 import type { DatabaseViews } from './database-views.ts'
 import type { Databases } from './databases.ts'
-import type { Replication } from './replication/open-replication.ts'
+import { type Replication, replicaOf } from './replication/open-replication.ts'
 import type { ChangePolicy } from './replication/takeover/open-policy-changes.ts'
 import type { Takeover } from './replication/takeover/open-takeover.ts'
 import type { CopyWatch } from './replication/watch/open-watch.ts'
@@ -16,8 +16,8 @@ import type { NodesView, PromotionView } from './views.ts'
 export interface Deps {
   readonly engines: { readonly engines: ReadonlyMap<string, QueryEngine> }
   readonly databases: Pick<Databases, 'get'>
-  readonly replication: Pick<Replication, 'promote'>
-  readonly takeover: Pick<Takeover, 'force'>
+  readonly replication: Pick<Replication, 'promote' | 'force'>
+  readonly takeover: Pick<Takeover, 'force' | 'isRecorded'>
   readonly changePolicy: ChangePolicy
   readonly membership: MembershipPlane
   readonly databaseViews: Pick<DatabaseViews, 'differences'>
@@ -85,10 +85,22 @@ export const databaseMethods = {
       signal,
     ): AsyncGenerator<PromotionView | { readonly risk: string }> {
       deps.servedNodes(database)
-      for await (const risk of deps.takeover.force(database, signal)) yield { risk }
+      if (isForcedHandover(deps, database)) {
+        yield { risk: 'If the file of the primary is faulty, writes that only it has are lost.' }
+        await deps.replication.force(database, signal)
+      } else for await (const risk of deps.takeover.force(database, signal)) yield { risk }
       yield { database, node: deps.membership.self.name, isCopy: true }
     },
   ),
+}
+
+/** Without a record nothing would stop the primary, so it must be up and give the writes away. */
+function isForcedHandover({ databases, takeover }: Deps, name: string): boolean {
+  const database = databases.get(name)
+  if (takeover.isRecorded(name) || replicaOf(database)?.copyRole.kind !== 'follower') return false
+  return database
+    .remoteCopies()
+    .some(({ offer, state }) => offer.role === 'primary' && state === 'alive')
 }
 
 async function promote(

@@ -39,6 +39,8 @@ export interface Replication extends Stoppable {
    * repeat the call. @throws MeshError
    */
   promote(database: string, node: NamedPeer, isRepeat: boolean): Promise<boolean>
+  /** Takes the writes from a running primary, even if its faulty file has later ones. */
+  force(database: string, signal: AbortSignal): Promise<void>
   /**
    * Hands the writes of this node to followers until it has restarted, where that is possible.
    * Outside of a rolling restart, only those move that a follower would take over anyway.
@@ -162,6 +164,7 @@ export async function openReplication(
       startAll()
     },
     promote: async (...asked) => await (await handovers()).promote(...asked),
+    force: async (...asked) => await (await handovers()).force(...asked),
     lendWrites: async (isRolling) => {
       const lent = isRolling ? primaries() : primaries().filter(isAutomatic)
       await Promise.all(lent.map(async (replica) => await (await handovers()).lend(replica, true)))

@@ -15,7 +15,7 @@ export function configurePromote(command: Command, context: CliContext): void {
     .option('--to <node>', 'the follower that takes the writes (default: the local node)')
     .addOption(new Option('--force', 'take over from a primary that is gone').conflicts('to'))
   viewCommand(command, context, {
-    notes: `DuckDB: the running primary hands its writes to a follower, and follows it from then on. Writes wait for a moment, and none fails or is lost. Both nodes keep their new parts across restarts. The handover goes on without this command: Ctrl-C only stops the wait.\nWith --force, the local follower takes over from a primary with failover=auto or sync=1 that is gone. It prints what may be lost, then waits 5 s for the lease, during which Ctrl-C calls it off.\nPostgreSQL: after a failover nodes find the new primary by themselves. This is for a server that they refuse, such as one restored from a backup after all others were lost. All other servers of the database get no more writes.`,
+    notes: `DuckDB: the running primary hands its writes to a follower, and follows it from then on. Writes wait for a moment, and none fails or is lost. Both nodes keep their new roles across restarts. The handover goes on without this command: Ctrl-C only stops the wait.\nWith --force, the local follower takes over from a primary with failover=auto or sync=1 that is gone. It prints what may be lost, then waits 5 s for the lease, during which Ctrl-C calls it off. It also takes the writes from a running primary whose file is faulty. At a primary whose file is not the known one, it makes that file the database.\nPostgreSQL: after a failover nodes find the new primary by themselves. This is for a server that they refuse, such as one restored from a backup after all others were lost. All other servers of the database get no more writes.`,
     examples: [
       'rdb db:promote sales',
       'rdb db:promote sales --to berlin',
@@ -26,7 +26,7 @@ export function configurePromote(command: Command, context: CliContext): void {
         for await (const step of node.stream('database-take-over', { database })) {
           if (!('risk' in step)) return step
           await context.stderr.write(
-            `${step.risk}\nWaiting for the primary's lease. Ctrl-C calls this off.\n`,
+            `${step.risk}\nWaiting for the primary or its lease. Ctrl-C calls this off.\n`,
           )
         }
         throw new MeshError('ERR_NO_NODE', 'the node closed the connection without an answer')

@@ -129,9 +129,12 @@ export function nextStep(step: TakerStep, outcome: TakerOutcome): TakerStep | nu
 /** Covers the states that the giver takes between this call and the end of its run. */
 const SEQUENCE_MARGIN = 1_000
 
-/** The history with which the taker goes on. Its file has all commits of the giver's last run. */
-export function grantedHistory(history: History, id: string): History {
+/**
+ * The history with which the taker goes on. Its file has all commits of the giver's last run, or
+ * those up to the state `until`.
+ */
+export function grantedHistory(history: History, id: string, until?: number): History {
   const reserved = history.reserved + SEQUENCE_MARGIN
-  const ended = [...history.ended, { run: history.run, sequence: reserved, mark: null }]
+  const ended = [...history.ended, { run: history.run, sequence: until ?? reserved, mark: null }]
   return { ...history, epoch: history.epoch + 1, run: id, reserved, ended, origin: null }
 }

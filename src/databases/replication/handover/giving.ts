@@ -1,19 +1,23 @@
 /**
  * The source's side of a handover (core/handover.ts). It fills the slots of a follower from its own
- * file beforehand, so that it serves reads without a break and fetches nothing.
+ * file beforehand, so that it serves reads without a break and fetches nothing. With a faulty file
+ * or a full disk it does without, and fetches the database from the taker.
  */
 import { randomBytes } from 'node:crypto'
 import { background } from '../../../base/background.ts'
 import { errorMessage } from '../../../base/errors.ts'
+import { isDiskFull } from '../../../base/files/full-disk.ts'
 import { pause, type Timer, waitAtMost } from '../../../base/time/clock.ts'
 import { MachineTimer } from '../../../base/time/machine-timer.ts'
 import { Giver, grantedHistory } from '../core/handover.ts'
+import { relationTo } from '../core/lineage.ts'
+import type { Stamp } from '../core/state.ts'
 import { handoverError } from '../follow-error.ts'
 import type { Follower } from '../follower/follower.ts'
 import type { Source } from '../source/source.ts'
 import type { Answer } from '../wire/handover.ts'
 import { statOf } from './primary-file.ts'
-import { leaveFile, seedFollower } from './leaving.ts'
+import { FAULTY, leaveFaultyFile, leaveFile, seedFollower } from './leaving.ts'
 import { HOLD_MS, type NamedPeer, RETRY_MS, type SideDeps } from './side.ts'
 import { type Grant, grantOf, readSavedRole } from './saved-role.ts'
 
@@ -25,9 +29,13 @@ const PREPARED_MS = 600_000
 const TRY_AGAIN = 'Run the command again in a moment.'
 
 interface Preparation {
-  readonly follower: Promise<Follower>
-  readonly seeded: Promise<unknown>
+  follower: Promise<Follower>
+  seeded: Promise<unknown>
   isOver: boolean
+  /** Whether the slots could not be filled. */
+  isEmpty: boolean
+  /** The taker's state, if it lacks writes that only a faulty file has. */
+  forcedAt?: Stamp | undefined
 }
 
 export class Giving {
@@ -49,7 +57,7 @@ export class Giving {
   }
 
   /** @throws MeshError ERR_HANDOVER */
-  async prepare(): Promise<Answer> {
+  async prepare(held?: Stamp): Promise<Answer> {
     const { replica, clock } = this.#deps
     this.#source()
     await replica.untilSettled()
@@ -60,11 +68,11 @@ export class Giving {
     await waitAtMost(clock, HOLD_MS, prepared.seeded)
     if (!prepared.isOver) return { type: 'working' }
     await prepared.seeded
-    return { type: 'prepared', stamp: (await source.latest()).stamp }
+    return { type: 'prepared', stamp: await this.#lastStamp(source, held) }
   }
 
   /** @throws MeshError ERR_HANDOVER */
-  async pause({ peerId }: NamedPeer): Promise<Answer> {
+  async pause({ peerId }: NamedPeer, held?: Stamp): Promise<Answer> {
     const { replica, database, self, clock } = this.#deps
     const source = this.#source()
     const prepared = this.#prepared
@@ -76,9 +84,12 @@ export class Giving {
     try {
       await this.#drain(id)
       // An old reader may prevent it. The log then travels with the file.
-      await replica.engine?.checkpointIfOpen()
+      if (!prepared.isEmpty) await replica.engine?.checkpointIfOpen()
       source.handleChange()
-      const stamp = await seedFollower(source, await prepared.follower)
+      const stamp = prepared.isEmpty
+        ? await this.#lastStamp(source, held)
+        : await seedFollower(source, await prepared.follower)
+      prepared.forcedAt = stamp === held ? held : undefined
       if (stamp !== null && this.#machine.handleDrained(id)) return { type: 'paused', id, stamp }
       throw handoverError(`${self.name} did not get the last state of ${database}`, TRY_AGAIN)
     } catch (error) {
@@ -131,17 +142,42 @@ export class Giving {
   }
 
   #begin(source: Source): Preparation {
-    const follower = this.#discarding.then(() => this.#deps.replica.openFollower())
+    const { replica } = this.#deps
+    const follower = this.#discarding.then(() => replica.openFollower())
+    const prepared: Preparation = { follower, seeded: follower, isOver: false, isEmpty: false }
     const seed = async (): Promise<void> => {
+      await source.check()
       await seedFollower(source, await follower)
       await (await follower).seedSpare()
       await seedFollower(source, await follower)
     }
-    const seeded = seed()
-    const prepared = { follower, seeded, isOver: false }
+    prepared.seeded = seed().catch(async (error: unknown) => {
+      if (this.#prepared !== prepared || (source.fault === null && !isDiskFull(error))) throw error
+      prepared.isEmpty = true
+      prepared.follower = follower.then((own) => own.remove()).then(() => replica.openFollower())
+      await prepared.follower
+    })
     // The next question gets the error.
-    background(Promise.allSettled([seeded]).then(() => (prepared.isOver = true)))
+    background(Promise.allSettled([prepared.seeded]).then(() => (prepared.isOver = true)))
     return prepared
+  }
+
+  /**
+   * Returns the state that the taker must have.
+   * @param held the taker's state, if it may go on from that
+   * @throws MeshError ERR_HANDOVER if a faulty file has writes that no state has
+   */
+  async #lastStamp(source: Source, held: Stamp | undefined): Promise<Stamp> {
+    const [latest] = await Promise.allSettled([source.latest()])
+    if (latest.status === 'fulfilled') return latest.value.stamp
+    const { fault, state, history } = source
+    if (fault === null) throw latest.reason
+    if (held !== undefined && relationTo(held, history) === 'follows') return held
+    if (state !== null && !source.hasWrittenAfter(state.stamp)) return state.stamp
+    throw handoverError(
+      `${fault.message}, and may have writes that no follower has`,
+      `To give those up, run rdb db:promote ${this.#deps.database} --force at the follower with the least lag.`,
+    )
   }
 
   /** Locks go first, because their holders may have to write before they release them. */
@@ -172,8 +208,9 @@ export class Giving {
       const source = this.#source()
       const follower = await this.#prepared?.follower
       if (follower === undefined) throw new Error('the writes are paused without a preparation')
-      const history = grantedHistory(source.history, id)
-      ready = { source, follower, grant: { ...peer, id, history, look: await statOf(source.path) } }
+      const history = grantedHistory(source.history, id, this.#prepared?.forcedAt?.sequence)
+      const look = source.fault === null ? await statOf(source.path) : FAULTY
+      ready = { source, follower, grant: { ...peer, id, history, look } }
     } catch (error) {
       this.#refuse(error)
       return
@@ -181,7 +218,11 @@ export class Giving {
     const { source, follower, grant } = ready
     if (!(await this.#record(grant))) return
     this.#prepared = null
-    replica.becomeFollower(follower, leaveFile(replica, source, grant))
+    const isFaulty = grant.look === FAULTY
+    replica.becomeFollower(
+      follower,
+      isFaulty ? leaveFaultyFile(replica, source) : leaveFile(replica, source, grant),
+    )
     this.#machine.handleSaved(true)
     this.#settle()
     const note = replica.note === null ? '' : ` ${replica.note}`

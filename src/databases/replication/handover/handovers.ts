@@ -75,6 +75,13 @@ export class Handovers {
     return (await this.#ask(node, { ask: 'take', database, isRepeat })).type === 'done'
   }
 
+  /** Makes the local copy the primary, even if the primary's faulty file has later writes. */
+  async force(database: string, signal: AbortSignal): Promise<void> {
+    const { taking } = this.#sidesOf(this.#replica(database))
+    for (let isRepeat = false; !(await taking.take(isRepeat, true)); isRepeat = true)
+      signal.throwIfAborted()
+  }
+
   /** Goes on with what the last run of this node has left: an offer, or writes that it has lent. */
   async resume(replica: Replica): Promise<void> {
     const { taking, signal } = this.#sidesOf(replica)
@@ -177,9 +184,9 @@ export class Handovers {
     const { giving } = this.#sidesOf(this.#replica(question.database))
     switch (question.ask) {
       case 'prepare':
-        return await giving.prepare()
+        return await giving.prepare(question.held)
       case 'pause':
-        return await giving.pause(peer)
+        return await giving.pause(peer, question.held)
       case 'commit':
         return await giving.commit(peer, question.id)
       case 'cancel':

@@ -31,6 +31,8 @@ const STUCK_MS = 10_000
 interface Attempt {
   readonly giver: NamedPeer
   readonly follower: Follower
+  /** Whether writes may be lost that only a faulty file of the giver has. */
+  readonly isForced?: boolean
   file?: PrimaryFile
   paused?: { readonly id: string; readonly stamp: Stamp }
   history?: History
@@ -62,7 +64,7 @@ export class Taking {
    * Makes this copy the primary. Returns false if that takes longer: then repeat the call.
    * @throws MeshError ERR_HANDOVER, and what the giver answers
    */
-  async take(isRepeat: boolean): Promise<boolean> {
+  async take(isRepeat: boolean, isForced = false): Promise<boolean> {
     const { replica, clock } = this.#deps
     if (!isRepeat) this.#takeover = null
     const isBusy = this.#attempt !== null && this.#attempt.isOver !== true
@@ -71,7 +73,9 @@ export class Taking {
       this.#beginTakeover(replica.successor)
     if (!isBusy && this.#takeover !== null) return await this.#untilTakenOver(this.#takeover)
     const attempt =
-      this.#attempt !== null && (isBusy || isRepeat) ? this.#attempt : this.#begin(this.#check())
+      this.#attempt !== null && (isBusy || isRepeat)
+        ? this.#attempt
+        : this.#begin({ ...this.#check(), isForced })
     await waitAtMost(clock, HOLD_MS, this.#running)
     if (attempt.failure !== undefined) throw attempt.failure
     return attempt.isOver === true
@@ -119,7 +123,7 @@ export class Taking {
     const giver = chooseSource(peers.copies(), peers.sourceInUse())
     if (giver?.isUp !== true)
       throw handoverError(
-        `${giver?.name ?? 'the node'} with the primary of ${database} is down or cannot write, and only a sound primary can hand its writes over`,
+        `${giver?.name ?? 'the node'} with the primary of ${database} is down or has stepped aside, and only a running primary can hand its writes over`,
         `Start or repair that node: it may have writes that no follower has. If it had failover=auto or sync=1, rdb db:promote ${database} --force takes over without it.`,
       )
     if (!giver.takesWrites)
@@ -318,11 +322,12 @@ export class Taking {
   }
 
   #ask(
-    { giver }: Attempt,
+    { giver, follower, isForced }: Attempt,
     question: { ask: 'prepare' | 'pause' | 'cancel' } | { ask: 'commit'; id: string },
   ): Promise<Answer> {
     const { ask, database, signal } = this.#deps
-    return ask(giver, { ...question, database }, signal)
+    const held = isForced === true && follower.served !== null ? { held: follower.served } : {}
+    return ask(giver, { ...question, ...held, database }, signal)
   }
 }
 

@@ -147,7 +147,7 @@ export class Source implements Publisher {
 
   /** A state that has all commits of the file; absent if none is known. */
   get completeAt(): History['completeAt'] {
-    if (this.#deps.isWriting()) return undefined
+    if (this.#deps.isWriting() || this.#needsRun) return undefined
     const sequence = this.#writtenAt
     return sequence === null ? this.#foundCompleteAt : { run: this.#history.run, sequence }
   }
@@ -155,6 +155,11 @@ export class Source implements Publisher {
   /** The time of the last failed attempt to take a state, whatever its reason. */
   get failedAtMs(): number {
     return this.#failedAtMs
+  }
+
+  /** Whether a write has ended since a state of this run was begun, or still runs. */
+  hasWrittenAfter({ sequence }: Stamp): boolean {
+    return this.#deps.isWriting() || (this.#writtenAt ?? 0) > sequence
   }
 
   /** Tries to take a new state, so that `fault` and `failedAtMs` are up to date. */
@@ -344,7 +349,6 @@ export class Source implements Publisher {
 
   #noteOtherFile(): SourceFault {
     this.#needsRun = true
-    this.#writtenAt = null
     this.#foundCompleteAt = undefined
     return (this.#fault = new OtherFileFault(this.#deps.database, this.#deps.path))
   }

@@ -7,7 +7,7 @@ import { pause } from '../../../base/time/clock.ts'
 import type { CoordinationPlane } from '../../../coordination/open-coordination.ts'
 import { peersOf, replicaOf, type ReplicationDeps } from '../open-replication.ts'
 import type { Replica } from '../replica.ts'
-import type { Policy, WriterRecord } from './core/record.ts'
+import { isInForce, NO_POLICY, type Policy, type WriterRecord } from './core/record.ts'
 import { ABOUT_VOTERS, refusalOf } from './options.ts'
 import type * as Sides from './sides.ts'
 import type { Successor } from './successor.ts'
@@ -24,6 +24,8 @@ export interface Takeover extends Stoppable {
   start(): void
   /** The writer's record as the local copy knows it; null without either. */
   recordOf(database: string): WriterRecord | null
+  /** Whether the primary of the local follower has said that coordination records its writer. */
+  isRecorded(database: string): boolean
   /** @throws MeshError ERR_OPTION_INVALID if coordination cannot keep the promise of a policy */
   check(database: string, policy: Policy): void
   /** Waits a while if the policy needs voters that a new group is about to get. */
@@ -145,6 +147,11 @@ export async function openTakeover(deps: TakeoverDeps): Promise<Takeover> {
     recordOf: (database) => {
       const replica = replicaOf(databases.get(database))
       return (replica && (replica.lease ?? successors.get(replica))?.record) ?? null
+    },
+    isRecorded: (database) => {
+      const replica = replicaOf(databases.get(database))
+      const record = (replica && successors.get(replica)?.record) ?? null
+      return replica?.follower?.mayTakeOver !== undefined || isInForce(record?.policy ?? NO_POLICY)
     },
     refresh,
     untilVoters: async ({ isAutomatic }) => {

@@ -1,13 +1,9 @@
 /** Makes a follower of a primary that finds another writer in the record. */
-import { mkdir, rename } from 'node:fs/promises'
-import { join } from 'node:path'
-import { ignoreMissing } from '../../../base/files/atomic-write.ts'
 import { pause, type Clock } from '../../../base/time/clock.ts'
 import type { Log } from '../../../base/log.ts'
 import { statOf } from '../handover/primary-file.ts'
-import { leaveFile, seedFollower } from '../handover/leaving.ts'
+import { FAULTY, leaveFaultyFile, leaveFile, seedFollower } from '../handover/leaving.ts'
 import { grantOf } from '../handover/saved-role.ts'
-import { unmergedFolderOf, unmergedNameOf } from '../paths.ts'
 import type { Replica } from '../replica.ts'
 import { readOrigin } from '../source/history-file.ts'
 import type { Source } from '../source/source.ts'
@@ -18,8 +14,6 @@ import type { WriterLease } from './writer-lease.ts'
 
 /** Stands for the id of a handover in the grant of a primary that was not asked. */
 const TAKEN = 'takeover'
-/** A value that `statOf` never returns, so that a faulty file is never overwritten. */
-const FAULTY = 'faulty'
 const RETRY_MS = 2_000
 
 export interface SteppingDown {
@@ -87,22 +81,12 @@ async function follow({ replica, source, lease, record, log }: SteppingDown): Pr
 }
 
 /** Fetches the whole database, and keeps the faulty file. No later primary overwrites it. */
-async function followAnew({ replica, source, record, log }: SteppingDown): Promise<void> {
-  const { history, path, description } = source
-  const { database, folder, ownPath } = replica
+async function followAnew({ replica, source, record }: SteppingDown): Promise<void> {
+  const { history } = source
   const follower = await replica.openFollower()
   const granted = { ...history, epoch: record.epoch }
   const grant = { ...record.writer, id: TAKEN, history: granted, look: FAULTY }
   await replica.saveRole({ part: 'follower', grant, offer: null })
   follower.yieldTo(record.epoch, true)
-  replica.becomeFollower(follower, async (closeEngine) => {
-    await closeEngine()
-    await source.close()
-    if (ownPath !== null) return
-    const aside = join(unmergedFolderOf(folder), unmergedNameOf(description.root, history))
-    await mkdir(unmergedFolderOf(folder), { recursive: true, mode: 0o700 })
-    for (const ending of ['.wal', ''])
-      await rename(path + ending, aside + ending).catch(ignoreMissing)
-    log.warn({ database }, `What was left of the faulty file of ${database} is now ${aside}.`)
-  })
+  replica.becomeFollower(follower, leaveFaultyFile(replica, source))
 }

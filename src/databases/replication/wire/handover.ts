@@ -12,7 +12,8 @@ const id = z.string().max(64)
 const database = z.string().regex(databaseNameForm)
 
 const questionSchema = z.discriminatedUnion('ask', [
-  z.object({ database, ask: z.enum(['prepare', 'pause', 'cancel']) }),
+  /** With `held`, the taker goes on from that state if the giver's file is faulty. */
+  z.object({ database, ask: z.enum(['prepare', 'pause', 'cancel']), held: stampSchema.optional() }),
   z.object({ database, ask: z.literal('commit'), id }),
   z.object({ database, ask: z.literal('take'), isRepeat: z.boolean() }),
 ])

@@ -2,7 +2,7 @@ import { existsSync } from 'node:fs'
 import { mkdir, readdir, readFile, rename, writeFile } from 'node:fs/promises'
 import pg from 'pg'
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
-import { callControlOnce } from '../../../../src/base/control/control-client.ts'
+import { callControl, callControlOnce } from '../../../../src/base/control/control-client.ts'
 import type { PromotionView } from '../../../../src/databases/views.ts'
 import type { MeshNode } from '../../../../src/index.ts'
 import type { NodeStatusView } from '../../../../src/node/status-view.ts'
@@ -155,6 +155,31 @@ describe('a handover', () => {
     const [aside = ''] = (await readdir(mesh.folder)).filter((name) => name.includes('replaced'))
     expect(await readFile(mesh.at(aside), 'utf8')).toBe('mine')
     expect(existsSync(mesh.at('a', 'copies', 'sales', 'handover.json'))).toBe(false)
+  })
+
+  it('takes the writes from a primary whose file is gone, and loses none', async () => {
+    await write(nodes.a)
+    await untilEqual()
+    await rename(mesh.at('sales.duckdb'), mesh.at('gone.duckdb'))
+    await moveTo('b')
+    await write(nodes.a)
+    await untilEqual()
+  })
+
+  it('gives up writes that only a faulty file has, but only by force', async () => {
+    await mesh.stop('a')
+    await mesh.stop('c')
+    await ask(nodes.b, 'sales', 'INSERT INTO t VALUES (0)')
+    const file = mesh.at('b', 'copies', 'sales', 'primary', 'sales.duckdb')
+    await rename(file, mesh.at('gone.duckdb'))
+    await start('a')
+    await vi.waitFor(() => expect(promote('a')).rejects.toThrow('no follower has'), PATIENT)
+    await collect(
+      callControl({ dataDir: mesh.at('a') }, { method: 'database-take-over', database: 'sales' }),
+    )
+    await start('c')
+    await write(nodes.b)
+    await untilEqual()
   })
 
   it('lets a former primary stop following, once it has a state of the next one', async () => {
