@@ -3,6 +3,7 @@
  * content of a database is the number of its last commit, and each commit names the one before.
  */
 import { DUCKDB_HEAD_BYTES } from '../../../src/databases/replication/core/blocks.ts'
+import { addToChecksum, FIRST_SUM } from '../../../src/databases/replication/source/checksums.ts'
 
 export const HEADER_BYTES = DUCKDB_HEAD_BYTES / 3
 const BLOCK_BYTES = 1_024
@@ -63,6 +64,7 @@ export function entryOf(type: keyof typeof ENTRY_TYPES, commit = 0, parent = 0):
   entry.writeUInt8(ENTRY_TYPES[type], FRAME_BYTES + 2)
   entry.writeUInt32LE(commit, FRAME_BYTES + 4)
   entry.writeUInt32LE(parent, FRAME_BYTES + 8)
+  entry.writeBigUInt64LE(addToChecksum(FIRST_SUM, entry.subarray(FRAME_BYTES)), 8)
   return entry
 }
 
@@ -95,13 +97,10 @@ export function contentOf(file: Buffer, log: Buffer | undefined): Content {
   return { checkpoints, commit, blocks, isClean: !hasSchema && at === log.length }
 }
 
-/** Returns a block with DuckDB's checksum. Only its first 48 bytes may be filled. */
+/** Returns a block with DuckDB's checksum. */
 function sealed(length: number, fill: (bytes: Buffer) => unknown): Buffer {
   const bytes = Buffer.alloc(length)
   fill(bytes)
-  let sum = 5381n
-  for (let at = 8; at < 48; at += 8)
-    sum ^= BigInt.asUintN(64, bytes.readBigUInt64LE(at) * 0xbf58476d1ce4e5b9n)
-  bytes.writeBigUInt64LE(sum)
+  bytes.writeBigUInt64LE(addToChecksum(FIRST_SUM, bytes.subarray(8)))
   return bytes
 }
