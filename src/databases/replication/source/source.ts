@@ -253,6 +253,11 @@ export class Source implements Publisher {
     return this.#capture.cached?.(hash) ?? (await this.readBlock(place, hash))
   }
 
+  /** See `Capture.isHeldBack`. */
+  isHeldBack(file: string): boolean {
+    return this.#capture.isHeldBack?.(file) ?? false
+  }
+
   /** Reads what the disk has now in the place of a block of a recent state. */
   async readBlock({ file, index }: BlockPlace, hash: string): Promise<Uint8Array | null> {
     const { description, database, path } = this.#deps

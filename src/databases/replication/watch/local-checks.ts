@@ -166,7 +166,7 @@ async function checkSource(
     state?.files.get(file)?.hashes[index]
   const matches = async (place: BlockPlace, state: State | null): Promise<boolean> => {
     const hash = hashIn(state, place)
-    if (hash === undefined) return true
+    if (hash === undefined || source.isHeldBack(place.file)) return true
     const bytes = await source.readBlock(place, hash)
     return bytes !== null && hashOf(bytes) === hash
   }

@@ -3,6 +3,7 @@ import { execFileSync } from 'node:child_process'
 import { chmodSync, mkdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { dirname } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { callControl } from '../../../../../src/base/control/control-client.ts'
 import { MeshError } from '../../../../../src/base/errors.ts'
 import type { MeshNode } from '../../../../../src/index.ts'
 import { collect } from '../../../../support/collect.ts'
@@ -110,6 +111,14 @@ async function caughtUp(): Promise<void> {
   await untilLocal(follower, 'odd', 'FROM beat', String(beats))
 }
 
+async function control(request: {
+  readonly method: string
+  readonly path?: string
+}): Promise<unknown> {
+  const events = callControl({ dataDir: mesh.at('b') }, { ...request, database: 'odd' })
+  return (await collect(events)).at(-1)
+}
+
 const unlock = (): unknown => execFileSync('chmod', ['-R', 'u+rwX', mesh.at('odd')])
 
 describe('the follower of a strict folder with odd files', () => {
@@ -163,6 +172,22 @@ describe('the follower of a strict folder with odd files', () => {
         fails: 'ERR_TABLE_FILE',
         message: expect.stringContaining('cannot be sent to followers') as string,
       })
+  })
+
+  it('keeps a Parquet file that is being rewritten, which is no damage', async () => {
+    write("pattern/[a]*?'.parquet", parquet.subarray(0, 100))
+    await caughtUp()
+    await untilLocal(follower, 'odd', 'SELECT count(*) FROM pattern', '100')
+    expect(await control({ method: 'database-verify' })).toMatchObject({
+      view: { copies: [{ verdict: 'reference' }, { verdict: 'equal' }] },
+    })
+  })
+
+  it('names the stand-ins of an export', async () => {
+    expect(await control({ method: 'database-export', path: mesh.at('export') })).toHaveProperty(
+      'view.standIns',
+      expect.arrayContaining([mesh.at('export', 'dangling.csv')]),
+    )
   })
 
   it('answers again when the files are mended', async () => {
