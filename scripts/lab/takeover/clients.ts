@@ -11,10 +11,14 @@ const REGISTERS = 8
 export const BULK_ROWS = 130_000
 /** Longer than a node lets a write wait for a primary. */
 const GIVE_UP_MS = 100_000
-/** `ledger` has no unique index, so that a write that ran twice stays visible. */
+/**
+ * `ledger` has no unique index, so that a write that ran twice stays visible. Only the fault `ddl`
+ * uses `held`.
+ */
 export const SCHEMA = `
   CREATE TABLE registers (k INTEGER PRIMARY KEY, v INTEGER);
   INSERT INTO registers SELECT range, 0 FROM range(${REGISTERS});
+  CREATE TABLE held AS SELECT 0 AS n;
   CREATE TABLE ledger (id INTEGER)`
 
 /** Errors after which a write may have taken effect. */

@@ -148,7 +148,6 @@ async function restartWith(
 /** Leaves an UPDATE uncommitted, and changes the schema on a second connection. */
 async function changeSchemaBesideTransaction({ site, host }: Target): Promise<Heal> {
   const [holder, changer] = await Promise.all([connect(site, host), connect(site, host)])
-  await holder.query('CREATE TABLE IF NOT EXISTS held AS SELECT 0 AS n')
   await holder.query('BEGIN')
   await holder.query('UPDATE held SET n = n + 1')
   // The change may wait or fail, and the node may end the transaction.

@@ -1,6 +1,7 @@
 /** The scenario `sick`: nodes that run on with a faulty file, disk or engine, one at a time. */
 import { rmSync } from 'node:fs'
 import { setTimeout as delay } from 'node:timers/promises'
+import { errorMessage } from '../../../src/base/errors.ts'
 import { eventually } from '../copies/site.ts'
 import { median, worst } from '../figures.ts'
 import { LabError } from '../lab-error.ts'
@@ -58,9 +59,9 @@ async function play(run: Run): Promise<void> {
         copied = await untilCopiesAreGood(run)
         removeUnmerged(run)
       } catch (error) {
-        if (!(error instanceof LabError)) throw error
+        // A node that refuses a request of the lab must not end a long run.
         if (index + 1 < steps.length) run.resumeFrom = index + 2
-        throw new LabError(`${label}: ${error.message}`, { cause: error })
+        throw new LabError(`${label}: ${errorMessage(error)}`, { cause: error })
       }
     }
     await run.finishLossless()
