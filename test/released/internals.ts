@@ -3,7 +3,7 @@ import { generateKeyPairFromSeed } from '@libp2p/crypto/keys'
 import * as commands from '../../src/coordination/wire/commands.ts'
 import * as consensus from '../../src/coordination/wire/frames.ts'
 import * as takeover from '../../src/databases/replication/takeover/wire.ts'
-import { SYNC_PROTOCOL } from '../../src/databases/replication/takeover/types.ts'
+import { ROUNDS_PROTOCOL } from '../../src/databases/replication/takeover/types.ts'
 import { COPIES_PROTOCOL, HANDOVER_PROTOCOL } from '../../src/databases/replication/types.ts'
 import * as handover from '../../src/databases/replication/wire/handover.ts'
 import * as copies from '../../src/databases/replication/wire/messages.ts'
@@ -305,7 +305,7 @@ export const PROTOCOLS: readonly string[] = [
   tunnel.MULTIPLEXED_TUNNELS_PROTOCOL,
   COPIES_PROTOCOL,
   HANDOVER_PROTOCOL,
-  SYNC_PROTOCOL,
+  ROUNDS_PROTOCOL,
   locks.LOCKS_PROTOCOL,
   clients.CLIENTS_PROTOCOL,
 ]

@@ -16,7 +16,7 @@ import {
   type Origin,
   relationTo,
 } from '../../src/databases/replication/core/lineage.ts'
-import type { Stamp } from '../../src/databases/replication/core/state.ts'
+import type { StateVersion } from '../../src/databases/replication/core/state.ts'
 import { EventQueue } from './event-queue.ts'
 
 interface Commit {
@@ -25,7 +25,7 @@ interface Commit {
 }
 
 interface Taken {
-  readonly stamp: Stamp
+  readonly stamp: StateVersion
   readonly commits: readonly Commit[]
 }
 

@@ -8,9 +8,9 @@ import type { FailoverServer, PrimaryState } from '../../engines/engine.ts'
 import type { ServerReport } from '../../mesh/membership/core/types.ts'
 import { type Position, readPosition, writePosition } from '../../query-protocol/core/position.ts'
 import type { FollowerRole, SourceRole } from './copy-role.ts'
-import type { Stamp } from './core/state.ts'
+import type { StateVersion } from './core/state.ts'
 import type { Follower } from './follower/follower.ts'
-import { cutsSince, isBeyond, type WriterRecord } from './takeover/core/record.ts'
+import { switchPointsSince, isBeyond, type WriterRecord } from './takeover/core/record.ts'
 
 /** After this time, running the read at the primary is faster than waiting for the state. */
 const STATE_WAIT_MS = 250
@@ -99,11 +99,11 @@ export class CopyPositions implements FailoverServer {
   /** Translates a position of an earlier epoch to the present. @throws MeshError ERR_WRITE_LOST */
   #carriedOver(
     { timeline, lsn }: Position,
-    now: Pick<Stamp, 'identity' | 'epoch'>,
+    now: Pick<StateVersion, 'identity' | 'epoch'>,
     record: WriterRecord,
   ): string {
     const written = { epoch: timeline, sequence: Number(lsn) }
-    if (!cutsSince(record, written).some((cut) => isBeyond(cut, written)))
+    if (!switchPointsSince(record, written).some((switchPoint) => isBeyond(switchPoint, written)))
       return positionText({ ...now, sequence: written.sequence })
     throw new MeshError(
       'ERR_WRITE_LOST',
@@ -133,6 +133,6 @@ export function positionText({
   identity,
   epoch,
   sequence,
-}: Pick<Stamp, 'identity' | 'epoch' | 'sequence'>): string {
+}: Pick<StateVersion, 'identity' | 'epoch' | 'sequence'>): string {
   return writePosition({ system: identity, timeline: epoch, lsn: BigInt(sequence) })
 }

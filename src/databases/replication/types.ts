@@ -3,7 +3,7 @@ import type { MeshError } from '../../base/errors.ts'
 import type { PeerStreams } from '../../base/streams/streams.ts'
 import type { PeerCopy } from './core/choose-peers.ts'
 import type { Relation } from './core/lineage.ts'
-import type { BlockPlace, Stamp, State } from './core/state.ts'
+import type { BlockPlace, StateVersion, State } from './core/state.ts'
 
 export const COPIES_PROTOCOL = '/reedbase/copies/1.0'
 export const HANDOVER_PROTOCOL = '/reedbase/handover/1.0'
@@ -40,7 +40,7 @@ export interface Peers {
 
 export interface StateQuestion {
   /** The state that the asker holds. */
-  readonly held: Stamp | null
+  readonly held: StateVersion | null
   /** The answer may wait this long for a state other than `held`. */
   readonly holdMs: number
   /** Blocks of the last answer that the asker could not get. */

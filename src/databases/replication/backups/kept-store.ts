@@ -11,7 +11,7 @@ import { inParallel } from '../../../base/in-parallel.ts'
 import { belongsTo } from '../core/file-changes.ts'
 import type { BlockPlace, State } from '../core/state.ts'
 import { hashOf } from '../hashes.ts'
-import { descriptionSchema, stampSchema } from '../wire/messages.ts'
+import { descriptionSchema, versionSchema } from '../wire/messages.ts'
 
 export interface KeptState {
   readonly sequence: number
@@ -21,7 +21,7 @@ export interface KeptState {
 
 const stateSchema = z
   .object({
-    stamp: stampSchema,
+    stamp: versionSchema,
     description: descriptionSchema,
     digest: z.string(),
     files: z.array(z.tuple([z.string(), z.object({ size: z.int(), hashes: z.array(z.string()) })])),

@@ -7,7 +7,7 @@
  * for.
  */
 import type { Relation } from './lineage.ts'
-import type { Stamp } from './state.ts'
+import type { StateVersion } from './state.ts'
 
 export const HOLD_MS = 900
 /** Each switch empties the engine's cache, so states follow no faster unless a read waits. */
@@ -19,7 +19,7 @@ const RETRY_MS_MIN = 50
 const RETRY_MS_MAX = 2_000
 
 export interface StateSummary {
-  readonly stamp: Stamp
+  readonly stamp: StateVersion
   readonly digest: string
   readonly isEmpty: boolean
 }
@@ -37,7 +37,7 @@ export type Refusal = Exclude<Relation, 'follows'> | 'emptied'
 
 export type FollowerEffect =
   /** Ends with `handleAnswer` or `handleFailed`. */
-  | { readonly kind: 'ask'; readonly held: Stamp | null; readonly holdMs: number }
+  | { readonly kind: 'ask'; readonly held: StateVersion | null; readonly holdMs: number }
   /** Builds and serves the answered state. Ends with `handleBuilt` or `handleFailed`. */
   | { readonly kind: 'build'; readonly mayAppend: boolean }
 
@@ -76,7 +76,7 @@ export class FollowerMachine {
   }
 
   /** The state that may be served. */
-  get served(): Stamp | null {
+  get served(): StateVersion | null {
     return this.#isWhole ? (this.#held?.stamp ?? null) : null
   }
 

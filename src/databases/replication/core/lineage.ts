@@ -5,7 +5,7 @@
  * So the source keeps a history of its runs. At each start it notes where its file stands, before
  * it opens it. A follower that had got further than that holds commits that are now lost.
  */
-import type { Mark, Stamp } from './state.ts'
+import type { WalPosition, StateVersion } from './state.ts'
 
 /** A writable DuckDB file, as it is found on disk. */
 export interface Origin {
@@ -15,7 +15,7 @@ export interface Origin {
   readonly databaseId?: string | undefined
   /** The hash of its headers. */
   readonly head: string
-  readonly mark: Mark
+  readonly mark: WalPosition
 }
 
 export interface EndedRun {
@@ -23,7 +23,7 @@ export interface EndedRun {
   /** No state of the run has a higher sequence number. */
   readonly sequence: number
   /** The file's mark when the next run began; null if that run has another file. */
-  readonly mark: Mark | null
+  readonly mark: WalPosition | null
 }
 
 export interface History {
@@ -41,7 +41,7 @@ export interface History {
    */
   readonly isAgreed?: boolean | undefined
   /** A state that has all commits of the file. Saved only while no engine has the file open. */
-  readonly completeAt?: Pick<Stamp, 'run' | 'sequence'> | undefined
+  readonly completeAt?: Pick<StateVersion, 'run' | 'sequence'> | undefined
 }
 
 export const RELATIONS = [
@@ -86,7 +86,7 @@ export function isOtherFile(known: Origin | null, found: Origin): boolean {
   )
 }
 
-export function relationTo(held: Stamp, history: History): Relation {
+export function relationTo(held: StateVersion, history: History): Relation {
   if (held.identity !== history.identity) return 'other-database'
   if (held.epoch > history.epoch) return 'older-epoch'
   if (held.sequence > history.reserved) return 'rewound'
@@ -104,7 +104,7 @@ export function relationTo(held: Stamp, history: History): Relation {
   return held.sequence > end.sequence ? 'rewound' : 'follows'
 }
 
-export function isBehind(mark: Mark, other: Mark): boolean {
+export function isBehind(mark: WalPosition, other: WalPosition): boolean {
   return mark.checkpoints === other.checkpoints
     ? mark.logBytes < other.logBytes
     : mark.checkpoints < other.checkpoints

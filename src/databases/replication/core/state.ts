@@ -1,15 +1,16 @@
 /**
- * A state of a database: its files as lists of block hashes, and a stamp that says where the state
+ * A state of a database: its files as lists of block hashes, and a version that says where the state
  * stands in the history of the database. Folders and DuckDB files are copied alike.
  */
 
-/** How far a DuckDB file has got, as its own bytes say. */
-export interface Mark {
+/** How far a DuckDB file has got, as its own bytes say. Its field in files and messages is `mark`. */
+export interface WalPosition {
   readonly checkpoints: number
   readonly logBytes: number
 }
 
-export interface Stamp {
+/** Its field in files and messages is `stamp`. */
+export interface StateVersion {
   /** A random number of up to 20 digits, chosen when the database is first followed. */
   readonly identity: string
   /** Rises by one when the writes move to another node. */
@@ -19,7 +20,7 @@ export interface Stamp {
   /** A random name for the time from one start of the source to the next. */
   readonly run: string
   /** Null for a database that the source only reads. */
-  readonly mark: Mark | null
+  readonly mark: WalPosition | null
 }
 
 export interface FileEntry {
@@ -45,7 +46,7 @@ export interface Description {
 }
 
 export interface State {
-  readonly stamp: Stamp
+  readonly stamp: StateVersion
   readonly description: Description
   readonly files: Files
   /** Equal digests mean equal files. */

@@ -10,7 +10,7 @@ import { Keeper } from '../backups/keeper.ts'
 import type { ReplicationView } from '../../views.ts'
 import { chooseSource, type PeerCopy } from '../core/choose-peers.ts'
 import { type FollowerEffect, FollowerMachine } from '../core/follower-machine.ts'
-import { type BlockPlace, bytesOf, type Stamp, type State } from '../core/state.ts'
+import { type BlockPlace, bytesOf, type StateVersion, type State } from '../core/state.ts'
 import { diskError, followError, refusalError, yieldingError } from '../follow-error.ts'
 import { type FetchBlock, Fetcher } from '../transfer/fetcher.ts'
 import type {
@@ -74,7 +74,7 @@ export class Follower implements Publisher {
   #answered: { readonly state: State; readonly source: PeerCopy } | null = null
   #missed: readonly BlockPlace[] = []
   /** The newest state that a query may have seen. */
-  #shown: Stamp | null = null
+  #shown: StateVersion | null = null
   #progress: Progress | null = null
   #failure: { readonly error: MeshError; readonly sinceMs: number; isLogged: boolean } | null = null
   #step: Promise<void> = Promise.resolve()
@@ -161,12 +161,12 @@ export class Follower implements Publisher {
   }
 
   /** The state that every query sees; null while none may be served. */
-  get served(): Stamp | null {
+  get served(): StateVersion | null {
     return this.#machine.served
   }
 
   /** No query has seen a later state than this. */
-  get shown(): Stamp | null {
+  get shown(): StateVersion | null {
     return this.#shown
   }
 

@@ -5,10 +5,10 @@ import * as z from 'zod'
 import { ignoreMissing } from '../../../base/files/atomic-write.ts'
 import { readJsonFile, writeJsonFile } from '../../../base/files/json-file.ts'
 import { logNameOf } from '../core/state.ts'
-import { descriptionSchema, stampSchema } from '../wire/messages.ts'
+import { descriptionSchema, versionSchema } from '../wire/messages.ts'
 
 const heldSchema = z.object({
-  stamp: stampSchema,
+  stamp: versionSchema,
   description: descriptionSchema,
   digest: z.string(),
   isEmpty: z.boolean(),

@@ -11,7 +11,7 @@ import { pause, type Timer, waitAtMost } from '../../../base/time/clock.ts'
 import { MachineTimer } from '../../../base/time/machine-timer.ts'
 import { Giver, grantedHistory } from '../core/handover.ts'
 import { relationTo } from '../core/lineage.ts'
-import type { Stamp } from '../core/state.ts'
+import type { StateVersion } from '../core/state.ts'
 import { handoverError } from '../follow-error.ts'
 import type { Follower } from '../follower/follower.ts'
 import type { Source } from '../source/source.ts'
@@ -35,7 +35,7 @@ interface Preparation {
   /** Whether the slots could not be filled. */
   isEmpty: boolean
   /** The taker's state, if it lacks writes that only a faulty file has. */
-  forcedAt?: Stamp | undefined
+  forcedAt?: StateVersion | undefined
 }
 
 export class Giving {
@@ -57,7 +57,7 @@ export class Giving {
   }
 
   /** @throws MeshError ERR_HANDOVER */
-  async prepare(held?: Stamp): Promise<Answer> {
+  async prepare(held?: StateVersion): Promise<Answer> {
     const { replica, clock } = this.#deps
     this.#source()
     await replica.untilSettled()
@@ -68,11 +68,11 @@ export class Giving {
     await waitAtMost(clock, HOLD_MS, prepared.seeded)
     if (!prepared.isOver) return { type: 'working' }
     await prepared.seeded
-    return { type: 'prepared', stamp: await this.#lastStamp(source, held) }
+    return { type: 'prepared', stamp: await this.#lastVersion(source, held) }
   }
 
   /** @throws MeshError ERR_HANDOVER */
-  async pause({ peerId }: NamedPeer, held?: Stamp): Promise<Answer> {
+  async pause({ peerId }: NamedPeer, held?: StateVersion): Promise<Answer> {
     const { replica, database, self, clock } = this.#deps
     const source = this.#source()
     const prepared = this.#prepared
@@ -87,7 +87,7 @@ export class Giving {
       if (!prepared.isEmpty) await replica.engine?.checkpointIfOpen()
       source.handleChange()
       const stamp = prepared.isEmpty
-        ? await this.#lastStamp(source, held)
+        ? await this.#lastVersion(source, held)
         : await seedFollower(source, await prepared.follower)
       prepared.forcedAt = stamp === held ? held : undefined
       if (stamp !== null && this.#machine.handleDrained(id)) return { type: 'paused', id, stamp }
@@ -167,7 +167,7 @@ export class Giving {
    * @param held the taker's state, if it may go on from that
    * @throws MeshError ERR_HANDOVER if a faulty file has writes that no state has
    */
-  async #lastStamp(source: Source, held: Stamp | undefined): Promise<Stamp> {
+  async #lastVersion(source: Source, held: StateVersion | undefined): Promise<StateVersion> {
     const [latest] = await Promise.allSettled([source.latest()])
     if (latest.status === 'fulfilled') return latest.value.stamp
     const { fault, state, history } = source

@@ -3,7 +3,7 @@ import { existsSync } from 'node:fs'
 import { mkdir, rename } from 'node:fs/promises'
 import { join } from 'node:path'
 import { ignoreMissing } from '../../../base/files/atomic-write.ts'
-import type { Stamp } from '../core/state.ts'
+import type { StateVersion } from '../core/state.ts'
 import type { Follower } from '../follower/follower.ts'
 import { hashOf } from '../hashes.ts'
 import { unmergedFolderOf, unmergedNameOf } from '../paths.ts'
@@ -21,7 +21,7 @@ export async function seedFollower(
   source: Source,
   follower: Follower,
   epoch = source.history.epoch,
-): Promise<Stamp | null> {
+): Promise<StateVersion | null> {
   for (let round = 0; round < SEED_ROUNDS; round++) {
     const latest = await source.latest()
     const state = { ...latest, stamp: { ...latest.stamp, epoch } }

@@ -5,14 +5,14 @@ import { syncFolder } from '../../../base/files/atomic-write.ts'
 import { readJsonFile, writeJsonFile } from '../../../base/files/json-file.ts'
 import { savedRolePathOf } from '../paths.ts'
 import { historySchema } from '../source/history-file.ts'
-import { descriptionSchema, stampSchema } from '../wire/messages.ts'
+import { descriptionSchema, versionSchema } from '../wire/messages.ts'
 
 const ticket = { id: z.string(), peerId: z.string(), name: z.string() }
 
 const offerSchema = z.object({
   ...ticket,
   /** The last state of the giver. */
-  stamp: stampSchema,
+  stamp: versionSchema,
   description: descriptionSchema,
   /** The digest of the synced file. */
   digest: z.string(),

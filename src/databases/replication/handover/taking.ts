@@ -5,7 +5,7 @@ import { pause, waitAtMost } from '../../../base/time/clock.ts'
 import { chooseSource } from '../core/choose-peers.ts'
 import { firstStep, nextStep, type TakerOutcome, type TakerStep } from '../core/handover.ts'
 import type { History } from '../core/lineage.ts'
-import type { Stamp, State } from '../core/state.ts'
+import type { StateVersion, State } from '../core/state.ts'
 import { handoverError } from '../follow-error.ts'
 import type { Follower } from '../follower/follower.ts'
 import type { Replica } from '../replica.ts'
@@ -34,7 +34,7 @@ interface Attempt {
   /** Whether writes may be lost that only a faulty file of the giver has. */
   readonly isForced?: boolean
   file?: PrimaryFile
-  paused?: { readonly id: string; readonly stamp: Stamp }
+  paused?: { readonly id: string; readonly stamp: StateVersion }
   history?: History
   /** Why the handover is called off, or does not advance. */
   failure?: MeshError
@@ -248,7 +248,7 @@ export class Taking {
   /** Syncs a work file with a state from `least` on. Returns null if the states came too fast. */
   async #build(
     attempt: Attempt,
-    least: Stamp | null,
+    least: StateVersion | null,
     withinMs: number,
   ): Promise<{ readonly state: State; readonly inode: string } | null> {
     const { database, self, signal } = this.#deps

@@ -11,9 +11,9 @@ import type { History, Origin } from '../core/lineage.ts'
 import { exportTagOf } from '../export-tag.ts'
 import { hashOf, readRange, readRecent, withFile, withOpen } from '../hashes.ts'
 import { historyPathOf } from '../paths.ts'
-import { markSchema, stampSchema } from '../wire/messages.ts'
+import { walPositionSchema, versionSchema } from '../wire/messages.ts'
 
-const { identity, epoch, run, sequence, mark } = stampSchema.shape
+const { identity, epoch, run, sequence, mark } = versionSchema.shape
 
 export const historySchema = z.object({
   identity,
@@ -26,7 +26,7 @@ export const historySchema = z.object({
       inode: z.string(),
       databaseId: z.string().optional(),
       head: z.string(),
-      mark: markSchema,
+      mark: walPositionSchema,
     })
     .nullable(),
   isAgreed: z.boolean().optional(),

@@ -22,7 +22,7 @@ import {
   type Origin,
   relationTo,
 } from '../core/lineage.ts'
-import type { BlockPlace, Description, Stamp, State } from '../core/state.ts'
+import type { BlockPlace, Description, StateVersion, State } from '../core/state.ts'
 import { diskError, NoStateError, OtherFileFault, SourceFault } from '../follow-error.ts'
 import { digestOf } from '../hashes.ts'
 import type { BlockQuestion, Publisher, StateAnswer, StateQuestion } from '../types.ts'
@@ -158,7 +158,7 @@ export class Source implements Publisher {
   }
 
   /** Whether a write has ended since a state of this run was begun, or still runs. */
-  hasWrittenAfter({ sequence }: Stamp): boolean {
+  hasWrittenAfter({ sequence }: StateVersion): boolean {
     return this.#deps.isWriting() || (this.#writtenAt ?? 0) > sequence
   }
 
@@ -209,7 +209,7 @@ export class Source implements Publisher {
   }
 
   /** Returns the position of a state that has all that a read here would see now. */
-  position(): Pick<Stamp, 'identity' | 'epoch' | 'sequence'> {
+  position(): Pick<StateVersion, 'identity' | 'epoch' | 'sequence'> {
     const { identity, epoch } = this.#history
     if (this.#changedAtMs === null && this.#taking === null && !this.#deps.isWriting())
       return { identity, epoch, sequence: this.#next - 1 }
@@ -219,7 +219,7 @@ export class Source implements Publisher {
   }
 
   /** Like `position`, after the file system's pending reports of changes have arrived. */
-  async settledPosition(): Promise<Pick<Stamp, 'identity' | 'epoch' | 'sequence'>> {
+  async settledPosition(): Promise<Pick<StateVersion, 'identity' | 'epoch' | 'sequence'>> {
     if (!this.#deps.isWritable) await nextTurn().then(() => nextTurn())
     return this.position()
   }

@@ -12,7 +12,7 @@ import { ABOUT_VOTERS, refusalOf } from './options.ts'
 import type * as Sides from './sides.ts'
 import type { Successor } from './successor.ts'
 import type { WriterLease } from './writer-lease.ts'
-import { SYNC_PROTOCOL, type TakeoverMesh } from './types.ts'
+import { ROUNDS_PROTOCOL, type TakeoverMesh } from './types.ts'
 
 export interface TakeoverDeps extends ReplicationDeps {
   readonly coordination: Pick<CoordinationPlane, 'agreement' | 'etcd' | 'group'>
@@ -121,7 +121,7 @@ export async function openTakeover(deps: TakeoverDeps): Promise<Takeover> {
     })
   }
   await membership.mesh.handle(
-    SYNC_PROTOCOL,
+    ROUNDS_PROTOCOL,
     (stream) => {
       streams.add(stream)
       background(serve(stream), (error) => stream.abort(toError(error)))

@@ -9,7 +9,7 @@ import type { State } from '../core/state.ts'
 import type { Follower } from '../follower/follower.ts'
 import { PrimaryFile } from '../handover/primary-file.ts'
 import type { Replica } from '../replica.ts'
-import type { Cut } from './core/record.ts'
+import type { SwitchPoint } from './core/record.ts'
 import { historyAfter } from './core/succession.ts'
 import type { Receiver } from './receiver.ts'
 
@@ -17,11 +17,16 @@ export interface Promotion {
   readonly replica: Replica
   readonly follower: Follower
   readonly receiver: Pick<Receiver, 'logAfter'>
-  readonly cut: Cut
+  readonly switchPoint: SwitchPoint
 }
 
 /** Does nothing if a handover has promoted the follower meanwhile. */
-export async function promote({ replica, follower, receiver, cut }: Promotion): Promise<void> {
+export async function promote({
+  replica,
+  follower,
+  receiver,
+  switchPoint,
+}: Promotion): Promise<void> {
   await replica.untilSettled()
   await replica.exclusively(follower, async () => {
     await follower.close()
@@ -32,7 +37,7 @@ export async function promote({ replica, follower, receiver, cut }: Promotion): 
     await file.sync()
     await file.placeFor(replica)
     await file.appendLog(await receiver.logAfter(state))
-    const history = historyAfter(cut, state.stamp, randomBytes(8).toString('hex'))
+    const history = historyAfter(switchPoint, state.stamp, randomBytes(8).toString('hex'))
     await file.install(replica, { follower, description: state.description, history })
   })
 }

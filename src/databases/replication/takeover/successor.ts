@@ -4,7 +4,7 @@ import { errorMessage } from '../../../base/errors.ts'
 import { pause } from '../../../base/time/clock.ts'
 import { MachineTimer } from '../../../base/time/machine-timer.ts'
 import { withDeadline } from '../../../base/time/with-deadline.ts'
-import type { Stamp } from '../core/state.ts'
+import type { StateVersion } from '../core/state.ts'
 import type { Follower } from '../follower/follower.ts'
 import { grantOf } from '../handover/saved-role.ts'
 import type { Replica } from '../replica.ts'
@@ -141,7 +141,7 @@ export class Successor {
   }
 
   /** The served state, with the mark that its confirmed commits have. */
-  get #held(): Stamp | null {
+  get #held(): StateVersion | null {
     const { served } = this.follower
     if (served?.identity !== this.identity || served.mark === null) return null
     const logBytes = this.#receiver.place?.logBytes ?? served.mark.logBytes
@@ -233,10 +233,10 @@ export class Successor {
   async #promote(record: WriterRecord): Promise<void> {
     const { replica, follower, mesh } = this.#deps
     const { database } = replica
-    const cut = record.cuts.at(-1)
-    if (cut === undefined) throw new Error('the record names no takeover')
+    const switchPoint = record.cuts.at(-1)
+    if (switchPoint === undefined) throw new Error('the record names no takeover')
     this.#isPromoting = true
-    await promote({ replica, follower, receiver: this.#receiver, cut })
+    await promote({ replica, follower, receiver: this.#receiver, switchPoint })
     this.#closing.abort()
     if (replica.source === null) return
     const note = replica.note === null ? '' : ` ${replica.note}`
@@ -257,7 +257,7 @@ export class Successor {
   }
 
   /** Lets the copy follow a primary that has taken over, after saving what that one lacks. */
-  async #yield(record: WriterRecord, held: Stamp): Promise<void> {
+  async #yield(record: WriterRecord, held: StateVersion): Promise<void> {
     const { replica, follower, mesh } = this.#deps
     const verdict = yieldOf(record, held, deposedIn(replica))
     if (verdict?.keepsAside === true) await keepAside(replica, follower, mesh.log)

@@ -5,7 +5,7 @@ import { MessageStream } from '../../../base/streams/message-stream.ts'
 import type { ByteStream } from '../../../base/streams/streams.ts'
 import { withDeadline } from '../../../base/time/with-deadline.ts'
 import { decodeFrame, encodeHead, type Frame } from '../wire/messages.ts'
-import { SYNC_PROTOCOL, type TakeoverMesh } from './types.ts'
+import { ROUNDS_PROTOCOL, type TakeoverMesh } from './types.ts'
 import { type Answer, answerSchema, type Question, questionSchema } from './wire.ts'
 
 /** A follower holds a question for a quarter of this at most. */
@@ -51,7 +51,7 @@ export class SyncLink {
     const { streams, clock } = this.#mesh
     const deadline = { clock, timeoutMs: ANSWER_MS, timeoutError: silentError }
     const stream = await withDeadline(deadline, (opening) =>
-      streams.openDirect(this.peerId, SYNC_PROTOCOL, opening),
+      streams.openDirect(this.peerId, ROUNDS_PROTOCOL, opening),
     )
     stream.meter?.assign('replication', database)
     this.#stream = new MessageStream(stream)

@@ -7,7 +7,7 @@ import type { NamedNode } from './core/record.ts'
 import type { Contender } from './core/succession.ts'
 import type { Observation } from './core/successor-machine.ts'
 
-export const SYNC_PROTOCOL = '/reedbase/sync/1.0'
+export const ROUNDS_PROTOCOL = '/reedbase/sync/1.0'
 /** The type of the message that changes the settings of takeover at the primary. */
 export const SETTINGS_TYPE = 'reedbase.takeover.settings'
 

@@ -1,9 +1,9 @@
 /** The stored form of the writer's record, and the messages of takeover (docs/PROTOCOL.md). */
 import * as z from 'zod'
-import { markSchema, stampSchema } from '../wire/messages.ts'
-import { CUTS_MAX } from './core/record.ts'
+import { walPositionSchema, versionSchema } from '../wire/messages.ts'
+import { SWITCH_POINTS_MAX } from './core/record.ts'
 
-const { epoch, run, sequence } = stampSchema.shape
+const { epoch, run, sequence } = versionSchema.shape
 const count = z.int().nonnegative()
 const node = z.object({ peerId: z.string().max(256), name: z.string().max(256) })
 const policy = z.object({
@@ -25,12 +25,12 @@ export const recordSchema = z.object({
         epoch,
         run,
         sequence,
-        mark: markSchema.nullable(),
+        mark: walPositionSchema.nullable(),
         nextEpoch: epoch,
         isLossless: z.boolean(),
       }),
     )
-    .max(CUTS_MAX),
+    .max(SWITCH_POINTS_MAX),
 })
 
 export const placeSchema = z.object({ run, head: z.string().max(64), logBytes: count })

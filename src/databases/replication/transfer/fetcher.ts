@@ -5,7 +5,7 @@ import { Changes } from '../../../base/time/changes.ts'
 import { type Clock, pause } from '../../../base/time/clock.ts'
 import { type BlockPeer, chooseBlockPeers, type PeerCopy } from '../core/choose-peers.ts'
 import { RequestWindow } from '../core/request-window.ts'
-import type { BlockPlace, Stamp } from '../core/state.ts'
+import type { BlockPlace, StateVersion } from '../core/state.ts'
 import { TransferPace } from '../core/transfer-pace.ts'
 import { hashOf } from '../hashes.ts'
 import type { Peers, StateAnswer, StateQuestion, Traffic } from '../types.ts'
@@ -71,7 +71,7 @@ export class Fetcher {
   }
 
   /** Returns the function that fetches the blocks of a state. It throws when the source fails. */
-  blocksOf({ identity, sequence }: Stamp, source: PeerCopy): FetchBlock {
+  blocksOf({ identity, sequence }: StateVersion, source: PeerCopy): FetchBlock {
     const { peers, signal, clock } = this.#deps
     const copies = new Map([[source.peerId, source]])
     let order: readonly BlockPeer[] = []

@@ -4,7 +4,7 @@ import { isErrorCode, MeshError } from '../../../base/errors.ts'
 import { parseFields } from '../../../base/json-fields.ts'
 import { databaseNameForm } from '../../../base/name-forms.ts'
 import { historySchema } from '../source/history-file.ts'
-import { stampSchema } from './messages.ts'
+import { versionSchema } from './messages.ts'
 
 export const ANSWER_BYTES_MAX = 2 ** 20
 
@@ -13,15 +13,19 @@ const database = z.string().regex(databaseNameForm)
 
 const questionSchema = z.discriminatedUnion('ask', [
   /** With `held`, the taker goes on from that state if the giver's file is faulty. */
-  z.object({ database, ask: z.enum(['prepare', 'pause', 'cancel']), held: stampSchema.optional() }),
+  z.object({
+    database,
+    ask: z.enum(['prepare', 'pause', 'cancel']),
+    held: versionSchema.optional(),
+  }),
   z.object({ database, ask: z.literal('commit'), id }),
   z.object({ database, ask: z.literal('take'), isRepeat: z.boolean() }),
 ])
 
 const answerSchema = z.discriminatedUnion('type', [
   z.object({ type: z.enum(['working', 'done', 'refused']) }),
-  z.object({ type: z.literal('prepared'), stamp: stampSchema }),
-  z.object({ type: z.literal('paused'), stamp: stampSchema, id }),
+  z.object({ type: z.literal('prepared'), stamp: versionSchema }),
+  z.object({ type: z.literal('paused'), stamp: versionSchema, id }),
   z.object({ type: z.literal('granted'), history: historySchema }),
   z.object({
     type: z.literal('error'),

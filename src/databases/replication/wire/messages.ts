@@ -18,14 +18,14 @@ const count = z.int().nonnegative()
 const hash = z.string().regex(/^[A-Za-z0-9+/]{43}=$/)
 const place = z.object({ file: z.string(), index: count })
 
-export const markSchema = z.object({ checkpoints: count, logBytes: count })
+export const walPositionSchema = z.object({ checkpoints: count, logBytes: count })
 
-export const stampSchema = z.object({
+export const versionSchema = z.object({
   identity: z.string().regex(/^\d{1,20}$/),
   epoch: count.min(1).max(2 ** 31),
   sequence: count,
   run: z.string().max(64),
-  mark: markSchema.nullable(),
+  mark: walPositionSchema.nullable(),
 })
 
 export const descriptionSchema = z.object({
@@ -47,7 +47,7 @@ const requestSchema = z.discriminatedUnion('type', [
   z.object({
     ...request,
     type: z.literal('state'),
-    held: stampSchema.nullable(),
+    held: versionSchema.nullable(),
     holdMs: count.max(HOLD_MS_MAX),
     missed: z.array(place).max(MISSED_MAX),
   }),
@@ -83,7 +83,7 @@ const answerSchema = z.discriminatedUnion('type', [
   z.object({
     id: count,
     type: z.literal('state'),
-    stamp: stampSchema,
+    stamp: versionSchema,
     /** Absent if it is that of the last `state` on this stream. */
     description: descriptionSchema.optional(),
     digest: z.string().max(64),

@@ -7,7 +7,7 @@
  * for that long knows that the writer has stopped, and a writer that still reaches a quorum keeps
  * its place by clearing the challenge.
  */
-import type { Mark, Stamp } from '../../core/state.ts'
+import type { WalPosition, StateVersion } from '../../core/state.ts'
 
 export const LEASE_MS = 5_000
 
@@ -26,9 +26,9 @@ export interface Policy {
 
 export const NO_POLICY: Policy = { isAutomatic: false, isSynchronous: false, blocksAlone: false }
 
-/** The state from which a follower has taken over. */
-export interface Cut extends Pick<Stamp, 'epoch' | 'run' | 'sequence'> {
-  readonly mark: Mark | null
+/** The state from which a follower has taken over. The record lists them as `cuts`. */
+export interface SwitchPoint extends Pick<StateVersion, 'epoch' | 'run' | 'sequence'> {
+  readonly mark: WalPosition | null
   readonly nextEpoch: number
   /** The copy was listed, or the writer, so it had all that any client or follower has seen. */
   readonly isLossless: boolean
@@ -44,10 +44,10 @@ export interface WriterRecord {
   readonly configured?: Policy | undefined
   readonly isChallenged: boolean
   /** The last takeovers, the oldest first. */
-  readonly cuts: readonly Cut[]
+  readonly cuts: readonly SwitchPoint[]
 }
 
-export const CUTS_MAX = 64
+export const SWITCH_POINTS_MAX = 64
 
 export function isInForce({ isAutomatic, isSynchronous }: Policy): boolean {
   return isAutomatic || isSynchronous
@@ -62,12 +62,18 @@ export function isSamePolicy(a: Policy, b: Policy): boolean {
 }
 
 /** The takeovers that have happened since a state. */
-export function cutsSince({ cuts }: WriterRecord, { epoch }: Pick<Stamp, 'epoch'>): Cut[] {
+export function switchPointsSince(
+  { cuts }: WriterRecord,
+  { epoch }: Pick<StateVersion, 'epoch'>,
+): SwitchPoint[] {
   return cuts.filter(({ nextEpoch }) => nextEpoch > epoch)
 }
 
 /** Whether a follower's state may have commits that a takeover has left behind. */
-export function isBeyond(cut: Cut, held: Pick<Stamp, 'epoch' | 'sequence'>): boolean {
-  if (held.epoch !== cut.epoch) return held.epoch > cut.epoch
-  return !cut.isLossless && held.sequence > cut.sequence
+export function isBeyond(
+  switchPoint: SwitchPoint,
+  held: Pick<StateVersion, 'epoch' | 'sequence'>,
+): boolean {
+  if (held.epoch !== switchPoint.epoch) return held.epoch > switchPoint.epoch
+  return !switchPoint.isLossless && held.sequence > switchPoint.sequence
 }

@@ -1,7 +1,7 @@
 /** Ranks followers for the writes, and continues the history of a database after a takeover. */
 import { type History, isBehind } from '../../core/lineage.ts'
-import type { Mark, Stamp } from '../../core/state.ts'
-import { type Cut, cutsSince, isBeyond, type WriterRecord } from './record.ts'
+import type { WalPosition, StateVersion } from '../../core/state.ts'
+import { type SwitchPoint, switchPointsSince, isBeyond, type WriterRecord } from './record.ts'
 
 export interface Contender {
   readonly peerId: string
@@ -12,7 +12,7 @@ export interface Contender {
 }
 
 /** A follower as it answers a poll. */
-export interface Rival extends Contender, Pick<Stamp, 'epoch' | 'sequence'> {}
+export interface Rival extends Contender, Pick<StateVersion, 'epoch' | 'sequence'> {}
 
 /** More than a primary can have given out beyond a follower that takes over by itself. */
 const SEQUENCE_MARGIN = 1_000_000
@@ -29,17 +29,31 @@ export function byFreshness(a: Rival, b: Rival): number {
 }
 
 /** The history of a follower that has become the primary with the state `held`. */
-export function historyAfter(cut: Cut, held: Stamp, run: string): History {
-  const reserved = held.sequence + SEQUENCE_MARGIN * (cut.nextEpoch - held.epoch)
-  const ended = [{ run: cut.run, sequence: cut.isLossless ? reserved : cut.sequence, mark: null }]
+export function historyAfter(switchPoint: SwitchPoint, held: StateVersion, run: string): History {
+  const reserved = held.sequence + SEQUENCE_MARGIN * (switchPoint.nextEpoch - held.epoch)
+  const ended = [
+    {
+      run: switchPoint.run,
+      sequence: switchPoint.isLossless ? reserved : switchPoint.sequence,
+      mark: null,
+    },
+  ]
   const { identity } = held
-  return { identity, epoch: cut.nextEpoch, run, reserved, ended, origin: null, isAgreed: true }
+  return {
+    identity,
+    epoch: switchPoint.nextEpoch,
+    run,
+    reserved,
+    ended,
+    origin: null,
+    isAgreed: true,
+  }
 }
 
 /** How a deposed primary finds its file. */
 export interface Left {
   readonly history: History
-  readonly mark: Mark
+  readonly mark: WalPosition
   /** Whether the present run has let any write begin. */
   readonly hasWritten: boolean
   /** See `History.completeAt`. */
@@ -49,15 +63,17 @@ export interface Left {
 /** Whether the file may have commits that a takeover has left behind. In doubt it has. */
 export function hasUnmerged(record: WriterRecord, left: Left): boolean {
   const { history, mark, hasWritten, completeAt } = left
-  const [cut, ...later] = cutsSince(record, history)
-  if (cut === undefined || later.some(({ epoch }) => epoch <= cut.epoch)) return true
+  const [switchPoint, ...later] = switchPointsSince(record, history)
+  if (switchPoint === undefined || later.some(({ epoch }) => epoch <= switchPoint.epoch))
+    return true
   // Checkpoints move the file on without a commit.
-  if (completeAt?.run === cut.run && completeAt.sequence <= cut.sequence) return false
+  if (completeAt?.run === switchPoint.run && completeAt.sequence <= switchPoint.sequence)
+    return false
   const before = history.ended.at(-1)
   // Opening a file advances its log position, so the one recorded at the start is used.
-  const last = hasWritten || before?.run !== cut.run ? { run: history.run, mark } : before
-  if (last.run !== cut.run || last.mark === null || cut.mark === null) return true
-  return isBehind(cut.mark, last.mark)
+  const last = hasWritten || before?.run !== switchPoint.run ? { run: history.run, mark } : before
+  if (last.run !== switchPoint.run || last.mark === null || switchPoint.mark === null) return true
+  return isBehind(switchPoint.mark, last.mark)
 }
 
 /**
@@ -68,12 +84,14 @@ export function hasUnmerged(record: WriterRecord, left: Left): boolean {
  */
 export function yieldOf(
   record: WriterRecord,
-  held: Stamp,
+  held: StateVersion,
   deposedIn: number,
 ): { readonly isAhead: boolean; readonly keepsAside: boolean } | null {
-  const cuts = cutsSince(record, held)
+  const cuts = switchPointsSince(record, held)
   const wasDeposed = deposedIn > held.epoch
   if (cuts.length === 0 && !wasDeposed) return null
-  const keepsAside = cuts.some((cut) => cut.nextEpoch > deposedIn && isBeyond(cut, held))
+  const keepsAside = cuts.some(
+    (switchPoint) => switchPoint.nextEpoch > deposedIn && isBeyond(switchPoint, held),
+  )
   return { isAhead: keepsAside || wasDeposed, keepsAside }
 }

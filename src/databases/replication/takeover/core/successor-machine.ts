@@ -10,10 +10,10 @@
  * A writer that has become a follower has handed over, and nothing was acknowledged since. It takes
  * the writes back if the taker never claims the record.
  */
-import type { Stamp } from '../../core/state.ts'
+import type { StateVersion } from '../../core/state.ts'
 import { KnownRecord, type RecordAnswer, type RecordRequest } from './known-record.ts'
 import {
-  CUTS_MAX,
+  SWITCH_POINTS_MAX,
   isInForce,
   LEASE_MS,
   type NamedNode,
@@ -32,7 +32,7 @@ const HANDOVER_MS = { giver: 20_000, others: 30_000 } as const
 
 export interface Observation {
   /** The newest state that the copy could take over from; null if it is not whole. */
-  readonly held: Stamp | null
+  readonly held: StateVersion | null
   /** Null unless the primary has confirmed the copy since this node started. */
   readonly stalenessMs: number | null
   /**
@@ -78,16 +78,17 @@ export class SuccessorMachine {
   }
 
   /** Whether the record gives the writes to a copy with this state, which must now be promoted. */
-  isGranted(held: Stamp | null): boolean {
+  isGranted(held: StateVersion | null): boolean {
     const { record } = this
-    const cut = record?.cuts.at(-1)
+    const switchPoint = record?.cuts.at(-1)
     if (held === null || record?.writer.peerId !== this.#self.peerId) return false
-    const hasCut = cut?.nextEpoch === record.epoch && held.sequence >= cut.sequence
-    return hasCut && held.epoch < record.epoch
+    const isSwitched =
+      switchPoint?.nextEpoch === record.epoch && held.sequence >= switchPoint.sequence
+    return isSwitched && held.epoch < record.epoch
   }
 
   /** Whether the copy must confirm no round, because it takes over or may have done so. */
-  isFenced(held: Stamp | null): boolean {
+  isFenced(held: StateVersion | null): boolean {
     return this.#isTaking || this.isGranted(held)
   }
 
@@ -148,7 +149,7 @@ export class SuccessorMachine {
   #step(
     nowMs: number,
     record: WriterRecord,
-    held: Stamp,
+    held: StateVersion,
     observed: Observation,
   ): SuccessorEffect[] {
     const { seenMs } = this.#known
@@ -185,7 +186,7 @@ export class SuccessorMachine {
   #outwait(
     nowMs: number,
     record: WriterRecord,
-    held: Stamp,
+    held: StateVersion,
     observed: Observation,
   ): SuccessorEffect[] {
     const { seenMs } = this.#known
@@ -205,12 +206,12 @@ export class SuccessorMachine {
     return this.#known.change(nowMs, { ...record, isChallenged: true })
   }
 
-  #take(nowMs: number, record: WriterRecord, held: Stamp): SuccessorEffect[] {
+  #take(nowMs: number, record: WriterRecord, held: StateVersion): SuccessorEffect[] {
     const { epoch, run, sequence, mark } = held
     const nextEpoch = Math.max(record.epoch, epoch) + 1
     const isNamed = [record.writer, record.follower].some((n) => n?.peerId === this.#self.peerId)
     const isLossless = isNamed && epoch === record.epoch
-    const cut = { epoch, run, sequence, mark, nextEpoch, isLossless }
+    const switchPoint = { epoch, run, sequence, mark, nextEpoch, isLossless }
     this.#isTaking = true
     return this.#known.change(nowMs, {
       ...record,
@@ -218,7 +219,7 @@ export class SuccessorMachine {
       writer: this.#self,
       follower: null,
       isChallenged: false,
-      cuts: [...record.cuts, cut].slice(-CUTS_MAX),
+      cuts: [...record.cuts, switchPoint].slice(-SWITCH_POINTS_MAX),
     })
   }
 

@@ -101,7 +101,7 @@ async function answer(node: MeshNode, sql: string, database = 'odd'): Promise<ob
     return { rows: await collect(result.rows()), warnings: result.warnings }
   } catch (error) {
     if (!(error instanceof MeshError)) throw error
-    return { fails: error.code, message: local(error.message) }
+    return { fails: error.code, message: local(error.message.replace(/\nDid you mean.*/, '')) }
   }
 }
 
