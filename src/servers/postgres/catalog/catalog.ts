@@ -19,12 +19,12 @@ import {
   readObjects,
   TABLE_LISTS,
 } from './engine-objects.ts'
-import { mayNameSchema, ownSchemaOf, qualifyOwnSchema } from './rewriting/own-schema.ts'
-import { mentionsPostgres, planStatement } from './rewriting/plan-statement.ts'
-import { completeQuery, neededTables } from './schema/complete-query.ts'
-import { Draft } from './schema/draft.ts'
-import { probedTable, targetOf } from './schema/source.ts'
-import { uniqueKeysOf } from './schema/tables.ts'
+import { mayNameSchema, ownSchemaOf, qualifyOwnSchema } from '../dialect/own-schema.ts'
+import { mentionsPostgres, planStatement } from '../dialect/plan-statement.ts'
+import { completeQuery, neededTables } from '../dialect/schema/complete-query.ts'
+import { Draft } from '../dialect/schema/draft.ts'
+import { probedTable, targetOf } from '../dialect/schema/source.ts'
+import { uniqueKeysOf } from '../dialect/schema/tables.ts'
 import type { Catalog, CatalogSession, StatementPlan } from './types.ts'
 
 const PLANS_MAX = 1024

@@ -7,7 +7,7 @@ import {
   type IndexKey,
   keyColumn,
   type TableName,
-} from './schema/tables.ts'
+} from '../dialect/schema/tables.ts'
 import { type ServerType, typeNamed } from './server-types.ts'
 
 export const ACTIONS: Readonly<Record<string, string>> = {

@@ -3,7 +3,7 @@ import type { QueryValue } from '../../../query-protocol/core/query-value.ts'
 import type { QueryResponse } from '../../../query-protocol/types.ts'
 import type { RowColumn } from '../wire/server-messages.ts'
 import type { ListedObjects } from './engine-objects.ts'
-import type { SchemaStatement } from './schema/translate.ts'
+import type { SchemaStatement } from '../dialect/schema/translate.ts'
 
 export interface StatementPlan {
   /** `catalog`: pass the plan to `Catalog.query`; `mesh`: query the mesh with it. */

@@ -15,7 +15,7 @@ import {
 } from './engine-objects.ts'
 import type { ColumnType } from './engine-types.ts'
 import { quoteName } from './object-names.ts'
-import { storedSequences } from './schema/sequences.ts'
+import { storedSequences } from '../dialect/schema/sequences.ts'
 import {
   type Column,
   type Index,
@@ -29,7 +29,7 @@ import {
   type Table,
   type TableName,
   textsOf,
-} from './schema/tables.ts'
+} from '../dialect/schema/tables.ts'
 import { SCHEMA_IDS } from './server-tables.ts'
 import type { ServerType } from './server-types.ts'
 

@@ -1,16 +1,23 @@
 /** Writes calls of functions as DuckDB spells them. */
 import { sqlString } from '../../../../sql/quoting.ts'
-import { unsupported } from '../schema/draft.ts'
-import { sequenceText } from '../schema/table-sql.ts'
+import { unsupported } from '../../dialect/schema/draft.ts'
+import { sequenceText } from '../../dialect/schema/table-sql.ts'
 import {
   FUNCTION_SPELLINGS,
   ROW_FUNCTIONS,
   SEQUENCE_FUNCTIONS,
   VECTOR_COLUMNS,
-} from './spellings.ts'
-import { nameParts, type StatementText } from './statement-text.ts'
-import { constantText, type Fields, listOf, locationOf, namesOf, unwrap } from './syntax-tree.ts'
-import { timeFormat } from './time-formats.ts'
+} from '../../dialect/spellings.ts'
+import { nameParts, type StatementText } from '../../dialect/syntax/statement-text.ts'
+import {
+  constantText,
+  type Fields,
+  listOf,
+  locationOf,
+  namesOf,
+  unwrap,
+} from '../../dialect/syntax/syntax-tree.ts'
+import { timeFormat } from '../../dialect/time-formats.ts'
 
 export interface RewriteContext {
   readonly isCatalog: boolean

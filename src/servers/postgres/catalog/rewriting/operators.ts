@@ -1,6 +1,13 @@
 /** Writes operators, and the lists beside them, as DuckDB spells them. */
-import type { StatementText } from './statement-text.ts'
-import { constantText, type Fields, lastName, listOf, locationOf, unwrap } from './syntax-tree.ts'
+import type { StatementText } from '../../dialect/syntax/statement-text.ts'
+import {
+  constantText,
+  type Fields,
+  lastName,
+  listOf,
+  locationOf,
+  unwrap,
+} from '../../dialect/syntax/syntax-tree.ts'
 import { sqlString } from '../../../../sql/quoting.ts'
 
 const PATTERN_OPERATORS = new Set(['~', '!~', '~*', '!~*'])

@@ -3,13 +3,20 @@
  * nodes stand for.
  */
 import { type RewriteContext, spellCall } from './calls.ts'
-import { dropCollation, spellLocking, spellRowSource } from './clauses.ts'
-import { columnName } from './column-names.ts'
+import { dropCollation, spellLocking, spellRowSource } from '../../dialect/clauses.ts'
+import { columnName } from '../../dialect/syntax/column-names.ts'
 import { CATALOG_IDS } from '../server-tables.ts'
 import { spellArray, spellOperator, spellUnicode } from './operators.ts'
-import { TYPE_SPELLINGS, VECTOR_COLUMNS } from './spellings.ts'
-import type { StatementText } from './statement-text.ts'
-import { type Fields, lastName, listOf, locationOf, namesOf, unwrap } from './syntax-tree.ts'
+import { TYPE_SPELLINGS, VECTOR_COLUMNS } from '../../dialect/spellings.ts'
+import type { StatementText } from '../../dialect/syntax/statement-text.ts'
+import {
+  type Fields,
+  lastName,
+  listOf,
+  locationOf,
+  namesOf,
+  unwrap,
+} from '../../dialect/syntax/syntax-tree.ts'
 import { sqlIdentifier } from '../../../../sql/quoting.ts'
 
 /** Casts to names of objects: `'orders'::regclass` is a number that reads as a name. */

@@ -1,7 +1,7 @@
 /** Runs the queries of simple Query messages, portals and cursors. */
 import type { RowColumn } from '../../wire/server-messages.ts'
 import { MeshError } from '../../../../base/errors.ts'
-import { SPACED_OFFSET } from '../../catalog/schema/spaced-offsets.ts'
+import { SPACED_OFFSET } from '../../dialect/schema/spaced-offsets.ts'
 import { valueType } from '../../encoding/types.ts'
 import { readParameter } from '../../encoding/parameters.ts'
 import { openLockCalls } from '../locks/lock-calls.ts'

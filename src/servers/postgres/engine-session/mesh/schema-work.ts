@@ -8,9 +8,9 @@ import {
   readObjects,
   textRows,
 } from '../../catalog/engine-objects.ts'
-import { ownSchemaOf, qualifyOwnSchema } from '../../catalog/rewriting/own-schema.ts'
-import { type Fields, listOf, unwrap } from '../../catalog/rewriting/syntax-tree.ts'
-import { Draft, type Hold, type Step } from '../../catalog/schema/draft.ts'
+import { ownSchemaOf, qualifyOwnSchema } from '../../dialect/own-schema.ts'
+import { type Fields, listOf, unwrap } from '../../dialect/syntax/syntax-tree.ts'
+import { Draft, type Hold, type Step } from '../../dialect/schema/draft.ts'
 import {
   checkKey,
   DEFERRED,
@@ -18,10 +18,10 @@ import {
   foreignKeysOf,
   type Trigger,
   VIOLATIONS,
-} from '../../catalog/schema/foreign-keys.ts'
-import { targetOf } from '../../catalog/schema/source.ts'
-import { qualified, readTables, type Table } from '../../catalog/schema/tables.ts'
-import { type SchemaStatement, translate } from '../../catalog/schema/translate.ts'
+} from '../../dialect/schema/foreign-keys.ts'
+import { targetOf } from '../../dialect/schema/source.ts'
+import { qualified, readTables, type Table } from '../../dialect/schema/tables.ts'
+import { type SchemaStatement, translate } from '../../dialect/schema/translate.ts'
 import { SessionError } from '../session-error.ts'
 
 export interface SchemaWorkDeps {

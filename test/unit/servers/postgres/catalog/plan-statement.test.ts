@@ -4,7 +4,7 @@ import { toListText } from '../../../../../src/servers/postgres/catalog/rewritin
 import {
   mentionsPostgres,
   planStatement,
-} from '../../../../../src/servers/postgres/catalog/rewriting/plan-statement.ts'
+} from '../../../../../src/servers/postgres/dialect/plan-statement.ts'
 import type { StatementPlan } from '../../../../../src/servers/postgres/catalog/types.ts'
 
 const session = { user: 'ann', database: 'sales', version: '15.0' }

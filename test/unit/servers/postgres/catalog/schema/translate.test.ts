@@ -4,10 +4,10 @@ import {
   type EngineObjects,
   readObjects,
 } from '../../../../../../src/servers/postgres/catalog/engine-objects.ts'
-import { planStatement } from '../../../../../../src/servers/postgres/catalog/rewriting/plan-statement.ts'
-import { completeQuery } from '../../../../../../src/servers/postgres/catalog/schema/complete-query.ts'
-import { probedTable } from '../../../../../../src/servers/postgres/catalog/schema/source.ts'
-import { translate } from '../../../../../../src/servers/postgres/catalog/schema/translate.ts'
+import { planStatement } from '../../../../../../src/servers/postgres/dialect/plan-statement.ts'
+import { completeQuery } from '../../../../../../src/servers/postgres/dialect/schema/complete-query.ts'
+import { probedTable } from '../../../../../../src/servers/postgres/dialect/schema/source.ts'
+import { translate } from '../../../../../../src/servers/postgres/dialect/schema/translate.ts'
 import type { StatementPlan } from '../../../../../../src/servers/postgres/catalog/types.ts'
 
 const TEAMS = { schema_name: 'main', table_name: 'teams' }

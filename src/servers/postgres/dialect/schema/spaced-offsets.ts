@@ -9,8 +9,8 @@ import {
   lastName,
   listOf,
   unwrap,
-} from '../rewriting/syntax-tree.ts'
-import type { StatementText } from '../rewriting/statement-text.ts'
+} from '../syntax/syntax-tree.ts'
+import type { StatementText } from '../syntax/statement-text.ts'
 import type { Draft } from './draft.ts'
 import { startOf } from './source.ts'
 import { isSameName } from './tables.ts'

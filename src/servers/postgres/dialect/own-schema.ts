@@ -2,10 +2,10 @@
  * DuckDB refuses `shop.orders` as ambiguous if both the database and one of its schemas are called
  * `shop`. For PostgreSQL it is the schema, which DuckDB spells `shop.shop.orders`.
  */
-import { sqlIdentifier } from '../../../../sql/quoting.ts'
-import type { EngineObjects } from '../engine-objects.ts'
+import { sqlIdentifier } from '../../../sql/quoting.ts'
+import type { EngineObjects } from '../catalog/engine-objects.ts'
 import { SEQUENCE_FUNCTIONS } from './spellings.ts'
-import { nameParts, StatementText } from './statement-text.ts'
+import { nameParts, StatementText } from './syntax/statement-text.ts'
 
 /** Returns the schema that has the name of its database; null if there is none. */
 export function ownSchemaOf({ schemas }: EngineObjects): string | null {

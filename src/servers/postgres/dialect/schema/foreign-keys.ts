@@ -7,7 +7,7 @@
  * sees. Its violations are then stored, and the session checks those keys again before the commit.
  */
 import { sqlIdentifier, sqlString } from '../../../../sql/quoting.ts'
-import { KEYS_SCHEMA } from '../engine-objects.ts'
+import { KEYS_SCHEMA } from '../../catalog/engine-objects.ts'
 import { columnList } from './table-sql.ts'
 import {
   type Constraint,

@@ -1,7 +1,7 @@
 /** The actions of ALTER TABLE, and renaming. */
 import { sqlIdentifier } from '../../../../sql/quoting.ts'
 import { SessionError } from '../../engine-session/session-error.ts'
-import { type Fields, listOf, unwrap } from '../rewriting/syntax-tree.ts'
+import { type Fields, listOf, unwrap } from '../syntax/syntax-tree.ts'
 import {
   addColumn,
   addConstraint,

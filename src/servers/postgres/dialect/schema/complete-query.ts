@@ -4,8 +4,8 @@
  * certain texts for times.
  */
 import { sqlIdentifier } from '../../../../sql/quoting.ts'
-import type { EngineObjects } from '../engine-objects.ts'
-import { nameParts, StatementText } from '../rewriting/statement-text.ts'
+import type { EngineObjects } from '../../catalog/engine-objects.ts'
+import { nameParts, StatementText } from '../syntax/statement-text.ts'
 import {
   constantText,
   type Fields,
@@ -15,7 +15,7 @@ import {
   namesOf,
   unwrap,
   walk,
-} from '../rewriting/syntax-tree.ts'
+} from '../syntax/syntax-tree.ts'
 import { noConstraint } from './alter-table.ts'
 import { Draft } from './draft.ts'
 import { columnOf } from './sequences.ts'

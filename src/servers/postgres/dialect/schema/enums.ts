@@ -1,7 +1,7 @@
 /** ALTER TYPE for enums. DuckDB cannot alter one, so the type and its columns are made anew. */
 import { sqlString } from '../../../../sql/quoting.ts'
 import { SessionError } from '../../engine-session/session-error.ts'
-import { type Fields, namesOf } from '../rewriting/syntax-tree.ts'
+import { type Fields, namesOf } from '../syntax/syntax-tree.ts'
 import type { Draft } from './draft.ts'
 import {
   type Column,

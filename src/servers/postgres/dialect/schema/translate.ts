@@ -1,9 +1,9 @@
 /** Translates one of PostgreSQL's statements about tables into steps that DuckDB can run. */
 import { sqlIdentifier } from '../../../../sql/quoting.ts'
 import { SessionError } from '../../engine-session/session-error.ts'
-import type { EngineObjects } from '../engine-objects.ts'
-import type { StatementText } from '../rewriting/statement-text.ts'
-import { type Fields, listOf, namesOf, unwrap } from '../rewriting/syntax-tree.ts'
+import type { EngineObjects } from '../../catalog/engine-objects.ts'
+import type { StatementText } from '../syntax/statement-text.ts'
+import { type Fields, listOf, namesOf, unwrap } from '../syntax/syntax-tree.ts'
 import {
   alterTable,
   dropDependents,

@@ -1,17 +1,17 @@
 /** Decides whether the catalogue or the mesh answers a statement, and rewrites it for DuckDB. */
-import { sqlString } from '../../../../sql/quoting.ts'
-import { firstWord } from '../../../../sql/statements.ts'
-import { MeshError } from '../../../../base/errors.ts'
-import { CATALOG_FUNCTIONS } from '../functions.ts'
-import { SETTINGS } from '../facts/settings.ts'
-import { needsTables } from '../schema/complete-query.ts'
-import { isTranslated } from '../schema/translate.ts'
-import { CATALOG_IDS, linesOf } from '../server-tables.ts'
-import type { StatementPlan } from '../types.ts'
+import { sqlString } from '../../../sql/quoting.ts'
+import { firstWord } from '../../../sql/statements.ts'
+import { MeshError } from '../../../base/errors.ts'
+import { CATALOG_FUNCTIONS } from '../catalog/functions.ts'
+import { SETTINGS } from '../catalog/facts/settings.ts'
+import { needsTables } from './schema/complete-query.ts'
+import { isTranslated } from './schema/translate.ts'
+import { CATALOG_IDS, linesOf } from '../catalog/server-tables.ts'
+import type { StatementPlan } from '../catalog/types.ts'
 import { putNullsFirst } from './clauses.ts'
-import { Rewriter } from './rewriter.ts'
+import { Rewriter } from '../catalog/rewriting/rewriter.ts'
 import { FUNCTION_SPELLINGS, SEQUENCE_FUNCTIONS, TYPE_SPELLINGS } from './spellings.ts'
-import { StatementText } from './statement-text.ts'
+import { StatementText } from './syntax/statement-text.ts'
 import {
   type Fields,
   findNames,
@@ -19,7 +19,7 @@ import {
   listOf,
   type NamedThings,
   unwrap,
-} from './syntax-tree.ts'
+} from './syntax/syntax-tree.ts'
 
 /** Values of `current_user` and similar names in this session. */
 export interface SessionFacts {

@@ -1,7 +1,7 @@
 /** Sequences, and the columns that they number. */
 import { SessionError } from '../../engine-session/session-error.ts'
-import type { EngineObjects } from '../engine-objects.ts'
-import { type Fields, listOf, namesOf, unwrap } from '../rewriting/syntax-tree.ts'
+import type { EngineObjects } from '../../catalog/engine-objects.ts'
+import { type Fields, listOf, namesOf, unwrap } from '../syntax/syntax-tree.ts'
 import { type Draft, unsupported } from './draft.ts'
 import { createSequence, sequenceText } from './table-sql.ts'
 import {

@@ -3,8 +3,8 @@
  * for DuckDB rely on its rules: names keep their case, `varchar(n)` has no limit, and foreign keys
  * are its own. So PostgreSQL's rules begin with the first definition that DuckDB does not know.
  */
-import type { StatementText } from '../rewriting/statement-text.ts'
-import { type Fields, findAll, lastName } from '../rewriting/syntax-tree.ts'
+import type { StatementText } from '../syntax/statement-text.ts'
+import { type Fields, findAll, lastName } from '../syntax/syntax-tree.ts'
 import type { Table } from './tables.ts'
 
 const POSTGRES_TYPE = /^(?:(?:small|big)?serial|serial[248]|jsonb|cidr|macaddr|xml)$/

@@ -1,9 +1,9 @@
 /** Writes clauses of a query as DuckDB spells them. */
-import { lockMark } from '../../../../sql/isolation-marks.ts'
-import { nameValue, sqlIdentifier } from '../../../../sql/quoting.ts'
-import { itemEnd } from '../schema/source.ts'
-import type { StatementText } from './statement-text.ts'
-import { type Fields, lastName, listOf, locationOf, namesOf, unwrap } from './syntax-tree.ts'
+import { lockMark } from '../../../sql/isolation-marks.ts'
+import { nameValue, sqlIdentifier } from '../../../sql/quoting.ts'
+import { itemEnd } from './schema/source.ts'
+import type { StatementText } from './syntax/statement-text.ts'
+import { type Fields, lastName, listOf, locationOf, namesOf, unwrap } from './syntax/syntax-tree.ts'
 
 /** Functions in FROM with one column, which has the name of the table. */
 const ONE_COLUMN = new Set([

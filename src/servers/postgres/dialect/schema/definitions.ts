@@ -1,9 +1,9 @@
 /** Adds the columns and constraints that a statement defines to a table. */
 import { sqlIdentifier } from '../../../../sql/quoting.ts'
 import { SessionError } from '../../engine-session/session-error.ts'
-import { toListText } from '../rewriting/operators.ts'
-import type { StatementText } from '../rewriting/statement-text.ts'
-import { type Fields, listOf, namesOf, unwrap } from '../rewriting/syntax-tree.ts'
+import { toListText } from '../../catalog/rewriting/operators.ts'
+import type { StatementText } from '../syntax/statement-text.ts'
+import { type Fields, listOf, namesOf, unwrap } from '../syntax/syntax-tree.ts'
 import { type Draft, unsupported } from './draft.ts'
 import { changesRows, foreignKeysOf, isCircular } from './foreign-keys.ts'
 import { columnOf, numberColumn } from './sequences.ts'

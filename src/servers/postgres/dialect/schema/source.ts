@@ -1,7 +1,7 @@
 /** Cuts parts out of a statement that has been rewritten for DuckDB, and edits such parts. */
 import { sqlIdentifier } from '../../../../sql/quoting.ts'
-import { StatementText } from '../rewriting/statement-text.ts'
-import { type Fields, locationOf } from '../rewriting/syntax-tree.ts'
+import { StatementText } from '../syntax/statement-text.ts'
+import { type Fields, locationOf } from '../syntax/syntax-tree.ts'
 import { isSameName } from './tables.ts'
 
 /** Returns the last token of the list item that contains `start`. */

@@ -5,8 +5,8 @@
  */
 import { sqlIdentifier } from '../../../../sql/quoting.ts'
 import { parseTableRecord } from '../../../../sql/table-record.ts'
-import type { EngineObject, EngineObjects } from '../engine-objects.ts'
-import { constraintName } from '../object-names.ts'
+import type { EngineObject, EngineObjects } from '../../catalog/engine-objects.ts'
+import { constraintName } from '../../catalog/object-names.ts'
 
 export interface TableName {
   readonly schema: string

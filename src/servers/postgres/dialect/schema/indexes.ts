@@ -1,7 +1,7 @@
 /** CREATE, DROP and renaming of indexes. */
 import { sqlIdentifier } from '../../../../sql/quoting.ts'
 import { SessionError } from '../../engine-session/session-error.ts'
-import { type Fields, lastName, listOf, unwrap } from '../rewriting/syntax-tree.ts'
+import { type Fields, lastName, listOf, unwrap } from '../syntax/syntax-tree.ts'
 import { type Definition, nullsNotDistinct } from './definitions.ts'
 import type { Draft } from './draft.ts'
 import { columnOf } from './sequences.ts'

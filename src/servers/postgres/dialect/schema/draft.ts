@@ -4,9 +4,9 @@
  */
 import { sqlIdentifier } from '../../../../sql/quoting.ts'
 import { SessionError } from '../../engine-session/session-error.ts'
-import { type EngineObjects, hasPublicSchema } from '../engine-objects.ts'
-import type { StatementText } from '../rewriting/statement-text.ts'
-import type { Fields } from '../rewriting/syntax-tree.ts'
+import { type EngineObjects, hasPublicSchema } from '../../catalog/engine-objects.ts'
+import type { StatementText } from '../syntax/statement-text.ts'
+import type { Fields } from '../syntax/syntax-tree.ts'
 import {
   checkKey,
   foreignKeysOf,
