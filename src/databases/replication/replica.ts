@@ -26,12 +26,10 @@ import type { CopyRole, FollowerRole, SourceRole } from './copy-role.ts'
 import { bytesOf, type Description, type State } from './core/state.ts'
 import { followError, handoverError, refusalError, unwritableError } from './follow-error.ts'
 import type { Follower } from './follower/follower.ts'
-import type { Giving } from './handover/giving.ts'
 import type { SavedRole } from './handover/saved-role.ts'
 import { historyPathOf, primaryFolderOf, savedRolePathOf } from './paths.ts'
 import type { Source } from './source/source.ts'
 import { NO_POLICY, type Policy } from './takeover/core/record.ts'
-import type { Successor } from './takeover/successor.ts'
 import type { WriterLease } from './takeover/writer-lease.ts'
 import type {
   BlockQuestion,
@@ -90,9 +88,9 @@ export class Replica implements Publisher {
   readonly traffic: Traffic = { sentBytes: 0, receivedBytes: 0 }
   readonly gate: WriteGate
   /** Set once the copy has had to do with a handover. */
-  giving: Pick<Giving, 'abandon'> | null = null
+  giving: { abandon(): Promise<void> } | null = null
   /** Set while the copy follows a primary that coordination has a record of. */
-  successor: Pick<Successor, 'force' | 'mayReplaceWriter'> | null = null
+  successor: { readonly mayReplaceWriter: boolean; force(isWanted: boolean): void } | null = null
   readonly #settings: CopySettings
   readonly #deps: ReplicaDeps
   readonly #neighbours: Set<Replica>
