@@ -20,6 +20,7 @@ export default tseslint.config(
       'node_modules/**',
       'src/**/wire/generated/**',
       'coverage/**',
+      '.mutation/**',
       'test/released/*/**',
     ],
   },

@@ -6,6 +6,7 @@
  * learns each second that it is still fresh, and a busy one skips the states that it is too slow
  * for.
  */
+import { assert } from '../../../base/core/assert.ts'
 import type { Relation } from './lineage.ts'
 import type { StateVersion } from './state.ts'
 
@@ -125,6 +126,7 @@ export class FollowerMachine {
 
   /** The driver has built a state before it opens, from the file of a source that steps down. */
   handleSeeded(nowMs: number, state: StateSummary): void {
+    assert(this.#step.kind === 'opening', 'a follower is seeded before it starts')
     this.#held = state
     this.#isWhole = true
     this.#orphanedAtMs = nowMs + ORPHANED_AFTER_MS
@@ -132,6 +134,7 @@ export class FollowerMachine {
 
   /** The driver has read the record of the last run only now. It ends with `handleOpened`. */
   handleHeld(held: StateSummary | null): void {
+    assert(!this.#isWhole, 'a served state is replaced only by a built one')
     this.#held = held
   }
 
@@ -169,6 +172,8 @@ export class FollowerMachine {
   handleBuilt(nowMs: number, isWhole: boolean): FollowerEffect | null {
     if (this.#step.kind !== 'building') return null
     const { state, sinceMs, freshAtMs } = this.#step
+    assert(this.#refusal === null, 'a refused state is not built')
+    assert(freshAtMs <= nowMs, 'no state is fresher than the present')
     this.#held = state
     this.#isWhole = isWhole
     this.#confirm(nowMs, freshAtMs)

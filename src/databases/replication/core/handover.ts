@@ -10,6 +10,7 @@
  * A pause ends by itself and does not survive a restart, and an id is never paused for again. So a
  * refusal is as final as a grant, and a taker with an offer asks until it has one of the two.
  */
+import { assert } from '../../../base/core/assert.ts'
 import type { History } from './lineage.ts'
 
 /** Longest pause of the writes, unless the grant is being recorded. */
@@ -65,6 +66,8 @@ export class Giver {
 
   /** @param isSaved false only if the grant is certainly not on disk */
   handleSaved(isSaved: boolean): void {
+    assert(this.#pause?.step === 'saving', 'a grant is recorded only while the writes are paused')
+    assert(this.#granted === null, 'a primary grants its writes once')
     if (isSaved) this.#granted = this.#pause
     this.#pause = null
   }
@@ -121,8 +124,9 @@ export function firstStep(hasOffer: boolean): TakerStep {
   return hasOffer ? 'commit' : 'prepare'
 }
 
-/** Returns null at the end. Only `commit` can be `refused`. */
+/** Returns null at the end. */
 export function nextStep(step: TakerStep, outcome: TakerOutcome): TakerStep | null {
+  assert(outcome !== 'refused' || step === 'commit', 'only a commit is refused')
   return outcome === 'refused' ? 'withdraw' : NEXT_STEPS[step][outcome]
 }
 

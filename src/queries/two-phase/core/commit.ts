@@ -5,6 +5,7 @@
  * The driver answers each `prepare`, `decide`, `settle` and `finish` exactly once, if need be with
  * a failure after a timeout. A failure never proves that the request had no effect.
  */
+import { assert } from '../../../base/core/assert.ts'
 import { type Outcome, outcomeOf, type Decision } from './registers.ts'
 
 export type CommitEffect =
@@ -73,7 +74,8 @@ export class Commit {
   }
 
   handlePrepared(nowMs: number, database: string, isPrepared: boolean): CommitEffect[] {
-    this.#asked.delete(database)
+    assert(this.#phase === 'preparing', 'branches are prepared before the decision')
+    this.#takeAnswer(database)
     this.#hasFailed ||= !isPrepared
     if (this.#asked.size > 0) return []
     if (!this.#hasFailed) {
@@ -86,6 +88,7 @@ export class Commit {
   }
 
   handleDecided(nowMs: number, decided: Decided): CommitEffect[] {
+    assert(this.#phase === 'deciding', 'a transaction is decided once')
     if (typeof decided === 'number') {
       this.#version = decided
       this.#answer = 'commit'
@@ -99,6 +102,7 @@ export class Commit {
 
   /** @param decision null if the commit point site did not answer */
   handleSettled(nowMs: number, decision: Decision | null): CommitEffect[] {
+    assert(this.#isSettling, 'each decision has a request')
     this.#isSettling = false
     if (decision?.verdict === 'abort') this.#version = decision.version
     if (this.#phase !== 'settling') return this.#conclude()
@@ -115,7 +119,8 @@ export class Commit {
   }
 
   handleFinished(nowMs: number, database: string, isFinished: boolean): CommitEffect[] {
-    this.#asked.delete(database)
+    assert(this.#phase === 'finishing', 'branches are finished after the decision')
+    this.#takeAnswer(database)
     if (isFinished) this.#unfinished.delete(database)
     else if (this.#outcome === 'commit') {
       // Only a sweep, which looks at all branches, may remove this commit marker.
@@ -139,12 +144,19 @@ export class Commit {
     return nowMs >= this.#giveUpAtMs ? effects : [...effects, ...this.#askToFinish('commit')]
   }
 
+  #takeAnswer(database: string): void {
+    assert(this.#asked.has(database), 'each answer of a branch has a request')
+    this.#asked.delete(database)
+  }
+
   #settle(): CommitEffect {
     this.#isSettling = true
     return { kind: 'settle' }
   }
 
   #finish(nowMs: number, outcome: Outcome): CommitEffect[] {
+    assert(this.#outcome === null, 'a transaction has one outcome')
+    assert(outcome === 'abort' || !this.#hasFailed, 'a commit needs all branches prepared')
     this.#phase = 'finishing'
     this.#outcome = outcome
     this.#giveUpAtMs = nowMs + FINISH_MS_MAX

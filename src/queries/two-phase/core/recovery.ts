@@ -7,6 +7,7 @@
  *
  * The driver answers each effect exactly once, if need be with a failure after a timeout.
  */
+import { assert } from '../../../base/core/assert.ts'
 import { type PreparedName, readName } from './prepared-names.ts'
 import { type Outcome, outcomeOf, type Register, type Verdict } from './registers.ts'
 
@@ -72,6 +73,7 @@ export class Recovery {
 
   /** @param names `off` if nothing can be prepared here until the next `wake`; null on failure */
   handleScan(nowMs: number, names: readonly string[] | 'off' | null): RecoveryEffect[] {
+    assert(this.#isScanning, 'each listing has a request')
     this.#isScanning = false
     const effects = names === null ? [] : this.#update(nowMs, names === 'off' ? [] : names)
     if (this.#isWoken) return [...effects, ...this.wake()]

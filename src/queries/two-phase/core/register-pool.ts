@@ -1,6 +1,7 @@
 /**
  * The registers of a coordinator: those of running commits, and those that are free for the next.
  */
+import { assert } from '../../../base/core/assert.ts'
 import type { Register } from './registers.ts'
 
 /** Time after which a free register is given up, so that a sweep can delete it. */
@@ -23,6 +24,7 @@ export class RegisterPool {
   }
 
   use({ key, version }: Register): void {
+    assert(!this.#free.has(key), 'a register in use is not free')
     this.#used.set(key, version)
   }
 
@@ -33,6 +35,7 @@ export class RegisterPool {
 
   /** Frees a register. No prepared transaction may have this version, or need the last marker. */
   release(nowMs: number, register: Register): void {
+    assert(!this.#free.has(register.key), 'a register is released once')
     this.drop(register)
     this.#free.set(register.key, { register, sinceMs: nowMs })
   }

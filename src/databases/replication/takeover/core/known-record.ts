@@ -1,4 +1,5 @@
 /** The writer's record as one node knows it, and the one request about it that may be under way. */
+import { assert } from '../../../../base/core/assert.ts'
 import type { WriterRecord } from './record.ts'
 
 const RETRY_MS = 200
@@ -56,8 +57,8 @@ export class KnownRecord {
     return this.#send(nowMs, { kind: 'read' })
   }
 
-  /** Call it only while `isSettled` holds. */
   change(nowMs: number, record: WriterRecord): RecordRequest[] {
+    assert(this.isSettled, 'a change begins from the record as it was found last')
     return this.#send(nowMs, { kind: 'change', record, ifVersion: this.#version })
   }
 
@@ -67,10 +68,11 @@ export class KnownRecord {
     answer: RecordAnswer,
   ): { readonly request: RecordRequest; readonly sentMs: number } | null {
     const asked = this.#asked
+    assert(asked !== null, 'each answer has a request')
     this.#asked = null
     this.#mustRead = answer.kind !== 'found'
     if (answer.kind !== 'found') {
-      this.#isInDoubt ||= answer.kind === 'unanswered' && asked?.request.kind === 'change'
+      this.#isInDoubt ||= answer.kind === 'unanswered' && asked.request.kind === 'change'
       this.#readAtMs = answer.kind === 'conflict' ? nowMs : nowMs + RETRY_MS
       return null
     }

@@ -13,6 +13,7 @@
  * A follower is never dropped for what is wrong at the primary. A primary with a faulty file falls
  * silent and leaves the record alone, so that the follower takes over.
  */
+import { assert } from '../../../../base/core/assert.ts'
 import { KnownRecord, type RecordAnswer, type RecordRequest } from './known-record.ts'
 import {
   isInForce,
@@ -220,6 +221,7 @@ export class LeaseMachine {
    * @param candidates the followers that are up, the best first
    */
   next(nowMs: number, candidates: readonly NamedNode[]): LeaseEffect[] {
+    this.#checkInvariants()
     this.#deadlineMs = Infinity
     if (this.#deposedBy !== null || this.isReleased) return []
     if (this.#hasClaimed && !this.#isFaulty) this.#chooseFollower(nowMs, candidates)
@@ -228,6 +230,17 @@ export class LeaseMachine {
       : [...this.#beginRound(nowMs), ...this.#askRecord(nowMs)]
     this.#wakeAt(this.#known.nextReadMs)
     return effects
+  }
+
+  #checkInvariants(): void {
+    const mayLease = this.#hasClaimed && this.#deposedBy === null && !this.#isFaulty
+    assert(mayLease || this.#leaseUntilMs === -Infinity, 'only a sound writer has a lease')
+    if (this.#follower === null) return
+    const { step, confirmed, running } = this.#follower
+    assert(this.#deposedBy === null, 'a deposed primary has no follower')
+    assert(confirmed < (running?.round ?? this.#rounds + 1), 'rounds end in their order')
+    assert(step !== 'awaited' || confirmed > 0, 'commits wait only for a follower that keeps up')
+    assert(step !== 'dropped' || running === null, 'a dropped follower confirms nothing')
   }
 
   #chooseFollower(nowMs: number, candidates: readonly NamedNode[]): void {

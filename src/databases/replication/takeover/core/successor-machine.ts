@@ -10,6 +10,7 @@
  * A writer that has become a follower has handed over, and nothing was acknowledged since. It takes
  * the writes back if the taker never claims the record.
  */
+import { assert } from '../../../../base/core/assert.ts'
 import type { StateVersion } from '../../core/state.ts'
 import { KnownRecord, type RecordAnswer, type RecordRequest } from './known-record.ts'
 import {
@@ -210,6 +211,11 @@ export class SuccessorMachine {
     const { epoch, run, sequence, mark } = held
     const nextEpoch = Math.max(record.epoch, epoch) + 1
     const isNamed = [record.writer, record.follower].some((n) => n?.peerId === this.#self.peerId)
+    assert(
+      isNamed || (record.isChallenged && nowMs >= this.#known.seenMs + LEASE_MS),
+      'a copy that the record does not name waits for the lease',
+    )
+    assert(isInForce(record.policy), 'a primary without a lease is not taken over')
     const isLossless = isNamed && epoch === record.epoch
     const switchPoint = { epoch, run, sequence, mark, nextEpoch, isLossless }
     this.#isTaking = true
