@@ -1,8 +1,10 @@
 /** Tells Stryker which code not to mutate: texts for people, calls of the log, and assertions. */
 
 function shouldIgnore({ node }) {
-  if (node.type === 'CallExpression') {
-    const { name, object } = node.callee
+  if (node.key?.id?.name === 'checkInvariants') return 'an assertion'
+  const call = node.type === 'ExpressionStatement' ? node.expression : node
+  if (call.type === 'CallExpression') {
+    const { name, object } = call.callee
     if (name === 'assert') return 'an assertion'
     if ((object?.name ?? object?.property?.name) === 'log') return 'a log line'
   }

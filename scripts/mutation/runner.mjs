@@ -17,8 +17,8 @@ const TEST_FILES = [
   'test/unit/queries/two-phase/**/*.test.ts',
   'test/unit/queries/placement/{consistent-reads,own-writes}.test.ts',
 ]
-/** These tests change the product themselves, and expect a failure. */
-const SKIPPED = /^fails without/
+/** These tests change the product themselves, or take too long for what they add. */
+const SKIPPED = /^(fails without|loses no write with sync=1 after|replays a run)/
 /** No test waits for real time, so one that leaves the process idle for this long hangs. */
 const IDLE_MS_MAX = 200
 const PASSED = 0

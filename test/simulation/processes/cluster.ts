@@ -114,6 +114,22 @@ export class Cluster {
     })
   }
 
+  /** Runs work in a process, and lets time pass until it has ended. @throws its error */
+  async finish<T>(process: Process, work: () => Promise<T>): Promise<T> {
+    const { scheduler } = this
+    const outcomes: Array<PromiseSettledResult<T>> = []
+    process.setTimer(
+      0,
+      () => void Promise.allSettled([work()]).then((all) => outcomes.push(...all)),
+    )
+    for (let ms = 2; outcomes[0] === undefined; ms = Math.min(100, 2 * ms)) {
+      if (!process.isAlive && ms > 2) throw new Error(`${process.name} has ended`)
+      await scheduler.pass(ms)
+    }
+    if (outcomes[0].status === 'rejected') throw outcomes[0].reason
+    return outcomes[0].value
+  }
+
   #gossip(): void {
     const { scheduler, network } = this
     for (const one of this.#directory.values())

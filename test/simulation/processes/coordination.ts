@@ -2,6 +2,7 @@
 import { MeshError } from '../../../src/base/errors.ts'
 import type { Coordination, CoordinationListener } from '../../../src/coordination/coordination.ts'
 import type { AgreedValue, ValueChange } from '../../../src/coordination/core/types.ts'
+import type { CoordinationPlane } from '../../../src/coordination/open-coordination.ts'
 import type { Network } from './network.ts'
 import { Process, type Scheduler } from './scheduler.ts'
 
@@ -11,6 +12,8 @@ const TIMEOUT_MS = 10_000
 export class SimulatedCoordination {
   /** The share of changes that take effect seconds later. */
   lateRatio = 0
+  /** The size of the group as the nodes see it; 0 without a group. */
+  voters = 3
   onChange: (value: AgreedValue, from: Process) => void = () => undefined
   readonly #scheduler: Scheduler
   readonly #network: Network
@@ -29,8 +32,24 @@ export class SimulatedCoordination {
     return [...this.#values.values()].filter(({ key }) => key.startsWith(prefix))
   }
 
-  /** Returns the agreement as a process sees it. */
-  join(from: Process): Pick<Coordination, 'values' | 'change' | 'observe'> & { isOpen: true } {
+  /** Returns the plane of coordination as a process sees it. */
+  planeOf(from: Process): CoordinationPlane {
+    const voters = (): number => this.voters
+    const agreement = {
+      ...this.#agreementOf(from),
+      get isOpen() {
+        return voters() > 0
+      },
+    }
+    const belonging = {
+      get group() {
+        return voters() === 0 ? null : { id: 'group', voters: Array(voters()) }
+      },
+    }
+    return { agreement, etcd: null, group: { belonging } } as unknown as CoordinationPlane
+  }
+
+  #agreementOf(from: Process): Pick<Coordination, 'values' | 'change' | 'observe'> {
     const ask = <T>(signal: AbortSignal, answer: () => T | Promise<T>): Promise<T> =>
       this.#network
         .call(from, this.#process, { timeoutMs: TIMEOUT_MS, signal }, answer)
@@ -39,7 +58,6 @@ export class SimulatedCoordination {
           throw new MeshError('ERR_NO_COORDINATION', 'no quorum answers')
         })
     return {
-      isOpen: true,
       values: (prefix, signal) => ask(signal, () => this.values(prefix)),
       change: (change, signal) =>
         ask(signal, async () => {

@@ -27,6 +27,8 @@ export interface MembershipDeps {
 export class SimulatedMembership {
   readonly process: Process
   readonly listeners: Listeners<Listener>
+  /** The rights that this node denies to its peers, such as `writes`. */
+  readonly denied = new Set<string>()
   record: MemberRecord
   #hasJoined = false
   readonly #deps: MembershipDeps
@@ -47,8 +49,13 @@ export class SimulatedMembership {
   /** The part of the plane that databases and transactions use. */
   get plane(): MembershipPlane {
     const { name } = this.process
+    const members = this.#members
     const own = (): MemberRecord => this.record
     const allow = (): boolean => true
+    const allows = (right: string): boolean => !this.denied.has(right)
+    const check = (right: string): void => {
+      if (!allows(right)) throw new MeshError('ERR_FORBIDDEN', `${name} allows no ${right}`)
+    }
     return {
       self: { peerId: name, name },
       nameOf: (peerId: string) => peerId,
@@ -58,6 +65,9 @@ export class SimulatedMembership {
           return { record: own(), envelope }
         },
         selfState: 'alive',
+        get aliveCount() {
+          return members.size
+        },
         members: () => [...this.#members.values()],
         member: (peerId: string) => this.#members.get(peerId),
       },
@@ -65,7 +75,12 @@ export class SimulatedMembership {
       keyring: { fingerprints: [] },
       hasSeeds: allow,
       access: { isAllowed: allow },
-      permissions: { check: allow, checkFetch: allow, allows: allow, mayTakeWrites: allow },
+      permissions: {
+        check,
+        allows,
+        checkFetch: () => check('fetch'),
+        mayTakeWrites: () => allows('writes'),
+      },
       mesh: {
         traffic: { handleRequest: () => undefined },
         connectedPeers: () => [...this.#members.keys()].filter((peerId) => this.isUp(peerId)),

@@ -124,6 +124,11 @@ export class Disk {
     return inode
   }
 
+  /** Returns the names in a folder; none if it is missing. */
+  list(path: string): string[] {
+    return [...(this.find(path)?.entries.keys() ?? [])].sort()
+  }
+
   realPath(path: string): string {
     this.get(path)
     return this.#place(path, true).path

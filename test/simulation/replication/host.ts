@@ -14,8 +14,11 @@ import type { Policy } from '../../../src/databases/replication/takeover/core/re
 import {
   openTakeover,
   type Takeover,
-  type TakeoverDeps,
 } from '../../../src/databases/replication/takeover/open-takeover.ts'
+import {
+  type ChangePolicy,
+  openPolicyChanges,
+} from '../../../src/databases/replication/takeover/open-policy-changes.ts'
 import type { RemoteEngine } from '../../../src/engines/processes/remote-engine.ts'
 import { newFile } from './database-file.ts'
 import { Disk } from './disk.ts'
@@ -29,6 +32,7 @@ import { Process } from '../processes/scheduler.ts'
 import '../../../src/databases/replication/follower/follower.ts'
 import '../../../src/databases/replication/handover/handovers.ts'
 import '../../../src/databases/replication/source/open-source.ts'
+import '../../../src/databases/replication/takeover/policy-changes.ts'
 import '../../../src/databases/replication/takeover/sides.ts'
 import '../../../src/databases/replication/takeover/writer-lease.ts'
 
@@ -44,6 +48,7 @@ export interface RunningNode {
   readonly database: Database
   readonly replication: Replication
   readonly takeover: Takeover
+  readonly changePolicy: ChangePolicy
   readonly close: () => Promise<void>
 }
 
@@ -81,6 +86,11 @@ export class Host {
 
   get folder(): string {
     return copyFolderOf(this.#dataDir, DATABASE)
+  }
+
+  /** The path that the settings name. */
+  get path(): string {
+    return this.#settings.path
   }
 
   get isUp(): boolean {
@@ -159,12 +169,9 @@ export class Host {
     const planes = { ...lower, dataDir: this.#dataDir }
     const databases = await openDatabases(planes)
     const replication = await openReplication({ ...planes, databases })
-    const coordination = {
-      agreement: this.#cluster.coordination.join(process),
-      etcd: {},
-      group: { belonging: { group: null } },
-    } as unknown as TakeoverDeps['coordination']
+    const coordination = this.#cluster.coordination.planeOf(process)
     const takeover = await openTakeover({ ...planes, databases, coordination })
+    const changePolicy = openPolicyChanges({ ...planes, databases, takeover })
     replication.start()
     takeover.start()
     membership.join()
@@ -175,6 +182,16 @@ export class Host {
       await engine.close()
     }
     const database = databases.get(DATABASE)
-    this.node = { process, membership, replica, engine, database, replication, takeover, close }
+    this.node = {
+      process,
+      membership,
+      replica,
+      engine,
+      database,
+      replication,
+      takeover,
+      changePolicy,
+      close,
+    }
   }
 }

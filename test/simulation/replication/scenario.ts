@@ -83,7 +83,7 @@ async function recover(world: World, clients: Clients): Promise<void> {
 }
 
 /** Whether one node writes, all others follow it, and the record says so. */
-function isSettled({ hosts, primaries, record, policy }: World): boolean {
+export function isSettled({ hosts, primaries, record, policy }: World): boolean {
   const [primary, ...rivals] = primaries
   const epoch = primary?.node?.replica.source?.history.epoch
   if (epoch === undefined || rivals.length > 0) return false
@@ -111,8 +111,8 @@ function checkKept(world: World): void {
   const { hosts, judge, counts } = world
   const aside = hosts.flatMap(({ disk, folder }) => {
     const unmerged = unmergedFolderOf(folder)
-    const names = [...(disk.find(unmerged)?.entries.keys() ?? [])]
-    return names
+    return disk
+      .list(unmerged)
       .filter((name) => name.endsWith('.duckdb'))
       .map((name) => judge.commit(readContent(disk, `${unmerged}/${name}`).commit))
   })

@@ -59,7 +59,7 @@ export class Host<S extends Store = Store> {
       ...planes,
       options: OPTIONS,
       databases: databasesOf(planes.membership, engine, process),
-      coordination: { agreement: cluster.coordination.join(process), group: { belonging: {} } },
+      coordination: cluster.coordination.planeOf(process),
       queries: { service },
     } as unknown as TwoPhaseDeps)
     membership.join()
