@@ -95,7 +95,7 @@ export class SimulatedMembership {
   }
 
   /** The requests of the messages plane. */
-  get messages(): object {
+  get messages() {
     const { process, network } = this.#deps
     return {
       handle: (type: string, handler: Receiving) => this.#messageHandlers.set(type, handler),

@@ -3,7 +3,11 @@ import { MeshError, notStarted } from '../../../src/base/errors.ts'
 import type { EngineTransaction, QueryEngine } from '../../../src/engines/engine.ts'
 import type { AcrossDatabases } from '../../../src/queries/transactions/across-databases.ts'
 import type { QueryContext, QueryResponse } from '../../../src/query-protocol/types.ts'
-import type { QueryRequest, TransactionStep } from '../../../src/query-protocol/wire/types.ts'
+import type {
+  QueryRequest,
+  QueryTrailer,
+  TransactionStep,
+} from '../../../src/query-protocol/wire/types.ts'
 import type { Network } from '../processes/network.ts'
 import type { Process } from '../processes/scheduler.ts'
 import { emptyResult } from './store.ts'
@@ -15,16 +19,21 @@ export interface BranchServiceDeps {
   readonly process: Process
   readonly network: Network
   readonly engine: QueryEngine
+  readonly onStatement: (sql: string) => void
   /** The service of the last process beside a database. */
   readonly serviceOf: (database: string) => BranchService
 }
 
 export class BranchService {
   across!: AcrossDatabases
-  readonly placement = { handleWritten: (): void => undefined }
-  readonly sessions = { handlePosition: (): void => undefined }
+  /** The writes and positions that commits have reported to placement. */
+  readonly reported: string[] = []
+  readonly placement = { handleWritten: (...given: unknown[]) => this.reported.push(given.join()) }
+  readonly sessions = { handlePosition: this.placement.handleWritten }
   /** The branches that run here, by their id. */
   readonly open = new Map<string, EngineTransaction>()
+  /** Called when a step of an open branch arrives here. */
+  onStep: (step: TransactionStep['step']) => void = () => undefined
   readonly #deps: BranchServiceDeps
   /** Ends the begin of each branch that this node has begun. */
   readonly #leases = new Map<string, () => void>()
@@ -42,7 +51,9 @@ export class BranchService {
     const other = serviceOf(request.database)
     const ask = <T>(work: () => Promise<T>): Promise<T> =>
       network.call(process, other.#deps.process, { timeoutMs: STEP_TIMEOUT_MS, signal }, work)
-    const answer = { ...emptyResult(), route: null, trailer: () => null }
+    const route = { executedBy: { peerId: request.database } } as QueryResponse['route']
+    const trailer = () => ({ position: `${step} at ${request.database}` }) as QueryTrailer
+    const answer = { ...emptyResult(), route, trailer }
     if (step !== 'begin') {
       await ask(() => other.#run(request, id, step))
       if (step === 'commit' || step === 'rollback') this.#leases.get(id)?.()
@@ -86,9 +97,11 @@ export class BranchService {
   }
 
   async #run(request: QueryRequest, id: string, step: TransactionStep['step']): Promise<void> {
+    this.onStep(step)
     const transaction = this.open.get(id)
     if (transaction === undefined) throw notStarted('ERR_TRANSACTION_LOST', 'it is not open here')
     if (step === 'prepare') return await transaction.prepare?.(request.parameters[0] as string)
+    if (step === 'statement') this.#deps.onStatement(request.sql)
     if (step === 'statement')
       return void (await transaction.execute({ ...request, signal: new AbortController().signal }))
     this.open.delete(id)

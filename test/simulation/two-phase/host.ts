@@ -25,6 +25,7 @@ export const OPTIONS = {
 export interface RunningNode {
   readonly process: Process
   readonly membership: SimulatedMembership
+  readonly engine: QueryEngine
   readonly service: BranchService
   readonly twoPhase: TwoPhasePlane
 }
@@ -54,7 +55,13 @@ export class Host<S extends Store = Store> {
     const engine = this.store.engineAt(process, (work) => this.#call(process, work))
     const { membership, planes } = cluster.planesOf(process, engine)
     const serviceOf = (database: string): BranchService => this.#hostOf(database).node.service
-    const service = new BranchService({ process, network, engine, serviceOf })
+    const service = new BranchService({
+      process,
+      network,
+      engine,
+      serviceOf,
+      onStatement: (sql) => this.store.statements.push(sql),
+    })
     const twoPhase = openTwoPhase({
       ...planes,
       options: OPTIONS,
@@ -63,7 +70,7 @@ export class Host<S extends Store = Store> {
       queries: { service },
     } as unknown as TwoPhaseDeps)
     membership.join()
-    this.node = { process, membership, service, twoPhase }
+    this.node = { process, membership, engine, service, twoPhase }
   }
 
   async #call<T>(process: Process, work: () => T): Promise<T> {

@@ -42,6 +42,7 @@ export class PostgresStore extends Store {
     return {
       ...this.commonEngine('postgres'),
       begin: () => call(begin),
+      currentPosition: () => Promise.resolve(`end of ${this.name}`),
       prepared: {
         identify: () => call(() => ({ store: this.name, isEnabled: true })),
         list: () => call(list),

@@ -12,6 +12,8 @@ export const FAILING_STATEMENT = 'SELECT 1 / 0'
 export abstract class Store {
   readonly name: string
   readonly committed = new Set<number>()
+  /** The statements of clients, in their order. */
+  readonly statements: string[] = []
 
   constructor(name: string) {
     this.name = name
