@@ -13,14 +13,14 @@ export function seedsOf(count: number): number[] {
 export async function firstBrokenRule(
   run: (seed: number) => Promise<unknown>,
   seedsMax = 100,
-): Promise<string> {
+): Promise<{ readonly seed: number; readonly rule: string }> {
   for (let seed = 1; seed <= seedsMax; seed++) {
     try {
       await run(seed)
     } catch (error) {
-      if (error instanceof BrokenRule) return error.rule
+      if (error instanceof BrokenRule) return { seed, rule: error.rule }
       throw error
     }
   }
-  return `nothing in ${seedsMax} seeds`
+  throw new Error(`no rule breaks in ${seedsMax} seeds`)
 }

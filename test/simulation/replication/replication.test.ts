@@ -1,6 +1,6 @@
 /** Runs replication under faults, and shows that the removal of each safeguard breaks a rule. */
 import { runReplication } from './scenario.ts'
-import { expect, it, onTestFinished } from 'vitest'
+import { expect, it } from 'vitest'
 import { firstBrokenRule, seedsOf } from '../processes/seeds.ts'
 import { type Fault, FAULTS } from './faults.ts'
 import { SAFEGUARDS } from './safeguards.ts'
@@ -23,6 +23,11 @@ it('replays a run from its seed', async () => {
 })
 
 it.each(SAFEGUARDS)('fails without $name', async ({ plan, rule, remove }) => {
-  for (const restore of remove()) onTestFinished(restore)
-  expect(await firstBrokenRule((seed) => runReplication(seed, plan))).toMatch(rule)
+  const restores = remove()
+  const broken = await firstBrokenRule((seed) => runReplication(seed, plan)).finally(() => {
+    for (const restore of restores) restore()
+  })
+  expect(broken.rule).toMatch(rule)
+  // The same faults do no harm with the safeguard, unless the product has lost it.
+  await runReplication(broken.seed, plan)
 })

@@ -93,6 +93,21 @@ describe('the synchronous follower', () => {
   )
 
   it(
+    'confirms nothing from the moment at which it asks for the writes',
+    script({}, async (copies) => {
+      const { a, b, network } = copies
+      await copies.write(a)
+      network.cut('b', QUORUM)
+      network.cut('a', QUORUM)
+      copies.node(b).membership.declareFailed('a')
+      await copies.pass(1)
+      expect(await copies.refusal(() => copies.write(a))).toMatchObject({
+        code: 'ERR_QUERY_AMBIGUOUS',
+      })
+    }),
+  )
+
+  it(
     'has its confirmed commits after a power cut of all',
     script({}, async (copies) => {
       const { a, b } = copies

@@ -438,7 +438,7 @@ describe('a commit', () => {
       }
       await expect(world.open(SERVERS)).rejects.toMatchObject({ code: 'ERR_TOO_STALE' })
       const waiting = visible({})
-      east.node.twoPhase.stop()
+      await east.node.twoPhase.stop()
       east.failureRatio = 0
       east.start()
       await world.at(west, async () => waiting)
@@ -517,7 +517,7 @@ describe('recovery', () => {
     'keeps a commit marker while a database is silent or has the branch',
     script(async (world) => {
       const { east, scheduler } = world
-      east.node.twoPhase.stop()
+      await east.node.twoPhase.stop()
       await world.loseCoordinator(WITH_DUCKDB, world.vault, 'commit')
       await scheduler.pass(3 * SWEEP_MS)
       expect([world.markers, world.doubtsOf(1)]).toEqual([['commit 1 east=east'], ['east']])

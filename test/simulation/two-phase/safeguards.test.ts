@@ -176,5 +176,6 @@ const BREAKS: ReadonlyArray<readonly [what: string, found: RegExp, remove: () =>
 it.each(BREAKS)('finds %s', async (what, found, remove) => {
   remove()
   const kind = (/replaced|restored|slow/.exec(what)?.[0] ?? 'faults') as Kind
-  expect(await firstBrokenRule((seed) => runTwoPhase(seed, kind), 1_000)).toMatch(found)
+  const { rule } = await firstBrokenRule((seed) => runTwoPhase(seed, kind), 1_000)
+  expect(rule).toMatch(found)
 })
