@@ -14,6 +14,7 @@ export class SimulatedCoordination {
   lateRatio = 0
   /** The size of the group as the nodes see it; 0 without a group. */
   voters = 3
+  groupId = 'group'
   onChange: (value: AgreedValue, from: Process) => void = () => undefined
   readonly #scheduler: Scheduler
   readonly #network: Network
@@ -35,6 +36,7 @@ export class SimulatedCoordination {
   /** Returns the plane of coordination as a process sees it. */
   planeOf(from: Process): CoordinationPlane {
     const voters = (): number => this.voters
+    const groupId = (): string => this.groupId
     const agreement = {
       ...this.#agreementOf(from),
       get isOpen() {
@@ -43,7 +45,7 @@ export class SimulatedCoordination {
     }
     const belonging = {
       get group() {
-        return voters() === 0 ? null : { id: 'group', voters: Array(voters()) }
+        return voters() === 0 ? null : { id: groupId(), voters: Array(voters()) }
       },
     }
     return { agreement, etcd: null, group: { belonging } } as unknown as CoordinationPlane

@@ -29,6 +29,8 @@ export class SimulatedMembership {
   readonly listeners: Listeners<Listener>
   /** The rights that this node denies to its peers, such as `writes`. */
   readonly denied = new Set<string>()
+  /** The fingerprints of the mesh's keys. */
+  readonly fingerprints: string[] = []
   record: MemberRecord
   #hasJoined = false
   readonly #deps: MembershipDeps
@@ -72,7 +74,7 @@ export class SimulatedMembership {
         member: (peerId: string) => this.#members.get(peerId),
       },
       driver: { updateSelf: (fields: Partial<MemberRecord>) => this.#update(fields) },
-      keyring: { fingerprints: [] },
+      keyring: { fingerprints: this.fingerprints },
       hasSeeds: allow,
       access: { isAllowed: allow },
       permissions: {

@@ -1,10 +1,12 @@
 /** Transactions across databases step by step, with the real drivers in virtual time. */
-import { describe, expect, it } from 'vitest'
+import { createHash } from 'node:crypto'
+import { describe, expect, it, vi } from 'vitest'
 import { MeshError } from '../../../src/base/errors.ts'
 import { DECISIONS_PREFIX } from '../../../src/coordination/coordination.ts'
 import { writeName } from '../../../src/queries/two-phase/core/prepared-names.ts'
 import { SWEEP_MS } from '../../../src/queries/two-phase/core/sweep.ts'
 import { CALL_TYPE } from '../../../src/queries/two-phase/deps.ts'
+import type { PreparedTransactions } from '../../../src/engines/engine.ts'
 import { readPositions } from '../../../src/query-protocol/across-databases.ts'
 import { readToEnd } from '../../../src/query-protocol/results/encoded-result.ts'
 import type { QueryRequest } from '../../../src/query-protocol/wire/types.ts'
@@ -739,6 +741,292 @@ describe('a request of a peer', () => {
         if (store.name === 'vault')
           await expect(branch.commit()).rejects.toMatchObject({ code: 'ERR_PROTOCOL' })
       }
+    }),
+  )
+})
+
+describe('a coordinator', () => {
+  it(
+    'begins few transactions of one list of databases at a time',
+    script(async (world) => {
+      const { west, vault, scheduler } = world
+      vault.node.process.frozenUntilMs = scheduler.nowMs + 300
+      for (const databases of [WITH_DUCKDB, ['east', 'west', 'vault']])
+        for (let count = 0; count < 6; count++)
+          world.cluster.runAt(west.node.process, () => world.begin(west.node, databases))
+      await scheduler.pass(100)
+      expect([world.east.node.service.open.size, west.node.service.open.size]).toEqual([6, 2])
+    }),
+  )
+
+  it(
+    'counts no running statement as idle time, and forgets a transaction at its end',
+    script(async (world) => {
+      const { east, west, scheduler } = world
+      const session = await world.write(SERVERS)
+      await scheduler.pass(OPTIONS.transactionIdleMs - 1_500)
+      east.node.process.frozenUntilMs = scheduler.nowMs + 2_500
+      await world.send(session, 'statement', 'east', 'SELECT 1')
+      await world.send(session, 'rollback')
+      await world.at(west, () => readToEnd(session.begun.batches))
+      const context = { remote: { kind: 'local-client' }, signal: NEVER } as const
+      const { batches } = await world.at(west, () =>
+        west.node.service.across.begin(
+          requestOf({ parameters: ['east', null, 'west', null] }),
+          '1',
+          context,
+        ),
+      )
+      expect(
+        await world.at(west, async () => batches[Symbol.asyncIterator]().return?.()),
+      ).toMatchObject({ done: true })
+    }),
+  )
+
+  it(
+    'makes new registers in a group that is founded anew',
+    script(async (world) => {
+      await world.commit(SERVERS)
+      world.cluster.coordination.groupId = 'other'
+      await world.commit(SERVERS)
+      expect(world.markers).toHaveLength(2)
+    }),
+  )
+
+  it(
+    'forgets its free registers when the log has refused one',
+    script(async (world) => {
+      const { coordination } = world.cluster
+      const sessions = [await world.write(SERVERS), await world.write(SERVERS)]
+      for (const session of sessions) await world.send(session, 'commit')
+      for (const { key } of coordination.values(`${DECISIONS_PREFIX}west`))
+        coordination.change({ key, value: null, ifVersion: null }, world.east.node.process)
+      await expect(world.commit(SERVERS)).rejects.toMatchObject({ code: 'ERR_QUERY_AMBIGUOUS' })
+      await world.commit(SERVERS)
+    }),
+  )
+
+  it.each([
+    ['ERR_SQL', 'ERR_SQL'],
+    ['ERR_QUERY_AMBIGUOUS', 'ERR_QUERY_AMBIGUOUS'],
+  ] as const)('whose register has moved on after %s answers %s', (thrown, code) =>
+    script(async (world) => {
+      const { store, node } = world.vault
+      const session = await world.write(WITH_DUCKDB)
+      node.service.onStep = (step) => {
+        if (step !== 'commit') return
+        store.rows = new Map(
+          [...(store.rows ?? [])].map(([key, row]) => [key, { ...row, version: 9 }]),
+        )
+        throw new MeshError(thrown, 'no')
+      }
+      await expect(world.send(session, 'commit')).rejects.toMatchObject({ code })
+    })(),
+  )
+
+  it(
+    'asks nothing more once it has stopped',
+    script(async (world) => {
+      const { east, west, scheduler } = world
+      const session = await world.write(SERVERS)
+      east.node.service.onStep = (step) => (east.failureRatio = Number(step === 'commit'))
+      await world.send(session, 'commit')
+      await world.open(['west', 'vault'])
+      for (const { node } of world.hosts) await node.twoPhase.stop()
+      await scheduler.pass(1_000)
+      const [steps, { markers }] = [vi.fn(), world]
+      for (const host of world.hosts) host.onStep = steps
+      await scheduler.pass(4 * SWEEP_MS)
+      expect([steps.mock.calls.length, world.markers, west.node.service.open.size]).toEqual([
+        0,
+        markers,
+        1,
+      ])
+    }),
+  )
+})
+
+describe('a participant', () => {
+  it(
+    'names the replicas that could be promoted to its engine, and begins a branch there',
+    script(async (world) => {
+      const { east, west, vault, scheduler } = world
+      const offer = (role: 'replica' | 'primary') => ({
+        databases: [{ name: 'east', role, engine: 'postgres' }],
+      })
+      west.node.membership.plane.driver.updateSelf(offer('replica'))
+      vault.node.membership.plane.driver.updateSelf(offer('primary'))
+      await scheduler.pass(10)
+      const { engine, service } = east.node
+      const transaction = { rollback: vi.fn(), position: () => 'here' }
+      const [partRefusal, begin] = [
+        vi.spyOn(engine, 'partRefusal'),
+        vi.spyOn(engine, 'begin').mockResolvedValue(transaction as never),
+      ]
+      const branch = await world.at(east, () =>
+        service.across.beginBranch(engine, requestOf({}), { access: 'write', signal: NEVER }),
+      )
+      await expect(branch.prepare(NAME)).rejects.toMatchObject({ code: 'ERR_PROTOCOL' })
+      await branch.rollback()
+      expect([
+        partRefusal.mock.calls,
+        begin.mock.calls,
+        transaction.rollback.mock.calls,
+        branch.position?.(),
+      ]).toMatchObject([[[['west']]], [[{ isPart: true }]], [[]], 'here'])
+    }),
+  )
+
+  it(
+    'has nothing to show before its first use, and recovers a database that is added later',
+    script(async (world) => {
+      const { east, vault, scheduler } = world
+      const { across } = vault.node.service
+      expect([
+        vault.node.twoPhase.doubts(),
+        across.untilVisible(requestOf({}), NEVER),
+        across.step(requestOf({}), { id: '1', step: 'commit' }, {} as never),
+      ]).toEqual([[], null, null])
+      const { databases, engine, twoPhase } = east.node
+      east.store.prepared.set(NAME, { transfer: 1, sinceWallMs: 0 })
+      await scheduler.pass(2_000)
+      databases.handleRemoved(engine)
+      await scheduler.pass(1_000)
+      east.onStep = vi.fn()
+      await scheduler.pass(3_000)
+      expect([twoPhase.doubts(), vi.mocked(east.onStep).mock.calls]).toEqual([[], []])
+      vault.node.databases.handleAdded(
+        east.store.engineAt(vault.node.process, (work) => Promise.resolve().then(work)),
+      )
+      await scheduler.pass(1_000)
+      expect(vault.node.twoPhase.doubts()).toMatchObject([{ database: 'east', count: 1 }])
+    }),
+  )
+
+  it(
+    'knows the transactions of its mesh by their coordinator, or by any of its keys',
+    script(async (world) => {
+      const { east, scheduler } = world
+      east.node.membership.fingerprints.push('new', 'old')
+      for (const [peerId, key] of [
+        ['east', 'other'],
+        ['gone', 'new'],
+        ['gone', 'old'],
+        ['gone', 'other'],
+      ] as const) {
+        const mesh = createHash('sha256')
+          .update(`${OPTIONS.cluster}/${key}`)
+          .digest('hex')
+          .slice(0, 12)
+        east.store.prepared.set(
+          writeName({ mesh, register: { ...REGISTER, key: `${peerId}.${ID}` }, branch: 0 }),
+          { transfer: 1, sinceWallMs: 0 },
+        )
+      }
+      await scheduler.pass(2_000)
+      expect(east.node.twoPhase.doubts()).toMatchObject([{ count: 3 }])
+    }),
+  )
+
+  it(
+    'leaves a slow coordinator its time, and shows at once what hinders each transaction',
+    script(async (world) => {
+      const { east, west, vault, cluster, scheduler } = world
+      const session = await world.write(WITH_DUCKDB)
+      vault.node.process.frozenUntilMs = scheduler.nowMs + 2_500
+      await world.send(session, 'commit')
+      const { recoveries } = await east.node.twoPhase.load()
+      cluster.coordination.voters = 0
+      const failure = new MeshError('ERR_NO_COORDINATION', 'no quorum')
+      vi.spyOn(cluster.coordination, 'values').mockImplementation(() => {
+        throw failure
+      })
+      for (const decider of ['vault', ''])
+        east.store.prepared.set(
+          writeName({
+            mesh: ID,
+            register: { ...REGISTER, decider, version: 7 + decider.length },
+            branch: 0,
+          }),
+          { transfer: 2, sinceWallMs: west.node.process.wallMs() },
+        )
+      recoveries.wake()
+      await scheduler.pass(400)
+      expect([world.committed, east.node.twoPhase.doubts()]).toMatchObject([
+        'east,vault',
+        [{ count: 2 }],
+      ])
+      expect((await world.list()).transactions.flatMap(({ parts }) => parts)).toMatchObject([
+        { locks: ['accounts'], reason: text(/^vault was replaced/) },
+        { reason: 'the coordination log has the decision and does not answer: no quorum' },
+      ])
+    }),
+  )
+
+  it(
+    'lets an operator decide for a site that is gone',
+    script(async (world) => {
+      const { east, vault, scheduler } = world
+      vault.node.process.isAlive = false
+      east.store.prepared.set(NAME, { transfer: 1, sinceWallMs: 0 })
+      expect((await world.list()).transactions).toMatchObject([
+        { parts: [{ reason: 'its coordinator or recovery is at work' }] },
+      ])
+      await scheduler.pass(2_000)
+      expect([await world.resolve(`${ID}-1`, 'commit'), world.committed]).toEqual([
+        { finished: ['east'] },
+        'east',
+      ])
+    }),
+  )
+
+  it(
+    'counts no transaction that another has finished',
+    script(async (world) => {
+      const { east, scheduler } = world
+      const prepared = east.node.engine.prepared as PreparedTransactions
+      const { finish } = prepared
+      vi.spyOn(prepared, 'finish').mockImplementation(async (...given) => !(await finish(...given)))
+      await world.loseCoordinator(WITH_DUCKDB, east, 'prepare')
+      await scheduler.pass(5_000)
+      expect([east.store.prepared.size, east.node.twoPhase.counters()]).toMatchObject([
+        0,
+        { recovered: { rolledBack: 0 } },
+      ])
+    }),
+  )
+})
+
+describe('a sweep', () => {
+  it(
+    'begins when a restarted site is asked, and is repeated after a failure',
+    script(async (world) => {
+      const { vault, west, scheduler } = world
+      await world.commit(WITH_DUCKDB)
+      for (const host of [vault, west]) {
+        host.node.process.isAlive = false
+        host.start()
+      }
+      await scheduler.pass(100)
+      await world.call(vault, 'settle', REGISTER)
+      vault.failureRatio = 1
+      await scheduler.pass(1.1 * SWEEP_MS)
+      vault.failureRatio = 0
+      await scheduler.pass(2.1 * SWEEP_MS)
+      expect(world.markers).toEqual([])
+    }),
+  )
+
+  it(
+    'leaves a database alone whose writes have moved',
+    script(async (world) => {
+      const { vault, scheduler } = world
+      await world.commit(WITH_DUCKDB)
+      Object.assign(vault.node.engine, { role: 'replica' })
+      await scheduler.pass(1.1 * SWEEP_MS)
+      Object.assign(vault.node.engine, { role: 'primary' })
+      await scheduler.pass(3 * SWEEP_MS)
+      expect(world.markers).toHaveLength(1)
     }),
   )
 })

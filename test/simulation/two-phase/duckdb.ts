@@ -3,10 +3,10 @@
  * snapshot. An update conflicts with a concurrent update of its row; a deletion does not.
  */
 import { MeshError, notStarted } from '../../../src/base/errors.ts'
+import type { Clock } from '../../../src/base/time/clock.ts'
 import type { EngineTransaction, QueryEngine } from '../../../src/engines/engine.ts'
 import type { StoredRegister } from '../../../src/queries/two-phase/core/registers.ts'
 import { createRowsResult } from '../../../src/query-protocol/results/rows-result.ts'
-import type { Process } from '../processes/scheduler.ts'
 import { type Call, Store, transferOf } from './store.ts'
 
 type Rows = ReadonlyArray<readonly string[]>
@@ -22,7 +22,7 @@ export class DuckDbStore extends Store {
   /** The file was replaced or restored, and takes no further transfers. */
   isDamaged = false
 
-  engineAt(_: Process, call: Call): QueryEngine {
+  engineAt(_: Clock, call: Call): QueryEngine {
     const locks = new Map<string, Transaction>()
     const adapt = (transaction: Transaction): EngineTransaction => ({
       execute: async ({ sql }) => {

@@ -26,6 +26,7 @@ export interface RunningNode {
   readonly process: Process
   readonly membership: SimulatedMembership
   readonly engine: QueryEngine
+  readonly databases: Databases
   readonly service: BranchService
   readonly twoPhase: TwoPhasePlane
 }
@@ -62,15 +63,16 @@ export class Host<S extends Store = Store> {
       serviceOf,
       onStatement: (sql) => this.store.statements.push(sql),
     })
+    const databases = databasesOf(planes.membership, engine, process)
     const twoPhase = openTwoPhase({
       ...planes,
       options: OPTIONS,
-      databases: databasesOf(planes.membership, engine, process),
+      databases,
       coordination: cluster.coordination.planeOf(process),
       queries: { service },
     } as unknown as TwoPhaseDeps)
     membership.join()
-    this.node = { process, membership, engine, service, twoPhase }
+    this.node = { process, membership, engine, databases, service, twoPhase }
   }
 
   async #call<T>(process: Process, work: () => T): Promise<T> {

@@ -35,9 +35,14 @@ export class PostgresStore extends Store {
         rollback: () => Promise.resolve(void (isOpen = false)),
       }
     }
-    const list = () =>
+    const list = (withLocks = false) =>
       [...this.prepared].map(([name, { sinceWallMs }]) => {
-        return { name, sinceWallMs, ageMs: process.wallMs() - sinceWallMs, locks: [] }
+        return {
+          name,
+          sinceWallMs,
+          ageMs: process.wallMs() - sinceWallMs,
+          locks: withLocks ? ['accounts'] : [],
+        }
       })
     return {
       ...this.commonEngine('postgres'),
@@ -45,7 +50,7 @@ export class PostgresStore extends Store {
       currentPosition: () => Promise.resolve(`end of ${this.name}`),
       prepared: {
         identify: () => call(() => ({ store: this.name, isEnabled: true })),
-        list: () => call(list),
+        list: (options) => call(() => list(options?.withLocks)),
         finish,
       },
     }

@@ -109,3 +109,63 @@ describe('the position that a read must see', () => {
     expect(await reads.required('peer', 'node')).toBe('7/2/0/40')
   })
 })
+
+describe('a position that cannot be found', () => {
+  it('is not needed by an eventual read', async () => {
+    const { mesh, reads } = setUp('replica')
+    mesh.primary = null
+    reads.handleWritten()
+    expect([reads.known('other', 'eventual'), await reads.required('other', 'eventual')]).toEqual([
+      '',
+      '',
+    ])
+  })
+
+  it("leaves the read to the primary, whether it is the write's or the local copy's", async () => {
+    const { mesh, reads } = setUp('replica')
+    mesh.local = null as never
+    expect([await reads.required('other', 'node'), await reads.required('self', 'node')]).toEqual([
+      null,
+      '',
+    ])
+    Object.assign(mesh, { local: '7/1/0/20', primary: null })
+    reads.handleWritten()
+    expect([await reads.required('other', 'node'), reads.known('self', 'node')]).toEqual([
+      null,
+      null,
+    ])
+    mesh.primary = '7/1/0/50'
+    expect(await reads.written()).toBe('7/1/0/50')
+  })
+
+  it('is that of a commit at a node without the primary', async () => {
+    for (const role of ['replica', null] as const)
+      expect(await setUp(role).reads.committedHere()).toBeNull()
+  })
+})
+
+it('keeps an earlier position until another timeline or database replaces it', async () => {
+  const { mesh, reads } = setUp('replica')
+  reads.handleWritten()
+  expect([await reads.written('7/1/0/30'), mesh.asked]).toEqual(['7/1/0/30', 0])
+  for (const earlier of ['7/0/0/30', '8/1/0/30'])
+    expect(await reads.written(earlier)).toBe('7/1/0/50')
+})
+
+it('asks promptly again in each second, and not for a covered write or after its stop', async () => {
+  const { clock, mesh, reads } = setUp('replica')
+  for (let count = 0; count < 12; count++) {
+    reads.handleWritten()
+    await clock.pass(count < 11 ? 50 : 1_000)
+  }
+  const { asked } = mesh
+  reads.handleWritten()
+  await clock.pass(2)
+  reads.handleWritten()
+  await reads.written()
+  await clock.pass(200)
+  reads.handleWritten()
+  reads.stop()
+  await clock.pass(200)
+  expect(mesh.asked - asked).toBe(2)
+})

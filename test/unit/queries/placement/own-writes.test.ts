@@ -228,3 +228,63 @@ describe('the copies for a session', () => {
     expect(ids('7/1/0/1', ['a', 'p'])).toEqual(['b'])
   })
 })
+
+describe('an error that is not about a position', () => {
+  it('names no copy', async () => {
+    const errors = [
+      new MeshError('ERR_SQL', 'other', { details: { reason: 'position', copy: 'a' } }),
+      new MeshError('ERR_TOO_STALE', 'other', { details: { reason: 'lag', copy: 'a' } }),
+      new MeshError('ERR_TOO_STALE', 'other', { details: { reason: 'position', copy: 1 } }),
+    ]
+    expect(errors.map(copyBehind)).toEqual([null, null, null])
+    for (const error of [errors[1], new TypeError('a bug')]) {
+      const engine = fakeEngine({ awaitPosition: () => Promise.reject(error) })
+      await expect(awaitWrite(engine, '7/1/0/5', 'self', signal)).rejects.toBe(error)
+    }
+  })
+
+  it('is passed on at once, and counts as neither a lost write nor a copy behind', async () => {
+    const { ask, asked, sessions, ownWrites } = setUp()
+    sessions.handlePosition('db', 's', '7/1/0/5')
+    await expect(ask(() => refuse('ERR_SQL', { position: '7/2/0/0' }))).rejects.toThrow(
+      'says ERR_SQL',
+    )
+    expect([asked, sessions.positionOf('db', 's'), ownWrites.counters]).toEqual([
+      ['7/1/0/5'],
+      '7/1/0/5',
+      { copiesBehind: 0, writesLost: 0 },
+    ])
+  })
+})
+
+it.each([
+  [{}, /last write of the session/],
+  [{ consistency: 'strong' }, /says ERR_TOO_STALE/],
+])('asks a copy again in each round, and then says what it lacks: %j', async (details, message) => {
+  const { ask, clock } = setUp()
+  await clock.pass(100_000)
+  let refusals = 0
+  const place = (_: unknown, lacking: ReadonlySet<string>): never =>
+    lacking.has('a')
+      ? refuse('ERR_NO_PRIMARY')
+      : (refusals++, refuse('ERR_TOO_STALE', { reason: 'position', copy: 'a', ...details }))
+  const outcome = ask(place, { after: '7/1/0/5' }, {}).catch((error: unknown) => error)
+  await settle(1)
+  await clock.pass(30_000)
+  expect(await outcome).toMatchObject({
+    message: expect.stringMatching(message) as unknown,
+    details: { started: 'no', reason: 'position' },
+  })
+  expect(refusals).toBeGreaterThan(10)
+})
+
+it.each([{ state: 'suspect' }, { status: 'unhealthy' }] as const)(
+  'prefers no primary that is %j',
+  (fields) => {
+    const peers = [
+      peerView({ peerId: 'primary', role: 'primary', ...fields }),
+      peerView({ peerId: 'replica', role: 'replica' }),
+    ]
+    expect(copiesWith(peers, '', new Set(['other']))).toEqual(peers)
+  },
+)
