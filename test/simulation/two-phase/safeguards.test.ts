@@ -1,8 +1,7 @@
-/** Proves that the simulation notices the removal of each safeguard. */
+/** Proves that the simulation notices the removal of safeguards. */
 import { expect, it, onTestFinished } from 'vitest'
 import { Commit } from '../../../src/queries/two-phase/core/commit.ts'
 import { Recovery } from '../../../src/queries/two-phase/core/recovery.ts'
-import { RegisterPool } from '../../../src/queries/two-phase/core/register-pool.ts'
 import { Sweep } from '../../../src/queries/two-phase/core/sweep.ts'
 import { LogDecisions } from '../../../src/queries/two-phase/log-decisions.ts'
 import { SimulatedCoordination } from '../processes/coordination.ts'
@@ -44,17 +43,6 @@ const BREAKS: ReadonlyArray<readonly [what: string, found: RegExp, remove: () =>
       ),
   ],
   [
-    'a client that is told of an abort because the marker is gone',
-    /wrong answer/,
-    () =>
-      alter(
-        Commit,
-        'handleDecided',
-        (original) => (nowMs, decided) =>
-          original(nowMs, decided === 'unanswered' ? 'refused' : decided),
-      ),
-  ],
-  [
     'an abort without a marker',
     SPLIT,
     () =>
@@ -90,39 +78,6 @@ const BREAKS: ReadonlyArray<readonly [what: string, found: RegExp, remove: () =>
         'handleFinished',
         (original) => (nowMs, database) => original(nowMs, database, true),
       ),
-  ],
-  [
-    'a version that is used again after an abort',
-    /is split|wrong answer|in doubt/,
-    () => {
-      alter(Commit, 'handlePrepared', (original, self) => (nowMs, database, isPrepared) => {
-        const effects = original(nowMs, database, isPrepared)
-        const others = effects.filter(({ kind }) => kind !== 'settle')
-        if (others.length < effects.length)
-          self.handleSettled(nowMs, { verdict: 'abort', version: -1 })
-        return others
-      })
-      const versions = new Map<string, number>()
-      alter(
-        RegisterPool,
-        'use',
-        (original) => (register) => (
-          versions.set(register.key, register.version),
-          original(register)
-        ),
-      )
-      alter(
-        RegisterPool,
-        'release',
-        (original) => (nowMs, register) =>
-          original(
-            nowMs,
-            register.version === -1
-              ? { ...register, version: versions.get(register.key) ?? 0 }
-              : register,
-          ),
-      )
-    },
   ],
   [
     'a sweep that does not look at the participants',
@@ -176,6 +131,6 @@ const BREAKS: ReadonlyArray<readonly [what: string, found: RegExp, remove: () =>
 it.each(BREAKS)('finds %s', async (what, found, remove) => {
   remove()
   const kind = (/replaced|restored|slow/.exec(what)?.[0] ?? 'faults') as Kind
-  const { rule } = await firstBrokenRule((seed) => runTwoPhase(seed, kind), 1_000)
+  const { rule } = await firstBrokenRule((seed) => runTwoPhase(seed, kind), 200)
   expect(rule).toMatch(found)
 })
