@@ -181,7 +181,7 @@ export default defineConfig({
           name: 'pure',
           isolate: false,
           include: [
-            'test/{unit,property,contract,simulation,fuzz,differential,round-trip}/**/*.test.ts',
+            'test/{unit,property,contract,simulation,fuzz,dialect,differential,round-trip}/**/*.test.ts',
             ...releasedPure,
           ],
           exclude: [...heapTests, ...replacingTests, ...long],

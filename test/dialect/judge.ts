@@ -53,9 +53,14 @@ export class Judge {
     this.port = port
   }
 
-  /** Runs a statement that must succeed on both sides. */
+  get hasOtherTables(): boolean {
+    return this.#differing.size > 0
+  }
+
+  /** Runs a statement that must succeed on both sides, and that leaves their tables alike. */
   async prepare(sql: string): Promise<void> {
     await Promise.all([this.postgres.require(sql), this.port.require(sql)])
+    this.#differing.clear()
   }
 
   /** Runs a statement. Outside a transaction, it takes effect on both sides or on neither. */

@@ -1,14 +1,19 @@
 /** `node test/dialect/main.ts`: compares the PostgreSQL port with a real PostgreSQL. */
 import { readFile } from 'node:fs/promises'
 import { parseArgs } from 'node:util'
-import type { Verdict } from './judge.ts'
+import { runGenerated } from './generator/run.ts'
+import type { Judge, Verdict } from './judge.ts'
 import { describeVerdict, Tally } from './report.ts'
+import { statementsOfLines, statementsOfScript } from './statement-files.ts'
 
-const usage = `node test/dialect/main.ts FILE [flags]
+const usage = `node test/dialect/main.ts FILE... | --count N [flags]
 
-Runs one statement a line in PostgreSQL and at the port of a DuckDB database, and prints both
-answers where they differ.
+Runs statements in PostgreSQL and at the port of a DuckDB database, and prints both answers where
+they differ. FILE has one statement a line, unless --script is given.
 
+  --script         each FILE is a script for psql, such as one of PostgreSQL's regression files
+  --count N        run N generated expressions, queries, changes and migrations
+  --seed N         with --count: the seed of the first round (default 1)
   --show OUTCOMES  print these of equal, refused, warned, failed, silent and invalid
                    (default silent,failed)
 `
@@ -22,12 +27,14 @@ if (process.features.typescript !== 'transform') {
 const { values: flags, positionals } = parseArgs({
   allowPositionals: true,
   options: {
+    script: { type: 'boolean', default: false },
+    count: { type: 'string' },
+    seed: { type: 'string', default: '1' },
     show: { type: 'string', default: 'silent,failed' },
     help: { type: 'boolean', default: false },
   },
 })
-const [file] = positionals
-if (flags.help || file === undefined) {
+if (flags.help || (positionals.length === 0 && flags.count === undefined)) {
   process.stdout.write(usage)
   process.exit(flags.help ? 0 : 2)
 }
@@ -35,17 +42,24 @@ if (flags.help || file === undefined) {
 const { withJudge, withPostgres } = await import('./servers.ts')
 const tally = new Tally()
 
-function report(verdict: Verdict): void {
+function report(verdict: Verdict, seed?: number): void {
   tally.add(verdict)
   if (flags.show.split(',').includes(verdict.outcome))
-    process.stdout.write(`${describeVerdict(verdict)}\n`)
+    process.stdout.write(
+      `${describeVerdict(verdict)}\n${seed === undefined ? '' : `  seed:       ${seed}\n`}`,
+    )
 }
 
-const lines = (await readFile(file, 'utf8')).split('\n').filter((line) => !/^\s*(--|$)/.test(line))
-await withPostgres((server) =>
-  withJudge(server, async (judge) => {
-    for (const line of lines) report(await judge.run(line))
-  }),
-)
+async function runFile(judge: Judge, path: string): Promise<void> {
+  const text = await readFile(path, 'utf8')
+  for (const sql of (flags.script ? statementsOfScript : statementsOfLines)(text))
+    report(await judge.run(sql))
+}
+
+await withPostgres(async (server) => {
+  for (const file of positionals) await withJudge(server, (judge) => runFile(judge, file))
+  const options = { seed: Number(flags.seed), count: Number(flags.count ?? 0) }
+  if (options.count > 0) await withJudge(server, (judge) => runGenerated(judge, options, report))
+})
 process.stdout.write(`${tally.toString()}\n`)
 process.exitCode = tally.count('silent') > 0 ? 1 : 0
