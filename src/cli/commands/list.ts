@@ -174,6 +174,11 @@ export const commandGroups: Readonly<Record<string, readonly CommandEntry[]>> = 
       load: async () => (await import('./databases/registry.ts')).configureCreate,
     },
     {
+      name: 'db:convert',
+      summary: 'convert an older DuckDB file, so that it enforces foreign keys',
+      load: async () => (await import('./databases/convert.ts')).configureConvert,
+    },
+    {
       name: 'db:import',
       summary: 'load data files into a table of a DuckDB database',
       load: async () => (await import('./databases/import.ts')).configureImport,

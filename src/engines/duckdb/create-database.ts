@@ -10,8 +10,8 @@ import { replayAttached } from './file/open-database-file.ts'
 import { openDatabase } from './raw-database.ts'
 import { readFailure } from './sql-error.ts'
 
-/** The oldest DuckDB that can open the file. */
-const STORAGE_VERSION = 'v1.5.0'
+/** The oldest DuckDB that can open the file. Foreign keys need its triggers. */
+export const STORAGE_VERSION = 'v2.0.0'
 
 /**
  * The file appears whole or not at all, and never takes the place of another.

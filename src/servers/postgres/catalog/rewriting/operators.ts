@@ -43,6 +43,15 @@ export function spellOperator(text: StatementText, fields: Fields): void {
   else spellArray(text, right, ANY_OR_ALL.has(text.text(end + 1)))
 }
 
+/** Gives LIKE the backslash as its escape, which PostgreSQL implies. Call it after the operands. */
+export function spellEscape(text: StatementText, fields: Fields): void {
+  if (fields['kind'] !== 'AEXPR_LIKE' && fields['kind'] !== 'AEXPR_ILIKE') return
+  const at = text.at(locationOf(fields))
+  let end = text.operandEnd(at + (text.text(at) === 'not' ? 2 : 1))
+  while (text.text(end + 1) === '||') end = text.operandEnd(end + 2)
+  if (!/^(?:escape|collate)$/.test(text.text(end + 1))) text.after(end, " ESCAPE '\\'")
+}
+
 /** Writes `a = ANY (b.list)` with IN: DuckDB treats it as a subquery, which outer joins refuse. */
 function spellIn(text: StatementText, at: number): void {
   const end = text.matching(at + 2)

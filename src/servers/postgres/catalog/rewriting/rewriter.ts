@@ -6,7 +6,7 @@ import { type RewriteContext, spellCall } from './calls.ts'
 import { dropCollation, spellLocking, spellRowSource } from '../../dialect/clauses.ts'
 import { columnName } from '../../dialect/syntax/column-names.ts'
 import { CATALOG_IDS } from '../server-tables.ts'
-import { spellArray, spellOperator, spellUnicode } from './operators.ts'
+import { spellArray, spellEscape, spellOperator, spellUnicode } from './operators.ts'
 import { TYPE_SPELLINGS, VECTOR_COLUMNS } from '../../dialect/spellings.ts'
 import type { StatementText } from '../../dialect/syntax/statement-text.ts'
 import {
@@ -42,7 +42,7 @@ const VECTORS_OF: Readonly<Record<string, readonly string[]>> = {
 /** Columns of the catalogue that a function turns into the text that PostgreSQL outputs. */
 const SHOWN_BY: ReadonlyMap<string, string> = new Map([
   ...[...VECTOR_COLUMNS].map((column) => [column, 'vector_text'] as const),
-  ...['typinput', 'typoutput'].map((column) => [column, 'function_name'] as const),
+  ...['typinput', 'typoutput', 'typreceive', 'typsend', 'typmodin', 'typmodout'].map((column) => [column, 'function_name'] as const),
 ])
 /** Columns that are replaced by an expression, which then needs the column's name as an alias. */
 const REPLACED_COLUMNS = new Set([...SHOWN_BY.keys(), 'tableoid', 'xmin'])
@@ -192,7 +192,9 @@ export class Rewriter {
     const { schemaname: schema } = fields
     const at = this.#text.at(locationOf(fields))
     if (typeof schema !== 'string' || at < 0 || this.#text.text(at + 1) !== '.') return
-    this.#renameSchema(at, schema)
+    const hasDatabase = 'catalogname' in fields
+    if (hasDatabase && this.#context.isCatalog) this.#text.replace(at, at + 1, '')
+    this.#renameSchema(hasDatabase ? at + 2 : at, schema)
   }
 
   /** Maps a schema to DuckDB's, whose own `pg_catalog` and `information_schema` are read-only. */
@@ -259,6 +261,7 @@ export class Rewriter {
     this.visit(fields['lexpr'], operator === '||' ? 'output' : 'value')
     spellOperator(this.#text, fields)
     this.visit(fields['rexpr'], operator === '||' ? 'output' : 'value')
+    if (this.#context.isCatalog) spellEscape(this.#text, fields)
   }
 
   #visitCall(fields: Fields): void {

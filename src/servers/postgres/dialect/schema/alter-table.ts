@@ -23,6 +23,7 @@ import {
   qualified,
   type Table,
 } from './tables.ts'
+import { checkColumnName, checkRename } from './views.ts'
 
 /** `start` is a token of the action, before its expressions. */
 type Action = (definition: Definition, fields: Fields, start: number) => void
@@ -88,6 +89,7 @@ const ACTIONS: Readonly<Record<string, Action>> = {
     if (exists && fields['missing_ok'] === true) return
     const constraints = addColumn(definition, defined)
     const column = table.columns.at(-1) as Column
+    checkColumnName(draft, table, column.name)
     const needsMore = !column.isNullable && table.indexes.length > 0
     if (needsMore || column.isGenerated || column.sequence || lengthCheck(column).length > 0)
       draft.rebuild(table)
@@ -99,6 +101,7 @@ const ACTIONS: Readonly<Record<string, Action>> = {
     if (!exists && fields['missing_ok'] === true) return
     const column = columnOf(table, String(fields['name']))
     const { name } = column
+    checkColumnName(draft, table, name)
     const users = keysTo(draft, table).filter(({ reference }) => reference.columns.includes(name))
     dropDependents(draft, users, fields, `column ${name} of table ${table.name}`)
     changeOrRebuild(draft, table, `DROP COLUMN ${sqlIdentifier(name)}`)
@@ -208,6 +211,7 @@ export function dropDependents(
 export function renameTable(draft: Draft, table: Table, name: string): void {
   const { schema, name: before } = table
   draft.checkFree({ schema, name })
+  checkRename(draft, table)
   for (const key of keysTo(draft, table)) {
     key.reference.table = { schema, name }
     draft.change(key.table)
@@ -225,6 +229,7 @@ export function renameColumn(draft: Draft, table: Table, column: Column, to: str
   const { name: from } = column
   if (table.columns.some((other) => other !== column && isSameName(other.name, to)))
     throw new SessionError('42701', `column "${to}" of relation "${table.name}" already exists`)
+  for (const name of [from, to]) checkColumnName(draft, table, name)
   const inList = (names: string[]): string[] => names.map((name) => (name === from ? to : name))
   const inSql = (sql: string): string => withColumnRenamed(sql, from, to)
   column.name = to

@@ -1,6 +1,6 @@
 /**
  * Completes queries whose meaning in PostgreSQL depends on the tables' definitions: those that
- * group by a primary key alone, name a constraint, ask for the sequence of a column, or hold
+ * group by a primary key alone, define a view, name a constraint, ask for the sequence of a column, or hold
  * certain texts for times.
  */
 import { sqlIdentifier } from '../../../../sql/quoting.ts'
@@ -23,6 +23,7 @@ import { closeOffsets, hasSpacedOffset, relationsOf } from './spaced-offsets.ts'
 import { startOf } from './source.ts'
 import { columnList, sequenceText } from './table-sql.ts'
 import { isSameName, type Table } from './tables.ts'
+import { fixViewNames } from './view-names.ts'
 
 /** The usual aggregates. A column in another one is harmless: it only costs a look at the keys. */
 const AGGREGATE =
@@ -122,6 +123,7 @@ function namedConflicts(tree: unknown): Array<readonly [unknown, Fields]> {
 export function needsTables(tree: unknown, statement: StatementText): boolean {
   const { tokens } = statement
   if (hasSpacedOffset(statement)) return true
+  if (statement.text(0) === 'create' && findAll(tree, 'ViewStmt').length > 0) return true
   if (tokens.some(({ text }) => text === 'conflict') && namedConflicts(tree).length > 0) return true
   if (!tokens.some(({ text }) => text === 'group' || text === 'pg_get_serial_sequence'))
     return false
@@ -151,6 +153,7 @@ export function completeQuery(sql: string, tree: unknown, objects: EngineObjects
     )
     if (columns.length > 0) text.before(startOf(text, grouping.item), `${columns.join(', ')}, `)
   }
+  for (const view of findAll(tree, 'ViewStmt')) fixViewNames(text, view, draft)
   for (const call of sequenceCalls(tree)) {
     const { table: parts, column } = argumentsOf(call)
     const table = draft.get(draft.dottedName(parts))

@@ -254,7 +254,7 @@ function addForeignKey({ draft, table }: Definition, fields: Fields, columns: st
   const key = { table, constraint, reference }
   if (reference.keptBy === 'nothing')
     draft.warnings.push(
-      `foreign key "${name}" is not enforced: that needs a file with the storage version of DuckDB 2.0`,
+      `foreign key "${name}" is not enforced: stop the node, and convert the file to DuckDB 2.0 with rdb db:convert FILE`,
     )
   else if (changesRows(rules.onDelete) && isCircular(key, foreignKeysOf(draft.tables)))
     draft.warnings.push(

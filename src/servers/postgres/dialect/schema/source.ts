@@ -57,14 +57,18 @@ export function probedTable(sql: string): string[] | null {
     : null
 }
 
+/** Returns a name as it is spelled, without its quotes. */
+export function nameAt(text: StatementText, at: number): string {
+  return text
+    .written(at)
+    .replace(/^"(.*)"$/s, '$1')
+    .replaceAll('""', '"')
+}
+
 /** Returns the tokens of an expression that name the column. */
-function usesOf(text: StatementText, column: string): number[] {
+export function usesOf(text: StatementText, column: string): number[] {
   return text.tokens.flatMap(({ kind }, at) => {
-    const name = text
-      .written(at)
-      .replace(/^"(.*)"$/s, '$1')
-      .replaceAll('""', '"')
-    const isName = (kind === 'word' || kind === 'name') && isSameName(name, column)
+    const isName = (kind === 'word' || kind === 'name') && isSameName(nameAt(text, at), column)
     const isType =
       ['::', 'as'].includes(text.text(at - 1)) || text.tokens[at + 1]?.kind === 'string'
     return isName && !isType && text.text(at + 1) !== '(' ? [at] : []

@@ -29,6 +29,7 @@ import {
 import { findToken, startOf } from './source.ts'
 import { commentOn, createSequence } from './table-sql.ts'
 import { isSameName, isSameTable, nameOf, qualified, type Table, type TableName } from './tables.ts'
+import { checkRename, dropViewsOn } from './views.ts'
 
 /** A parsed statement, with its text as DuckDB spells it. */
 export interface SchemaStatement {
@@ -53,13 +54,17 @@ interface Translation extends SchemaStatement {
 /** Extensions whose usual functions DuckDB has built in. */
 const EXTENSIONS: ReadonlySet<unknown> = new Set(['plpgsql', 'pgcrypto', 'uuid-ossp'])
 
+const OWNER_IGNORED = 'OWNER TO changes nothing: a DuckDB database has one owner for everything'
+
 const TRANSLATORS: Readonly<Record<string, (translation: Translation) => void>> = {
   CreateStmt: createTable,
   AlterTableStmt: (translation) => {
     const { draft, fields, text } = translation
     const name = draft.nameOf(fields['relation'])
-    if (fields['missing_ok'] !== true || draft.find(name) !== undefined)
-      alterTable({ draft, text, table: draft.get(name) }, fields)
+    if (fields['missing_ok'] === true && !draft.isTaken(name)) return
+    const isOwnerOnly = listOf(fields['cmds']).every((each) => unwrap(each)[1]['subtype'] === 'AT_ChangeOwner')
+    if (isOwnerOnly && draft.isTaken(name)) draft.warnings.push(OWNER_IGNORED)
+    else alterTable({ draft, text, table: draft.get(name) }, fields)
   },
   IndexStmt: ({ draft, fields, text, hasUpdated }) =>
     addIndex(
@@ -77,6 +82,7 @@ const TRANSLATORS: Readonly<Record<string, (translation: Translation) => void>> 
     if (fields['missing_ok'] !== true || draft.isTaken(name))
       alterSequence(draft, name, readOptions(fields['options']))
   },
+  AlterOwnerStmt: ({ draft }) => draft.warnings.push(OWNER_IGNORED),
   AlterEnumStmt: ({ draft, fields }) => alterEnum(draft, fields),
   CreateExtensionStmt: ({ fields: { extname } }) => {
     if (!EXTENSIONS.has(extname))
@@ -92,7 +98,7 @@ const TRANSLATORS: Readonly<Record<string, (translation: Translation) => void>> 
 const REFUSED: ReadonlyArray<readonly [RegExp, string]> = [
   [/^(?:Do|CreateFunction|AlterFunction|CreateTrig|CreateEventTrig|Rule)Stmt$/, 'procedural code'],
   [
-    /^(?:Grant|GrantRole|\w+Role|\w+Policy|AlterOwner|AlterDefaultPrivileges)Stmt$/,
+    /^(?:Grant|GrantRole|\w+Role|\w+Policy|AlterDefaultPrivileges)Stmt$/,
     'access control',
   ],
   [/^(?:CreateDomain|AlterDomain|CreateRange|Define|CreateCast)Stmt$/, 'this kind of definition'],
@@ -114,7 +120,7 @@ export function isTranslated(kind: string, fields: Fields): boolean {
   // The engine explains why it refuses temporary objects, and knows the names of its databases.
   if (relation?.['relpersistence'] === 't' || relation?.['catalogname'] !== undefined) return false
   const object = fields['removeType'] ?? fields['renameType'] ?? fields['objtype'] ?? 'OBJECT_TABLE'
-  const objects = /^OBJECT_(?:TABLE|COLUMN|TABCONSTRAINT|INDEX|SEQUENCE|SCHEMA|TYPE)$/
+  const objects = /^OBJECT_(?:TABLE|VIEW|COLUMN|TABCONSTRAINT|INDEX|SEQUENCE|SCHEMA|TYPE)$/
   return kind in TRANSLATORS && objects.test(String(object))
 }
 
@@ -182,6 +188,10 @@ function drop(translation: Translation): void {
         present.map((name) => draft.get(name)),
       )
     }
+    case 'OBJECT_VIEW':
+      dropViewsOn(draft, names, fields)
+      draft.after.push(...names.map((name) => `DROP VIEW ${mayMiss ? 'IF EXISTS ' : ''}${qualified(name)}`))
+      return
     case 'OBJECT_SCHEMA':
       for (const name of namesOf(objects)) dropSchema(translation, draft.schemaOf(name))
       return
@@ -194,6 +204,7 @@ function drop(translation: Translation): void {
 }
 
 function dropTables({ draft, fields }: Translation, tables: readonly Table[]): void {
+  dropViewsOn(draft, tables, fields)
   draft.tables = draft.tables.filter((table) => !tables.includes(table))
   for (const table of tables) {
     dropDependents(draft, keysTo(draft, table), fields, `table ${table.name}`)
@@ -206,7 +217,11 @@ function dropSchema(translation: Translation, schema: string): void {
   if (schema === 'main') throw unsupported('dropping the schema public', 'Drop its tables.')
   const isCascade = fields['behavior'] === 'DROP_CASCADE'
   const tables = draft.tables.filter((table) => isSameName(table.schema, schema))
-  if (isCascade) dropTables(translation, tables)
+  const views = draft.objects.views.map((view) => nameOf(view, 'view_name'))
+  if (isCascade) {
+    dropViewsOn(draft, views.filter((view) => isSameName(view.schema, schema)), fields)
+    dropTables(translation, tables)
+  }
   const start = fields['missing_ok'] === true ? 'DROP SCHEMA IF EXISTS' : 'DROP SCHEMA'
   draft.after.push(`${start} ${sqlIdentifier(schema)}${isCascade ? ' CASCADE' : ''}`)
 }
@@ -239,6 +254,7 @@ function rename(translation: Translation): void {
   const table = draft.find(name)
   if (table !== undefined) return renameTable(draft, table, to)
   draft.checkFree({ schema: name.schema, name: to })
+  checkRename(draft, name)
   const keyed = draft.tables.find(
     ({ schema, constraints }) =>
       schema === name.schema && constraints.some((each) => each.name === name.name),
