@@ -93,6 +93,29 @@ describe('docs/guides/loading-data.md', () => {
     expect((await readdir(mesh.folder)).filter((one) => one.includes('taken'))).toHaveLength(1)
   })
 
+  it('db:convert enforces the foreign keys that an older file only records', async () => {
+    const onFile = async (sql: string): Promise<void> => {
+      const instance = await DuckDBInstance.create(at('old.duckdb'), {
+        storage_compatibility_version: 'v1.5.0',
+      })
+      const connection = await instance.connect()
+      await connection.run(sql).finally(() => {
+        connection.closeSync()
+        instance.closeSync()
+      })
+    }
+    const table = { schema: 'main', name: 'teams' }
+    const reference = { table, columns: ['id'], onDelete: 'c', onUpdate: 'a', keptBy: 'nothing' }
+    const constraints = [{ name: 'of_team', kind: 'f', columns: ['team'], reference }]
+    const record = { postgres: { comment: null, columns: [], constraints, indexes: [] } }
+    await onFile(`CREATE TABLE teams (id int PRIMARY KEY); CREATE TABLE players AS SELECT 1 AS team;
+      COMMENT ON TABLE players IS '${JSON.stringify(record)}'`)
+    expect((await rdb(primary, 'rdb db:convert old.duckdb')).stderr).toContain('Key (team)=(1)')
+    await onFile('INSERT INTO teams VALUES (1)')
+    expect((await rdb(primary, 'rdb db:convert old.duckdb')).stdout).toContain('1 foreign key')
+    await expect(onFile('INSERT INTO players VALUES (2)')).rejects.toThrow('"of_team"')
+  })
+
   it('a partitioned folder of Parquet files arrives with every value as it is', async () => {
     const values = String.raw`SELECT 1234567890123456789012345678.0123456789::DECIMAL(38,10) AS amount,
       '2024-01-02 03:04:05.123456789'::TIMESTAMP_NS AS moment, '\x00\x5C\xFF'::BLOB AS bytes,

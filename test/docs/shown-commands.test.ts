@@ -72,6 +72,7 @@ const changing = new Set([
   'users:add',
   'db:routing:config',
   'db:create',
+  'db:convert',
   'db:follow',
   'db:unfollow',
   'db:import',

@@ -16,7 +16,8 @@ export function configureConvert(command: Command, context: CliContext): void {
     const path = resolve(context.cwd, String(unmarked(given)))
     const { convertDatabase } = await import('../../../node/databases/convert-database.ts')
     const keys = await convertDatabase(path)
-    const enforced = keys.length === 0 ? '' : `Now enforced: ${counted(keys.length, 'foreign key')}.\n`
+    const enforced =
+      keys.length === 0 ? '' : `Now enforced: ${counted(keys.length, 'foreign key')}.\n`
     await context.stdout.write(`${path} has the storage version of DuckDB 2.0.\n${enforced}`)
   })
 }

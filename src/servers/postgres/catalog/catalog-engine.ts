@@ -177,7 +177,7 @@ function nameServerTypes(
 ): Uint8Array {
   const rename = (field: ColumnField): ColumnField => ({
     ...field,
-    sqlType: serverType(field.sqlType),
+    sqlType: serverType(field),
     children: field.children.map(rename),
   })
   const asName = (item: ColumnField): ColumnField => ({ ...item, sqlType: 'name' })
@@ -187,7 +187,8 @@ function nameServerTypes(
   return format === 'arrow' ? encodeArrowSchema(fields) : encodeColumnsHeader(fields)
 }
 
-function serverType(sqlType: string): string {
+function serverType({ name, sqlType }: ColumnField): string {
+  if (sqlType === 'VARCHAR' && /^ind(?:key|option)$/.test(name)) return 'int2vector'
   if (sqlType === 'UINTEGER') return 'oid'
   return sqlType.startsWith('ENUM') ? '"char"' : sqlType
 }

@@ -104,6 +104,9 @@ export function typeOfField(field: ColumnField): ValueType {
     case 'union':
       return valueType('json')
     case 'utf8':
+      // The catalogue has already written this type's text.
+      if (field.sqlType === 'int2vector')
+        return { ...valueType('text'), typeId: typeNamed('int2vector').id }
       return valueType(TEXT_TYPES[field.sqlType] ?? 'text')
     case 'null':
       return valueType('text')

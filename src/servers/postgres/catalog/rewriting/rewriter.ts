@@ -42,7 +42,9 @@ const VECTORS_OF: Readonly<Record<string, readonly string[]>> = {
 /** Columns of the catalogue that a function turns into the text that PostgreSQL outputs. */
 const SHOWN_BY: ReadonlyMap<string, string> = new Map([
   ...[...VECTOR_COLUMNS].map((column) => [column, 'vector_text'] as const),
-  ...['typinput', 'typoutput', 'typreceive', 'typsend', 'typmodin', 'typmodout'].map((column) => [column, 'function_name'] as const),
+  ...['typinput', 'typoutput', 'typreceive', 'typsend', 'typmodin', 'typmodout'].map(
+    (column) => [column, 'function_name'] as const,
+  ),
 ])
 /** Columns that are replaced by an expression, which then needs the column's name as an alias. */
 const REPLACED_COLUMNS = new Set([...SHOWN_BY.keys(), 'tableoid', 'xmin'])
@@ -51,6 +53,7 @@ const TARGET_END = new Set(
     ' ',
   ),
 )
+const BEYOND_PLAIN_LIST = /^(?:select|values|distinct|group|order|limit|offset|fetch|for)$/
 /** A word of `TARGET_END` after one of these belongs to the expression. */
 const BEFORE_OTHER_WORDS = new Set(['distinct', 'within'])
 
@@ -83,6 +86,7 @@ export class Rewriter {
     switch (kind) {
       case 'SelectStmt':
         this.#visitSelect(fields, use)
+        if (this.#context.isCatalog && use === 'output') this.#orderColumns(fields)
         return
       case 'SubLink': {
         const isValue =
@@ -156,6 +160,22 @@ export class Rewriter {
       else if (name === 'lockingClause') spellLocking(this.#text)
       else if (typeof value === 'object') this.visit({ [name]: value }, 'value')
     }
+  }
+
+  /** Sorts a plain list of columns as PostgreSQL's index does, on which ADBC relies. */
+  #orderColumns(select: Fields): void {
+    const { tokens } = this.#text
+    const isPlain =
+      tokens.every(({ text }, at) => at === 0 || !BEYOND_PLAIN_LIST.test(text)) &&
+      listOf(select['targetList']).every(
+        (each) => 'ColumnRef' in (unwrap(each)[1]['val'] as Fields),
+      )
+    const alias = [...this.#context.aliases].find(([, table]) => table === 'pg_attribute')?.[0]
+    if (isPlain && alias !== undefined && this.#text.text(0) === 'select')
+      this.#text.after(
+        tokens.findLastIndex(({ text }) => text !== ';'),
+        ` ORDER BY ${sqlIdentifier(alias)}.attnum`,
+      )
   }
 
   /** Names a result column as PostgreSQL does, which includes turning an alias into lower case. */

@@ -1,6 +1,6 @@
 /**
  * Completes queries whose meaning in PostgreSQL depends on the tables' definitions: those that
- * group by a primary key alone, define a view, name a constraint, ask for the sequence of a column, or hold
+ * group by a primary key alone, name a constraint, ask for the sequence of a column, or hold
  * certain texts for times.
  */
 import { sqlIdentifier } from '../../../../sql/quoting.ts'

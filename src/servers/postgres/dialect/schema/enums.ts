@@ -1,8 +1,10 @@
 /** ALTER TYPE for enums. DuckDB cannot alter one, so the type and its columns are made anew. */
 import { sqlString } from '../../../../sql/quoting.ts'
 import { SessionError } from '../../engine-session/session-error.ts'
+import { StatementText } from '../syntax/statement-text.ts'
 import { type Fields, namesOf } from '../syntax/syntax-tree.ts'
-import type { Draft } from './draft.ts'
+import { type Draft, unsupported } from './draft.ts'
+import { usesOf } from './source.ts'
 import {
   type Column,
   isSameTable,
@@ -12,6 +14,7 @@ import {
   type TableName,
   textsOf,
 } from './tables.ts'
+import { checkLabel } from './views.ts'
 
 /** @throws SessionError */
 function labelsOf(draft: Draft, type: TableName): string[] {
@@ -70,7 +73,49 @@ export function alterEnum(draft: Draft, fields: Fields): void {
         ? `list_transform(${column.source}, lambda item: ${renamed('item')})`
         : renamed(column.source ?? '')
     if (column.default === from) column.default = to
+    else if (column.default?.includes(old) === true && column.declared?.isArray === true)
+      throw unsupported(
+        `renaming a label in the default of "${column.name}"`,
+        'Drop the default first.',
+      )
   }
+  for (const [table, users] of Map.groupBy(usersOf(draft, type), ([table]) => table)) {
+    checkLabel(draft, table, from)
+    const columns = users.map(([, { name }]) => name)
+    const inSql = (sql: string): string => withLabelRenamed(sql, columns, from, to)
+    for (const column of table.columns)
+      if (column.isGenerated) column.default = inSql(column.default ?? '')
+    for (const constraint of table.constraints)
+      if (constraint.expression !== undefined) constraint.expression = inSql(constraint.expression)
+    for (const index of table.indexes) {
+      for (const key of index.keys) key.sql = inSql(key.sql)
+      if (index.predicate !== null) index.predicate = inSql(index.predicate)
+    }
+  }
+}
+
+/**
+ * Renames a label where an expression compares one of the columns with it.
+ * @throws SessionError if the constant stands elsewhere, where it may be a label or a text
+ */
+function withLabelRenamed(sql: string, columns: string[], from: string, to: string): string {
+  const text = new StatementText(sql)
+  const uses = columns.flatMap((column) => usesOf(text, column))
+  if (uses.length === 0) return sql
+  const isBetween = (at: number): boolean =>
+    text.tokens[at]?.kind === 'string' || /^(?:[=<>!]+|[(,]|in|not|cast)$/.test(text.text(at))
+  text.tokens.forEach(({ kind }, at) => {
+    if (kind !== 'string' || text.written(at) !== from) return
+    let before = at - 1
+    while (isBetween(before)) before--
+    if (!uses.includes(before) && text.text(before) !== 'enum')
+      throw unsupported(
+        `renaming the label ${from} in ${sql}`,
+        'Drop that check or index first, and add it again afterwards.',
+      )
+    text.replace(at, at, to)
+  })
+  return text.toString()
 }
 
 export function renameEnum(draft: Draft, type: TableName, name: string): void {

@@ -23,6 +23,8 @@ export const DEFERRED = `${KEYS_SCHEMA}.deferred`
 /** Rows of `DEFERRED` that stand for several keys. Other rows are names of keys. */
 export const DEFERS = { declared: '', all: '*' } as const
 export const TRIGGER_PREFIX = 'reedbase_key '
+/** DuckDB numbers the rows that a transaction has added, or given another key, from here on. */
+const IS_UNCHANGED = 'parent_row.rowid < 36028797018960000'
 
 export interface ForeignKey {
   readonly table: Table
@@ -92,15 +94,16 @@ export function triggersOf(tables: readonly Table[]): Trigger[] {
       on: TableName,
       body: string,
       columns?: readonly string[],
+      narrowedBody = body,
     ): Trigger => {
       const name = sqlIdentifier(`${TRIGGER_PREFIX}${role} ${qualified(table)} ${constraint.name}`)
       const rows = event === 'DELETE' ? ' REFERENCING OLD TABLE AS deleted_rows' : ''
-      const create = (of: string): string =>
-        `CREATE TRIGGER ${name} AFTER ${event}${of} ON ${qualified(on)}${rows} FOR EACH STATEMENT ${body}`
+      const create = (of: string, action: string): string =>
+        `CREATE TRIGGER ${name} AFTER ${event}${of} ON ${qualified(on)}${rows} FOR EACH STATEMENT ${action}`
       return {
         tables: [table, parent],
-        create: create(''),
-        narrowed: columns === undefined ? null : create(` OF ${columnList(columns)}`),
+        create: create('', body),
+        narrowed: columns === undefined ? null : create(` OF ${columnList(columns)}`, narrowedBody),
         drop: `DROP TRIGGER IF EXISTS ${name} ON ${qualified(on)}`,
       }
     }
@@ -109,12 +112,16 @@ export function triggersOf(tables: readonly Table[]): Trigger[] {
     const acts = changesRows(reference.onDelete) && !isCircular(key, keys)
     const onDelete = acts ? deleteAction(key) : parentCheck(key, 'DELETE', reference.onDelete)
     const onUpdate = parentCheck(key, 'UPDATE', reference.onUpdate)
+    // `SET id = id + 1` leaves no orphans, but gives most children another parent.
+    const onKeyUpdate = changesRows(reference.onUpdate)
+      ? parentCheck(key, 'UPDATE', reference.onUpdate, IS_UNCHANGED)
+      : onUpdate
     return [
       trigger('child insert', 'INSERT', table, childCheck),
       trigger('child update', 'UPDATE', table, childCheck, constraint.columns),
       // Triggers run in the order of their names: actions come before checks.
       trigger(acts ? 'action' : 'parent delete', 'DELETE', parent, onDelete),
-      trigger('parent update', 'UPDATE', parent, onUpdate, reference.columns),
+      trigger('parent update', 'UPDATE', parent, onUpdate, reference.columns, onKeyUpdate),
       // ON CONFLICT DO UPDATE can change the key, and runs only the triggers on INSERT.
       trigger('parent insert', 'INSERT', parent, parentCheck(key, 'UPDATE', 'a')),
     ]
@@ -129,11 +136,13 @@ function matches({ constraint, reference }: ForeignKey, child: string): string {
   return pairs.join(' AND ')
 }
 
-function orphans(key: ForeignKey): string {
+/** @param parents a condition for the rows that count as parents */
+function orphans(key: ForeignKey, parents?: string): string {
   const filled = key.constraint.columns.map(
     (name) => `child_row.${sqlIdentifier(name)} IS NOT NULL`,
   )
-  const parent = `${qualified(key.reference.table)} parent_row ON ${matches(key, 'child_row')}`
+  const on = matches(key, 'child_row') + (parents === undefined ? '' : ` AND ${parents}`)
+  const parent = `${qualified(key.reference.table)} parent_row ON ${on}`
   const rows = `${qualified(key.table)} child_row ANTI JOIN ${parent}`
   return `FROM (SELECT child_row.* FROM ${rows} WHERE ${filled.join(' AND ')} LIMIT 1) child_row`
 }
@@ -148,12 +157,17 @@ function missingParent({ table, constraint, reference }: ForeignKey): Wording {
   ]
 }
 
-function parentCheck(key: ForeignKey, event: string, action: string): string {
+function parentCheck(key: ForeignKey, event: string, action: string, parents?: string): string {
   const { table, constraint, reference } = key
   const message = changesRows(action)
     ? `DuckDB cannot run the ON ${event} action of foreign key constraint "${constraint.name}"`
     : `update or delete on table "${reference.table.name}" violates foreign key constraint "${constraint.name}" on table "${table.name}"`
-  return check(key, [message, `is still referenced from table "${table.name}"`], action === 'a')
+  return check(
+    key,
+    [message, `is still referenced from table "${table.name}"`],
+    action === 'a',
+    parents,
+  )
 }
 
 function failure({ constraint }: ForeignKey, [message, detail]: Wording): string {
@@ -162,7 +176,7 @@ function failure({ constraint }: ForeignKey, [message, detail]: Wording): string
   return `error(${start} || concat_ws(', ', ${values}) || ${sqlString(`) ${detail}.`)})`
 }
 
-function check(key: ForeignKey, wording: Wording, mayWait: boolean): string {
+function check(key: ForeignKey, wording: Wording, mayWait: boolean, parents?: string): string {
   const { constraint, reference } = key
   const names = [constraint.name, DEFERS.all, ...(reference.isDeferred ? [DEFERS.declared] : [])]
   const waits = `EXISTS (FROM ${DEFERRED} d WHERE d.name IN (${names.map(sqlString).join(', ')}))`
@@ -170,7 +184,7 @@ function check(key: ForeignKey, wording: Wording, mayWait: boolean): string {
     mayWait && reference.isDeferrable
       ? `CASE WHEN ${waits} THEN ${sqlString(constraint.name)} ELSE ${failure(key, wording)} END`
       : failure(key, wording)
-  return `INSERT INTO ${VIOLATIONS} SELECT ${value} ${orphans(key)}`
+  return `INSERT INTO ${VIOLATIONS} SELECT ${value} ${orphans(key, parents)}`
 }
 
 function deleteAction(key: ForeignKey): string {

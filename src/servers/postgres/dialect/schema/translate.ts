@@ -62,7 +62,9 @@ const TRANSLATORS: Readonly<Record<string, (translation: Translation) => void>> 
     const { draft, fields, text } = translation
     const name = draft.nameOf(fields['relation'])
     if (fields['missing_ok'] === true && !draft.isTaken(name)) return
-    const isOwnerOnly = listOf(fields['cmds']).every((each) => unwrap(each)[1]['subtype'] === 'AT_ChangeOwner')
+    const isOwnerOnly = listOf(fields['cmds']).every(
+      (each) => unwrap(each)[1]['subtype'] === 'AT_ChangeOwner',
+    )
     if (isOwnerOnly && draft.isTaken(name)) draft.warnings.push(OWNER_IGNORED)
     else alterTable({ draft, text, table: draft.get(name) }, fields)
   },
@@ -97,10 +99,7 @@ const TRANSLATORS: Readonly<Record<string, (translation: Translation) => void>> 
 /** Statements that have no counterpart in DuckDB, with what they are about. */
 const REFUSED: ReadonlyArray<readonly [RegExp, string]> = [
   [/^(?:Do|CreateFunction|AlterFunction|CreateTrig|CreateEventTrig|Rule)Stmt$/, 'procedural code'],
-  [
-    /^(?:Grant|GrantRole|\w+Role|\w+Policy|AlterDefaultPrivileges)Stmt$/,
-    'access control',
-  ],
+  [/^(?:Grant|GrantRole|\w+Role|\w+Policy|AlterDefaultPrivileges)Stmt$/, 'access control'],
   [/^(?:CreateDomain|AlterDomain|CreateRange|Define|CreateCast)Stmt$/, 'this kind of definition'],
   [/^(?:Createdb|Dropdb|AlterDatabase\w*)Stmt$/, 'managing databases'],
   [/^(?:AlterObjectSchema|RefreshMatView|Cluster|Reindex|CreateStats)Stmt$/, 'this statement'],
@@ -190,7 +189,9 @@ function drop(translation: Translation): void {
     }
     case 'OBJECT_VIEW':
       dropViewsOn(draft, names, fields)
-      draft.after.push(...names.map((name) => `DROP VIEW ${mayMiss ? 'IF EXISTS ' : ''}${qualified(name)}`))
+      draft.after.push(
+        ...names.map((name) => `DROP VIEW ${mayMiss ? 'IF EXISTS ' : ''}${qualified(name)}`),
+      )
       return
     case 'OBJECT_SCHEMA':
       for (const name of namesOf(objects)) dropSchema(translation, draft.schemaOf(name))
@@ -219,7 +220,11 @@ function dropSchema(translation: Translation, schema: string): void {
   const tables = draft.tables.filter((table) => isSameName(table.schema, schema))
   const views = draft.objects.views.map((view) => nameOf(view, 'view_name'))
   if (isCascade) {
-    dropViewsOn(draft, views.filter((view) => isSameName(view.schema, schema)), fields)
+    dropViewsOn(
+      draft,
+      views.filter((view) => isSameName(view.schema, schema)),
+      fields,
+    )
     dropTables(translation, tables)
   }
   const start = fields['missing_ok'] === true ? 'DROP SCHEMA IF EXISTS' : 'DROP SCHEMA'

@@ -26,7 +26,10 @@ export function fixViewNames(text: StatementText, statement: Fields, draft: Draf
   if (draft.nameOf(view).schema !== 'main')
     for (const relation of findAll(query, 'RangeVar'))
       if (!('schemaname' in relation) && columnsOf(relation) !== null)
-        text.before(startOf(text, relation), `${draft.schemaOf('public') === 'main' ? 'public' : 'main'}.`)
+        text.before(
+          startOf(text, relation),
+          `${draft.schemaOf('public') === 'main' ? 'public' : 'main'}.`,
+        )
   for (const select of findAll(query, 'SelectStmt', 'larg', 'rarg')) {
     const sources = listOf(select['fromClause']).flatMap((item) => sourcesOf(item, columnsOf))
     for (const target of listOf(select['targetList']))

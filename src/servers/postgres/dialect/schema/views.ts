@@ -48,7 +48,8 @@ function sourcesOf(draft: Draft, schema: string, text: StatementText): Source[] 
   text.tokens.forEach((_, at) => {
     const [before, word] = [wordAt(at - 1), wordAt(at)]
     const isSource = level.isInFrom && /^(?:from|join|,|\()$/.test(before)
-    const isStar = word === '*' && /^(?:select|distinct|[,.)])$/.test(before) && !isOperand(text, at + 1)
+    const isStar =
+      word === '*' && /^(?:select|distinct|[,.)])$/.test(before) && !isOperand(text, at + 1)
     if (word === '(' || word === '[') {
       outer.push(level)
       level = { isInFrom: isSource, select: level.select }
@@ -101,6 +102,19 @@ export function checkColumnName(draft: Draft, table: TableName, column: string):
   const view = usersOf(draft, table).find((each) => mayUse(each, table, column))
   if (view !== undefined)
     throw unsupported(`this change of column "${column}" under view "${view.name}"`, RECREATE)
+}
+
+/** Checks that no view of the table holds a label that is renamed. @throws SessionError */
+export function checkLabel(draft: Draft, table: TableName, constant: string): void {
+  const holds = ({ text }: View): boolean =>
+    text.tokens.some((_, at) => text.written(at) === constant)
+  const users = usersOf(draft, table)
+  for (const view of users) {
+    if (holds(view)) throw unsupported(`renaming ${constant} under view "${view.name}"`, RECREATE)
+    users.push(
+      ...usersOf(draft, view).filter((next) => !users.some((each) => isSameTable(each, next))),
+    )
+  }
 }
 
 /** Checks that no view uses a table or a view that gets another name. @throws SessionError */

@@ -85,6 +85,20 @@ const SCRIPTS: Readonly<Record<string, readonly Step[]>> = {
     ['DROP TABLE p', '2BP01'],
     'ALTER TABLE c DROP CONSTRAINT late; INSERT INTO c (d) VALUES (9)',
   ],
+  'keeps the columns and tables of views, and the checks of enums': [
+    `CREATE TYPE step AS ENUM ('new', 'paid'); CREATE SCHEMA other; CREATE TABLE other.bills (id int);
+      CREATE TABLE bills (id serial, s step, n int, CONSTRAINT sum CHECK (s <> 'paid' OR n > 0));
+      CREATE UNIQUE INDEX one_paid ON bills (n) WHERE s = 'paid'; INSERT INTO bills VALUES (1, 'paid', 1)`,
+    "ALTER TYPE step RENAME VALUE 'paid' TO 'done'",
+    ["INSERT INTO bills VALUES (2, 'done', 0)", '23514 sum'],
+    ["SELECT count(*) FROM pg_indexes WHERE indexdef LIKE '%''done''%'", '1'],
+    'CREATE VIEW other.seen AS SELECT * FROM bills; CREATE VIEW ids AS SELECT id FROM other.seen',
+    ['ALTER TABLE bills ADD secret int DEFAULT 9; SELECT * FROM other.seen', '1|done|1'],
+    ['DROP TABLE bills', '2BP01'],
+    ['DROP TABLE bills CASCADE; SELECT * FROM ids', '42P01'],
+    ["SELECT relname FROM pg_class WHERE relname LIKE 'bill\\s'", 'bills'],
+    ['SELECT typreceive FROM pg_type WHERE oid = 23', 'int4recv'],
+  ],
   'changes enums, and honours the settings that drivers send': [
     "CREATE TYPE public.mood AS ENUM ('sad', 'glad'); CREATE TABLE e (m mood DEFAULT 'sad', seen timestamptz, tags text[] DEFAULT '{a}')",
     "WITH s AS (SELECT set_config('lock_timeout', '9s', true)) SELECT pg_advisory_lock(7) FROM s",
@@ -153,6 +167,20 @@ describe.each(sampleDatabases)('the database %s', { timeout: 120_000 }, (databas
   it.each(Object.entries(SCRIPTS))('%s', async (_, steps) => {
     await play(database, steps)
   })
+})
+
+it('refuses what DuckDB would give another meaning', { timeout: 120_000 }, async () => {
+  await play('shop', [
+    `CREATE TABLE heads (id serial PRIMARY KEY, a int, b int); CREATE VIEW only_a AS SELECT a FROM heads;
+      CREATE TABLE tails (head int REFERENCES heads ON UPDATE CASCADE)`,
+    'INSERT INTO heads (id) VALUES (1), (2), (9); INSERT INTO tails VALUES (2)',
+    ['ALTER TABLE heads RENAME a TO c', '0A000'],
+    ['ALTER TABLE heads RENAME TO tops', '0A000'],
+    'ALTER TABLE heads RENAME b TO c; ALTER TABLE only_a OWNER TO somebody',
+    ['UPDATE heads SET id = id + 1', '0A000 tails_head_fkey'],
+    'UPDATE heads SET id = 8 WHERE id = 9',
+    'UPDATE heads SET a = 1',
+  ])
 })
 
 it('fills a column and makes it NOT NULL in one migration', { timeout: 120_000 }, async () => {
