@@ -41,6 +41,10 @@ const FORMS: ReadonlyArray<readonly [RegExp, Read]> = [
     }),
   ],
   [
+    /^(?:Constraint Error: CHECK .*Error|Invalid Input Error): ([^"\n]* is not supported by DuckDB)/s,
+    ([, message = '']) => ({ code: '0A000', message, names: {} }),
+  ],
+  [
     /^Constraint Error: NOT NULL constraint failed: "?(.*?)"?\."?(.*?)"?$/,
     ([, t, c]) => ({
       code: '23502',

@@ -14,7 +14,7 @@ import { type Draft, unsupported } from './draft.ts'
 import { type ForeignKey, foreignKeysOf } from './foreign-keys.ts'
 import { alterSequence, columnOf, dropSequenceOf, fitSequence, readOptions } from './sequences.ts'
 import { findToken, itemEnd, startOf, usesColumn, withColumnRenamed } from './source.ts'
-import { columnSql, lengthCheck } from './table-sql.ts'
+import { columnSql, typeChecks } from './table-sql.ts'
 import {
   type Column,
   isSameList,
@@ -56,7 +56,7 @@ function prefersRebuild({ indexes, constraints, hasEngineOptions }: Table): bool
 
 /** Changes a table in place if DuckDB can: if it has neither indexes nor constraints. */
 function changeOrRebuild(draft: Draft, table: Table, action: string): void {
-  const hasMore = table.columns.some((column) => lengthCheck(column).length > 0)
+  const hasMore = table.columns.some((column) => typeChecks(column).length > 0)
   if (hasMore || prefersRebuild(table)) draft.rebuild(table)
   else draft.alter(table, action)
 }
@@ -91,7 +91,7 @@ const ACTIONS: Readonly<Record<string, Action>> = {
     const column = table.columns.at(-1) as Column
     checkColumnName(draft, table, column.name)
     const needsMore = !column.isNullable && table.indexes.length > 0
-    if (needsMore || column.isGenerated || column.sequence || lengthCheck(column).length > 0)
+    if (needsMore || column.isGenerated || column.sequence || typeChecks(column).length > 0)
       draft.rebuild(table)
     else draft.alter(table, `ADD COLUMN ${columnSql(column)}`)
     for (const constraint of constraints) addConstraint(definition, constraint)
@@ -130,7 +130,7 @@ const ACTIONS: Readonly<Record<string, Action>> = {
     const collation = defined['collClause'] as Fields | undefined
     if (collation !== undefined)
       throw unsupported('changing a collation', 'Write COLLATE in the queries that need it.')
-    const hadCheck = lengthCheck(column).length > 0
+    const hadCheck = typeChecks(column).length > 0
     setType(definition, column, type, using - 1)
     if (using <= end) column.source = `(${text.changedFrom(using + 1, end)})`
     const action = `ALTER ${sqlIdentifier(column.name)} TYPE ${column.type}`

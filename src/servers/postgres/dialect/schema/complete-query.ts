@@ -3,6 +3,7 @@
  * group by a primary key alone, name a constraint, ask for the sequence of a column, or hold
  * certain texts for times.
  */
+import type { QueryValue } from '../../../../query-protocol/core/query-value.ts'
 import { sqlIdentifier } from '../../../../sql/quoting.ts'
 import type { EngineObjects } from '../../catalog/engine-objects.ts'
 import { nameParts, StatementText } from '../syntax/statement-text.ts'
@@ -17,12 +18,13 @@ import {
   walk,
 } from '../syntax/syntax-tree.ts'
 import { noConstraint } from './alter-table.ts'
-import { Draft } from './draft.ts'
+import { Draft, unsupported } from './draft.ts'
 import { columnOf } from './sequences.ts'
 import { closeOffsets, hasSpacedOffset, relationsOf } from './spaced-offsets.ts'
 import { startOf } from './source.ts'
 import { columnList, sequenceText } from './table-sql.ts'
 import { isSameName, type Table } from './tables.ts'
+import { checkUpsert, doubtfulUpserts } from './upserts.ts'
 import { fixViewNames } from './view-names.ts'
 
 /** The usual aggregates. A column in another one is harmless: it only costs a look at the keys. */
@@ -125,6 +127,8 @@ export function needsTables(tree: unknown, statement: StatementText): boolean {
   if (hasSpacedOffset(statement)) return true
   if (statement.text(0) === 'create' && findAll(tree, 'ViewStmt').length > 0) return true
   if (tokens.some(({ text }) => text === 'conflict') && namedConflicts(tree).length > 0) return true
+  if (tokens.some(({ text }) => text === 'conflict') && doubtfulUpserts(tree).length > 0) return true
+  if (tokens.some(({ text }) => text === 'overriding')) return true
   if (!tokens.some(({ text }) => text === 'group' || text === 'pg_get_serial_sequence'))
     return false
   return groupingsOf(tree).length > 0 || sequenceCalls(tree).length > 0
@@ -143,8 +147,11 @@ function argumentsOf(call: Fields): { readonly table: string[]; readonly column:
   return { table: nameParts(name), column }
 }
 
-/** @throws SessionError for a column or a constraint that does not exist */
-export function completeQuery(sql: string, tree: unknown, objects: EngineObjects): string {
+/**
+ * @param parameters null while the statement is only described
+ * @throws SessionError for a column or a constraint that does not exist, and with 0A000
+ */
+export function completeQuery(sql: string, tree: unknown, objects: EngineObjects, parameters: readonly QueryValue[] | null): string {
   const text = new StatementText(sql)
   const draft = new Draft(objects)
   for (const grouping of groupingsOf(tree)) {
@@ -153,6 +160,9 @@ export function completeQuery(sql: string, tree: unknown, objects: EngineObjects
     )
     if (columns.length > 0) text.before(startOf(text, grouping.item), `${columns.join(', ')}, `)
   }
+  if (findAll(tree, 'InsertStmt').some(({ override }) => override === 'OVERRIDING_USER_VALUE'))
+    throw unsupported('OVERRIDING USER VALUE', 'Leave the identity column out.')
+  for (const insert of doubtfulUpserts(tree)) checkUpsert(text, insert, draft, parameters)
   for (const view of findAll(tree, 'ViewStmt')) fixViewNames(text, view, draft)
   for (const call of sequenceCalls(tree)) {
     const { table: parts, column } = argumentsOf(call)

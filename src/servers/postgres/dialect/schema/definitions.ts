@@ -61,6 +61,7 @@ export function setType(definition: Definition, column: Column, type: Fields, la
     column.declared = { name, size, isArray }
     if (name !== 'timestamp') column.type = isArray ? `${name}[]` : name
   }
+  if (size !== undefined && !isEnum) keepExact(draft, column, name, size)
   if (draft.hasEngineRules && !isEnum) column.declared = undefined
   if (name === 'numeric' && size === undefined)
     draft.warnings.push(
@@ -68,6 +69,16 @@ export function setType(definition: Definition, column: Column, type: Fields, la
     )
   if (isArray && size !== undefined && RECORDED_TYPES.has(name))
     draft.warnings.push(`the length of the items of column "${column.name}" is not checked`)
+}
+
+/** Marks or reports a column whose values PostgreSQL pads or rounds, and DuckDB does not. */
+function keepExact(draft: Draft, column: Column, type: string, size: number): void {
+  const isHonoured = size >= 6 || (type === 'timestamp' && size % 3 === 0)
+  if (type !== 'bpchar' && type !== 'interval' && (!TIME_TYPES.has(type) || isHonoured)) return
+  if (draft.hasEngineRules)
+    draft.warnings.push(`the values of column "${column.name}" are neither padded nor rounded`)
+  else if (column.declared?.isArray === false) column.declared = { ...column.declared, isExact: true }
+  else throw unsupported(`the size or the fields of column "${column.name}"`, 'Leave them out.')
 }
 
 /**
@@ -128,8 +139,13 @@ export function addColumn(definition: Definition, fields: Fields): Fields[] {
   return constraints
 }
 
-/** Writes the default `'{1,2}'` of an array as `'[1,2]'`. */
-export function defaultOf({ type }: Column, value: string): string {
+/** Writes the default `'{1,2}'` of an array as `'[1,2]'`, and rounds `now()` for its column. */
+export function defaultOf({ type, declared }: Column, value: string): string {
+  const isNow = /^\(*(?:now\(\)|current_timestamp(?:\(\d\))?)\)*$/i.test(value)
+  if (isNow && declared?.isExact === true && declared.name.startsWith('timestamp')) {
+    const step = 10 ** (6 - (declared.size ?? 6))
+    return `make_timestamptz((epoch_us(now()) + ${step / 2}) // ${step} * ${step})`
+  }
   const isArrayText = /(?:\]|\barray)$/i.test(type) && /^'\{.*\}'$/s.test(value)
   return isArrayText ? `'${toListText(value.slice(1, -1))}'` : value
 }

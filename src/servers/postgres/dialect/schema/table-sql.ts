@@ -17,7 +17,7 @@ export function columnList(names: readonly string[]): string {
 export function createTable(table: Table): string {
   const parts = [
     ...table.columns.map(columnSql),
-    ...table.columns.flatMap(lengthCheck),
+    ...table.columns.flatMap(typeChecks),
     ...table.constraints.flatMap(constraintSql),
   ]
   return `CREATE TABLE ${qualified(table)} (${parts.join(', ')})`
@@ -30,8 +30,24 @@ export function columnSql(column: Column): string {
   return `${start}${value}${column.isNullable ? '' : ' NOT NULL'}`
 }
 
+/** Returns the checks for what DuckDB ignores of a column's declared type. */
+export function typeChecks(column: Column): string[] {
+  const { name, declared } = column
+  if (declared?.isExact !== true || column.isGenerated) return lengthCheck(column)
+  const { size = 0 } = declared
+  const value = sqlIdentifier(name)
+  const isText = declared.name === 'bpchar'
+  // PostgreSQL ignores the spaces at the end of a char(n) when it compares.
+  const violation = isText
+    ? `length(rtrim(${value}, ' ')) < ${size}`
+    : `microsecond(${value}) % ${10 ** (6 - size)} <> 0`
+  const type = `${isText ? 'char' : declared.name}(${size})`
+  const message = `padding or rounding a value for type ${type} is not supported by DuckDB`
+  return [...lengthCheck(column), failingCheck(violation, message)]
+}
+
 /** Returns the check for the length of `varchar(n)`, which DuckDB itself ignores. */
-export function lengthCheck({ name, declared, isGenerated }: Column): string[] {
+function lengthCheck({ name, declared, isGenerated }: Column): string[] {
   if (declared?.size === undefined || declared.isArray || isGenerated) return []
   if (declared.name !== 'varchar' && declared.name !== 'bpchar') return []
   const type = declared.name === 'varchar' ? 'character varying' : 'character'

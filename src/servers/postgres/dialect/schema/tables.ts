@@ -28,6 +28,8 @@ export interface DeclaredType {
   readonly name: string
   readonly size?: number | undefined
   readonly isArray: boolean
+  /** Whether a check refuses the values that PostgreSQL would pad or round. */
+  readonly isExact?: true
   /** Schema of an enum. */
   readonly schema?: string | undefined
 }
@@ -107,7 +109,7 @@ export interface TableRecord {
 }
 
 /** Begins each check that reports its own error. Such checks are described by the record. */
-const OWN_CHECK = /"?error"?\('(?:value too long for type|new row violates check constraint) /
+const OWN_CHECK = /"?error"?\('(?:value too long for type|padding or rounding|new row violates check constraint) /
 
 export function qualified({ schema, name }: TableName): string {
   return `${sqlIdentifier(schema)}.${sqlIdentifier(name)}`

@@ -180,6 +180,22 @@ it('refuses what DuckDB would give another meaning', { timeout: 120_000 }, async
     ['UPDATE heads SET id = id + 1', '0A000 tails_head_fkey'],
     'UPDATE heads SET id = 8 WHERE id = 9',
     'UPDATE heads SET a = 1',
+    'CREATE TABLE people (id serial PRIMARY KEY, mail text UNIQUE, land char(2), seen timestamptz(1) DEFAULT now())',
+    ['INSERT INTO people (mail) VALUES (NULL), (NULL) ON CONFLICT (mail) DO NOTHING', '0A000'],
+    ["INSERT INTO people VALUES (7, 'a'), (8, 'a') ON CONFLICT DO NOTHING", '0A000'],
+    ['INSERT INTO people (id) SELECT id FROM heads ON CONFLICT DO NOTHING', '0A000'],
+    "INSERT INTO people (mail) VALUES ('a'), ('a'), (NULL) ON CONFLICT DO NOTHING",
+    "INSERT INTO people SELECT id + 50, 'm' || id FROM heads ON CONFLICT DO NOTHING",
+    ['SELECT count(*) FROM people', '5'],
+    ["UPDATE people SET land = 'a'", '0A000'],
+    ["UPDATE people SET land = 'abc'", '22001'],
+    ["UPDATE people SET seen = '2024-01-01 00:00:00.25+00'", '0A000'],
+    "CREATE UNIQUE INDEX some_lands ON people (land) WHERE id > 5; UPDATE people SET land = 'ab' WHERE id = 51",
+    ['INSERT INTO people DEFAULT VALUES ON CONFLICT DO NOTHING', '0A000'],
+    'CREATE SCHEMA own; CREATE TABLE own.people (id int); SET search_path = own, public',
+    ['DELETE FROM people', '0A000'],
+    ['CREATE TABLE fresh (id int)', '0A000'],
+    ['SELECT count(*) FROM heads', '3'],
   ])
 })
 
