@@ -14,6 +14,7 @@ import {
   until,
 } from '../support/processes/nodes.ts'
 import { row, workbook } from '../support/workbook.ts'
+import { FakeProcess } from '../unit/cli/fake-context.ts'
 
 const guide = await readFile(new URL('../../docs/guides/loading-data.md', import.meta.url), 'utf8')
 const lines = [...guide.matchAll(/^```sh\n(.*?)^```$/gms)].flatMap(([, block = '']) =>
@@ -104,15 +105,17 @@ describe('docs/guides/loading-data.md', () => {
         instance.closeSync()
       })
     }
+    const convert = (): ReturnType<FakeProcess['run']> =>
+      new FakeProcess().run('db:convert', at('old.duckdb'))
     const table = { schema: 'main', name: 'teams' }
     const reference = { table, columns: ['id'], onDelete: 'c', onUpdate: 'a', keptBy: 'nothing' }
     const constraints = [{ name: 'of_team', kind: 'f', columns: ['team'], reference }]
     const record = { postgres: { comment: null, columns: [], constraints, indexes: [] } }
     await onFile(`CREATE TABLE teams (id int PRIMARY KEY); CREATE TABLE players AS SELECT 1 AS team;
       COMMENT ON TABLE players IS '${JSON.stringify(record)}'`)
-    expect((await rdb(primary, 'rdb db:convert old.duckdb')).stderr).toContain('Key (team)=(1)')
+    expect((await convert()).stderr).toContain('Key (team)=(1)')
     await onFile('INSERT INTO teams VALUES (1)')
-    expect((await rdb(primary, 'rdb db:convert old.duckdb')).stdout).toContain('1 foreign key')
+    expect((await convert()).stdout).toContain('1 foreign key')
     await expect(onFile('INSERT INTO players VALUES (2)')).rejects.toThrow('"of_team"')
   })
 

@@ -23,6 +23,7 @@ import { mayNameSchema, ownSchemaOf, qualifyOwnSchema } from '../dialect/own-sch
 import { mentionsPostgres, planStatement } from '../dialect/plan-statement.ts'
 import { completeQuery, neededTables } from '../dialect/schema/complete-query.ts'
 import { Draft } from '../dialect/schema/draft.ts'
+import { checkSearchPath, schemasOfPath } from '../dialect/schema/search-path.ts'
 import { probedTable, targetOf } from '../dialect/schema/source.ts'
 import { uniqueKeysOf } from '../dialect/schema/tables.ts'
 import type { Catalog, CatalogSession, StatementPlan } from './types.ts'
@@ -102,6 +103,18 @@ class SessionCatalog implements Catalog {
     })
   }
 
+  /** @throws SessionError */
+  async #checkSearchPath(sql: string): Promise<void> {
+    const { parser, session, isDuckDb } = this.#deps
+    const path = schemasOfPath(session.setting?.('search_path') ?? '')
+    if (!isDuckDb || path.length === 0) return
+    const tree = await parser.tree(sql).catch((error: unknown) => {
+      if (error instanceof MeshError && error.code === 'ERR_SQL') return null
+      throw error
+    })
+    if (tree !== null) checkSearchPath(tree, path, await this.#objects(objectsQuery()))
+  }
+
   /** Lists objects anew, as the session's transaction sees them. */
   async #objects(query: string): Promise<EngineObjects> {
     const own = this.#deps.session.readOwn?.(query)
@@ -119,9 +132,9 @@ class SessionCatalog implements Catalog {
     return table === undefined || name === undefined ? null : { table: table.name, name }
   }
 
-  async plan(sql: string): Promise<StatementPlan> {
+  async plan(sql: string, parameters?: readonly QueryValue[]): Promise<StatementPlan> {
     const { database, isDuckDb, session } = this.#deps
-    const plan = await this.#completedPlan(sql)
+    const plan = await this.#completedPlan(sql, parameters ?? null)
     if (
       !mayNameSchema(sql, database) ||
       !isDuckDb ||
@@ -136,13 +149,17 @@ class SessionCatalog implements Catalog {
     return { ...plan, sql: qualifyOwnSchema(plan.sql, schema), originOf: () => 0 }
   }
 
-  async #completedPlan(sql: string): Promise<StatementPlan> {
+  async #completedPlan(
+    sql: string,
+    parameters: readonly QueryValue[] | null,
+  ): Promise<StatementPlan> {
+    await this.#checkSearchPath(sql)
     const plan = await this.#cachedPlan(sql)
     const { incomplete: tree } = plan
     if (tree === undefined) return plan
     // The keys are read anew each time, because any node may have changed them.
-    const query = objectsQuery(TABLE_LISTS, neededTables(tree))
-    const completed = completeQuery(sql, tree, await this.#objects(query))
+    const query = objectsQuery([...TABLE_LISTS, 'indexes'], neededTables(tree))
+    const completed = completeQuery(sql, tree, await this.#objects(query), parameters)
     return completed === sql ? plan : await this.#cachedPlan(completed)
   }
 

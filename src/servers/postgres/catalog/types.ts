@@ -40,7 +40,7 @@ export interface Catalog {
    * Plans one statement. If PostgreSQL's parser refuses it, it goes to the mesh unchanged: it may
    * be in DuckDB's own syntax, and otherwise the engine explains the mistake.
    */
-  plan(sql: string): Promise<StatementPlan>
+  plan(sql: string, parameters?: readonly QueryValue[]): Promise<StatementPlan>
   /** Whether the engine speaks DuckDB's SQL. */
   readonly isDuckDb: boolean
   /** Records that the session has committed a change of tables. */

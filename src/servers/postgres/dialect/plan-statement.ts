@@ -58,6 +58,8 @@ const WORDS = [
     'group',
     'lastval',
     'constraint',
+    'conflict',
+    'overriding',
   ],
 ]
 /** A cheap test for PostgreSQL's names and syntax, which lets most statements skip the parser. */

@@ -127,7 +127,8 @@ export function needsTables(tree: unknown, statement: StatementText): boolean {
   if (hasSpacedOffset(statement)) return true
   if (statement.text(0) === 'create' && findAll(tree, 'ViewStmt').length > 0) return true
   if (tokens.some(({ text }) => text === 'conflict') && namedConflicts(tree).length > 0) return true
-  if (tokens.some(({ text }) => text === 'conflict') && doubtfulUpserts(tree).length > 0) return true
+  if (tokens.some(({ text }) => text === 'conflict') && doubtfulUpserts(tree).length > 0)
+    return true
   if (tokens.some(({ text }) => text === 'overriding')) return true
   if (!tokens.some(({ text }) => text === 'group' || text === 'pg_get_serial_sequence'))
     return false
@@ -151,7 +152,12 @@ function argumentsOf(call: Fields): { readonly table: string[]; readonly column:
  * @param parameters null while the statement is only described
  * @throws SessionError for a column or a constraint that does not exist, and with 0A000
  */
-export function completeQuery(sql: string, tree: unknown, objects: EngineObjects, parameters: readonly QueryValue[] | null): string {
+export function completeQuery(
+  sql: string,
+  tree: unknown,
+  objects: EngineObjects,
+  parameters: readonly QueryValue[] | null,
+): string {
   const text = new StatementText(sql)
   const draft = new Draft(objects)
   for (const grouping of groupingsOf(tree)) {

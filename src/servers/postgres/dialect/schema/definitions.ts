@@ -77,7 +77,8 @@ function keepExact(draft: Draft, column: Column, type: string, size: number): vo
   if (type !== 'bpchar' && type !== 'interval' && (!TIME_TYPES.has(type) || isHonoured)) return
   if (draft.hasEngineRules)
     draft.warnings.push(`the values of column "${column.name}" are neither padded nor rounded`)
-  else if (column.declared?.isArray === false) column.declared = { ...column.declared, isExact: true }
+  else if (column.declared?.isArray === false)
+    column.declared = { ...column.declared, isExact: true }
   else throw unsupported(`the size or the fields of column "${column.name}"`, 'Leave them out.')
 }
 

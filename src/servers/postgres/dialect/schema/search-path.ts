@@ -14,7 +14,11 @@ export function schemasOfPath(path: string): string[] {
 }
 
 /** @throws SessionError */
-export function checkSearchPath(tree: unknown, path: readonly string[], objects: EngineObjects): void {
+export function checkSearchPath(
+  tree: unknown,
+  path: readonly string[],
+  objects: EngineObjects,
+): void {
   const draft = new Draft(objects)
   const schemas = path
     .map((name) => draft.schemaOf(name))
@@ -34,5 +38,8 @@ export function checkSearchPath(tree: unknown, path: readonly string[], objects:
     .filter((parts) => parts.length === 1)
   const used = findNames(tree).relations.filter(({ schema }) => schema === '')
   for (const name of [...dropped.flat(), ...used.map((relation) => relation.name)])
-    check(name, schemas.find((schema) => draft.isTaken({ schema, name })))
+    check(
+      name,
+      schemas.find((schema) => draft.isTaken({ schema, name })),
+    )
 }

@@ -109,7 +109,8 @@ export interface TableRecord {
 }
 
 /** Begins each check that reports its own error. Such checks are described by the record. */
-const OWN_CHECK = /"?error"?\('(?:value too long for type|padding or rounding|new row violates check constraint) /
+const OWN_CHECK =
+  /"?error"?\('(?:value too long for type|padding or rounding|new row violates check constraint) /
 
 export function qualified({ schema, name }: TableName): string {
   return `${sqlIdentifier(schema)}.${sqlIdentifier(name)}`

@@ -16,7 +16,8 @@ import { type Column, keyColumn, type Table, uniqueKeysOf } from './tables.ts'
 
 type Key = readonly Column[]
 
-const DROPS_ROWS = 'ON CONFLICT for several rows that share NULLs in a key, or only one of their keys,'
+const DROPS_ROWS =
+  'ON CONFLICT for several rows that share NULLs in a key, or only one of their keys,'
 const ALWAYS_NEW = /\b(?:nextval|gen_random_uuid|uuid\w*)\(/
 
 /** Returns the upserts that need a look at their table. One row and one plain key need none. */

@@ -186,7 +186,7 @@ export class MeshWork {
 
   async #open({ cursor, sql, parameters }: WorkOf<'open'>): Promise<Opened> {
     const signal = this.#nextSignal()
-    const plan = await this.#catalog.plan(sql)
+    const plan = await this.#catalog.plan(sql, parameters)
     if (plan.change !== undefined && this.#locks.hasLocks) await this.#locks.confirm(signal)
     const changed = plan.change === undefined ? null : await this.#change(plan.change, sql)
     if (changed !== null) {
@@ -369,7 +369,8 @@ export class MeshWork {
     options?: RunOptions,
   ): Promise<QueryResponse> {
     const signal = this.#nextSignal()
-    return await this.#runPlan(sql, await this.#catalog.plan(sql), values, signal, options)
+    const plan = await this.#catalog.plan(sql, options?.ask === undefined ? values : undefined)
+    return await this.#runPlan(sql, plan, values, signal, options)
   }
 
   async #runPlan(

@@ -96,7 +96,7 @@ const SCRIPTS: Readonly<Record<string, readonly Step[]>> = {
     ['ALTER TABLE bills ADD secret int DEFAULT 9; SELECT * FROM other.seen', '1|done|1'],
     ['DROP TABLE bills', '2BP01'],
     ['DROP TABLE bills CASCADE; SELECT * FROM ids', '42P01'],
-    ["SELECT relname FROM pg_class WHERE relname LIKE 'bill\\s'", 'bills'],
+    ["SELECT DISTINCT relname FROM pg_class WHERE relname LIKE 'bill\\s'", 'bills'],
     ['SELECT typreceive FROM pg_type WHERE oid = 23', 'int4recv'],
   ],
   'changes enums, and honours the settings that drivers send': [

@@ -92,7 +92,7 @@ it.each([
 
 describe('grouping by a primary key', () => {
   const completed = async (sql: string): Promise<string> =>
-    completeQuery(sql, await parse(sql), OBJECTS)
+    completeQuery(sql, await parse(sql), OBJECTS, null)
 
   it.each([
     ['SELECT name FROM teams GROUP BY ', 'id', '"teams"."name", '],
