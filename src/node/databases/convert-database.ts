@@ -16,9 +16,9 @@ import {
 import { ownSchemaOf, qualifyOwnSchema } from '../../servers/postgres/dialect/own-schema.ts'
 import { Draft } from '../../servers/postgres/dialect/schema/draft.ts'
 import { checkKey, foreignKeysOf } from '../../servers/postgres/dialect/schema/foreign-keys.ts'
+import { sqlIdentifier, sqlString } from '../../sql/quoting.ts'
 
 const SETTINGS = {
-  storage_compatibility_version: STORAGE_VERSION,
   autoinstall_known_extensions: false,
   autoload_known_extensions: false,
 }
@@ -44,8 +44,14 @@ export async function convertDatabase(path: string): Promise<string[]> {
   let instance: duckdb.Database | undefined
   let connection: duckdb.Connection | undefined
   try {
-    instance = await openDatabase(file, SETTINGS)
+    instance = await openDatabase(':memory:', SETTINGS)
     connection = await duckdb.connect(instance)
+    // Only ATTACH raises the version of an existing file.
+    const options = `TYPE duckdb, STORAGE_VERSION '${STORAGE_VERSION}'`
+    await runStatement(connection, `ATTACH ${sqlString(file)} (${options})`)
+    const names = 'SELECT database_name FROM duckdb_databases() WHERE path IS NOT NULL'
+    const [[name = ''] = []] = await strings(await duckdb.query(connection, names))
+    await runStatement(connection, `USE ${sqlIdentifier(name)}.main`)
     return await convert(connection)
   } catch (error) {
     const { message } = readFailure(error)

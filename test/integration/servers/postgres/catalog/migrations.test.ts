@@ -185,7 +185,7 @@ it('refuses what DuckDB would give another meaning', { timeout: 120_000 }, async
     ["INSERT INTO people VALUES (7, 'a'), (8, 'a') ON CONFLICT DO NOTHING", '0A000'],
     ['INSERT INTO people (id) SELECT id FROM heads ON CONFLICT DO NOTHING', '0A000'],
     "INSERT INTO people (mail) VALUES ('a'), ('a'), (NULL) ON CONFLICT DO NOTHING",
-    "INSERT INTO people SELECT id + 50, 'm' || id FROM heads ON CONFLICT DO NOTHING",
+    "INSERT INTO people (id, mail) SELECT id + 50, 'm' || id FROM heads ON CONFLICT DO NOTHING",
     ['SELECT count(*) FROM people', '5'],
     ["UPDATE people SET land = 'a'", '0A000'],
     ["UPDATE people SET land = 'abc'", '22001'],
