@@ -2,6 +2,7 @@
  * DuckDB's own checksums. Each header and each block begins with one. A free block may hold
  * anything, so only a block that the newest checkpoint uses can be damaged.
  */
+import { fstatSync } from 'node:fs'
 import { DUCKDB_HEAD_BYTES } from '../core/blocks.ts'
 import { type OpenFile, readRange } from '../hashes.ts'
 
@@ -73,14 +74,17 @@ export function unsoundIn({ blockBytes }: Checkpoint, offset: number, bytes: Buf
   return unsound
 }
 
-/** Returns one of the unsound blocks that the checkpoint uses, or null. */
+/** Returns a block that the checkpoint uses, and that is unsound or missing; otherwise null. */
 export async function findDamaged(
   file: OpenFile,
   checkpoint: Checkpoint,
   unsound: readonly number[],
 ): Promise<number | null> {
   const suspects = new Set(unsound.filter((block) => block < checkpoint.blockCount))
-  const { blockBytes } = checkpoint
+  const { blockBytes, blockCount } = checkpoint
+  // A file that was cut short lacks its last blocks.
+  const wholeBlocks = Math.floor((fstatSync(file.fd).size - DUCKDB_HEAD_BYTES) / blockBytes)
+  for (let block = wholeBlocks; block < blockCount; block++) suspects.add(block)
   const pageBytes = Math.floor((blockBytes - WORD_BYTES) / PAGES / WORD_BYTES) * WORD_BYTES
   /** The list is its length, followed by the numbers of the free blocks. */
   let left: number | null = null

@@ -275,7 +275,7 @@ export class DatabaseCapture implements Capture {
   #damageError(damage: string): SourceFault {
     const { database, path } = this.#deps
     return new SourceFault(
-      `${path}, the source of ${database}, is damaged: ${damage} has a wrong checksum`,
+      `${path}, the source of ${database}, is damaged: ${damage} is cut off or has a wrong checksum`,
       'Check its disk. Followers keep their sound data: let one take over, or restore a backup.',
     )
   }

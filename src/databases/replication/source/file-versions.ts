@@ -77,9 +77,6 @@ async function readDatabaseFile(
     const entry = await hashFile(path, layout, name, signal, (bytes, offset) => {
       if (offset > 0) unsound.push(...unsoundIn(checkpoint, offset, bytes))
     })
-    // A file that was cut short lacks its last blocks.
-    const wholeBlocks = Math.floor((entry.size - DUCKDB_HEAD_BYTES) / checkpoint.blockBytes)
-    for (let block = wholeBlocks; block < checkpoint.blockCount; block++) unsound.push(block)
     const block = await findDamaged(file, checkpoint, unsound)
     return { path, entry, damage: block === null ? null : `block ${block}` }
   })

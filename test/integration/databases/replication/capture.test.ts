@@ -219,6 +219,15 @@ describe('the capture of a DuckDB file', () => {
     }
   })
 
+  it('takes no state of a file that was cut short', async () => {
+    await run('CREATE TABLE u AS SELECT hash(n) FROM range(200000) AS r(n)')
+    await closeEngine()
+    await capture.take([])
+    const whole = await readFile(path)
+    await writeFile(path, whole.subarray(0, whole.length - 2 * 262_144))
+    await expect(capture.take([])).rejects.toThrow('is damaged: block')
+  })
+
   it('keeps DDL out of the log, and says why it waits', async () => {
     const old = await (await opened()).begin?.({ access: 'write', signal })
     if (old === undefined) throw new Error('the engine has no transactions')
