@@ -3,6 +3,7 @@
  * grows. After a header, each entry is its length, its checksum, and a payload that begins with the
  * entry's type.
  */
+import { hasCommitEnd } from '../../../engines/duckdb/file/log-file.ts'
 import { BLOCK_BYTES, type ByteRange } from '../core/blocks.ts'
 import { type OpenFile, readRecent } from '../hashes.ts'
 import { addToChecksum, FIRST_SUM } from './checksums.ts'
@@ -16,7 +17,7 @@ export interface Commits {
   /**
    * Why the log cannot travel before the next checkpoint has ended. `schema`: a replay of DDL may
    * fail or compute other values. `checkpoint`: one has begun, and later commits go to another log.
-   * `damage`: an entry has a wrong checksum, and only the engine's memory has its rows.
+   * `damage`: an entry has a wrong checksum or length, and only the engine's memory has its rows.
    */
   readonly obstacle: 'schema' | 'checkpoint' | 'damage' | null
 }
@@ -59,6 +60,8 @@ export async function readCommits(log: OpenFile, size: number, known: Commits): 
     const entry = { offset: at + FRAME_BYTES, length: Number(bytes.readBigUInt64LE()) }
     at = entry.offset + entry.length
     if (type === TYPE.checkpoint) return { ...commits, obstacle: 'checkpoint' }
+    if (at > size && hasCommitEnd(log.fd, entry.offset - FRAME_BYTES, size))
+      return { ...commits, obstacle: 'damage' }
     if (at > size) break
     const payload = bytes.subarray(FRAME_BYTES, FRAME_BYTES + entry.length)
     const isRead = payload.length === entry.length

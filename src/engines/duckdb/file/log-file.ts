@@ -17,6 +17,9 @@ const FRAMED_START = Buffer.from('640062650002', 'hex')
 const HEADER_END = Buffer.from('ffff', 'hex')
 const HEADER_BYTES_MAX = 128
 const FRAME_HEAD_BYTES = 16
+/** The checksum and the payload of the entry that ends each commit. */
+const COMMIT_END = Buffer.from('e7fe7d722fed3d5e640064ffff', 'hex')
+const SEARCH_BYTES = 256 << 10
 
 /** Names a file across renames and restarts. */
 export interface FileId {
@@ -69,8 +72,22 @@ function isFileId(value: unknown): value is FileId {
   return typeof inode === 'string' && (birth === null || typeof birth === 'string')
 }
 
+/**
+ * Whether a commit ends between two offsets of a log. After an entry that does not end, that shows a
+ * damaged length: a kill leaves nothing behind the entry that it interrupts.
+ */
+export function hasCommitEnd(descriptor: number, from: number, to: number): boolean {
+  const bytes = Buffer.allocUnsafe(Math.min(SEARCH_BYTES, to - from))
+  // The pieces overlap, so that no entry falls between two of them.
+  for (let at = from; at < to; at += SEARCH_BYTES - COMMIT_END.length) {
+    const length = readSync(descriptor, bytes, 0, Math.min(bytes.length, to - at), at)
+    if (bytes.subarray(0, length).includes(COMMIT_END)) return true
+  }
+  return false
+}
+
 /** `cut`: the last entry is incomplete, as after a kill during a commit. */
-export async function inspectLog(path: string): Promise<'whole' | 'cut' | 'junk'> {
+export async function inspectLog(path: string): Promise<'whole' | 'cut' | 'damaged' | 'junk'> {
   // A log that never opens must not block the other databases of the process.
   const file = await open(logPathOf(path))
   const descriptor = file.fd
@@ -83,11 +100,14 @@ export async function inspectLog(path: string): Promise<'whole' | 'cut' | 'junk'
     if (!beginsWith(ENTRY_START)) return 'junk'
     if (size === 0 || !beginsWith(FRAMED_START)) return 'whole'
     let at = start.indexOf(HEADER_END) + HEADER_END.length
+    let lastEntry = at
     while (at > FRAMED_START.length && at + FRAME_HEAD_BYTES <= size) {
+      lastEntry = at
       readSync(descriptor, bytes, 0, FRAME_HEAD_BYTES, at)
       at += FRAME_HEAD_BYTES + Number(bytes.readBigUInt64LE())
     }
-    return at === size ? 'whole' : 'cut'
+    if (at === size) return 'whole'
+    return at > size && hasCommitEnd(descriptor, lastEntry, size) ? 'damaged' : 'cut'
   } finally {
     await file.close()
   }

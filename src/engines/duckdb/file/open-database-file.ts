@@ -108,6 +108,7 @@ async function openWithLog(opening: FileOpening, watch: FileWatch): Promise<duck
   const state = await inspectLog(watch.realPath)
   let copy = isPrimary && state !== 'whole' ? await keepLogCopy(watch.realPath) : null
   if (state === 'junk') throw failure('it is not a log of DuckDB.', copy)
+  if (state === 'damaged') throw failure('an entry is damaged, and commits follow it.', copy)
   if (state === 'cut')
     log.warn(
       { database, path: logPath, copy },

@@ -259,6 +259,19 @@ describe('the capture of a DuckDB file', () => {
     },
   )
 
+  it('does not take a damaged length in the log for the end of a crash', async () => {
+    await run('INSERT INTO t VALUES (0, 1)')
+    const firstEnd = (await readFile(`${path}.wal`)).length
+    await run('INSERT INTO t VALUES (0, 2)')
+    const [file, log] = [await readFile(path), await readFile(`${path}.wal`)]
+    await closeEngine()
+    log[firstEnd + 2] = 1
+    await writeFile(path, file)
+    await writeFile(`${path}.wal`, log)
+    await expect(capture.take([])).rejects.toThrow('is damaged: its log')
+    await expect(opened()).rejects.toThrow('an entry is damaged, and commits follow it')
+  })
+
   it('checkpoints a long log, and still has the state before', async () => {
     await opened()
     await capture.take([])
