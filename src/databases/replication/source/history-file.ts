@@ -12,6 +12,7 @@ import { exportTagOf } from '../export-tag.ts'
 import { hashOf, readRange, readRecent, withFile, withOpen } from '../hashes.ts'
 import { historyPathOf } from '../paths.ts'
 import { walPositionSchema, versionSchema } from '../wire/messages.ts'
+import { checkpointOf } from './checksums.ts'
 
 const { identity, epoch, run, sequence, mark } = versionSchema.shape
 
@@ -101,6 +102,7 @@ export function readOrigin(path: string): Promise<Origin> {
 export function readHeaders(path: string): Promise<Origin> {
   return withOpen(path, async (file) => {
     const head = await readRecent(file, { offset: 0, length: DUCKDB_HEAD_BYTES })
+    if (checkpointOf(head) === null) throw new Error('a header is damaged, or is being written')
     return originOf(fstatSync(file.fd, { bigint: true }).ino, head, 0)
   })
 }

@@ -168,14 +168,24 @@ export class Source implements Publisher {
     await Promise.allSettled([this.latest()])
   }
 
-  /** Looks only at the headers of the file. Returns whether it is free of a known fault. */
-  async checkHeaders(): Promise<boolean> {
-    const known = this.#history.origin
-    const [found] = await Promise.allSettled([readHeaders(this.#deps.path)])
-    if (found.status === 'rejected') await this.check()
-    else if (this.#history.isAgreed === true && isOtherFile(known, found.value))
-      this.#noteOtherFile()
-    return this.#fault === null
+  /**
+   * Brings `fault` up to date by the headers of the file alone. It also saves a new checkpoint, which
+   * the next start must know even if no follower has asked for a state.
+   */
+  async checkHeaders(): Promise<void> {
+    const { origin: known, isAgreed } = this.#history
+    try {
+      const found = await readHeaders(this.#deps.path)
+      if (isAgreed !== true || found.head === known?.head) return
+      if (isOtherFile(known, found)) this.#noteOtherFile()
+      else if (this.#taking === null && !this.#needsRun)
+        await this.#save((now) =>
+          isOtherFile(now.origin, found) ? now : { ...now, origin: found },
+        )
+    } catch {
+      // Taking a state meets the same error, and records it.
+      await this.check()
+    }
   }
 
   /** Goes on with the file that is there. Followers that have other data then refuse it. */
