@@ -89,6 +89,9 @@ export const databaseMethods = {
         yield { risk: 'If the file of the primary is faulty, writes that only it has are lost.' }
         await deps.replication.force(database, signal)
       } else for await (const risk of deps.takeover.force(database, signal)) yield { risk }
+      // Members may still name the replaced database as the one in use.
+      const served = deps.databases.get(database)
+      if (served.refusedPrimary(deps.membership.self.peerId) !== null) served.promoteLocal()
       yield { database, node: deps.membership.self.name, isCopy: true }
     },
   ),

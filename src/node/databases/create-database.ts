@@ -3,6 +3,9 @@ import { mkdir, rm } from 'node:fs/promises'
 import { dirname, isAbsolute, join } from 'node:path'
 import { errorMessage, MeshError } from '../../base/errors.ts'
 import type { DatabaseViews } from '../../databases/database-views.ts'
+import type { Databases } from '../../databases/databases.ts'
+import { OtherFileFault } from '../../databases/replication/follow-error.ts'
+import { replicaOf } from '../../databases/replication/open-replication.ts'
 import { pathError } from '../../engines/duckdb/database-path.ts'
 import type { EngineProcesses } from '../../engines/processes/engine-processes.ts'
 import { DATABASES_FOLDER } from '../backup/folder-contents.ts'
@@ -12,6 +15,7 @@ import type { DatabaseEntry, RegistryView } from './views.ts'
 export interface CreationDeps {
   readonly dataDir: string
   readonly registry: DatabaseRegistry
+  readonly databases: Pick<Databases, 'get'>
   readonly engines: { readonly processes: Pick<EngineProcesses, 'create'> }
   readonly databaseViews: Pick<DatabaseViews, 'databasesView'>
 }
@@ -22,7 +26,7 @@ export interface CreationDeps {
  * @throws MeshError as `DatabaseRegistry.register`
  */
 export async function createDatabase(
-  { dataDir, registry, engines, databaseViews }: CreationDeps,
+  { dataDir, registry, databases, engines, databaseViews }: CreationDeps,
   {
     name,
     path: given,
@@ -49,7 +53,11 @@ export async function createDatabase(
   if (given === null) await makeFolder(dirname(path))
   await engines.processes.create(name, path)
   try {
-    return await registry.register({ name, entry, save: true }, signal)
+    const view = await registry.register({ name, entry, save: true }, signal)
+    // The data folder still has the history of an unregistered database with this name.
+    const source = replicaOf(databases.get(name))?.source
+    if (source?.fault instanceof OtherFileFault) await source.acceptFile()
+    return view
   } catch (error) {
     // Another call may have registered this very file meanwhile.
     if (!registry.list().some((database) => database.path === path)) await rm(path, { force: true })
