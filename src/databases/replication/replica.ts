@@ -87,9 +87,9 @@ export class Replica implements Publisher {
   readonly log: Log
   readonly traffic: Traffic = { sentBytes: 0, receivedBytes: 0 }
   readonly gate: WriteGate
-  /** Set once the copy has had to do with a handover. */
+  /** The giving side of handovers; null before the first. A takeover calls off its preparation. */
   giving: { abandon(): Promise<void> } | null = null
-  /** Set while the copy follows a primary that coordination has a record of. */
+  /** The follower's side of takeover; null unless the copy follows and coordination is open. */
   successor: { readonly mayReplaceWriter: boolean; force(isWanted: boolean): void } | null = null
   readonly #settings: CopySettings
   readonly #deps: ReplicaDeps

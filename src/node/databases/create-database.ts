@@ -15,7 +15,7 @@ import type { DatabaseEntry, RegistryView } from './views.ts'
 export interface CreationDeps {
   readonly dataDir: string
   readonly registry: DatabaseRegistry
-  readonly databases: Pick<Databases, 'get'>
+  readonly databases: Databases
   readonly engines: { readonly processes: Pick<EngineProcesses, 'create'> }
   readonly databaseViews: Pick<DatabaseViews, 'databasesView'>
 }

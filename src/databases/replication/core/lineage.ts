@@ -80,9 +80,11 @@ export function isBreak(before: Origin | null, after: Origin | null): boolean {
 /** Whether a file is another than the known one, or an earlier version of it. */
 export function isOtherFile(known: Origin | null, found: Origin): boolean {
   if (known === null || known.head === found.head) return false
-  const isRenamed = known.databaseId !== undefined && known.databaseId !== found.databaseId
+  const isOtherDatabase = known.databaseId !== undefined && known.databaseId !== found.databaseId
   return (
-    isRenamed || known.inode !== found.inode || found.mark.checkpoints <= known.mark.checkpoints
+    isOtherDatabase ||
+    known.inode !== found.inode ||
+    found.mark.checkpoints <= known.mark.checkpoints
   )
 }
 

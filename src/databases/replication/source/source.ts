@@ -71,7 +71,7 @@ export class Source implements Publisher {
   #fault: SourceFault | null = null
   #failure: MeshError | null = null
   #failedAtMs = -Infinity
-  /** Whether the run of the history has ended, because another file has been in its place. */
+  /** Whether another file was found at the path, so that the next state must begin a new run. */
   #needsRun = false
   /** The sequence number from which states have all commits; null before the first write. */
   #writtenAt: number | null = null
@@ -140,7 +140,7 @@ export class Source implements Publisher {
     return this.#fault
   }
 
-  /** Why the last attempt to take a state has failed, unless a checkpoint has only delayed it. */
+  /** The error of the last attempt to take a state; null after a success or a mere delay. */
   get failure(): MeshError | null {
     return this.#failure
   }

@@ -12,9 +12,9 @@ import { followError } from '../follow-error.ts'
 import type { Source } from '../source/source.ts'
 
 const CHECK_MS = 500
-/** A write to the file that has failed counts this long, so that a follower can take over. */
+/** After a failed write the primary steps aside for this long, so that a follower can take over. */
 const FAILED_WRITE_MS = 4_000
-/** A checkpoint needs a few blocks. */
+/** The size of the test write: a disk with less room cannot take a checkpoint. */
 const PROBE_BYTES = 2 ** 20
 /** Errors that say nothing about the node. */
 const OF_CLIENTS: ReadonlySet<string> = new Set([
@@ -59,7 +59,7 @@ export class FaultWatch {
     if ((refusal ?? source.fault ?? source.failure) !== null) this.#suspect()
   }
 
-  /** Takes the error of any statement. */
+  /** Begins a check, unless the statement alone explains its error. */
   handleError(error: unknown): void {
     if (!(error instanceof MeshError)) return
     const isOfDisk = /^(?:IO|fatal)$/i.test(String(error.details['kind']))

@@ -100,7 +100,13 @@ export class FirstStart {
         const change = { ...ended, policy: NO_POLICY, isChallenged: false }
         const answer = await stored.ask({ kind: 'change', record: change, ifVersion }, signal)
         if (answer.kind !== 'found')
-          throw stored.failure ?? handoverError('the record has changed', 'Run the command again.')
+          throw (
+            stored.failure ??
+            handoverError(
+              `the writer of the other database called ${database} has changed meanwhile`,
+              'Run the command again.',
+            )
+          )
       }
     } finally {
       // A writer that is only cut off holds its lease for this long.

@@ -54,7 +54,7 @@ export class PolicyChanges {
     })
     const settings = settingsSchema.safeParse(answer).data
     if (settings === undefined)
-      throw new MeshError('ERR_PROTOCOL', `${to.name} has answered wrongly`)
+      throw new MeshError('ERR_PROTOCOL', `${to.name} has sent malformed settings of ${database}`)
     return settings
   }
 
@@ -62,7 +62,8 @@ export class PolicyChanges {
   async answer(peerId: string, body: unknown): Promise<TakeoverSettings> {
     const { permissions, self, nameOf } = this.#deps.membership
     const change = changeSchema.safeParse(body).data
-    if (change === undefined) throw new MeshError('ERR_PROTOCOL', 'the settings are malformed')
+    if (change === undefined)
+      throw new MeshError('ERR_PROTOCOL', 'a change of the settings of takeover is malformed')
     if (Object.keys(change.settings).length === 0 || permissions.allows('settings', [peerId]))
       return await this.#apply(change)
     throw new MeshError('ERR_FORBIDDEN', `${self.name} takes no orders from ${nameOf(peerId)}`, {

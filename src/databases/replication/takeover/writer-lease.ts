@@ -173,7 +173,7 @@ export class WriterLease {
     this.refresh()
   }
 
-  /** Takes the error of any statement, which may show a fault of this node. */
+  /** Checks the file, the disk and the engine if the error of a statement may come from them. */
   handleError(error: unknown): void {
     if (this.#isFree || this.#isOver) return
     this.#faults.handleError(error)
@@ -287,7 +287,7 @@ export class WriterLease {
     return this.isReleased
   }
 
-  /** A round would notice that the file was replaced, but there is none without a follower. */
+  /** Checks that the file was not replaced. With a synchronous follower, each round does that. */
   async #checkFile(): Promise<void> {
     if (!this.#isFree && this.#running?.machine.awaited === null)
       await this.#deps.source.checkHeaders()

@@ -155,7 +155,7 @@ describe('the capture of a DuckDB file', () => {
   it('takes no state with a damaged header, and takes one after the repair', async () => {
     const sound = await readFile(path)
     await changeBytesAt(4096 + 2000)
-    await expect(capture.take([])).rejects.toThrow('a header has a wrong checksum')
+    await expect(capture.take([])).rejects.toThrow('is damaged: a header')
     await writeFile(path, sound)
     await expectWhole(300_000)
   })
