@@ -6,7 +6,7 @@ import { FakeProcess } from './fake-context.ts'
 
 /** Commands whose output is a script, or that of another program. */
 const withoutJson = ['completion', 'lease:run']
-const withoutNode = ['completion', 'version']
+const withoutNode = ['completion', 'db:convert', 'version']
 
 async function helpOf(name: string): Promise<{ usage: string; flags: string[] }> {
   const { stdout } = await new FakeProcess().run(name, name === 'start' ? '--help-all' : '--help')

@@ -1,9 +1,9 @@
 /**
- * A state of a database: its files as lists of block hashes, and a version that says where the state
- * stands in the history of the database. Folders and DuckDB files are copied alike.
+ * A state of a database: its files as lists of block hashes, and a version that places it in the
+ * history of the database. Folders and DuckDB files are copied alike.
  */
 
-/** How far a DuckDB file has got, as its own bytes say. Its field in files and messages is `mark`. */
+/** How far a DuckDB file has got, as its own bytes say. Files and messages call it `mark`. */
 export interface WalPosition {
   readonly checkpoints: number
   readonly logBytes: number

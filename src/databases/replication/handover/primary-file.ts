@@ -1,6 +1,6 @@
 /**
- * The place of a node's primary file, and the work file beside it that will replace it. The place is
- * the configured path of a primary, and otherwise a file in the copy's folder.
+ * A node's primary file, and the work file beside it that will replace it. It lies at the
+ * configured path of a primary, and otherwise in the copy's folder.
  */
 import { appendFile, chmod, copyFile, realpath, rename, rm, stat } from 'node:fs/promises'
 import { basename, dirname, join } from 'node:path'

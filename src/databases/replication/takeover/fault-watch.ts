@@ -1,6 +1,6 @@
 /**
- * Finds out whether a primary can write. It asks the file, the disk and the engine, and does so only
- * after something has failed: a statement may fail for reasons of its own.
+ * Finds out whether a primary can write. After a failure it tests the file, the disk and the
+ * engine, because a statement may also fail for reasons of its own.
  */
 import { open, realpath, rm } from 'node:fs/promises'
 import { basename, dirname, join } from 'node:path'

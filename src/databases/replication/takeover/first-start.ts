@@ -2,7 +2,7 @@
  * The start of a primary that coordination has no record of. A node that has lost its disk starts
  * like that, too. So it takes no writes until it knows that no other database has its name.
  */
-import { errorMessage, MeshError } from '../../../base/errors.ts'
+import { errorMessage, type MeshError } from '../../../base/errors.ts'
 import type { Log } from '../../../base/log.ts'
 import { type Clock, pause } from '../../../base/time/clock.ts'
 import { followError, handoverError } from '../follow-error.ts'
