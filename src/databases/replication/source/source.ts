@@ -169,8 +169,8 @@ export class Source implements Publisher {
   }
 
   /**
-   * Brings `fault` up to date by the headers of the file alone. It also saves a new checkpoint, which
-   * the next start must know even if no follower has asked for a state.
+   * Brings `fault` up to date by the headers of the file alone. It also saves a new checkpoint,
+   * which the next start must know even if no follower has asked for a state.
    */
   async checkHeaders(): Promise<void> {
     const { origin: known, isAgreed } = this.#history

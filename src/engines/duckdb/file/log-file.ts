@@ -73,8 +73,8 @@ function isFileId(value: unknown): value is FileId {
 }
 
 /**
- * Whether a commit ends between two offsets of a log. After an entry that does not end, that shows a
- * damaged length: a kill leaves nothing behind the entry that it interrupts.
+ * Whether a commit ends between two offsets of a log. After an entry that does not end, that shows
+ * a damaged length: a kill leaves nothing behind the entry that it interrupts.
  */
 export function hasCommitEnd(descriptor: number, from: number, to: number): boolean {
   const bytes = Buffer.allocUnsafe(Math.min(SEARCH_BYTES, to - from))
