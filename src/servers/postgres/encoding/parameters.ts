@@ -1,17 +1,14 @@
 /** Converts the values that clients bind to query parameters with the engine's types. */
-import {
-  type PlainValue,
-  type QueryValue,
-  typed,
-} from '../../../query-protocol/core/query-value.ts'
+import { type PlainValue, type QueryValue } from '../../../query-protocol/core/query-value.ts'
 import {
   type ArrayItem,
   parseArrayLiteral,
 } from '../../../query-protocol/results/postgres/array-literal.ts'
 import { SessionError } from '../engine-session/session-error.ts'
-import { binaryItems, readBinary } from './binary-reader.ts'
-import { readText } from './text-reader.ts'
-import { type TypeName, typeOfId, type ValueType } from './types.ts'
+import { binaryItems, readBinary } from './input/binary-reader.ts'
+import { readText } from './input/text-reader.ts'
+import { engineValue } from './engine-values.ts'
+import { type NamedType, typeOfId } from './types.ts'
 import { ZoneOffsets } from './zone-offsets.ts'
 
 export interface ParameterSession {
@@ -59,11 +56,9 @@ export function readParameter(
   }
   const value = isBinary
     ? readBytesOf(type, JSONB_IDS.has(typeId) && !type.isArray ? bytes.subarray(1) : bytes)
-    : readTextOf(type, bytes.toString(), new ZoneOffsets(timeZone))
-  return type.isArray ? listOf(type.name, value as Items) : engineValue(type.name, value)
+    : readTextOf(type, bytes.toString(), ZoneOffsets.of(timeZone))
+  return engineValue(type.name, value)
 }
-
-type NamedType = Pick<ValueType, 'name' | 'isArray'>
 
 /** @throws SessionError */
 export function readTextOf(
@@ -102,68 +97,4 @@ function mapItems(items: readonly ArrayItem[], read: (text: string) => PlainValu
   return items.map((item) =>
     item === null ? null : typeof item === 'string' ? read(item) : mapItems(item, read),
   )
-}
-
-const ENGINE_TYPES: Readonly<Record<Exclude<TypeName, 'numeric'>, string>> = {
-  bool: 'BOOLEAN',
-  int2: 'SMALLINT',
-  int4: 'INTEGER',
-  int8: 'BIGINT',
-  oid: 'UINTEGER',
-  float4: 'FLOAT',
-  float8: 'DOUBLE',
-  bytea: 'BLOB',
-  date: 'DATE',
-  time: 'TIME',
-  timetz: 'TIME WITH TIME ZONE',
-  timestamp: 'TIMESTAMP',
-  timestamptz: 'TIMESTAMP WITH TIME ZONE',
-  interval: 'INTERVAL',
-  uuid: 'UUID',
-  varbit: 'BIT',
-  text: 'VARCHAR',
-  char: 'VARCHAR',
-  name: 'VARCHAR',
-  varchar: 'VARCHAR',
-  json: 'VARCHAR',
-}
-
-function engineValue(name: TypeName, value: PlainValue): QueryValue {
-  const type = name === 'numeric' ? numericType([value]) : ENGINE_TYPES[name]
-  // These need no type: the engine infers it, and casts a text to what the statement needs.
-  if (type === 'VARCHAR' || type === 'BOOLEAN' || type === 'BLOB') return value as QueryValue
-  return typed(type, type === 'DOUBLE' ? Number(value) : value)
-}
-
-function listOf(name: TypeName, items: Items): QueryValue {
-  const flat = (items as readonly PlainValue[]).flat(6) as readonly PlainValue[]
-  const type = name === 'numeric' ? numericType(flat) : ENGINE_TYPES[name]
-  const isReal = name === 'numeric' && type === 'DOUBLE'
-  return typed(`${type}${'[]'.repeat(depthOf(items))}`, isReal ? toNumbers(items) : items)
-}
-
-function depthOf(items: Items): number {
-  const first = items.find((item) => item !== null)
-  return 1 + (Array.isArray(first) ? depthOf(first as Items) : 0)
-}
-
-function toNumbers(items: Items): Items {
-  return items.map((item) =>
-    item === null ? null : Array.isArray(item) ? toNumbers(item as Items) : Number(item),
-  )
-}
-
-const DECIMAL_DIGITS_MAX = 38
-
-/** Returns the DECIMAL type that holds all values, or DOUBLE if there is none. */
-function numericType(values: readonly PlainValue[]): string {
-  let [whole, scale] = [1, 0]
-  for (const value of values) {
-    if (value === null) continue
-    const parts = /^-?(\d+)(?:\.(\d+))?$/.exec(value as string)
-    if (parts === null) return 'DOUBLE'
-    whole = Math.max(whole, (parts[1] as string).length)
-    scale = Math.max(scale, parts[2]?.length ?? 0)
-  }
-  return whole + scale > DECIMAL_DIGITS_MAX ? 'DOUBLE' : `DECIMAL(${whole + scale},${scale})`
 }

@@ -40,7 +40,9 @@ export interface ValueType {
   readonly typeModifier: number
 }
 
-const names = new Map<number, { readonly name: TypeName; readonly isArray: boolean }>(
+export type NamedType = Pick<ValueType, 'name' | 'isArray'>
+
+const names = new Map<number, NamedType>(
   // Parameters of the type `name` are read as those of any unknown type.
   TYPE_NAMES.filter((name) => name !== 'name').flatMap((name) => [
     [valueType(name).typeId, { name, isArray: false }] as const,
@@ -49,9 +51,7 @@ const names = new Map<number, { readonly name: TypeName; readonly isArray: boole
 )
 
 /** Returns the type with this id; null for a type that no engine has. */
-export function typeOfId(
-  typeId: number,
-): { readonly name: TypeName; readonly isArray: boolean } | null {
+export function typeOfId(typeId: number): NamedType | null {
   return names.get(typeId) ?? null
 }
 

@@ -5,8 +5,10 @@ const SECONDS_PER_DAY = 86_400
 const CACHED_DAYS_MAX = 10_000
 /** The range of JavaScript's dates. The offsets at its ends hold beyond them. */
 const MS_MAX = 8.64e15
+const CACHED_ZONES_MAX = 64
 
 export class ZoneOffsets {
+  static readonly #zones = new Map<string, ZoneOffsets>()
   readonly #format: Intl.DateTimeFormat | null
   readonly #fixedSeconds: number
   /** Cached offsets by day; NaN for a day on which the offset changes. */
@@ -20,6 +22,17 @@ export class ZoneOffsets {
     this.#format = isFixed
       ? null
       : new Intl.DateTimeFormat('en-US', { timeZone, timeZoneName: 'longOffset' })
+  }
+
+  /** Returns a shared instance, because making one takes longer than reading a value. */
+  static of(timeZone: string): ZoneOffsets {
+    const zones = ZoneOffsets.#zones
+    let zone = zones.get(timeZone)
+    if (zone === undefined) {
+      if (zones.size >= CACHED_ZONES_MAX) zones.clear()
+      zones.set(timeZone, (zone = new ZoneOffsets(timeZone)))
+    }
+    return zone
   }
 
   /** Returns the seconds to add to UTC at an instant, given in seconds since 1970. */

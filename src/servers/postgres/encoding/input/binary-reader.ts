@@ -1,17 +1,17 @@
 /** Reads values in PostgreSQL's binary format, as results of the mesh have them. */
-import type { PlainValue } from '../../../query-protocol/core/query-value.ts'
+import type { PlainValue } from '../../../../query-protocol/core/query-value.ts'
 import {
   dateText,
   timestampText,
   timeText,
   DATE_INFINITY,
   TIMESTAMP_INFINITY,
-} from '../../../query-protocol/results/calendar.ts'
-import { typeNamed } from '../catalog/server-types.ts'
-import { DAYS_TO_2000, MICROS_TO_2000 } from './binary-writer.ts'
-import { intervalText } from './interval.ts'
-import { readNumeric } from './numeric.ts'
-import { type TypeName, typeOfId } from './types.ts'
+} from '../../../../query-protocol/results/calendar.ts'
+import { typeNamed } from '../../catalog/server-types.ts'
+import { DAYS_TO_2000, MICROS_TO_2000 } from '../binary-writer.ts'
+import { intervalText } from '../interval.ts'
+import { readNumeric } from '../numeric.ts'
+import { type TypeName, typeOfId } from '../types.ts'
 
 /** @throws RangeError for bytes that are not of the type */
 export function readBinary(name: TypeName, bytes: Buffer): PlainValue {

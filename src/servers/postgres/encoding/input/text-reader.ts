@@ -1,28 +1,14 @@
 /** Reads values in PostgreSQL's text format, as results of the mesh have them. */
-import type { PlainValue } from '../../../query-protocol/core/query-value.ts'
-import { SessionError } from '../engine-session/session-error.ts'
-import { intervalText, parseInterval } from './interval.ts'
-import type { TypeName } from './types.ts'
-import type { ZoneOffsets } from './zone-offsets.ts'
-import { yearText } from '../../../query-protocol/results/calendar.ts'
+import type { PlainValue } from '../../../../query-protocol/core/query-value.ts'
+import { SessionError } from '../../engine-session/session-error.ts'
+import { intervalText, parseInterval } from '../interval.ts'
+import type { TypeName } from '../types.ts'
+import type { ZoneOffsets } from '../zone-offsets.ts'
+import { yearText } from '../../../../query-protocol/results/calendar.ts'
+import { wrongSyntax } from './input-errors.ts'
+import { jsonText } from './json-reader.ts'
+import { plainNumeric, readFloat, readInteger } from './number-reader.ts'
 
-/** Type names in error messages, where they differ from the internal ones. */
-const SHOWN: Readonly<Partial<Record<TypeName, string>>> = {
-  bool: 'boolean',
-  int2: 'smallint',
-  int4: 'integer',
-  int8: 'bigint',
-  float4: 'real',
-  float8: 'double precision',
-  timestamptz: 'timestamp with time zone',
-  timetz: 'time with time zone',
-}
-const INTEGER_BITS: Readonly<Partial<Record<TypeName, bigint>>> = {
-  int2: 16n,
-  int4: 32n,
-  int8: 64n,
-}
-const NUMBER = /^[+-]?(?:\d+\.?\d*|\.\d+)(?:e[+-]?\d+)?$/i
 const BOOLEANS: ReadonlyArray<readonly [RegExp, boolean]> = [
   [/^(?:t|tr|tru|true|y|ye|yes|on|1)$/i, true],
   [/^(?:f|fa|fal|fals|false|n|no|of|off|0)$/i, false],
@@ -35,8 +21,10 @@ export function readText(name: TypeName, text: string, zone: ZoneOffsets): Plain
     case 'text':
     case 'char':
     case 'varchar':
-    case 'json':
+    case 'name':
       return text
+    case 'json':
+      return jsonText(text)
     case 'bool': {
       const found = BOOLEANS.find(([form]) => form.test(trimmed))
       if (found === undefined) throw wrongSyntax(name, text)
@@ -49,9 +37,9 @@ export function readText(name: TypeName, text: string, zone: ZoneOffsets): Plain
       return readInteger(name, trimmed)
     case 'float4':
     case 'float8':
-      return readReal(name, trimmed)
+      return readFloat(name, trimmed)
     case 'numeric':
-      return readNumericText(trimmed)
+      return plainNumeric(trimmed)
     case 'bytea':
       return readBytes(text)
     case 'uuid': {
@@ -77,53 +65,6 @@ export function readText(name: TypeName, text: string, zone: ZoneOffsets): Plain
 /** Removes plus signs, which DuckDB does not accept in an interval. */
 function engineInterval(text: string): string {
   return text.replaceAll('+', '')
-}
-
-function wrongSyntax(name: TypeName, text: string, code = '22P02'): SessionError {
-  const shown = text.length > 200 ? `${text.slice(0, 200)}…` : text
-  return new SessionError(code, `invalid input syntax for type ${SHOWN[name] ?? name}: "${shown}"`)
-}
-
-function outOfRange(name: TypeName, text: string): SessionError {
-  return new SessionError(
-    '22003',
-    `value "${text.slice(0, 200)}" is out of range for type ${SHOWN[name] ?? name}`,
-  )
-}
-
-function readInteger(name: TypeName, text: string): number | bigint {
-  if (!/^[+-]?\d+$/.test(text)) throw wrongSyntax(name, text)
-  // Refuse long numbers before parsing: they are slow to parse, and out of range anyway.
-  if (text.replace(/^[+-]?0*/, '').length > 19) throw outOfRange(name, text)
-  const value = BigInt(text.replace('+', ''))
-  const bits = INTEGER_BITS[name]
-  const isOut =
-    bits === undefined
-      ? value < 0n || value >= 2n ** 32n
-      : BigInt.asIntN(Number(bits), value) !== value
-  if (isOut) throw outOfRange(name, text)
-  return Number.isSafeInteger(Number(value)) ? Number(value) : value
-}
-
-function readReal(name: TypeName, text: string): number {
-  const special = /^([+-]?)(inf|infinity|nan)$/i.exec(text)
-  if (special !== null)
-    return /^n/i.test(special[2] as string) ? Number.NaN : special[1] === '-' ? -Infinity : Infinity
-  if (!NUMBER.test(text)) throw wrongSyntax(name, text)
-  const value = Number(text)
-  const isOut = !Number.isFinite(name === 'float4' ? Math.fround(value) : value)
-  if (isOut) throw outOfRange(name, text)
-  return value
-}
-
-function readNumericText(text: string): string {
-  if (/^(?:nan|[+-]?inf(?:inity)?)$/i.test(text)) return String(readReal('numeric', text))
-  if (!NUMBER.test(text)) throw wrongSyntax('numeric', text)
-  // Do not expand an exponent, which may stand for any number of zeros.
-  if (/e/i.test(text)) return text
-  const [whole = '', fraction = ''] = text.replace(/^[+-]/, '').split('.')
-  const digits = whole.replace(/^0+(?=\d)/, '') || '0'
-  return `${text.startsWith('-') ? '-' : ''}${digits}${fraction === '' ? '' : `.${fraction}`}`
 }
 
 /** Reads bytea: `\x` and hexadecimal digits, or the older form with octal escapes. */
