@@ -30,6 +30,27 @@ const FUNCTIONS = `SELECT p.oid, p.proname FROM pg_proc p
   WHERE p.oid IN (SELECT unnest(ARRAY[typinput, typoutput, typreceive, typsend, typmodin, typmodout, typsubscript]::oid[]) FROM pg_type WHERE typrelid = 0)
   ORDER BY p.oid`
 
+/** The types of dialect/typed/types.ts, and PostgreSQL's placeholders for several types. */
+const OFFERED =
+  '^_?(bool|int[248]|numeric|float[48]|text|bytea|date|time(stamp)?(tz)?|interval|uuid|jsonb?|bit|record|any(element|array|nonarray|enum|compatible|compatiblearray)?)$'
+/** Comparisons are left out: they take any two values of a common type. */
+const SIGNATURES = `WITH routines (name, arguments, result, is_set, is_variadic, defaults) AS (
+    SELECT proname, array_remove(proargtypes::oid[], 0), prorettype, proretset, provariadic <> 0, pronargdefaults
+      FROM pg_proc WHERE pronamespace = 'pg_catalog'::regnamespace AND proname !~ '^(pg_stat_|binary_upgrade_)'
+        AND NOT (proargtypes::oid[] || prorettype) && '{internal,cstring,trigger}'::regtype[]::oid[]
+        AND (proname ~ '^(starts_with|array_cat|json)' OR coalesce(obj_description(oid, 'pg_proc'), '')
+          !~ '^(implementation of|I/O|aggregate \\w+( transition)? function|less-equal|hash$|window RANGE|(larg|small)er of)')
+    UNION ALL SELECT oprname, array_remove(ARRAY[oprleft, oprright], 0), oprresult, false, false, 0
+      FROM pg_operator WHERE oprname NOT IN ('=', '<>', '<', '>', '<=', '>=')),
+  spelled AS (SELECT name, (
+      SELECT coalesce(string_agg(typname, ',' ORDER BY at), '')
+        FROM unnest(arguments) WITH ORDINALITY a (id, at) JOIN pg_type ON oid = id
+        WHERE at <= cardinality(arguments) - left_out HAVING bool_and(typname ~ '${OFFERED}') IS NOT false)
+    || CASE WHEN is_variadic THEN '...' ELSE '' END || '>' || CASE WHEN is_set THEN '*' ELSE '' END
+    || (SELECT typname FROM pg_type WHERE oid = result) AS signature
+    FROM routines, generate_series(0, defaults) left_out)
+  SELECT concat_ws(' ', name, string_agg(signature, ' ' ORDER BY signature)) FROM spelled GROUP BY name ORDER BY name`
+
 const client = new pg.Client({ connectionString: process.argv[2] })
 await client.connect()
 
@@ -63,5 +84,8 @@ write('settings.ts', `settings of ${server}, as name|value|unit|type|context.`, 
   SETTINGS: await lines(
     `SELECT name, CASE name WHEN 'server_version' THEN regexp_replace(setting, '[.].*', '.0') WHEN 'server_version_num' THEN (setting::int / 10000 * 10000)::text ELSE setting END, coalesce(unit, ''), vartype, context FROM pg_settings WHERE name ~ '${SETTINGS}' ORDER BY lower(name)`,
   ),
+})
+write('signatures.ts', `functions and operators of ${server}, as arguments>result. * is a set.`, {
+  SIGNATURES: await lines(SIGNATURES),
 })
 await client.end()

@@ -6,6 +6,8 @@
  * The result has no rows and two struct columns: the first has a field for each parameter, the
  * second one for each column.
  */
+import { hash } from 'node:crypto'
+import { MeshError } from '../base/errors.ts'
 import type { ColumnField } from './results/column-field.ts'
 import { encodeColumnsHeader } from './results/columns-format.ts'
 import { decodeFields } from './results/decoder.ts'
@@ -39,6 +41,19 @@ export function decodeDescription({
 }: Pick<EngineResult, 'format' | 'header'>): StatementDescription {
   const [parameters, columns] = decodeFields(format, header)
   return { parameters: parameters?.children ?? [], columns: columns?.children ?? [] }
+}
+
+/** Whether describing is unsupported: older nodes refuse it, and third-party engines lack it. */
+export function cannotDescribe(error: unknown): boolean {
+  if (!(error instanceof MeshError) || error.code !== 'ERR_SQL') return false
+  const { kind } = error.details
+  return kind === undefined || (kind === 'Permission' && error.message.includes('PREPARE'))
+}
+
+/** Returns a short text that changes with the name or the type of any column. */
+export function columnsDigest(columns: readonly ColumnField[]): string {
+  const texts = columns.map(({ name, sqlType }) => [name, sqlType])
+  return hash('sha256', JSON.stringify(texts)).slice(0, 12)
 }
 
 async function* noBatches(): AsyncGenerator<never, void, void> {

@@ -5,6 +5,10 @@
 
 const RECORD_START = '{"postgres":'
 
+/** Finds a table's comment by its schema and name. Data files have no record, and are not read. */
+export const TABLE_RECORD_QUERY = `SELECT comment FROM duckdb_tables()
+  WHERE database_name = current_database() AND lower(schema_name) = lower($1) AND lower(table_name) = lower($2)`
+
 export interface RecordedConstraint {
   readonly columns: readonly string[]
   readonly reference?: {

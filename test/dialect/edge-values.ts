@@ -64,7 +64,7 @@ export const TYPES = {
   _text: domain('text[]', '{abc,b} | {} | {b,NULL} | {"","a b","NULL","é\\""} | {a} | {b,c}'),
 } as const satisfies Record<string, Domain>
 
-/** Domains of arguments that take only certain values, or whose large values fill the memory. */
+/** Domains of arguments that are constants, or whose large values would fill the memory. */
 export const ARGUMENTS = {
   small: domain('integer', '7 | 2 | 0 | -3 | 1 | -1 | 20'),
   field: domain(
@@ -72,6 +72,13 @@ export const ARGUMENTS = {
     'year | month | day | hour | minute | second | epoch | dow | isodow | doy | week | isoyear | quarter | decade | century | millennium | milliseconds | microseconds | julian | timezone | timezone_hour | timezone_minute',
   ),
   zone: domain('text', 'UTC | Europe/Berlin | Asia/Kolkata | EST | CET | +02 | UTC+3'),
+  day: domain('date', '2024-01-31 | 2024-04-02'),
+  step: domain('interval', '1 mon | 7 days | -300 hours'),
+  fraction: domain('double precision', '0.5 | 0 | 0.3 | 1'),
+  key: domain('text', 'b | 1 |  | n'),
+  path: domain('text[]', '{b,c,1} | {a.b} | {3,0} | {n}'),
+  written: domain('text', '2024-03-10 | 2024-1-2 | 69-01-02 | Mar 05, 69 | 10:30:45.5'),
+  template: domain('text', '%s | %L%% | %1$s %1$L | %I | %5s'),
   encoding: domain('text', 'hex | base64 | escape'),
   flags: domain('text', 'g | i |  | n'),
   like: domain('text', String.raw`a% | _b_ |  | % | a\_\%% | %\\% | ä% | %B% | %😀__`),

@@ -47,12 +47,13 @@ import {
   type EngineFailure,
 } from './sql-error.ts'
 import { type Inspection, isShort, type StatementClassifier } from './statements/classifier.ts'
-import { describedSql, describeStatement } from './statements/description.ts'
+import { checkColumnMarks, describedSql, describeStatement } from './statements/description.ts'
 import { checkStatementType, leavesConnectionState } from './statements/statement-policy.ts'
 import type { HeldTables } from '../files/tables/held-tables.ts'
 import type { CheckTables, LiveTables } from '../files/tables/live-tables.ts'
 import { isolationLevelOf, readMarks, SERIALIZABLE_MARK } from '../../sql/isolation-marks.ts'
 import { maskSecrets } from '../../sql/secrets.ts'
+import { TABLE_RECORD_QUERY } from '../../sql/table-record.ts'
 
 /** Length of a statement in a log line. */
 const LOGGED_CHARS_MAX = 1_000
@@ -191,7 +192,7 @@ export class Engine implements DuckDbEngine {
       seniority,
       onBegun: () => undefined,
     }
-    if (this.#tables === null || references === null) return await this.#execute(request, execution)
+    if (this.#tables === null || references === null || asked.sql === TABLE_RECORD_QUERY) return await this.#execute(request, execution)
     const held = await this.#tables.hold(references, signal)
     const result = await this.#execute(request, { ...execution, onBegun: held.release }).finally(
       held.release,
@@ -210,7 +211,8 @@ export class Engine implements DuckDbEngine {
       if (isDescription) return await this.#describe(run, request)
       if (access === 'write') writer = await run.beginWrite(this.writers, seniority)
       else if (this.#writeRefusal === null) await run.begin()
-      const encoder =
+await checkColumnMarks(request.sql, (sql) => this.#prepare(run, { sql }, request))
+const encoder =
         writer === null
           ? new ResultEncoder((await this.#open(run, request, isWhole, onBegun)).result, run)
           : await this.#openAsWriter(run, request, access, writer)
@@ -378,7 +380,8 @@ export class Engine implements DuckDbEngine {
   }
 
   async #describe(run: Pick<QueryRun, 'call' | 'end'>, text: NamedSql): Promise<EngineResult> {
-    const described = await describeStatement(text.sql, (sql) =>
+    await checkColumnMarks(text.sql, (sql) => this.#prepare(run, { sql }))
+const described = await describeStatement(text.sql, (sql) =>
       this.#prepare(run, sql === text.sql ? text : { sql }),
     )
     await run.end()

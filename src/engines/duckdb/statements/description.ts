@@ -4,13 +4,13 @@ import { DuckDBLogicalType } from '@duckdb/node-api'
 import { MeshError } from '../../../base/errors.ts'
 import type { EngineResult } from '../../../query-protocol/results/encoded-result.ts'
 import {
-  DESCRIPTION_NAME,
-  encodeDescription,
+  columnsDigest, DESCRIPTION_NAME, encodeDescription,
   type StatementDescription,
 } from '../../../query-protocol/description.ts'
 import type { ColumnField } from '../../../query-protocol/results/column-field.ts'
 import { engineField } from '../results/result-fields.ts'
 import { readFailure } from '../sql-error.ts'
+import { COLUMNS_CHANGED, readColumnMarks } from '../../../sql/column-marks.ts'
 import { replaceParameters } from '../../../sql/parameters.ts'
 import { outlineSql, type SqlToken } from '../../../sql/outline.ts'
 
@@ -55,6 +55,18 @@ export async function describeStatement(sql: string, prepare: Prepare): Promise<
   return encodeDescription(
     described.parameters.some(isUnknown) ? await guess(sql, described, prepare) : described,
   )
+}
+
+/** Refuses a statement whose translation has assumed other columns. @throws MeshError ERR_SQL */
+export async function checkColumnMarks(sql: string, prepare: Prepare): Promise<void> {
+  for (const { relation, digest } of readColumnMarks(sql)) {
+    const columns = await inspect(`SELECT * FROM ${relation}`, prepare, columnsOf)
+    if (columnsDigest(columns) !== digest)
+      throw new MeshError('ERR_SQL', `the columns of ${relation} have just changed`, {
+        details: { kind: COLUMNS_CHANGED, started: 'no' },
+        nextStep: 'Send the statement again.',
+      })
+  }
 }
 
 async function inspect<T>(

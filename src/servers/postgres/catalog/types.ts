@@ -2,7 +2,8 @@
 import type { QueryValue } from '../../../query-protocol/core/query-value.ts'
 import type { QueryResponse } from '../../../query-protocol/types.ts'
 import type { RowColumn } from '../wire/server-messages.ts'
-import type { ListedObjects } from './engine-objects.ts'
+import type { Translation } from '../dialect/typed/translate.ts'
+import type { EngineObjects, ListedObjects } from './engine-objects.ts'
 import type { SchemaStatement } from '../dialect/schema/translate.ts'
 
 export interface StatementPlan {
@@ -21,8 +22,9 @@ export interface StatementPlan {
   readonly nameLists?: readonly number[]
   /** A change of tables that takes several of DuckDB's statements, which `SchemaWork` runs. */
   readonly change?: SchemaStatement
-  /** The syntax tree of a query that `completeQuery` must see before it can be planned. */
-  readonly incomplete?: unknown
+  /** The parameters of a statement that was translated by its types. */
+  readonly typed?: Pick<Translation, 'values' | 'typeIds'>
+  readonly warnings?: Translation['warnings']
 }
 
 /** Facts of the session on which the answers of the catalogue depend. */
@@ -36,11 +38,12 @@ export interface CatalogSession {
 
 /** The catalogue as one session uses it. `openCatalog` creates one cheaply. */
 export interface Catalog {
-  /**
-   * Plans one statement. If PostgreSQL's parser refuses it, it goes to the mesh unchanged: it may
-   * be in DuckDB's own syntax, and otherwise the engine explains the mistake.
-   */
-  plan(sql: string, parameters?: readonly QueryValue[]): Promise<StatementPlan>
+  /** Lists objects anew, as the session's transaction sees them. */
+  objects(query: string): Promise<EngineObjects>
+  /** Returns DuckDB's name of the schema `public`. */
+  publicSchema(): Promise<string>
+  /** Returns the schema that has the name of its database; null if there is none. */
+  ownSchema(): Promise<string | null>
   /** Whether the engine speaks DuckDB's SQL. */
   readonly isDuckDb: boolean
   /** Records that the session has committed a change of tables. */

@@ -1,10 +1,14 @@
-/** Decides whether the catalogue or the mesh answers a statement, and rewrites it for DuckDB. */
+/**
+ * Plans the statements that `typed/` does not translate, by changing single tokens: queries of the
+ * catalogue, definitions, and DuckDB's own SQL with some of PostgreSQL's names in it.
+ */
 import { sqlString } from '../../../sql/quoting.ts'
 import { firstWord } from '../../../sql/statements.ts'
 import { MeshError } from '../../../base/errors.ts'
 import { CATALOG_FUNCTIONS } from '../catalog/functions.ts'
 import { SETTINGS } from '../catalog/facts/settings.ts'
-import { needsTables } from './schema/complete-query.ts'
+import type { SessionValues } from './schema/expressions.ts'
+import { explainOptions } from './typed/translate.ts'
 import { isTranslated } from './schema/translate.ts'
 import { CATALOG_IDS, linesOf } from '../catalog/server-tables.ts'
 import type { StatementPlan } from '../catalog/types.ts'
@@ -17,7 +21,7 @@ import {
   findNames,
   lastName,
   listOf,
-  type NamedThings,
+  type NamedThings, statementOf,
   unwrap,
 } from './syntax/syntax-tree.ts'
 
@@ -62,7 +66,7 @@ const WORDS = [
     'overriding',
   ],
 ]
-/** A cheap test for PostgreSQL's names and syntax, which lets most statements skip the parser. */
+/** A cheap test for PostgreSQL's names and syntax, without which nothing is changed. */
 const MENTION = new RegExp(
   `\\b(?:pg_\\w+|reg[a-z]+|to_reg\\w+|has_\\w+_privilege|inet_\\w+|txid_\\w+|${WORDS.join('|')})\\b|"?public"?\\s*\\.|(?:::|\\bas)\\s*(?:${[...TYPE_SPELLINGS.keys()].join('|')})\\b|\\bu&['"]| [+-]\\d\\d(?::?\\d\\d)?'|~|'\\{|\\bfor\\s+(?:update|share|no|key)\\b`,
   'i',
@@ -119,15 +123,25 @@ function defaultSetting(name: string): string | undefined {
   return defaults.get(name.toLowerCase())
 }
 
+export function sessionValues(session: SessionFacts): SessionValues {
+  const { publicSchema = 'main', setting = defaultSetting } = session
+  const timeZone = setting('TimeZone') ?? 'UTC'
+  return { constants: sessionConstants(session), publicSchema, setting, timeZone }
+}
+
+const SESSION_FUNCTIONS = sessionConstants({ user: '', database: '', version: '' })
+
+export function isForCatalog(named: NamedThings): boolean {
+  return named.relations.length === 0 ? asksCatalog(named) : named.relations.some(isOfCatalog)
+}
+
 /** @throws MeshError ERR_SQL when the statement joins the catalogue with the user's tables */
 export function planStatement(sql: string, tree: unknown, session: SessionFacts): StatementPlan {
   const named = findNames(tree)
   const catalogued = named.relations.filter(isOfCatalog)
-  const constants = sessionConstants(session)
-  const setting = session.setting ?? defaultSetting
-  const isCatalog =
-    catalogued.length > 0 || (named.relations.length === 0 && asksCatalog(named, constants))
-  const other = named.relations.find((relation) => !isOfCatalog(relation))
+  const values = sessionValues(session)
+const isCatalog = isForCatalog(named)
+const other = named.relations.find((relation) => !isOfCatalog(relation))
   if (isCatalog && other !== undefined)
     throw new MeshError(
       'ERR_SQL',
@@ -139,10 +153,10 @@ export function planStatement(sql: string, tree: unknown, session: SessionFacts)
     )
   if (!isCatalog && session.isDuckDb === false) return { kind: 'mesh', sql }
   const text = new StatementText(sql)
-  const root = unwrap((listOf((tree as Fields)['stmts'])[0] as Fields | undefined)?.['stmt'])
-  if (root[0] === 'ExplainStmt') spellExplain(text, root[1])
-  const { publicSchema = 'main' } = session
-  const options = { isCatalog, constants, publicSchema, setting, aliases: named.aliases }
+  const root = unwrap(statementOf(tree))
+if (root[0] === 'ExplainStmt') spellExplain(text, root[1])
+  const { publicSchema } = values
+  const options = { ...values, isCatalog, aliases: named.aliases }
   new Rewriter(text, options).visit(tree, 'output')
   const [kind, fields] = root
   // The names in these statements have no positions in the tree.
@@ -152,7 +166,7 @@ export function planStatement(sql: string, tree: unknown, session: SessionFacts)
       if (isSchema) text.replace(at, at, publicSchema)
     })
   if (!isCatalog && (kind === 'ConstraintsSetStmt' || isTranslated(kind, fields)))
-    return { kind: 'mesh', sql: text.toString(), change: { kind, fields, text } }
+    return { kind: 'mesh', sql: text.toString(), change: { kind, fields, text, session: values } }
   putNullsFirst(text)
   const nameLists = isCatalog ? nameListsOf(fields) : []
   return {
@@ -160,7 +174,7 @@ export function planStatement(sql: string, tree: unknown, session: SessionFacts)
     ...(text.isChanged ? { sql: text.toString(), originOf: text.origins() } : { sql }),
     ...(named.lists.size === 0 ? {} : { lists: named.lists }),
     ...(nameLists.length === 0 ? {} : { nameLists }),
-    ...(needsTables(tree, text) && catalogued.length === 0 ? { incomplete: tree } : {}),
+    
   }
 }
 
@@ -181,10 +195,9 @@ function isOfCatalog({ schema, name }: NamedThings['relations'][number]): boolea
 
 /** Whether a statement without tables needs the catalogue. */
 function asksCatalog(
-  { functions, types, values }: NamedThings,
-  constants: Map<string, string>,
+  { functions, types, values }: NamedThings
 ): boolean {
-  const isAsked = (name: string): boolean => CATALOG_FUNCTIONS.has(name) || constants.has(name)
+  const isAsked = (name: string): boolean => CATALOG_FUNCTIONS.has(name) || SESSION_FUNCTIONS.has(name)
   // Sequences are in the database, although `nextval('ids'::regclass)` looks like the catalogue.
   if ([...functions].some((name) => SEQUENCE_FUNCTIONS.has(name))) return false
   return (
@@ -194,21 +207,9 @@ function asksCatalog(
   )
 }
 
-/** DuckDB knows the options ANALYZE and FORMAT only. */
 function spellExplain(text: StatementText, explain: Fields): void {
-  const options = new Map(
-    listOf(explain['options']).map((option) => {
-      const [, { defname: name, arg }] = unwrap(option)
-      return [String(name), JSON.stringify(arg ?? '').toLowerCase()]
-    }),
-  )
-  let last = 0
+let last = 0
   if (text.text(1) === '(' && text.text(2) !== 'select') last = text.matching(1)
   while (/^(?:analyze|analyse|verbose)$/.test(text.text(last + 1))) last++
-  if (last === 0) return
-  const analyze = options.get('analyze')
-  const isAnalyzed = analyze !== undefined && !/false|off|"ival":\{\}/.test(analyze)
-  const isJson = options.get('format')?.includes('json') === true
-  const spelled = [isAnalyzed ? 'ANALYZE' : '', isJson ? 'FORMAT JSON' : ''].filter(Boolean)
-  text.replace(1, last, spelled.length === 0 ? '' : `(${spelled.join(', ')})`)
+  if (last > 0) text.replace(1, last, explainOptions(explain).trim())
 }

@@ -3,6 +3,7 @@
  * whether to retry, reconnect or give up.
  */
 import { type ErrorCode, ERRORS, MeshError } from '../../../base/errors.ts'
+import { COLUMNS_CHANGED } from '../../../sql/column-marks.ts'
 import { ProtocolViolation } from '../wire/client-messages.ts'
 import type { ReportFields } from '../wire/server-messages.ts'
 import { SettingError } from '../settings/setting-error.ts'
@@ -103,6 +104,7 @@ const KINDS: Readonly<Record<string, ReadonlyArray<readonly [RegExp, string]>>> 
   TransactionContext: [[/ /, '25P02']],
   Sequence: [[/ /, '55000']],
   Settings: [[/ /, '42704']],
+[COLUMNS_CHANGED]: [[/ /, '40001']],
 }
 
 /** Builds an ErrorResponse. `offset` is the statement's offset in the client's text. */

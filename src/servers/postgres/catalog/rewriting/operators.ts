@@ -11,10 +11,11 @@ import {
 import { sqlString } from '../../../../sql/quoting.ts'
 
 const PATTERN_OPERATORS = new Set(['~', '!~', '~*', '!~*'])
+const ARRAY_OPERATORS = new Set(['@>', '<@', '&&'])
 const ANY_OR_ALL = new Set(['any', 'all', 'some'])
 
 /** @param fields the fields of an `A_Expr` */
-export function spellOperator(text: StatementText, fields: Fields): void {
+export function spellOperator(text: StatementText, fields: Fields, isCatalog: boolean): void {
   const at = text.at(locationOf(fields))
   if (at < 0) return
   const operator = lastName(fields['name'])
@@ -40,7 +41,8 @@ export function spellOperator(text: StatementText, fields: Fields): void {
   const spelled = isPattern ? operator.replace('*', '') : operator
   if (isSpelledOut || spelled !== operator) text.replace(at, end, spelled)
   if (isPattern) widenPattern(text, end + 1, operator.endsWith('*'))
-  else spellArray(text, right, ANY_OR_ALL.has(text.text(end + 1)))
+  else if (ANY_OR_ALL.has(text.text(end + 1))) spellArray(text, right, true)
+else if (isCatalog || ARRAY_OPERATORS.has(operator)) spellArray(text, right)
 }
 
 /** Gives LIKE the backslash as its escape, which PostgreSQL implies. Call it after the operands. */

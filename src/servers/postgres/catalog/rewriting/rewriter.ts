@@ -279,7 +279,7 @@ export class Rewriter {
   #visitOperator(fields: Fields): void {
     const operator = lastName(fields['name'])
     this.visit(fields['lexpr'], operator === '||' ? 'output' : 'value')
-    spellOperator(this.#text, fields)
+    spellOperator(this.#text, fields, this.#context.isCatalog)
     this.visit(fields['rexpr'], operator === '||' ? 'output' : 'value')
     if (this.#context.isCatalog) spellEscape(this.#text, fields)
   }

@@ -1,7 +1,6 @@
 /**
  * Completes queries whose meaning in PostgreSQL depends on the tables' definitions: those that
- * group by a primary key alone, name a constraint, ask for the sequence of a column, or hold
- * certain texts for times.
+ * group by a primary key alone, name a constraint, or ask for the sequence of a column.
  */
 import type { QueryValue } from '../../../../query-protocol/core/query-value.ts'
 import { sqlIdentifier } from '../../../../sql/quoting.ts'
@@ -20,7 +19,7 @@ import {
 import { noConstraint } from './alter-table.ts'
 import { Draft, unsupported } from './draft.ts'
 import { columnOf } from './sequences.ts'
-import { closeOffsets, hasSpacedOffset, relationsOf } from './spaced-offsets.ts'
+import { relationsOf } from './spaced-offsets.ts'
 import { startOf } from './source.ts'
 import { columnList, sequenceText } from './table-sql.ts'
 import { isSameName, type Table } from './tables.ts'
@@ -124,7 +123,6 @@ function namedConflicts(tree: unknown): Array<readonly [unknown, Fields]> {
 
 export function needsTables(tree: unknown, statement: StatementText): boolean {
   const { tokens } = statement
-  if (hasSpacedOffset(statement)) return true
   if (statement.text(0) === 'create' && findAll(tree, 'ViewStmt').length > 0) return true
   if (tokens.some(({ text }) => text === 'conflict') && namedConflicts(tree).length > 0) return true
   if (tokens.some(({ text }) => text === 'conflict') && doubtfulUpserts(tree).length > 0)
@@ -184,7 +182,6 @@ export function completeQuery(
     if (key?.kind !== 'p' && key?.kind !== 'u') throw noConstraint(table, String(target['conname']))
     text.replace(startOf(text, target), startOf(text, target) + 2, `(${columnList(key.columns)})`)
   }
-  closeOffsets(text, tree, draft)
   return text.toString()
 }
 

@@ -2,7 +2,8 @@
 import { sqlIdentifier } from '../../../../sql/quoting.ts'
 import { SessionError } from '../../engine-session/session-error.ts'
 import { type Fields, lastName, listOf, unwrap } from '../syntax/syntax-tree.ts'
-import { type Definition, nullsNotDistinct } from './definitions.ts'
+import { nullsNotDistinct } from './definitions.ts'
+import { type Definition, expressionSql } from './expressions.ts'
 import type { Draft } from './draft.ts'
 import { columnOf } from './sequences.ts'
 import { findToken, itemEnd, startOf } from './source.ts'
@@ -30,13 +31,18 @@ export function addIndex(definition: Definition, fields: Fields, hasUpdated: boo
     if (fields['if_not_exists'] === true && draft.isTaken({ schema: table.schema, name })) return
     draft.checkFree({ schema: table.schema, name })
   }
+  // Only a unique index has an effect on answers.
+  const sqlOf = (node: unknown, first: number, last: number, isCondition: boolean): string => {
+    const written = text.changedFrom(first, last)
+    return fields['unique'] === true ? expressionSql(definition, node, written, isCondition) : `(${written})`
+  }
   let start = findToken(text, startOf(text, fields['relation'] as Fields), '(') + 1
   const keys = elements.map((element) => {
     const { name: column, opclass, ordering, nulls_ordering: nulls } = element
     const sql =
       typeof column === 'string'
         ? sqlIdentifier(columnOf(table, column).name)
-        : `(${text.changedFrom(start, text.matching(findToken(text, start, '(')))})`
+        : sqlOf(element['expr'], start, text.matching(findToken(text, start, '(')), false)
     start = itemEnd(text, start) + 2
     const isDescending = ordering === 'SORTBY_DESC'
     const unusualNulls = isDescending ? 'LAST' : 'FIRST'
@@ -53,7 +59,7 @@ export function addIndex(definition: Definition, fields: Fields, hasUpdated: boo
     isUnique: fields['unique'] === true,
     method: fields['accessMethod'] === 'art' ? 'btree' : String(fields['accessMethod']),
     keys,
-    predicate: where === 0 ? null : `(${text.changedFrom(where, itemEnd(text, where))})`,
+    predicate: where === 0 ? null : sqlOf(fields['whereClause'], where, itemEnd(text, where), true),
   }
   table.indexes.push(index)
   if (!isBuilt(index)) draft.change(table)

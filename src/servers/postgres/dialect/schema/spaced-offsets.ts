@@ -1,7 +1,9 @@
 /**
  * DuckDB cannot read a time with a space before its offset, as in `'2024-05-01 10:00:00 +02:00'`.
  * The space can go only where the text is known to be a time, and not data for a column of texts.
+ * Only statements in DuckDB's own SQL need this.
  */
+import type { EngineObjects } from '../../catalog/engine-objects.ts'
 import {
   constantText,
   type Fields,
@@ -10,18 +12,19 @@ import {
   listOf,
   unwrap,
 } from '../syntax/syntax-tree.ts'
-import type { StatementText } from '../syntax/statement-text.ts'
-import type { Draft } from './draft.ts'
+import { StatementText } from '../syntax/statement-text.ts'
+import { Draft } from './draft.ts'
 import { startOf } from './source.ts'
 import { isSameName } from './tables.ts'
 
 export const SPACED_OFFSET = /^(\d{4}-\d\d-\d\d[ T][\d:.]+) ([+-]\d\d(?::?\d\d)?)$/
 
-export function hasSpacedOffset({ tokens }: StatementText): boolean {
-  return tokens.some(({ kind, text }) => kind === 'string' && SPACED_OFFSET.test(text.slice(1, -1)))
+export function hasSpacedOffset(sql: string): boolean {
+  return /\d [+-]\d\d(?::?\d\d)?'/.test(sql)
 }
 
-export function closeOffsets(text: StatementText, tree: unknown, draft: Draft): void {
+export function closeOffsets(sql: string, tree: unknown, objects: EngineObjects): string {
+  const [text, draft] = [new StatementText(sql), new Draft(objects)]
   const columns = relationsOf(tree).flatMap((each) => draft.find(draft.nameOf(each))?.columns ?? [])
   const isTime = (name: unknown): boolean => {
     const named = columns.filter((column) => isSameName(column.name, String(name)))
@@ -49,7 +52,8 @@ export function closeOffsets(text: StatementText, tree: unknown, draft: Draft): 
       listOf(unwrap(row)[1]['items'])
         .filter((_, at) => times[at])
         .forEach(close)
-  }
+}
+return text.toString()
 }
 
 /** Returns the tables that a statement reads or writes. */

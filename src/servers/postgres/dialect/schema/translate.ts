@@ -15,6 +15,7 @@ import {
 import { addColumn, addConstraint } from './definitions.ts'
 import { Draft, type Step, unsupported } from './draft.ts'
 import { alterEnum, renameEnum } from './enums.ts'
+import type { SessionValues } from './expressions.ts'
 import { addIndex, dropIndex, findIndex } from './indexes.ts'
 import { needsPostgresRules } from './rules.ts'
 import {
@@ -36,6 +37,7 @@ export interface SchemaStatement {
   readonly kind: string
   readonly fields: Fields
   readonly text: StatementText
+readonly session: SessionValues
 }
 
 export interface SchemaChange {
@@ -59,18 +61,18 @@ const OWNER_IGNORED = 'OWNER TO changes nothing: a DuckDB database has one owner
 const TRANSLATORS: Readonly<Record<string, (translation: Translation) => void>> = {
   CreateStmt: createTable,
   AlterTableStmt: (translation) => {
-    const { draft, fields, text } = translation
-    const name = draft.nameOf(fields['relation'])
+    const { draft, fields, text, session } = translation
+const name = draft.nameOf(fields['relation'])
     if (fields['missing_ok'] === true && !draft.isTaken(name)) return
     const isOwnerOnly = listOf(fields['cmds']).every(
       (each) => unwrap(each)[1]['subtype'] === 'AT_ChangeOwner',
     )
     if (isOwnerOnly && draft.isTaken(name)) draft.warnings.push(OWNER_IGNORED)
-    else alterTable({ draft, text, table: draft.get(name) }, fields)
+    else alterTable({ draft, text, session, table: draft.get(name) }, fields)
   },
-  IndexStmt: ({ draft, fields, text, hasUpdated }) =>
+  IndexStmt: ({ draft, fields, text, session, hasUpdated }) =>
     addIndex(
-      { draft, text, table: draft.get(draft.nameOf(fields['relation'])) },
+      { draft, text, session, table: draft.get(draft.nameOf(fields['relation'])) },
       fields,
       hasUpdated,
     ),
@@ -138,7 +140,7 @@ function runUnchanged({ draft, text }: Translation): void {
   draft.after.push(text.toString())
 }
 
-function createTable({ draft, fields, text }: Translation): void {
+function createTable({ draft, fields, text, session }: Translation): void {
   const name = draft.nameOf(fields['relation'])
   const isView = draft.objects.views.some((view) => isSameTable(nameOf(view, 'view_name'), name))
   // DuckDB lets a table have the name of an index or a sequence.
@@ -161,7 +163,7 @@ function createTable({ draft, fields, text }: Translation): void {
   }
   draft.tables.push(table)
   draft.change(table)
-  const definition = { draft, text, table }
+  const definition = { draft, text, session, table }
   const constraints = elements.flatMap(([kind, element]) =>
     kind === 'ColumnDef' ? addColumn(definition, element) : [element],
   )

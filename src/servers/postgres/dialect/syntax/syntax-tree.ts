@@ -12,6 +12,11 @@ export function listOf(value: unknown): readonly unknown[] {
   return Array.isArray(value) ? (value as readonly unknown[]) : []
 }
 
+/** Returns the node of the first statement in the tree of a text. */
+export function statementOf(tree: unknown): unknown {
+  return (listOf((tree as Fields)['stmts'])[0] as Fields | undefined)?.['stmt']
+}
+
 /** Parts of a dotted name. */
 export function namesOf(value: unknown): string[] {
   return listOf(value).map((part) => {

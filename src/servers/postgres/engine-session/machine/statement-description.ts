@@ -1,5 +1,5 @@
 /** Finds the types of a statement's parameters and columns before it runs. */
-import { MeshError } from '../../../../base/errors.ts'
+import { cannotDescribe } from '../../../../query-protocol/description.ts'
 import { valueType } from '../../encoding/types.ts'
 import { describeLockCalls } from '../locks/lock-calls.ts'
 import { withAnswers } from '../locks/lock-statement.ts'
@@ -17,29 +17,24 @@ export function* describe(state: SessionState, prepared: PreparedStatement): Ste
   // A statement without rows and parameters has nothing to describe.
   if (!returnsRows && parameters === 0) return { parameters: [], columns: null }
   const { descriptions } = state
-  const described = descriptions.get(sql) ?? (yield* ask(state, prepared.statement as Statement))
-  descriptions.set(sql, described)
+  const key = `${String(prepared.typeIds)} ${sql}`
+  const described = descriptions.get(key) ?? (yield* ask(state, prepared))
+  descriptions.set(key, described)
   prepared.description = returnsRows ? described : { ...described, columns: null }
   return prepared.description
 }
 
-function* ask(state: SessionState, statement: Statement): Steps<Description> {
-  try {
+function* ask(state: SessionState, prepared: PreparedStatement): Steps<Description> {
+const statement = prepared.statement as Statement
+try {
     if (statement.lockCalls.length > 0) return yield* describeLockCalls(statement)
-    return yield* perform({ kind: 'describe', sql: statement.sql })
+    return yield* perform({ kind: 'describe', sql: statement.sql, typeIds: prepared.typeIds })
   } catch (error) {
     const { returnsRows, mayWrite } = statement.command as QueryCommand
-    if (!isUnknownQuestion(error) || (returnsRows && mayWrite)) throw error
+    if (!cannotDescribe(error) || (returnsRows && mayWrite)) throw error
     const parameters = Array.from({ length: statement.parameters }, () => valueType('text').typeId)
     return { parameters, columns: returnsRows ? yield* columnsByRunning(state, statement) : null }
   }
-}
-
-/** Whether describing is unsupported: older nodes refuse it, and third-party engines lack it. */
-function isUnknownQuestion(error: unknown): boolean {
-  if (!(error instanceof MeshError) || error.code !== 'ERR_SQL') return false
-  const { kind } = error.details
-  return kind === undefined || (kind === 'Permission' && error.message.includes('PREPARE'))
 }
 
 /** Finds the columns of a read by starting it with nulls for its parameters. */

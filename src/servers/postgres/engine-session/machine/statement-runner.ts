@@ -156,7 +156,7 @@ function* openTyped(state: SessionState, portal: Portal, cursor: number): Steps<
   const mayTry = untyped.length === 0 || !(state.block.isInEngine || untyped.some(mayBeTime))
   if (mayTry) {
     try {
-      return yield* perform({ kind: 'open', cursor, sql, parameters })
+      return yield* perform({ kind: 'open', cursor, sql, parameters, typeIds: prepared.typeIds })
     } catch (error) {
       if (untyped.length === 0 || !(error instanceof MeshError)) throw error
       if (error.code !== 'ERR_SQL' || !NEEDS_TYPES.test(error.message)) throw error
@@ -175,7 +175,7 @@ function* openTyped(state: SessionState, portal: Portal, cursor: number): Steps<
       { timeZone: state.settings.get('TimeZone') },
     )
   })
-  return yield* perform({ kind: 'open', cursor, sql, parameters: typed })
+  return yield* perform({ kind: 'open', cursor, sql, parameters: typed, typeIds: prepared.typeIds })
 }
 
 function tagOf({ tag }: QueryCommand, rows: number): string {

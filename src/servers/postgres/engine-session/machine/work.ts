@@ -30,14 +30,18 @@ export interface Fetched {
   readonly isAtEnd: boolean
 }
 
-/** A piece of work. `cursor` numbers the results of a session. */
+/**
+ * A piece of work. `cursor` numbers the results of a session. `typeIds` are the types that the
+ * client has declared for parameters, with 0 for none.
+ */
 export type Work =
-  | { readonly kind: 'describe'; readonly sql: string }
+  | { readonly kind: 'describe'; readonly sql: string; readonly typeIds?: readonly number[] }
   | {
       readonly kind: 'open'
       readonly cursor: number
       readonly sql: string
       readonly parameters: readonly QueryValue[]
+ readonly typeIds?: readonly number[]
     }
   /** Fetches rows, and stops early once they fill one write. `formats` are as in Bind. */
   | {

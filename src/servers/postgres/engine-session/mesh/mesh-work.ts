@@ -11,17 +11,22 @@ import { withDeadline } from '../../../../base/time/with-deadline.ts'
 import { MeshError, notStarted } from '../../../../base/errors.ts'
 import { readOnlyTransactionError } from '../../../../engines/engine-errors.ts'
 import { isWriteForbidden } from '../../../../query-protocol/core/client-rights.ts'
-import type { RouteHints } from '../../../../sql/hints.ts'
+import { COLUMNS_CHANGED } from '../../../../sql/column-marks.ts'
+import { findHintComments } from '../../../../sql/hint-comments.ts'
+import { decodeHints, type RouteHints } from '../../../../sql/hints.ts'
 import { CURRENT_MARK, SERIALIZABLE_MARK } from '../../../../sql/isolation-marks.ts'
 import { firstWord } from '../../../../sql/statements.ts'
-import type { RowColumn } from '../../wire/server-messages.ts'
+import type { ReportFields, RowColumn } from '../../wire/server-messages.ts'
 import { TIMEOUT_MS_MAX } from '../../../../query-protocol/wire/messages.ts'
 import type { ColumnField } from '../../../../query-protocol/results/column-field.ts'
-import { openCatalog, withClientPosition } from '../../catalog/catalog.ts'
+import { openCatalog } from '../../catalog/catalog.ts'
+import { errorOfPlan } from '../../dialect/client-text.ts'
+import { Planner } from '../../dialect/planner.ts'
+import type { ClientParameters } from '../../dialect/typed/parameters.ts'
 import { type ListedObjects, objectsQuery, textRows } from '../../catalog/engine-objects.ts'
 import type { SchemaStatement } from '../../dialect/schema/translate.ts'
 import { toListText } from '../../catalog/rewriting/operators.ts'
-import type { Catalog, StatementPlan } from '../../catalog/types.ts'
+import type { Catalog, CatalogSession, StatementPlan } from '../../catalog/types.ts'
 import { type CopyIn, openCopyIn } from '../../encoding/copy/copy-in.ts'
 import { openCopyOut, type RunQuery } from '../../encoding/copy/copy-out.ts'
 import { typeOfField } from '../../encoding/types.ts'
@@ -41,11 +46,15 @@ import { readToEnd } from '../../../../query-protocol/results/encoded-result.ts'
 type WorkOf<Kind extends Work['kind']> = Extract<Work, { readonly kind: Kind }>
 
 const KEEP_ALIVE_MS = 10_000
+/** Copies that lag may disagree for a moment about the columns of a table. */
+const PLANS_MAX = 4
 const CHANGES_TABLES: ReadonlySet<string> = new Set(['CREATE', 'ALTER', 'DROP', 'COMMENT'])
 
 interface RunOptions {
-  readonly ask?: (sql: string) => string
-  readonly hinted?: string
+  /** Wraps the statement, for example to describe it instead. */
+readonly ask?: (sql: string) => string
+/** The client's text with the hints, if the statement was derived from it. */
+readonly hinted?: string
 }
 
 interface Cursor {
@@ -65,6 +74,7 @@ export class MeshWork {
   readonly #deps: SessionDeps
   readonly #settings: SessionSettings
   readonly #catalog: Catalog
+readonly #planner: Planner
   readonly #copy: SessionCopy
   readonly #locks: LockWork
   readonly #positions = new SessionPositions()
@@ -87,11 +97,13 @@ export class MeshWork {
     const { inspection, login } = deps
     this.#locks = new LockWork(deps, settings, () => this.close())
     this.#copy = new SessionCopy(inspection, login.database)
-    this.#catalog = openCatalog(inspection, login.database, {
+    const session: CatalogSession = {
       user: login.user,
       setting: (name) => settings.get(name),
       readOwn: (sql) => (this.#schema?.hasChangedTables === true ? this.#read(sql) : null),
-    })
+}
+this.#catalog = openCatalog(inspection, login.database, session)
+this.#planner = new Planner({ inspection, database: login.database, session, catalog: this.#catalog })
   }
 
   get #timeZone(): { readonly timeZone: string } {
@@ -102,7 +114,7 @@ export class MeshWork {
   async perform(work: Work): Promise<unknown> {
     switch (work.kind) {
       case 'describe':
-        return await this.#describe(work.sql)
+        return await this.#describe(work)
       case 'open':
         return await this.#open(work)
       case 'fetch':
@@ -174,48 +186,91 @@ export class MeshWork {
     return this.#locks.hasLocks ? { consistency: 'strong' } : {}
   }
 
-  async #describe(sql: string): Promise<Description> {
-    const response = await this.#run(sql, [], { ask: toDescription })
-    const { parameters, columns } = decodeDescription(response)
-    await readToEnd(response.batches)
-    return {
-      parameters: parameters.map((field) => typeOfField(field).typeId),
-      columns: columnsOf(columns),
+  /**
+   * Plans a statement of the client, and uses the plan. It plans again if the engine has found other
+   * columns than the plan assumed. `hinted` is the client's text with the hints.
+   */
+  async #withPlan<T>(
+    { sql, hinted = sql, ...client }: ClientParameters & { readonly sql: string; readonly hinted?: string },
+    use: (plan: StatementPlan, signal: AbortSignal) => Promise<T>,
+  ): Promise<T> {
+    const signal = this.#nextSignal()
+    const asking = (isChange: boolean): RunQuery => (question, parameters) => {
+      const access = isChange && this.#transaction === null ? ({ access: 'write' } as const) : {}
+      const hints = { ...this.#lockHints, ...this.#settings.hintsOf(hinted), ...decodeHints(findHintComments(hinted).texts.join()) }
+      return this.#dispatch({ ...this.#request(question, parameters), ...access }, hints, {}, signal)
+    }
+    for (let count = 1; ; count++) {
+      try {
+        return await use(await this.#planner.plan(sql, { ...client, asking }), signal)
+      } catch (error) {
+        const isStale = error instanceof MeshError && error.details['kind'] === COLUMNS_CHANGED
+        if (!isStale || count === PLANS_MAX) throw error
+        this.#planner.types.forget()
+      }
     }
   }
 
-  async #open({ cursor, sql, parameters }: WorkOf<'open'>): Promise<Opened> {
-    const signal = this.#nextSignal()
-    const plan = await this.#catalog.plan(sql, parameters)
+  #describe({ sql, typeIds = [] }: WorkOf<'describe'>): Promise<Description> {
+    return this.#withPlan({ sql, values: null, typeIds }, async (plan, signal) => {
+      const response = await this.#runPlan(sql, plan, [], signal, { ask: toDescription })
+      const { parameters, columns } = decodeDescription(response)
+      await readToEnd(response.batches)
+      return {
+        parameters: plan.typed?.typeIds ?? parameters.map((field) => typeOfField(field).typeId),
+        columns: columnsOf(columns),
+      }
+    })
+  }
+
+  #open(work: WorkOf<'open'>): Promise<Opened> {
+    const { sql, parameters: values, typeIds = [] } = work
+    return this.#withPlan({ sql, values, typeIds }, (plan, signal) => this.#openPlan(work, plan, signal))
+  }
+
+  #warningsOf(warnings: ReadonlyArray<{ readonly message: string; readonly hint?: string }> = []): ReportFields[] {
+    if (this.#settings.get('client_min_messages') === 'error') return []
+    return warnings.map(({ message: M, hint: H }) => ({ S: 'WARNING', V: 'WARNING', C: '01000', M, H }))
+  }
+
+  async #openPlan({ cursor, sql, parameters }: WorkOf<'open'>, plan: StatementPlan, signal: AbortSignal): Promise<Opened> {
     if (plan.change !== undefined && this.#locks.hasLocks) await this.#locks.confirm(signal)
     const changed = plan.change === undefined ? null : await this.#change(plan.change, sql)
     if (changed !== null) {
       this.#cursors.set(cursor, NO_ROWS)
-      const isShown = this.#settings.get('client_min_messages') !== 'error'
-      const warnings = changed.map((M) => ({ S: 'WARNING', V: 'WARNING', C: '01000', M }))
-      return { columns: [], notice: null, warnings: isShown ? warnings : [] }
-    }
+      this.#planner.types.forget()
+return { columns: [], notice: null, warnings: this.#warningsOf(changed.map((message) => ({ message }))) }
+}
     const response = await this.#runPlan(sql, plan, parameters, signal)
     const intervalStyle = this.#settings.get('IntervalStyle')
     const opened = new ResultCursor(response, { ...this.#timeZone, intervalStyle })
     this.#cursors.set(cursor, opened)
     if (this.#cursors.size === 1) this.#keepAlive()
     const { route } = response
-    const warnings = this.#settings.noticesOf(response.warnings)
+    const warnings = [...this.#warningsOf(plan.warnings), ...this.#settings.noticesOf(response.warnings)]
     const columns = await this.#catalog.withDeclaredTypes(sql, opened.columns)
     if (route === null) return { columns, notice: null, warnings }
     this.#copy.handleRoute(route)
     return { columns, notice: this.#settings.handleRoute(route), warnings }
   }
 
-  async #copyOut({ cursor, statement, sql }: WorkOf<'copy-out'>): Promise<WorkResults['copy-out']> {
+  #copyOut(work: WorkOf<'copy-out'>): Promise<WorkResults['copy-out']> {
+    const { source } = work.statement
+    if (source.kind !== 'query') return this.#copyPlan(work, null)
+    const query = { sql: source.sql, hinted: work.sql, values: [], typeIds: [] }
+    return this.#withPlan(query, (plan) => this.#copyPlan(work, plan.kind === 'mesh' ? plan : null))
+  }
+
+  /** @param plan the plan of the query in COPY, which is not rewritten again within another query */
+  async #copyPlan({ cursor, statement, sql: hinted }: WorkOf<'copy-out'>, plan: StatementPlan | null): Promise<WorkResults['copy-out']> {
     const { inspection, login } = this.#deps
     const isDuckDb = inspection.engineOf(login.database)?.kind === 'duckdb'
-    const run: RunQuery = (query, parameters) => this.#run(query, parameters, { hinted: sql })
-    const opened = await openCopyOut(statement, run, { ...this.#timeZone, isDuckDb })
+    const run: RunQuery = (sql) => plan === null ? this.#run(sql, [], { hinted }) : this.#runPlan(sql, { ...plan, sql }, [], this.#signal, { hinted })
+const source = plan === null ? statement.source : ({ kind: 'query', sql: plan.sql, offset: 0 } as const)
+    const opened = await openCopyOut({ ...statement, source }, run, { ...this.#timeZone, isDuckDb })
     this.#cursors.set(cursor, opened)
     const { columnCount, isBinary, warnings } = opened
-    return { columnCount, isBinary, warnings: this.#settings.noticesOf(warnings) }
+    return { columnCount, isBinary, warnings: [...this.#warningsOf(plan?.warnings), ...this.#settings.noticesOf(warnings)] }
   }
 
   async #fetch({ cursor, rowsMax, formats }: WorkOf<'fetch'>): Promise<Fetched> {
@@ -251,7 +306,8 @@ export class MeshWork {
       { clock: this.#deps.inspection.clock, timeoutMs, signal: this.#closed.signal, timeoutError },
       (signal) => MeshTransaction.begin(this.#send, request, signal),
     )
-    if (access === 'read' || !this.#catalog.isDuckDb) return
+    this.#planner.types.handleTransaction(true)
+if (access === 'read' || !this.#catalog.isDuckDb) return
     this.#schema = new SchemaWork({
       run: (sql) => this.#execute(sql),
       readCommitted: (sql) => this.#readCommitted(sql),
@@ -277,7 +333,7 @@ export class MeshWork {
     const { statementTimeoutMs: timeoutMs } = this.#settings
     return await untilNoConflict(inspection.clock, this.#signal, timeoutMs, async (isRepeated) => {
       // Translating a statement changes its text.
-      const anew = isRepeated ? (await this.#catalog.plan(sql)).change : undefined
+      const anew = isRepeated ? (await this.#planner.plan(sql)).change : undefined
       return await this.#changeAlone(anew ?? statement)
     })
   }
@@ -343,7 +399,8 @@ export class MeshWork {
     }
     this.#transaction = null
     this.#schema = null
-    const ending = transaction?.end(step, this.#request(step.toUpperCase(), []))
+this.#planner.types.handleTransaction(false)
+const ending = transaction?.end(step, this.#request(step.toUpperCase(), []))
     this.#ending = Promise.allSettled([ending])
     await ending
     if (schema?.hasChangedTables === true) this.#catalog.handleChange()
@@ -359,17 +416,14 @@ export class MeshWork {
     return AbortSignal.any([this.#closed.signal, this.#running.signal])
   }
 
-  /**
-   * Runs a statement. `ask` can wrap it, for example to describe it instead. `hinted` is the
-   * client's text with the hints, if the statement was derived from it.
-   */
-  async #run(
+  /** Runs a statement that COPY has written for DuckDB. */
+async #run(
     sql: string,
     values: readonly QueryValue[],
     options?: RunOptions,
   ): Promise<QueryResponse> {
     const signal = this.#nextSignal()
-    const plan = await this.#catalog.plan(sql, options?.ask === undefined ? values : undefined)
+    const plan = await this.#planner.plan(sql)
     return await this.#runPlan(sql, plan, values, signal, options)
   }
 
@@ -385,29 +439,30 @@ export class MeshWork {
     const changesTables = CHANGES_TABLES.has(verb)
     if (changesTables) this.#schema?.handleChange()
     else if (verb !== 'SELECT') await this.#schema?.beforeWrite(sql)
-    const parameters = withLists(values, plan)
+    const parameters = plan.typed?.values ?? withLists(values, plan)
     try {
       if (plan.kind === 'catalog')
         return await this.#catalog.query({ ...plan, sql: ask(plan.sql) }, parameters, signal)
       const isMarked = this.#transaction === null && verb !== 'SELECT' && this.#isSerializable
       const text = isMarked ? `${plan.sql}\n${SERIALIZABLE_MARK}` : plan.sql
       const request = this.#request(ask(text), parameters)
-      const strict = this.#settings.strictHintOf(hinted)
-      if (this.#transaction === null)
-        return await this.#sendAlone(
-          {
-            ...request,
-            hints: { ...this.#lockHints, ...this.#settings.hintsOf(hinted), ...strict },
-          },
-          signal,
-        )
-      await this.#holdCursors()
-      return await this.#transaction.execute({ ...request, hints: strict }, signal)
+      const hints = { ...this.#lockHints, ...this.#settings.hintsOf(hinted) }
+      return await this.#dispatch(request, hints, this.#settings.strictHintOf(hinted), signal)
     } catch (error) {
-      throw withClientPosition(await this.#withKeyName(error, sql), plan)
+      throw errorOfPlan(await this.#withKeyName(error, sql), plan)
     } finally {
-      if (changesTables) this.#catalog.handleChange()
+      if (changesTables) {
+        this.#catalog.handleChange()
+        this.#planner.types.forget()
+      }
     }
+  }
+
+  /** Sends a request in the open transaction, or else where the hints of `route` lead. */
+  async #dispatch(request: QueryRequest, route: Partial<RouteHints>, strict: Partial<RouteHints>, signal: AbortSignal): Promise<QueryResponse> {
+    if (this.#transaction === null) return await this.#sendAlone({ ...request, hints: { ...route, ...strict } }, signal)
+    await this.#holdCursors()
+    return await this.#transaction.execute({ ...request, hints: strict }, signal)
   }
 
   /** Adds the name of a violated key to the error, because DuckDB names only its columns. */

@@ -1,0 +1,68 @@
+/** Relates a translated statement, and its errors, to the text that the client wrote. */
+import { MeshError } from '../../../base/errors.ts'
+import { findHintComments } from '../../../sql/hint-comments.ts'
+import { SqlLexer } from '../../../sql/lexer.ts'
+import type { StatementPlan } from '../catalog/types.ts'
+import { SessionError } from '../engine-session/session-error.ts'
+import { reportError } from '../engine-session/sql-states.ts'
+import { APPROXIMATE } from './typed/numerics.ts'
+
+/** Keeps the client's comments, which carry hints, and tags for the query log. */
+export function withClientComments(translated: string, sql: string): string {
+  if (!/\/\*|--/.test(sql)) return translated
+  const hints = findHintComments(sql).starts
+  const lexer = new SqlLexer(sql, 'postgres')
+  let [before, after, hasBegun] = ['', '', false]
+  while (lexer.nextWithComments() !== null) {
+    const end = lexer.text.startsWith('--') ? '\n' : ' '
+    if (lexer.kind !== 'comment') hasBegun = true
+    else if (hasBegun && !hints.includes(lexer.start)) after += lexer.text + end
+    else before += lexer.text + end
+  }
+  return `${before}${translated} ${after}`.trimEnd()
+}
+
+/** Maps a position in the translation to the first token of the client with the same text. */
+export function originByToken(translated: string, sql: string): (position: number) => number {
+  const textOf = ({ text }: SqlLexer): string => text.toLowerCase().replaceAll('"', '')
+  return (position) => {
+    const [failed, lexer] = [new SqlLexer(translated.slice(position), 'duckdb'), new SqlLexer(sql, 'postgres')]
+    const wanted = failed.next() === null ? '' : textOf(failed).replace(/^main$/, 'public')
+    while (lexer.next() !== null) if (textOf(lexer) === wanted) return lexer.start
+    return 0
+  }
+}
+
+/** Maps an error's position in a rewritten statement back to the client's statement. */
+export function withClientPosition(error: unknown, { originOf }: Pick<StatementPlan, 'originOf'>): unknown {
+  if (!(error instanceof MeshError) || originOf === undefined) return error
+  const { position } = error.details
+  if (typeof position !== 'number') return error
+  return new MeshError(error.code, error.message, {
+    nextStep: error.nextStep,
+    details: { ...error.details, position: originOf(position) },
+    cause: error,
+  })
+}
+
+/** The translation has checked syntax, names and types, so these errors show a limit of DuckDB. */
+const LIMITS = /^42(?:000|601|70[23]|804|883|P01)$/
+/** Errors for values with which PostgreSQL still computes. */
+const BEYOND_DUCKDB = /DECIMAL\(38|HUGEINT|INT128|left.shift|\b(?:inf|nan)\b|infinit|format specifier/i
+
+/** Returns the error of a plan as its client gets it. */
+export function errorOfPlan(error: unknown, plan: StatementPlan): unknown {
+  const [difference] = plan.warnings ?? []
+  const isChecked = plan.typed !== undefined || difference !== undefined
+  if (isChecked && error instanceof MeshError && error.code === 'ERR_SQL') {
+    const { C: code = '', M: message = '' } = reportError(error, 0)
+    const isOfBinder = /^(?:Parser|Binder)$/.test(String(error.details['kind'])) || code === '42883'
+    const isDoubted = difference !== undefined && difference.message !== APPROXIMATE
+    const isOfValue = /^22(?!012)/.test(code) && (isDoubted || BEYOND_DUCKDB.test(message))
+    if (isOfValue || (isOfBinder && LIMITS.test(code)))
+      return new SessionError('0A000', `DuckDB cannot run this statement: ${message}`, {
+        hint: difference?.hint ?? 'Write it in another way, or use a PostgreSQL server.',
+      })
+  }
+  return withClientPosition(error, plan)
+}

@@ -1,0 +1,108 @@
+/**
+ * Asks DuckDB's binder for the columns of the tables and views that a statement names.
+ *
+ * A transaction asks once for each. Other statements share a cache, and carry marks by which the
+ * engine refuses them if the cache was stale.
+ */
+import type { LruMap } from '../../../base/core/lru-map.ts'
+import type { Clock } from '../../../base/time/clock.ts'
+import type { QueryValue } from '../../../query-protocol/core/query-value.ts'
+import { columnsDigest, decodeDescription, toDescription } from '../../../query-protocol/description.ts'
+import { readToEnd } from '../../../query-protocol/results/encoded-result.ts'
+import type { QueryResponse } from '../../../query-protocol/types.ts'
+import { parseTableRecord, TABLE_RECORD_QUERY } from '../../../sql/table-record.ts'
+import { textRows } from '../catalog/engine-objects.ts'
+import { changesRows } from './schema/foreign-keys.ts'
+import type { TableRecord } from './schema/tables.ts'
+import { nameParts } from './syntax/statement-text.ts'
+import type { Relation } from './typed/context.ts'
+import { typeOfColumn } from './typed/types.ts'
+
+/** The marks do not cover a table's record, and engines of older versions ignore them. */
+const CACHED_MS = 10_000
+
+export interface KnownRelation extends Relation {
+  readonly digest: string
+  readonly atMs: number
+}
+
+/** Runs one of the session's own queries where its statement would run. */
+export type Ask = (sql: string, parameters: readonly QueryValue[]) => Promise<QueryResponse>
+
+/** A table or a view, or else a type, by its name in DuckDB's SQL. */
+export interface Subject {
+  readonly kind: 'relation' | 'type'
+  readonly name: string
+}
+
+export class ColumnTypes {
+  readonly #shared: LruMap<KnownRelation>
+  readonly #database: string
+  readonly #clock: Clock
+  /** The answers in the open transaction; null outside of one. */
+  #own: Map<string, KnownRelation> | null = null
+  #hasChangedTables = false
+
+  constructor(shared: LruMap<KnownRelation>, database: string, clock: Clock) {
+    this.#shared = shared
+    this.#database = database
+    this.#clock = clock
+  }
+
+  /** Whether the answers may be stale, so that a statement needs marks. */
+  get areShared(): boolean {
+    return this.#own === null
+  }
+
+  handleTransaction(isOpen: boolean): void {
+    if (this.#hasChangedTables) this.#shared.clear()
+    this.#own = isOpen ? new Map() : null
+    this.#hasChangedTables = false
+  }
+
+  /** Forgets the answers, because tables have changed. */
+  forget(): void {
+    this.#hasChangedTables = this.#own !== null
+    ;(this.#own ?? this.#shared).clear()
+  }
+
+  known(subject: Subject): KnownRelation | undefined {
+    return this.#own === null ? this.#recent(subject) : this.#own.get(this.#keyOf(subject))
+  }
+
+  /** @throws MeshError */
+  async learn(subject: Subject, ask: Ask): Promise<KnownRelation> {
+    const { kind, name } = subject
+    const query = kind === 'type' ? `SELECT CAST(NULL AS ${name}) AS v` : `SELECT * FROM ${name}`
+    const response = await ask(toDescription(query), [])
+    const { columns: fields } = decodeDescription(response)
+    await readToEnd(response.batches)
+    const digest = columnsDigest(fields)
+    let relation = this.#hasChangedTables ? undefined : this.#recent(subject)
+    if (relation?.digest !== digest) {
+      const [table = '', schema = 'main'] = nameParts(name).toReversed()
+      const [row] = kind === 'type' ? [] : await textRows(await ask(TABLE_RECORD_QUERY, [schema, table]))
+      const record = parseTableRecord<TableRecord>(row?.[0] ?? null)
+      const declared = new Map(record?.columns.map((each) => [each.name, each.declared]))
+      relation = {
+        columns: fields.map((each) => ({ name: each.name, type: typeOfColumn(each.sqlType, declared.get(each.name)) })),
+        isTable: row !== undefined,
+        hasActions: record?.constraints.some(({ reference }) => changesRows(reference?.onDelete ?? 'a')) ?? false,
+        digest,
+        atMs: this.#clock.nowMs(),
+      }
+      if (!this.#hasChangedTables) this.#shared.set(this.#keyOf(subject), relation)
+    }
+    this.#own?.set(this.#keyOf(subject), relation)
+    return relation
+  }
+
+  #recent(subject: Subject): KnownRelation | undefined {
+    const found = this.#shared.get(this.#keyOf(subject))
+    return found !== undefined && this.#clock.nowMs() - found.atMs <= CACHED_MS ? found : undefined
+  }
+
+  #keyOf({ kind, name }: Subject): string {
+    return `${this.#database}\0${kind}\0${name}`
+  }
+}

@@ -1,0 +1,259 @@
+/**
+ * Turns a session's statements into plans. A statement about rows that PostgreSQL would run is
+ * translated by its types (`typed/`). For all others, plan-statement.ts changes single tokens.
+ */
+import { LruMap } from '../../../base/core/lru-map.ts'
+import { MeshError } from '../../../base/errors.ts'
+import { StatementParser } from '../../../engines/postgres/statements/statement-parser.ts'
+import { cannotDescribe } from '../../../query-protocol/description.ts'
+import { columnsMark } from '../../../sql/column-marks.ts'
+import { firstWord } from '../../../sql/statements.ts'
+import { objectsQuery, TABLE_LISTS } from '../catalog/engine-objects.ts'
+import type { Catalog, CatalogSession, StatementPlan } from '../catalog/types.ts'
+import { SessionError } from '../engine-session/session-error.ts'
+import type { PostgresInspection } from '../inspection.ts'
+import { originByToken, withClientComments, withClientPosition } from './client-text.ts'
+import { type Ask, ColumnTypes, type KnownRelation, type Subject } from './column-types.ts'
+import { mayNameSchema, qualifyOwnSchema } from './own-schema.ts'
+import { isForCatalog, mentionsPostgres, planStatement, type SessionFacts, sessionValues } from './plan-statement.ts'
+import { completeQuery, neededTables, needsTables } from './schema/complete-query.ts'
+import { checkSearchPath, schemasOfPath } from './schema/search-path.ts'
+import { closeOffsets, hasSpacedOffset } from './schema/spaced-offsets.ts'
+import { type Parsed, parseStatement } from './syntax/parse.ts'
+import { StatementText } from './syntax/statement-text.ts'
+import { findNames, statementOf } from './syntax/syntax-tree.ts'
+import type { ClientParameters } from './typed/parameters.ts'
+import { isAboutRows, isOwnFunction, mayChangeData, refusalOf, type Translation, translateStatement } from './typed/translate.ts'
+import { UNKNOWN } from './typed/types.ts'
+
+const CACHED_MAX = 1024
+/** The cached statements have at most this many characters together. Their trees are far larger. */
+const CACHED_CHARACTERS_MAX = 1 << 20
+const STATEMENT_CHARACTERS_MAX = 16_384
+const VERSION = '15.0'
+
+interface Statement extends Parsed {
+  /** Whether PostgreSQL may run it, and it is about the rows of the database. */
+  readonly isTyped: boolean
+  readonly needsTables: boolean
+}
+
+/** State that the sessions of a node share. */
+interface Shared {
+  readonly parser: StatementParser
+  /** Null for a text that PostgreSQL's parser refuses. */
+  readonly statements: LruMap<Statement | null>
+  readonly relations: LruMap<KnownRelation>
+}
+
+const sharedByNode = new WeakMap<PostgresInspection, Shared>()
+
+function sharedOf(inspection: PostgresInspection): Shared {
+  const known = sharedByNode.get(inspection)
+  if (known !== undefined) return known
+  const parser = new StatementParser()
+  const shared: Shared = {
+    parser,
+    statements: new LruMap(CACHED_MAX, CACHED_CHARACTERS_MAX),
+    relations: new LruMap(CACHED_MAX),
+  }
+  sharedByNode.set(inspection, shared)
+  inspection.onClose("PostgreSQL's parser", () => Promise.resolve(parser.close()))
+  return shared
+}
+
+export interface PlannerDeps {
+  readonly inspection: PostgresInspection
+  readonly database: string
+  readonly session: CatalogSession
+  readonly catalog: Catalog
+}
+
+export interface PlanRequest extends ClientParameters {
+  /** Returns a way to ask the copy at which a read or a change would run. */
+  readonly asking: (isChange: boolean) => Ask
+}
+
+/** Interrupts a translation that needs to ask DuckDB. */
+class Unknown extends Error {
+  readonly subject: Subject
+
+  constructor(subject: Subject) {
+    super(subject.name)
+    this.subject = subject
+  }
+}
+
+export class Planner {
+  readonly types: ColumnTypes
+  readonly #deps: PlannerDeps
+  readonly #shared: Shared
+
+  constructor(deps: PlannerDeps) {
+    const { inspection, database } = deps
+    this.#deps = deps
+    this.#shared = sharedOf(inspection)
+    this.types = new ColumnTypes(this.#shared.relations, database, inspection.clock)
+  }
+
+  /**
+   * Plans one statement. If PostgreSQL's parser refuses it, it goes to the mesh unchanged: it may
+   * be in DuckDB's own syntax, and otherwise the engine explains the mistake.
+   * @param request absent for a statement that the port has written for DuckDB
+   * @throws MeshError, SessionError
+   */
+  async plan(sql: string, request?: PlanRequest): Promise<StatementPlan> {
+    const plan = await this.#plan(sql, request).catch((error: unknown) => unchecked(sql, error))
+    if (plan.kind === 'catalog' || plan.change !== undefined) return plan
+    const qualified = await this.#qualified(plan.sql)
+    return qualified === plan.sql ? plan : { ...plan, sql: qualified, originOf: () => 0 }
+  }
+
+  async #plan(sql: string, request?: PlanRequest): Promise<StatementPlan> {
+    const { catalog, session } = this.#deps
+    const statement = catalog.isDuckDb || mentionsPostgres(sql) ? await this.#parse(sql) : null
+    if (statement === null) return { kind: 'mesh', sql }
+    const facts = await this.#facts(statement.sql)
+    if (!catalog.isDuckDb) return await this.#respelled(sql, statement, facts)
+    const path = schemasOfPath(session.setting?.('search_path') ?? '')
+    if (path.length > 0) checkSearchPath(statement.tree, path, await catalog.objects(objectsQuery()))
+    const parsed = statement.needsTables ? await this.#completed(statement, request) : statement
+    // The tokens of a statement that was cut cannot be changed.
+    const respell = async (): Promise<StatementPlan> =>
+      statement.sql === sql ? await this.#respelled(parsed.sql, parsed, facts) : { kind: 'mesh', sql }
+    if (statement.sql !== sql && !isAboutRows(statementOf(parsed.tree)))
+      return planStatement(sql, await this.#shared.parser.tree(sql), facts)
+    if (!statement.isTyped || request === undefined) return await respell()
+    const [translation, marks] = await this.#translate(sql, parsed, facts, request)
+    const { warnings, values, typeIds } = translation
+    if (translation.sql === null) {
+      const plan = await respell()
+      return { ...plan, sql: plan.sql + marks, warnings }
+    }
+    const written = withClientComments(translation.sql, sql) + marks
+    const originOf = originByToken(written, sql)
+    return { kind: 'mesh', sql: written, originOf, warnings, typed: { values, typeIds } }
+  }
+
+  async #parse(sql: string): Promise<Statement | null> {
+    const { parser, statements } = this.#shared
+    const known = statements.get(sql)
+    if (known !== undefined) return known
+    const statement = await parseStatement(sql, (text) => parser.tree(text)).then(inspect, ignoreSyntax)
+    if (sql.length <= STATEMENT_CHARACTERS_MAX) statements.set(sql, statement)
+    return statement
+  }
+
+  async #facts(sql: string): Promise<SessionFacts> {
+    const { catalog, database, session } = this.#deps
+    const { isDuckDb } = catalog
+    const publicSchema = isDuckDb && /\bpublic\b/i.test(sql) ? await catalog.publicSchema() : 'main'
+    const { user, setting } = session
+    return { user, database, version: VERSION, publicSchema, setting, isDuckDb }
+  }
+
+  /** The keys are read anew each time, because any node may have changed them. */
+  async #completed(parsed: Parsed, request?: PlanRequest): Promise<Parsed> {
+    const { sql, tree, reparse } = parsed
+    const objects = await this.#deps.catalog.objects(objectsQuery([...TABLE_LISTS, 'indexes'], neededTables(tree)))
+    const completed = completeQuery(sql, tree, objects, request?.values ?? null)
+    return completed === sql ? parsed : await reparse(completed)
+  }
+
+  async #respelled(sql: string, { tree, reparse, sql: parsed }: Parsed, facts: SessionFacts): Promise<StatementPlan> {
+    if (parsed !== sql || !mentionsPostgres(sql)) return { kind: 'mesh', sql }
+    const plan = planStatement(sql, tree, facts)
+    if (plan.kind === 'catalog' || plan.change !== undefined || !hasSpacedOffset(sql)) return plan
+    const objects = await this.#deps.catalog.objects(objectsQuery(TABLE_LISTS, neededTables(tree)))
+    const closed = await reparse(closeOffsets(sql, tree, objects))
+    return planStatement(closed.sql, closed.tree, facts)
+  }
+
+  /** Translates again whenever it has asked for a table. Also returns the marks for the engine. */
+  async #translate(sql: string, { tree }: Parsed, facts: SessionFacts, request: PlanRequest): Promise<readonly [Translation, string]> {
+    const statement = statementOf(tree)
+    const used = { relation: new Map<string, KnownRelation>(), type: new Map<string, KnownRelation>() }
+    const cached: Subject[] = []
+    const lookUp = (subject: Subject): KnownRelation => {
+      const own = used[subject.kind].get(subject.name)
+      const found = own ?? this.types.known(subject)
+      if (found === undefined) throw new Unknown(subject)
+      if (own === undefined && this.types.areShared) cached.push(subject)
+      used[subject.kind].set(subject.name, found)
+      return found
+    }
+    const learn = async (subject: Subject): Promise<void> => {
+      const ask = request.asking(request.values !== null && mayChangeData(statement))
+      const name = await this.#qualified(subject.name)
+      try {
+        used[subject.kind].set(subject.name, await this.types.learn({ ...subject, name }, ask))
+      } catch (error) {
+        throw withClientPosition(error, { originOf: () => originByToken(name, sql)(0) })
+      }
+    }
+    const environment = {
+      ...sessionValues(facts),
+      relation: (name: string) => lookUp({ kind: 'relation', name }),
+      type: (name: string) => lookUp({ kind: 'type', name }).columns[0]?.type ?? UNKNOWN,
+    }
+    for (;;) {
+      let doubted: Subject[]
+      try {
+        return [translateStatement(statement, environment, request), await this.#marks(used.relation)]
+      } catch (error) {
+        // A refusal never reaches the engine, which would notice stale columns.
+        doubted = error instanceof Unknown ? [error.subject] : error instanceof SessionError ? cached.splice(0) : []
+        if (doubted.length === 0) throw error
+      }
+      try {
+        for (const subject of doubted) await learn(subject)
+      } catch (error) {
+        // A node without a copy does not know that the database has another engine.
+        if (cannotDescribe(error)) return [{ sql: null, values: [], typeIds: [], warnings: [] }, '']
+        throw error
+      }
+    }
+  }
+
+  async #marks(relations: ReadonlyMap<string, KnownRelation>): Promise<string> {
+    let marks = ''
+    for (const [name, { digest }] of this.types.areShared ? relations : [])
+      marks += `\n${columnsMark({ relation: await this.#qualified(name), digest })}`
+    return marks
+  }
+
+  async #qualified(sql: string): Promise<string> {
+    const { catalog, database } = this.#deps
+    if (!catalog.isDuckDb || !mayNameSchema(sql, database)) return sql
+    return qualifyOwnSchema(sql, await catalog.ownSchema())
+  }
+}
+
+function inspect(parsed: Parsed): Statement {
+  const { sql, tree } = parsed
+  const named = findNames(tree)
+  const isOfRows = isAboutRows(statementOf(tree)) && !isForCatalog(named)
+  return {
+    ...parsed,
+    isTyped: isOfRows && ![...named.functions].some(isOwnFunction),
+    needsTables: isOfRows && needsTables(tree, new StatementText(sql)),
+  }
+}
+
+/** Ignores syntax errors, because the database's engine explains its own syntax better. */
+function ignoreSyntax(error: unknown): null {
+  if (error instanceof MeshError && error.code === 'ERR_SQL') return null
+  throw error
+}
+
+/** Lets a query that is too large for the parser or the translator run with a warning. */
+function unchecked(sql: string, error: unknown): StatementPlan {
+  const isTooDeep = error instanceof RangeError && /call stack|string length/.test(error.message)
+  if (!isTooDeep && !(error instanceof MeshError && error.code === 'ERR_QUERY_TOO_LARGE')) throw error
+  const difference = {
+    message: "a statement that is so long or so deeply nested follows DuckDB's rules",
+    hint: 'Split it, pass its values as parameters, or use COPY.',
+  }
+  if (firstWord(sql, 'duckdb') !== 'SELECT') throw refusalOf(difference)
+  return { kind: 'mesh', sql, warnings: [difference] }
+}

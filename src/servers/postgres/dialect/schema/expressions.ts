@@ -1,0 +1,87 @@
+/** Translates the expressions in the definition of a table: defaults, checks, keys and conversions. */
+import type { Fields } from '../syntax/syntax-tree.ts'
+import { nameParts, type StatementText } from '../syntax/statement-text.ts'
+import { assign, convert, settle } from '../typed/casts.ts'
+import { type Environment, innerScope, NotPostgres, type Scope, valueOf } from '../typed/context.ts'
+import { nameSql } from '../typed/sql-text.ts'
+import { beginTranslation, refusalOf } from '../typed/translate.ts'
+import { typeOfName } from '../typed/type-names.ts'
+import { BOOL, castAs, type SqlType, typeOfColumn, type Value } from '../typed/types.ts'
+import type { Draft } from './draft.ts'
+import { type Column, isSameTable, nameOf, type Table } from './tables.ts'
+
+export type SessionValues = Omit<Environment, 'relation' | 'type'>
+
+export interface Definition {
+  readonly draft: Draft
+  readonly text: StatementText
+  readonly table: Table
+  readonly session: SessionValues
+}
+
+/** The types of the columns that the statement defines, which DuckDB has not listed yet. */
+const defined = new WeakMap<Column, SqlType>()
+
+export function typeOf(column: Column): SqlType {
+  return defined.get(column) ?? typeOfColumn(column.type, column.declared)
+}
+
+/** Returns null if PostgreSQL would refuse the definition, which is then DuckDB's own. */
+function attempt<T>({ draft, table, session }: Definition, work: (scope: Scope) => T): T | null {
+  const isEnum = (name: string): boolean =>
+    draft.objects.types.some((each) => isSameTable(nameOf(each, 'type_name'), draft.dottedName(nameParts(name))))
+  const environment: Environment = {
+    ...session,
+    relation: (name) => {
+      throw new NotPostgres(name)
+    },
+    type: (name) => ({ name: isEnum(name) ? 'enum' : 'native' }),
+  }
+  const [outer, differences] = beginTranslation(environment, { values: [], typeIds: [] }, true)
+  const columns = table.columns.map((each) => ({ name: each.name, sql: nameSql(each.name), type: typeOf(each) }))
+  try {
+    const result = work(innerScope(outer, [{ alias: table.name, columns }]))
+    const [difference] = differences.values()
+    if (difference !== undefined) throw refusalOf(difference)
+    return result
+  } catch (error) {
+    if (error instanceof NotPostgres) return null
+    throw error
+  }
+}
+
+/** Notes the type of a column whose `type` has just been set from this `TypeName`. */
+export function noteType(definition: Definition, column: Column, typeName: Fields): void {
+  const listed = typeOfColumn(column.type, column.declared)
+  const isNested = /\].*\]/s.test(column.type)
+  const type = listed.name !== 'native' || isNested ? listed : attempt(definition, ({ context }) => typeOfName(typeName, context))
+  defined.set(column, type ?? listed)
+}
+
+/** Returns a condition or a key in parentheses. `written` stands for it in DuckDB's own SQL. */
+export function expressionSql(definition: Definition, node: unknown, written: string, isCondition = true): string {
+  const sql = attempt(definition, (scope) => {
+    const value = valueOf(node, scope)
+    return (isCondition ? convert(value, BOOL, scope.context) : settle(value, scope.context)).sql
+  })
+  return sql?.startsWith('(') === true && sql.endsWith(')') ? sql : `(${sql ?? written})`
+}
+
+/** Reads an expression with the types that the columns have now; null for DuckDB's own SQL. */
+export function readExpression(definition: Definition, node: unknown): Value | null {
+  return attempt(definition, (scope) => valueOf(node, scope))
+}
+
+/**
+ * Converts a value for a column. It leaves out a cast that DuckDB adds by itself, because
+ * frameworks compare a default with the one that they have declared.
+ */
+export function assignedSql(definition: Definition, value: Value | null, column: Column): string | null {
+  if (value === null) return null
+  const assigned = attempt(definition, ({ context }) => assign(value, typeOf(column), context))
+  if (assigned === null) return null
+  const { sql, constant } = value
+  const isPlainNumber = /^(?:int|numeric|float8)/.test(assigned.type.name) && /^-?\d{1,15}(?:\.\d{1,12})?$/.test(constant ?? '')
+  const isPlain = constant === null || isPlainNumber || assigned.sql === castAs(sql, assigned.type).sql
+  return isPlain ? sql : assigned.sql
+}

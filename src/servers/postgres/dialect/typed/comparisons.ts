@@ -1,0 +1,152 @@
+/** Compares values, rows, and a value with the items of a list. */
+import { apply } from './apply.ts'
+import { commonType, convert, expectSortable, unify } from './casts.ts'
+import { flatItems, untypedText } from './constants.ts'
+import { type Context, NotPostgres } from './context.ts'
+import { jsonKey } from './functions/json.ts'
+import { digitsOf, exactTo, expectExact } from './numerics.ts'
+import { bound, fill, listSql } from './sql-text.ts'
+import {
+  arrayOf,
+  BOOL,
+  FLOAT8,
+  isArray,
+  isInteger,
+  isJson,
+  itemOf,
+  NULL,
+  TEXT,
+  type Value,
+} from './types.ts'
+
+const COMPARISON = /^(?:[<>]=?|=|<>|IS (?:NOT )?DISTINCT FROM)$/
+const ORDERING = /^[<>]=?$/
+
+export function condition(sql: string): Value {
+  return { sql: `(${sql})`, type: BOOL }
+}
+
+/** Applies any operator with two operands. */
+export function operate(operator: string, a: Value, b: Value, context: Context): Value {
+  if (!COMPARISON.test(operator)) return apply(operator, [a, b], context)
+  if (isRow(a) && isRow(b)) return compareRows(operator, a.items, b.items, context)
+  const [left, right] = comparable(operator, [a, b], context)
+  return condition(`${left?.sql} ${operator} ${right?.sql}`)
+}
+
+/** Whether a value is written as `(a, b)`. Other rows count NULLs as equal, as DuckDB's do. */
+export function isRow(value: Value): value is Value & { readonly items: readonly Value[] } {
+  return value.type.declared === 'row' && value.items !== undefined
+}
+
+/** Returns expressions that DuckDB compares as PostgreSQL compares these values. */
+export function comparable(operator: string, values: readonly Value[], context: Context): Value[] {
+  const types = values.map(({ type }) => type)
+  if (types.every(isInteger)) return [...values]
+  const common = commonType(types)
+  const all = (type = common): Value[] => values.map((each) => convert(each, type, context))
+  const isOrdering = ORDERING.test(operator)
+  if (common.name === 'enum') return asLabels(values, isOrdering, context)
+  if (common.name === 'numeric') return asExact(all(), context)
+  if (isJson(common) && !isOrdering) return all({ name: 'jsonb' }).map(jsonKey)
+  if (isOrdering || common.name === 'record' || isJson(itemOf(common)))
+    for (const value of values) expectSortable(value, context)
+  // The spaces at the end of a char(n) do not count, and no stored one has any.
+  if (types.every(({ name, declared }) => name === 'unknown' || declared === 'bpchar') && common.declared)
+    return all().map((each) => (each.constant?.endsWith(' ') ? { ...each, sql: `rtrim(${each.sql}, ' ')` } : each))
+  const isMixed = types.some(({ name }) => name !== 'unknown' && name !== 'float4')
+  if (common.name === 'float4' && isMixed && values.length === 2) return all(FLOAT8)
+  expectExact({ type: common }, context)
+  return unify(values, context)
+}
+
+/** DuckDB compares an enum with a text by the alphabet. */
+function asLabels(values: readonly Value[], isOrdering: boolean, context: Context): Value[] {
+  const typed = values.find(({ type }) => type.name === 'enum') as Value
+  return values.map((value) => {
+    if (value.type.name !== 'unknown') return value
+    const text = convert(value, TEXT, context)
+    return isOrdering ? { sql: `cast_to_type(${text.sql}, ${typed.sql})`, type: typed.type } : text
+  })
+}
+
+/** One number with endless digits can be compared exactly with any that have an end. */
+function asExact(values: readonly Value[], context: Context): Value[] {
+  const endless = values.filter((value) => value.exactTo !== undefined)
+  const scale = values.reduce(
+    (most, value) => Math.max(most, value.exactTo ? 0 : (digitsOf(value.type)?.scale ?? 0)),
+    0,
+  )
+  const exact = values.map((value) =>
+    exactTo(endless.length === 1 ? value : { ...value, exactTo: undefined }, scale, context),
+  )
+  return unify(exact, context)
+}
+
+/** Compares field by field, because DuckDB counts the NULLs in rows as equal. */
+function compareRows(
+  operator: string,
+  left: readonly Value[],
+  right: readonly Value[],
+  context: Context,
+): Value {
+  if (left.length !== right.length) throw new NotPostgres('rows of different lengths')
+  const pairs = (how: string): string[] =>
+    left.map((each, at) => operate(how, each, right[at] as Value, context).sql)
+  if (!ORDERING.test(operator))
+    return condition(pairs(operator).join(/^=|NOT/.test(operator) ? ' AND ' : ' OR '))
+  const equal = pairs('=')
+  return condition(
+    pairs(operator).reduceRight(
+      (rest, own, at) => `CASE WHEN ${equal[at]} THEN ${rest} ELSE ${own} END`,
+    ),
+  )
+}
+
+/** Writes `value IN (items)`. */
+export function isAmong(value: Value, items: readonly Value[], context: Context): Value {
+  const isConstant = items.every(({ constant }) => constant !== undefined)
+  const isAlike = items.every(({ type }) => type.name === value.type.name)
+  if (value.type.name === 'record' || !(isConstant || isAlike))
+    return condition(items.map((item) => operate('=', value, item, context).sql).join(' OR '))
+  const [left, ...list] = comparable('=', [value, ...items], context)
+  return condition(`${left?.sql} IN (${listSql(list)})`)
+}
+
+const CONTAINS = `CASE WHEN len($2) = 0 THEN false WHEN list_contains($2, $1) THEN true
+  WHEN $1 IS NOT NULL AND list_count($2) = len($2) THEN false END`
+
+/** Writes `value operator ANY (array)`, or ALL. */
+export function quantify(
+  operator: string,
+  isAny: boolean,
+  [value, given]: readonly [Value, Value],
+  context: Context,
+): Value {
+  const isMembership = operator === (isAny ? '=' : '<>')
+  const negated = ({ sql }: Value): Value => condition(isAny ? sql : `NOT ${sql}`)
+  const items = itemsOf(given)
+  if (items.length > 0 && isMembership && value.type.name !== 'float4')
+    return negated(isAmong(value, items, context))
+  const isUntyped = given.type.name === 'unknown' || value.type.name === 'enum'
+  const array = isUntyped ? convert(given, arrayOf(commonType([value.type])), context) : given
+  if (!isArray(array.type)) throw new NotPostgres('ANY of no array')
+  const item = { sql: 'item_', type: itemOf(array.type) }
+  const left = value.type.name === 'unknown' ? convert(value, item.type, context) : value
+  if (isMembership) {
+    const [sought, each] = comparable('=', [left, item], context) as [Value, Value]
+    if (each.sql === item.sql) return negated(condition(fill(CONTAINS, sought.sql, array.sql)))
+  }
+  const results = bound([left.sql, array.sql], (sql, list) => {
+    const result = operate(operator, { sql, type: left.type }, item, context)
+    return `list_transform(${list}, lambda item_: ${result.sql})`
+  })
+  return negated(condition(fill(CONTAINS, String(isAny), results)))
+}
+
+/** Returns the items of an array that the statement spells out; otherwise none. */
+function itemsOf({ items, constant, parameter, type }: Value): readonly Value[] {
+  if (type.name !== 'unknown' || parameter !== undefined || typeof constant !== 'string')
+    return items ?? []
+  return flatItems(constant).map((text) => (text === null ? NULL : untypedText(text)))
+}

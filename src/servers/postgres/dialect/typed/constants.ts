@@ -1,0 +1,156 @@
+/** Reads constants and parameters as PostgreSQL does, once their type is known. */
+import { isIPv4, isIPv6, SocketAddress } from 'node:net'
+import { sqlString } from '../../../../sql/quoting.ts'
+import { engineLiteral, engineParameter, jsonbText, plainNumeric } from '../../encoding/literals.ts'
+import type { TypeName } from '../../encoding/types.ts'
+import { SessionError } from '../../engine-session/session-error.ts'
+import {
+  type ArrayItem,
+  parseArrayLiteral,
+} from '../../../../query-protocol/results/postgres/array-literal.ts'
+import { unsupported } from '../schema/draft.ts'
+import type { Fields } from '../syntax/syntax-tree.ts'
+import { type Context, NotPostgres } from './context.ts'
+import { typeOfNumber, widest } from './numerics.ts'
+import {
+  arrayOf,
+  BOOL,
+  castAs,
+  decimal,
+  INT4,
+  INT8,
+  isArray,
+  isOffered,
+  itemOf,
+  NULL,
+  type SqlType,
+  UNKNOWN,
+  type Value,
+} from './types.ts'
+
+/** @param fields the fields of an `A_Const` */
+export function constantOf(fields: Fields, context: Context): Value {
+  const content = (name: string): unknown => (fields[name] as Fields)[name]
+  if ('sval' in fields) return untypedText(String(content('sval') ?? ''))
+  if ('ival' in fields) return numberOf(String(content('ival') ?? 0))
+  if ('fval' in fields) return numberOf(String(content('fval')).replaceAll('_', ''))
+  if ('boolval' in fields) return { sql: String(content('boolval') ?? false), type: BOOL }
+  if (!('bsval' in fields)) return NULL
+  return readAs(untypedText(String(content('bsval'))), { name: 'bit' }, context)
+}
+
+export function untypedText(constant: string): Value {
+  return { sql: sqlString(constant), type: UNKNOWN, constant }
+}
+
+function numberOf(written: string): Value {
+  if (/^-?0[xob]/i.test(written)) throw new NotPostgres(written)
+  if (!/^-?\d{1,19}$/.test(written)) return numericOf(plainNumeric(written))
+  const number = BigInt(written)
+  const constant = String(number)
+  if (BigInt.asIntN(32, number) === number) return { sql: constant, type: INT4, constant }
+  if (BigInt.asIntN(64, number) === number) return { ...castAs(constant, INT8), constant }
+  return numericOf(constant)
+}
+
+function numericOf(constant: string): Value {
+  const type = typeOfNumber(constant)
+  const isLiteral = (type.digits?.scale ?? 0) > 0
+  return { sql: isLiteral ? constant : castAs(sqlString(constant), type).sql, type, constant }
+}
+
+/**
+ * Gives a value of the type `unknown` a type. It keeps all its digits and characters, whatever size
+ * the type has. @throws NotPostgres for a text that PostgreSQL refuses, SessionError
+ */
+export function readAs(value: Value, wanted: SqlType, context: Context): Value {
+  try {
+    return read(value, wanted, context)
+  } catch (error) {
+    const isInvalid = error instanceof SessionError && /^22(?:P02|007)$/.test(error.code)
+    throw isInvalid ? new NotPostgres(error.message) : error
+  }
+}
+
+function read({ constant = null, parameter }: Value, wanted: SqlType, context: Context): Value {
+  const { parameters, timeZone } = context
+  const { name } = itemOf(wanted)
+  if (name === 'native' && constant !== null) return readNested(constant, wanted, context)
+  if (name === 'record') throw unsupported('a text as a row', 'Write ROW(…).')
+  const text = constant === null ? null : canonicalText(constant, wanted, context)
+  const type = typeFor(text, wanted)
+  const form = { name: readerOf(name), isArray: isArray(wanted) }
+  if (text?.toLowerCase() === 'now' && /^(?:date|timestamp)/.test(wanted.name))
+    return castAs('now()', type)
+  if (parameter !== undefined) {
+    const isText = text === null || wanted.name === 'numeric'
+    const bound = isText ? text : engineParameter(form, text, timeZone)
+    return { ...parameters.place(parameter, type, bound), constant: text }
+  }
+  if (text === null) return { ...castAs('NULL', type), constant: null }
+  if (wanted.name === 'numeric') return numericOf(text)
+  const sql = form.name === 'text' && !form.isArray ? sqlString(text) : engineLiteral(form, text, timeZone)
+  const needsCast = /^(?:enum|json|numeric)/.test(name)
+  return { sql: needsCast ? castAs(sql, type).sql : sql, type, constant: text }
+}
+
+function readerOf(name: string): TypeName {
+  if (name === 'bit') return 'varbit'
+  return isOffered(name) && !name.startsWith('json') ? (name as TypeName) : 'text'
+}
+
+function typeFor(text: string | null, wanted: SqlType): SqlType {
+  const { name } = itemOf(wanted)
+  const items = text !== null && isArray(wanted) ? flatItems(text) : [text]
+  if (name !== 'numeric') return isOffered(name) ? { name: wanted.name } : wanted
+  const types = items.flatMap((item) => (item === null ? [] : typeOfNumber(plainNumeric(item))))
+  const type = types.length > 0 ? widest(types) : decimal(1, wanted.digits?.scale ?? 0)
+  return isArray(wanted) ? arrayOf(type) : type
+}
+
+/** Returns the items of an array's text; none if it is malformed, which its reader reports. */
+export function flatItems(text: string): Array<string | null> {
+  let items: readonly ArrayItem[]
+  try {
+    items = parseArrayLiteral(text.trim())
+  } catch (error) {
+    if (error instanceof RangeError) return []
+    throw error
+  }
+  if (items.some(Array.isArray)) throw severalDimensions()
+  return items as Array<string | null>
+}
+
+export function severalDimensions(): SessionError {
+  return unsupported('an array with several dimensions', 'Use JSON, or a flat array.')
+}
+
+/** Reads `'{{1},{2}}'` for a list of lists. Any other text for DuckDB's types is in its syntax. */
+function readNested(text: string, wanted: SqlType, { timeZone }: Context): Value {
+  const isOfTexts = /^(?:VARCHAR|\w*INT\w*|DOUBLE|BOOLEAN)(?:\[\])+$/.test(wanted.engine ?? '')
+  if (!isOfTexts || !text.startsWith('{')) throw new NotPostgres(text)
+  return castAs(engineLiteral({ name: 'text', isArray: true }, text, timeZone), wanted)
+}
+
+function canonicalText(text: string, { name, declared }: SqlType, context: Context): string {
+  if (name === 'numeric') return plainNumeric(text)
+  if (name === 'jsonb') return jsonbText(text)
+  if (name.endsWith('foreign') && !isCanonical(text, declared))
+    context.differs(
+      `DuckDB keeps a value of the type ${declared} as the text that it gets`,
+      'Write it as PostgreSQL prints it, or use text.',
+    )
+  return text
+}
+
+/** Whether PostgreSQL would print a value of one of its own types just as it is written. */
+function isCanonical(text: string, declared?: string): boolean {
+  if (declared === 'xml' || text === '{}') return true
+  if (declared === 'macaddr') return /^(?:[\da-f]{2}:){5}[\da-f]{2}$/.test(text)
+  const [address = '', bits] = text.split('/')
+  const hostBits = isIPv4(address) ? '32' : '128'
+  const hasUsualBits = declared === 'cidr' ? bits !== undefined : bits !== hostBits
+  if (!hasUsualBits || (declared !== 'inet' && declared !== 'cidr')) return false
+  if (!isIPv6(address)) return isIPv4(address)
+  return new SocketAddress({ address, family: 'ipv6' }).address === address
+}

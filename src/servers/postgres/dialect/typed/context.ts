@@ -1,0 +1,108 @@
+/** The state of one translation, and the names that an expression can see. */
+import { unsupported } from '../schema/draft.ts'
+import type { Fields } from '../syntax/syntax-tree.ts'
+import type { Parameters } from './parameters.ts'
+import type { Field, SqlType, Value } from './types.ts'
+
+/** PostgreSQL would not run the statement, so it is taken as DuckDB's own SQL. */
+export class NotPostgres extends Error {
+  override readonly name = 'NotPostgres'
+}
+
+export interface Relation {
+  readonly columns: ReadonlyArray<Pick<Field, 'name' | 'type'>>
+  readonly isTable: boolean
+  /** Whether a foreign key changes its rows when those of another table change. */
+  readonly hasActions: boolean
+}
+
+/** The facts about the database and the session that a translation needs. */
+export interface Environment {
+  /** Looks up a table or a view by its name in DuckDB's SQL. */
+  readonly relation: (name: string) => Relation
+  /** Looks up a type that PostgreSQL has not built in, by its name in DuckDB's SQL. */
+  readonly type: (name: string) => SqlType
+  /** DuckDB's name of the schema `public`. */
+  readonly publicSchema: string
+  readonly timeZone: string
+  /** SQL for session values such as `current_user`, keyed by function name. */
+  readonly constants: ReadonlyMap<string, string>
+  readonly setting: (name: string) => string | undefined
+}
+
+/** A way in which DuckDB's answer may not be PostgreSQL's. */
+export interface Difference {
+  readonly message: string
+  readonly hint: string
+}
+
+export interface Context extends Environment {
+  readonly parameters: Parameters
+  /** Whether the database keeps the expression, in a view or in the definition of a table. */
+  readonly isStored: boolean
+/** Whether the statement uses a list of lists, for which `NotPostgres` proves nothing. */
+hasNestedList: boolean
+  /** Records a difference. It becomes a warning of a read, and the refusal of a change. */
+  readonly differs: (message: string, hint?: string) => void
+  /** Expressions and queries contain each other, so their modules call each other through these. */
+  readonly expression: (node: unknown, scope: Scope) => Value
+  readonly query: (node: unknown, scope: Scope) => Query
+}
+
+/** A statement that returns rows. */
+export interface Query {
+  readonly columns: readonly Field[]
+  /** Whether a column may be replaced by another expression without changing the rows. */
+  readonly isPlain: boolean
+  /** Writes the statement with these in place of its columns. */
+  readonly sqlWith: (columns: readonly Field[]) => string
+}
+
+/** An item of FROM. */
+export interface Source {
+  readonly alias: string
+  readonly schema?: string | undefined
+  /** Whether an outer join may find no row of it. */
+  readonly isOptional?: boolean
+  readonly columns: readonly Field[]
+}
+
+export interface Scope {
+  readonly context: Context
+  readonly outer: Scope | null
+  readonly sources: readonly Source[]
+  /** The columns of `*`, which can be named without their table. */
+  readonly columns: readonly Field[]
+  /** The queries of WITH. */
+  readonly queries: ReadonlyMap<string, Relation['columns']>
+  /** Whether a column means the same to DuckDB without the name of its table. */
+  readonly isClear?: ((column: string) => boolean) | undefined
+}
+
+export function innerScope(outer: Scope, sources: readonly Source[] = []): Scope {
+  const { context, queries } = outer
+  return { context, outer, queries, sources, columns: sources.flatMap(({ columns }) => columns) }
+}
+
+export function valueOf(node: unknown, scope: Scope): Value {
+  return scope.context.expression(node, scope)
+}
+
+/** Fields that say only where or how a node was written. */
+const SPELLING = /^(?:\w*location|\w*list_(?:start|end)|\w+format)$/
+
+/**
+ * Refuses a node with a field that its translation does not know, so that no clause is dropped.
+ * @param known the names of the fields, with spaces between them
+ * @throws SessionError
+ */
+export function expectOnly(fields: Fields, known: string): void {
+  for (const name in fields)
+    if (!` ${known} `.includes(` ${name} `) && !SPELLING.test(name)) throw unsupportedSyntax(name)
+}
+
+/** @param name the parser's name for a node or a field, such as `intoClause` */
+export function unsupportedSyntax(name: string): Error {
+  const words = name.replaceAll(/(?<=[a-z])(?=[A-Z])|_/g, ' ').toLowerCase()
+  return unsupported(`this syntax (${words})`, 'Write the statement without it.')
+}

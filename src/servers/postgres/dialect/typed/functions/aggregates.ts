@@ -1,0 +1,57 @@
+/** Aggregates and window functions. */
+import { expectSortable } from '../casts.ts'
+import { divide, digitsOf } from '../numerics.ts'
+import { isVolatile } from '../sql-text.ts'
+import { castAs, decimal, DECIMAL_DIGITS_MAX, NUMERIC, type Value } from '../types.ts'
+import { type Call, type Rules, SAME } from './rule.ts'
+
+function plain({ name, args, aggregate }: Call): string {
+  return aggregate(name, ...args.map(({ sql }) => sql))
+}
+
+function sum({ args: [{ sql, type }], aggregate }: Call): Value {
+  const digits = digitsOf(type)
+  if (digits === undefined) return { sql: aggregate('sum', sql), type: NUMERIC }
+  return castAs(aggregate('sum', sql), decimal(DECIMAL_DIGITS_MAX, digits.scale, type.hasOtherText))
+}
+
+function average(call: Call): Value {
+  const [{ sql }] = call.args
+  const count = castAs(`nullif(${call.aggregate('count', sql)}, 0)`, decimal(19, 0))
+  const exactTo = isVolatile(sql) ? undefined : divide(sum(call), count).exactTo
+  return { sql: plain(call), type: NUMERIC, exactTo }
+}
+
+/** DuckDB returns NaN or fails where a variance is 0, and PostgreSQL returns NULL. */
+function unlessConstant(call: Call): string {
+  const { name, args: [y, x], aggregate } = call
+  const spreads = name === 'corr' ? ['regr_sxx', 'regr_syy'] : ['regr_sxx']
+  const vary = spreads.map((spread) => `${aggregate(spread, y.sql, x.sql)} <> 0`)
+  return `CASE WHEN ${vary.join(' AND ')} THEN ${plain(call)} END`
+}
+
+export const AGGREGATE_RULES: Rules = {
+  'sum (int2|int4)': (call) => castAs(plain(call), call.result),
+  'sum (int8|numeric)': sum,
+  'sum (float8)': SAME,
+  'avg (int.|numeric)': average,
+  'avg (float.)': SAME,
+  'min max': (call) => {
+    expectSortable(call.args[0], call.context)
+    return { sql: plain(call), type: call.args[0].type }
+  },
+  'count bool_and bool_or': SAME,
+  'bit_and bit_or bit_xor (int.)': SAME,
+  every: ({ args: [value], aggregate }) => aggregate('bool_and', value.sql),
+  'array_agg (anynonarray)': SAME,
+  'string_agg (text,text)': ({ args: [value, separator], aggregate }) =>
+    aggregate('string_agg', value.sql, separator.constant === null ? "''" : separator.sql),
+  'stddev stddev_pop stddev_samp variance var_pop var_samp covar_pop covar_samp': SAME,
+  'regr_avgx regr_avgy regr_sxx regr_sxy regr_syy': SAME,
+  regr_count: (call) => castAs(plain(call), call.result),
+  'corr regr_slope regr_intercept regr_r2': unlessConstant,
+  'percentile_cont (float8,float8)': SAME,
+  'percentile_disc (float8,anyelement)': SAME,
+  'row_number rank dense_rank percent_rank cume_dist ()': SAME,
+  'ntile lag lead first_value last_value nth_value': SAME,
+}

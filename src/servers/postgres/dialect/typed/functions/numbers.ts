@@ -1,0 +1,76 @@
+/** Arithmetic and mathematical functions. */
+import { convert } from '../casts.ts'
+import { add, divide, exactTo, multiply, remainder, round } from '../numerics.ts'
+import { fill, listSql, refusalSql } from '../sql-text.ts'
+import { castAs, decimal, FLOAT8, INT8, NUMERIC, type Value } from '../types.ts'
+import { type Call, constantIn, type Rules, SAME } from './rule.ts'
+
+/** DuckDB would compute in the type of the column, if the constant beside it fits that type. */
+function inResultType({ name, args, result, context }: Call): string {
+  const [a, b] = args.map((each) => convert(each, result, context).sql)
+  if (name === '#') return `xor(${a}, ${b})`
+  // A view is also read by clients for which `/` keeps the fraction.
+  const operator = { '/': result.name.startsWith('int') ? '//' : '/', mod: '%' }[name] ?? name
+  return `(${a} ${operator} ${b})`
+}
+
+function inFloats({ name, args, context }: Call): Value {
+  const floats = args.map((each) => convert(each, FLOAT8, context))
+  return { sql: `${name === '^' ? 'power' : name}(${listSql(floats)})`, type: NUMERIC }
+}
+
+/** Applies a function that keeps the type of a number, and commutes with rounding it. */
+function withSign(template: string, { sql, type, exactTo: exact }: Value): Value {
+  const signed = { sql: fill(template, sql), type }
+  return exact ? { ...signed, exactTo: (scale) => withSign(template, exact(scale)) } : signed
+}
+
+const BITS: Readonly<Record<string, number>> = { int2: 16, int4: 32, int8: 64 }
+
+function shift({ name, args: [value, count], result }: Call): string {
+  const refusal = refusalSql('a shift beyond the width of its type')
+  const template = `CASE WHEN $2 < 0 OR $2 >= ${BITS[result.name]} THEN ${refusal} ELSE $1 ${name} $2 END`
+  return fill(template, value.sql, count.sql)
+}
+
+export const NUMBER_RULES: Rules = {
+  '+ - * / % & | # mod (int.,int.|float.,float.)': inResultType,
+  '+ - (numeric,numeric)': ({ name, args: [a, b] }) => add(a, name as '+' | '-', b),
+  '* (numeric,numeric)': ({ args: [a, b] }) => multiply(a, b),
+  '/ (numeric,numeric)': ({ args: [a, b] }) => divide(a, b),
+  '% mod (numeric,numeric)': ({ args: [a, b], context }) => remainder(a, b, context),
+  '+ (int.|float.|numeric)': ({ args: [value] }) => value,
+  '- (numeric)': ({ args: [value] }) => withSign('(- $1)', value),
+  '@ abs (numeric)': ({ args: [value] }) => withSign('abs($1)', value),
+  '- ~ abs (int.|float.)': SAME,
+  '@': 'abs($1)',
+  '<< >> (int.,int4)': shift,
+  '^ (float8,float8)': 'power($1, $2)',
+  '|/': 'sqrt($1)',
+  '||/': 'cbrt($1)',
+  '^ pow power sqrt exp ln log log10 (numeric.*)': inFloats,
+  'pow power sqrt cbrt exp ln log log10 degrees radians pi random': SAME,
+  'sin cos tan cot asin acos atan atan2 sinh cosh tanh asinh acosh atanh': SAME,
+  'ceil ceiling floor trunc (float8)': SAME,
+  'round (float8)': 'CASE WHEN abs($1 - trunc($1)) = 0.5 THEN round($1 / 2) * 2 ELSE round($1) END',
+  'ceil ceiling floor round trunc (numeric.*)': (call) => {
+    const [value, places] = call.args
+    const count = call.args.length > 1 ? constantIn(call, places, '0') : '0'
+    return count === null ? null : round(call.name, value, Number(count), call.context)
+  },
+  'sign (float8)': 'CAST(sign($1) AS DOUBLE)',
+  'sign (numeric)': ({ args: [value], context }) =>
+    castAs(`sign(${exactTo(value, 0, context).sql})`, decimal(1, 0)),
+  'gcd lcm (int.*)': SAME,
+  factorial: ({ args: [value] }) =>
+    castAs(`factorial(CAST(${value.sql} AS INTEGER))`, decimal(38, 0)),
+  'to_hex (int4)': 'lower(to_hex(CAST($1 AS BIGINT) & 4294967295))',
+  'to_hex (int8)': 'lower(to_hex($1))',
+  'generate_series (int.*)': ({ args }) => `generate_series(${listSql(args)})`,
+  'generate_series (numeric.*)': ({ args }) => {
+    if (args.some(({ type }) => type.digits?.scale !== 0)) return null
+    const bounds = args.map(({ sql }) => castAs(sql, INT8))
+    return { sql: `generate_series(${listSql(bounds)})`, type: decimal(18, 0) }
+  },
+  '& | ~ bit_count bit_length length octet_length get_bit set_bit (bit.*)': SAME,
+}

@@ -1,0 +1,54 @@
+/** Operators, and the keywords that the parser turns into operators. */
+import { type Fields, lastName, listOf, unwrap } from '../syntax/syntax-tree.ts'
+import { apply } from './apply.ts'
+import { commonType, convert } from './casts.ts'
+import { condition, isAmong, operate, quantify } from './comparisons.ts'
+import { type Context, expectOnly, type Scope, valueOf } from './context.ts'
+import { likeSql } from './functions/patterns.ts'
+import { isVolatile } from './sql-text.ts'
+import { FLOAT8, isFloat, isInteger, TEXT, type Value } from './types.ts'
+
+/** @param fields the fields of an `A_Expr` */
+export function operationOf(fields: Fields, scope: Scope): Value {
+  expectOnly(fields, 'kind name lexpr rexpr')
+  const { context } = scope
+  const { lexpr, rexpr } = fields
+  const [kind, operator] = [String(fields['kind']).replace('AEXPR_', ''), lastName(fields['name'])]
+  if (lexpr === undefined) return apply(operator, [valueOf(rexpr, scope)], context)
+  const left = valueOf(lexpr, scope)
+  const [, inner] = unwrap(rexpr)
+  const listed = (field: string): Value[] => listOf(inner[field]).map((each) => valueOf(each, scope))
+  if (kind === 'IN') {
+    const among = isAmong(left, listed('items'), context)
+    return operator === '=' ? among : condition(`NOT ${among.sql}`)
+  }
+  if (kind.includes('BETWEEN')) return between(kind, left, listed('items'), context)
+  if (kind.endsWith('LIKE') && lastName(inner['funcname']) === 'like_escape' && left.type.name !== 'bytea') {
+    const texts = [left, ...listed('args')].map((each) => convert(each, TEXT, context))
+    return condition(likeSql(operator, ...(texts as [Value, Value, Value])))
+  }
+  const right = valueOf(rexpr, scope)
+  if (kind === 'NULLIF') return nullIf(left, right, context)
+  if (kind.startsWith('OP_')) return quantify(operator, kind === 'OP_ANY', [left, right], context)
+  const spelled = kind.endsWith('DISTINCT') ? `IS ${kind.replace('_', ' ')} FROM` : operator
+  return operate(spelled, left, right, context)
+}
+
+function between(kind: string, value: Value, bounds: readonly Value[], context: Context): Value {
+  const within = ([low, high]: readonly Value[]): string =>
+    `${operate('>=', value, low as Value, context).sql} AND ${operate('<=', value, high as Value, context).sql}`
+  const orders = kind.endsWith('SYM') ? [bounds, bounds.toReversed()] : [bounds]
+  const holds = condition(orders.map(within).join(' OR '))
+  return kind.startsWith('NOT') ? condition(`NOT ${holds.sql}`) : holds
+}
+
+/** The result has the type that PostgreSQL's `=` gives to its left operand. */
+function nullIf(a: Value, b: Value, context: Context): Value {
+  if (isVolatile(a.sql)) context.differs('DuckDB computes the first argument of NULLIF twice')
+  const common = commonType([a.type, b.type])
+  const isKept =
+    a.type.name !== 'unknown' && (isInteger(common) || isFloat(a.type) || /^(?:date|timestamp)/.test(common.name))
+  const promoted = isFloat(common) && a.type.name !== 'unknown' ? FLOAT8 : common
+  const { sql, type } = isKept ? a : convert(a, promoted, context)
+  return { sql: `CASE WHEN ${operate('=', a, b, context).sql} THEN NULL ELSE ${sql} END`, type }
+}

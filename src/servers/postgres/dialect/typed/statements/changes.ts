@@ -1,0 +1,177 @@
+/** INSERT, UPDATE, DELETE and MERGE. */
+import { type Fields, listOf, unwrap } from '../../syntax/syntax-tree.ts'
+import { assign } from '../casts.ts'
+import { getColumn } from '../columns.ts'
+import {
+  expectOnly,
+  innerScope,
+  NotPostgres,
+  type Query,
+  type Scope,
+  unsupportedSyntax,
+  valueOf,
+} from '../context.ts'
+import { conditionOf } from '../expressions.ts'
+import { isVolatile, nameSql } from '../sql-text.ts'
+import { fieldsOf, sqlOf, withColumns } from '../subqueries.ts'
+import type { Field } from '../types.ts'
+import { type From, fromOf, itemOf, tableOf, withFrom } from './from.ts'
+import { clauseSql, rowsOf, targetsOf, targetsSql } from './select.ts'
+
+const SHARED = 'relation withClause returningClause'
+
+/** Writes a statement up to its RETURNING. Also returns the scope of that clause. */
+type Change = (fields: Fields, table: From, scope: Scope) => readonly [string, Scope]
+
+const CHANGES: Readonly<Record<string, readonly [known: string, Change]>> = {
+  InsertStmt: ['cols selectStmt onConflictClause override', insertOf],
+  UpdateStmt: ['targetList fromClause whereClause', updateOf],
+  DeleteStmt: ['usingClause whereClause', deleteOf],
+  MergeStmt: ['sourceRelation joinCondition mergeWhenClauses', mergeOf],
+}
+
+export const CHANGE_KINDS: readonly string[] = Object.keys(CHANGES)
+
+/** @param fields the fields of a statement whose WITH is in `outer` already */
+export function changeOf(kind: string, fields: Fields, outer: Scope): Query {
+  const [known, change] = CHANGES[kind] ?? []
+  if (change === undefined) throw unsupportedSyntax(kind)
+  expectOnly(fields, `${SHARED} ${known}`)
+  const table = tableOf(fields['relation'] as Fields, { ...outer, queries: new Map() })
+  const [sql, scope] = change(fields, table, innerScope(outer))
+  const returning = (fields['returningClause'] ?? {}) as Fields
+  expectOnly(returning, 'exprs')
+  const sqlWith = (list: readonly Field[]): string =>
+    list.length === 0 ? sql : `${sql} RETURNING ${targetsSql(list)}`
+  return { columns: targetsOf(returning['exprs'], scope), isPlain: true, sqlWith }
+}
+
+/** Returns the column that a `ResTarget` sets. */
+function targetOf(node: unknown, table: From): Field {
+  const [, fields] = unwrap(node)
+  const column = getColumn(table.columns, String(fields['name']))
+  if ('indirection' in fields) throw unsupportedSyntax('setting a part of a column')
+  return column
+}
+
+function assignedSql(node: unknown, column: Field, scope: Scope): string {
+  if (unwrap(node)[0] === 'SetToDefault') return 'DEFAULT'
+  return assign(valueOf(node, scope), column.type, scope.context).sql
+}
+
+/** Returns the columns that get `count` values. Without a list, those are the first ones. */
+function filledColumns(list: unknown, count: number, table: From): readonly Field[] {
+  const named = listOf(list).map((node) => targetOf(node, table))
+  const columns = named.length > 0 ? named : table.columns.slice(0, count)
+  if (columns.length !== count) throw new NotPostgres('other values than columns')
+  return columns
+}
+
+function namesSql(columns: readonly Field[]): string {
+  return `(${columns.map(({ name }) => nameSql(name)).join(', ')})`
+}
+
+function rowsSql(list: unknown, rows: ReadonlyArray<readonly unknown[]>, table: From, scope: Scope): string {
+  const columns = filledColumns(list, rows[0]?.length ?? 0, table)
+  // DuckDB takes not even DEFAULT for a generated column.
+  const given = columns.flatMap((column, at) =>
+    rows.every((row) => unwrap(row[at])[0] === 'SetToDefault') ? [] : { ...column, at },
+  )
+  if (given.length === 0 && rows.length <= 1) return 'DEFAULT VALUES'
+  if (given.length === 0) given.push({ ...(columns[0] as Field), at: 0 })
+  const tuples = rows.map((row) => given.map((column) => assignedSql(row[column.at], column, scope)))
+  return `${namesSql(given)} VALUES ${tuples.map((tuple) => `(${tuple.join(', ')})`).join(', ')}`
+}
+
+function sourceSql({ cols, selectStmt }: Fields, table: From, scope: Scope): string {
+  const [, select] = unwrap(selectStmt)
+  if (Object.keys(select).every((name) => /^(?:valuesLists|op|limitOption)$/.test(name)))
+    return rowsSql(cols, rowsOf(select), table, scope)
+  const query = scope.context.query(selectStmt, scope)
+  const columns = filledColumns(cols, query.columns.length, table)
+  const assigned = withColumns(query, (value, at) => assign(value, (columns[at] as Field).type, scope.context))
+  return `${namesSql(columns)} (${sqlOf(assigned)})`
+}
+
+function insertOf(fields: Fields, table: From, empty: Scope): readonly [string, Scope] {
+  if (fields['override'] === 'OVERRIDING_USER_VALUE') throw unsupportedSyntax('OVERRIDING USER VALUE')
+  const scope = withFrom(empty, table)
+  const conflict = fields['onConflictClause'] as Fields | undefined
+  const source = sourceSql(fields, table, empty)
+  return [`INSERT INTO ${table.sql} ${source}${conflict ? conflictSql(conflict, table, scope) : ''}`, scope]
+}
+
+function conflictSql(clause: Fields, table: From, outer: Scope): string {
+  expectOnly(clause, 'action infer targetList whereClause')
+  const target = (clause['infer'] ?? {}) as Fields
+  expectOnly(target, 'indexElems')
+  const key = listOf(target['indexElems']).map((node) => {
+    expectOnly(unwrap(node)[1], 'name ordering nulls_ordering')
+    return targetOf(node, table)
+  })
+  const start = ` ON CONFLICT ${key.length === 0 ? '' : `${namesSql(key)} `}DO`
+  if (clause['action'] === 'ONCONFLICT_NOTHING') return `${start} NOTHING`
+  const columns = table.columns.map((each) => ({ ...each, sql: `excluded.${nameSql(each.name)}` }))
+  const scope = withFrom(outer, { sources: [{ alias: 'excluded', columns }], columns: [] })
+  const set = setSql(clause['targetList'], table, scope)
+  return `${start} UPDATE ${set}${clauseSql('WHERE', clause['whereClause'], scope)}`
+}
+
+function setSql(list: unknown, table: From, scope: Scope): string {
+  const items = listOf(list).map((target) => {
+    const column = targetOf(target, table)
+    const { val: node } = unwrap(target)[1]
+    const [kind, several] = unwrap(node)
+    const sql = kind === 'MultiAssignRef' ? oneOfSeveral(several, column, scope) : assignedSql(node, column, scope)
+    return `${nameSql(column.name)} = ${sql}`
+  })
+  return `SET ${items.join(', ')}`
+}
+
+/** Returns the value for one column of `SET (a, b) = …`. */
+function oneOfSeveral({ source, colno, ncolumns }: Fields, column: Field, scope: Scope): string {
+  const [[kind, fields], at, { context }] = [unwrap(source), Number(colno) - 1, scope]
+  if (kind === 'RowExpr' && listOf(fields['args']).length === ncolumns)
+    return assignedSql(listOf(fields['args'])[at], column, scope)
+  if (kind !== 'SubLink') throw unsupportedSyntax('this row in SET')
+  const query = withColumns(context.query(fields['subselect'], scope), (value, position) =>
+    position === at ? assign(value, column.type, context) : value,
+  )
+  if (query.columns.length !== ncolumns) throw new NotPostgres('other values than columns')
+  if (isVolatile(sqlOf(query))) context.differs('DuckDB runs the query of SET once for each column')
+  return (fieldsOf(query)[at] as Field).sql
+}
+
+function updateOf(fields: Fields, table: From, empty: Scope): readonly [string, Scope] {
+  const [from, scope] = fromOf(fields['fromClause'], withFrom(empty, table))
+  const where = clauseSql('WHERE', fields['whereClause'], scope)
+  const set = setSql(fields['targetList'], table, scope)
+  return [`UPDATE ${table.sql} ${set}${from && ` FROM ${from}`}${where}`, scope]
+}
+
+function deleteOf(fields: Fields, table: From, empty: Scope): readonly [string, Scope] {
+  const [from, scope] = fromOf(fields['usingClause'], withFrom(empty, table))
+  const where = clauseSql('WHERE', fields['whereClause'], scope)
+  return [`DELETE FROM ${table.sql}${from && ` USING ${from}`}${where}`, scope]
+}
+
+function mergeOf(fields: Fields, table: From, empty: Scope): readonly [string, Scope] {
+  const source = itemOf(fields['sourceRelation'], empty)
+  const both = withFrom(withFrom(empty, table), source)
+  const clauses = listOf(fields['mergeWhenClauses']).map((node) => {
+    const [, clause] = unwrap(node)
+    expectOnly(clause, 'matchKind commandType override condition targetList values')
+    if (clause['override'] === 'OVERRIDING_USER_VALUE') throw unsupportedSyntax('OVERRIDING USER VALUE')
+    const when = String(clause['matchKind']).replace('MERGE_', '').replaceAll('_', ' ')
+    const scope = when === 'WHEN MATCHED' ? both : withFrom(empty, when.endsWith('TARGET') ? source : table)
+    return `${when}${clauseSql('AND', clause['condition'], scope)} THEN ${actionSql(clause, table, scope)}`
+  })
+  const on = conditionOf(fields['joinCondition'], both)
+  return [`MERGE INTO ${table.sql} USING ${source.sql} ON ${on} ${clauses.join(' ')}`, both]
+}
+
+function actionSql({ commandType, targetList, values }: Fields, table: From, scope: Scope): string {
+  if (commandType === 'CMD_UPDATE') return `UPDATE ${setSql(targetList, table, scope)}`
+  if (commandType === 'CMD_INSERT') return `INSERT ${rowsSql(targetList, [listOf(values)], table, scope)}`
+  return commandType === 'CMD_DELETE' ? 'DELETE' : 'DO NOTHING'
+}

@@ -1,0 +1,190 @@
+/** FROM: tables, subqueries, functions and joins. */
+import { columnName } from '../../syntax/column-names.ts'
+import { type Fields, lastName, listOf, namesOf, unwrap } from '../../syntax/syntax-tree.ts'
+import type { Applied } from '../apply.ts'
+import { callOf } from '../calls.ts'
+import { unify } from '../casts.ts'
+import { findColumn, getColumn } from '../columns.ts'
+import { operate } from '../comparisons.ts'
+import {
+  type Context,
+  expectOnly,
+  NotPostgres,
+  type Relation,
+  type Scope,
+  type Source,
+  unsupportedSyntax,
+  valueOf,
+} from '../context.ts'
+import { conditionOf } from '../expressions.ts'
+import { listSql, nameSql } from '../sql-text.ts'
+import { settled, sqlOf } from '../subqueries.ts'
+import { schemaName } from '../type-names.ts'
+import { castAs, type Field, INT8, type Value } from '../types.ts'
+
+export interface From extends Pick<Scope, 'sources' | 'columns'> {
+  readonly sql: string
+}
+
+/** Returns the scope of the same query with further items of FROM. */
+export function withFrom(scope: Scope, { sources, columns }: Omit<From, 'sql'>): Scope {
+  return { ...scope, sources: [...scope.sources, ...sources], columns: [...scope.columns, ...columns] }
+}
+
+/** Translates a list of items. Returns its SQL, and the scope that has them all. */
+export function fromOf(items: unknown, start: Scope): readonly [string, Scope] {
+  let scope = start
+  const list = listOf(items).map((node) => {
+    const item = itemOf(node, scope)
+    scope = withFrom(scope, item)
+    return item
+  })
+  return [listSql(list), scope]
+}
+
+/** @param scope has the items before this one, which only LATERAL can see */
+export function itemOf(node: unknown, scope: Scope): From {
+  const [kind, fields] = unwrap(node)
+  if (kind === 'RangeVar') return tableOf(fields, scope)
+  if (kind === 'JoinExpr') return joinOf(fields, scope)
+  if (kind === 'RangeFunction') return functionsOf(fields, scope)
+  if (kind === 'RangeTableSample') return sampleOf(fields, scope)
+  if (kind !== 'RangeSubselect') throw unsupportedSyntax(kind)
+  expectOnly(fields, 'lateral subquery alias')
+  const isLateral = fields['lateral'] === true
+  const outer = isLateral ? scope : { ...scope, sources: [], columns: [] }
+  const query = settled(scope.context.query(fields['subquery'], outer), scope)
+  const sql = `${isLateral ? 'LATERAL ' : ''}(${sqlOf(query)})`
+  return aliased(sql, query.columns, fields, `unnamed_${scope.sources.length}`)
+}
+
+/** Returns DuckDB's name for the table of a `RangeVar`. */
+export function relationName(relation: Fields, context: Context): string {
+  const { catalogname, schemaname, relname } = relation as Record<string, string | undefined>
+  const parts = [catalogname, schemaname && schemaName(schemaname, context), relname]
+  return parts.flatMap((part) => (part === undefined ? [] : nameSql(part))).join('.')
+}
+
+export function tableOf(fields: Fields, scope: Scope): From {
+  expectOnly(fields, 'catalogname schemaname relname inh relpersistence alias')
+  const [own, name] = [String(fields['relname']), relationName(fields, scope.context)]
+  const query = 'schemaname' in fields ? undefined : scope.queries.get(own)
+  const columns = query ?? scope.context.relation(name).columns
+  const alias = fields['alias'] as Fields | undefined
+  if (query !== undefined || alias?.['colnames'] !== undefined)
+    return aliased(name, columns, fields, own)
+  const shown = String(alias?.['aliasname'] ?? own)
+  const table = alias === undefined ? name : nameSql(shown)
+  const source: Source = {
+    alias: shown,
+    schema: String(fields['schemaname'] ?? 'public'),
+    columns: columns.map((each) => ({ ...each, sql: `${table}.${nameSql(each.name)}` })),
+  }
+  return { sql: alias ? `${name} AS ${table}` : name, sources: [source], columns: source.columns }
+}
+
+/** Gives columns the names of a list, which may be shorter. */
+export function renamed(columns: Relation['columns'], list: unknown): Relation['columns'] {
+  const names = namesOf(list)
+  if (names.length > columns.length) throw new NotPostgres('more names than columns')
+  return columns.map(({ name, type }, at) => ({ name: names[at] ?? name, type }))
+}
+
+/** Names an item and all its columns. For DuckDB, no two of them may differ only in their case. */
+function aliased(sql: string, given: Relation['columns'], fields: Fields, implied: string): From {
+  const { aliasname = implied, colnames } = (fields['alias'] ?? {}) as Fields
+  const [alias, taken] = [String(aliasname), new Set<string>()]
+  const names: string[] = []
+  const columns = renamed(given, colnames).map(({ name, type }, at) => {
+    names.push(nameSql(taken.has(name.toLowerCase()) ? `${name} ${at}` : name))
+    taken.add(name.toLowerCase())
+    return { name, type, sql: `${nameSql(alias)}.${names[at]}` }
+  })
+  const written = `${sql} AS ${nameSql(alias)} (${names.join(', ')})`
+  return { sql: written, sources: [{ alias, columns }], columns }
+}
+
+function sampleOf(fields: Fields, scope: Scope): From {
+  expectOnly(fields, 'relation method args repeatable')
+  const [table, method] = [itemOf(fields['relation'], scope), lastName(fields['method'])]
+  const number = (node: unknown): number => Number(valueOf(node, scope).constant)
+  if (method !== 'bernoulli' && method !== 'system') throw new NotPostgres(method)
+  const seed = 'repeatable' in fields ? ` REPEATABLE (${number(fields['repeatable'])})` : ''
+  const share = `${number(listOf(fields['args'])[0])} PERCENT`
+  return { ...table, sql: `${table.sql} TABLESAMPLE ${method} (${share})${seed}` }
+}
+
+function functionsOf(fields: Fields, scope: Scope): From {
+  expectOnly(fields, 'lateral ordinality is_rowsfrom functions alias')
+  const nodes = listOf(fields['functions']).flatMap((each) => {
+    const [node] = listOf(unwrap(each)[1]['items'])
+    const [, call] = unwrap(node)
+    if (lastName(call['funcname']) !== 'unnest') return [node]
+    return listOf(call['args']).map((list) => ({ FuncCall: { ...call, args: [list] } }))
+  })
+  const alias = (fields['alias'] as Fields | undefined)?.['aliasname']
+  const lists = nodes.map((node): Field => {
+    const [kind, call] = unwrap(node)
+    const value: Applied = kind === 'FuncCall' ? callOf(call, scope) : valueOf(node, scope)
+    if (/^(?:foreign|record)$/.test(value.type.name)) throw new UnknownColumns(columnName(node))
+    const name = nodes.length === 1 && typeof alias === 'string' ? alias : columnName(node)
+    return { name, type: value.type, sql: value.isSet === true ? value.sql : `[${value.sql}]` }
+  })
+  if (fields['ordinality'] === true) {
+    const longest = `greatest(${lists.map(({ sql }) => `len(${sql})`).join(', ')})`
+    lists.push({ name: 'ordinality', type: INT8, sql: `generate_series(1, ${longest})` })
+  }
+  return aliased(`(${rowsOfLists(lists)})`, lists, fields, columnName(nodes[0]))
+}
+
+/** A function in FROM has no translation, so that nothing is known about its columns. */
+export class UnknownColumns extends Error {
+  override readonly name = 'UnknownColumns'
+}
+
+function rowsOfLists(lists: readonly Value[]): string {
+  const typed = (sql: string, { type }: Value): string =>
+    /^(?:int4|numeric)$/.test(type.name) ? castAs(sql, type).sql : sql
+  const [only] = lists
+  // As a table, a long series needs no memory.
+  if (lists.length === 1 && only !== undefined && /^generate_series\((?!.*SELECT)/s.test(only.sql))
+    return `SELECT ${typed('series_.item_', only)} FROM ${only.sql} AS series_ (item_)`
+  return `SELECT ${lists.map((list) => typed(`unnest(${list.sql})`, list)).join(', ')}`
+}
+
+function joinOf(fields: Fields, scope: Scope): From {
+  expectOnly(fields, 'jointype isNatural larg rarg usingClause quals alias')
+  const kind = String(fields['jointype']).replace('JOIN_', '')
+  const left = itemOf(fields['larg'], scope)
+  // PostgreSQL's parser takes these keywords of DuckDB for an alias.
+  if (/^(?:semi|anti|asof|positional)$/.test(left.sources.at(-1)?.alias ?? ''))
+    throw new NotPostgres(kind)
+  const right = itemOf(fields['rarg'], withFrom(scope, left))
+  const optional = ({ sources }: From, side: string): Source[] =>
+    sources.map((each) => (kind === side || kind === 'FULL' ? { ...each, isOptional: true } : each))
+  const sources = [...optional(left, 'RIGHT'), ...optional(right, 'LEFT')]
+  const names =
+    fields['isNatural'] === true
+      ? left.columns.map(({ name }) => name).filter((name) => findColumn(right.columns, name))
+      : namesOf(fields['usingClause'])
+  const pairs = names.map((name) => [left, right].map(({ columns }) => getColumn(columns, name)) as [Field, Field])
+  const columns = [
+    ...pairs.map((pair) => merged(kind, pair, scope.context)),
+    ...[...left.columns, ...right.columns].filter((column) => !pairs.flat().includes(column)),
+  ]
+  const on =
+    'quals' in fields
+      ? conditionOf(fields['quals'], { ...scope, sources, columns })
+      : pairs.map(([a, b]) => operate('=', a, b, scope.context).sql).join(' AND ') || 'true'
+  const isNested = unwrap(fields['rarg'])[0] === 'JoinExpr' && right.sources.length > 1
+  const sql = `${left.sql} ${kind} JOIN ${isNested ? `(${right.sql})` : right.sql} ON ${on}`
+  if (!('alias' in fields)) return { sql, sources, columns }
+  return aliased(`(SELECT ${listSql(columns)} FROM ${sql})`, columns, fields, '')
+}
+
+/** Returns the one column that USING makes of two. */
+function merged(kind: string, pair: readonly [Field, Field], context: Context): Field {
+  const [left, right] = unify(pair, context) as [Value, Value]
+  const sql = { FULL: `coalesce(${left.sql}, ${right.sql})`, RIGHT: right.sql }[kind] ?? left.sql
+  return { name: pair[0].name, type: left.type, sql }
+}

@@ -1,0 +1,122 @@
+/** Converts between values and PostgreSQL's texts for them, while the statement runs. */
+import type { Context } from './context.ts'
+import { expectExact, wide } from './numerics.ts'
+import { fill, refusalSql } from './sql-text.ts'
+import { castAs, engineTypeOf, isArray, itemOf, type SqlType, TEXT, type Value } from './types.ts'
+
+const PLAIN = 'CAST($1 AS VARCHAR)'
+const DATED = String.raw`regexp_replace(${PLAIN}, ' \(BC\)(.*)', '\1 BC')`
+
+/** DuckDB writes `1.0` for PostgreSQL's `1`, and begins to use an exponent later. */
+function floatForm(exponentFrom: string): string {
+  return String.raw`CASE WHEN isnan($1) THEN 'NaN' WHEN isinf($1) THEN replace(${PLAIN}, 'inf', 'Infinity')
+    WHEN abs($1) >= ${exponentFrom} AND abs($1) < 1e16 THEN regexp_replace(regexp_replace(replace(${PLAIN}, '.', ''), '^(-?\d)', '\1.'), '\.?0*$', '')
+      || printf('e+%02d', strpos(CAST(abs($1) AS VARCHAR), '.') - 2)
+    ELSE regexp_replace(${PLAIN}, '\.0$', '') END`
+}
+
+const OUTPUTS: Readonly<Record<string, string>> = {
+  text: '$1',
+  bool: `left(${PLAIN}, 1)`,
+  int2: PLAIN,
+  int4: PLAIN,
+  int8: PLAIN,
+  numeric: String.raw`regexp_replace(${PLAIN}, '^(-?)\.', '\10.')`,
+  float4: floatForm('1e6'),
+  float8: floatForm('1e15'),
+  bytea: String.raw`('\x' || lower(hex($1)))`,
+  date: DATED,
+  time: PLAIN,
+  timetz: PLAIN,
+  timestamp: DATED,
+  // DuckDB leaves out the seconds of an offset, which local mean times have.
+  timestamptz: `CASE WHEN date_part('timezone', $1) % 60 <> 0 THEN ${refusalSql('the text of a local mean time')} ELSE ${DATED} END`,
+  interval: String.raw`regexp_replace(regexp_replace(replace(${PLAIN}, 'month', 'mon'), '(-1 (?:year|mon|day))\b', '\1s', 'g'), '(-\d+ \w+ )(\d)', '\1+\2', 'g')`,
+  uuid: PLAIN,
+  json: PLAIN,
+  jsonb: PLAIN,
+  bit: PLAIN,
+  enum: PLAIN,
+}
+
+/** Returns the text that PostgreSQL would send for a value. */
+export function textOf(value: Value, context: Context): Value {
+  const { sql, type } = value
+  if (isArray(type)) return { sql: arrayText(value, context), type: TEXT }
+  const isStyled =
+    type.name === 'interval' && (context.setting('IntervalStyle') ?? 'postgres') !== 'postgres'
+  const template = OUTPUTS[type.name]
+  expectExact(value, context)
+  if (type.name === 'numeric' && type.hasOtherText === true)
+    context.differs(
+      'the text of this numeric may end in other zeros in DuckDB',
+      'Round it, or cast it to numeric(precision, scale) first.',
+    )
+  else if (template === undefined || type.hasOtherText === true || isStyled)
+    context.differs(`DuckDB writes this ${type.declared ?? type.name} as another text`)
+  return { sql: fill(template ?? PLAIN, sql), type: TEXT }
+}
+
+/** Returns the list of the results of `convert` for each item of an array. */
+export function eachItem({ sql, type }: Value, convert: (item: Value) => Value): string {
+  const converted = convert({ sql: 'item_', type: itemOf(type) }).sql
+  return converted === 'item_' ? sql : `list_transform(${sql}, lambda item_: ${converted})`
+}
+
+/** Joins the texts of a list that are not NULL. `separator` is a constant in SQL. */
+export function joined(list: string, separator: string): string {
+  return `substr(list_aggregate(list_transform([''] || ${list}, lambda part_, at_: CASE WHEN at_ = 1 THEN '' ELSE ${separator} || part_ END), 'string_agg', ''), length(${separator}) + 1)`
+}
+
+function arrayText(array: Value, context: Context): string {
+  const quoted = String.raw`CASE WHEN $1 IS NULL THEN 'NULL'
+    WHEN regexp_matches($1, '(?i)^(null)?$|[{},"\\\s\v]') THEN '"' || regexp_replace($1, '["\\]', '\\\0', 'g') || '"' ELSE $1 END`
+  const texts = { sql: eachItem(array, (item) => textOf(item, context)), type: TEXT }
+  const items = eachItem(texts, ({ sql }) => ({ sql: fill(quoted, sql), type: TEXT }))
+  return `('{' || ${joined(items, "','")} || '}')`
+}
+
+const DAY = String.raw`\d{4}[-/]\d\d?[-/]\d\d?`
+const CLOCK = String.raw`\d\d?:\d\d(:[0-5]\d(\.\d{1,6})?)?`
+const OFFSET = String.raw`(z|[+-]\d\d(:?\d\d)?)`
+const NUMBER = String.raw`[+-]?(\d+\.?\d*|\.\d+)`
+
+/** The texts that DuckDB's cast reads as PostgreSQL does, or refuses. */
+const INPUTS: Readonly<Record<string, string>> = {
+  bool: 't|f|true|false|y|n|yes|no|1|0',
+  date: `${DAY}([ t]${CLOCK}${OFFSET}?)?|-?infinity`,
+  time: CLOCK,
+  timetz: `${CLOCK}${OFFSET}`,
+  timestamp: `${DAY}([ t]${CLOCK}z?)?|-?infinity`,
+  timestamptz: `${DAY}([ t]${CLOCK}${OFFSET}?)?|-?infinity`,
+  interval: String.raw`(-?\d+ *(year|mon|month|week|day|hour|min|minute|sec|second|millisecond|microsecond)s? *)*(-?\d+:\d\d:\d\d(\.\d{1,6})?)?`,
+  bit: '[01]+',
+}
+/** DuckDB's cast reads every text for these types as PostgreSQL does, or refuses it. */
+const READ_ALIKE = /^(?:int\d|float\d|uuid|json|enum)$/
+const TEXT_SCALE = 12
+
+/** Casts a text that is not a constant. */
+export function fromText({ sql }: Value, type: SqlType, context: Context): Value {
+  const guarded = (forms: string, target: SqlType, text = '$1'): Value => {
+    const refusal = refusalSql(`casting a text in this form to ${type.name}`)
+    const template = `CASE WHEN NOT regexp_full_match($1, '(?i) *(${forms}) *') THEN ${refusal} ELSE CAST(${text} AS ${engineTypeOf(target)}) END`
+    return { sql: fill(template, sql), type: target }
+  }
+  if (type.name === 'numeric') {
+    const cut = (scale: number): string =>
+      String.raw`regexp_replace($1, '(\.\d{${scale}})\d*[1-9]\d*', '\15')`
+    const short = String.raw`[+-]?(\d+|\d*\.\d{0,${TEXT_SCALE}}0*)`
+    return {
+      ...guarded(short, wide(TEXT_SCALE)),
+      exactTo: (scale) => guarded(NUMBER, wide(scale + 1), cut(scale)),
+    }
+  }
+  if (type.name === 'bytea') return guarded(String.raw`[^\\]*`, type, 'encode($1)')
+  if (type.name === 'jsonb') return castAs(sql, { ...type, hasOtherText: true })
+  const forms = INPUTS[type.name]
+  if (forms !== undefined) return guarded(forms, type)
+  if (!READ_ALIKE.test(type.name))
+    context.differs(`DuckDB casts a text to ${type.declared ?? 'this type'} by its own rules`)
+  return castAs(sql, type)
+}
