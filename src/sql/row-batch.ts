@@ -12,9 +12,16 @@ const CHARACTERS_MAX = 2 << 20
 /** The cast tells DuckDB the parameter's type at once, which makes the statement much faster. */
 const ROW_SOURCE = ` FROM (SELECT unnest(from_json($1::VARCHAR, '[["VARCHAR"]]')) AS cells)`
 
-/** @param table the name as it stands in SQL */
-export function batchInsert(table: string, columns: readonly string[]): string {
-  const cells = columns.map((_, index) => `cells[${index + 1}]`)
+/**
+ * @param table the name as it stands in SQL
+ * @param casts for each column, a cast that its cells pass first, such as `::VARCHAR[]`
+ */
+export function batchInsert(
+  table: string,
+  columns: readonly string[],
+  casts: readonly string[] = [],
+): string {
+  const cells = columns.map((_, index) => `cells[${index + 1}]${casts[index] ?? ''}`)
   const names = columns.map(sqlIdentifier)
   return `INSERT INTO ${table} (${names.join(', ')}) SELECT ${cells.join(', ')}${ROW_SOURCE}`
 }

@@ -67,7 +67,7 @@ export function textArray(items: ArrayItems, item: RowWriter, out: ByteWriter): 
 }
 
 function quoted(text: string): string {
-  return text === '' || /["\\{},\s]/.test(text) || /^null$/i.test(text)
+  return text === '' || /["\\{}, \t-\r]/.test(text) || /^null$/i.test(text)
     ? `"${text.replaceAll(/["\\]/g, '\\$&')}"`
     : text
 }

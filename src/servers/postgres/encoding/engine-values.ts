@@ -4,11 +4,9 @@ import {
   type QueryValue,
   typed,
 } from '../../../query-protocol/core/query-value.ts'
-import { unsupported } from './input/input-errors.ts'
-import type { NamedType, TypeName } from './types.ts'
+import { severalDimensions, unsupported } from './input/input-errors.ts'
+import type { TypeName } from './types.ts'
 
-/** The type of columns that are declared `numeric` without a precision. */
-export const UNBOUNDED_NUMERIC = 'DECIMAL(37,12)'
 const DECIMAL_DIGITS_MAX = 38
 /** A double keeps every decimal number of this many digits. */
 const DOUBLE_DIGITS_MAX = 15
@@ -45,9 +43,9 @@ export function engineType(name: TypeName, value: PlainValue): string {
 
 /** @throws SessionError 0A000 for a numeric that no type holds */
 export function engineValue(name: TypeName, value: PlainValue): QueryValue {
-  const type = engineType(name === 'json' ? 'text' : name, value)
+  const type = engineType(name, value)
   // These need no type: the engine infers it, and casts a text to what the statement needs.
-  if (type === 'VARCHAR' || type === 'BOOLEAN' || type === 'BLOB') return value
+  if (['VARCHAR', 'JSON', 'BOOLEAN', 'BLOB'].includes(type)) return value
   return typed(type, type.startsWith('DOUBLE') ? mapItems(value, Number) : value)
 }
 
@@ -55,6 +53,12 @@ export function engineValue(name: TypeName, value: PlainValue): QueryValue {
 export function mapItems(value: PlainValue, convert: (item: PlainValue) => PlainValue): PlainValue {
   if (!Array.isArray(value)) return value === null ? null : convert(value)
   return value.map((item: PlainValue) => mapItems(item, convert))
+}
+
+/** Refuses nested arrays, whose inner lists DuckDB would store as texts. @throws SessionError */
+export function flatValue(value: PlainValue): PlainValue {
+  if (dimensionsOf(value) > 1) throw severalDimensions()
+  return value
 }
 
 function dimensionsOf(value: unknown): number {

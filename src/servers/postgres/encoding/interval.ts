@@ -19,28 +19,11 @@ const UNIT =
   /([+-]?\d+) (year|month|mon|week|day|hour|minute|min|second|sec|millisecond|microsecond)s?\b/g
 const CLOCK = /(?:^|\s)([+-]?)(\d+):(\d\d)(?::(\d\d)(?:\.(\d{1,6})\d*)?)?$/
 
-const ISO =
-  /^P(?=.)(?:(-?\d+)Y)?(?:(-?\d+)M)?(?:(-?\d+)W)?(?:(-?\d+)D)?(?:T(?=.)(?:(-?\d+)H)?(?:(-?\d+)M)?(?:(-?)(\d+)(?:\.(\d{1,6})\d*)?S)?)?$/
-
-function parseIsoInterval(found: ReadonlyArray<string | undefined>): Interval {
-  const [, years = '0', months = '0', weeks = '0', days = '0', hours = '0', minutes = '0'] = found
-  const [sign = '', seconds = '0', fraction = ''] = found.slice(7)
-  return {
-    months: 12 * Number(years) + Number(months),
-    days: 7 * Number(weeks) + Number(days),
-    micros:
-      (60n * BigInt(hours) + BigInt(minutes)) * 60_000_000n +
-      BigInt(sign + seconds + fraction.padEnd(6, '0')),
-  }
-}
-
 /**
- * Parses a text such as `1 year -2 mons 3 days -04:05:06.5` or `P1DT2H`.
+ * Parses what an engine prints, such as `1 year -2 months 3 days -04:05:06.5`.
  * @throws RangeError
  */
 export function parseInterval(text: string): Interval {
-  const iso = ISO.exec(text)
-  if (iso !== null) return parseIsoInterval(iso)
   const clock = CLOCK.exec(text)
   const units = clock === null ? text : text.slice(0, clock.index)
   if (units.replaceAll(UNIT, '').trim() !== '' || text.trim() === '')

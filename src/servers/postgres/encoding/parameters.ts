@@ -1,14 +1,14 @@
 /** Converts the values that clients bind to query parameters with the engine's types. */
-import { type PlainValue, type QueryValue } from '../../../query-protocol/core/query-value.ts'
-import {
-  type ArrayItem,
-  parseArrayLiteral,
-} from '../../../query-protocol/results/postgres/array-literal.ts'
+import type { PlainValue, QueryValue } from '../../../query-protocol/core/query-value.ts'
+import { typeNamed } from '../catalog/server-types.ts'
 import { SessionError } from '../engine-session/session-error.ts'
-import { binaryItems, readBinary } from './input/binary-reader.ts'
-import { readText } from './input/text-reader.ts'
-import { engineValue } from './engine-values.ts'
-import { type NamedType, typeOfId } from './types.ts'
+import { engineValue, mapItems } from './engine-values.ts'
+import { readBytesOf } from './input/binary-reader.ts'
+import { unsupported } from './input/input-errors.ts'
+import { jsonbText } from './input/json-reader.ts'
+import { readTextOf } from './input/text-reader.ts'
+import { utf8Text } from './input/utf8.ts'
+import { type NamedType, type TypeName, typeOfId } from './types.ts'
 import { ZoneOffsets } from './zone-offsets.ts'
 
 export interface ParameterSession {
@@ -16,29 +16,40 @@ export interface ParameterSession {
   readonly timeZone?: string
 }
 
-/** Maps types to one whose values look the same. Type 0 means that the client gave none. */
-const ALIASES: Readonly<Record<number, number>> = {
-  0: 25,
-  // "char", name, unknown, bpchar, jsonb, bit
-  18: 25,
-  19: 25,
-  705: 25,
-  1042: 25,
-  3802: 114,
-  1560: 1562,
-  // The array types of the above.
-  1002: 1009,
-  1003: 1009,
-  1014: 1009,
-  3807: 199,
-  1561: 1563,
+interface ParameterType extends NamedType {
+  /** Converts or checks each item after it is read. */
+  readonly convert?: ((item: PlainValue) => PlainValue) | undefined
 }
-const JSONB_IDS: ReadonlySet<number> = new Set([3802, 3807])
+
+function alias(
+  own: string,
+  name: TypeName,
+  convert?: ParameterType['convert'],
+): Array<[number, ParameterType]> {
+  return [
+    [typeNamed(own).id, { name, isArray: false, convert }],
+    [typeNamed(`_${own}`).id, { name, isArray: true, convert }],
+  ]
+}
+
+const [NO_TYPE_ID, UNKNOWN_ID] = [0, 705]
+/** Types that are read as another one. */
+const ALIASES = new Map<number, ParameterType>([
+  [NO_TYPE_ID, { name: 'text', isArray: false }],
+  [UNKNOWN_ID, { name: 'text', isArray: false }],
+  // Names are not cut at 63 bytes, because clients look up DuckDB's longer ones.
+  ...alias('name', 'text'),
+  // DuckDB checks json: its structs and maps are described as json too, and have their own syntax.
+  [typeNamed('json').id, { name: 'text', isArray: false }],
+  ...alias('jsonb', 'json', (item) => jsonbText(item as string)),
+  ...alias('bpchar', 'text', (item) => unpadded(item as string)),
+  ...alias('bit', 'varbit'),
+])
 
 /**
  * Reads one parameter. `typeId` is PostgreSQL's, or 0 for none. A value in text format stays a text
  * if no engine has its type.
- * @throws SessionError 22P02, 22003, 22007 for invalid text; 22P03 for invalid binary data
+ * @throws SessionError
  */
 export function readParameter(
   typeId: number,
@@ -47,54 +58,21 @@ export function readParameter(
   { timeZone = 'UTC' }: ParameterSession = {},
 ): QueryValue {
   if (bytes === null) return null
-  const type = typeOfId(ALIASES[typeId] ?? typeId)
+  const type: ParameterType | null = ALIASES.get(typeId) ?? typeOfId(typeId)
   if (type === null) {
-    if (!isBinary) return bytes.toString()
-    throw new SessionError('42883', `no binary input function available for type ${typeId}`, {
+    if (!isBinary) return utf8Text(bytes)
+    throw new SessionError('0A000', `binary values of the type ${typeId} are not supported`, {
       hint: 'Send the value as text.',
     })
   }
   const value = isBinary
-    ? readBytesOf(type, JSONB_IDS.has(typeId) && !type.isArray ? bytes.subarray(1) : bytes)
-    : readTextOf(type, bytes.toString(), ZoneOffsets.of(timeZone))
-  return engineValue(type.name, value)
+    ? readBytesOf(type, bytes)
+    : readTextOf(type, utf8Text(bytes), ZoneOffsets.of(timeZone))
+  return engineValue(type.name, type.convert === undefined ? value : mapItems(value, type.convert))
 }
 
-/** @throws SessionError */
-export function readTextOf(
-  { name, isArray }: NamedType,
-  text: string,
-  zone: ZoneOffsets,
-): PlainValue {
-  if (!isArray) return readText(name, text, zone)
-  return mapItems(arrayOfText(text), (item) => readText(name, item, zone))
-}
-
-/** @throws SessionError 22P03 */
-export function readBytesOf({ name, isArray }: NamedType, bytes: Buffer): PlainValue {
-  try {
-    return isArray ? binaryItems(name, bytes) : readBinary(name, bytes)
-  } catch (error) {
-    if (!(error instanceof RangeError)) throw error
-    throw new SessionError('22P03', `incorrect binary data format for type ${name}`, {
-      detail: error.message,
-    })
-  }
-}
-
-function arrayOfText(text: string): readonly ArrayItem[] {
-  try {
-    return parseArrayLiteral(text.trim())
-  } catch (error) {
-    if (!(error instanceof RangeError)) throw error
-    throw new SessionError('22P02', `malformed array literal: "${text.slice(0, 200)}"`)
-  }
-}
-
-export type Items = readonly PlainValue[]
-
-function mapItems(items: readonly ArrayItem[], read: (text: string) => PlainValue): Items {
-  return items.map((item) =>
-    item === null ? null : typeof item === 'string' ? read(item) : mapItems(item, read),
-  )
+/** PostgreSQL prints the spaces at the end of a bpchar, but does not compare or store them. */
+function unpadded(text: string): string {
+  if (!text.endsWith(' ')) return text
+  throw unsupported('character', text, 'Remove the spaces at its end, or send it as text.')
 }

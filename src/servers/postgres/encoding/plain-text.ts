@@ -6,7 +6,7 @@ import type {
   TimeUnit,
 } from '../../../query-protocol/results/column-field.ts'
 import { createValueReader, numbersOf } from '../../../query-protocol/results/column-values.ts'
-import { shortestFloat } from '../../../query-protocol/results/printed-numbers.ts'
+import { printedFloat4 } from './float4.ts'
 import type { ByteWriter } from '../../../base/byte-writer.ts'
 import type { RowWriter, WriterDeps } from './row-writer.ts'
 import { intervalText, isoIntervalText, parseInterval } from './interval.ts'
@@ -127,7 +127,7 @@ function realText(
     const value = values[row] as number
     if (Number.isInteger(value) && Math.abs(value) < limit && !Object.is(value, -0))
       out.integer(value)
-    else out.text(floatText(isSingle && value !== 0 ? shortestFloat(value) : value, digitsMax))
+    else out.text(floatText(isSingle ? printedFloat4(value) : value, digitsMax))
   }
 }
 

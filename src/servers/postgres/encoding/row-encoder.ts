@@ -49,7 +49,7 @@ export class RowEncoder {
     this.#fields = decodeFields(format, header)
     this.#isBinary = (column) => (formats.length > 1 ? formats[column] : formats[0]) === 1
     this.#hasIsoIntervals = intervalStyle === 'iso_8601'
-    this.#zone = new ZoneOffsets(timeZone)
+    this.#zone = ZoneOffsets.of(timeZone)
   }
 
   get columns(): RowColumn[] {

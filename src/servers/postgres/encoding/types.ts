@@ -40,7 +40,14 @@ export interface ValueType {
   readonly typeModifier: number
 }
 
-export type NamedType = Pick<ValueType, 'name' | 'isArray'>
+/** The type that a value is read as. */
+export interface NamedType extends Pick<ValueType, 'name' | 'isArray'> {
+  /** The digits to which fractions of a second are rounded. The default is 6. */
+  readonly secondDigits?: number
+}
+
+/** DuckDB's type for columns that are declared `numeric` without a precision. */
+export const UNBOUNDED_NUMERIC = 'DECIMAL(37,12)'
 
 const names = new Map<number, NamedType>(
   // Parameters of the type `name` are read as those of any unknown type.
@@ -120,10 +127,9 @@ function integerType(bits: number, isSigned: boolean): TypeName {
 }
 
 /**
- * Returns the type of a list. A list of lists or of JSON becomes JSON as a whole: its items may be
+ * Returns the type of a list. A list of lists or structs becomes JSON as a whole: its items may be
  * lists of varying lengths, which PostgreSQL's arrays cannot have.
  */
 function arrayType(item: ColumnField): ValueType {
-  const { name, isArray } = typeOfField(item)
-  return isArray || name === 'json' ? valueType('json') : valueType(name, true)
+  return item.children.length > 0 ? valueType('json') : valueType(typeOfField(item).name, true)
 }

@@ -3,8 +3,9 @@
 const SECONDS_PER_DAY = 86_400
 /** Limit for the days whose offset is cached. */
 const CACHED_DAYS_MAX = 10_000
-/** The range of JavaScript's dates. The offsets at its ends hold beyond them. */
-const MS_MAX = 8.64e15
+/** The range of JavaScript's dates. The calendar repeats every 400 years beyond it. */
+const SECONDS_MAX = 8.64e12
+const SECONDS_PER_400_YEARS = 146_097 * SECONDS_PER_DAY
 const CACHED_ZONES_MAX = 64
 
 export class ZoneOffsets {
@@ -16,12 +17,12 @@ export class ZoneOffsets {
 
   /** `timeZone` is a value of the TimeZone setting: a name, or an offset such as `<+02>-02`. */
   constructor(timeZone: string) {
-    const [, offset] = /^<([+-]\d\d(?::\d\d)?)>/.exec(timeZone) ?? []
-    const isFixed = offset !== undefined || /^(?:Etc\/)?UTC$/i.test(timeZone)
-    this.#fixedSeconds = offset === undefined ? 0 : offsetSeconds(offset)
-    this.#format = isFixed
-      ? null
-      : new Intl.DateTimeFormat('en-US', { timeZone, timeZoneName: 'longOffset' })
+    const offset = fixedOffset(timeZone)
+    this.#fixedSeconds = offset ?? 0
+    this.#format =
+      offset !== null
+        ? null
+        : new Intl.DateTimeFormat('en-US', { timeZone, timeZoneName: 'longOffset' })
   }
 
   /** Returns a shared instance, because making one takes longer than reading a value. */
@@ -49,12 +50,41 @@ export class ZoneOffsets {
     return Number.isNaN(offset) ? this.#ask(seconds) : offset
   }
 
+  /**
+   * Returns the offset at a local time. As in PostgreSQL, a time that the clocks skip gets the
+   * offset before the change, and a time that they repeat gets the offset after it.
+   */
+  atLocal(seconds: number): number {
+    const after = this.at(seconds + SECONDS_PER_DAY)
+    return this.at(seconds - after) === after ? after : this.at(seconds - SECONDS_PER_DAY)
+  }
+
   #ask(seconds: number): number {
-    const ms = Math.min(Math.max(seconds * 1_000, -MS_MAX), MS_MAX)
+    const cycles = Math.ceil(Math.max(seconds - SECONDS_MAX, 0) / SECONDS_PER_400_YEARS)
+    const ms = 1_000 * Math.max(seconds - cycles * SECONDS_PER_400_YEARS, -SECONDS_MAX)
     const parts = (this.#format as Intl.DateTimeFormat).formatToParts(ms)
     const name = parts.find(({ type }) => type === 'timeZoneName')?.value ?? ''
     return offsetSeconds(name.replace('GMT', ''))
   }
+}
+
+/**
+ * Returns the seconds that UTC or a zone in POSIX's form is ahead of UTC; null for other zones.
+ * POSIX counts to the west: `GMT+2`, `+02:00` and `<-02>+02` are all two hours behind UTC.
+ */
+export function fixedOffset(timeZone: string): number | null {
+  if (/^(?:Etc\/)?UTC$/i.test(timeZone)) return 0
+  const [, sign, size] = /^(?:<[^>]*>|[a-z]*)([+-]?)(\d\d?(?::[0-5]\d)?)$/i.exec(timeZone) ?? []
+  return size === undefined ? null : offsetSeconds(`${sign === '-' ? '+' : '-'}${size}`)
+}
+
+/** Writes an offset as `+02`, `+05:30` or `-00:43:08`. */
+export function offsetText(seconds: number): string {
+  const size = Math.abs(seconds)
+  const parts = [size / 3_600, (size / 60) % 60, size % 60].map((part) =>
+    String(Math.floor(part)).padStart(2, '0'),
+  )
+  return (seconds < 0 ? '-' : '+') + parts.join(':').replace(/(?::00)+$/, '')
 }
 
 /** Parses an offset such as `+05:30` or `-00:43:08`. An empty text means UTC. */

@@ -35,7 +35,9 @@ export class BinaryRecords implements RecordReader<Buffer> {
   }
 
   end(): Array<CopyRecord<Buffer>> {
-    if (!this.#isOver) throw new SessionError('22P04', 'unexpected EOF in COPY data')
+    // PostgreSQL needs no trailer after a whole row.
+    const isAfterRow = this.#hasBegun && this.#bytes === 0
+    if (!this.#isOver && !isAfterRow) throw new SessionError('22P04', 'unexpected EOF in COPY data')
     return []
   }
 

@@ -1,28 +1,19 @@
 /** COPY FROM STDIN: inserts rows a few thousand at a time, so that memory stays bounded. */
 import { sqlIdentifier } from '../../../../sql/quoting.ts'
 import { batchInsert, RowBatch } from '../../../../sql/row-batch.ts'
-import type { PlainValue } from '../../../../query-protocol/core/query-value.ts'
 import { MeshError } from '../../../../base/errors.ts'
 import { decodeFields } from '../../../../query-protocol/results/decoder.ts'
 import { SessionError } from '../../engine-session/session-error.ts'
-import { readBytesOf, readTextOf } from '../parameters.ts'
-import { typeOfField, type ValueType } from '../types.ts'
 import { ZoneOffsets } from '../zone-offsets.ts'
 import { BinaryRecords } from './binary-records.ts'
 import type { CopyFormat } from './copy-format.ts'
 import type { CopySession, RunQuery } from './copy-out.ts'
 import type { CopyStatement } from './copy-statement.ts'
-import { checkPrecision, COMMON_SPELLINGS, engineText } from './engine-text.ts'
+import { CopyColumn } from './copy-column.ts'
+import { declaredTypes } from './declared-types.ts'
 import type { CopyRecord, RecordReader } from './record-reader.ts'
 import { type TextField, TextRecords, unescapeText } from './text-records.ts'
 import { readToEnd } from '../../../../query-protocol/results/encoded-result.ts'
-
-interface Column {
-  readonly name: string
-  readonly type: ValueType
-  /** Matches the texts that need no conversion. */
-  readonly spelling: RegExp | undefined
-}
 
 /**
  * Starts COPY FROM STDIN. The caller holds a transaction, and commits it after `end`.
@@ -41,15 +32,12 @@ export async function openCopyIn(
     batches,
   } = await run(`SELECT ${names} FROM ${source.name} LIMIT 0`, [])
   await readToEnd(batches)
-  const columns = decodeFields(encoding, header).map((field): Column => {
-    const type = typeOfField(field)
-    return {
-      name: field.name,
-      type,
-      spelling: type.isArray ? undefined : COMMON_SPELLINGS[type.name],
-    }
-  })
-  return new CopyIn(source.name, columns, format, run, new ZoneOffsets(session.timeZone))
+  const declared = await declaredTypes(source.path, run)
+  const zone = ZoneOffsets.of(session.timeZone)
+  const columns = decodeFields(encoding, header).map(
+    (field) => new CopyColumn(field, declared.get(field.name), zone),
+  )
+  return new CopyIn(source.name, columns, format, run)
 }
 
 /** Removes the quotes that PostgreSQL would not show in a table's name. */
@@ -61,10 +49,9 @@ export class CopyIn {
   readonly columnCount: number
   readonly isBinary: boolean
   readonly #table: string
-  readonly #columns: readonly Column[]
+  readonly #columns: readonly CopyColumn[]
   readonly #format: CopyFormat
   readonly #run: RunQuery
-  readonly #zone: ZoneOffsets
   readonly #records: RecordReader<TextField | Buffer>
   readonly #batch = new RowBatch()
   #mustReadHeader: boolean
@@ -73,20 +60,13 @@ export class CopyIn {
   #lastLine = 1
   #rows = 0
 
-  constructor(
-    table: string,
-    columns: readonly Column[],
-    format: CopyFormat,
-    run: RunQuery,
-    zone: ZoneOffsets,
-  ) {
+  constructor(table: string, columns: readonly CopyColumn[], format: CopyFormat, run: RunQuery) {
     this.columnCount = columns.length
     this.isBinary = format.kind === 'binary'
     this.#table = table
     this.#columns = columns
     this.#format = format
     this.#run = run
-    this.#zone = zone
     this.#records = this.isBinary ? new BinaryRecords() : new TextRecords(format)
     this.#mustReadHeader = format.header !== false
   }
@@ -144,11 +124,7 @@ export class CopyIn {
           detail: this.#context(`line ${line}`),
         })
       try {
-        const value = field === null ? null : this.#value(column, field)
-        if (value === null) return null
-        const text = engineText(column.type.name, value)
-        checkPrecision(column.type, text)
-        return text
+        return field === null ? null : this.#cell(column, field)
       } catch (error) {
         if (!(error instanceof SessionError)) throw error
         const detail = this.#context(`line ${line}, column ${column.name}`)
@@ -161,23 +137,25 @@ export class CopyIn {
     return `COPY ${shownName(this.#table)}, ${place}`
   }
 
-  #value({ name, type, spelling }: Column, field: TextField | Buffer): PlainValue {
-    if (Buffer.isBuffer(field)) return readBytesOf(type, field)
+  #cell(column: CopyColumn, field: TextField | Buffer): string | null {
+    if (Buffer.isBuffer(field)) return column.fromBytes(field)
+    const { name } = column
     const { nullText, forceNull, forceNotNull, kind } = this.#format
     const isNull =
       field.text === nullText &&
       (field.isQuoted ? forceNull.includes(name) : !forceNotNull.includes(name))
     if (isNull) return null
-    if (spelling?.test(field.text) === true) return field.text
-    return readTextOf(type, kind === 'text' ? unescapeText(field.text) : field.text, this.#zone)
+    return column.fromText(kind === 'text' ? unescapeText(field.text) : field.text)
   }
 
   async #insert(): Promise<void> {
     const rows = this.#batch.rowCount
     if (rows === 0) return
     const names = this.#columns.map(({ name }) => name)
+    const casts = this.#columns.map(({ cast }) => cast)
+    const sql = batchInsert(this.#table, names, casts)
     try {
-      const { batches } = await this.#run(batchInsert(this.#table, names), [this.#batch.take()])
+      const { batches } = await this.#run(sql, [this.#batch.take()])
       await readToEnd(batches)
     } catch (error) {
       if (!(error instanceof MeshError)) throw error

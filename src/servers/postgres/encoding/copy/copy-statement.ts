@@ -8,10 +8,15 @@ import { TokenReader } from '../../engine-session/statements/token-reader.ts'
 
 export interface CopyStatement {
   readonly direction: 'in' | 'out'
-  /** The query whose rows are sent, or a table. The table's name is qualified and quoted. */
+  /** The query whose rows are sent, or a table. `name` is its `path` as it stands in SQL. */
   readonly source:
     | { readonly kind: 'query'; readonly sql: string; readonly offset: number }
-    | { readonly kind: 'table'; readonly name: string; readonly columns: readonly string[] }
+    | {
+        readonly kind: 'table'
+        readonly name: string
+        readonly path: readonly string[]
+        readonly columns: readonly string[]
+      }
   readonly format: CopyFormat
 }
 
@@ -58,7 +63,7 @@ class CopyReader extends TokenReader {
     const parts = [this.#name()]
     while (this.take('.')) parts.push(this.#name())
     const columns = this.take('(') ? this.#names() : []
-    return { kind: 'table', name: parts.map(sqlIdentifier).join('.'), columns }
+    return { kind: 'table', name: parts.map(sqlIdentifier).join('.'), path: parts, columns }
   }
 
   /** Reads `(FORMAT csv, HEADER, FORCE_QUOTE (a, b))`, after its opening parenthesis. */

@@ -43,7 +43,10 @@ const FIRST_DAY = "'0001-01-01'"
 function textOf({ layout, sqlType }: ColumnField, column: string): string | null {
   switch (layout.kind) {
     case 'int':
+      return `${column}::VARCHAR`
     case 'decimal':
+      // DuckDB writes `.5` if the type has no digit before the point.
+      if (layout.precision === layout.scale) return null
       return `${column}::VARCHAR`
     case 'utf8':
       return SAME_TEXT.test(sqlType) ? `${column}::VARCHAR` : null

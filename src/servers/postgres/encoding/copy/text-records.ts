@@ -1,6 +1,6 @@
 /** Reads the text and CSV formats of COPY. */
-import { StringDecoder } from 'node:string_decoder'
 import { SessionError } from '../../engine-session/session-error.ts'
+import { utf8Text, wholeCharactersEnd } from '../input/utf8.ts'
 import type { CopyFormat } from './copy-format.ts'
 import { type CopyRecord, RECORD_BYTES_MAX, type RecordReader } from './record-reader.ts'
 
@@ -15,9 +15,10 @@ const END_OF_DATA = '\\.'
 export class TextRecords implements RecordReader<TextField> {
   readonly #format: CopyFormat
   readonly #isCsv: boolean
-  readonly #decoder = new StringDecoder('utf8')
   /** 1 at the code of each ASCII character that has a meaning in the format. */
   readonly #isSpecial = new Uint8Array(128)
+  /** The first bytes of a character that the next chunk completes. */
+  #partial: Buffer = Buffer.alloc(0)
   #fields: TextField[] = []
   #text = ''
   #bytes = 0
@@ -26,6 +27,8 @@ export class TextRecords implements RecordReader<TextField> {
   /** True after a character that may escape the next one. */
   #isEscaped = false
   #isAfterReturn = false
+  /** Whether lines end with a carriage return alone; null until the first has ended. */
+  #hasLoneReturns: boolean | null = null
   #isOver = false
   #line = 1
 
@@ -38,8 +41,9 @@ export class TextRecords implements RecordReader<TextField> {
   }
 
   *push(data: Buffer): Iterable<CopyRecord<TextField>> {
+    if (this.#isOver) return
     this.#bytes += data.length
-    const text = this.#decoder.write(data)
+    const text = this.#decode(data)
     // A plain run of characters is added at once.
     let start = 0
     for (let at = 0; at < text.length && !this.#isOver; at++) {
@@ -60,12 +64,30 @@ export class TextRecords implements RecordReader<TextField> {
   }
 
   end(): Array<CopyRecord<TextField>> {
+    if (this.#isOver) return []
+    this.#text += utf8Text(this.#partial)
     if (this.#isEscaped && this.#isCsv && this.#format.escape === this.#format.quote)
       this.#isInQuotes = false
-    if (this.#isInQuotes && !this.#isOver)
-      throw new SessionError('22P04', 'unterminated CSV quoted field')
+    if (this.#isInQuotes) throw new SessionError('22P04', 'unterminated CSV quoted field')
     const isEmpty = this.#text === '' && this.#fields.length === 0 && !this.#isQuoted
-    return isEmpty || this.#isOver ? [] : this.#endRecord()
+    // In CSV, `\.` is data unless a newline follows it.
+    return isEmpty ? [] : this.#endRecord(!this.#isCsv)
+  }
+
+  #decode(data: Buffer): string {
+    const bytes = this.#partial.length === 0 ? data : Buffer.concat([this.#partial, data])
+    const end = wholeCharactersEnd(bytes)
+    this.#partial = Buffer.from(bytes.subarray(end))
+    return utf8Text(bytes.subarray(0, end))
+  }
+
+  /** Refuses a stray carriage return, which would split a row in two. */
+  #checkLineEnd(isLoneReturn: boolean): void {
+    this.#hasLoneReturns ??= isLoneReturn
+    if (this.#hasLoneReturns === isLoneReturn) return
+    throw new SessionError('22P04', `carriage return found in data before line ${this.#line}`, {
+      hint: this.#isCsv ? 'Put the field in quotes.' : 'Write it as \\r.',
+    })
   }
 
   /** Returns the offset of the next character with a meaning, or the length of the text. */
@@ -80,6 +102,7 @@ export class TextRecords implements RecordReader<TextField> {
   #handle(char: string): boolean {
     const isAfterReturn = this.#isAfterReturn
     this.#isAfterReturn = false
+    if (isAfterReturn) this.#checkLineEnd(char !== '\n')
     if (isAfterReturn && char === '\n') return false
     if (this.#isEscaped) {
       this.#isEscaped = false
@@ -93,6 +116,7 @@ export class TextRecords implements RecordReader<TextField> {
       return false
     }
     if (char === '\n' || char === '\r') {
+      if (char === '\n') this.#checkLineEnd(false)
       this.#isAfterReturn = char === '\r'
       return true
     }
@@ -132,8 +156,9 @@ export class TextRecords implements RecordReader<TextField> {
     this.#isQuoted = false
   }
 
-  #endRecord(): Array<CopyRecord<TextField>> {
-    const isEnd = this.#fields.length === 0 && this.#text === END_OF_DATA && !this.#isQuoted
+  #endRecord(mayEndData = true): Array<CopyRecord<TextField>> {
+    const isEnd =
+      mayEndData && this.#fields.length === 0 && this.#text === END_OF_DATA && !this.#isQuoted
     this.#endField()
     const fields = this.#fields
     this.#fields = []
@@ -157,10 +182,14 @@ export function unescapeText(text: string): string {
   if (!text.includes('\\')) return text
   const bytes = Buffer.from(text).toString('latin1')
   const read = bytes.replaceAll(ESCAPE, (_, hex?: string, octal?: string, other?: string) => {
+    if (other === '.')
+      throw new SessionError('0A000', 'the end-of-copy marker \\. is not supported within a line', {
+        hint: 'Put it on a line of its own, or write a backslash as \\\\.',
+      })
     if (other !== undefined) return LETTERS[other] ?? other
     return String.fromCharCode(
       (hex === undefined ? parseInt(octal ?? '', 8) : parseInt(hex, 16)) & 0xff,
     )
   })
-  return Buffer.from(read, 'latin1').toString()
+  return utf8Text(Buffer.from(read, 'latin1'))
 }

@@ -1,20 +1,34 @@
 /** Reads values in PostgreSQL's binary format, as results of the mesh have them. */
 import type { PlainValue } from '../../../../query-protocol/core/query-value.ts'
-import {
-  dateText,
-  timestampText,
-  timeText,
-  DATE_INFINITY,
-  TIMESTAMP_INFINITY,
-} from '../../../../query-protocol/results/calendar.ts'
+import { DATE_INFINITY, TIMESTAMP_INFINITY } from '../../../../query-protocol/results/calendar.ts'
 import { typeNamed } from '../../catalog/server-types.ts'
 import { DAYS_TO_2000, MICROS_TO_2000 } from '../binary-writer.ts'
-import { intervalText } from '../interval.ts'
+import { SessionError } from '../../engine-session/session-error.ts'
 import { readNumeric } from '../numeric.ts'
-import { type TypeName, typeOfId } from '../types.ts'
+import { type NamedType, typeOfId } from '../types.ts'
+import { offsetText } from '../zone-offsets.ts'
+import { DIMENSIONS_MAX } from './array-reader.ts'
+import { emptyBits, otherLowerBound } from './input-errors.ts'
+import { intervalValue } from './interval-reader.ts'
+import { dateValue, timestampValue, timeValue } from './moment-values.ts'
+import { utf8Text } from './utf8.ts'
 
-/** @throws RangeError for bytes that are not of the type */
-export function readBinary(name: TypeName, bytes: Buffer): PlainValue {
+/** The first byte of a jsonb. No JSON text begins with it. */
+const JSONB_VERSION = 1
+
+/** @throws SessionError; 22P03 for bytes that are not of the type */
+export function readBytesOf(type: NamedType, bytes: Buffer): PlainValue {
+  try {
+    return type.isArray ? binaryItems(type, bytes) : readBinary(type, bytes)
+  } catch (error) {
+    if (!(error instanceof RangeError)) throw error
+    throw new SessionError('22P03', `incorrect binary data format for type ${type.name}`, {
+      detail: error.message,
+    })
+  }
+}
+
+function readBinary({ name, secondDigits }: NamedType, bytes: Buffer): PlainValue {
   const typeBytes = typeNamed(name).bytes
   if (typeBytes >= 0 && bytes.length !== typeBytes)
     throw new RangeError(`a value of ${bytes.length} bytes where ${typeBytes} are due`)
@@ -40,75 +54,70 @@ export function readBinary(name: TypeName, bytes: Buffer): PlainValue {
     case 'date':
       return dateOf(bytes.readInt32BE())
     case 'time':
-      return timeText(bytes.readBigInt64BE(), 'microsecond')
+      return timeValue(bytes.readBigInt64BE(), secondDigits)
     case 'timetz':
-      return timeText(bytes.readBigInt64BE(), 'microsecond') + offsetText(-bytes.readInt32BE(8))
+      return timeValue(bytes.readBigInt64BE(), secondDigits) + offsetText(-bytes.readInt32BE(8))
     case 'timestamp':
     case 'timestamptz':
-      return timestampOf(bytes.readBigInt64BE(), name === 'timestamptz')
+      return timestampOf(name, bytes.readBigInt64BE(), secondDigits)
     case 'interval':
-      return intervalText({
+      return intervalValue({
         micros: bytes.readBigInt64BE(),
         days: bytes.readInt32BE(8),
         months: bytes.readInt32BE(12),
-      }).replaceAll('+', '')
+      })
     case 'uuid':
       return bytes.toString('hex').replace(/^(.{8})(.{4})(.{4})(.{4})/, '$1-$2-$3-$4-')
     case 'varbit':
       return bitsOf(bytes)
     case 'name':
     case 'text':
-    case 'char':
     case 'varchar':
+      return utf8Text(bytes)
+    case 'char':
+      return bytes[0] === 0 ? '' : utf8Text(bytes)
     case 'json':
-      return bytes.toString()
+      return utf8Text(bytes[0] === JSONB_VERSION ? bytes.subarray(1) : bytes)
   }
 }
 
 function dateOf(days: number): string {
   if (days === DATE_INFINITY || days === -DATE_INFINITY - 1)
     return days > 0 ? 'infinity' : '-infinity'
-  return dateText(days + DAYS_TO_2000)
+  return dateValue(days + DAYS_TO_2000)
 }
 
-function timestampOf(micros: bigint, isZoned: boolean): string {
+function timestampOf(name: 'timestamp' | 'timestamptz', micros: bigint, digits?: number): string {
   if (micros === TIMESTAMP_INFINITY) return 'infinity'
   if (micros === -TIMESTAMP_INFINITY - 1n) return '-infinity'
-  return timestampText(micros + BigInt(MICROS_TO_2000), 'microsecond', isZoned)
-}
-
-function offsetText(seconds: number): string {
-  const size = Math.abs(seconds)
-  const [hours, minutes] = [size / 3_600, (size / 60) % 60].map((part) =>
-    String(Math.floor(part)).padStart(2, '0'),
-  )
-  return `${seconds < 0 ? '-' : '+'}${hours}:${minutes}`
+  return timestampValue(name, micros + BigInt(MICROS_TO_2000), digits)
 }
 
 function bitsOf(bytes: Buffer): string {
   const length = bytes.readInt32BE()
   if (length < 0 || bytes.length !== 4 + Math.ceil(length / 8))
     throw new RangeError('the length of a bit string is wrong')
+  if (length === 0) throw emptyBits()
   return [...bytes.subarray(4)]
     .map((byte) => byte.toString(2).padStart(8, '0'))
     .join('')
     .slice(0, length)
 }
 
-const DIMENSIONS_MAX = 6
-
 /**
  * Reads the items of an array, nested for each dimension.
  * @throws RangeError
  */
-export function binaryItems(name: TypeName, bytes: Buffer): PlainValue[] {
+function binaryItems(type: NamedType, bytes: Buffer): PlainValue[] {
   const dimensions = bytes.readInt32BE()
   if (dimensions === 0) return []
   if (dimensions < 0 || dimensions > DIMENSIONS_MAX)
     throw new RangeError(`an array of ${dimensions} dimensions`)
-  const itemType = typeOfId(bytes.readInt32BE(8))?.name ?? name
+  const itemType = { ...type, ...typeOfId(bytes.readInt32BE(8)) }
   const lengths: number[] = []
   for (let index = 0; index < dimensions; index++) lengths.push(bytes.readInt32BE(12 + 8 * index))
+  if (lengths.includes(0)) return []
+  if (lengths.some((_, index) => bytes.readInt32BE(16 + 8 * index) !== 1)) throw otherLowerBound()
   let at = 12 + 8 * dimensions
   const readItem = (): PlainValue => {
     const length = bytes.readInt32BE(at)

@@ -6,7 +6,7 @@ import { SessionError } from '../../engine-session/session-error.ts'
 import type { TypeName } from '../types.ts'
 
 /** Type names in error messages, where they differ from the internal ones. */
-const SHOWN: Readonly<Partial<Record<TypeName, string>>> = {
+const SHOWN: Readonly<Partial<Record<string, string>>> = {
   bool: 'boolean',
   int2: 'smallint',
   int4: 'integer',
@@ -32,7 +32,24 @@ export function outOfRange(name: TypeName, text: string, code = '22003'): Sessio
   return new SessionError(code, message)
 }
 
-export function unsupported(name: TypeName, text: string, hint: string): SessionError {
+export function unsupported(name: string, text: string, hint: string): SessionError {
   const message = `value ${shownValue(text)} is not supported for type ${SHOWN[name] ?? name}`
   return new SessionError('0A000', message, { hint })
+}
+
+export function otherLowerBound(): SessionError {
+  return new SessionError('0A000', 'arrays whose first index is not 1 are not supported', {
+    hint: 'Send the array without bounds.',
+  })
+}
+
+export function severalDimensions(): SessionError {
+  return new SessionError('0A000', 'arrays of several dimensions are not supported', {
+    hint: 'Use an array of one dimension, or json.',
+  })
+}
+
+/** DuckDB would read an empty bit string as `0`. */
+export function emptyBits(): SessionError {
+  return unsupported('varbit', '', 'Send at least one bit, or NULL.')
 }

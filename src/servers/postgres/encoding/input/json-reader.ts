@@ -37,7 +37,9 @@ function checkSyntax(text: string): void {
 }
 
 function hasLoneSurrogate(text: string): boolean {
-  return text.includes('\\u') && text.matchAll(SURROGATES).some(([, half]) => half !== undefined)
+  return (
+    text.includes('\\u') && [...text.matchAll(SURROGATES)].some(([, half]) => half !== undefined)
+  )
 }
 
 /** Walks a text that is valid JSON. The result of `JSON.parse` would lack the numbers' digits. */

@@ -1,5 +1,6 @@
 /** Reads integers, floats and numerics in PostgreSQL's text format. */
 import { SessionError } from '../../engine-session/session-error.ts'
+import { nearestFloat4 } from '../float4.ts'
 import { outOfRange, unsupported, wrongSyntax } from './input-errors.ts'
 
 /** An oid may be written as a signed or an unsigned number. */
@@ -35,23 +36,10 @@ export function readFloat(name: 'float4' | 'float8', text: string): number {
     if (/^[+-]?(?:0x|nan\()/i.test(text)) throw unsupported(name, text, 'Write decimal digits.')
     throw wrongSyntax(name, text)
   }
-  const value = name === 'float4' ? nearestFloat4(text, double) : double
+  const value = name === 'float4' ? (nearestFloat4(text) ?? Math.fround(double)) : double
   const isUnderflow = value === 0 && /^[^e]*[1-9]/i.test(text)
   if (isUnderflow || !Number.isFinite(value)) throw outOfRange(name, text)
   return value
-}
-
-/** Rounds once. If `double` lies halfway between two floats, only the text says which is nearer. */
-function nearestFloat4(text: string, double: number): number {
-  const even = Math.fround(double)
-  const odd = 2 * double - even
-  if (odd === even || !Number.isFinite(odd) || Math.fround(odd) !== odd) return even
-  const [whole = '', fraction = ''] = plainNumeric(text).split('.')
-  // Every point halfway between two floats is a multiple of 2^-150.
-  const written = BigInt(whole + fraction) << 150n
-  const halfway = BigInt(double * 2 ** 150) * 10n ** BigInt(fraction.length)
-  if (written === halfway) return even
-  return written > halfway ? Math.max(even, odd) : Math.min(even, odd)
 }
 
 /**

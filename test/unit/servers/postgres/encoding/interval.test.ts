@@ -1,4 +1,5 @@
 import { expect, it } from 'vitest'
+import { readInterval } from '../../../../../src/servers/postgres/encoding/input/interval-reader.ts'
 import {
   isoIntervalText,
   parseInterval,
@@ -10,5 +11,5 @@ it.each([
   ['00:00:00', 'PT0S'],
 ])('reads and writes %s as ISO 8601 does', (text, iso) => {
   expect(isoIntervalText(parseInterval(text))).toBe(iso)
-  expect(parseInterval(iso)).toEqual(parseInterval(text))
+  expect(readInterval(iso)).toEqual(parseInterval(text))
 })

@@ -33,9 +33,9 @@ describe('parameters as text', () => {
 
   it('reads timestamps without an offset in the time zone of the session', () => {
     const at = (local: string): unknown => text(1184, local, 'Europe/Berlin')
-    expect(at('2024-06-01 10:00')).toMatchObject({ value: '2024-06-01T10:00:00+02:00' })
-    expect(at('2024-01-01 10:00')).toMatchObject({ value: '2024-01-01T10:00:00+01:00' })
-    expect(at('2024-01-01 10:00+05:30')).toMatchObject({ value: '2024-01-01T10:00:00+05:30' })
+    expect(at('2024-06-01 10:00')).toMatchObject({ value: '2024-06-01T08:00:00Z' })
+    expect(at('2024-01-01 10:00')).toMatchObject({ value: '2024-01-01T09:00:00Z' })
+    expect(at('2024-01-01 10:00+05:30')).toMatchObject({ value: '2024-01-01T04:30:00Z' })
   })
 
   it.each([
@@ -65,7 +65,8 @@ describe('parameters as bytes', () => {
       try {
         readParameter(typeId, true, bytes)
       } catch (error) {
-        expect(error).toMatchObject({ name: 'SessionError', code: '22P03' })
+        expect(error).toMatchObject({ name: 'SessionError' })
+        expect(['22P03', '22008', '0A000']).toContain((error as { code: string }).code)
       }
     }
   })

@@ -1,0 +1,82 @@
+/** What PostgreSQL does to a value that it stores in a column, where DuckDB does not. */
+import { isIP, SocketAddress } from 'node:net'
+import type { ColumnField } from '../../../../query-protocol/results/column-field.ts'
+import type { DeclaredType } from '../../dialect/schema/tables.ts'
+import { SessionError } from '../../engine-session/session-error.ts'
+import { severalDimensions, unsupported } from '../input/input-errors.ts'
+import { jsonbText } from '../input/json-reader.ts'
+import { UNBOUNDED_NUMERIC } from '../types.ts'
+
+/** Returns the text to store. @throws SessionError */
+export type ColumnRule = (text: string) => string
+
+/** Returns the rule for a column or for the items of an array; null if DuckDB needs none. */
+export function columnRule(
+  { layout, sqlType }: ColumnField,
+  declared: DeclaredType | undefined,
+): ColumnRule | null {
+  if (layout.kind === 'decimal') {
+    const fit = sqlType === UNBOUNDED_NUMERIC ? exactNumeric : roundedNumeric
+    return (text) => fit(text, layout.precision - layout.scale, layout.scale)
+  }
+  if (layout.kind === 'list' || layout.kind === 'fixed-list') return nestedList
+  const { name, size } = declared ?? {}
+  if (name === 'jsonb') return jsonbText
+  if (name === 'inet' || name === 'cidr' || name === 'macaddr')
+    return (text) => printedAddress(name, text)
+  if ((name === 'varchar' || name === 'bpchar') && size !== undefined)
+    return (text) => withoutSurplusSpaces(text, size)
+  return null
+}
+
+function exactNumeric(text: string, wholeDigits: number, scale: number): string {
+  const [, whole, fraction = ''] = /^-?(\d+)(?:\.(\d+))?$/.exec(text) ?? []
+  if (whole !== undefined && whole.length <= wholeDigits && !/[1-9]/.test(fraction.slice(scale)))
+    return roundedNumeric(text, wholeDigits, scale)
+  const limit = `A numeric without a precision has ${wholeDigits} digits and ${scale} decimals.`
+  throw unsupported('numeric', text, `${limit} Declare numeric(precision, scale) for others.`)
+}
+
+/** Rounds halves away from zero. */
+function roundedNumeric(text: string, wholeDigits: number, scale: number): string {
+  if (text === 'NaN') throw unsupported('numeric', text, 'Use double precision, or NULL.')
+  const [, sign, whole = '', fraction = ''] = /^(-?)(\d+)(?:\.(\d+))?$/.exec(text) ?? []
+  const kept = fraction.padEnd(scale + 1, '0')
+  const units = BigInt(whole + kept.slice(0, scale)) + (kept.charAt(scale) >= '5' ? 1n : 0n)
+  if (sign === undefined || units >= 10n ** BigInt(wholeDigits + scale))
+    throw new SessionError('22003', 'numeric field overflow')
+  const digits = String(units).padStart(scale + 1, '0')
+  return sign + (scale === 0 ? digits : `${digits.slice(0, -scale)}.${digits.slice(-scale)}`)
+}
+
+/** A list of lists travels as JSON, and not as an array. */
+function nestedList(text: string): string {
+  if (text.trimStart().startsWith('{')) throw severalDimensions()
+  return text
+}
+
+/** Cuts spaces beyond the length. The table's own check refuses a text that is still too long. */
+function withoutSurplusSpaces(text: string, size: number): string {
+  if (text.length <= size || !text.endsWith(' ')) return text
+  const kept = Array.from(text.slice(0, 2 * size))
+    .slice(0, size)
+    .join('')
+  return /[^ ]/.test(text.slice(kept.length)) ? text : kept
+}
+
+/** Addresses are stored as texts, so only the form that PostgreSQL prints is accepted. */
+function printedAddress(type: 'inet' | 'cidr' | 'macaddr', text: string): string {
+  if (type === 'macaddr' ? /^[\da-f]{2}(?::[\da-f]{2}){5}$/.test(text) : isPrintedIp(type, text))
+    return text
+  throw unsupported(type, text, 'Write the address as PostgreSQL prints it.')
+}
+
+function isPrintedIp(type: 'inet' | 'cidr', text: string): boolean {
+  const [, address = '', bits] = /^([\da-f.:]+)(?:\/(0|[1-9]\d*))?$/.exec(text) ?? []
+  const version = isIP(address)
+  if (version === 0) return false
+  if (version === 6 && new SocketAddress({ address, family: 'ipv6' }).address !== address)
+    return false
+  const bitsMax = version === 4 ? 32 : 128
+  return type === 'cidr' ? Number(bits) <= bitsMax : Number(bits ?? 0) < bitsMax
+}

@@ -1,0 +1,88 @@
+/** Converts the fields of one column of COPY FROM STDIN to texts that DuckDB casts exactly. */
+import type { PlainValue } from '../../../../query-protocol/core/query-value.ts'
+import type { ColumnField, Layout } from '../../../../query-protocol/results/column-field.ts'
+import type { DeclaredType } from '../../dialect/schema/tables.ts'
+import { engineText } from '../engine-text.ts'
+import { flatValue, mapItems } from '../engine-values.ts'
+import { readBytesOf } from '../input/binary-reader.ts'
+import { readTextOf } from '../input/text-reader.ts'
+import { type NamedType, type TypeName, typeOfField } from '../types.ts'
+import type { ZoneOffsets } from '../zone-offsets.ts'
+import { type ColumnRule, columnRule } from './column-rules.ts'
+
+const UNIT_DIGITS = { second: 0, millisecond: 3, microsecond: 6, nanosecond: 9 }
+
+export class CopyColumn {
+  readonly name: string
+  /** DuckDB would read the text of a JSON[] as one document, and print its items anew. */
+  readonly cast: string
+  readonly #type: NamedType
+  readonly #zone: ZoneOffsets
+  readonly #rule: ColumnRule | null
+  readonly #spelling: RegExp | null
+
+  constructor(field: ColumnField, declared: DeclaredType | undefined, zone: ZoneOffsets) {
+    const { name, isArray } = typeOfField(field)
+    const item = isArray ? (field.children[0] as ColumnField) : field
+    const { layout } = item
+    const secondDigits = declared?.size ?? ('unit' in layout ? UNIT_DIGITS[layout.unit] : 6)
+    // Structs, maps and nested lists may come in DuckDB's own syntax.
+    const isNested = item.children.length > 0
+    this.name = field.name
+    this.#type = { name: isNested ? 'text' : name, isArray, secondDigits }
+    this.cast = isArray && name === 'json' ? '::VARCHAR[]' : ''
+    this.#zone = zone
+    this.#rule = columnRule(item, declared)
+    const spelling = isArray ? undefined : commonSpellings(layout, secondDigits)[name]
+    this.#spelling = spelling === undefined ? null : new RegExp(`^(?:${spelling})$`)
+  }
+
+  /** @throws SessionError */
+  fromText(text: string): string {
+    if (this.#spelling?.test(text) === true) return text
+    return this.#stored(readTextOf(this.#type, text, this.#zone))
+  }
+
+  /** @throws SessionError */
+  fromBytes(bytes: Buffer): string {
+    const value = readBytesOf(this.#type, bytes)
+    if (typeof value === 'string' && this.#spelling?.test(value) === true) return value
+    return this.#stored(value)
+  }
+
+  #stored(read: PlainValue): string {
+    const rule = this.#rule
+    const value = rule === null ? read : mapItems(read, (item) => rule(item as string))
+    return engineText(this.#type.name, flatValue(value) as NonNullable<PlainValue>)
+  }
+}
+
+/** Matches the days that a month may lack. */
+const DOUBTFUL_DAY = '02-29|02-3|(?:0[469]|11)-31'
+const DAY = String.raw`(?!0000)\d{4}-(?!${DOUBTFUL_DAY})(?:0[1-9]|1[0-2])-(?:0[1-9]|[12]\d|3[01])`
+const FLOAT = String.raw`-?\d{1,30}(?:\.\d{1,30})?`
+
+/**
+ * Returns patterns for the usual spellings of values, which mean the same to PostgreSQL and DuckDB
+ * and need no rounding. They pass as they are, which saves parsing and writing them.
+ */
+function commonSpellings(layout: Layout, secondDigits: number): Partial<Record<TypeName, string>> {
+  const fraction = (digits: number): string => (digits === 0 ? '' : `(?:\\.\\d{1,${digits}})?`)
+  const clock = String.raw`(?:[01]\d|2[0-3]):[0-5]\d:[0-5]\d${fraction(secondDigits)}`
+  const { precision, scale } = layout.kind === 'decimal' ? layout : { precision: 38, scale: 0 }
+  return {
+    bool: 't|f|true|false',
+    int2: String.raw`-?\d{1,4}`,
+    int4: String.raw`-?\d{1,9}`,
+    int8: String.raw`-?\d{1,18}`,
+    float4: FLOAT,
+    float8: FLOAT,
+    numeric: String.raw`-?(?=\d)0?\d{0,${precision - scale}}${fraction(scale)}`,
+    uuid: String.raw`[\da-f]{8}(?:-[\da-f]{4}){3}-[\da-f]{12}`,
+    date: DAY,
+    time: clock,
+    interval: String.raw`-?\d{1,9} days?|(?:\d{1,9} days? )?${clock}`,
+    timestamp: `${DAY}[ T]${clock}`,
+    timestamptz: String.raw`${DAY}[ T]${clock}(?:Z|[+-](?:0\d|1[0-5])(?::[0-5]\d)?)`,
+  }
+}
