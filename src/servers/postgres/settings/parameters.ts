@@ -3,11 +3,16 @@
  * Engines use few of them; the others are only stored for the client.
  */
 import {
+  isHarmlessSetting,
+  patternOf,
+} from '../../../engines/postgres/read-only/harmless-settings.ts'
+import {
   anyText,
   applicationName,
   dateStyle,
   duration,
   encoding,
+  extraFloatDigits,
   fixed,
   flag,
   intervalStyle,
@@ -52,8 +57,9 @@ const ROWS: readonly Row[] = [
   ['default_transaction_deferrable', 'off', flag, 'Whether new transactions are deferrable.'],
   ['default_transaction_isolation', 'read committed', ISOLATION, 'Isolation of transactions.'],
   ['default_transaction_read_only', 'off', flag, 'Whether new transactions only read.'],
+  ['default_with_oids', 'off', only('off'), 'Obsolete. Dumps of old servers set it.'],
   ['escape_string_warning', 'on', flag, 'Warns of backslashes in plain texts.'],
-  ['extra_float_digits', '1', wholeNumber(-15, 3), 'Digits of floating-point numbers as text.'],
+  ['extra_float_digits', '1', extraFloatDigits, 'Digits of floating-point numbers as text.'],
   ['geqo', 'on', flag, 'Genetic search for plans.'],
   ['idle_in_transaction_session_timeout', '0', duration, 'Idle time allowed in a transaction.'],
   ['idle_session_timeout', '0', duration, 'Idle time allowed outside of transactions.'],
@@ -113,7 +119,20 @@ export const PARAMETERS: ReadonlyMap<string, Parameter> = new Map(
 /** Matches settings of PostgreSQL's planner, which are stored but have no effect. */
 const PLANNER = /^enable_[a-z_]+$/
 
-/** Returns null for a name that PostgreSQL does not know. */
+/** With the harmless settings, these are all that a session of PostgreSQL can change. */
+const ADMINISTRATIVE = patternOf(`allow_in_place_tablespaces allow_system_table_mods
+  backend_flush_after backtrace_functions commit_siblings compute_query_id deadlock_timeout debug_*
+  dynamic_library_path extension_destdir gin_pending_list_limit ignore_checksum_failure
+  jit_dump_bitcode lo_compat_privileges log_* logical_decoding_work_mem max_stack_depth
+  password_encryption *_preload_libraries temp_file_limit trace_* track_* update_process_title
+  vacuum_* wal_* zero_damaged_pages`)
+
+/** Whether a session of PostgreSQL can change the setting, even if the port does not have it. */
+export function isPostgresSetting(name: string): boolean {
+  return isHarmlessSetting(name) || ADMINISTRATIVE.test(name.toLowerCase())
+}
+
+/** Returns null for a name that the port does not have. */
 export function parameterOf(name: string): Parameter | null {
   const key = name.toLowerCase()
   const known = PARAMETERS.get(key)

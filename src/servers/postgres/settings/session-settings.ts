@@ -15,7 +15,13 @@ import {
   warningNotice,
   withComments,
 } from './mesh-settings.ts'
-import { type Parameter, parameterOf, PARAMETERS, REPORTED } from './parameters.ts'
+import {
+  isPostgresSetting,
+  type Parameter,
+  parameterOf,
+  PARAMETERS,
+  REPORTED,
+} from './parameters.ts'
 import { SettingError } from './setting-error.ts'
 import { readSettingStatement, type SettingCall } from './setting-statement.ts'
 import { startSettings } from './start-settings.ts'
@@ -327,6 +333,8 @@ export class SessionSettings {
     if (name.toLowerCase().startsWith(MESH_PREFIX)) return meshParameterOf(name)
     const found = parameterOf(name)
     if (found !== null) return found
+    if (isPostgresSetting(name))
+      throw new SettingError('0A000', `parameter "${name}" is not supported`, 'Leave it unset.')
     throw new SettingError('42704', `unrecognized configuration parameter "${name}"`)
   }
 

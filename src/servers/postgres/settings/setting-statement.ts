@@ -5,6 +5,7 @@
 import { SqlLexer } from '../../../sql/lexer.ts'
 import { nameValue, stringValue, sqlIdentifier } from '../../../sql/quoting.ts'
 import { invalidValue, SettingError } from './setting-error.ts'
+import { offsetZone } from './value-forms.ts'
 
 export type SettingStatement =
   | {
@@ -87,7 +88,7 @@ function readSet(reader: Reader): SettingStatement {
   return { kind: 'set', name, value: readValue(reader), isLocal }
 }
 
-/** Reads `'+05:30' HOUR TO MINUTE` or `'2' HOUR`, and returns the hours to the east. */
+/** Reads `'+05:30' HOUR TO MINUTE` or `'2' HOUR`, and returns the zone in POSIX's form. */
 function readOffset(reader: Reader): string {
   const text = reader.take()?.text ?? ''
   const isHours = reader.takeWord('hour')
@@ -97,7 +98,8 @@ function readOffset(reader: Reader): string {
     /^\s*([+-]?)(\d+)(?::(\d\d)(?::00)?|\s*(hours?))?\s*$/i.exec(text) ?? []
   if (hours === undefined || (hasMinutes && (minutes ?? unit) === undefined))
     throw invalidValue('TimeZone', text, "Write the offset as in INTERVAL '+05:30'.")
-  return `${sign}${Number(hours) + (hasMinutes ? Number(minutes ?? 0) / 60 : 0)}`
+  const seconds = 3_600 * Number(hours) + (hasMinutes ? 60 * Number(minutes ?? 0) : 0)
+  return offsetZone(sign === '-' ? -seconds : seconds)
 }
 
 /** Reads a value, or null for DEFAULT. `more` is another keyword that means the default. */

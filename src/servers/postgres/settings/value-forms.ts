@@ -1,4 +1,5 @@
 /** Checks values of settings, and returns them in the form that SHOW prints. */
+import { fixedOffset, offsetText } from '../encoding/zone-offsets.ts'
 import { invalidValue, SettingError } from './setting-error.ts'
 
 /** @throws SettingError */
@@ -86,29 +87,46 @@ export function readMs(value: string): number | null {
   return Math.round(Number(found[1]) * UNITS_MS[(found[2] ?? 'ms') as keyof typeof UNITS_MS])
 }
 
-/** Accepts names of the time zone database, and offsets in hours or as `+02:30`. */
+/** Floats are always written with the fewest exact digits, which any value above 0 asks for. */
+export const extraFloatDigits: ValueForm = (value, name) => {
+  const digits = wholeNumber(-15, 3)(value, name)
+  if (Number(digits) > 0) return digits
+  throw new SettingError('0A000', `${name} = ${digits} is not supported`, 'Set it to 1, 2 or 3.')
+}
+
+/** Times with a zone have offsets of less than 16 hours. */
+const OFFSET_SECONDS_END = 16 * 3_600
+
+/** Accepts names of the time zone database, hours east of UTC, and POSIX's offsets west of it. */
 export const timeZone: ValueForm = (value, name) => {
-  const zone = value.trim()
-  if (/^[+-]?\d{1,2}(\.(?:25|5|75))?$/.test(zone) && Math.abs(Number(zone)) <= 14)
-    return offsetZone(zone)
-  // RESET and rollbacks set a value again in the form that SHOW prints.
-  if (/^<[+-](\d\d(?::\d\d)?)>[+-]\1$/.test(zone)) return zone
+  const given = value.trim().replace(/^"(.*)"$/, '$1')
+  const zone = /^[+-]?\d+(?:\.\d*)?$/.test(given) ? offsetZone(3_600 * Number(given)) : given
+  const offset = /\d/.test(zone) ? fixedOffset(zone) : null
+  if (offset !== null && Math.abs(offset) < OFFSET_SECONDS_END) return zone.toUpperCase()
+  const found = /^[a-z]/i.test(zone) ? knownZone(zone) : null
+  if (found !== null) return found
+  if (!/\d/.test(zone)) throw invalidValue(name, value)
+  throw new SettingError(
+    '0A000',
+    `time zone "${value}" is not supported`,
+    'Use a name such as Europe/Berlin, or an offset of whole minutes below 16 hours.',
+  )
+}
+
+function knownZone(zone: string): string | null {
   try {
     const found = new Intl.DateTimeFormat('en', { timeZone: zone }).resolvedOptions().timeZone
     return found.toLowerCase() === zone.toLowerCase() ? found : zone
   } catch (error) {
-    if (!(error instanceof RangeError)) throw error
-    throw invalidValue(name, value)
+    if (error instanceof RangeError) return null
+    throw error
   }
 }
 
-/** PostgreSQL counts hours to the east in SET TIME ZONE, and prints them as POSIX does. */
-function offsetZone(hours: string): string {
-  const minutes = Math.round(60 * Number(hours))
-  if (minutes === 0) return 'UTC'
-  const each = Math.abs(minutes)
-  const text = `${String(Math.floor(each / 60)).padStart(2, '0')}${each % 60 === 0 ? '' : `:${each % 60}`}`
-  return minutes > 0 ? `<+${text}>-${text}` : `<-${text}>+${text}`
+/** Returns the name that PostgreSQL prints for a zone this many seconds east of UTC. */
+export function offsetZone(seconds: number): string {
+  const east = offsetText(Math.trunc(seconds))
+  return `<${east}>${east.startsWith('+') ? '-' : '+'}${east.slice(1)}`
 }
 
 const ORDERS: Readonly<Record<string, string>> = {
@@ -121,7 +139,7 @@ const ORDERS: Readonly<Record<string, string>> = {
   ymd: 'YMD',
 }
 
-/** Checks DateStyle. Output is always ISO; the field order is only stored for the client. */
+/** Checks DateStyle. Output is always ISO, and input that depends on the order is refused. */
 export function dateStyle(current: string): ValueForm {
   return (value, name) => {
     let order = current.slice(current.indexOf(',') + 2)

@@ -26,6 +26,7 @@ import { type CopyIn, openCopyIn } from '../../encoding/copy/copy-in.ts'
 import { openCopyOut, type RunQuery } from '../../encoding/copy/copy-out.ts'
 import { typeOfField } from '../../encoding/types.ts'
 import type { SessionDeps } from '../../session.ts'
+import { engineZone } from '../../settings/engine-zone.ts'
 import type { SessionSettings } from '../../settings/session-settings.ts'
 import type { Description, Fetched, Opened, Work, WorkResults } from '../machine/work.ts'
 import { LockWork } from '../locks/lock-work.ts'
@@ -462,18 +463,6 @@ export class MeshWork {
     const timeZone = engineZone(this.#settings.get('TimeZone'))
     return { ...request, dividesIntegers: true, ...(timeZone === null ? {} : { timeZone }) }
   }
-}
-
-/**
- * Returns the engine's name for a time zone; null for UTC, and for offsets that no zone has.
- * `<+02>-02` is two hours ahead of UTC.
- */
-function engineZone(timeZone: string): string | null {
-  if (/^(?:Etc\/)?UTC$/i.test(timeZone)) return null
-  const [, sign, hours] = /^<([+-])(\d\d)(?::00)?>/.exec(timeZone) ?? []
-  // The `Etc/GMT` names have inverted signs.
-  if (hours !== undefined) return `Etc/GMT${sign === '+' ? '-' : '+'}${Number(hours)}`
-  return /^[A-Za-z][\w+/-]*$/.test(timeZone) ? timeZone : null
 }
 
 /** Removes the position from the error of a statement that the client did not write. */
