@@ -8,9 +8,9 @@ import { createValueReader, numbersOf } from '../../../query-protocol/results/co
 import type { ByteWriter } from '../../../base/byte-writer.ts'
 import type { RowWriter, WriterDeps } from './row-writer.ts'
 import { parseInterval } from './interval.ts'
-import { writeNumeric } from './numeric.ts'
+import { withoutPadding, writeNumeric } from './numeric.ts'
 import { microsOf } from './plain-text.ts'
-import type { TypeName } from './types.ts'
+import { type TypeName, UNBOUNDED_NUMERIC } from './types.ts'
 import { wideIntegers } from './wide-integers.ts'
 import { DATE_INFINITY, TIMESTAMP_INFINITY } from '../../../query-protocol/results/calendar.ts'
 
@@ -66,7 +66,10 @@ export function binaryValue(
     default:
   }
   const read = createValueReader(field, { ...column, validity: null }, null)
-  const convert = FROM_TEXT[name] as (text: string) => Buffer
+  const convert =
+    field.sqlType === UNBOUNDED_NUMERIC
+      ? (text: string) => writeNumeric(withoutPadding(text))
+      : (FROM_TEXT[name] as (text: string) => Buffer)
   return (row) => {
     const bytes = convert(String(read(row)))
     out.copy(bytes, 0, bytes.length)

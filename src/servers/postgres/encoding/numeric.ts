@@ -58,3 +58,8 @@ export function readNumeric(bytes: Buffer): string {
   const digits = `${whole.replace(/^0+(?=\d)/, '') || '0'}${scale === 0 ? '' : `.${fraction.slice(0, scale)}`}`
   return sign === SIGNS['-'] ? `-${digits}` : digits
 }
+
+/** Removes the zeros that a fixed scale adds. `text` has a decimal point. */
+export function withoutPadding(text: string): string {
+  return text.replace(/\.?0*$/, '')
+}

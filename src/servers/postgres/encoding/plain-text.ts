@@ -11,6 +11,8 @@ import type { ByteWriter } from '../../../base/byte-writer.ts'
 import type { RowWriter, WriterDeps } from './row-writer.ts'
 import { intervalText, isoIntervalText, parseInterval } from './interval.ts'
 import { splitMicros, type TemporalWriter } from './temporal-writer.ts'
+import { withoutPadding } from './numeric.ts'
+import { UNBOUNDED_NUMERIC } from './types.ts'
 import { wideIntegers } from './wide-integers.ts'
 import type { ZoneOffsets } from './zone-offsets.ts'
 
@@ -28,6 +30,7 @@ export function plainText(field: ColumnField, column: ColumnData, deps: WriterDe
     case 'float':
       return realText(layout, column, out)
     case 'decimal':
+      if (sqlType === UNBOUNDED_NUMERIC) return rareText(field, column, out, withoutPadding)
       return decimalText(field, column, out)
     case 'date': {
       const days = new Int32Array(data.buffer, data.byteOffset, column.length)

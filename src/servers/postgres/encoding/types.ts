@@ -94,6 +94,7 @@ export function typeOfField(field: ColumnField): ValueType {
     case 'float':
       return valueType(layout.bits === 32 ? 'float4' : 'float8')
     case 'decimal':
+      if (field.sqlType === UNBOUNDED_NUMERIC) return valueType('numeric')
       return valueType('numeric', false, ((layout.precision << 16) | layout.scale) + 4)
     case 'binary':
       return valueType('bytea')

@@ -187,6 +187,16 @@ describe.skipIf(postgresBin === null)('values beside a PostgreSQL server', () =>
     await expectErrors(forms, (text) => copy('unbounded', 'csv', csv([text])))
   })
 
+  it('adds no zeros to a numeric without a precision', async () => {
+    await postgres.require('CREATE TABLE unpadded (v numeric)')
+    await port.require(`CREATE TABLE unpadded (v ${UNBOUNDED_NUMERIC})`)
+    await expectSame(copy('unpadded', 'csv', csv(['0', '100', '-0.05', '1e-12'])), 'from csv')
+    await expectSame(client.query('SELECT v FROM unpadded; COPY unpadded TO STDOUT'), 'text')
+    const binary = async (session: WireSession): Promise<Buffer> =>
+      Buffer.concat((await session.ask('COPY unpadded TO STDOUT (FORMAT binary)')).values)
+    expect(await binary(port)).toEqual(await binary(postgres))
+  })
+
   it('refuses a bpchar whose trailing spaces DuckDB would compare', async () => {
     await expectSame(echo('bpchar', [' a', '']), 'text')
     await expectErrors({ read: [], refused: ['a '] }, (text) => echo('bpchar', [text]))

@@ -4,6 +4,7 @@
  */
 import { sqlString } from '../../../../sql/quoting.ts'
 import type { ColumnField } from '../../../../query-protocol/results/column-field.ts'
+import { UNBOUNDED_NUMERIC } from '../types.ts'
 import type { CopyFormat } from './copy-format.ts'
 
 /** Placeholder before each line, where the node writes the length of the message. */
@@ -45,6 +46,7 @@ function textOf({ layout, sqlType }: ColumnField, column: string): string | null
     case 'int':
       return `${column}::VARCHAR`
     case 'decimal':
+      if (sqlType === UNBOUNDED_NUMERIC) return `rtrim(rtrim(${column}::VARCHAR, '0'), '.')`
       // DuckDB writes `.5` if the type has no digit before the point.
       if (layout.precision === layout.scale) return null
       return `${column}::VARCHAR`
