@@ -6,11 +6,13 @@ import type {
   TimeUnit,
 } from '../../../query-protocol/results/column-field.ts'
 import { createValueReader, numbersOf } from '../../../query-protocol/results/column-values.ts'
-import { shortestFloat } from '../../../query-protocol/results/printed-numbers.ts'
+import { printedFloat4 } from './float4.ts'
 import type { ByteWriter } from '../../../base/byte-writer.ts'
 import type { RowWriter, WriterDeps } from './row-writer.ts'
 import { intervalText, isoIntervalText, parseInterval } from './interval.ts'
 import { splitMicros, type TemporalWriter } from './temporal-writer.ts'
+import { withoutPadding } from './numeric.ts'
+import { UNBOUNDED_NUMERIC } from './types.ts'
 import { wideIntegers } from './wide-integers.ts'
 import type { ZoneOffsets } from './zone-offsets.ts'
 
@@ -28,6 +30,7 @@ export function plainText(field: ColumnField, column: ColumnData, deps: WriterDe
     case 'float':
       return realText(layout, column, out)
     case 'decimal':
+      if (sqlType === UNBOUNDED_NUMERIC) return rareText(field, column, out, withoutPadding)
       return decimalText(field, column, out)
     case 'date': {
       const days = new Int32Array(data.buffer, data.byteOffset, column.length)
@@ -127,7 +130,7 @@ function realText(
     const value = values[row] as number
     if (Number.isInteger(value) && Math.abs(value) < limit && !Object.is(value, -0))
       out.integer(value)
-    else out.text(floatText(isSingle && value !== 0 ? shortestFloat(value) : value, digitsMax))
+    else out.text(floatText(isSingle ? printedFloat4(value) : value, digitsMax))
   }
 }
 
