@@ -26,7 +26,7 @@ export interface Verdict {
 const REFUSED = '0A000'
 const NOT_IN_TRANSACTION = '25001'
 const TRANSACTION_CONTROL = /^\s*(begin|start|commit|end|rollback|abort|savepoint|release)\b/i
-const READ = /^[\s(]*(select|values|table|with|show)\b/i
+const READ = /^(\/\*.*?\*\/)?[\s(]*(select|values|table|with|show)\b/i
 const WRITE = /\b(insert|update|delete|merge|into)\b/i
 const RELATIONS = `SELECT oid::regclass::text FROM pg_class
   WHERE relkind IN ('r', 'v') AND oid >= 16384 AND pg_table_is_visible(oid) ORDER BY 1`

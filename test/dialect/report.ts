@@ -24,7 +24,7 @@ export function describeVerdict({ sql, outcome, difference, expected, actual }: 
     inExpected = (row) => expected.rows.some((other) => isSame(other, row))
   }
   return [
-    `${outcome}${difference === undefined ? '' : ` (${difference})`}: ${sql.replace(/\), \(1, .*\) AS edge .*/s, '), …')}`,
+    `${outcome}${difference === undefined ? '' : ` (${difference})`}: ${sql.replace(/\(SELECT concat_ws.* AS one(.*)\) AS edge .*/s, '…$1')}`,
     `  PostgreSQL: ${describeAnswer(expected, inActual)}`,
     `  port:       ${describeAnswer(actual, inExpected)}`,
   ].join('\n')

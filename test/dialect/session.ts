@@ -21,7 +21,16 @@ export interface Failure {
 export type Answer = Result | Failure
 
 const AS_TEXT = { getTypeParser: () => (text: string) => text } as pg.CustomTypesConfig
+/** A statement that begins with this is sent with a parameter in place of each string. */
+export const BOUND = '/* bound */ '
 const SETTINGS = "SET TIME ZONE 'UTC'; SET statement_timeout = '20s'"
+
+function withParameters(sql: string): { text: string; values?: string[] } {
+  if (!sql.startsWith(BOUND)) return { text: sql }
+  const values: string[] = []
+  const text = sql.replaceAll(/'((?:[^']|'')*)'/g, (_, value: string) => `$${values.push(value.replaceAll("''", "'"))}`)
+  return { text, values }
+}
 
 export class Session {
   readonly #client: pg.Client
@@ -54,7 +63,7 @@ export class Session {
   async ask(text: string): Promise<Answer> {
     this.#warnings = []
     try {
-      const results = await this.#client.query<Array<string | null>>({ text, rowMode: 'array' })
+      const results = await this.#client.query<Array<string | null>>({ ...withParameters(text), rowMode: 'array' })
       const { fields, rows, rowCount } = [results].flat().at(-1) ?? results
       const columns = fields.map(({ name, dataTypeID }) => ({ name, typeId: dataTypeID }))
       return { columns, rows, count: rowCount, warnings: this.#warnings }

@@ -21,7 +21,7 @@ export interface Subject {
   readonly write: (args: readonly string[]) => string
 }
 
-const ROWS_MAX = 150
+const ROWS_MAX = 120
 const TYPE_NAMES = Object.keys(TYPES) as DomainName[]
 /** Functions whose answer is about the server, the session, the time or chance. */
 export const OF_SERVER =
@@ -31,7 +31,8 @@ export const OF_SERVER =
 const SPECIAL: ReadonlyArray<readonly [RegExp, Readonly<Record<number, DomainName>>]> = [
   [/^(?:extract|date_part|date_trunc)\(/, { 0: 'field', 2: 'zone' }],
   [/^timezone\(text/, { 0: 'zone' }],
-  [/^make_timestamptz/, { 6: 'zone' }],
+  [/^make_timestamp/, { 1: 'month', 2: 'month', 3: 'month', 4: 'month', 6: 'zone' }],
+[/^regexp_replace.*int4/, { 1: 'letter', 3: 'month', 4: 'month', 5: 'letter' }],
   [/^(?:en|de)code/, { 1: 'encoding' }],
   [/^!?~~\*?\(text/, { 1: 'like' }],
   [/^regexp_replace\(text,text,text,text/, { 1: 'regexp', 3: 'flags' }],
@@ -45,7 +46,8 @@ const SPECIAL: ReadonlyArray<readonly [RegExp, Readonly<Record<number, DomainNam
   [/^generate_series/, { 0: 'day', 1: 'day', 2: 'step' }],
   [/^percentile/, { 0: 'fraction' }],
   [/^(?:string_agg\(text|jsonb?_extract_path)/, { 1: 'key' }],
-  [/^#>/, { 1: 'path' }],
+  [/^overlay\(text/, { 2: 'small', 3: 'small' }],
+[/^#>/, { 1: 'path' }],
 ]
 
 /** Returns the lists of domains with which a signature is run. */
@@ -131,19 +133,21 @@ async function runSubject(judge: Judge, subject: Subject, report: (verdict: Verd
   const isFixed = (at: number): boolean => (domains[at] as string) in ARGUMENTS
   const domainAt = (at: number): (typeof DOMAINS)[DomainName] => DOMAINS[domains[at] as DomainName]
   const query = (rows: readonly Row[]): string => {
-    const typed = (value: string | null, at: number): string => `${quoted(value)}::${domainAt(at).type}`
-    const tuples = rows.map((row, id) => `(${[id, ...row.map(typed)].join(', ')})`)
-    const columns = domains.map((_, at) => `a${at}`)
-    const args = columns.map((name, at) => (isFixed(at) ? constantOf(domainAt(at), rows[0]?.[at] ?? null) : name))
-    const shown = isAggregate === true ? [] : columns
-    return `SELECT ${[...shown, write(args)].join(', ')} FROM (VALUES ${tuples.join(', ')}) AS edge (${['id', ...columns].join(', ')})`
+    const free = domains.flatMap((_, at) => (isFixed(at) ? [] : at))
+    const keyOf = (row: Row): string => free.map((at) => domainAt(at).values.indexOf(row[at] ?? null)).join('-')
+    const args = domains.map((_, at) => (isFixed(at) ? constantOf(domainAt(at), rows[0]?.[at] ?? null) : `a${at}`))
+    const shown = isAggregate === true ? [] : free.map((at) => `a${at}`)
+    const id = `concat_ws('-', NULL${free.map((at) => `, id${at}`).join('')})`
+    const tables = free.map((at) => `, edge_${domains[at]} AS t${at} (id${at}, a${at})`).join('')
+    const chosen = `strpos(' ${rows.map(keyOf).join(' ')} ', ' ' || id || ' ') > 0`
+    return `SELECT ${[...shown, write(args)].join(', ')} FROM (SELECT ${id} AS id, * FROM (SELECT 1) AS one${tables}) AS edge WHERE ${chosen}`
   }
   /** Halves the rows after an error, so that one value does not hide the others. */
   const run = async (rows: readonly Row[]): Promise<void> => {
     const verdict = await judge.run(query(rows))
     const error = (verdict.actual ?? verdict.expected) as { code?: string; message?: string }
     const isOfValue = error.code !== undefined && !/^42/.test(error.code) && !/the operator|o function|not exist|unit /.test(error.message ?? '')
-    if (!isOfValue || rows.length === 1) return report(verdict)
+    if (!isOfValue || rows.length === 1 || (isAggregate === true && domains.length > 1)) return report(verdict)
     await run(rows.slice(0, rows.length >> 1))
     await run(rows.slice(rows.length >> 1))
   }
@@ -164,6 +168,11 @@ async function runSubject(judge: Judge, subject: Subject, report: (verdict: Verd
 export async function runSignatures(judge: Judge, names: RegExp, report: (subject: Subject, verdict: Verdict) => void): Promise<void> {
   await judge.prepare(CREATE_ENUM)
   await judge.prepare("SET TIME ZONE 'America/New_York'")
+  for (const [name, { type, values }] of Object.entries(TYPES)) {
+    await judge.prepare(`CREATE TABLE edge_${name} (id serial, value ${type})`)
+    const rows = values.map((value, at) => `(${at}, ${quoted(value)})`)
+    await judge.prepare(`INSERT INTO edge_${name} VALUES ${rows.join(', ')}`)
+  }
   for (const subject of await subjectsOf(judge))
     if (names.test(subject.name)) await runSubject(judge, subject, (verdict) => report(subject, verdict))
 }

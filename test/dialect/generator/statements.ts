@@ -1,6 +1,7 @@
 /** Generates queries, changes and migrations. Each has one right result, whatever the plan. */
 import type { Chance } from '../../differential/chance.ts'
 import { CREATE_ENUM, quoted, TYPES } from '../edge-values.ts'
+import { BOUND } from '../session.ts'
 import { COLUMN_NAMES, COLUMNS, Expressions, SORTABLE } from './expressions.ts'
 
 const ROWS = 8
@@ -81,6 +82,7 @@ export class Statements {
     const chance = this.#chance
     const forms = chance.pick([SCALARS, SCALARS, SCALARS, QUERIES, QUERIES, CHANGES, MIGRATIONS])
     const column = chance.pick(forms === QUERIES ? SORTABLE : COLUMN_NAMES)
-    return this.#expressions.fill(forms, chance.between(1, forms === SCALARS ? 3 : 2), column)
+    const start = forms !== MIGRATIONS && chance.oneIn(4) ? BOUND : ''
+return start + this.#expressions.fill(forms, chance.between(1, forms === SCALARS ? 3 : 2), column)
   }
 }

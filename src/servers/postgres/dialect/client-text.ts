@@ -48,7 +48,7 @@ export function withClientPosition(error: unknown, { originOf }: Pick<StatementP
 /** The translation has checked syntax, names and types, so these errors show a limit of DuckDB. */
 const LIMITS = /^42(?:000|601|70[23]|804|883|P01)$/
 /** Errors for values with which PostgreSQL still computes. */
-const BEYOND_DUCKDB = /DECIMAL\(38|HUGEINT|INT128|left.shift|\b(?:inf|nan)\b|infinit|format specifier/i
+const BEYOND_DUCKDB = /DECIMAL\(38|HUGEINT|INT128|left.shift|\b(?:inf|nan)\b|infinit|format specifier|overflow in division|cotangent/i
 
 /** Returns the error of a plan as its client gets it. */
 export function errorOfPlan(error: unknown, plan: StatementPlan): unknown {

@@ -91,7 +91,7 @@ const KINDS: Readonly<Record<string, ReadonlyArray<readonly [RegExp, string]>>> 
     [/: relation ".*" does not exist$/, '42P01'],
     [/ /, '22023'],
   ],
-  'Invalid type': [[/ /, '42804']],
+  'Invalid type': [[/for index key/, '0A000'], [/ /, '42804']],
   'Mismatch Type': [[/ /, '42804']],
   Parameter: [[/ /, '08P01']],
   'Parameter Not Resolved': [[/ /, '42P18']],

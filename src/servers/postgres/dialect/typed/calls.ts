@@ -9,7 +9,7 @@ import { convert, expectSortable } from './casts.ts'
 import { expectOnly, NotPostgres, type Scope, valueOf } from './context.ts'
 import { keyOf, orderSql, windowSql } from './ordering.ts'
 import { ROUTINES } from './overloads.ts'
-import { listSql, nameSql } from './sql-text.ts'
+import { isVolatile, listSql, nameSql } from './sql-text.ts'
 import { schemaName } from './type-names.ts'
 import { BOOL, INT4, INT8, isOffered, type SqlType, TEXT, type Value } from './types.ts'
 
@@ -49,8 +49,13 @@ function clausesOf(fields: Fields, scope: Scope): Clauses {
   const { agg_filter: filter, agg_order: order } = fields
   const over = fields['over'] as Fields | undefined
   const isDistinct = fields['agg_distinct'] === true
+  const kept = filter === undefined ? '' : convert(valueOf(filter, scope), BOOL, scope.context).sql
+  // DuckDB computes an argument for all rows, also for those that FILTER is to keep from failing.
+  const mayGuard = kept !== '' && !isVolatile(kept) && !(isDistinct && order)
+  const guarded = (sql: string, at: number): string =>
+    mayGuard && at === 0 && sql.includes('(') ? `CASE WHEN ${kept} THEN ${sql} END` : sql
   const ending = [
-    filter && ` FILTER (WHERE ${convert(valueOf(filter, scope), BOOL, scope.context).sql})`,
+    kept && ` FILTER (WHERE ${kept})`,
     over && ` OVER ${'name' in over ? nameSql(String(over['name'])) : windowSql(over, scope)}`,
   ].join('')
   const write: Clauses['write'] = (name, args) => {
@@ -61,9 +66,10 @@ function clausesOf(fields: Fields, scope: Scope): Clauses {
       const sorted = orderSql(order, (_, at) => args[count + at] ?? '')
       return `${start}${args.slice(0, count).join(', ')}) WITHIN GROUP (${sorted.trim()})${ending}`
     }
-    const implied = isDistinct && COLLECTS.test(name) ? ` ORDER BY ${args[0]}` : ''
+    const values = args.map(guarded)
+const implied = isDistinct && COLLECTS.test(name) ? ` ORDER BY ${values[0]}` : ''
     const sorted = orderSql(order, (node) => keyOf(node, scope).sql) || implied
-    return `${start}${args.join(', ')}${sorted})${ending}`
+    return `${start}${values.join(', ')}${sorted})${ending}`
   }
   return { isDistinct, write }
 }

@@ -23,8 +23,7 @@ import {
   isOffered,
   itemOf,
   NULL,
-  type SqlType,
-  UNKNOWN,
+  type SqlType, TEXT, UNKNOWN,
   type Value,
 } from './types.ts'
 
@@ -61,14 +60,17 @@ function numericOf(constant: string): Value {
 
 /**
  * Gives a value of the type `unknown` a type. It keeps all its digits and characters, whatever size
- * the type has. @throws NotPostgres for a text that PostgreSQL refuses, SessionError
+ * the type has. @throws NotPostgres, SessionError
  */
 export function readAs(value: Value, wanted: SqlType, context: Context): Value {
   try {
     return read(value, wanted, context)
   } catch (error) {
     const isInvalid = error instanceof SessionError && /^22(?:P02|007)$/.test(error.code)
-    throw isInvalid ? new NotPostgres(error.message) : error
+    if (!isInvalid) throw error
+    if (itemOf(wanted).name === 'numeric') throw new NotPostgres(error.message)
+    // PostgreSQL refuses this text, so it may be in DuckDB's own form, as '[1, 2]' is.
+    return castAs(read(value, TEXT, context).sql, wanted)
   }
 }
 

@@ -29,7 +29,7 @@ const BITS: Readonly<Record<string, number>> = { int2: 16, int4: 32, int8: 64 }
 
 function shift({ name, args: [value, count], result }: Call): string {
   const refusal = refusalSql('a shift beyond the width of its type')
-  const template = `CASE WHEN $2 < 0 OR $2 >= ${BITS[result.name]} THEN ${refusal} ELSE $1 ${name} $2 END`
+  const template = `CASE WHEN $2 < 0 OR $2 >= ${BITS[result.name]} THEN ${refusal} ELSE $1 ${name} ${castAs('$2', result).sql} END`
   return fill(template, value.sql, count.sql)
 }
 

@@ -131,7 +131,19 @@ function parseTime(call: Call): Value | null {
 const INTERVAL_QUOTIENT = `(date_trunc('day', $1) * (1 / $2)
   + to_microseconds(CAST(epoch_us($1 - date_trunc('day', $1)) / $2 AS BIGINT)))`
 
+/** PostgreSQL adds months, then days, then the time. Around a change of offset the order matters. */
+function addInZone({ name, args, context }: Call): string {
+  const [time, span] = args[0].type.name === 'interval' ? [args[1], args[0]] : args
+  if (context.timeZone === 'UTC' && !context.isStored) return `(${time.sql} ${name} ${span.sql})`
+  const onCalendar = (moment: string, step: string): string =>
+    `CASE WHEN ${step} = to_days(0) THEN ${moment} ELSE CAST(CAST(${moment} AS TIMESTAMP) ${name} ${step} AS TIMESTAMPTZ) END`
+  const days = onCalendar(onCalendar('$1', "date_trunc('month', $2)"), "to_days(date_part('day', $2))")
+  const isOneStep = /^-?\d+ *(?:hour|minute|second)s?$/.test(span.constant ?? '')
+  return fill(isOneStep ? `($1 ${name} $2)` : `(${days} ${name} ($2 - date_trunc('day', $2)))`, time.sql, span.sql)
+}
+
 export const TIME_RULES: Rules = {
+'+ - (timestamptz,interval|interval,timestamptz)': addInZone,
   // DuckDB would count the days of the session's zone, which have 23 to 25 hours.
   '- (timestamptz,timestamptz)': '(make_timestamp(epoch_us($1)) - make_timestamp(epoch_us($2)))',
   '- (time,time)': 'to_microseconds(epoch_us($1) - epoch_us($2))',
@@ -140,7 +152,7 @@ export const TIME_RULES: Rules = {
     SAME,
   '* (interval,float8|float8,interval)': SAME,
   '/ (interval,float8)': INTERVAL_QUOTIENT,
-  'age (timestamp,timestamp)': SAME,
+  'age (timestamp,timestamp)': `CASE WHEN isinf($1) OR isinf($2) THEN ${refusalSql('the age of infinity')} ELSE age($1, $2) END`,
   'extract date_part': extract,
   'date_trunc (text,timestamp(tz)?)': truncate,
   'timezone (text,timestamp(tz)?)': (call) =>

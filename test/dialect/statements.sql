@@ -1,0 +1,109 @@
+-- One statement a line, run in this order. A line `-- outcome` says what the port does from there on.
+-- equal
+CREATE TYPE level AS ENUM ('low', 'medium', 'high')
+CREATE TABLE teams (id serial PRIMARY KEY, name varchar(20) UNIQUE, rating numeric(3,2), total numeric, tags text[] DEFAULT '{a,"b c"}', logo bytea DEFAULT '\x0102')
+CREATE TABLE items (id int PRIMARY KEY, team int REFERENCES teams ON DELETE CASCADE, name text CHECK (name NOT LIKE 'x\_%'), price numeric(10,2), weight float, stars int, level level CHECK (level >= 'low'), doc jsonb, at timestamptz, host inet, code char(2), half int GENERATED ALWAYS AS (stars / 2) STORED)
+INSERT INTO teams (name, total) VALUES ('red', 0.000123456), ('blue', '1e15'), ('none', NULL) RETURNING *
+INSERT INTO items VALUES (1, 1, 'keep_me', 2.01, 1234567.89, 5, 'high', '{"p":10.50,"a":{"z":[1,12345678901234567890.5],"s":"1, 2:"}}', '2024-03-10 02:30 +01:00', '10.0.0.9', 'de', DEFAULT), (2, 1, 'xyz', 10, 0.00049, 4, 'low', '[1]', NULL, '::1', 'fr', DEFAULT)
+INSERT INTO items VALUES (3, 2, '{name}', '0.005')
+-- Names
+SELECT stars AS id, id + 1 FROM items WHERE id = 1 ORDER BY id + 0
+SELECT sum(stars) AS stars FROM items GROUP BY stars HAVING stars > 4
+SELECT -id AS id FROM items ORDER BY id + 0
+SELECT id % 2 AS stars, count(*) FROM items GROUP BY stars, id
+SELECT * FROM (SELECT 1 AS a, 2 AS a, 3 AS "A") q
+SELECT "A", a FROM (SELECT 1 AS a, 3 AS "A") q
+SELECT * FROM items FULL JOIN teams USING (name, id)
+SELECT j.id, j.x FROM (teams NATURAL JOIN (VALUES (1.0, 'a')) v (id, x)) j
+SELECT public.items.id, shop.public.items.name FROM shop.public.items
+WITH items AS (SELECT id + 1 AS id FROM items) SELECT * FROM items
+SELECT t.id, i.id FROM teams t, teams u LEFT JOIN items i ON i.team = u.id WHERE t.id = 1
+SELECT t.id FROM teams t WHERE EXISTS (SELECT FROM items WHERE team = t.id)
+SELECT t.id, x.* FROM teams t LEFT JOIN LATERAL (SELECT id FROM items WHERE team = t.id ORDER BY id DESC LIMIT 1) x ON true
+SELECT * FROM teams, unnest(tags, ARRAY[1, 2, 3]) WITH ORDINALITY u (a, b)
+SELECT id, g FROM items, generate_series(4, stars) g
+SELECT count(*) FROM generate_series(1, 1e3)
+TABLE teams
+VALUES (1, 'a'), (2.5, NULL) ORDER BY 1 DESC
+SELECT 1 AS a UNION SELECT '2' UNION ALL (SELECT 2.5 EXCEPT SELECT 3) ORDER BY a DESC LIMIT 2
+WITH RECURSIVE r (n, s) AS (SELECT 1, 'a' UNION ALL SELECT n + 1, s || n FROM r WHERE n < 4) SELECT * FROM r
+WITH RECURSIVE r (n) AS (VALUES (1) UNION SELECT (n + 1) % 3 FROM r) SELECT * FROM r
+SELECT id FROM items ORDER BY id FOR UPDATE SKIP LOCKED LIMIT 1
+SELECT id, sum(stars) OVER w, count(*) OVER (w ROWS 1 PRECEDING EXCLUDE CURRENT ROW) FROM items WINDOW w AS (ORDER BY stars DESC)
+SELECT team, level, count(*), grouping(team) FROM items GROUP BY GROUPING SETS ((team, level), ROLLUP (team), ())
+SELECT extract(year FROM at), to_char(at, 'YYYY-MM'), count(*) FROM items GROUP BY extract(year FROM at), to_char(at, 'YYYY-MM')
+SELECT extract(year FROM at) + 1, doc->'a'->'z'->>0 || 'x' FROM items GROUP BY extract(year FROM at), doc->'a'->'z'->>0
+SELECT id, name FROM teams GROUP BY id
+-- Numbers
+SELECT round(price / 2, 2), round(price / 3 * 100, 1), ceil(price / 7), (price / 3)::int, stars / 100.0, price * (1 + stars / 100.0) FROM items
+SELECT round(weight::numeric, 5), weight::numeric(12,3), round(weight), 0.1::real = 0.1 FROM items
+SELECT id FROM items WHERE stars > (SELECT avg(stars) FROM items) AND price / 3 = 0.67
+SELECT sum(10 / (stars - 4)) FILTER (WHERE stars <> 4) FROM items
+SELECT 32767::smallint + 1, 99999999999999.99 * 99999999999999.99, 5 # 3, -2 ^ 2
+UPDATE teams SET rating = coalesce((SELECT avg(stars) FROM items WHERE team = teams.id), 0)
+UPDATE items SET price = price / 2 WHERE id = 1 RETURNING price, half
+INSERT INTO teams (name, rating) SELECT 'avg' || team, avg(stars) FROM items WHERE team = 1 GROUP BY team
+-- Texts, arrays, rows and JSON
+SELECT id FROM items WHERE name LIKE 'keep\_%' OR name = '{name}' OR code = 'fr '
+SELECT name LIKE ANY (ARRAY['k%', 'x%']), name NOT ILIKE ALL ('{K%}'), name LIKE 'keep!_%' ESCAPE '!' FROM items
+SELECT id FROM items WHERE level > 'medium' AND level = ANY ('{high}') AND host = '10.0.0.9'
+SELECT id, (team, stars) IN (SELECT id, 5 FROM teams), (team, stars) = (SELECT 1, 5), (team, stars) IS NOT NULL FROM items
+SELECT doc::text, doc->>'p', doc->>'a', (doc #> '{a,z,1}')::text, (doc->>'p')::numeric > 10, doc['a']['z'][0], doc = '[1.0]', doc->>-1 FROM items
+SELECT t.id, json_agg(i ORDER BY i.id)::text FROM teams t LEFT JOIN (SELECT id, team, price, at FROM items) i ON team = t.id GROUP BY 1
+SELECT jsonb_build_object('bb', price, 'c', ARRAY[name])::text, json_build_array(at, doc)::text FROM items
+SELECT array_agg(DISTINCT name), json_agg(DISTINCT stars), string_agg(DISTINCT name, ',' ORDER BY name DESC) FROM items
+SELECT count(*) FROM generate_series(1, 200) WHERE CASE (random() * 0.99 + 0.5)::int % 2 + floor(random() * 2)::int WHEN 1 THEN true WHEN 2 THEN true END
+-- Parameters
+/* bound */ SELECT id, name || '{x}' FROM items WHERE id = ANY ('{1,3}') AND name NOT LIKE 'x\_%' AND price > '0.001' LIMIT '5'
+/* bound */ SELECT id FROM items WHERE (stars, id) > ('4', '2') AND level >= 'medium' AND level = ANY ('{high}') AND name ~ '^k\w'
+/* bound */ UPDATE teams SET logo = '\x89504e47', tags = '{"a,b",NULL}', total = total + '0.000001' WHERE name = 'red' RETURNING logo
+BEGIN
+/* bound */ UPDATE items SET doc = '{"b":1, "a":2}', at = '2024-01-01 10:00 +02:00', price = price * '1.195' WHERE id = '2' RETURNING doc::text
+/* bound */ SELECT date_trunc('day', at), at + '1 day', round(price, '1') FROM items WHERE level = ANY ('{low}')
+ALTER TABLE teams ADD COLUMN icon bytea
+UPDATE teams SET icon = '\x0a0b'
+COMMIT
+-- Changes
+UPDATE items AS i SET (stars, price) = (SELECT id + 3, id / 3.0 FROM teams WHERE id = i.team) WHERE id = 3 RETURNING i.id
+UPDATE public.items SET stars = items.stars + 1 WHERE public.items.id = 3 RETURNING items.id, stars
+INSERT INTO public.teams (id, name) VALUES (1, 'x') ON CONFLICT (id) DO UPDATE SET name = teams.name || excluded.name RETURNING id, name
+INSERT INTO teams AS t (id, name) VALUES (1, 'y') ON CONFLICT (id) DO UPDATE SET name = t.name || excluded.name WHERE t.id = 1 RETURNING t.name
+INSERT INTO teams DEFAULT VALUES
+CREATE TABLE stock AS SELECT id, price, 'a' AS note FROM items WITH NO DATA
+MERGE INTO stock s USING items i ON s.id = i.id WHEN MATCHED THEN UPDATE SET price = i.price WHEN NOT MATCHED AND id < 3 THEN INSERT VALUES (id, price / 3, true)
+WITH next AS (SELECT id FROM stock ORDER BY id LIMIT 1), gone AS (DELETE FROM stock WHERE id IN (SELECT id FROM next) RETURNING *) SELECT * FROM gone
+WITH added AS (INSERT INTO stock VALUES (7)) SELECT 1
+-- Definitions
+CREATE VIEW cheap (key) AS SELECT id, stars / 2 AS half, level < 'high' AS is_low FROM items WHERE name NOT LIKE 'x\_%'
+ALTER TABLE stock ADD flag float DEFAULT 1, ADD day date DEFAULT '01/02/2024', ADD CHECK (note = ANY (ARRAY['true'::text, 'b']))
+ALTER TABLE stock ALTER flag TYPE text, ALTER price TYPE numeric(9,6) USING price::numeric / 7
+INSERT INTO stock (id) VALUES (8)
+CREATE UNIQUE INDEX ON stock (upper(note), (id / 2)) WHERE id > 0
+-- warned
+SELECT avg(stars), 1 / 3.0 FROM items
+SELECT id FROM items ORDER BY doc
+SELECT id FROM items WHERE host > '10.0.0.10'
+SELECT coalesce(price, 0)::text FROM items
+SELECT regexp_replace('abc', 'a|abc', '')
+SELECT 'a'::char(3)
+SELECT ROW(1, 2)
+SELECT unnest(ARRAY[[1, 2], [3, 4]])
+SELECT * FROM json_each('{"a": 1}')
+-- refused
+UPDATE teams SET total = 1 / 3.0
+INSERT INTO teams (total) VALUES (0.1234567890123)
+UPDATE items SET price = price / 3 * 7
+DELETE FROM items WHERE doc > '[]'
+UPDATE items SET host = '0:0::1'
+UPDATE teams SET tags[1] = 'x'
+CREATE TABLE means AS SELECT avg(stars) FROM items
+CREATE VIEW sorted AS SELECT id FROM items ORDER BY host LIMIT 1
+ALTER TABLE stock ADD CHECK (note !~ '\ba')
+WITH gone AS (DELETE FROM teams RETURNING id) SELECT count(*) FROM items
+WITH gone AS (DELETE FROM items RETURNING id) SELECT count(*) FROM cheap
+WITH gone AS (DELETE FROM stock RETURNING id) SELECT count(*) FROM stock
+SELECT id INTO copied FROM items
+SELECT ctid FROM items
+SELECT initcap(name) FROM items
+SELECT (day::text || ' BC')::timestamp FROM stock
+SELECT id FROM items ORDER BY team FETCH FIRST 1 ROW WITH TIES
