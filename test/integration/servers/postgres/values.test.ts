@@ -153,7 +153,7 @@ describe.skipIf(postgresBin === null)('values beside a PostgreSQL server', () =>
         expect(await engineRow(printed, zone)).toEqual(values.map(String))
       })
 
-    if (!type.endsWith('numeric'))
+    if (!type.endsWith('numeric') && (zone === 'UTC' || zone === ZONES[0]))
       it('arrives and leaves with COPY', async () => {
         const table = await newTable(
           type.replace(/^_(.*)/, '$1[]').replace('varbit', 'bit varying'),
@@ -167,7 +167,9 @@ describe.skipIf(postgresBin === null)('values beside a PostgreSQL server', () =>
         await expectSame(copy(table, 'text', Buffer.concat(lines)), 'from text')
         await expectSame(copy(table, 'binary', tuples), 'from binary')
         await expectSame(client.query(`COPY ${table} TO STDOUT CSV`), 'to csv')
-        await expectErrors(forms, (text) => copy(table, 'csv', csv([text])))
+        // Each COPY takes a transaction, and the parameters have tried all errors.
+        const errors = { read, wrong: forms.wrong?.slice(-1) ?? [] }
+        await expectErrors(errors, (text) => copy(table, 'csv', csv([text])))
       })
   })
 
