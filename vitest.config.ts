@@ -65,6 +65,8 @@ const long = [
     'user',
   ].map((name) => `test/docs/guide-${name}.test.ts`),
   'test/differential/differential.test.ts',
+  'test/dialect/{port,table}.test.ts',
+  'test/integration/servers/postgres/values.test.ts',
   // The same programs as in test/released.
   'test/docs/examples.test.ts',
   'test/docs/generated-pages.test.ts',

@@ -31,7 +31,7 @@ const { values: flags, positionals } = parseArgs({
     script: { type: 'boolean', default: false },
     count: { type: 'string' },
     names: { type: 'string' },
-seed: { type: 'string', default: '1' },
+    seed: { type: 'string', default: '1' },
     show: { type: 'string', default: 'silent,failed' },
     help: { type: 'boolean', default: false },
   },
@@ -62,8 +62,9 @@ async function runFile(judge: Judge, path: string): Promise<void> {
 await withPostgres(async (server) => {
   for (const file of positionals) await withJudge(server, (judge) => runFile(judge, file))
   const names = new RegExp(flags.names ?? '')
-if (flags.names !== undefined) await withJudge(server, (judge) => runSignatures(judge, names, (_, verdict) => report(verdict)))
-const options = { seed: Number(flags.seed), count: Number(flags.count ?? 0) }
+  if (flags.names !== undefined)
+    await withJudge(server, (judge) => runSignatures(judge, names, (_, verdict) => report(verdict)))
+  const options = { seed: Number(flags.seed), count: Number(flags.count ?? 0) }
   if (options.count > 0) await withJudge(server, (judge) => runGenerated(judge, options, report))
 })
 process.stdout.write(`${tally.toString()}\n`)

@@ -24,7 +24,7 @@ export async function withPostgres<T>(work: (server: TestServer) => Promise<T>):
 /** Runs `work` with a judge whose two databases are new and empty. */
 export async function withJudge<T>(
   server: TestServer,
-  work: (judge: Judge) => Promise<T>,
+  work: (judge: Judge, node: Awaited<ReturnType<typeof createNode>>) => Promise<T>,
 ): Promise<T> {
   await using cleanup = new AsyncDisposableStack()
   const folder = await mkdtemp(join(tmpdir(), 'reedbase-dialect-'))
@@ -48,5 +48,5 @@ export async function withJudge<T>(
   cleanup.defer(() => postgres.close())
   const port = await Session.open(`postgres://mesh@${listen}/${DATABASE}`)
   cleanup.defer(() => port.close())
-  return await work(new Judge(postgres, port))
+  return await work(new Judge(postgres, port), node)
 }

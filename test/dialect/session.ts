@@ -28,7 +28,10 @@ const SETTINGS = "SET TIME ZONE 'UTC'; SET statement_timeout = '20s'"
 function withParameters(sql: string): { text: string; values?: string[] } {
   if (!sql.startsWith(BOUND)) return { text: sql }
   const values: string[] = []
-  const text = sql.replaceAll(/'((?:[^']|'')*)'/g, (_, value: string) => `$${values.push(value.replaceAll("''", "'"))}`)
+  const text = sql.replaceAll(
+    /'((?:[^']|'')*)'/g,
+    (_, value: string) => `$${values.push(value.replaceAll("''", "'"))}`,
+  )
   return { text, values }
 }
 
@@ -63,7 +66,10 @@ export class Session {
   async ask(text: string): Promise<Answer> {
     this.#warnings = []
     try {
-      const results = await this.#client.query<Array<string | null>>({ ...withParameters(text), rowMode: 'array' })
+      const results = await this.#client.query<Array<string | null>>({
+        ...withParameters(text),
+        rowMode: 'array',
+      })
       const { fields, rows, rowCount } = [results].flat().at(-1) ?? results
       const columns = fields.map(({ name, dataTypeID }) => ({ name, typeId: dataTypeID }))
       return { columns, rows, count: rowCount, warnings: this.#warnings }

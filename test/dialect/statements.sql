@@ -75,7 +75,7 @@ WITH next AS (SELECT id FROM stock ORDER BY id LIMIT 1), gone AS (DELETE FROM st
 WITH added AS (INSERT INTO stock VALUES (7)) SELECT 1
 -- Definitions
 CREATE VIEW cheap (key) AS SELECT id, stars / 2 AS half, level < 'high' AS is_low FROM items WHERE name NOT LIKE 'x\_%'
-ALTER TABLE stock ADD flag float DEFAULT 1, ADD day date DEFAULT '01/02/2024', ADD CHECK (note = ANY (ARRAY['true'::text, 'b']))
+ALTER TABLE stock ADD flag float DEFAULT 1, ADD day date DEFAULT 'Jan 2, 2024', ADD CHECK (note = ANY (ARRAY['true'::text, 'b']))
 ALTER TABLE stock ALTER flag TYPE text, ALTER price TYPE numeric(9,6) USING price::numeric / 7
 INSERT INTO stock (id) VALUES (8)
 CREATE UNIQUE INDEX ON stock (upper(note), (id / 2)) WHERE id > 0

@@ -192,7 +192,8 @@ export class Engine implements DuckDbEngine {
       seniority,
       onBegun: () => undefined,
     }
-    if (this.#tables === null || references === null || asked.sql === TABLE_RECORD_QUERY) return await this.#execute(request, execution)
+    if (this.#tables === null || references === null || asked.sql === TABLE_RECORD_QUERY)
+      return await this.#execute(request, execution)
     const held = await this.#tables.hold(references, signal)
     const result = await this.#execute(request, { ...execution, onBegun: held.release }).finally(
       held.release,
@@ -211,8 +212,8 @@ export class Engine implements DuckDbEngine {
       if (isDescription) return await this.#describe(run, request)
       if (access === 'write') writer = await run.beginWrite(this.writers, seniority)
       else if (this.#writeRefusal === null) await run.begin()
-await checkColumnMarks(request.sql, (sql) => this.#prepare(run, { sql }, request))
-const encoder =
+      await checkColumnMarks(request.sql, (sql) => this.#prepare(run, { sql }, request))
+      const encoder =
         writer === null
           ? new ResultEncoder((await this.#open(run, request, isWhole, onBegun)).result, run)
           : await this.#openAsWriter(run, request, access, writer)
@@ -381,7 +382,7 @@ const encoder =
 
   async #describe(run: Pick<QueryRun, 'call' | 'end'>, text: NamedSql): Promise<EngineResult> {
     await checkColumnMarks(text.sql, (sql) => this.#prepare(run, { sql }))
-const described = await describeStatement(text.sql, (sql) =>
+    const described = await describeStatement(text.sql, (sql) =>
       this.#prepare(run, sql === text.sql ? text : { sql }),
     )
     await run.end()

@@ -83,6 +83,8 @@ export class Statements {
     const forms = chance.pick([SCALARS, SCALARS, SCALARS, QUERIES, QUERIES, CHANGES, MIGRATIONS])
     const column = chance.pick(forms === QUERIES ? SORTABLE : COLUMN_NAMES)
     const start = forms !== MIGRATIONS && chance.oneIn(4) ? BOUND : ''
-return start + this.#expressions.fill(forms, chance.between(1, forms === SCALARS ? 3 : 2), column)
+    return (
+      start + this.#expressions.fill(forms, chance.between(1, forms === SCALARS ? 3 : 2), column)
+    )
   }
 }

@@ -4,7 +4,9 @@ import { DuckDBLogicalType } from '@duckdb/node-api'
 import { MeshError } from '../../../base/errors.ts'
 import type { EngineResult } from '../../../query-protocol/results/encoded-result.ts'
 import {
-  columnsDigest, DESCRIPTION_NAME, encodeDescription,
+  columnsDigest,
+  DESCRIPTION_NAME,
+  encodeDescription,
   type StatementDescription,
 } from '../../../query-protocol/description.ts'
 import type { ColumnField } from '../../../query-protocol/results/column-field.ts'

@@ -34,11 +34,17 @@ export function openCatalog(
 ): Catalog {
   const kind = inspection.engineOf(database)?.kind
   const isDuckDb = kind === undefined || kind === 'duckdb' || kind === 'mesh'
-  return new SessionCatalog({ engines: enginesOf(inspection), inspection, database, session, isDuckDb })
+  return new SessionCatalog({
+    engines: enginesOf(inspection),
+    inspection,
+    database,
+    session,
+    isDuckDb,
+  })
 }
 
 interface SessionCatalogDeps {
-readonly engines: Map<string, CatalogEngine>
+  readonly engines: Map<string, CatalogEngine>
   readonly inspection: PostgresInspection
   readonly database: string
   readonly session: CatalogSession

@@ -42,7 +42,7 @@ export function columnTypeOf(engineType: string): ColumnType {
   const array = /^(.*)\[\d*\]$/s.exec(engineType)
   if (array !== null) {
     const { type, modifier } = columnTypeOf(array[1] as string)
-    const isItem = type.name !== 'json' && !type.name.startsWith('_')
+    const isItem = array[1] === 'JSON' || (type.name !== 'json' && !type.name.startsWith('_'))
     return isItem ? { type: typeNamed(`_${type.name}`), modifier } : plain('json')
   }
   const decimal = /^DECIMAL\((\d+),\s*(\d+)\)$/.exec(engineType)

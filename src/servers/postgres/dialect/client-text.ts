@@ -26,7 +26,10 @@ export function withClientComments(translated: string, sql: string): string {
 export function originByToken(translated: string, sql: string): (position: number) => number {
   const textOf = ({ text }: SqlLexer): string => text.toLowerCase().replaceAll('"', '')
   return (position) => {
-    const [failed, lexer] = [new SqlLexer(translated.slice(position), 'duckdb'), new SqlLexer(sql, 'postgres')]
+    const [failed, lexer] = [
+      new SqlLexer(translated.slice(position), 'duckdb'),
+      new SqlLexer(sql, 'postgres'),
+    ]
     const wanted = failed.next() === null ? '' : textOf(failed).replace(/^main$/, 'public')
     while (lexer.next() !== null) if (textOf(lexer) === wanted) return lexer.start
     return 0
@@ -34,7 +37,10 @@ export function originByToken(translated: string, sql: string): (position: numbe
 }
 
 /** Maps an error's position in a rewritten statement back to the client's statement. */
-export function withClientPosition(error: unknown, { originOf }: Pick<StatementPlan, 'originOf'>): unknown {
+export function withClientPosition(
+  error: unknown,
+  { originOf }: Pick<StatementPlan, 'originOf'>,
+): unknown {
   if (!(error instanceof MeshError) || originOf === undefined) return error
   const { position } = error.details
   if (typeof position !== 'number') return error
@@ -48,7 +54,8 @@ export function withClientPosition(error: unknown, { originOf }: Pick<StatementP
 /** The translation has checked syntax, names and types, so these errors show a limit of DuckDB. */
 const LIMITS = /^42(?:000|601|70[23]|804|883|P01)$/
 /** Errors for values with which PostgreSQL still computes. */
-const BEYOND_DUCKDB = /DECIMAL\(38|HUGEINT|INT128|left.shift|\b(?:inf|nan)\b|infinit|format specifier|overflow in division|cotangent/i
+const BEYOND_DUCKDB =
+  /DECIMAL\(38|HUGEINT|INT128|left.shift|\b(?:inf|nan)\b|infinit|format specifier|overflow in division|cotangent/i
 
 /** Returns the error of a plan as its client gets it. */
 export function errorOfPlan(error: unknown, plan: StatementPlan): unknown {

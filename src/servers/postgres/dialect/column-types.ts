@@ -7,7 +7,11 @@
 import type { LruMap } from '../../../base/core/lru-map.ts'
 import type { Clock } from '../../../base/time/clock.ts'
 import type { QueryValue } from '../../../query-protocol/core/query-value.ts'
-import { columnsDigest, decodeDescription, toDescription } from '../../../query-protocol/description.ts'
+import {
+  columnsDigest,
+  decodeDescription,
+  toDescription,
+} from '../../../query-protocol/description.ts'
 import { readToEnd } from '../../../query-protocol/results/encoded-result.ts'
 import type { QueryResponse } from '../../../query-protocol/types.ts'
 import { parseTableRecord, TABLE_RECORD_QUERY } from '../../../sql/table-record.ts'
@@ -81,13 +85,19 @@ export class ColumnTypes {
     let relation = this.#hasChangedTables ? undefined : this.#recent(subject)
     if (relation?.digest !== digest) {
       const [table = '', schema = 'main'] = nameParts(name).toReversed()
-      const [row] = kind === 'type' ? [] : await textRows(await ask(TABLE_RECORD_QUERY, [schema, table]))
+      const [row] =
+        kind === 'type' ? [] : await textRows(await ask(TABLE_RECORD_QUERY, [schema, table]))
       const record = parseTableRecord<TableRecord>(row?.[0] ?? null)
       const declared = new Map(record?.columns.map((each) => [each.name, each.declared]))
       relation = {
-        columns: fields.map((each) => ({ name: each.name, type: typeOfColumn(each.sqlType, declared.get(each.name)) })),
+        columns: fields.map((each) => ({
+          name: each.name,
+          type: typeOfColumn(each.sqlType, declared.get(each.name)),
+        })),
         isTable: row !== undefined,
-        hasActions: record?.constraints.some(({ reference }) => changesRows(reference?.onDelete ?? 'a')) ?? false,
+        hasActions:
+          record?.constraints.some(({ reference }) => changesRows(reference?.onDelete ?? 'a')) ??
+          false,
         digest,
         atMs: this.#clock.nowMs(),
       }

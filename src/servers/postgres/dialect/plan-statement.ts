@@ -21,7 +21,8 @@ import {
   findNames,
   lastName,
   listOf,
-  type NamedThings, statementOf,
+  type NamedThings,
+  statementOf,
   unwrap,
 } from './syntax/syntax-tree.ts'
 
@@ -140,8 +141,8 @@ export function planStatement(sql: string, tree: unknown, session: SessionFacts)
   const named = findNames(tree)
   const catalogued = named.relations.filter(isOfCatalog)
   const values = sessionValues(session)
-const isCatalog = isForCatalog(named)
-const other = named.relations.find((relation) => !isOfCatalog(relation))
+  const isCatalog = isForCatalog(named)
+  const other = named.relations.find((relation) => !isOfCatalog(relation))
   if (isCatalog && other !== undefined)
     throw new MeshError(
       'ERR_SQL',
@@ -154,7 +155,7 @@ const other = named.relations.find((relation) => !isOfCatalog(relation))
   if (!isCatalog && session.isDuckDb === false) return { kind: 'mesh', sql }
   const text = new StatementText(sql)
   const root = unwrap(statementOf(tree))
-if (root[0] === 'ExplainStmt') spellExplain(text, root[1])
+  if (root[0] === 'ExplainStmt') spellExplain(text, root[1])
   const { publicSchema } = values
   const options = { ...values, isCatalog, aliases: named.aliases }
   new Rewriter(text, options).visit(tree, 'output')
@@ -174,7 +175,6 @@ if (root[0] === 'ExplainStmt') spellExplain(text, root[1])
     ...(text.isChanged ? { sql: text.toString(), originOf: text.origins() } : { sql }),
     ...(named.lists.size === 0 ? {} : { lists: named.lists }),
     ...(nameLists.length === 0 ? {} : { nameLists }),
-    
   }
 }
 
@@ -194,10 +194,9 @@ function isOfCatalog({ schema, name }: NamedThings['relations'][number]): boolea
 }
 
 /** Whether a statement without tables needs the catalogue. */
-function asksCatalog(
-  { functions, types, values }: NamedThings
-): boolean {
-  const isAsked = (name: string): boolean => CATALOG_FUNCTIONS.has(name) || SESSION_FUNCTIONS.has(name)
+function asksCatalog({ functions, types, values }: NamedThings): boolean {
+  const isAsked = (name: string): boolean =>
+    CATALOG_FUNCTIONS.has(name) || SESSION_FUNCTIONS.has(name)
   // Sequences are in the database, although `nextval('ids'::regclass)` looks like the catalogue.
   if ([...functions].some((name) => SEQUENCE_FUNCTIONS.has(name))) return false
   return (
@@ -208,7 +207,7 @@ function asksCatalog(
 }
 
 function spellExplain(text: StatementText, explain: Fields): void {
-let last = 0
+  let last = 0
   if (text.text(1) === '(' && text.text(2) !== 'select') last = text.matching(1)
   while (/^(?:analyze|analyse|verbose)$/.test(text.text(last + 1))) last++
   if (last > 0) text.replace(1, last, explainOptions(explain).trim())

@@ -15,7 +15,13 @@ import type { PostgresInspection } from '../inspection.ts'
 import { originByToken, withClientComments, withClientPosition } from './client-text.ts'
 import { type Ask, ColumnTypes, type KnownRelation, type Subject } from './column-types.ts'
 import { mayNameSchema, qualifyOwnSchema } from './own-schema.ts'
-import { isForCatalog, mentionsPostgres, planStatement, type SessionFacts, sessionValues } from './plan-statement.ts'
+import {
+  isForCatalog,
+  mentionsPostgres,
+  planStatement,
+  type SessionFacts,
+  sessionValues,
+} from './plan-statement.ts'
 import { completeQuery, neededTables, needsTables } from './schema/complete-query.ts'
 import { checkSearchPath, schemasOfPath } from './schema/search-path.ts'
 import { closeOffsets, hasSpacedOffset } from './schema/spaced-offsets.ts'
@@ -23,7 +29,14 @@ import { type Parsed, parseStatement } from './syntax/parse.ts'
 import { StatementText } from './syntax/statement-text.ts'
 import { findNames, statementOf } from './syntax/syntax-tree.ts'
 import type { ClientParameters } from './typed/parameters.ts'
-import { isAboutRows, isOwnFunction, mayChangeData, refusalOf, type Translation, translateStatement } from './typed/translate.ts'
+import {
+  isAboutRows,
+  isOwnFunction,
+  mayChangeData,
+  refusalOf,
+  type Translation,
+  translateStatement,
+} from './typed/translate.ts'
 import { UNKNOWN } from './typed/types.ts'
 
 const CACHED_MAX = 1024
@@ -116,11 +129,14 @@ export class Planner {
     const facts = await this.#facts(statement.sql)
     if (!catalog.isDuckDb) return await this.#respelled(sql, statement, facts)
     const path = schemasOfPath(session.setting?.('search_path') ?? '')
-    if (path.length > 0) checkSearchPath(statement.tree, path, await catalog.objects(objectsQuery()))
+    if (path.length > 0)
+      checkSearchPath(statement.tree, path, await catalog.objects(objectsQuery()))
     const parsed = statement.needsTables ? await this.#completed(statement, request) : statement
     // The tokens of a statement that was cut cannot be changed.
     const respell = async (): Promise<StatementPlan> =>
-      statement.sql === sql ? await this.#respelled(parsed.sql, parsed, facts) : { kind: 'mesh', sql }
+      statement.sql === sql
+        ? await this.#respelled(parsed.sql, parsed, facts)
+        : { kind: 'mesh', sql }
     if (statement.sql !== sql && !isAboutRows(statementOf(parsed.tree)))
       return planStatement(sql, await this.#shared.parser.tree(sql), facts)
     if (!statement.isTyped || request === undefined) return await respell()
@@ -139,7 +155,10 @@ export class Planner {
     const { parser, statements } = this.#shared
     const known = statements.get(sql)
     if (known !== undefined) return known
-    const statement = await parseStatement(sql, (text) => parser.tree(text)).then(inspect, ignoreSyntax)
+    const statement = await parseStatement(sql, (text) => parser.tree(text)).then(
+      inspect,
+      ignoreSyntax,
+    )
     if (sql.length <= STATEMENT_CHARACTERS_MAX) statements.set(sql, statement)
     return statement
   }
@@ -155,12 +174,18 @@ export class Planner {
   /** The keys are read anew each time, because any node may have changed them. */
   async #completed(parsed: Parsed, request?: PlanRequest): Promise<Parsed> {
     const { sql, tree, reparse } = parsed
-    const objects = await this.#deps.catalog.objects(objectsQuery([...TABLE_LISTS, 'indexes'], neededTables(tree)))
+    const objects = await this.#deps.catalog.objects(
+      objectsQuery([...TABLE_LISTS, 'indexes'], neededTables(tree)),
+    )
     const completed = completeQuery(sql, tree, objects, request?.values ?? null)
     return completed === sql ? parsed : await reparse(completed)
   }
 
-  async #respelled(sql: string, { tree, reparse, sql: parsed }: Parsed, facts: SessionFacts): Promise<StatementPlan> {
+  async #respelled(
+    sql: string,
+    { tree, reparse, sql: parsed }: Parsed,
+    facts: SessionFacts,
+  ): Promise<StatementPlan> {
     if (parsed !== sql || !mentionsPostgres(sql)) return { kind: 'mesh', sql }
     const plan = planStatement(sql, tree, facts)
     if (plan.kind === 'catalog' || plan.change !== undefined || !hasSpacedOffset(sql)) return plan
@@ -170,9 +195,17 @@ export class Planner {
   }
 
   /** Translates again whenever it has asked for a table. Also returns the marks for the engine. */
-  async #translate(sql: string, { tree }: Parsed, facts: SessionFacts, request: PlanRequest): Promise<readonly [Translation, string]> {
+  async #translate(
+    sql: string,
+    { tree }: Parsed,
+    facts: SessionFacts,
+    request: PlanRequest,
+  ): Promise<readonly [Translation, string]> {
     const statement = statementOf(tree)
-    const used = { relation: new Map<string, KnownRelation>(), type: new Map<string, KnownRelation>() }
+    const used = {
+      relation: new Map<string, KnownRelation>(),
+      type: new Map<string, KnownRelation>(),
+    }
     const cached: Subject[] = []
     const lookUp = (subject: Subject): KnownRelation => {
       const own = used[subject.kind].get(subject.name)
@@ -199,10 +232,18 @@ export class Planner {
     for (;;) {
       let doubted: Subject[]
       try {
-        return [translateStatement(statement, environment, request), await this.#marks(used.relation)]
+        return [
+          translateStatement(statement, environment, request),
+          await this.#marks(used.relation),
+        ]
       } catch (error) {
         // A refusal never reaches the engine, which would notice stale columns.
-        doubted = error instanceof Unknown ? [error.subject] : error instanceof SessionError ? cached.splice(0) : []
+        doubted =
+          error instanceof Unknown
+            ? [error.subject]
+            : error instanceof SessionError
+              ? cached.splice(0)
+              : []
         if (doubted.length === 0) throw error
       }
       try {
@@ -249,7 +290,8 @@ function ignoreSyntax(error: unknown): null {
 /** Lets a query that is too large for the parser or the translator run with a warning. */
 function unchecked(sql: string, error: unknown): StatementPlan {
   const isTooDeep = error instanceof RangeError && /call stack|string length/.test(error.message)
-  if (!isTooDeep && !(error instanceof MeshError && error.code === 'ERR_QUERY_TOO_LARGE')) throw error
+  if (!isTooDeep && !(error instanceof MeshError && error.code === 'ERR_QUERY_TOO_LARGE'))
+    throw error
   const difference = {
     message: "a statement that is so long or so deeply nested follows DuckDB's rules",
     hint: 'Split it, pass its values as parameters, or use COPY.',

@@ -21,6 +21,7 @@ export const TYPE_SPELLINGS: ReadonlyMap<string, string> = new Map([
   ['int2vector', 'SMALLINT[]'],
   ['oidvector', 'UINTEGER[]'],
   ['jsonb', 'JSON'],
+  ['varbit', 'BIT'],
 ])
 
 /** Functions with the same arguments and results. */

@@ -91,7 +91,10 @@ const KINDS: Readonly<Record<string, ReadonlyArray<readonly [RegExp, string]>>> 
     [/: relation ".*" does not exist$/, '42P01'],
     [/ /, '22023'],
   ],
-  'Invalid type': [[/for index key/, '0A000'], [/ /, '42804']],
+  'Invalid type': [
+    [/for index key/, '0A000'],
+    [/ /, '42804'],
+  ],
   'Mismatch Type': [[/ /, '42804']],
   Parameter: [[/ /, '08P01']],
   'Parameter Not Resolved': [[/ /, '42P18']],
@@ -104,7 +107,7 @@ const KINDS: Readonly<Record<string, ReadonlyArray<readonly [RegExp, string]>>> 
   TransactionContext: [[/ /, '25P02']],
   Sequence: [[/ /, '55000']],
   Settings: [[/ /, '42704']],
-[COLUMNS_CHANGED]: [[/ /, '40001']],
+  [COLUMNS_CHANGED]: [[/ /, '40001']],
 }
 
 /** Builds an ErrorResponse. `offset` is the statement's offset in the client's text. */

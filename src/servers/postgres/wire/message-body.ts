@@ -1,4 +1,5 @@
 /** Reads the fields of one message of a client. */
+import { utf8Text } from '../encoding/input/utf8.ts'
 import { ProtocolViolation } from './client-messages.ts'
 
 export class MessageBody {
@@ -26,14 +27,14 @@ export class MessageBody {
 
   /**
    * Reads a string that ends in a zero byte.
-   * @throws ProtocolViolation
+   * @throws ProtocolViolation, SessionError 22021
    */
   text(): string {
     const zero = this.#bytes.indexOf(0, this.#at)
     if (zero < 0) throw new ProtocolViolation('invalid string in message')
     const start = this.#at
     this.#at = zero + 1
-    return this.#bytes.toString('utf8', start, zero)
+    return utf8Text(this.#bytes.subarray(start, zero))
   }
 
   /**

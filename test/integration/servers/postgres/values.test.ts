@@ -226,6 +226,8 @@ describe.skipIf(postgresBin === null)('values beside a PostgreSQL server', () =>
         echo('inet', [bytes]),
         copy(table, 'csv', bytes),
       ]),
+      latin1("Q\0\0\0\x0fSELECT '\xfc'\0"),
+      Buffer.concat([latin1("P\0\0\0\x12\0SELECT '\xfc'\0\0\0"), client.sync()]),
       copy(table, 'text', 'a\\374\n'),
       copy(table, 'text', 'a\\0\n'),
       copy(table, 'binary', latin1(`PGCOPY\n\xff\r\n${'\0'.repeat(10)}\x01\0\0\0\x01\xfc\xff\xff`)),

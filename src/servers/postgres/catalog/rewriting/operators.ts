@@ -42,7 +42,7 @@ export function spellOperator(text: StatementText, fields: Fields, isCatalog: bo
   if (isSpelledOut || spelled !== operator) text.replace(at, end, spelled)
   if (isPattern) widenPattern(text, end + 1, operator.endsWith('*'))
   else if (ANY_OR_ALL.has(text.text(end + 1))) spellArray(text, right, true)
-else if (isCatalog || ARRAY_OPERATORS.has(operator)) spellArray(text, right)
+  else if (isCatalog || ARRAY_OPERATORS.has(operator)) spellArray(text, right)
 }
 
 /** Gives LIKE the backslash as its escape, which PostgreSQL implies. Call it after the operands. */

@@ -3,12 +3,7 @@ import { sqlIdentifier } from '../../../../sql/quoting.ts'
 import { SessionError } from '../../engine-session/session-error.ts'
 import { type Fields, listOf, unwrap } from '../syntax/syntax-tree.ts'
 import { castAs } from '../typed/types.ts'
-import { addColumn,
-  addConstraint,
-  addIdentity,
-  defaultOf,
-  setType,
-} from './definitions.ts'
+import { addColumn, addConstraint, addIdentity, defaultOf, setType } from './definitions.ts'
 import { type Draft, unsupported } from './draft.ts'
 import { assignedSql, type Definition, readExpression, typeOf } from './expressions.ts'
 import { type ForeignKey, foreignKeysOf } from './foreign-keys.ts'
@@ -117,7 +112,11 @@ const ACTIONS: Readonly<Record<string, Action>> = {
     const { text } = definition
     const first = findToken(text, start, 'default') + 1
     const value = 'def' in fields ? text.changedFrom(first, itemEnd(text, start)) : null
-    setDefault(definition, column, value === null ? null : defaultOf(definition, column, fields['def'], value))
+    setDefault(
+      definition,
+      column,
+      value === null ? null : defaultOf(definition, column, fields['def'], value),
+    )
   }),
   AT_SetNotNull: setNullable(false),
   AT_DropNotNull: setNullable(true),
@@ -132,18 +131,29 @@ const ACTIONS: Readonly<Record<string, Action>> = {
       throw unsupported('changing a collation', 'Write COLLATE in the queries that need it.')
     const hadCheck = typeChecks(column).length > 0
     const stored = sqlIdentifier(column.name)
-    const value = using <= end ? readExpression(definition, defined['raw_default']) : { sql: column.source ?? stored, type: typeOf(column) }
-    const oldDefault = column.default === null || column.isGenerated ? null : castAs(column.default, typeOf(column))
+    const value =
+      using <= end
+        ? readExpression(definition, defined['raw_default'])
+        : { sql: column.source ?? stored, type: typeOf(column) }
+    const oldDefault =
+      column.default === null || column.isGenerated ? null : castAs(column.default, typeOf(column))
     const old = typeOf(column)
     setType(definition, column, type, using - 1)
-    const converted = assignedSql(definition, value, column) ?? (using <= end ? text.changedFrom(using + 1, end) : stored)
+    const converted =
+      assignedSql(definition, value, column) ??
+      (using <= end ? text.changedFrom(using + 1, end) : stored)
     if (converted !== stored) column.source = `(${converted})`
     // PostgreSQL casts the default from the old type. DuckDB would read its text as the new one.
     const isRecast = old.name !== typeOf(column).name && !/^(?:int|text|enum)/.test(old.name)
     if (isRecast) column.default = assignedSql(definition, oldDefault, column) ?? column.default
     const action = `ALTER ${sqlIdentifier(column.name)} TYPE ${column.type}`
     if (hadCheck || (isRecast && oldDefault !== null)) draft.rebuild(table)
-    else changeOrRebuild(draft, table, converted === stored ? action : `${action} USING ${column.source}`)
+    else
+      changeOrRebuild(
+        draft,
+        table,
+        converted === stored ? action : `${action} USING ${column.source}`,
+      )
     fitSequence(draft, table, column)
   }),
   AT_AddConstraint: (definition, fields) => addConstraint(definition, unwrap(fields['def'])[1]),

@@ -5,7 +5,13 @@ import { toListText } from '../../catalog/rewriting/operators.ts'
 import { UNBOUNDED_NUMERIC } from '../../encoding/literals.ts'
 import { type Fields, listOf, namesOf, unwrap } from '../syntax/syntax-tree.ts'
 import { type Draft, unsupported } from './draft.ts'
-import { assignedSql, type Definition, expressionSql, noteType, readExpression } from './expressions.ts'
+import {
+  assignedSql,
+  type Definition,
+  expressionSql,
+  noteType,
+  readExpression,
+} from './expressions.ts'
 import { changesRows, foreignKeysOf, isCircular } from './foreign-keys.ts'
 import { columnOf, numberColumn } from './sequences.ts'
 import { findToken, itemEnd, nextParentheses, startOf, usesColumn } from './source.ts'
@@ -60,8 +66,10 @@ export function setType(definition: Definition, column: Column, type: Fields, la
   }
   if (size !== undefined && !isEnum) keepExact(draft, column, name, size)
   if (draft.hasEngineRules && !isEnum) column.declared = undefined
-  const respelled = name === 'numeric' && size === undefined ? UNBOUNDED_NUMERIC : (SERIALS[name] ?? FLOATS[name])
-  if (respelled !== undefined) column.type = respelled + '[]'.repeat(listOf(type['arrayBounds']).length)
+  const respelled =
+    name === 'numeric' && size === undefined ? UNBOUNDED_NUMERIC : (SERIALS[name] ?? FLOATS[name])
+  if (respelled !== undefined)
+    column.type = respelled + '[]'.repeat(listOf(type['arrayBounds']).length)
   noteType(definition, column, type)
   if (isArray && size !== undefined && RECORDED_TYPES.has(name))
     draft.warnings.push(`the length of the items of column "${column.name}" is not checked`)
@@ -106,19 +114,23 @@ export function addColumn(definition: Definition, fields: Fields): Fields[] {
   setType(definition, column, type, endOf(startOf(text, type)))
   if (collation !== undefined) column.type += collationOf(collation)
   if (Object.hasOwn(SERIALS, namesOf(type['names']).join('.'))) numberColumn(draft, table, column)
-const constraints: Array<Record<string, unknown>> = []
+  const constraints: Array<Record<string, unknown>> = []
   for (const clause of clauses) {
     const start = startOf(text, clause)
     const kind = String(clause['contype']).replace('CONSTR_', '')
     if (kind === 'NOTNULL') column.isNullable = false
     else if (kind === 'DEFAULT')
-      column.default = defaultOf(definition, column, clause['raw_expr'], text.changedFrom(findToken(text, start, 'default') + 1, endOf(start)),
+      column.default = defaultOf(
+        definition,
+        column,
+        clause['raw_expr'],
+        text.changedFrom(findToken(text, start, 'default') + 1, endOf(start)),
       )
     else if (kind === 'IDENTITY') addIdentity(definition, column, clause)
     else if (kind === 'GENERATED') {
       column.default = nextParentheses(text, start)
       column.isGenerated = true
-constraints.push({ ...clause, name })
+      constraints.push({ ...clause, name })
     } else if (kind === 'ATTR_DEFERRABLE' || kind === 'ATTR_DEFERRED')
       Object.assign(constraints.at(-1) ?? {}, {
         deferrable: true,
@@ -132,14 +144,22 @@ constraints.push({ ...clause, name })
 }
 
 /** Translates a default, which is written as `value`. It rounds `now()` for its column. */
-export function defaultOf(definition: Definition, column: Column, node: unknown, value: string): string {
+export function defaultOf(
+  definition: Definition,
+  column: Column,
+  node: unknown,
+  value: string,
+): string {
   const { type, declared } = column
   const isNow = /^\(*(?:now\(\)|current_timestamp(?:\(\d\))?)\)*$/i.test(value)
   if (isNow && declared?.isExact === true && declared.name.startsWith('timestamp')) {
     const step = 10 ** (6 - (declared.size ?? 6))
     return `make_timestamptz((epoch_us(now()) + ${step / 2}) // ${step} * ${step})`
   }
-  const translated = isNow && !/^(?:var|text|char)/i.test(type) ? null : assignedSql(definition, readExpression(definition, node), column)
+  const translated =
+    isNow && !/^(?:var|text|char)/i.test(type)
+      ? null
+      : assignedSql(definition, readExpression(definition, node), column)
   if (translated !== null) return translated
   const isArrayText = /(?:\]|\barray)$/i.test(type) && /^'\{.*\}'$/s.test(value)
   return isArrayText ? `'${toListText(value.slice(1, -1))}'` : value
@@ -179,7 +199,8 @@ export function addConstraint(definition: Definition, fields: Fields): void {
   const columns = names.map((name) => columnOf(table, name).name)
   if (kind === 'CONSTR_FOREIGN') return addForeignKey(definition, fields, columns)
   if (kind === 'CONSTR_CHECK') addCheck(definition, fields)
-else if (kind === 'CONSTR_GENERATED') generate(definition, columnOf(table, String(columns)), fields)
+  else if (kind === 'CONSTR_GENERATED')
+    generate(definition, columnOf(table, String(columns)), fields)
   else if (kind === 'CONSTR_PRIMARY' || kind === 'CONSTR_UNIQUE')
     addKey(definition, fields, columns)
   else throw unsupported('this kind of constraint', 'Check the rule in the application.')
@@ -187,12 +208,17 @@ else if (kind === 'CONSTR_GENERATED') generate(definition, columnOf(table, Strin
 }
 
 function generate(definition: Definition, column: Column, { raw_expr: node }: Fields): void {
-  column.default = assignedSql(definition, readExpression(definition, node), column) ?? column.default
+  column.default =
+    assignedSql(definition, readExpression(definition, node), column) ?? column.default
 }
 
 function addCheck(definition: Definition, fields: Fields): void {
   const { draft, text, table } = definition
-  const expression = expressionSql(definition, fields['raw_expr'], nextParentheses(text, startOf(text, fields)))
+  const expression = expressionSql(
+    definition,
+    fields['raw_expr'],
+    nextParentheses(text, startOf(text, fields)),
+  )
   const columns = table.columns.map(({ name }) => name).filter((c) => usesColumn(expression, c))
   const given = fields['conname'] as string | undefined
   const name = given ?? draft.chooseName(table, columns.length === 1 ? columns : [], 'check')

@@ -29,7 +29,9 @@ export function typeOf(column: Column): SqlType {
 /** Returns null if PostgreSQL would refuse the definition, which is then DuckDB's own. */
 function attempt<T>({ draft, table, session }: Definition, work: (scope: Scope) => T): T | null {
   const isEnum = (name: string): boolean =>
-    draft.objects.types.some((each) => isSameTable(nameOf(each, 'type_name'), draft.dottedName(nameParts(name))))
+    draft.objects.types.some((each) =>
+      isSameTable(nameOf(each, 'type_name'), draft.dottedName(nameParts(name))),
+    )
   const environment: Environment = {
     ...session,
     relation: (name) => {
@@ -38,7 +40,11 @@ function attempt<T>({ draft, table, session }: Definition, work: (scope: Scope) 
     type: (name) => ({ name: isEnum(name) ? 'enum' : 'native' }),
   }
   const [outer, differences] = beginTranslation(environment, { values: [], typeIds: [] }, true)
-  const columns = table.columns.map((each) => ({ name: each.name, sql: nameSql(each.name), type: typeOf(each) }))
+  const columns = table.columns.map((each) => ({
+    name: each.name,
+    sql: nameSql(each.name),
+    type: typeOf(each),
+  }))
   try {
     const result = work(innerScope(outer, [{ alias: table.name, columns }]))
     const [difference] = differences.values()
@@ -54,12 +60,20 @@ function attempt<T>({ draft, table, session }: Definition, work: (scope: Scope) 
 export function noteType(definition: Definition, column: Column, typeName: Fields): void {
   const listed = typeOfColumn(column.type, column.declared)
   const isNested = /\].*\]/s.test(column.type)
-  const type = listed.name !== 'native' || isNested ? listed : attempt(definition, ({ context }) => typeOfName(typeName, context))
+  const type =
+    listed.name !== 'native' || isNested
+      ? listed
+      : attempt(definition, ({ context }) => typeOfName(typeName, context))
   defined.set(column, type ?? listed)
 }
 
 /** Returns a condition or a key in parentheses. `written` stands for it in DuckDB's own SQL. */
-export function expressionSql(definition: Definition, node: unknown, written: string, isCondition = true): string {
+export function expressionSql(
+  definition: Definition,
+  node: unknown,
+  written: string,
+  isCondition = true,
+): string {
   const sql = attempt(definition, (scope) => {
     const value = valueOf(node, scope)
     return (isCondition ? convert(value, BOOL, scope.context) : settle(value, scope.context)).sql
@@ -76,12 +90,19 @@ export function readExpression(definition: Definition, node: unknown): Value | n
  * Converts a value for a column. It leaves out a cast that DuckDB adds by itself, because
  * frameworks compare a default with the one that they have declared.
  */
-export function assignedSql(definition: Definition, value: Value | null, column: Column): string | null {
+export function assignedSql(
+  definition: Definition,
+  value: Value | null,
+  column: Column,
+): string | null {
   if (value === null) return null
   const assigned = attempt(definition, ({ context }) => assign(value, typeOf(column), context))
   if (assigned === null) return null
   const { sql, constant } = value
-  const isPlainNumber = /^(?:int|numeric|float8)/.test(assigned.type.name) && /^-?\d{1,15}(?:\.\d{1,12})?$/.test(constant ?? '')
-  const isPlain = constant === null || isPlainNumber || assigned.sql === castAs(sql, assigned.type).sql
+  const isPlainNumber =
+    /^(?:int|numeric|float8)/.test(assigned.type.name) &&
+    /^-?\d{1,15}(?:\.\d{1,12})?$/.test(constant ?? '')
+  const isPlain =
+    constant === null || isPlainNumber || assigned.sql === castAs(sql, assigned.type).sql
   return isPlain ? sql : assigned.sql
 }

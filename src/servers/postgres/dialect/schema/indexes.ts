@@ -34,7 +34,9 @@ export function addIndex(definition: Definition, fields: Fields, hasUpdated: boo
   // Only a unique index has an effect on answers.
   const sqlOf = (node: unknown, first: number, last: number, isCondition: boolean): string => {
     const written = text.changedFrom(first, last)
-    return fields['unique'] === true ? expressionSql(definition, node, written, isCondition) : `(${written})`
+    return fields['unique'] === true
+      ? expressionSql(definition, node, written, isCondition)
+      : `(${written})`
   }
   let start = findToken(text, startOf(text, fields['relation'] as Fields), '(') + 1
   const keys = elements.map((element) => {

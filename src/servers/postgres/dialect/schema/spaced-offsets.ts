@@ -52,8 +52,8 @@ export function closeOffsets(sql: string, tree: unknown, objects: EngineObjects)
       listOf(unwrap(row)[1]['items'])
         .filter((_, at) => times[at])
         .forEach(close)
-}
-return text.toString()
+  }
+  return text.toString()
 }
 
 /** Returns the tables that a statement reads or writes. */

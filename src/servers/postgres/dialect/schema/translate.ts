@@ -37,7 +37,7 @@ export interface SchemaStatement {
   readonly kind: string
   readonly fields: Fields
   readonly text: StatementText
-readonly session: SessionValues
+  readonly session: SessionValues
 }
 
 export interface SchemaChange {
@@ -62,7 +62,7 @@ const TRANSLATORS: Readonly<Record<string, (translation: Translation) => void>> 
   CreateStmt: createTable,
   AlterTableStmt: (translation) => {
     const { draft, fields, text, session } = translation
-const name = draft.nameOf(fields['relation'])
+    const name = draft.nameOf(fields['relation'])
     if (fields['missing_ok'] === true && !draft.isTaken(name)) return
     const isOwnerOnly = listOf(fields['cmds']).every(
       (each) => unwrap(each)[1]['subtype'] === 'AT_ChangeOwner',

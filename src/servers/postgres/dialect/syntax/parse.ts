@@ -148,7 +148,8 @@ function restore(tree: unknown, cuts: ReadonlyArray<string | unknown[]>): void {
     if (Array.isArray(fields)) {
       const [first] = fields as unknown[]
       const [firstKind, { items, expr }] = unwrap(first)
-      const standIn = kind === 'valuesLists' ? listOf(items)[0] : firstKind === 'CaseWhen' ? expr : first
+      const standIn =
+        kind === 'valuesLists' ? listOf(items)[0] : firstKind === 'CaseWhen' ? expr : first
       const list = cutOf(standIn)
       if (!Array.isArray(list)) return true
       fields.length = 0

@@ -48,7 +48,8 @@ export function apply(
 ): Applied {
   const types = given.map(({ type }) => type.name)
   const signature = chooseOverload(name, types)
-  const isForeign = ROUTINES.get(name)?.length === 0 || types.some((type) => type.endsWith('foreign'))
+  const isForeign =
+    ROUTINES.get(name)?.length === 0 || types.some((type) => type.endsWith('foreign'))
   if (signature === null && !(isForeign && ROUTINES.has(name))) throw new NotPostgres(name)
   const { args, result } =
     signature === null
@@ -80,7 +81,8 @@ function byRule(signature: Signature, call: Call): Value | null {
   if (typeof written !== 'string') return written
   // DuckDB counts in BIGINT.
   const isCount =
-    /^int[24]$/.test(signature.result) && call.args.some(({ type }) => type.name !== signature.result)
+    /^int[24]$/.test(signature.result) &&
+    call.args.some(({ type }) => type.name !== signature.result)
   const isNarrowed = !signature.isSet && (isCount || /^(?:ntile|gcd|lcm)$/.test(call.name))
   return isNarrowed ? castAs(written, call.result) : { sql: written, type: call.result }
 }
@@ -124,7 +126,11 @@ function instantiate(
   })
   const items = linked.map((at) => {
     const { sql, type, constant } = args[at] as Value
-    return { sql, type: hasList ? itemOf(type) : type, constant: constant === null ? null : undefined }
+    return {
+      sql,
+      type: hasList ? itemOf(type) : type,
+      constant: constant === null ? null : undefined,
+    }
   })
   const item = (items.length > 1 ? unify(items, context) : items)[0]?.type ?? TEXT
   if (items.length > 1)
@@ -136,5 +142,10 @@ function instantiate(
   const { result } = signature
   if (result.startsWith('any'))
     return { args, result: isList(result) && !isArray(item) ? arrayOf(item) : item }
-  return { args, result: isOffered(itemOf({ name: result }).name) ? { name: result } : { name: 'foreign', declared: result } }
+  return {
+    args,
+    result: isOffered(itemOf({ name: result }).name)
+      ? { name: result }
+      : { name: 'foreign', declared: result },
+  }
 }

@@ -67,7 +67,7 @@ function clausesOf(fields: Fields, scope: Scope): Clauses {
       return `${start}${args.slice(0, count).join(', ')}) WITHIN GROUP (${sorted.trim()})${ending}`
     }
     const values = args.map(guarded)
-const implied = isDistinct && COLLECTS.test(name) ? ` ORDER BY ${values[0]}` : ''
+    const implied = isDistinct && COLLECTS.test(name) ? ` ORDER BY ${values[0]}` : ''
     const sorted = orderSql(order, (node) => keyOf(node, scope).sql) || implied
     return `${start}${values.join(', ')}${sorted})${ending}`
   }

@@ -13,7 +13,9 @@ import {
   isArray,
   isFloat,
   isInteger,
-  isJson, isNestedList, isOffered,
+  isJson,
+  isNestedList,
+  isOffered,
   itemOf,
   NUMERIC,
   type SqlType,
@@ -98,7 +100,9 @@ export function cast(value: Value, to: SqlType, context: Context): Value {
   const { name, digits, size = 0, declared } = to
   if (digits !== undefined) {
     const exact = exactTo(converted, digits.scale + 1, context)
-    return engineTypeOf(exact.type) === engineTypeOf(to) ? { ...exact, type: to } : castAs(exact.sql, to)
+    return engineTypeOf(exact.type) === engineTypeOf(to)
+      ? { ...exact, type: to }
+      : castAs(exact.sql, to)
   }
   if (name === 'text') {
     const last = Array.from(constant ?? '')[size - 1] ?? ' '
@@ -136,7 +140,9 @@ export function assign(value: Value, column: SqlType, context: Context): Value {
   if (isArray(column)) return mapItems(number, (item) => assign(item, itemOf(column), context))
   const { sql, type } = exactTo(number, digits.scale, context)
   if ((digitsOf(type)?.scale ?? 0) <= digits.scale) return castAs(sql, column)
-  const refusal = refusalSql(`a numeric without a precision with over ${digits.scale} decimal places`)
+  const refusal = refusalSql(
+    `a numeric without a precision with over ${digits.scale} decimal places`,
+  )
   const template = `CASE WHEN $1 <> round($1, ${digits.scale}) THEN ${refusal} ELSE $1 END`
   return castAs(fill(template, sql), column)
 }
@@ -191,8 +197,7 @@ export function expectSortable({ type, items }: Value, context: Context): void {
 /** Converts a value that leaves the statement, to the client or into a new table. */
 export function output(value: Value, context: Context): Value {
   expectExact(value, context)
-  const { name } = itemOf(value.type)
-  if (name === 'record' || isNestedList(value.type) || (isArray(value.type) && name.startsWith('json')))
-    context.differs('DuckDB returns a row, and an array of arrays or of JSON, as JSON', 'Use to_json().')
+  if (itemOf(value.type).name === 'record' || isNestedList(value.type))
+    context.differs('DuckDB returns a row, and an array of arrays, as JSON', 'Use to_json().')
   return settle(value, context)
 }

@@ -52,8 +52,13 @@ export function comparable(operator: string, values: readonly Value[], context: 
   if (isOrdering || common.name === 'record' || isJson(itemOf(common)))
     for (const value of values) expectSortable(value, context)
   // The spaces at the end of a char(n) do not count, and no stored one has any.
-  if (types.every(({ name, declared }) => name === 'unknown' || declared === 'bpchar') && common.declared)
-    return all().map((each) => (each.constant?.endsWith(' ') ? { ...each, sql: `rtrim(${each.sql}, ' ')` } : each))
+  if (
+    types.every(({ name, declared }) => name === 'unknown' || declared === 'bpchar') &&
+    common.declared
+  )
+    return all().map((each) =>
+      each.constant?.endsWith(' ') ? { ...each, sql: `rtrim(${each.sql}, ' ')` } : each,
+    )
   const isMixed = types.some(({ name }) => name !== 'unknown' && name !== 'float4')
   if (common.name === 'float4' && isMixed && values.length === 2) return all(FLOAT8)
   expectExact({ type: common }, context)
@@ -146,7 +151,7 @@ export function quantify(
 
 /** Returns the items of an array that the statement spells out; otherwise none. */
 function itemsOf({ items, constant, parameter, type }: Value): readonly Value[] {
-  if (type.name !== 'unknown' || parameter !== undefined || typeof constant !== 'string')
+  if (type.name !== 'unknown' || parameter !== undefined || constant?.startsWith('{') !== true)
     return items ?? []
   return flatItems(constant).map((text) => (text === null ? NULL : untypedText(text)))
 }

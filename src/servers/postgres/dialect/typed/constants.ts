@@ -1,13 +1,12 @@
 /** Reads constants and parameters as PostgreSQL does, once their type is known. */
-import { isIPv4, isIPv6, SocketAddress } from 'node:net'
 import { sqlString } from '../../../../sql/quoting.ts'
 import { engineLiteral, engineParameter, jsonbText, plainNumeric } from '../../encoding/literals.ts'
 import type { TypeName } from '../../encoding/types.ts'
 import { SessionError } from '../../engine-session/session-error.ts'
-import {
-  type ArrayItem,
-  parseArrayLiteral,
-} from '../../../../query-protocol/results/postgres/array-literal.ts'
+import { isPrintedAddress } from '../../encoding/input/addresses.ts'
+import { arrayTexts } from '../../encoding/input/array-reader.ts'
+import { severalDimensions } from '../../encoding/input/input-errors.ts'
+import { flatValue } from '../../encoding/engine-values.ts'
 import { unsupported } from '../schema/draft.ts'
 import type { Fields } from '../syntax/syntax-tree.ts'
 import { type Context, NotPostgres } from './context.ts'
@@ -20,10 +19,13 @@ import {
   INT4,
   INT8,
   isArray,
+  isNestedList,
   isOffered,
   itemOf,
   NULL,
-  type SqlType, TEXT, UNKNOWN,
+  type SqlType,
+  TEXT,
+  UNKNOWN,
   type Value,
 } from './types.ts'
 
@@ -77,7 +79,10 @@ export function readAs(value: Value, wanted: SqlType, context: Context): Value {
 function read({ constant = null, parameter }: Value, wanted: SqlType, context: Context): Value {
   const { parameters, timeZone } = context
   const { name } = itemOf(wanted)
-  if (name === 'native' && constant !== null) return readNested(constant, wanted, context)
+  if (name === 'native' && constant !== null)
+    throw isNestedList(wanted) && constant.startsWith('{')
+      ? severalDimensions()
+      : new NotPostgres(constant)
   if (name === 'record') throw unsupported('a text as a row', 'Write ROW(…).')
   const text = constant === null ? null : canonicalText(constant, wanted, context)
   const type = typeFor(text, wanted)
@@ -91,7 +96,8 @@ function read({ constant = null, parameter }: Value, wanted: SqlType, context: C
   }
   if (text === null) return { ...castAs('NULL', type), constant: null }
   if (wanted.name === 'numeric') return numericOf(text)
-  const sql = form.name === 'text' && !form.isArray ? sqlString(text) : engineLiteral(form, text, timeZone)
+  const sql =
+    form.name === 'text' && !form.isArray ? sqlString(text) : engineLiteral(form, text, timeZone)
   const needsCast = /^(?:enum|json|numeric)/.test(name)
   return { sql: needsCast ? castAs(sql, type).sql : sql, type, constant: text }
 }
@@ -110,49 +116,23 @@ function typeFor(text: string | null, wanted: SqlType): SqlType {
   return isArray(wanted) ? arrayOf(type) : type
 }
 
-/** Returns the items of an array's text; none if it is malformed, which its reader reports. */
+/** Returns the items of an array's text. @throws SessionError */
 export function flatItems(text: string): Array<string | null> {
-  let items: readonly ArrayItem[]
-  try {
-    items = parseArrayLiteral(text.trim())
-  } catch (error) {
-    if (error instanceof RangeError) return []
-    throw error
-  }
-  if (items.some(Array.isArray)) throw severalDimensions()
-  return items as Array<string | null>
+  return flatValue(arrayTexts(text)) as Array<string | null>
 }
 
-export function severalDimensions(): SessionError {
-  return unsupported('an array with several dimensions', 'Use JSON, or a flat array.')
-}
-
-/** Reads `'{{1},{2}}'` for a list of lists. Any other text for DuckDB's types is in its syntax. */
-function readNested(text: string, wanted: SqlType, { timeZone }: Context): Value {
-  const isOfTexts = /^(?:VARCHAR|\w*INT\w*|DOUBLE|BOOLEAN)(?:\[\])+$/.test(wanted.engine ?? '')
-  if (!isOfTexts || !text.startsWith('{')) throw new NotPostgres(text)
-  return castAs(engineLiteral({ name: 'text', isArray: true }, text, timeZone), wanted)
-}
-
-function canonicalText(text: string, { name, declared }: SqlType, context: Context): string {
+function canonicalText(text: string, { name, declared = '' }: SqlType, context: Context): string {
   if (name === 'numeric') return plainNumeric(text)
   if (name === 'jsonb') return jsonbText(text)
-  if (name.endsWith('foreign') && !isCanonical(text, declared))
+  const texts = name === '_foreign' ? flatItems(text) : [text]
+  if (
+    name.endsWith('foreign') &&
+    declared !== 'xml' &&
+    !texts.every((each) => each === null || isPrintedAddress(declared, each))
+  )
     context.differs(
       `DuckDB keeps a value of the type ${declared} as the text that it gets`,
       'Write it as PostgreSQL prints it, or use text.',
     )
   return text
-}
-
-/** Whether PostgreSQL would print a value of one of its own types just as it is written. */
-function isCanonical(text: string, declared?: string): boolean {
-  if (declared === 'xml' || text === '{}') return true
-  if (declared === 'macaddr') return /^(?:[\da-f]{2}:){5}[\da-f]{2}$/.test(text)
-  const [address = '', bits] = text.split('/')
-  const hostBits = isIPv4(address) ? '32' : '128'
-  const hasUsualBits = declared === 'cidr' ? bits !== undefined : bits !== hostBits
-  if (!hasUsualBits || (declared !== 'inet' && declared !== 'cidr')) return false
-  if (!isIPv6(address)) return isIPv4(address)
-  return new SocketAddress({ address, family: 'ipv6' }).address === address
 }

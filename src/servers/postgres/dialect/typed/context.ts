@@ -40,8 +40,8 @@ export interface Context extends Environment {
   readonly parameters: Parameters
   /** Whether the database keeps the expression, in a view or in the definition of a table. */
   readonly isStored: boolean
-/** Whether the statement uses a list of lists, for which `NotPostgres` proves nothing. */
-hasNestedList: boolean
+  /** Whether the statement uses a list of lists, for which `NotPostgres` proves nothing. */
+  hasNestedList: boolean
   /** Records a difference. It becomes a warning of a read, and the refusal of a change. */
   readonly differs: (message: string, hint?: string) => void
   /** Expressions and queries contain each other, so their modules call each other through these. */

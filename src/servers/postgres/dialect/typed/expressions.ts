@@ -1,11 +1,12 @@
 /** Translates an expression. A kind of node that is not listed here is refused. */
+import { severalDimensions } from '../../encoding/input/input-errors.ts'
 import { constantText, type Fields, lastName, listOf, unwrap } from '../syntax/syntax-tree.ts'
 import { apply } from './apply.ts'
 import { callOf } from './calls.ts'
 import { cast, convert, expectSortable, settle, unify } from './casts.ts'
 import { columnOf, getColumn, starOf } from './columns.ts'
 import { condition, operate } from './comparisons.ts'
-import { constantOf, severalDimensions, untypedText } from './constants.ts'
+import { constantOf, untypedText } from './constants.ts'
 import {
   type Context,
   expectOnly,
@@ -22,7 +23,11 @@ import {
   arrayOf,
   BOOL,
   castAs,
-  engineTypeOf, INT4, isArray, isJson, isNestedList,
+  engineTypeOf,
+  INT4,
+  isArray,
+  isJson,
+  isNestedList,
   itemOf,
   NULL,
   type SqlType,
@@ -34,7 +39,10 @@ type Translate = (fields: Fields, scope: Scope) => Value
 
 /** The translation of each kind of node, with the fields that it knows; null if it checks them. */
 const KINDS: Readonly<Record<string, readonly [known: string | null, Translate]>> = {
-  A_Const: ['ival fval sval bsval boolval isnull', (fields, { context }) => constantOf(fields, context)],
+  A_Const: [
+    'ival fval sval bsval boolval isnull',
+    (fields, { context }) => constantOf(fields, context),
+  ],
   ParamRef: ['number', parameterOf],
   ColumnRef: ['fields', columnOf],
   A_Expr: [null, operationOf],
@@ -46,13 +54,19 @@ const KINDS: Readonly<Record<string, readonly [known: string | null, Translate]>
   BooleanTest: ['arg booltesttype', truthTestOf],
   CaseExpr: ['arg args defresult', caseOf],
   CoalesceExpr: ['args', (fields, scope) => choiceOf('coalesce', fields, scope)],
-  MinMaxExpr: ['op args', (fields, scope) => choiceOf(fields['op'] === 'IS_LEAST' ? 'least' : 'greatest', fields, scope)],
+  MinMaxExpr: [
+    'op args',
+    (fields, scope) => choiceOf(fields['op'] === 'IS_LEAST' ? 'least' : 'greatest', fields, scope),
+  ],
   A_ArrayExpr: ['elements', arrayValueOf],
   RowExpr: ['args', rowOf],
   A_Indirection: ['arg indirection', partOf],
   CollateClause: ['arg collname', collated],
   SQLValueFunction: ['op typmod', sessionValueOf],
-  GroupingFunc: ['args', (fields, scope) => castAs(`grouping(${listSql(valuesOf(fields['args'], scope))})`, INT4)],
+  GroupingFunc: [
+    'args',
+    (fields, scope) => castAs(`grouping(${listSql(valuesOf(fields['args'], scope))})`, INT4),
+  ],
 }
 
 /** @throws NotPostgres, SessionError */
@@ -64,8 +78,8 @@ export function translateExpression(node: unknown, scope: Scope): Value {
   if (translate === undefined) throw unsupportedSyntax(kind)
   if (typeof known === 'string') expectOnly(fields, known)
   const value = translate(fields, scope)
-if (isNestedList(value.type)) scope.context.hasNestedList = true
-return value
+  if (isNestedList(value.type)) scope.context.hasNestedList = true
+  return value
 }
 
 export function conditionOf(node: unknown, scope: Scope): string {
@@ -89,7 +103,9 @@ function functionOf(fields: Fields, scope: Scope): Value {
   const { isSet, ...value } = callOf(fields, scope)
   if (isSet !== true) return value
   const sql = `unnest(${value.sql})`
-  return /^(?:int4|numeric)$/.test(value.type.name) ? castAs(sql, value.type) : { sql, type: value.type }
+  return /^(?:int4|numeric)$/.test(value.type.name)
+    ? castAs(sql, value.type)
+    : { sql, type: value.type }
 }
 
 /** The parser's numbers for the fields of `interval '1' day`. */
@@ -164,7 +180,9 @@ function caseOf({ arg, args, defresult }: Fields, scope: Scope): Value {
   const isShared = tested !== null && isVolatile(tested.sql)
   const subject = isShared ? { sql: 'case_', type: tested.type } : tested
   const tests = branches.map(({ expr }) =>
-    subject === null ? conditionOf(expr, scope) : operate('=', subject, valueOf(expr, scope), context).sql,
+    subject === null
+      ? conditionOf(expr, scope)
+      : operate('=', subject, valueOf(expr, scope), context).sql,
   )
   const results = branches.map(({ result }) => valueOf(result, scope))
   const otherwise = defresult === undefined ? NULL : valueOf(defresult, scope)
@@ -180,13 +198,19 @@ function arrayValueOf({ elements }: Fields, scope: Scope, castTo?: SqlType): Val
   const { context } = scope
   const given = valuesOf(elements, scope)
   if (given.some(({ type }) => isArray(type) || isNestedList(type))) {
-    const lists = unify(castTo ? given.map((each) => cast(each, arrayOf(castTo), context)) : given, context)
+    const lists = unify(
+      castTo ? given.map((each) => cast(each, arrayOf(castTo), context)) : given,
+      context,
+    )
     const engine = `${engineTypeOf((lists[0] as Value).type)}[]`
     return { sql: `[${listSql(lists)}]`, type: { name: 'native', engine } }
   }
   if (given.length === 0 && castTo === undefined) throw new NotPostgres('ARRAY[]')
   if (given.length === 0) return convert(untypedText('{}'), arrayOf(castTo ?? TEXT), context)
-  const values = unify(given.map((each) => (castTo ? cast(each, castTo, context) : each)), context)
+  const values = unify(
+    given.map((each) => (castTo ? cast(each, castTo, context) : each)),
+    context,
+  )
   const items = values.map((value) => ({ ...value, name: '' }))
   return { sql: `[${listSql(items)}]`, type: arrayOf((values[0] as Value).type), items }
 }
@@ -208,25 +232,29 @@ function rowOf({ args }: Fields, scope: Scope): Value {
 function partOf({ arg, indirection }: Fields, scope: Scope): Value {
   const { context } = scope
   const steps = listOf(indirection).map(unwrap)
-  return steps.reduce((value, [kind, fields]): Value => {
-    if (value.type.name === 'record') {
-      if (kind !== 'String' || value.items === undefined) throw unsupportedSyntax('field of a row')
-      return getColumn(value.items, String(fields['sval']))
-    }
-    if (kind === 'A_Indices' && isJson(value.type) && fields['is_slice'] !== true)
-      return apply('jsonb_extract_path', [value, asKey(valueOf(fields['uidx'], scope))], context)
-    if (kind !== 'A_Indices' || !isArray(value.type)) throw new NotPostgres('a subscript')
-    if (steps.length > 1) throw severalDimensions()
-    const position = (node: unknown, least: number): string => {
-      const { sql, constant } = convert(valueOf(node, scope), INT4, context)
-      return Number(constant) >= 1 ? sql : fill(`CASE WHEN $1 < 1 THEN ${least} ELSE $1 END`, sql)
-    }
-    const { lidx: first, uidx: last } = fields
-    if (fields['is_slice'] !== true)
-      return { sql: `list_extract(${value.sql}, ${position(last, 0)})`, type: itemOf(value.type) }
-    const range = `${first ? position(first, 1) : 1}, ${last ? position(last, 0) : -1}`
-    return { sql: `list_slice(${value.sql}, ${range})`, type: value.type }
-  }, valueOf(arg, scope))
+  return steps.reduce(
+    (value, [kind, fields]): Value => {
+      if (value.type.name === 'record') {
+        if (kind !== 'String' || value.items === undefined)
+          throw unsupportedSyntax('field of a row')
+        return getColumn(value.items, String(fields['sval']))
+      }
+      if (kind === 'A_Indices' && isJson(value.type) && fields['is_slice'] !== true)
+        return apply('jsonb_extract_path', [value, asKey(valueOf(fields['uidx'], scope))], context)
+      if (kind !== 'A_Indices' || !isArray(value.type)) throw new NotPostgres('a subscript')
+      if (steps.length > 1) throw severalDimensions()
+      const position = (node: unknown, least: number): string => {
+        const { sql, constant } = convert(valueOf(node, scope), INT4, context)
+        return Number(constant) >= 1 ? sql : fill(`CASE WHEN $1 < 1 THEN ${least} ELSE $1 END`, sql)
+      }
+      const { lidx: first, uidx: last } = fields
+      if (fields['is_slice'] !== true)
+        return { sql: `list_extract(${value.sql}, ${position(last, 0)})`, type: itemOf(value.type) }
+      const range = `${first ? position(first, 1) : 1}, ${last ? position(last, 0) : -1}`
+      return { sql: `list_slice(${value.sql}, ${range})`, type: value.type }
+    },
+    valueOf(arg, scope),
+  )
 }
 
 function asKey(value: Value): Value {
@@ -252,7 +280,8 @@ const CLOCK_TYPES: Readonly<Record<string, string>> = {
 function sessionValueOf({ op, typmod = 0 }: Fields, { context }: Scope): Value {
   const keyword = String(op).replaceAll(/^SVFOP_|_N$/g, '')
   const name = CLOCK_TYPES[keyword.toLowerCase()]
-  if (name === undefined) return { sql: context.constants.get(keyword.toLowerCase()) ?? keyword, type: TEXT }
+  if (name === undefined)
+    return { sql: context.constants.get(keyword.toLowerCase()) ?? keyword, type: TEXT }
   const size = Number(typmod) < 0 ? undefined : Number(typmod)
   return cast({ sql: keyword, type: { name } }, { name, size }, context)
 }

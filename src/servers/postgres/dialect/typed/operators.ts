@@ -17,13 +17,18 @@ export function operationOf(fields: Fields, scope: Scope): Value {
   if (lexpr === undefined) return apply(operator, [valueOf(rexpr, scope)], context)
   const left = valueOf(lexpr, scope)
   const [, inner] = unwrap(rexpr)
-  const listed = (field: string): Value[] => listOf(inner[field]).map((each) => valueOf(each, scope))
+  const listed = (field: string): Value[] =>
+    listOf(inner[field]).map((each) => valueOf(each, scope))
   if (kind === 'IN') {
     const among = isAmong(left, listed('items'), context)
     return operator === '=' ? among : condition(`NOT ${among.sql}`)
   }
   if (kind.includes('BETWEEN')) return between(kind, left, listed('items'), context)
-  if (kind.endsWith('LIKE') && lastName(inner['funcname']) === 'like_escape' && left.type.name !== 'bytea') {
+  if (
+    kind.endsWith('LIKE') &&
+    lastName(inner['funcname']) === 'like_escape' &&
+    left.type.name !== 'bytea'
+  ) {
     const texts = [left, ...listed('args')].map((each) => convert(each, TEXT, context))
     return condition(likeSql(operator, ...(texts as [Value, Value, Value])))
   }
@@ -47,7 +52,8 @@ function nullIf(a: Value, b: Value, context: Context): Value {
   if (isVolatile(a.sql)) context.differs('DuckDB computes the first argument of NULLIF twice')
   const common = commonType([a.type, b.type])
   const isKept =
-    a.type.name !== 'unknown' && (isInteger(common) || isFloat(a.type) || /^(?:date|timestamp)/.test(common.name))
+    a.type.name !== 'unknown' &&
+    (isInteger(common) || isFloat(a.type) || /^(?:date|timestamp)/.test(common.name))
   const promoted = isFloat(common) && a.type.name !== 'unknown' ? FLOAT8 : common
   const { sql, type } = isKept ? a : convert(a, promoted, context)
   return { sql: `CASE WHEN ${operate('=', a, b, context).sql} THEN NULL ELSE ${sql} END`, type }

@@ -11,7 +11,13 @@ export interface Signature {
   readonly isSet: boolean
 }
 
-const PREFERRED: ReadonlySet<string> = new Set(['float8', 'text', 'timestamptz', 'interval', 'bool'])
+const PREFERRED: ReadonlySet<string> = new Set([
+  'float8',
+  'text',
+  'timestamptz',
+  'interval',
+  'bool',
+])
 
 /** PostgreSQL's functions and operators, each with its signatures for the types that we offer. */
 export const ROUTINES: ReadonlyMap<string, readonly Signature[]> = new Map(
@@ -76,7 +82,8 @@ export function chooseOverload(name: string, types: readonly string[]): Signatur
   keepBest((parameter, type) => parameter === type)
   keepBest(
     (parameter, type) =>
-      parameter === type || (PREFERRED.has(parameter) && categoryOf(parameter) === categoryOf(type)),
+      parameter === type ||
+      (PREFERRED.has(parameter) && categoryOf(parameter) === categoryOf(type)),
   )
   keepBest((parameter, type) => type === 'unknown' && parameter === 'text')
   keepBest(

@@ -1,8 +1,9 @@
 /** Queries within expressions, and changing the columns of a query. */
+import { severalDimensions } from '../../encoding/input/input-errors.ts'
 import { type Fields, lastName } from '../syntax/syntax-tree.ts'
 import { settle } from './casts.ts'
 import { comparable, condition, isRow, operate } from './comparisons.ts'
-import { severalDimensions } from './constants.ts'
+
 import { expectOnly, NotPostgres, type Query, type Scope, valueOf } from './context.ts'
 import { listSql, nameSql } from './sql-text.ts'
 import { arrayOf, type Field, isArray, type Value } from './types.ts'
@@ -21,15 +22,25 @@ function asTable(query: Query): { readonly from: string; readonly columns: Field
   const names = query.columns.map((_, at) => ({ sql: `column_${at + 1}` }))
   return {
     from: `(${sqlOf(query)}) AS query_ (${listSql(names)})`,
-    columns: query.columns.map(({ name, type }, at) => ({ name, type, sql: `query_.${names[at]?.sql}` })),
+    columns: query.columns.map(({ name, type }, at) => ({
+      name,
+      type,
+      sql: `query_.${names[at]?.sql}`,
+    })),
   }
 }
 
 /** Converts the columns of a query after it has sorted and grouped its rows. */
 export function withColumns(query: Query, change: (column: Field, at: number) => Value): Query {
-  const changed = (column: Field, at: number): Field => ({ ...change(column, at), name: column.name })
+  const changed = (column: Field, at: number): Field => ({
+    ...change(column, at),
+    name: column.name,
+  })
   const isFree = ({ type }: Field): boolean => query.isPlain || type.name === 'unknown'
-  const inner = { ...query, columns: query.columns.map((each, at) => (isFree(each) ? changed(each, at) : each)) }
+  const inner = {
+    ...query,
+    columns: query.columns.map((each, at) => (isFree(each) ? changed(each, at) : each)),
+  }
   if (query.columns.every(isFree)) return inner
   const table = asTable(inner)
   const columns = table.columns.map(changed)
@@ -96,7 +107,12 @@ function quantified(fields: Fields, query: Query, scope: Scope): Value {
   const exists = (test: string): string => `EXISTS (SELECT 1 FROM ${from} WHERE ${test})`
   const decides = exists(isAny ? sql : `NOT ${sql}`)
   // The comparison of rows without NULLs is never NULL, and DuckDB then has a faster join.
-  const hasNull = (values: readonly Value[]): string => values.map((each) => `${each.sql} IS NULL`).join(' OR ')
-  const doubts = [isRow(value) ? value.items : [value], columns].map((side) => exists(`(${hasNull(side)}) AND ${sql} IS NULL`))
-  return condition(`CASE WHEN ${decides} THEN ${isAny} WHEN ${doubts.join(' OR ')} THEN NULL ELSE ${!isAny} END`)
+  const hasNull = (values: readonly Value[]): string =>
+    values.map((each) => `${each.sql} IS NULL`).join(' OR ')
+  const doubts = [isRow(value) ? value.items : [value], columns].map((side) =>
+    exists(`(${hasNull(side)}) AND ${sql} IS NULL`),
+  )
+  return condition(
+    `CASE WHEN ${decides} THEN ${isAny} WHEN ${doubts.join(' OR ')} THEN NULL ELSE ${!isAny} END`,
+  )
 }

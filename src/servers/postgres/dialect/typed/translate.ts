@@ -46,7 +46,9 @@ export function isAboutRows(statement: unknown): boolean {
   const [kind, { view, into, objtype }] = unwrap(statement)
   // The engine explains why it refuses temporary objects.
   const relation = (view ?? (into as Fields | undefined)?.['rel']) as Fields | undefined
-  return KINDS.includes(kind) && objtype !== 'OBJECT_MATVIEW' && relation?.['relpersistence'] !== 't'
+  return (
+    KINDS.includes(kind) && objtype !== 'OBJECT_MATVIEW' && relation?.['relpersistence'] !== 't'
+  )
 }
 
 /** Whether PostgreSQL lacks a function, so that a statement with it is in DuckDB's own SQL. */
@@ -72,7 +74,9 @@ export function beginTranslation(
   const context: Context = {
     ...environment,
     parameters: new Parameters(client),
-    isStored, hasNestedList: false, differs: (message, hint = GENERAL_HINT) => differences.set(message, { message, hint }),
+    isStored,
+    hasNestedList: false,
+    differs: (message, hint = GENERAL_HINT) => differences.set(message, { message, hint }),
     expression: translateExpression,
     query: translateQuery,
   }
@@ -80,7 +84,9 @@ export function beginTranslation(
 }
 
 export function refusalOf({ message, hint }: Difference): SessionError {
-  return new SessionError('0A000', `this could store other data than PostgreSQL: ${message}`, { hint })
+  return new SessionError('0A000', `this could store other data than PostgreSQL: ${message}`, {
+    hint,
+  })
 }
 
 /** @throws SessionError, and what the environment throws */
@@ -96,11 +102,13 @@ export function translateStatement(
   try {
     written = parameters.finish(statementSql(statement, scope))
   } catch (error) {
-    if (error instanceof UnknownColumns) differs(`a statement with ${error.message}() in FROM follows DuckDB's rules`)
+    if (error instanceof UnknownColumns)
+      differs(`a statement with ${error.message}() in FROM follows DuckDB's rules`)
     else if (!(error instanceof NotPostgres)) throw error
-    else if (scope.context.hasNestedList) differs("a statement that computes with an array of arrays follows DuckDB's rules")
+    else if (scope.context.hasNestedList)
+      differs("a statement that computes with an array of arrays follows DuckDB's rules")
     else return { ...written, typeIds: [], warnings: [] }
-}
+  }
   const warnings = [...differences.values()]
   // A view shows an approximate number as a float8, and so says it to each reader.
   const refused = isView ? warnings.find(({ message }) => message !== APPROXIMATE) : warnings[0]
@@ -112,7 +120,8 @@ function statementSql(statement: unknown, scope: Scope): string {
   const [kind, fields] = unwrap(statement)
   if (kind === 'ViewStmt') return viewSql(fields, scope)
   if (kind === 'CreateTableAsStmt') return newTableSql(fields, scope)
-  if (kind === 'ExplainStmt') return `EXPLAIN ${explainOptions(fields)}${statementSql(fields['query'], scope)}`
+  if (kind === 'ExplainStmt')
+    return `EXPLAIN ${explainOptions(fields)}${statementSql(fields['query'], scope)}`
   return sqlOf(withColumns(translateQuery(statement, scope), (each) => output(each, scope.context)))
 }
 

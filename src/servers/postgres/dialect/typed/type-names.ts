@@ -31,7 +31,7 @@ export function typeOfName(typeName: Fields, context: Context): SqlType {
   const item = itemType(namesOf(typeName['names']), modifiersOf(typeName), context)
   const dimensions = listOf(typeName['arrayBounds']).length
   if (dimensions <= 1) return dimensions === 0 ? item : arrayOf(item)
-  
+
   return { name: 'native', engine: engineTypeOf(item) + '[]'.repeat(dimensions) }
 }
 
@@ -55,7 +55,10 @@ function itemType(path: string[], [size, scale = 0]: number[], context: Context)
   if (size === undefined) return { name, declared }
   if (name !== 'numeric') return { name, declared, size: name === 'interval' ? 0 : size }
   if (size > DECIMAL_DIGITS_MAX || scale < 0 || scale > size)
-    throw unsupported(`numeric(${size},${scale})`, 'Use at most 38 digits, and a scale within them.')
+    throw unsupported(
+      `numeric(${size},${scale})`,
+      'Use at most 38 digits, and a scale within them.',
+    )
   return { name, digits: { whole: size - scale, scale } }
 }
 

@@ -1,8 +1,9 @@
 /** What PostgreSQL does to a value that it stores in a column, where DuckDB does not. */
-import { isIP, SocketAddress } from 'node:net'
+
 import type { ColumnField } from '../../../../query-protocol/results/column-field.ts'
 import type { DeclaredType } from '../../dialect/schema/tables.ts'
 import { SessionError } from '../../engine-session/session-error.ts'
+import { isPrintedAddress } from '../input/addresses.ts'
 import { severalDimensions, unsupported } from '../input/input-errors.ts'
 import { jsonbText } from '../input/json-reader.ts'
 import { UNBOUNDED_NUMERIC } from '../types.ts'
@@ -66,17 +67,6 @@ function withoutSurplusSpaces(text: string, size: number): string {
 
 /** Addresses are stored as texts, so only the form that PostgreSQL prints is accepted. */
 function printedAddress(type: 'inet' | 'cidr' | 'macaddr', text: string): string {
-  if (type === 'macaddr' ? /^[\da-f]{2}(?::[\da-f]{2}){5}$/.test(text) : isPrintedIp(type, text))
-    return text
+  if (isPrintedAddress(type, text)) return text
   throw unsupported(type, text, 'Write the address as PostgreSQL prints it.')
-}
-
-function isPrintedIp(type: 'inet' | 'cidr', text: string): boolean {
-  const [, address = '', bits] = /^([\da-f.:]+)(?:\/(0|[1-9]\d*))?$/.exec(text) ?? []
-  const version = isIP(address)
-  if (version === 0) return false
-  if (version === 6 && new SocketAddress({ address, family: 'ipv6' }).address !== address)
-    return false
-  const bitsMax = version === 4 ? 32 : 128
-  return type === 'cidr' ? Number(bits) <= bitsMax : Number(bits ?? 0) < bitsMax
 }

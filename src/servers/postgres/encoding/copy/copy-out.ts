@@ -20,6 +20,8 @@ export type RunQuery = (sql: string, parameters: readonly QueryValue[]) => Promi
 export interface CopySession {
   /** The client's setting `TimeZone`. */
   readonly timeZone: string
+  /** The client's setting `IntervalStyle`. */
+  readonly intervalStyle?: string
   /** Whether the database speaks DuckDB's SQL. */
   readonly isDuckDb: boolean
 }

@@ -147,12 +147,8 @@ export class SessionMachine {
   *#handle(type: string, body: MessageBody): Steps<void> {
     const state = this.#state
     switch (type) {
-      case 'Q': {
-        const text = body.text()
-        body.end()
-        yield* this.#query(text)
-        return
-      }
+      case 'Q':
+        return yield* this.#query(body)
       case 'P':
         return parse(state, body)
       case 'B':
@@ -182,8 +178,10 @@ export class SessionMachine {
     }
   }
 
-  *#query(text: string): Steps<void> {
+  *#query(body: MessageBody): Steps<void> {
     try {
+      const text = body.text()
+      body.end()
       yield* runSimpleQuery(this.#state, text)
     } catch (error) {
       yield* this.#fail(error)

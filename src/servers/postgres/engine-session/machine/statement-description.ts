@@ -25,8 +25,8 @@ export function* describe(state: SessionState, prepared: PreparedStatement): Ste
 }
 
 function* ask(state: SessionState, prepared: PreparedStatement): Steps<Description> {
-const statement = prepared.statement as Statement
-try {
+  const statement = prepared.statement as Statement
+  try {
     if (statement.lockCalls.length > 0) return yield* describeLockCalls(statement)
     return yield* perform({ kind: 'describe', sql: statement.sql, typeIds: prepared.typeIds })
   } catch (error) {

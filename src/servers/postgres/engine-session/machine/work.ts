@@ -41,7 +41,7 @@ export type Work =
       readonly cursor: number
       readonly sql: string
       readonly parameters: readonly QueryValue[]
- readonly typeIds?: readonly number[]
+      readonly typeIds?: readonly number[]
     }
   /** Fetches rows, and stops early once they fill one write. `formats` are as in Bind. */
   | {

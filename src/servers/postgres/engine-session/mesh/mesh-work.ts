@@ -53,9 +53,9 @@ const CHANGES_TABLES: ReadonlySet<string> = new Set(['CREATE', 'ALTER', 'DROP', 
 
 interface RunOptions {
   /** Wraps the statement, for example to describe it instead. */
-readonly ask?: (sql: string) => string
-/** The client's text with the hints, if the statement was derived from it. */
-readonly hinted?: string
+  readonly ask?: (sql: string) => string
+  /** The client's text with the hints, if the statement was derived from it. */
+  readonly hinted?: string
 }
 
 interface Cursor {
@@ -75,7 +75,7 @@ export class MeshWork {
   readonly #deps: SessionDeps
   readonly #settings: SessionSettings
   readonly #catalog: Catalog
-readonly #planner: Planner
+  readonly #planner: Planner
   readonly #copy: SessionCopy
   readonly #locks: LockWork
   readonly #positions = new SessionPositions()
@@ -102,13 +102,22 @@ readonly #planner: Planner
       user: login.user,
       setting: (name) => settings.get(name),
       readOwn: (sql) => (this.#schema?.hasChangedTables === true ? this.#read(sql) : null),
-}
-this.#catalog = openCatalog(inspection, login.database, session)
-this.#planner = new Planner({ inspection, database: login.database, session, catalog: this.#catalog })
+    }
+    this.#catalog = openCatalog(inspection, login.database, session)
+    this.#planner = new Planner({
+      inspection,
+      database: login.database,
+      session,
+      catalog: this.#catalog,
+    })
   }
 
-  get #timeZone(): { readonly timeZone: string } {
-    return { timeZone: this.#settings.get('TimeZone') }
+  /** The settings that decide how values are read and written. */
+  get #formats(): { readonly timeZone: string; readonly intervalStyle: string } {
+    return {
+      timeZone: this.#settings.get('TimeZone'),
+      intervalStyle: this.#settings.get('IntervalStyle'),
+    }
   }
 
   /** @throws MeshError, SessionError */
@@ -127,7 +136,7 @@ this.#planner = new Planner({ inspection, database: login.database, session, cat
       case 'copy-out':
         return await this.#copyOut(work)
       case 'copy-in':
-        this.#incoming = await openCopyIn(work.statement, this.#ask, this.#timeZone)
+        this.#incoming = await openCopyIn(work.statement, this.#ask, this.#formats)
         return this.#incoming
       case 'copy-push':
         await this.#incoming?.push(work.data)
@@ -192,15 +201,30 @@ this.#planner = new Planner({ inspection, database: login.database, session, cat
    * columns than the plan assumed. `hinted` is the client's text with the hints.
    */
   async #withPlan<T>(
-    { sql, hinted = sql, ...client }: ClientParameters & { readonly sql: string; readonly hinted?: string },
+    {
+      sql,
+      hinted = sql,
+      ...client
+    }: ClientParameters & { readonly sql: string; readonly hinted?: string },
     use: (plan: StatementPlan, signal: AbortSignal) => Promise<T>,
   ): Promise<T> {
     const signal = this.#nextSignal()
-    const asking = (isChange: boolean): RunQuery => (question, parameters) => {
-      const access = isChange && this.#transaction === null ? ({ access: 'write' } as const) : {}
-      const hints = { ...this.#lockHints, ...this.#settings.hintsOf(hinted), ...decodeHints(findHintComments(hinted).texts.join()) }
-      return this.#dispatch({ ...this.#request(question, parameters), ...access }, hints, {}, signal)
-    }
+    const asking =
+      (isChange: boolean): RunQuery =>
+      (question, parameters) => {
+        const access = isChange && this.#transaction === null ? ({ access: 'write' } as const) : {}
+        const hints = {
+          ...this.#lockHints,
+          ...this.#settings.hintsOf(hinted),
+          ...decodeHints(findHintComments(hinted).texts.join()),
+        }
+        return this.#dispatch(
+          { ...this.#request(question, parameters), ...access },
+          hints,
+          {},
+          signal,
+        )
+      }
     for (let count = 1; ; count++) {
       try {
         return await use(await this.#planner.plan(sql, { ...client, asking }), signal)
@@ -226,29 +250,50 @@ this.#planner = new Planner({ inspection, database: login.database, session, cat
 
   #open(work: WorkOf<'open'>): Promise<Opened> {
     const { sql, parameters: values, typeIds = [] } = work
-    return this.#withPlan({ sql, values, typeIds }, (plan, signal) => this.#openPlan(work, plan, signal))
+    return this.#withPlan({ sql, values, typeIds }, (plan, signal) =>
+      this.#openPlan(work, plan, signal),
+    )
   }
 
-  #warningsOf(warnings: ReadonlyArray<{ readonly message: string; readonly hint?: string }> = []): ReportFields[] {
+  #warningsOf(
+    warnings: ReadonlyArray<{ readonly message: string; readonly hint?: string }> = [],
+  ): ReportFields[] {
     if (this.#settings.get('client_min_messages') === 'error') return []
-    return warnings.map(({ message: M, hint: H }) => ({ S: 'WARNING', V: 'WARNING', C: '01000', M, H }))
+    return warnings.map(({ message: M, hint: H }) => ({
+      S: 'WARNING',
+      V: 'WARNING',
+      C: '01000',
+      M,
+      H,
+    }))
   }
 
-  async #openPlan({ cursor, sql, parameters }: WorkOf<'open'>, plan: StatementPlan, signal: AbortSignal): Promise<Opened> {
+  async #openPlan(
+    { cursor, sql, parameters }: WorkOf<'open'>,
+    plan: StatementPlan,
+    signal: AbortSignal,
+  ): Promise<Opened> {
     if (plan.change !== undefined && this.#locks.hasLocks) await this.#locks.confirm(signal)
     const changed = plan.change === undefined ? null : await this.#change(plan.change, sql)
     if (changed !== null) {
       this.#cursors.set(cursor, NO_ROWS)
       this.#planner.types.forget()
-return { columns: [], notice: null, warnings: this.#warningsOf(changed.map((message) => ({ message }))) }
-}
+      return {
+        columns: [],
+        notice: null,
+        warnings: this.#warningsOf(changed.map((message) => ({ message }))),
+      }
+    }
     const response = await this.#runPlan(sql, plan, parameters, signal)
-    const intervalStyle = this.#settings.get('IntervalStyle')
-    const opened = new ResultCursor(response, { ...this.#timeZone, intervalStyle })
+
+    const opened = new ResultCursor(response, this.#formats)
     this.#cursors.set(cursor, opened)
     if (this.#cursors.size === 1) this.#keepAlive()
     const { route } = response
-    const warnings = [...this.#warningsOf(plan.warnings), ...this.#settings.noticesOf(response.warnings)]
+    const warnings = [
+      ...this.#warningsOf(plan.warnings),
+      ...this.#settings.noticesOf(response.warnings),
+    ]
     const columns = await this.#catalog.withDeclaredTypes(sql, opened.columns)
     if (route === null) return { columns, notice: null, warnings }
     this.#copy.handleRoute(route)
@@ -263,15 +308,26 @@ return { columns: [], notice: null, warnings: this.#warningsOf(changed.map((mess
   }
 
   /** @param plan the plan of the query in COPY, which is not rewritten again within another query */
-  async #copyPlan({ cursor, statement, sql: hinted }: WorkOf<'copy-out'>, plan: StatementPlan | null): Promise<WorkResults['copy-out']> {
+  async #copyPlan(
+    { cursor, statement, sql: hinted }: WorkOf<'copy-out'>,
+    plan: StatementPlan | null,
+  ): Promise<WorkResults['copy-out']> {
     const { inspection, login } = this.#deps
     const isDuckDb = inspection.engineOf(login.database)?.kind === 'duckdb'
-    const run: RunQuery = (sql) => plan === null ? this.#run(sql, [], { hinted }) : this.#runPlan(sql, { ...plan, sql }, [], this.#signal, { hinted })
-const source = plan === null ? statement.source : ({ kind: 'query', sql: plan.sql, offset: 0 } as const)
-    const opened = await openCopyOut({ ...statement, source }, run, { ...this.#timeZone, isDuckDb })
+    const run: RunQuery = (sql) =>
+      plan === null
+        ? this.#run(sql, [], { hinted })
+        : this.#runPlan(sql, { ...plan, sql }, [], this.#signal, { hinted })
+    const source =
+      plan === null ? statement.source : ({ kind: 'query', sql: plan.sql, offset: 0 } as const)
+    const opened = await openCopyOut({ ...statement, source }, run, { ...this.#formats, isDuckDb })
     this.#cursors.set(cursor, opened)
     const { columnCount, isBinary, warnings } = opened
-    return { columnCount, isBinary, warnings: [...this.#warningsOf(plan?.warnings), ...this.#settings.noticesOf(warnings)] }
+    return {
+      columnCount,
+      isBinary,
+      warnings: [...this.#warningsOf(plan?.warnings), ...this.#settings.noticesOf(warnings)],
+    }
   }
 
   async #fetch({ cursor, rowsMax, formats }: WorkOf<'fetch'>): Promise<Fetched> {
@@ -308,7 +364,7 @@ const source = plan === null ? statement.source : ({ kind: 'query', sql: plan.sq
       (signal) => MeshTransaction.begin(this.#send, request, signal),
     )
     this.#planner.types.handleTransaction(true)
-if (access === 'read' || !this.#catalog.isDuckDb) return
+    if (access === 'read' || !this.#catalog.isDuckDb) return
     this.#schema = new SchemaWork({
       run: (sql) => this.#execute(sql),
       readCommitted: (sql) => this.#readCommitted(sql),
@@ -400,8 +456,8 @@ if (access === 'read' || !this.#catalog.isDuckDb) return
     }
     this.#transaction = null
     this.#schema = null
-this.#planner.types.handleTransaction(false)
-const ending = transaction?.end(step, this.#request(step.toUpperCase(), []))
+    this.#planner.types.handleTransaction(false)
+    const ending = transaction?.end(step, this.#request(step.toUpperCase(), []))
     this.#ending = Promise.allSettled([ending])
     await ending
     if (schema?.hasChangedTables === true) this.#catalog.handleChange()
@@ -418,7 +474,7 @@ const ending = transaction?.end(step, this.#request(step.toUpperCase(), []))
   }
 
   /** Runs a statement that COPY has written for DuckDB. */
-async #run(
+  async #run(
     sql: string,
     values: readonly QueryValue[],
     options?: RunOptions,
@@ -460,8 +516,14 @@ async #run(
   }
 
   /** Sends a request in the open transaction, or else where the hints of `route` lead. */
-  async #dispatch(request: QueryRequest, route: Partial<RouteHints>, strict: Partial<RouteHints>, signal: AbortSignal): Promise<QueryResponse> {
-    if (this.#transaction === null) return await this.#sendAlone({ ...request, hints: { ...route, ...strict } }, signal)
+  async #dispatch(
+    request: QueryRequest,
+    route: Partial<RouteHints>,
+    strict: Partial<RouteHints>,
+    signal: AbortSignal,
+  ): Promise<QueryResponse> {
+    if (this.#transaction === null)
+      return await this.#sendAlone({ ...request, hints: { ...route, ...strict } }, signal)
     await this.#holdCursors()
     return await this.#transaction.execute({ ...request, hints: strict }, signal)
   }

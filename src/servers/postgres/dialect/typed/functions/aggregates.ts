@@ -24,7 +24,11 @@ function average(call: Call): Value {
 
 /** DuckDB returns NaN or fails where a variance is 0, and PostgreSQL returns NULL. */
 function unlessConstant(call: Call): string {
-  const { name, args: [y, x], aggregate } = call
+  const {
+    name,
+    args: [y, x],
+    aggregate,
+  } = call
   const spreads = name === 'corr' ? ['regr_sxx', 'regr_syy'] : ['regr_sxx']
   const vary = spreads.map((spread) => `${aggregate(spread, y.sql, x.sql)} <> 0`)
   return `CASE WHEN ${vary.join(' AND ')} THEN ${plain(call)} END`

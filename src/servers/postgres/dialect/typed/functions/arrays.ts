@@ -20,7 +20,7 @@ export const ARRAY_RULES: Rules = {
   '@> (anyarray,anyarray)': '(list_has_all($1, $2) > (list_count($2) < len($2)))',
   '<@ (anyarray,anyarray)': '(list_has_all($2, $1) > (list_count($1) < len($1)))',
   '&&': 'list_has_any($1, $2)',
-  'array_length array_upper': 'CASE WHEN $2 = 1 THEN nullif(len($1), 0) END',
+  array_length: 'CASE WHEN $2 = 1 THEN nullif(len($1), 0) END',
   cardinality: 'len($1)',
   'array_position (anycompatiblearray,anycompatible)': 'list_position($1, $2)',
   'array_to_string (anyarray,text)': toText,

@@ -4,7 +4,7 @@
  */
 import { sqlString } from '../../../../../sql/quoting.ts'
 import { settle } from '../casts.ts'
-import { flatItems } from '../constants.ts'
+
 import { type Context, NotPostgres } from '../context.ts'
 import { fill, once } from '../sql-text.ts'
 import { eachItem, joined, textOf } from '../text-forms.ts'
@@ -50,7 +50,9 @@ function partAt({ args: [json], result }: Call, path: string): Value {
 
 /** Writes a JSON pointer, in which a key has no syntax of its own. */
 function pointerOf(keys: readonly string[]): string {
-  return sqlString(keys.map((key) => `/${key.replaceAll('~', '~0').replaceAll('/', '~1')}`).join(''))
+  return sqlString(
+    keys.map((key) => `/${key.replaceAll('~', '~0').replaceAll('/', '~1')}`).join(''),
+  )
 }
 
 function field(call: Call): Value {
@@ -59,7 +61,7 @@ function field(call: Call): Value {
   if (typeof constant === 'string' && /^(?:\$[.[]|\/)/.test(constant)) {
     call.context.differs(
       'DuckDB reads a key that begins with $ or / as a path',
-      'Use #> for such a key, and json_extract for a path.',
+      'Use json_extract for a path.',
     )
     return { sql: `(${json.sql} ${call.name} ${key.sql})`, type: call.result }
   }
@@ -74,7 +76,7 @@ function field(call: Call): Value {
 function item(call: Call): Value {
   const [json, position] = call.args
   const path = `('$[' || ${position.sql} || ']')`
-if (json.type.name === 'json') return partAt(call, path)
+  if (json.type.name === 'json') return partAt(call, path)
   const sql = String.raw`regexp_replace(${json.sql}, '(?s)^\s*[^\s[{].*', '[\0]')`
   return partAt({ ...call, args: [{ ...json, sql }, position, position] }, path)
 }
@@ -117,7 +119,11 @@ class JsonWriter {
       return `('[' || ${joined(texts, `'${comma}'`)} || ']')`
     }
     if (type.name === 'record' && items !== undefined) {
-      const object = this.object(items.map((each) => [each.name, each]), comma, ':')
+      const object = this.object(
+        items.map((each) => [each.name, each]),
+        comma,
+        ':',
+      )
       return `CASE WHEN ${sql} IS NOT NULL THEN ${object} END`
     }
     const isRewritten = this.#isBinary && /^(?:json|float.)$/.test(type.name)
@@ -165,40 +171,60 @@ function written(write: (writer: JsonWriter, call: Call) => string): (call: Call
 
 function buildObject(writer: JsonWriter, { args }: Call): string {
   if (args.length % 2 === 1) throw new NotPostgres('a key without a value')
-  const pairs = args.flatMap((value, at) => (at % 2 === 0 ? [] : [[args[at - 1] as Value, value] as const]))
+  const pairs = args.flatMap((value, at) =>
+    at % 2 === 0 ? [] : [[args[at - 1] as Value, value] as const],
+  )
   if (pairs.every(([{ type, constant }]) => type.name === 'text' && typeof constant === 'string'))
-    return writer.object(pairs.map(([key, value]) => [String(key.constant), value]), ', ', ' : ')
+    return writer.object(
+      pairs.map(([key, value]) => [String(key.constant), value]),
+      ', ',
+      ' : ',
+    )
   return `('{' || ${pairs.map((pair) => writer.pair(...pair)).join(" || ', ' || ")} || '}')`
 }
 
 function aggregateArray(writer: JsonWriter, call: Call): string {
-  const { args: [value], aggregate, isDistinct, result } = call
+  const {
+    args: [value],
+    aggregate,
+    isDistinct,
+    result,
+  } = call
   const isNested = result.name === 'json' && (isArray(value.type) || value.type.name === 'record')
   const comma = isNested ? "', \n '" : "', '"
   if (!isDistinct || value.type.name === 'record')
     return `('[' || ${aggregate('string_agg', writer.member(value), comma)} || ']')`
   const list = { sql: aggregate('array_agg', value.sql), type: value.type }
-  const texts = eachItem(list, (each) => ({ sql: writer.member({ ...each, type: value.type }), type: TEXT }))
+  const texts = eachItem(list, (each) => ({
+    sql: writer.member({ ...each, type: value.type }),
+    type: TEXT,
+  }))
   return `('[' || ${joined(texts, comma)} || ']')`
 }
 
 export const JSON_RULES: Rules = {
   '-> ->> (jsonb?,text)': field,
   '-> ->> (jsonb?,int4)': item,
-  '#> #>>': (call) => atPath(call, flatItems(constantIn(call, call.args[1], '{a}') ?? '{}')),
-  'json_extract_path json_extract_path_text jsonb_extract_path jsonb_extract_path_text': (call) =>
-    atPath(call, call.args.slice(1).map((key) => constantIn(call, key))),
+  'json_extract_path json_extract_path_text jsonb_extract_path': (call) =>
+    atPath(
+      call,
+      call.args.slice(1).map((key) => constantIn(call, key)),
+    ),
   json_array_length: SAME,
-  jsonb_array_length: 'json_array_length($1)',
-  'to_json to_jsonb row_to_json array_to_json (\\w+)': written((writer, { args }) => writer.text(args[0])),
+
+  'to_json to_jsonb row_to_json array_to_json (\\w+)': written((writer, { args }) =>
+    writer.text(args[0]),
+  ),
   'json_build_object jsonb_build_object': written(buildObject),
   'json_build_array jsonb_build_array': written((writer, { args }) => {
     const members = args.map((each) => writer.member(each))
     return `concat('[', ${members.join(", ', ', ") || "''"}, ']')`
   }),
   'json_agg jsonb_agg': written(aggregateArray),
-  'json_object_agg jsonb_object_agg': written((writer, { args: [key, value], aggregate, result }) => {
-    const space = result.name === 'json' ? ' ' : ''
-    return `('{${space}' || ${aggregate('string_agg', writer.pair(key, value), "', '")} || '${space}}')`
-  }),
+  'json_object_agg jsonb_object_agg': written(
+    (writer, { args: [key, value], aggregate, result }) => {
+      const space = result.name === 'json' ? ' ' : ''
+      return `('{${space}' || ${aggregate('string_agg', writer.pair(key, value), "', '")} || '${space}}')`
+    },
+  ),
 }

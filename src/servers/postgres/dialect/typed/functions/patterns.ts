@@ -33,7 +33,10 @@ interface Search extends Regex {
 /** Reads the pattern of a function that depends on where a match ends; null if that may differ. */
 function searchOf(call: Call, flagsAt: number, isRepeated = false): Search | null {
   const given = call.args[flagsAt]
-  const [pattern, flags] = [constantIn(call, call.args[1], 'x'), given ? constantIn(call, given) : '']
+  const [pattern, flags] = [
+    constantIn(call, call.args[1], 'x'),
+    given ? constantIn(call, given) : '',
+  ]
   if (pattern === null || flags === null || !/^[gi]*$/.test(flags)) return null
   const [regex, isGlobal] = [regexOf(pattern, flags.includes('i')), flags.includes('g')]
   if (regex?.hasSameExtent !== true) return null

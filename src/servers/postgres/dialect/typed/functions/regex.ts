@@ -52,8 +52,7 @@ function translated(token: string): string | null {
 function isUnambiguous(tokens: readonly string[]): boolean {
   const repeatsGroup = tokens.some(
     (token, at) =>
-      QUANTIFIER.test(token) &&
-      (QUANTIFIER.test(tokens[at - 1] ?? '') || tokens[at - 1] === ')'),
+      QUANTIFIER.test(token) && (QUANTIFIER.test(tokens[at - 1] ?? '') || tokens[at - 1] === ')'),
   )
   if (repeatsGroup || !tokens.includes('|')) return !repeatsGroup
   if (tokens.join('') === String.raw`^\s+|\s+$`) return true

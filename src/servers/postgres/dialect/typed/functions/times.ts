@@ -45,11 +45,16 @@ function extract(call: Call): Value | null {
   const [[, time], unit] = [call.args, unitOf(call)]
   const [field, scale] = (unit === null ? null : fieldOf(unit, time.type.name)) ?? []
   if (unit === null || field === undefined || scale === undefined) return null
-  const sql = fill(YEARS.test(unit) || unit === 'epoch' ? inUsualYears(field, time) : field, time.sql)
+  const sql = fill(
+    YEARS.test(unit) || unit === 'epoch' ? inUsualYears(field, time) : field,
+    time.sql,
+  )
   if (call.name === 'date_part') return castAs(`CAST(${sql} AS DOUBLE) / 1e${scale}`, FLOAT8)
   const whole = unit === 'epoch' ? 13 : 10
   const integer = castAs(sql, decimal(whole + scale, 0))
-  return scale === 0 ? integer : castAs(`${integer.sql} * ${(0.1 ** scale).toFixed(scale)}`, decimal(whole, scale))
+  return scale === 0
+    ? integer
+    : castAs(`${integer.sql} * ${(0.1 ** scale).toFixed(scale)}`, decimal(whole, scale))
 }
 
 function truncate(call: Call): Value | null {
@@ -57,7 +62,10 @@ function truncate(call: Call): Value | null {
   // PostgreSQL's centuries begin with the year 1.
   if (unit === null || /century|millennium/.test(unit)) return null
   const template = `date_trunc('${unit}', $1)`
-  return castAs(fill(unit === 'decade' ? inUsualYears(template, time) : template, time.sql), call.result)
+  return castAs(
+    fill(unit === 'decade' ? inUsualYears(template, time) : template, time.sql),
+    call.result,
+  )
 }
 
 /** PostgreSQL reads abbreviations as fixed offsets, and offsets with the sign of POSIX. */
@@ -66,7 +74,10 @@ const ZONE_NAME = '[A-Za-z]+/[\\w/+-]+|UTC|GMT|utc|gmt'
 function zoneOf({ context }: Call, { sql, constant }: Value): string {
   const refusal = refusalSql('a time zone that is an abbreviation or an offset')
   if (constant === undefined)
-    return fill(`CASE WHEN NOT regexp_full_match($1, '${ZONE_NAME}') THEN ${refusal} ELSE $1 END`, sql)
+    return fill(
+      `CASE WHEN NOT regexp_full_match($1, '${ZONE_NAME}') THEN ${refusal} ELSE $1 END`,
+      sql,
+    )
   if (constant !== null && !new RegExp(`^(?:${ZONE_NAME})$`).test(constant))
     context.differs(
       'DuckDB reads a time zone that is an abbreviation or an offset in its own way',
@@ -91,7 +102,9 @@ const FORMAT_TOKEN =
 
 function formatPart(token: string): string | undefined {
   if (/^(?:".*"|[^A-Za-z"\\])$/s.test(token)) return token.replaceAll('"', '').replaceAll('%', '%%')
-  return FORMAT_WORDS[token] ?? FORMAT_PARTS[token === token.toLowerCase() ? token.toUpperCase() : token]
+  return (
+    FORMAT_WORDS[token] ?? FORMAT_PARTS[token === token.toLowerCase() ? token.toUpperCase() : token]
+  )
 }
 
 function toChar(call: Call): string | null {
@@ -100,7 +113,9 @@ function toChar(call: Call): string | null {
   if (tokens.length === 0 || tokens.some((token) => formatPart(token) === undefined)) return null
   // PostgreSQL pads `Month` and `Day`, so each of them needs a call of its own.
   const pieces = tokens
-    .map((token) => (/^(?:Month|Day)$/.test(token) ? `\0${formatPart(token)}\0` : formatPart(token)))
+    .map((token) =>
+      /^(?:Month|Day)$/.test(token) ? `\0${formatPart(token)}\0` : formatPart(token),
+    )
     .join('')
     .split('\0')
   const checked = fill(inUsualYears('$1', time), time.sql)
@@ -137,13 +152,20 @@ function addInZone({ name, args, context }: Call): string {
   if (context.timeZone === 'UTC' && !context.isStored) return `(${time.sql} ${name} ${span.sql})`
   const onCalendar = (moment: string, step: string): string =>
     `CASE WHEN ${step} = to_days(0) THEN ${moment} ELSE CAST(CAST(${moment} AS TIMESTAMP) ${name} ${step} AS TIMESTAMPTZ) END`
-  const days = onCalendar(onCalendar('$1', "date_trunc('month', $2)"), "to_days(date_part('day', $2))")
+  const days = onCalendar(
+    onCalendar('$1', "date_trunc('month', $2)"),
+    "to_days(date_part('day', $2))",
+  )
   const isOneStep = /^-?\d+ *(?:hour|minute|second)s?$/.test(span.constant ?? '')
-  return fill(isOneStep ? `($1 ${name} $2)` : `(${days} ${name} ($2 - date_trunc('day', $2)))`, time.sql, span.sql)
+  return fill(
+    isOneStep ? `($1 ${name} $2)` : `(${days} ${name} ($2 - date_trunc('day', $2)))`,
+    time.sql,
+    span.sql,
+  )
 }
 
 export const TIME_RULES: Rules = {
-'+ - (timestamptz,interval|interval,timestamptz)': addInZone,
+  '+ - (timestamptz,interval|interval,timestamptz)': addInZone,
   // DuckDB would count the days of the session's zone, which have 23 to 25 hours.
   '- (timestamptz,timestamptz)': '(make_timestamp(epoch_us($1)) - make_timestamp(epoch_us($2)))',
   '- (time,time)': 'to_microseconds(epoch_us($1) - epoch_us($2))',

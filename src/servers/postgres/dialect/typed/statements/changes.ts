@@ -71,7 +71,12 @@ function namesSql(columns: readonly Field[]): string {
   return `(${columns.map(({ name }) => nameSql(name)).join(', ')})`
 }
 
-function rowsSql(list: unknown, rows: ReadonlyArray<readonly unknown[]>, table: From, scope: Scope): string {
+function rowsSql(
+  list: unknown,
+  rows: ReadonlyArray<readonly unknown[]>,
+  table: From,
+  scope: Scope,
+): string {
   const columns = filledColumns(list, rows[0]?.length ?? 0, table)
   // DuckDB takes not even DEFAULT for a generated column.
   const given = columns.flatMap((column, at) =>
@@ -79,7 +84,9 @@ function rowsSql(list: unknown, rows: ReadonlyArray<readonly unknown[]>, table: 
   )
   if (given.length === 0 && rows.length <= 1) return 'DEFAULT VALUES'
   if (given.length === 0) given.push({ ...(columns[0] as Field), at: 0 })
-  const tuples = rows.map((row) => given.map((column) => assignedSql(row[column.at], column, scope)))
+  const tuples = rows.map((row) =>
+    given.map((column) => assignedSql(row[column.at], column, scope)),
+  )
   return `${namesSql(given)} VALUES ${tuples.map((tuple) => `(${tuple.join(', ')})`).join(', ')}`
 }
 
@@ -89,16 +96,22 @@ function sourceSql({ cols, selectStmt }: Fields, table: From, scope: Scope): str
     return rowsSql(cols, rowsOf(select), table, scope)
   const query = scope.context.query(selectStmt, scope)
   const columns = filledColumns(cols, query.columns.length, table)
-  const assigned = withColumns(query, (value, at) => assign(value, (columns[at] as Field).type, scope.context))
+  const assigned = withColumns(query, (value, at) =>
+    assign(value, (columns[at] as Field).type, scope.context),
+  )
   return `${namesSql(columns)} (${sqlOf(assigned)})`
 }
 
 function insertOf(fields: Fields, table: From, empty: Scope): readonly [string, Scope] {
-  if (fields['override'] === 'OVERRIDING_USER_VALUE') throw unsupportedSyntax('OVERRIDING USER VALUE')
+  if (fields['override'] === 'OVERRIDING_USER_VALUE')
+    throw unsupportedSyntax('OVERRIDING USER VALUE')
   const scope = withFrom(empty, table)
   const conflict = fields['onConflictClause'] as Fields | undefined
   const source = sourceSql(fields, table, empty)
-  return [`INSERT INTO ${table.sql} ${source}${conflict ? conflictSql(conflict, table, scope) : ''}`, scope]
+  return [
+    `INSERT INTO ${table.sql} ${source}${conflict ? conflictSql(conflict, table, scope) : ''}`,
+    scope,
+  ]
 }
 
 function conflictSql(clause: Fields, table: From, outer: Scope): string {
@@ -122,7 +135,10 @@ function setSql(list: unknown, table: From, scope: Scope): string {
     const column = targetOf(target, table)
     const { val: node } = unwrap(target)[1]
     const [kind, several] = unwrap(node)
-    const sql = kind === 'MultiAssignRef' ? oneOfSeveral(several, column, scope) : assignedSql(node, column, scope)
+    const sql =
+      kind === 'MultiAssignRef'
+        ? oneOfSeveral(several, column, scope)
+        : assignedSql(node, column, scope)
     return `${nameSql(column.name)} = ${sql}`
   })
   return `SET ${items.join(', ')}`
@@ -161,9 +177,11 @@ function mergeOf(fields: Fields, table: From, empty: Scope): readonly [string, S
   const clauses = listOf(fields['mergeWhenClauses']).map((node) => {
     const [, clause] = unwrap(node)
     expectOnly(clause, 'matchKind commandType override condition targetList values')
-    if (clause['override'] === 'OVERRIDING_USER_VALUE') throw unsupportedSyntax('OVERRIDING USER VALUE')
+    if (clause['override'] === 'OVERRIDING_USER_VALUE')
+      throw unsupportedSyntax('OVERRIDING USER VALUE')
     const when = String(clause['matchKind']).replace('MERGE_', '').replaceAll('_', ' ')
-    const scope = when === 'WHEN MATCHED' ? both : withFrom(empty, when.endsWith('TARGET') ? source : table)
+    const scope =
+      when === 'WHEN MATCHED' ? both : withFrom(empty, when.endsWith('TARGET') ? source : table)
     return `${when}${clauseSql('AND', clause['condition'], scope)} THEN ${actionSql(clause, table, scope)}`
   })
   const on = conditionOf(fields['joinCondition'], both)
@@ -172,6 +190,7 @@ function mergeOf(fields: Fields, table: From, empty: Scope): readonly [string, S
 
 function actionSql({ commandType, targetList, values }: Fields, table: From, scope: Scope): string {
   if (commandType === 'CMD_UPDATE') return `UPDATE ${setSql(targetList, table, scope)}`
-  if (commandType === 'CMD_INSERT') return `INSERT ${rowsSql(targetList, [listOf(values)], table, scope)}`
+  if (commandType === 'CMD_INSERT')
+    return `INSERT ${rowsSql(targetList, [listOf(values)], table, scope)}`
   return commandType === 'CMD_DELETE' ? 'DELETE' : 'DO NOTHING'
 }

@@ -28,7 +28,11 @@ export interface From extends Pick<Scope, 'sources' | 'columns'> {
 
 /** Returns the scope of the same query with further items of FROM. */
 export function withFrom(scope: Scope, { sources, columns }: Omit<From, 'sql'>): Scope {
-  return { ...scope, sources: [...scope.sources, ...sources], columns: [...scope.columns, ...columns] }
+  return {
+    ...scope,
+    sources: [...scope.sources, ...sources],
+    columns: [...scope.columns, ...columns],
+  }
 }
 
 /** Translates a list of items. Returns its SQL, and the scope that has them all. */
@@ -167,7 +171,9 @@ function joinOf(fields: Fields, scope: Scope): From {
     fields['isNatural'] === true
       ? left.columns.map(({ name }) => name).filter((name) => findColumn(right.columns, name))
       : namesOf(fields['usingClause'])
-  const pairs = names.map((name) => [left, right].map(({ columns }) => getColumn(columns, name)) as [Field, Field])
+  const pairs = names.map(
+    (name) => [left, right].map(({ columns }) => getColumn(columns, name)) as [Field, Field],
+  )
   const columns = [
     ...pairs.map((pair) => merged(kind, pair, scope.context)),
     ...[...left.columns, ...right.columns].filter((column) => !pairs.flat().includes(column)),

@@ -26,7 +26,9 @@ export function translateQuery(node: unknown, outer: Scope): Query {
     const uses = ({ ctename }: Fields): boolean =>
       clause['recursive'] === true && namedTables(definition).some((each) => isNamed(each, ctename))
     if (definitions.slice(at + 1).some(uses)) throw unsupportedSyntax('a later query of WITH')
-    const query = uses(definition) ? recursionOf(definition, scope) : queryOf(definition['ctequery'], scope)
+    const query = uses(definition)
+      ? recursionOf(definition, scope)
+      : queryOf(definition['ctequery'], scope)
     scope = withQuery(scope, definition, query)
     const names = namesOf(definition['aliascolnames']).map(nameSql).join(', ')
     const how = MATERIALIZED[String(definition['ctematerialized'])] ?? ''
@@ -68,7 +70,8 @@ function recursionOf(definition: Fields, scope: Scope): Query {
   const step = translateQuery({ SelectStmt: fields['rarg'] }, withQuery(scope, definition, first))
   const query = setOperationOf(fields, first, step, scope)
   const grows = ({ type }: Field, at: number): boolean =>
-    type.name.endsWith('numeric') && engineTypeOf(type) !== engineTypeOf((first.columns[at] as Field).type)
+    type.name.endsWith('numeric') &&
+    engineTypeOf(type) !== engineTypeOf((first.columns[at] as Field).type)
   if (query.columns.some(grows))
     scope.context.differs(
       'DuckDB rounds a numeric in each step of a recursive query',
@@ -99,8 +102,11 @@ function checkUnseen(definition: Fields, statement: Fields, { context, queries }
     const { isTable, hasActions } = context.relation(relationName(relation, context))
     return !isTable || (hasActions && kind !== 'InsertStmt')
   }
-  const added = findAll({ InsertStmt: statement }, 'InsertStmt').filter((each) => 'override' in each && !('onConflictClause' in each))
-  const isOnlyAdded = (relation: Fields): boolean => added.some((each) => each['relation'] === relation)
+  const added = findAll({ InsertStmt: statement }, 'InsertStmt').filter(
+    (each) => 'override' in each && !('onConflictClause' in each),
+  )
+  const isOnlyAdded = (relation: Fields): boolean =>
+    added.some((each) => each['relation'] === relation)
   if (namedTables(statement).some((relation) => !isOnlyAdded(relation) && maySee(relation)))
     throw unsupported(
       `reading rows that WITH may change in "${table}"`,

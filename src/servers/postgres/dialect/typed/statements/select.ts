@@ -95,7 +95,9 @@ function plainSelectOf(fields: Fields, outer: Scope): Query {
     ...listOf(fields['lockingClause']).map((each) => lockSql(unwrap(each)[1])),
   ].join('')
   const isStar = (list: readonly Field[]): boolean =>
-    scope.isClear !== undefined && !scope.context.isStored && targetsSql(list) === targetsSql(scope.columns)
+    scope.isClear !== undefined &&
+    !scope.context.isStored &&
+    targetsSql(list) === targetsSql(scope.columns)
   const sqlWith = (list: readonly Field[]): string =>
     `SELECT ${distinct}${isStar(list) ? '*' : targetsSql(list)}${rest}`
   return { columns, isPlain: !keys.usesResults, sqlWith }
@@ -126,7 +128,9 @@ class Keys {
   }
 
   groupsSql(nodes: unknown): string {
-    return listOf(nodes).map((node) => this.#groupSql(node)).join(', ')
+    return listOf(nodes)
+      .map((node) => this.#groupSql(node))
+      .join(', ')
   }
 
   /** Unlike ORDER BY, GROUP BY prefers a column of a table to a result of the same name. */
@@ -197,7 +201,10 @@ function valuesOf(fields: Fields, outer: Scope): Query {
   expectOnly(fields, `${SHARED} valuesLists`)
   const [rows, scope] = [rowsOf(fields), innerScope(outer)]
   const lists = (rows[0] ?? []).map((_, at) =>
-    unify(rows.map((row) => valueOf(row[at], scope)), outer.context),
+    unify(
+      rows.map((row) => valueOf(row[at], scope)),
+      outer.context,
+    ),
   )
   const columns = lists.map(([first], at) => {
     const name = `column${at + 1}`
@@ -205,14 +212,22 @@ function valuesOf(fields: Fields, outer: Scope): Query {
   })
   const tuples = rows.map((_, at) => `(${listSql(lists.map((list) => list[at] as Value))})`)
   const keys = new Keys(columns, innerScope(outer, [{ alias: '*VALUES*', columns }]))
-  const rest = orderSql(fields['sortClause'], (node) => keys.sortSql(node)) + limitSql(fields, outer)
+  const rest =
+    orderSql(fields['sortClause'], (node) => keys.sortSql(node)) + limitSql(fields, outer)
   const from = `(VALUES ${tuples.join(', ')}) AS values_ (${listSql(columns)})`
-  return { columns, isPlain: !keys.usesResults, sqlWith: (list) => `SELECT ${targetsSql(list)} FROM ${from}${rest}` }
+  return {
+    columns,
+    isPlain: !keys.usesResults,
+    sqlWith: (list) => `SELECT ${targetsSql(list)} FROM ${from}${rest}`,
+  }
 }
 
 /** Converts the columns of a query to the types that they have in common with those of another. */
 function alignedWith(query: Query, other: Query, context: Context): Query {
-  return withColumns(query, (column, at) => unify([column, other.columns[at] as Field], context)[0] as Value)
+  return withColumns(
+    query,
+    (column, at) => unify([column, other.columns[at] as Field], context)[0] as Value,
+  )
 }
 
 export function setOperationOf(fields: Fields, left: Query, right: Query, outer: Scope): Query {
@@ -229,7 +244,8 @@ export function setOperationOf(fields: Fields, left: Query, right: Query, outer:
   const sides = [alignedWith(left, right, context), alignedWith(right, left, context)].map(sqlOf)
   // Parentheses around a long chain of unions would nest too deep for DuckDB.
   const { op, ...first } = fields['larg'] as Fields
-  const isChain = op === fields['op'] && !/sortClause|limit(?:Count|Offset)|with/.test(String(Object.keys(first)))
+  const isChain =
+    op === fields['op'] && !/sortClause|limit(?:Count|Offset)|with/.test(String(Object.keys(first)))
   const sql = [
     `${isChain ? sides[0] : `(${sides[0]})`} ${operator} (${sides[1]})`,
     orderSql(fields['sortClause'], (node) => keys.sortSql(node)),
