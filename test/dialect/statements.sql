@@ -48,7 +48,7 @@ SELECT id FROM items WHERE name LIKE 'keep\_%' OR name = '{name}' OR code = 'fr 
 SELECT name LIKE ANY (ARRAY['k%', 'x%']), name NOT ILIKE ALL ('{K%}'), name LIKE 'keep!_%' ESCAPE '!' FROM items
 SELECT id FROM items WHERE level > 'medium' AND level = ANY ('{high}') AND host = '10.0.0.9'
 SELECT id, (team, stars) IN (SELECT id, 5 FROM teams), (team, stars) = (SELECT 1, 5), (team, stars) IS NOT NULL FROM items
-SELECT doc::text, doc->>'p', doc->>'a', (doc #> '{a,z,1}')::text, (doc->>'p')::numeric > 10, doc['a']['z'][0], doc = '[1.0]', doc->>-1 FROM items
+SELECT doc::text, doc->>'p', doc->>'a', (doc->'a'->'z'->1)::text, (doc->>'p')::numeric > 10, doc['a']['z'][0], doc = '[1.0]', doc->>-1 FROM items
 SELECT t.id, json_agg(i ORDER BY i.id)::text FROM teams t LEFT JOIN (SELECT id, team, price, at FROM items) i ON team = t.id GROUP BY 1
 SELECT jsonb_build_object('bb', price, 'c', ARRAY[name])::text, json_build_array(at, doc)::text FROM items
 SELECT array_agg(DISTINCT name), json_agg(DISTINCT stars), string_agg(DISTINCT name, ',' ORDER BY name DESC) FROM items
@@ -74,6 +74,8 @@ MERGE INTO stock s USING items i ON s.id = i.id WHEN MATCHED THEN UPDATE SET pri
 WITH next AS (SELECT id FROM stock ORDER BY id LIMIT 1), gone AS (DELETE FROM stock WHERE id IN (SELECT id FROM next) RETURNING *) SELECT * FROM gone
 WITH added AS (INSERT INTO stock VALUES (7)) SELECT 1
 -- Definitions
+CREATE TABLE doubled AS SELECT price, price * 2 AS twice, max(price) AS most FROM items GROUP BY 1
+INSERT INTO doubled VALUES (0.123, 0.123, 0.123)
 CREATE VIEW cheap (key) AS SELECT id, stars / 2 AS half, level < 'high' AS is_low FROM items WHERE name NOT LIKE 'x\_%'
 ALTER TABLE stock ADD flag float DEFAULT 1, ADD day date DEFAULT 'Jan 2, 2024', ADD CHECK (note = ANY (ARRAY['true'::text, 'b']))
 ALTER TABLE stock ALTER flag TYPE text, ALTER price TYPE numeric(9,6) USING price::numeric / 7

@@ -66,7 +66,8 @@ export function apply(
   if (COMPARES_ITEMS.test(name)) for (const each of args) expectExact(each, context)
   const comparesJson = COMPARES_ITEMS.test(name) && types.some((type) => type.startsWith('_json'))
   const value = signature === null || comparesJson ? null : byRule(signature, call)
-  return value === null ? unchecked(call) : { ...value, isSet: signature?.isSet === true }
+  if (value === null) return unchecked(call)
+return { ...value, type: { ...value.type, size: undefined }, isSet: signature?.isSet === true }
 }
 
 function byRule(signature: Signature, call: Call): Value | null {

@@ -19,8 +19,7 @@ import {
   itemOf,
   NUMERIC,
   type SqlType,
-  TEXT,
-  type Value,
+  TEXT, UNBOUNDED, type Value,
 } from './types.ts'
 
 /** PostgreSQL's casts, as `from>to`, that DuckDB's own cast makes alike. */
@@ -199,5 +198,8 @@ export function output(value: Value, context: Context): Value {
   expectExact(value, context)
   if (itemOf(value.type).name === 'record' || isNestedList(value.type))
     context.differs('DuckDB returns a row, and an array of arrays, as JSON', 'Use to_json().')
-  return settle(value, context)
+  const { name, digits, hasOtherText } = value.type
+  // A result of this type is sent without the zeros at its end.
+  const isPadded = name === 'numeric' && hasOtherText === true && digits?.scale === UNBOUNDED.digits?.scale
+  return isPadded ? cast(value, UNBOUNDED, context) : settle(value, context)
 }

@@ -7,7 +7,7 @@ import type { QueryValue } from '../../../../query-protocol/core/query-value.ts'
 import { SessionError } from '../../engine-session/session-error.ts'
 import { SEQUENCE_FUNCTIONS } from '../spellings.ts'
 import { type Fields, findAll, lastName, listOf, namesOf, unwrap } from '../syntax/syntax-tree.ts'
-import { output } from './casts.ts'
+import { assign, output } from './casts.ts'
 import {
   type Context,
   type Difference,
@@ -26,7 +26,7 @@ import { CHANGE_KINDS } from './statements/changes.ts'
 import { relationName, UnknownColumns } from './statements/from.ts'
 import { translateQuery } from './statements/query.ts'
 import { sqlOf, withColumns } from './subqueries.ts'
-import { isOffered } from './types.ts'
+import { isOffered, UNBOUNDED } from './types.ts'
 
 export interface Translation {
   /** Null if DuckDB gets the statement as its own. */
@@ -155,7 +155,11 @@ function newTableSql(fields: Fields, scope: Scope): string {
   const [into, { context }] = [fields['into'] as Fields, scope]
   expectOnly(fields, 'query into objtype if_not_exists')
   expectOnly(into, 'rel colNames onCommit skipData')
-  const query = withColumns(translateQuery(fields['query'], scope), (each) => output(each, context))
+  const query = withColumns(translateQuery(fields['query'], scope), (each) => {
+    const value = output(each, context)
+    const { name, size, engine } = value.type
+    return name === 'numeric' && (size ?? engine) === undefined ? assign(value, UNBOUNDED, context) : value
+  })
   const head = headSql(into['rel'], into['colNames'], scope)
   const rows = into['skipData'] === true ? `SELECT * FROM (${sqlOf(query)}) LIMIT 0` : sqlOf(query)
   return `CREATE TABLE ${fields['if_not_exists'] === true ? 'IF NOT EXISTS ' : ''}${head} AS ${rows}`

@@ -59,7 +59,7 @@ function itemType(path: string[], [size, scale = 0]: number[], context: Context)
       `numeric(${size},${scale})`,
       'Use at most 38 digits, and a scale within them.',
     )
-  return { name, digits: { whole: size - scale, scale } }
+  return { name, size, digits: { whole: size - scale, scale } }
 }
 
 export function schemaName(schema: string, { publicSchema }: Context): string {

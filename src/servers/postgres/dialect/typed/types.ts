@@ -20,7 +20,7 @@ export interface SqlType {
   readonly hasOtherText?: boolean | undefined
   /** The name that the client gave, such as `bpchar` or `inet`. */
   readonly declared?: string | undefined
-  /** The length of a text, or the precision of a time. */
+  /** The declared length of a text, or precision of a time or a number. */
   readonly size?: number | undefined
 }
 
@@ -152,7 +152,7 @@ export function typeOfColumn(engine: string, declared?: DeclaredType): SqlType {
   const [, precision, scale] = (/^DECIMAL\((\d+), ?(\d+)\)$/.exec(engine) ?? []).map(Number)
   if (precision !== undefined && scale !== undefined) {
     const digits = { whole: precision - scale, scale }
-    return { name: 'numeric', digits, hasOtherText: engine === UNBOUNDED_NUMERIC }
+    return { name: 'numeric', digits, size: precision, hasOtherText: engine === UNBOUNDED_NUMERIC }
   }
   if (engine.startsWith('ENUM')) return { name: 'enum', engine }
   if (engine === 'BIT') return { name: 'bit' }
@@ -166,3 +166,5 @@ export function typeOfColumn(engine: string, declared?: DeclaredType): SqlType {
   if (name === 'numeric') return { ...decimal(DECIMAL_DIGITS_MAX, 0), engine }
   return engine === ENGINE_TYPES[name] ? { name } : { name, engine }
 }
+
+export const UNBOUNDED: SqlType = typeOfColumn(UNBOUNDED_NUMERIC)

@@ -31,7 +31,7 @@ function unlessConstant(call: Call): string {
   } = call
   const spreads = name === 'corr' ? ['regr_sxx', 'regr_syy'] : ['regr_sxx']
   const vary = spreads.map((spread) => `${aggregate(spread, y.sql, x.sql)} <> 0`)
-  return `CASE WHEN ${vary.join(' AND ')} THEN ${plain(call)} END`
+  return `CASE WHEN ${vary.join(' AND ')} THEN coalesce(${plain(call)}, 'nan') END`
 }
 
 export const AGGREGATE_RULES: Rules = {

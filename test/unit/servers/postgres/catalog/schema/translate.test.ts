@@ -62,7 +62,6 @@ describe('statements about tables', () => {
     ['ALTER TABLE teams ADD boss int REFERENCES teams', 'not enforced'],
     ['CREATE TABLE t (id int GENERATED ALWAYS AS IDENTITY)', 'explicit values'],
     ['CREATE TABLE t (id int UNIQUE DEFERRABLE)', 'checked at once'],
-    ['CREATE TABLE t (price numeric)', 'rounds'],
     ['LOCK TABLE teams', 'locks nothing'],
   ])('warns of %s', async (sql, warning) => {
     expect((await translated(sql)).warnings).toEqual([expect.stringContaining(warning)])

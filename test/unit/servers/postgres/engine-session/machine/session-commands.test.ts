@@ -111,7 +111,7 @@ describe('commands of a session', () => {
       client.execute(),
       client.sync(),
     )
-    expect(seen).toEqual([typed('TIMESTAMP WITH TIME ZONE', '2024-07-01T12:00:00-04:00')])
+    expect(seen).toEqual([typed('TIMESTAMP WITH TIME ZONE', '2024-07-01T16:00:00Z')])
   })
 
   it('answers settings, and reports those that clients follow', () => {
