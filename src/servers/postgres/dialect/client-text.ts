@@ -55,7 +55,7 @@ export function withClientPosition(
 const LIMITS = /^42(?:000|601|70[23]|804|883|P01)$/
 /** Errors for values with which PostgreSQL still computes. */
 const BEYOND_DUCKDB =
-  /DECIMAL\(38|HUGEINT|INT128|left.shift|\b(?:inf|nan)\b|infinit|format specifier|overflow in division|cotangent/i
+  /DECIMAL\(38|HUGEINT|INT128|left.shift|\b(?:inf|nan)\b|infinit|format specifier|overflow in division|cotangent|epoch seconds/i
 
 /** Returns the error of a plan as its client gets it. */
 export function errorOfPlan(error: unknown, plan: StatementPlan): unknown {

@@ -51,7 +51,9 @@ export const AGGREGATE_RULES: Rules = {
   'string_agg (text,text)': ({ args: [value, separator], aggregate }) =>
     aggregate('string_agg', value.sql, separator.constant === null ? "''" : separator.sql),
   'stddev stddev_pop stddev_samp variance var_pop var_samp covar_pop covar_samp': SAME,
-  'regr_avgx regr_avgy regr_sxx regr_sxy regr_syy': SAME,
+  'regr_avgx regr_avgy regr_sxy': SAME,
+  // For one row DuckDB returns 0, even if its value is not finite.
+  'regr_sxx regr_syy': (call) => `(${plain(call)} + 0 * ${plain({ ...call, name: `regr_avg${call.name.at(-1)}` })})`,
   regr_count: (call) => castAs(plain(call), call.result),
   'corr regr_slope regr_intercept regr_r2': unlessConstant,
   'percentile_cont (float8,float8)': SAME,

@@ -11,7 +11,7 @@ import { type Call, constantIn, type Rules, SAME } from './rule.ts'
 function substring({ args }: Call): string {
   if (Number(args[1].constant) >= 1) return `substr(${listSql(args)})`
   const start = 'CASE WHEN $2 < 1 THEN 1 ELSE $2 END'
-  const length = `CASE WHEN $2 >= 1 THEN $3 WHEN $2 + $3 < 1 THEN 0 ELSE $2 + $3 - 1 END`
+  const length = `CASE WHEN $2 >= 1 THEN $3 WHEN CAST($2 AS BIGINT) + $3 < 1 THEN 0 ELSE $2 + $3 - 1 END`
   const template = args.length > 2 ? `substr($1, ${start}, ${length})` : `substr($1, ${start})`
   return fill(template, ...args.map(({ sql }) => sql))
 }
@@ -56,10 +56,12 @@ export const TEXT_RULES: Rules = {
     `(${args.map((each) => convert(each, TEXT, context).sql).join(' || ')})`,
   'concat concat_ws': concat,
   format,
-  'ascii chr left right lower repeat replace translate starts_with strpos md5': SAME,
+  'ascii chr left lower repeat replace translate starts_with strpos md5': SAME,
   'length char_length character_length bit_length (text)': SAME,
   'length octet_length (bytea)': 'octet_length($1)',
   'octet_length (text)': 'strlen($1)',
+  // PostgreSQL cannot negate the smallest integer, and then cuts nothing.
+  right: 'right($1, CASE WHEN $2 = -2147483648 THEN 2147483647 ELSE $2 END)',
   '^@': 'starts_with($1, $2)',
   'position (text,text)': 'strpos($1, $2)',
   // DuckDB has a capital ß. No text of PostgreSQL has a NUL.

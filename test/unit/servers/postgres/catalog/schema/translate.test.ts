@@ -5,9 +5,10 @@ import {
   readObjects,
 } from '../../../../../../src/servers/postgres/catalog/engine-objects.ts'
 import { planStatement } from '../../../../../../src/servers/postgres/dialect/plan-statement.ts'
-import { completeQuery } from '../../../../../../src/servers/postgres/dialect/schema/complete-query.ts'
+import { completeQuery, needsTables } from '../../../../../../src/servers/postgres/dialect/schema/complete-query.ts'
 import { probedTable } from '../../../../../../src/servers/postgres/dialect/schema/source.ts'
 import { translate } from '../../../../../../src/servers/postgres/dialect/schema/translate.ts'
+import { StatementText } from '../../../../../../src/servers/postgres/dialect/syntax/statement-text.ts'
 import type { StatementPlan } from '../../../../../../src/servers/postgres/catalog/types.ts'
 
 const TEAMS = { schema_name: 'main', table_name: 'teams' }
@@ -107,6 +108,6 @@ describe('grouping by a primary key', () => {
 
   it('looks up no key for an ordinary query', async () => {
     const sql = 'SELECT name, lower(id), count(id) AS n FROM teams GROUP BY name, 2 ORDER BY n'
-    expect(await plan(sql)).not.toHaveProperty('incomplete')
+    expect(needsTables(await parse(sql), new StatementText(sql))).toBe(false)
   })
 })
