@@ -35,6 +35,7 @@ SELECT extract(year FROM at), to_char(at, 'YYYY-MM'), count(*) FROM items GROUP 
 SELECT extract(year FROM at) + 1, doc->'a'->'z'->>0 || 'x' FROM items GROUP BY extract(year FROM at), doc->'a'->'z'->>0
 SELECT id, name FROM teams GROUP BY id
 -- Numbers
+SELECT (extract(hour FROM at) + extract(minute FROM at) / 60)::numeric(9,2), round(0.001 - price / 7, 2) FROM items
 SELECT round(price / 2, 2), round(price / 3 * 100, 1), ceil(price / 7), (price / 3)::int, stars / 100.0, price * (1 + stars / 100.0) FROM items
 SELECT round(weight::numeric, 5), weight::numeric(12,3), round(weight), 0.1::real = 0.1 FROM items
 SELECT id FROM items WHERE stars > (SELECT avg(stars) FROM items) AND price / 3 = 0.67

@@ -24,7 +24,9 @@ export interface StatementPlan {
   readonly change?: SchemaStatement
   /** The parameters of a statement that was translated by its types. */
   readonly typed?: Pick<Translation, 'values' | 'typeIds'>
-  readonly warnings?: Translation['warnings']
+  /** Whether PostgreSQL's parser has accepted the statement. */
+readonly isParsed?: boolean
+readonly warnings?: Translation['warnings']
 }
 
 /** Facts of the session on which the answers of the catalogue depend. */

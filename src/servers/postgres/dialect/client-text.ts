@@ -6,6 +6,8 @@ import type { StatementPlan } from '../catalog/types.ts'
 import { SessionError } from '../engine-session/session-error.ts'
 import { reportError } from '../engine-session/sql-states.ts'
 import { APPROXIMATE } from './typed/numerics.ts'
+import { ROUTINES } from './typed/overloads.ts'
+import { GENERAL_HINT } from './typed/translate.ts'
 
 /** Keeps the client's comments, which carry hints, and tags for the query log. */
 export function withClientComments(translated: string, sql: string): string {
@@ -57,19 +59,22 @@ const LIMITS = /^42(?:000|601|70[23]|804|883|P01)$/
 const BEYOND_DUCKDB =
   /DECIMAL\(38|HUGEINT|INT128|left.shift|\b(?:inf|nan)\b|infinit|format specifier|overflow in division|cotangent|epoch seconds/i
 
+/** Whether PostgreSQL may have answered where DuckDB has failed. */
+function isLimitOfDuckDb(error: MeshError, { typed, isParsed, warnings = [] }: StatementPlan): boolean {
+  const { C: code = '', M: message = '' } = reportError(error, 0)
+  const missing = /Function with name (\w+) does not exist/.exec(message)?.[1]
+  if (missing !== undefined) return ROUTINES.has(missing)
+  if (typed === undefined && warnings.length === 0) return isParsed === true && code === '42601'
+  if (/^(?:Parser|Binder)$/.test(String(error.details['kind']))) return LIMITS.test(code)
+  const isDoubted = warnings.some((each) => each.message !== APPROXIMATE)
+  return /^22(?!012)/.test(code) && (isDoubted || BEYOND_DUCKDB.test(message))
+}
+
 /** Returns the error of a plan as its client gets it. */
 export function errorOfPlan(error: unknown, plan: StatementPlan): unknown {
-  const [difference] = plan.warnings ?? []
-  const isChecked = plan.typed !== undefined || difference !== undefined
-  if (isChecked && error instanceof MeshError && error.code === 'ERR_SQL') {
-    const { C: code = '', M: message = '' } = reportError(error, 0)
-    const isOfBinder = /^(?:Parser|Binder)$/.test(String(error.details['kind'])) || code === '42883'
-    const isDoubted = difference !== undefined && difference.message !== APPROXIMATE
-    const isOfValue = /^22(?!012)/.test(code) && (isDoubted || BEYOND_DUCKDB.test(message))
-    if (isOfValue || (isOfBinder && LIMITS.test(code)))
-      return new SessionError('0A000', `DuckDB cannot run this statement: ${message}`, {
-        hint: difference?.hint ?? 'Write it in another way, or use a PostgreSQL server.',
-      })
-  }
-  return withClientPosition(error, plan)
+  if (!(error instanceof MeshError && error.code === 'ERR_SQL' && isLimitOfDuckDb(error, plan)))
+    return withClientPosition(error, plan)
+  return new SessionError('0A000', `DuckDB cannot run this statement: ${reportError(error, 0).M}`, {
+    hint: plan.warnings?.[0]?.hint ?? GENERAL_HINT,
+  })
 }

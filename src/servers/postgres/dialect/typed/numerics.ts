@@ -84,10 +84,19 @@ function approximate(a: Value, operator: string, b: Value): Value {
 
 export function add(a: Value, operator: '+' | '-', b: Value): Value {
   const { digits } = widest([a.type, b.type])
-  if (digits === undefined) return approximate(a, operator, b)
+  if (digits === undefined) return approximateSum(a, operator, b)
   const hasOtherText = a.type.hasOtherText === true || b.type.hasOtherText === true
   const type = decimal(digits.whole + 1, digits.scale, hasOtherText)
   return castAs(`${sqlAs(a, type)} ${operator} ${sqlAs(b, type)}`, type)
+}
+
+/** Adding an exact number moves a quotient and its neighbours alike. */
+function approximateSum(a: Value, operator: '+' | '-', b: Value): Value {
+  const [endless, { type }] = isApproximate(a.type) ? [a, b] : [b, a]
+  const [{ exactTo }, { digits }] = [endless, type]
+  if (exactTo === undefined || digits === undefined) return approximate(a, operator, b)
+  const exact = (value: Value, scale: number): Value => value === endless ? exactTo(Math.max(scale, digits.scale)) : value
+  return { ...approximate(a, operator, b), exactTo: (scale) => add(exact(a, scale), operator, exact(b, scale)) }
 }
 
 export function remainder(a: Value, b: Value, context: Context): Value {
@@ -122,10 +131,10 @@ export function divide(a: Value, b: Value): Value {
     const integer = (value: Value, own: number, more: number): string =>
       `(CAST(${sqlAs(value, wide(own))} * ${tenTo(own)} AS HUGEINT) * ${tenTo(Math.max(more, 0))})`
     const tooLong = `abs($1 // $2) >= ${tenTo(QUOTIENT_DIGITS - 1)}`
-    const mayBeCut = Math.max(x.scale, y.scale) < scale + 2
-    const template = `CASE WHEN $1 % $2 = 0 AND NOT ${mayBeCut ? tooLong : 'false'} THEN $1 // $2 * 10
-      ${mayBeCut ? `WHEN ${tooLong} AND $1 % ($2 * ${tenTo(scale)}) <> 0 THEN ${refusalSql('a quotient with over 15 digits')}` : ''}
-      ELSE $1 // $2 * 10 + 5 * sign($1 % $2) * sign($2) END`
+    const refusal = `WHEN ${tooLong} AND $1 % ($2 * ${tenTo(scale)}) <> 0 THEN ${refusalSql('a quotient with over 15 digits')}`
+    const cut = '$1 // $2 * 10 + 5 * sign($1 % $2) * sign($2)'
+    // PostgreSQL rounds a large quotient itself, to the scale of its operands.
+    const template = Math.max(x.scale, y.scale) < scale + 2 ? `CASE ${refusal} ELSE ${cut} END` : cut
     const tenths = fill(template, integer(a, x.scale, power), integer(b, y.scale, -power))
     return castAs(`${castAs(tenths, wide(0)).sql} * ${tenTo(-scale - 1)}`, wide(scale + 1))
   }

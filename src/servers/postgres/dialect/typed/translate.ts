@@ -39,7 +39,7 @@ export interface Translation {
 
 const QUERY_KINDS = ['SelectStmt', ...CHANGE_KINDS]
 const KINDS = [...QUERY_KINDS, 'ViewStmt', 'CreateTableAsStmt', 'ExplainStmt']
-const GENERAL_HINT = 'Write it in another way, or use a PostgreSQL server.'
+export const GENERAL_HINT = 'Write it in another way, or use a PostgreSQL server.'
 
 /** Whether `translateStatement` takes this kind of statement. */
 export function isAboutRows(statement: unknown): boolean {

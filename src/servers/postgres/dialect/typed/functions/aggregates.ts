@@ -34,6 +34,11 @@ function unlessConstant(call: Call): string {
   return `CASE WHEN ${vary.join(' AND ')} THEN coalesce(${plain(call)}, 'nan') END`
 }
 
+/** For one row DuckDB returns 0, even if its value is not finite. */
+function spreadAround(mean: string): (call: Call) => string {
+  return (call) => `(${plain(call)} + 0 * ${plain({ ...call, name: mean })})`
+}
+
 export const AGGREGATE_RULES: Rules = {
   'sum (int2|int4)': (call) => castAs(plain(call), call.result),
   'sum (int8|numeric)': sum,
@@ -50,11 +55,12 @@ export const AGGREGATE_RULES: Rules = {
   'array_agg (anynonarray)': SAME,
   'string_agg (text,text)': ({ args: [value, separator], aggregate }) =>
     aggregate('string_agg', value.sql, separator.constant === null ? "''" : separator.sql),
-  'stddev stddev_pop stddev_samp variance var_pop var_samp covar_pop covar_samp': SAME,
+  'stddev stddev_samp variance var_samp covar_pop covar_samp': SAME,
   'regr_avgx regr_avgy regr_sxy': SAME,
-  // For one row DuckDB returns 0, even if its value is not finite.
-  'regr_sxx regr_syy': (call) => `(${plain(call)} + 0 * ${plain({ ...call, name: `regr_avg${call.name.at(-1)}` })})`,
-  regr_count: (call) => castAs(plain(call), call.result),
+  'stddev_pop var_pop': spreadAround('avg'),
+regr_sxx: spreadAround('regr_avgx'),
+regr_syy: spreadAround('regr_avgy'),
+regr_count: (call) => castAs(plain(call), call.result),
   'corr regr_slope regr_intercept regr_r2': unlessConstant,
   'percentile_cont (float8,float8)': SAME,
   'percentile_disc (float8,anyelement)': SAME,
