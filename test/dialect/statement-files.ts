@@ -16,5 +16,7 @@ export function statementsOfScript(text: string): string[] {
   for (const [token] of text.replaceAll(COPY_DATA, '').matchAll(TOKEN))
     if (token === ';') statements.push('')
     else if (!/^(?:--|\\.|\/\*)/.test(token)) statements.push(`${statements.pop()}${token}`)
-  return statements.map((sql) => sql.trim().replace(/^(create) temp\w*/i, '$1')).filter((sql) => sql !== '' && !SKIPPED.test(sql))
+  return statements
+    .map((sql) => sql.trim().replace(/^(create) temp\w*/i, '$1'))
+    .filter((sql) => sql !== '' && !SKIPPED.test(sql))
 }

@@ -82,7 +82,16 @@ ALTER TABLE stock ADD flag float DEFAULT 1, ADD day date DEFAULT 'Jan 2, 2024', 
 ALTER TABLE stock ALTER flag TYPE text, ALTER price TYPE numeric(9,6) USING price::numeric / 7
 INSERT INTO stock (id) VALUES (8)
 CREATE UNIQUE INDEX ON stock (upper(note), (id / 2)) WHERE id > 0
+CREATE TABLE "Log" (id serial PRIMARY KEY, "createdAt" timestamptz(3), n int CHECK (n >= 0.0), p numeric(5,1) CHECK (p + 1 > 0), f float8 DEFAULT 2.5)
+ALTER TABLE "Log" ALTER n TYPE bigint, ALTER f TYPE int
+INSERT INTO "Log" ("createdAt", n) VALUES ('2024-11-03 05:30:00.1235Z', 100000000000000)
+INSERT INTO "Log" (id, n) SELECT g, g FROM generate_series(1, 3) g ON CONFLICT (id) DO UPDATE SET n = excluded.n
+SET TIME ZONE 'America/New_York'
+SELECT date_trunc('hour', "createdAt"), date_trunc('second', "createdAt"), regexp_replace('किताब!', '\W', '', 'g') FROM "Log"
+SELECT 1.23456::numeric, substr('abc', -1, 3), current_user, '1' IN (1, '1'::text)
+SELECT round(sum(total * 2e5 * total) / sum(total), 2), 'ab'::char(2) = 'ab '::varchar FROM teams WHERE total < 1
 -- warned
+INSERT INTO "Log" (id) VALUES (9), (1) ON CONFLICT (id) DO UPDATE SET n = 5 RETURNING id
 SELECT avg(stars), 1 / 3.0 FROM items
 SELECT id FROM items ORDER BY doc
 SELECT id FROM items WHERE host > '10.0.0.10'
@@ -110,3 +119,13 @@ SELECT ctid FROM items
 SELECT initcap(name) FROM items
 SELECT (day::text || ' BC')::timestamp FROM stock
 SELECT id FROM items ORDER BY team FETCH FIRST 1 ROW WITH TIES
+DROP TABLE IF EXISTS log
+CREATE TABLE IF NOT EXISTS log (id int)
+ALTER TABLE "Log" DROP COLUMN IF EXISTS createdat
+ALTER TABLE "Log" ALTER p TYPE numeric(10,4)
+ALTER TABLE "Log" ADD who text DEFAULT current_user
+WITH "Stock" AS (SELECT 1 AS id) SELECT id FROM stock
+INSERT INTO "Log" (id, n) VALUES (2, 1), (2, 900) ON CONFLICT (id) DO UPDATE SET n = excluded.n WHERE excluded.n > "Log".n
+INSERT INTO "Log" (id, n) SELECT 2, unnest(ARRAY[1, 900]) ON CONFLICT (id) DO UPDATE SET n = excluded.n WHERE excluded.n > "Log".n
+SELECT count(*) FROM (SELECT setval('teams_id_seq', 90)) q
+INSERT INTO stock (id) SELECT nextval('teams_id_seq') FROM items ORDER BY id DESC

@@ -25,8 +25,8 @@ export interface StatementPlan {
   /** The parameters of a statement that was translated by its types. */
   readonly typed?: Pick<Translation, 'values' | 'typeIds'>
   /** Whether PostgreSQL's parser has accepted the statement. */
-readonly isParsed?: boolean
-readonly warnings?: Translation['warnings']
+  readonly isParsed?: boolean
+  readonly warnings?: Translation['warnings']
 }
 
 /** Facts of the session on which the answers of the catalogue depend. */

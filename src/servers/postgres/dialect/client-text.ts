@@ -60,13 +60,16 @@ const BEYOND_DUCKDB =
   /DECIMAL\(38|HUGEINT|INT128|left.shift|\b(?:inf|nan)\b|infinit|format specifier|overflow in division|cotangent|epoch seconds/i
 
 /** Whether PostgreSQL may have answered where DuckDB has failed. */
-function isLimitOfDuckDb(error: MeshError, { typed, isParsed, warnings = [] }: StatementPlan): boolean {
+function isLimitOfDuckDb(
+  error: MeshError,
+  { typed, isParsed, warnings = [] }: StatementPlan,
+): boolean {
   const { C: code = '', M: message = '' } = reportError(error, 0)
   const missing = /Function with name (\w+) does not exist/.exec(message)?.[1]
   if (missing !== undefined) return ROUTINES.has(missing)
   if (typed === undefined && warnings.length === 0) return isParsed === true && code === '42601'
   if (/^(?:Parser|Binder)$/.test(String(error.details['kind']))) return LIMITS.test(code)
-  const isDoubted = warnings.some((each) => each.message !== APPROXIMATE)
+  const isDoubted = warnings.some((each) => each.message !== APPROXIMATE && !each.isOfResult)
   return /^22(?!012)/.test(code) && (isDoubted || BEYOND_DUCKDB.test(message))
 }
 

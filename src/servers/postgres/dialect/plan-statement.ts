@@ -8,6 +8,8 @@ import { MeshError } from '../../../base/errors.ts'
 import { CATALOG_FUNCTIONS } from '../catalog/functions.ts'
 import { SETTINGS } from '../catalog/facts/settings.ts'
 import type { SessionValues } from './schema/expressions.ts'
+import { RULES } from './typed/functions/rules.ts'
+import { isOffered } from './typed/types.ts'
 import { explainOptions } from './typed/translate.ts'
 import { isTranslated } from './schema/translate.ts'
 import { CATALOG_IDS, linesOf } from '../catalog/server-tables.ts'
@@ -130,6 +132,7 @@ export function sessionValues(session: SessionFacts): SessionValues {
   return { constants: sessionConstants(session), publicSchema, setting, timeZone }
 }
 
+const TRANSLATED = new Set([...RULES.keys()].map(({ name }) => name))
 const SESSION_FUNCTIONS = sessionConstants({ user: '', database: '', version: '' })
 
 export function isForCatalog(named: NamedThings): boolean {
@@ -199,6 +202,10 @@ function asksCatalog({ functions, types, values }: NamedThings): boolean {
     CATALOG_FUNCTIONS.has(name) || SESSION_FUNCTIONS.has(name)
   // Sequences are in the database, although `nextval('ids'::regclass)` looks like the catalogue.
   if ([...functions].some((name) => SEQUENCE_FUNCTIONS.has(name))) return false
+  // A value of the session beside a computation needs no catalogue.
+  const others = [...functions].filter((name) => !SESSION_FUNCTIONS.has(name))
+  const isComputed = others.every((name) => TRANSLATED.has(name)) && [...types].every(isOffered)
+  if (isComputed && others.length + types.size > 0) return false
   return (
     [...functions].some(isAsked) ||
     [...types].some((type) => type.startsWith('reg')) ||

@@ -134,7 +134,9 @@ export class Planner {
     const parsed = statement.needsTables ? await this.#completed(statement, request) : statement
     // The tokens of a statement that was cut cannot be changed.
     const respell = async (): Promise<StatementPlan> =>
-      statement.sql === sql ? { ...(await this.#respelled(parsed.sql, parsed, facts)), isParsed: true } : { kind: 'mesh', sql }
+      statement.sql === sql
+        ? { ...(await this.#respelled(parsed.sql, parsed, facts)), isParsed: true }
+        : { kind: 'mesh', sql }
     if (statement.sql !== sql && !isAboutRows(statementOf(parsed.tree)))
       return planStatement(sql, await this.#shared.parser.tree(sql), facts)
     if (!statement.isTyped || request === undefined) return await respell()

@@ -101,7 +101,10 @@ const KINDS: Readonly<Record<string, ReadonlyArray<readonly [RegExp, string]>>> 
   'Parameter Not Allowed': [[/ /, '42P02']],
   'Not implemented': [[/ /, '0A000']],
   Dependency: [[/ /, '2BP01']],
-  Permission: [[/temporary objects/, '0A000'], [/ /, '42501']],
+  Permission: [
+    [/temporary objects/, '0A000'],
+    [/ /, '42501'],
+  ],
   'Out of Memory': [[/ /, '53200']],
   IO: [[/ /, '58030']],
   TransactionContext: [[/ /, '25P02']],

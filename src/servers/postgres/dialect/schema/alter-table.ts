@@ -2,7 +2,7 @@
 import { sqlIdentifier } from '../../../../sql/quoting.ts'
 import { SessionError } from '../../engine-session/session-error.ts'
 import { type Fields, listOf, unwrap } from '../syntax/syntax-tree.ts'
-import { castAs } from '../typed/types.ts'
+import { castAs, engineTypeOf, isInteger, type SqlType } from '../typed/types.ts'
 import { addColumn, addConstraint, addIdentity, defaultOf, setType } from './definitions.ts'
 import { type Draft, unsupported } from './draft.ts'
 import { assignedSql, type Definition, readExpression, typeOf } from './expressions.ts'
@@ -76,12 +76,39 @@ function setDefault({ draft, table }: Definition, column: Column, value: string 
   )
 }
 
+function hasColumn(draft: Draft, table: Table, name: string): boolean {
+  const found = table.columns.find((column) => isSameName(column.name, name))
+  draft.checkCase(name, found)
+  return found !== undefined
+}
+
+/** Refuses a new type for a column that a stored expression casts or divides as the old one. */
+function checkRetyped(draft: Draft, table: Table, column: Column, old: SqlType): void {
+  const type = typeOf(column)
+  if (engineTypeOf(type) === engineTypeOf(old) || type.name === 'enum' || old.name === 'enum')
+    return
+  if (!draft.hasEngineRules) checkColumnName(draft, table, column.name)
+  const stored = [
+    ...table.constraints.map(({ expression }) => expression),
+    ...table.columns.map((each) => (each.isGenerated ? each.default : null)),
+    ...table.indexes
+      .filter(({ isUnique }) => isUnique)
+      .flatMap(({ keys, predicate }) => [predicate, ...keys.map(({ sql }) => sql)]),
+  ]
+  const isTyped = (sql: string): boolean =>
+    /CAST\((?!['\d-])/.test(sql) || (sql.includes('/') && isInteger(old) !== isInteger(type))
+  if (stored.some((sql) => sql && isTyped(sql) && usesColumn(sql, column.name)))
+    throw unsupported(
+      `changing the type of "${column.name}" under an expression that computes with it`,
+      'Drop that check, index or generated column first, and add it again afterwards.',
+    )
+}
+
 const ACTIONS: Readonly<Record<string, Action>> = {
   AT_AddColumn: (definition, fields) => {
     const { draft, table } = definition
     const [, defined] = unwrap(fields['def'])
-    const exists = table.columns.some(({ name }) => isSameName(name, String(defined['colname'])))
-    if (exists && fields['missing_ok'] === true) return
+    if (fields['missing_ok'] === true && hasColumn(draft, table, String(defined['colname']))) return
     const constraints = addColumn(definition, defined)
     const column = table.columns.at(-1) as Column
     checkColumnName(draft, table, column.name)
@@ -92,8 +119,7 @@ const ACTIONS: Readonly<Record<string, Action>> = {
     for (const constraint of constraints) addConstraint(definition, constraint)
   },
   AT_DropColumn: ({ draft, table }, fields) => {
-    const exists = table.columns.some(({ name }) => isSameName(name, String(fields['name'])))
-    if (!exists && fields['missing_ok'] === true) return
+    if (fields['missing_ok'] === true && !hasColumn(draft, table, String(fields['name']))) return
     const column = columnOf(table, String(fields['name']))
     const { name } = column
     checkColumnName(draft, table, name)
@@ -139,12 +165,16 @@ const ACTIONS: Readonly<Record<string, Action>> = {
       column.default === null || column.isGenerated ? null : castAs(column.default, typeOf(column))
     const old = typeOf(column)
     setType(definition, column, type, using - 1)
+    checkRetyped(draft, table, column, old)
     const converted =
       assignedSql(definition, value, column) ??
       (using <= end ? text.changedFrom(using + 1, end) : stored)
     if (converted !== stored) column.source = `(${converted})`
     // PostgreSQL casts the default from the old type. DuckDB would read its text as the new one.
-    const isRecast = old.name !== typeOf(column).name && !/^(?:int|text|enum)/.test(old.name)
+    const isRecast =
+      old.name !== typeOf(column).name &&
+      !/^(?:int|text|enum)/.test(old.name) &&
+      Number.isNaN(Number(column.default ?? 0))
     if (isRecast) column.default = assignedSql(definition, oldDefault, column) ?? column.default
     const action = `ALTER ${sqlIdentifier(column.name)} TYPE ${column.type}`
     if (hadCheck || (isRecast && oldDefault !== null)) draft.rebuild(table)

@@ -87,6 +87,18 @@ export class Draft {
     return this.hasEngineRules && text.tokens[at]?.kind === 'word' ? text.written(at) : name
   }
 
+  /**
+   * Refuses IF EXISTS or IF NOT EXISTS where only DuckDB, which ignores case, finds the name.
+   * @throws SessionError
+   */
+  checkCase(wanted: string, found: { readonly name: string } | undefined): void {
+    if (this.hasEngineRules || found === undefined || found.name === wanted) return
+    throw unsupported(
+      `telling "${wanted}" from "${found.name}"`,
+      'Write the name in quotes as it was created, or choose another.',
+    )
+  }
+
   /** Returns DuckDB's name for a schema, which may be absent. */
   schemaOf(schema: unknown): string {
     if (typeof schema !== 'string') return 'main'
@@ -116,6 +128,10 @@ export class Draft {
 
   /** Whether a table, view, sequence, index or key has the name. */
   isTaken(wanted: TableName): boolean {
+    return this.holderOf(wanted) !== undefined
+  }
+
+  holderOf(wanted: TableName): TableName | undefined {
     const inTables = this.tables.flatMap(({ schema, name, indexes, constraints }) =>
       [{ name }, ...indexes, ...constraints.filter(({ kind }) => kind === 'p' || kind === 'u')].map(
         (each) => ({ schema, name: each.name }),
@@ -126,7 +142,7 @@ export class Draft {
       ...this.#newNames,
       ...this.objects.views.map((view) => nameOf(view, 'view_name')),
       ...this.objects.sequences.map((sequence) => nameOf(sequence, 'sequence_name')),
-    ].some((name) => isSameTable(name, wanted))
+    ].find((name) => isSameTable(name, wanted))
   }
 
   /** @throws SessionError */

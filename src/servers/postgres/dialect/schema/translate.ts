@@ -132,8 +132,20 @@ export function translate(
   hasUpdated: boolean,
 ): SchemaChange {
   const draft = new Draft(objects, needsPostgresRules(statement.fields, statement.text))
+  for (const name of optionalNames(draft, statement.fields))
+    draft.checkCase(name.name, draft.holderOf(name))
   TRANSLATORS[statement.kind]?.({ ...statement, draft, hasUpdated })
   return { steps: draft.steps(), warnings: draft.warnings, tables: draft.tables }
+}
+
+/** Returns the names after IF EXISTS or IF NOT EXISTS. */
+function optionalNames(draft: Draft, fields: Fields): TableName[] {
+  if (fields['missing_ok'] !== true && fields['if_not_exists'] !== true) return []
+  const { relation = fields['sequence'], idxname, objects } = fields
+  if (relation === undefined)
+    return listOf(objects).map((each) => draft.dottedName(namesOf(unwrap(each)[1]['items'])))
+  const name = draft.nameOf(relation)
+  return [typeof idxname === 'string' ? { ...name, name: idxname } : name]
 }
 
 function runUnchanged({ draft, text }: Translation): void {

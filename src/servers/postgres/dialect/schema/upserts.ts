@@ -18,6 +18,7 @@ type Key = readonly Column[]
 
 const DROPS_ROWS =
   'ON CONFLICT for several rows that share NULLs in a key, or only one of their keys,'
+export const REPEATS_KEY = 'ON CONFLICT DO UPDATE for several rows with one key'
 const ALWAYS_NEW = /\b(?:nextval|gen_random_uuid|uuid\w*)\(/
 
 /** Returns the upserts that need a look at their table. One row and one plain key need none. */
@@ -60,8 +61,10 @@ export function checkUpsert(
   const keys = keysOf(table, targetOf(insert)).filter((key) =>
     key.every((column) => written.includes(column) || !isNew(column)),
   )
-  if (keys.length < 2 && !keys.flat().some(({ isNullable }) => isNullable)) return
   const rows = rowsOf(insert)
+  const isUpdate = (insert['onConflictClause'] as Fields)['action'] === 'ONCONFLICT_UPDATE'
+  const isSimple = keys.length < 2 && !keys.flat().some(({ isNullable }) => isNullable)
+  if (isSimple && (rows === null || !isUpdate)) return
   if (rows === null) return guardQuery(text, insert, keys, written)
   if (parameters === null && findAll(rows, 'ParamRef').length > 0) return
   const values = rows.map((row, at) =>
@@ -76,6 +79,12 @@ export function checkUpsert(
   )
   if (keys.some((_, at) => losesRows(values, at)))
     throw unsupported(DROPS_ROWS, 'Insert these rows one by one, or without ON CONFLICT.')
+  if (
+    isUpdate &&
+    keys.length > 0 &&
+    new Set(values.map((row) => JSON.stringify(row))).size < rows.length
+  )
+    throw unsupported(REPEATS_KEY, 'Send one row for each key.')
 }
 
 /** Returns the keys on which rows may conflict. @throws SessionError */

@@ -66,8 +66,9 @@ export function apply(
   if (COMPARES_ITEMS.test(name)) for (const each of args) expectExact(each, context)
   const comparesJson = COMPARES_ITEMS.test(name) && types.some((type) => type.startsWith('_json'))
   const value = signature === null || comparesJson ? null : byRule(signature, call)
-  if (value === null) return unchecked(call)
-return { ...value, type: { ...value.type, size: undefined }, isSet: signature?.isSet === true }
+  if (value === null)
+    return unchecked(signature?.isSet ? { ...call, result: { name: 'foreign' } } : call)
+  return { ...value, type: { ...value.type, size: undefined }, isSet: signature?.isSet === true }
 }
 
 function byRule(signature: Signature, call: Call): Value | null {

@@ -6,7 +6,7 @@ import { nameParts } from '../syntax/statement-text.ts'
 import { constantText, type Fields, listOf, namesOf, unwrap } from '../syntax/syntax-tree.ts'
 import { type Applied, apply, type Clauses } from './apply.ts'
 import { convert, expectSortable } from './casts.ts'
-import { expectOnly, NotPostgres, type Scope, valueOf } from './context.ts'
+import { type Context, expectOnly, NotPostgres, type Scope, valueOf } from './context.ts'
 import { keyOf, orderSql, windowSql } from './ordering.ts'
 import { ROUTINES } from './overloads.ts'
 import { isVolatile, listSql, nameSql } from './sql-text.ts'
@@ -80,7 +80,7 @@ function specialCall(name: string, nodes: readonly unknown[], scope: Scope): Val
   const argument = (at: number, type: SqlType): Value =>
     convert(valueOf(nodes[at], scope), type, context)
   const constant = nodes.length === 0 && name !== 'txid_current' && context.constants.get(name)
-  if (typeof constant === 'string') return { sql: constant, type: SESSION_TYPES[name] ?? TEXT }
+  if (typeof constant === 'string') return sessionValue(name, constant, context)
   if (SEQUENCE_FUNCTIONS.has(name)) {
     const rest = [INT8, BOOL].slice(0, nodes.length - 1).map((type, at) => argument(at + 1, type))
     return { sql: `${name}(${listSql([sequenceOf(nodes[0], scope), ...rest])})`, type: INT8 }
@@ -92,7 +92,19 @@ function specialCall(name: string, nodes: readonly unknown[], scope: Scope): Val
     return { sql: `error(${argument(0, TEXT).sql})`, type: BOOL }
   if (/^has_\w+_privilege$/.test(name)) return { sql: 'true', type: BOOL }
   const setting = name === 'current_setting' && context.setting(constantText(nodes[0]) ?? '')
-  return typeof setting === 'string' ? { sql: sqlString(setting), type: TEXT } : null
+  if (typeof setting !== 'string') return null
+  const isUnset = setting === '' && nodes.length > 1 && constantText(nodes[0])?.includes('.')
+  return sessionValue(name, isUnset ? 'CAST(NULL AS VARCHAR)' : sqlString(setting), context)
+}
+
+/** Returns a value that the session knows, such as `current_user`, as a constant. */
+export function sessionValue(name: string, sql: string, context: Context): Value {
+  if (context.isStored && !/^current_(?:database|catalog|schema)$/.test(name))
+    context.differs(
+      `DuckDB would keep the present value of ${name} for good`,
+      'Pass the value in each statement.',
+    )
+  return { sql, type: SESSION_TYPES[name] ?? TEXT }
 }
 
 /** Writes `'public.ids'::regclass` as DuckDB names a sequence. */

@@ -3,7 +3,7 @@ import { UNBOUNDED_NUMERIC } from '../../encoding/literals.ts'
 import { readAs, untypedText } from './constants.ts'
 import { type Context, NotPostgres } from './context.ts'
 import { digitsOf, exactTo, expectExact, fromFloat, typeOfNumber, widest } from './numerics.ts'
-import { fill, listSql, refusalSql } from './sql-text.ts'
+import { fill, hasParameter, listSql, refusalSql } from './sql-text.ts'
 import { eachItem, fromText, textOf } from './text-forms.ts'
 import {
   arrayOf,
@@ -19,7 +19,9 @@ import {
   itemOf,
   NUMERIC,
   type SqlType,
-  TEXT, UNBOUNDED, type Value,
+  TEXT,
+  UNBOUNDED,
+  type Value,
 } from './types.ts'
 
 /** PostgreSQL's casts, as `from>to`, that DuckDB's own cast makes alike. */
@@ -46,7 +48,7 @@ export function convert(value: Value, to: SqlType, context: Context): Value {
     return mapItems(value, (item) => convert(item, itemOf(to), context))
   if (to.name === 'text') return from.name === 'bool' ? castAs(sql, TEXT) : textOf(value, context)
   if (from.name === 'text' || `${from.name}>${to.name}` === 'json>jsonb') {
-    if (typeof value.constant === 'string' && !sql.includes('$'))
+    if (typeof value.constant === 'string' && !hasParameter(sql))
       return readAs(untypedText(value.constant), to, context)
     return fromText(value, type, context)
   }
@@ -67,7 +69,7 @@ function convertScalar(value: Value, to: SqlType, context: Context): Value {
     // DuckDB divides two floats for this cast, which rounds twice if they have many digits.
     const { whole = 0, scale = 0 } = from.digits ?? {}
     const isShort = whole + scale <= (to.name === 'float8' ? 15 : 7)
-    return castAs(isShort ? sql : castAs(sql, TEXT).sql, to)
+    return { ...castAs(isShort ? sql : castAs(sql, TEXT).sql, to), constant }
   }
   if (isJson(from) && /^(?:bool|int\d|float\d|numeric)$/.test(to.name)) {
     const text = { sql: `nullif(trim(CAST(${sql} AS VARCHAR), '" '), 'null')`, type: TEXT }
@@ -134,7 +136,14 @@ export function assign(value: Value, column: SqlType, context: Context): Value {
   const isForEngine = engine.endsWith('_NS') || name === 'enum'
   if (isForEngine && value.type.name === 'unknown') return convert(value, TEXT, context)
   if (engineTypeOf(itemOf(column)) !== UNBOUNDED_NUMERIC || digits === undefined)
-    return cast(value, { ...column, size: TIME_PRECISIONS[engine] }, context)
+    return cast(
+      value,
+      {
+        ...column,
+        size: (name.startsWith('timestamp') ? column.size : undefined) ?? TIME_PRECISIONS[engine],
+      },
+      context,
+    )
   const number = convert(value, column, context)
   if (isArray(column)) return mapItems(number, (item) => assign(item, itemOf(column), context))
   const { sql, type } = exactTo(number, digits.scale, context)
@@ -200,6 +209,7 @@ export function output(value: Value, context: Context): Value {
     context.differs('DuckDB returns a row, and an array of arrays, as JSON', 'Use to_json().')
   const { name, digits, hasOtherText } = value.type
   // A result of this type is sent without the zeros at its end.
-  const isPadded = name === 'numeric' && hasOtherText === true && digits?.scale === UNBOUNDED.digits?.scale
+  const isPadded =
+    name === 'numeric' && hasOtherText === true && digits?.scale === UNBOUNDED.digits?.scale
   return isPadded ? cast(value, UNBOUNDED, context) : settle(value, context)
 }

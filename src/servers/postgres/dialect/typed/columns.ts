@@ -43,9 +43,25 @@ function findSource(path: readonly string[], from: Scope): Source | undefined {
     const found = named(scope.sources, path.at(-1) ?? '', ({ alias }) => alias).find(
       ({ schema }) => path.length === 1 || schema === path.at(-2),
     )
-    if (found !== undefined) return found
+    if (found === undefined) continue
+    for (let outer = scope.outer; outer !== null; outer = outer.outer)
+      checkDistinct(
+        found.alias,
+        outer.sources.map(({ alias }) => alias),
+      )
+    return found
   }
   return undefined
+}
+
+/** Refuses a name that DuckDB would take for one of the others. @throws SessionError */
+export function checkDistinct(name: string, others: readonly string[]): void {
+  const other = others.find((each) => each !== name && isSameName(each, name))
+  if (other !== undefined)
+    throw unsupported(
+      `telling "${name}" from "${other}"`,
+      'Choose names that differ in more than their case.',
+    )
 }
 
 /** Returns the columns of `*` or `t.*`; null for any other node. @throws NotPostgres */

@@ -4,11 +4,12 @@ import { commonType, convert, expectSortable, unify } from './casts.ts'
 import { flatItems, untypedText } from './constants.ts'
 import { type Context, NotPostgres } from './context.ts'
 import { jsonKey } from './functions/json.ts'
-import { digitsOf, exactTo, expectExact } from './numerics.ts'
+import { digitsOf, exactTo, expectExact, widest } from './numerics.ts'
 import { bound, fill, listSql } from './sql-text.ts'
 import {
   arrayOf,
   BOOL,
+  DECIMAL_DIGITS_MAX,
   FLOAT8,
   isArray,
   isInteger,
@@ -47,17 +48,24 @@ export function comparable(operator: string, values: readonly Value[], context: 
   const all = (type = common): Value[] => values.map((each) => convert(each, type, context))
   const isOrdering = ORDERING.test(operator)
   if (common.name === 'enum') return asLabels(values, isOrdering, context)
-  if (common.name === 'numeric') return asExact(all(), context)
+  if (common.name === 'numeric')
+    return asExact(
+      values.map((each) => (isInteger(each.type) ? each : convert(each, common, context))),
+      context,
+    )
   if (isJson(common) && !isOrdering) return all({ name: 'jsonb' }).map(jsonKey)
   if (isOrdering || common.name === 'record' || isJson(itemOf(common)))
     for (const value of values) expectSortable(value, context)
   // The spaces at the end of a char(n) do not count, and no stored one has any.
+  const isPadded = types.some(({ declared }) => declared === 'bpchar')
   if (
-    types.every(({ name, declared }) => name === 'unknown' || declared === 'bpchar') &&
-    common.declared
+    isPadded &&
+    types.every(({ name, declared }) => name === 'unknown' || declared?.endsWith('char'))
   )
     return all().map((each) =>
-      each.constant?.endsWith(' ') ? { ...each, sql: `rtrim(${each.sql}, ' ')` } : each,
+      each.type.declared === 'varchar' || each.constant?.endsWith(' ')
+        ? { ...each, sql: `rtrim(${each.sql}, ' ')` }
+        : each,
     )
   const isMixed = types.some(({ name }) => name !== 'unknown' && name !== 'float4')
   if (common.name === 'float4' && isMixed && values.length === 2) return all(FLOAT8)
@@ -85,7 +93,11 @@ function asExact(values: readonly Value[], context: Context): Value[] {
   const exact = values.map((value) =>
     exactTo(endless.length === 1 ? value : { ...value, exactTo: undefined }, scale, context),
   )
-  return unify(exact, context)
+  // DuckDB finds the common type by itself, as long as that has room for all digits.
+  const { digits } = widest(exact.map(({ type }) => type))
+  return digits !== undefined && Math.max(digits.whole, 10) + digits.scale < DECIMAL_DIGITS_MAX
+    ? exact
+    : unify(exact, context)
 }
 
 /** Compares field by field, because DuckDB counts the NULLs in rows as equal. */
@@ -112,7 +124,9 @@ function compareRows(
 export function isAmong(value: Value, items: readonly Value[], context: Context): Value {
   const isConstant = items.every(({ constant }) => constant !== undefined)
   const isAlike = items.every(({ type }) => type.name === value.type.name)
-  if (value.type.name === 'record' || !(isConstant || isAlike))
+  const isMixed =
+    value.type.name === 'unknown' && items.some(({ type }) => type.name !== items[0]?.type.name)
+  if (isMixed || value.type.name === 'record' || !(isConstant || isAlike))
     return condition(items.map((item) => operate('=', value, item, context).sql).join(' OR '))
   const [left, ...list] = comparable('=', [value, ...items], context)
   return condition(`${left?.sql} IN (${listSql(list)})`)

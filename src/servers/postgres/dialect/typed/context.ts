@@ -34,6 +34,7 @@ export interface Environment {
 export interface Difference {
   readonly message: string
   readonly hint: string
+  readonly isOfResult?: true
 }
 
 export interface Context extends Environment {
@@ -44,6 +45,8 @@ export interface Context extends Environment {
   hasNestedList: boolean
   /** Records a difference. It becomes a warning of a read, and the refusal of a change. */
   readonly differs: (message: string, hint?: string) => void
+  /** Records a difference in what a change returns, and not in what it stores. */
+  readonly warns: (message: string, hint: string) => void
   /** Expressions and queries contain each other, so their modules call each other through these. */
   readonly expression: (node: unknown, scope: Scope) => Value
   readonly query: (node: unknown, scope: Scope) => Query

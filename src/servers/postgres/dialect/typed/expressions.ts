@@ -2,7 +2,7 @@
 import { severalDimensions } from '../../encoding/input/input-errors.ts'
 import { constantText, type Fields, lastName, listOf, unwrap } from '../syntax/syntax-tree.ts'
 import { apply } from './apply.ts'
-import { callOf } from './calls.ts'
+import { callOf, sessionValue } from './calls.ts'
 import { cast, convert, expectSortable, settle, unify } from './casts.ts'
 import { columnOf, getColumn, starOf } from './columns.ts'
 import { condition, operate } from './comparisons.ts'
@@ -281,7 +281,11 @@ function sessionValueOf({ op, typmod = 0 }: Fields, { context }: Scope): Value {
   const keyword = String(op).replaceAll(/^SVFOP_|_N$/g, '')
   const name = CLOCK_TYPES[keyword.toLowerCase()]
   if (name === undefined)
-    return { sql: context.constants.get(keyword.toLowerCase()) ?? keyword, type: TEXT }
+    return sessionValue(
+      keyword.toLowerCase(),
+      context.constants.get(keyword.toLowerCase()) ?? keyword,
+      context,
+    )
   const size = Number(typmod) < 0 ? undefined : Number(typmod)
   return cast({ sql: keyword, type: { name } }, { name, size }, context)
 }

@@ -4,7 +4,7 @@
  */
 import { unsupported } from '../schema/draft.ts'
 import type { Context } from './context.ts'
-import { fill, refusalSql } from './sql-text.ts'
+import { fill, hasParameter, refusalSql } from './sql-text.ts'
 import {
   castAs,
   decimal,
@@ -22,6 +22,8 @@ import {
 const QUOTIENT_DIGITS = 16
 /** DuckDB fails on a result beyond this width, unless an operand is wider. */
 const NARROW_DIGITS_MAX = 18
+/** A product with more decimal places would have too little room before them. */
+const PRODUCT_SCALE_MAX = 26
 const INTEGER_DIGITS: Readonly<Record<string, number>> = { int2: 5, int4: 10, int8: 19 }
 
 export const APPROXIMATE = 'a numeric with endless or over 38 digits has only about 15 in DuckDB'
@@ -63,8 +65,13 @@ function sqlAs({ sql, type }: Value, target: SqlType): string {
 
 /** Returns the widest type with this scale. @throws SessionError */
 export function wide(scale: number): SqlType {
-  if (scale < DECIMAL_DIGITS_MAX) return decimal(DECIMAL_DIGITS_MAX, scale, true)
-  throw unsupported('a numeric with over 38 digits', 'Round it earlier, or cast it to float8.')
+  checkScale(scale)
+  return decimal(DECIMAL_DIGITS_MAX, scale, true)
+}
+
+function checkScale(scale: number): void {
+  if (scale >= DECIMAL_DIGITS_MAX)
+    throw unsupported('a numeric with over 38 digits', 'Round it earlier, or cast it to float8.')
 }
 
 function tenTo(exponent: number): string {
@@ -74,7 +81,7 @@ function tenTo(exponent: number): string {
 /** Returns the exponent of a constant such as 100 or 100.0; otherwise null. */
 function exponentOf({ constant, sql }: Value): number | null {
   // The type of a result must not depend on the value of a parameter.
-  if (sql.includes('$')) return null
+  if (hasParameter(sql)) return null
   return /^1(0*)(?:\.0*)?$/.exec(constant ?? '')?.[1]?.length ?? null
 }
 
@@ -95,8 +102,12 @@ function approximateSum(a: Value, operator: '+' | '-', b: Value): Value {
   const [endless, { type }] = isApproximate(a.type) ? [a, b] : [b, a]
   const [{ exactTo }, { digits }] = [endless, type]
   if (exactTo === undefined || digits === undefined) return approximate(a, operator, b)
-  const exact = (value: Value, scale: number): Value => value === endless ? exactTo(Math.max(scale, digits.scale)) : value
-  return { ...approximate(a, operator, b), exactTo: (scale) => add(exact(a, scale), operator, exact(b, scale)) }
+  const exact = (value: Value, scale: number): Value =>
+    value === endless ? exactTo(Math.max(scale, digits.scale)) : value
+  return {
+    ...approximate(a, operator, b),
+    exactTo: (scale) => add(exact(a, scale), operator, exact(b, scale)),
+  }
 }
 
 export function remainder(a: Value, b: Value, context: Context): Value {
@@ -108,13 +119,20 @@ export function remainder(a: Value, b: Value, context: Context): Value {
 
 export function multiply(a: Value, b: Value): Value {
   const [x, y] = [a.type.digits, b.type.digits]
-  if (x === undefined || y === undefined || x.scale + y.scale >= DECIMAL_DIGITS_MAX) {
+  if (
+    x === undefined ||
+    y === undefined ||
+    (x.scale + y.scale > PRODUCT_SCALE_MAX &&
+      Math.min(x.scale, y.scale) > 2 &&
+      !hasParameter(a.sql + b.sql))
+  ) {
     const [{ exactTo }, factor] = x === undefined ? [a, b] : [b, a]
     const shift = exponentOf(factor)
     if (exactTo === undefined || shift === null) return approximate(a, '*', b)
     return { ...approximate(a, '*', b), exactTo: (to) => multiply(exactTo(to + shift), factor) }
   }
   const [whole, scale] = [x.whole + y.whole, x.scale + y.scale]
+  checkScale(scale)
   const left = whole + scale > NARROW_DIGITS_MAX ? sqlAs(a, wide(x.scale)) : a.sql
   const hasOtherText = a.type.hasOtherText === true || b.type.hasOtherText === true
   return castAs(`${left} * ${b.sql}`, decimal(whole, scale, hasOtherText))
@@ -124,17 +142,18 @@ export function divide(a: Value, b: Value): Value {
   const [x, y] = [a.type.digits, b.type.digits]
   if (x === undefined || y === undefined) return approximate(a, '/', b)
   const shift = exponentOf(b)
-  if (shift !== null && x.whole + x.scale <= QUOTIENT_DIGITS && !a.sql.includes('$'))
+  if (shift !== null && x.whole + x.scale <= QUOTIENT_DIGITS && !hasParameter(a.sql))
     return multiply(a, castAs(tenTo(-shift), decimal(1, shift, true)))
   const exactTo = (scale: number): Value => {
     const power = scale + y.scale - x.scale
-    const integer = (value: Value, own: number, more: number): string =>
-      `(CAST(${sqlAs(value, wide(own))} * ${tenTo(own)} AS HUGEINT) * ${tenTo(Math.max(more, 0))})`
+    const integer = ({ sql }: Value, own: number, more: number): string =>
+      `(CAST(${own === 0 ? sql : `replace(CAST(${sql} AS VARCHAR), '.', '')`} AS HUGEINT) * ${tenTo(Math.max(more, 0))})`
     const tooLong = `abs($1 // $2) >= ${tenTo(QUOTIENT_DIGITS - 1)}`
     const refusal = `WHEN ${tooLong} AND $1 % ($2 * ${tenTo(scale)}) <> 0 THEN ${refusalSql('a quotient with over 15 digits')}`
     const cut = '$1 // $2 * 10 + 5 * sign($1 % $2) * sign($2)'
     // PostgreSQL rounds a large quotient itself, to the scale of its operands.
-    const template = Math.max(x.scale, y.scale) < scale + 2 ? `CASE ${refusal} ELSE ${cut} END` : cut
+    const template =
+      Math.max(x.scale, y.scale) < scale + 2 ? `CASE ${refusal} ELSE ${cut} END` : cut
     const tenths = fill(template, integer(a, x.scale, power), integer(b, y.scale, -power))
     return castAs(`${castAs(tenths, wide(0)).sql} * ${tenTo(-scale - 1)}`, wide(scale + 1))
   }

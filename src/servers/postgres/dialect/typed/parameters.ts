@@ -6,6 +6,7 @@ import { type QueryValue, TypedValue } from '../../../../query-protocol/core/que
 import { replaceParameters } from '../../../../sql/parameters.ts'
 import { SERVER_TYPES, typeNamed } from '../../catalog/server-types.ts'
 import { SessionError } from '../../engine-session/session-error.ts'
+import { NO_VALUE } from './sql-text.ts'
 import {
   BOOL,
   castAs,
@@ -77,7 +78,7 @@ export class Parameters {
   /** Adds a value for the client's parameter. Equal uses share a place, which GROUP BY needs. */
   place(number: number, type: SqlType, value: QueryValue, use = ''): Value {
     if (!this.#inferred.has(number)) this.#inferred.set(number, type)
-    if (value === null) return castAs('NULL', type)
+    if (value === null) return castAs(NO_VALUE, type)
     const key = `${number} ${type.name} ${engineTypeOf(type)} ${use}`
     const place = this.#places.get(key) ?? this.#values.push(value)
     this.#places.set(key, place)

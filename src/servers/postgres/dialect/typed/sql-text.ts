@@ -34,6 +34,13 @@ export function refusalSql(what: string): string {
   return `error(${sqlString(`${what} is not supported by DuckDB`)})`
 }
 
+/** Stands for a parameter that is NULL, or not bound yet. */
+export const NO_VALUE = 'NULL/*$*/'
+
+export function hasParameter(sql: string): boolean {
+  return sql.includes('$')
+}
+
 export function isVolatile(sql: string): boolean {
   return VOLATILE.test(sql)
 }

@@ -5,8 +5,7 @@
  */
 import type { QueryValue } from '../../../../query-protocol/core/query-value.ts'
 import { SessionError } from '../../engine-session/session-error.ts'
-import { SEQUENCE_FUNCTIONS } from '../spellings.ts'
-import { type Fields, findAll, lastName, listOf, namesOf, unwrap } from '../syntax/syntax-tree.ts'
+import { type Fields, findAll, listOf, namesOf, unwrap } from '../syntax/syntax-tree.ts'
 import { assign, output } from './casts.ts'
 import {
   type Context,
@@ -25,6 +24,7 @@ import { nameSql } from './sql-text.ts'
 import { CHANGE_KINDS } from './statements/changes.ts'
 import { relationName, UnknownColumns } from './statements/from.ts'
 import { translateQuery } from './statements/query.ts'
+import { checkSequenceCalls, sequenceCallsIn } from './statements/sequence-calls.ts'
 import { sqlOf, withColumns } from './subqueries.ts'
 import { isOffered, UNBOUNDED } from './types.ts'
 
@@ -57,10 +57,9 @@ export function isOwnFunction(name: string): boolean {
 }
 
 export function mayChangeData(statement: unknown): boolean {
-  const calls = findAll(statement, 'FuncCall').map(({ funcname }) => lastName(funcname))
   return (
     findAll(statement, ...CHANGE_KINDS, 'CreateTableAsStmt').length > 0 ||
-    calls.some((name) => SEQUENCE_FUNCTIONS.has(name))
+    sequenceCallsIn(statement).length > 0
   )
 }
 
@@ -77,6 +76,7 @@ export function beginTranslation(
     isStored,
     hasNestedList: false,
     differs: (message, hint = GENERAL_HINT) => differences.set(message, { message, hint }),
+    warns: (message, hint) => differences.set(message, { message, hint, isOfResult: true }),
     expression: translateExpression,
     query: translateQuery,
   }
@@ -101,6 +101,7 @@ export function translateStatement(
   let written: Pick<Translation, 'sql' | 'values'> = { sql: null, values: client.values ?? [] }
   try {
     written = parameters.finish(statementSql(statement, scope))
+    if (written.sql?.includes('val(') === true) checkSequenceCalls(statement, scope.context)
   } catch (error) {
     if (error instanceof UnknownColumns)
       differs(`a statement with ${error.message}() in FROM follows DuckDB's rules`)
@@ -111,7 +112,9 @@ export function translateStatement(
   }
   const warnings = [...differences.values()]
   // A view shows an approximate number as a float8, and so says it to each reader.
-  const refused = isView ? warnings.find(({ message }) => message !== APPROXIMATE) : warnings[0]
+  const refused = warnings.find((each) =>
+    isView ? each.message !== APPROXIMATE : !each.isOfResult,
+  )
   if (refused !== undefined && (isView || mayChangeData(statement))) throw refusalOf(refused)
   return { ...written, typeIds: parameters.typeIds, warnings }
 }
@@ -158,7 +161,9 @@ function newTableSql(fields: Fields, scope: Scope): string {
   const query = withColumns(translateQuery(fields['query'], scope), (each) => {
     const value = output(each, context)
     const { name, size, engine } = value.type
-    return name === 'numeric' && (size ?? engine) === undefined ? assign(value, UNBOUNDED, context) : value
+    return name === 'numeric' && (size ?? engine) === undefined
+      ? assign(value, UNBOUNDED, context)
+      : value
   })
   const head = headSql(into['rel'], into['colNames'], scope)
   const rows = into['skipData'] === true ? `SELECT * FROM (${sqlOf(query)}) LIMIT 0` : sqlOf(query)

@@ -164,7 +164,9 @@ export function typeOfColumn(engine: string, declared?: DeclaredType): SqlType {
   const { name } = columnTypeOf(engine).type
   if (name === 'text' || name === 'json' || engine === 'BIGNUM') return { name: 'native', engine }
   if (name === 'numeric') return { ...decimal(DECIMAL_DIGITS_MAX, 0), engine }
-  return engine === ENGINE_TYPES[name] ? { name } : { name, engine }
+  return engine === ENGINE_TYPES[name]
+    ? { name, size: declared?.size }
+    : { name, engine, size: declared?.size }
 }
 
 export const UNBOUNDED: SqlType = typeOfColumn(UNBOUNDED_NUMERIC)

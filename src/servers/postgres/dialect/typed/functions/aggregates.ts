@@ -58,12 +58,14 @@ export const AGGREGATE_RULES: Rules = {
   'stddev stddev_samp variance var_samp covar_pop covar_samp': SAME,
   'regr_avgx regr_avgy regr_sxy': SAME,
   'stddev_pop var_pop': spreadAround('avg'),
-regr_sxx: spreadAround('regr_avgx'),
-regr_syy: spreadAround('regr_avgy'),
-regr_count: (call) => castAs(plain(call), call.result),
+  regr_sxx: spreadAround('regr_avgx'),
+  regr_syy: spreadAround('regr_avgy'),
+  regr_count: (call) => castAs(plain(call), call.result),
   'corr regr_slope regr_intercept regr_r2': unlessConstant,
   'percentile_cont (float8,float8)': SAME,
-  'percentile_disc (float8,anyelement)': SAME,
+  // The two round the position otherwise, unless the fraction is exact as a float.
+  'percentile_disc (float8,anyelement)': (call) =>
+    Number.isInteger(Number(call.args[0].constant) * 1024) ? plain(call) : null,
   'row_number rank dense_rank percent_rank cume_dist ()': SAME,
   'ntile lag lead first_value last_value nth_value': SAME,
 }

@@ -10,7 +10,12 @@ export interface Regex {
   readonly hasSameExtent: boolean
 }
 
-const LETTERS = String.raw`\pL\p{Nl}`
+/** RE2 has no name for the signs that count as letters, such as the vowels of Indic scripts. */
+const SIGNS = Array.from({ length: 0xd800 }, (_, code) => String.fromCharCode(code))
+  .join('')
+  .match(/(?:(?!\p{L})\p{Alphabetic})+/gu)
+  ?.map((run) => `${run[0]}-${run.at(-1)}`)
+const LETTERS = `\\pL${SIGNS?.join('')}`
 const SPACES = String.raw`\s\v\x{1680}\x{2000}-\x{2006}\x{2008}-\x{200a}\x{2028}\x{2029}\x{205f}\x{3000}`
 /** RE2's own classes hold only ASCII. */
 const CLASSES: Readonly<Record<string, string>> = {

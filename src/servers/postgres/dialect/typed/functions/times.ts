@@ -17,6 +17,7 @@ function unitOf(call: Call): string | null {
   return UNITS.exec(name)?.[1] ?? null
 }
 
+const isInUtc = ({ context }: Call): boolean => context.timeZone === 'UTC' && !context.isStored
 const part = (unit: string): string => `date_part('${unit}', $1)`
 
 /** PostgreSQL gives a year of an interval 365.25 days. */
@@ -61,7 +62,13 @@ function truncate(call: Call): Value | null {
   const [[, time], unit] = [call.args, unitOf(call)]
   // PostgreSQL's centuries begin with the year 1.
   if (unit === null || /century|millennium/.test(unit)) return null
-  const template = `date_trunc('${unit}', $1)`
+  // DuckDB would lose the offset in the hour that a zone has twice.
+  const keepsOffset =
+    time.type.name === 'timestamptz' && /second|minute|hour/.test(unit) && !isInUtc(call)
+  const local = 'CAST($1 AS TIMESTAMP)'
+  const template = keepsOffset
+    ? `CASE WHEN isinf($1) THEN $1 ELSE make_timestamptz(epoch_us($1) - epoch_us(${local} - date_trunc('${unit}', ${local}))) END`
+    : `date_trunc('${unit}', $1)`
   return castAs(
     fill(unit === 'decade' ? inUsualYears(template, time) : template, time.sql),
     call.result,
@@ -147,9 +154,10 @@ const INTERVAL_QUOTIENT = `(date_trunc('day', $1) * (1 / $2)
   + to_microseconds(CAST(epoch_us($1 - date_trunc('day', $1)) / $2 AS BIGINT)))`
 
 /** PostgreSQL adds months, then days, then the time. Around a change of offset the order matters. */
-function addInZone({ name, args, context }: Call): string {
+function addInZone(call: Call): string {
+  const { name, args } = call
   const [time, span] = args[0].type.name === 'interval' ? [args[1], args[0]] : args
-  if (context.timeZone === 'UTC' && !context.isStored) return `(${time.sql} ${name} ${span.sql})`
+  if (isInUtc(call)) return `(${time.sql} ${name} ${span.sql})`
   const onCalendar = (moment: string, step: string): string =>
     `CASE WHEN ${step} = to_days(0) THEN ${moment} ELSE CAST(CAST(${moment} AS TIMESTAMP) ${name} ${step} AS TIMESTAMPTZ) END`
   const days = onCalendar(

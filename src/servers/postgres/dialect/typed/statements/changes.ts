@@ -1,4 +1,5 @@
 /** INSERT, UPDATE, DELETE and MERGE. */
+import { REPEATS_KEY } from '../../schema/upserts.ts'
 import { type Fields, listOf, unwrap } from '../../syntax/syntax-tree.ts'
 import { assign } from '../casts.ts'
 import { getColumn } from '../columns.ts'
@@ -12,7 +13,7 @@ import {
   valueOf,
 } from '../context.ts'
 import { conditionOf } from '../expressions.ts'
-import { isVolatile, nameSql } from '../sql-text.ts'
+import { isVolatile, nameSql, refusalSql } from '../sql-text.ts'
 import { fieldsOf, sqlOf, withColumns } from '../subqueries.ts'
 import type { Field } from '../types.ts'
 import { type From, fromOf, itemOf, tableOf, withFrom } from './from.ts'
@@ -90,7 +91,11 @@ function rowsSql(
   return `${namesSql(given)} VALUES ${tuples.map((tuple) => `(${tuple.join(', ')})`).join(', ')}`
 }
 
-function sourceSql({ cols, selectStmt }: Fields, table: From, scope: Scope): string {
+function sourceSql(
+  { cols, selectStmt, onConflictClause }: Fields,
+  table: From,
+  scope: Scope,
+): string {
   const [, select] = unwrap(selectStmt)
   if (Object.keys(select).every((name) => /^(?:valuesLists|op|limitOption)$/.test(name)))
     return rowsSql(cols, rowsOf(select), table, scope)
@@ -99,7 +104,24 @@ function sourceSql({ cols, selectStmt }: Fields, table: From, scope: Scope): str
   const assigned = withColumns(query, (value, at) =>
     assign(value, (columns[at] as Field).type, scope.context),
   )
-  return `${namesSql(columns)} (${sqlOf(assigned)})`
+  const { action, infer } = (onConflictClause ?? {}) as Fields
+  const key = action === 'ONCONFLICT_UPDATE' ? keyOf(infer, table) : []
+  if (key.length === 0 || !key.every((column) => columns.includes(column)))
+    return `${namesSql(columns)} (${sqlOf(assigned)})`
+  // DuckDB would keep the first row for each key, and drop the others.
+  const repeats = `EXISTS (SELECT 1 FROM rows_ GROUP BY ${namesSql(key)} HAVING count(*) > 1)`
+  const checked = `SELECT * FROM rows_ WHERE CASE WHEN ${repeats} THEN ${refusalSql(REPEATS_KEY)} ELSE true END`
+  return `${namesSql(columns)} (WITH rows_ ${namesSql(columns)} AS MATERIALIZED (${sqlOf(assigned)}) ${checked})`
+}
+
+/** Returns the columns that ON CONFLICT names. */
+function keyOf(infer: unknown, table: From): Field[] {
+  const target = (infer ?? {}) as Fields
+  expectOnly(target, 'indexElems')
+  return listOf(target['indexElems']).map((node) => {
+    expectOnly(unwrap(node)[1], 'name ordering nulls_ordering')
+    return targetOf(node, table)
+  })
 }
 
 function insertOf(fields: Fields, table: From, empty: Scope): readonly [string, Scope] {
@@ -108,6 +130,12 @@ function insertOf(fields: Fields, table: From, empty: Scope): readonly [string, 
   const scope = withFrom(empty, table)
   const conflict = fields['onConflictClause'] as Fields | undefined
   const source = sourceSql(fields, table, empty)
+  const hasRows = 'selectStmt' in fields && rowsOf(unwrap(fields['selectStmt'])[1]).length !== 1
+  if (conflict !== undefined && hasRows && 'returningClause' in fields)
+    scope.context.warns(
+      'DuckDB returns the rows of ON CONFLICT in another order',
+      'Match them by their keys, and not by their positions.',
+    )
   return [
     `INSERT INTO ${table.sql} ${source}${conflict ? conflictSql(conflict, table, scope) : ''}`,
     scope,
@@ -116,12 +144,7 @@ function insertOf(fields: Fields, table: From, empty: Scope): readonly [string, 
 
 function conflictSql(clause: Fields, table: From, outer: Scope): string {
   expectOnly(clause, 'action infer targetList whereClause')
-  const target = (clause['infer'] ?? {}) as Fields
-  expectOnly(target, 'indexElems')
-  const key = listOf(target['indexElems']).map((node) => {
-    expectOnly(unwrap(node)[1], 'name ordering nulls_ordering')
-    return targetOf(node, table)
-  })
+  const key = keyOf(clause['infer'], table)
   const start = ` ON CONFLICT ${key.length === 0 ? '' : `${namesSql(key)} `}DO`
   if (clause['action'] === 'ONCONFLICT_NOTHING') return `${start} NOTHING`
   const columns = table.columns.map((each) => ({ ...each, sql: `excluded.${nameSql(each.name)}` }))

@@ -4,7 +4,7 @@ import { type Fields, lastName, listOf, namesOf, unwrap } from '../../syntax/syn
 import type { Applied } from '../apply.ts'
 import { callOf } from '../calls.ts'
 import { unify } from '../casts.ts'
-import { findColumn, getColumn } from '../columns.ts'
+import { checkDistinct, findColumn, getColumn } from '../columns.ts'
 import { operate } from '../comparisons.ts'
 import {
   type Context,
@@ -73,6 +73,8 @@ export function tableOf(fields: Fields, scope: Scope): From {
   expectOnly(fields, 'catalogname schemaname relname inh relpersistence alias')
   const [own, name] = [String(fields['relname']), relationName(fields, scope.context)]
   const query = 'schemaname' in fields ? undefined : scope.queries.get(own)
+  if (query === undefined && !('schemaname' in fields))
+    checkDistinct(own, [...scope.queries.keys()])
   const columns = query ?? scope.context.relation(name).columns
   const alias = fields['alias'] as Fields | undefined
   if (query !== undefined || alias?.['colnames'] !== undefined)

@@ -5,7 +5,10 @@ import {
   readObjects,
 } from '../../../../../../src/servers/postgres/catalog/engine-objects.ts'
 import { planStatement } from '../../../../../../src/servers/postgres/dialect/plan-statement.ts'
-import { completeQuery, needsTables } from '../../../../../../src/servers/postgres/dialect/schema/complete-query.ts'
+import {
+  completeQuery,
+  needsTables,
+} from '../../../../../../src/servers/postgres/dialect/schema/complete-query.ts'
 import { probedTable } from '../../../../../../src/servers/postgres/dialect/schema/source.ts'
 import { translate } from '../../../../../../src/servers/postgres/dialect/schema/translate.ts'
 import { StatementText } from '../../../../../../src/servers/postgres/dialect/syntax/statement-text.ts'
