@@ -78,6 +78,7 @@ export class EngineProcess {
   #answeredMs: number
   #isPinged = false
   #reason: EndReason | null = null
+  #hasStarted = false
   #isEnded = false
   #stderr = ''
 
@@ -146,6 +147,10 @@ export class EngineProcess {
 
   get pid(): number | undefined {
     return this.#child.pid
+  }
+
+  get hasStarted(): boolean {
+    return this.#hasStarted
   }
 
   get isEnded(): boolean {
@@ -260,6 +265,7 @@ export class EngineProcess {
     this.#isPinged = false
     switch (message.kind) {
       case 'ready':
+        this.#hasStarted = true
         handleReady()
         return
       case 'answer':

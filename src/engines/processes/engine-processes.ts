@@ -35,6 +35,8 @@ const SMALL_BYTES = 64 << 20
 /** Each open database takes about 6 MB and two threads. Reopening one takes about 50 ms. */
 const OPEN_DATABASES_MAX = 32
 const OPENING_ATTEMPTS_MAX = 3
+/** The pause between processes that keep failing to start doubles within these bounds. */
+const START_PAUSE_MS = { min: 250, max: 2_000 } as const
 const IDLE_MS = 5 * 60_000
 const SWEEP_INTERVAL_MS = 30_000
 
@@ -58,6 +60,10 @@ export class EngineProcesses {
   readonly #isolated = new Set<string>()
   readonly #processes = new Set<EngineProcess>()
   #shared: EngineProcess | null = null
+  /** A process that was started ahead, and has no use yet. */
+  #spare: EngineProcess | null = null
+  #failedStarts: { readonly count: number; readonly atMs: number; readonly error: unknown } | null =
+    null
   #started = 0
   #sweep: Timer | null = null
 
@@ -107,6 +113,11 @@ export class EngineProcesses {
           )
       }
     }
+  }
+
+  /** Starts the next process before it is needed. It ends like any other if it stays idle. */
+  startAhead(): void {
+    if (this.#processes.size === 0) this.#spare = this.#fork()
   }
 
   /** The process that has the database open; null when none does. */
@@ -197,7 +208,20 @@ export class EngineProcesses {
     return this.#shared
   }
 
+  /** @throws MeshError ERR_NOT_SERVING during the pause after failed starts */
   #start(): EngineProcess {
+    const [spare, failed] = [this.#spare, this.#failedStarts]
+    this.#spare = null
+    if (spare?.isEnded === false) return spare
+    if (failed !== null && failed.count >= OPENING_ATTEMPTS_MAX) {
+      const { min, max } = START_PAUSE_MS
+      const pauseMs = Math.min(max, min * 2 ** (failed.count - OPENING_ATTEMPTS_MAX))
+      if (this.#deps.clock.nowMs() < failed.atMs + pauseMs) throw failed.error
+    }
+    return this.#fork()
+  }
+
+  #fork(): EngineProcess {
     const { nodeSocketPath, clock, log } = this.#deps
     const process = new EngineProcess({
       socketPath: socketPathBeside(nodeSocketPath, `e${++this.#started}`),
@@ -206,6 +230,13 @@ export class EngineProcesses {
       log,
     })
     this.#processes.add(process)
+    process.started.then(
+      () => (this.#failedStarts = null),
+      (error: unknown) => {
+        const count = (this.#failedStarts?.count ?? 0) + 1
+        this.#failedStarts = { count, atMs: clock.nowMs(), error }
+      },
+    )
     background(
       process.ended.then((reason) => {
         this.#processes.delete(process)
