@@ -76,6 +76,7 @@ const long = [
   'test/integration/engines/duckdb/served-file.test.ts',
   'test/integration/engines/duckdb/conflicts/{pairs,isolation}.test.ts',
   'test/integration/servers/postgres/isolation.test.ts',
+  'test/integration/databases/edited-file.test.ts',
   'test/integration/databases/file-owners.test.ts',
   'test/integration/databases/replication/*.test.ts',
   'test/integration/engines/processes.test.ts',

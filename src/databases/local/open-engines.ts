@@ -122,14 +122,18 @@ async function openDatabase(
     log,
   }
   const replica = await Replica.open({ path, role, tables, strict, follow, takeover }, replicaDeps)
+  // The process starts while coordination confirms the writer. The file stays closed, because its
+  // recovery would hide whether a replaced primary has unmerged commits.
+  if (replica.source?.history.isAgreed === true) processes.startAhead()
   return new ReplicatedEngine(replica, processes.classifier)
 }
 
 function specOf(
   { name, threads, memoryBytes, serveStaleMs }: DatabaseOptions,
-  { path, role, kind, bytes, tables, strict, isFollowed, owners, hasLease }: ServedFiles,
+  files: ServedFiles,
   { options, dataDir }: EnginesDeps,
 ): ConstructorParameters<typeof RemoteEngine>[0] {
+  const { path, role, kind, bytes, tables, strict, isFollowed, owners, hasLease } = files
   const database = {
     database: name,
     path,
@@ -153,6 +157,11 @@ function specOf(
     isReadOnly: kind !== 'duckdb',
     isStrict: strictTables(strict, tables),
     bytes,
-    options: () => ({ ...database, owners: owners?.(), commitsSchemaAlone: hasLease?.() === true }),
+    options: () => ({
+      ...database,
+      owners: owners?.(),
+      commitsSchemaAlone: hasLease?.() === true,
+      checkpointRecord: files.checkpointRecord?.() ?? null,
+    }),
   }
 }

@@ -24,7 +24,7 @@ export class SourceFault extends MeshError {
 export class OtherFileFault extends SourceFault {
   constructor(database: string, path: string) {
     super(
-      `${path} is not the file of ${database} that this node has written, or is an older one`,
+      `${path} is not the file of ${database} that this node has written, or is an older one, or another program has changed it`,
       `Put the right file back, or let a follower take over. To go on with this file and give up the other writes, run rdb db:promote ${database} --force on this node.`,
     )
   }

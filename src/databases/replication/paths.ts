@@ -12,6 +12,11 @@ export function historyPathOf(folder: string): string {
   return join(folder, 'source.json')
 }
 
+/** The file exists once a primary with a writer's record has opened the database. */
+export function checkpointRecordPathOf(folder: string): string {
+  return join(folder, 'checkpoint.json')
+}
+
 /** The file exists while a handover overrides the settings of the copy, or is not finished. */
 export function savedRolePathOf(folder: string): string {
   return join(folder, 'handover.json')

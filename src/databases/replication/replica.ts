@@ -52,6 +52,8 @@ export interface ServedFiles extends Pick<Description, 'kind' | 'tables' | 'stri
   readonly owners?: () => FileOwners
   /** Whether a follower may take over. Absent for followed files. */
   readonly hasLease?: () => boolean
+  /** See `DuckDbOptions.checkpointRecord`. Absent for followed files. */
+  readonly checkpointRecord?: () => string | null
 }
 
 /** The settings of a database. With `follow`, the others do not count. */
@@ -454,7 +456,9 @@ export class Replica implements Publisher {
     const inode = await inodeAt(path)
     const owners = (): FileOwners => ({ inode, others: this.#otherFiles() })
     const hasLease = (): boolean => this.lease?.isReleased === false
-    return { ...found, path, role, tables, strict, isFollowed: false, owners, hasLease }
+    const checkpointRecord = (): string | null => this.source?.checkpointRecord ?? null
+    const files = { ...found, path, role, tables, strict }
+    return { ...files, isFollowed: false, owners, hasLease, checkpointRecord }
   }
 
   #change(role: CopyRole, files: ServedFiles | null, retire: Retirement): void {

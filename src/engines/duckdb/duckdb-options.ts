@@ -37,6 +37,8 @@ export interface DuckDbOptions {
   readonly isFollowed?: boolean
   /** Each change of the schema commits as a checkpoint, so that a follower can have it at once. */
   readonly commitsSchemaAlone?: boolean
+  /** The path at which a primary records its checkpoints. It opens no file that has others. */
+  readonly checkpointRecord?: string | null
   readonly owners?: FileOwners | undefined
   /** Opens a database in memory instead of `path`. */
   readonly memory?: MemoryContent
@@ -70,6 +72,8 @@ export interface DuckDbEngine extends QueryEngine {
   advance?(): void
   /** Changes `DuckDbOptions.commitsSchemaAlone`. Only for a DuckDB file that is written. */
   commitSchemaAlone?(isOn: boolean): void
+  /** Changes `DuckDbOptions.checkpointRecord`, and records the open file as it is. */
+  recordCheckpoints?(path: string | null): Promise<void>
   /**
    * Resolves when no query reads the followed DuckDB file in this folder any more.
    * @param cancels ends those queries and transactions

@@ -45,6 +45,10 @@ export interface EngineCommands {
     }
     readonly gives: null
   }
+  recordCheckpoints: {
+    readonly takes: { readonly database: string; readonly path: string | null }
+    readonly gives: null
+  }
   schemaAlone: {
     readonly takes: { readonly database: string; readonly isOn: boolean }
     readonly gives: null

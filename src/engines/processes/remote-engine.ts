@@ -265,7 +265,7 @@ export class RemoteEngine implements QueryEngine {
   /** Makes later queries see the new state of a followed database. */
   async advance(): Promise<void> {
     const database = this.#key
-    await this.#askIfOpen((process) => process.ask('advance', { database }))
+    await this.#askIfStarted((process) => process.ask('advance', { database }))
     this.#handleWrite()
   }
 
@@ -274,12 +274,19 @@ export class RemoteEngine implements QueryEngine {
     await this.#askIfOpen((process) => process.ask('schemaAlone', { database: this.#key, isOn }))
   }
 
+  /** Tells an open database of a change of `DuckDbOptions.checkpointRecord`. */
+  async recordCheckpoints(path: string | null): Promise<void> {
+    const database = this.#key
+    await this.#askIfOpen((process) => process.ask('recordCheckpoints', { database, path }))
+  }
+
   /** Resolves when no query reads the earlier state of a followed database in this folder. */
   async untilReleased(folder: string, cancels = false): Promise<void> {
     const database = this.#key
     // Queries of data files look up their paths as they go, so each may read any recent state.
     if (this.isReadOnly) await this.#deps.processes.untilRunningEnd(database)
-    else await this.#askIfOpen((process) => process.ask('release', { database, folder, cancels }))
+    else
+      await this.#askIfStarted((process) => process.ask('release', { database, folder, cancels }))
   }
 
   /** See `DuckDbEngine.writtenBlocks`. Returns null while the database is closed. */
@@ -311,6 +318,11 @@ export class RemoteEngine implements QueryEngine {
     this.#isClosed = true
     this.#readiness.stop()
     await this.#deps.processes.close(this.#key)
+  }
+
+  /** A process that is still starting has read no file, so a follower need not wait for it. */
+  async #askIfStarted(ask: (process: EngineProcess) => Promise<unknown>): Promise<void> {
+    if (this.#deps.processes.openIn(this.#key)?.hasStarted === true) await this.#askIfOpen(ask)
   }
 
   /** A process that ends meanwhile has closed the database, too. */

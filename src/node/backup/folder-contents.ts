@@ -47,6 +47,7 @@ export const FOLDER_CONTENTS: Readonly<Record<string, FileClass>> = {
   'copies/*/handover.json': 'state',
   'copies/*/primary/': 'database',
   'copies/*/unmerged/': 'database',
+  'copies/*/checkpoint.json': 'recreated',
   'copies/*/synced.log': 'recreated',
   'copies/*/*/': 'recreated',
   'nodes.csv': 'recreated',

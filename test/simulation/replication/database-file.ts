@@ -3,7 +3,7 @@
  * content of a database is the number of its last commit, and each commit names the one before.
  */
 import { DUCKDB_HEAD_BYTES } from '../../../src/databases/replication/core/blocks.ts'
-import { addToChecksum, FIRST_SUM } from '../../../src/databases/replication/source/checksums.ts'
+import { addToChecksum, FIRST_SUM } from '../../../src/engines/duckdb/file/file-format.ts'
 
 export const HEADER_BYTES = DUCKDB_HEAD_BYTES / 3
 const BLOCK_BYTES = 1_024

@@ -136,6 +136,11 @@ export class SimulatedEngine {
     return Promise.resolve()
   }
 
+  /** No other program makes checkpoints here. */
+  recordCheckpoints(): Promise<void> {
+    return Promise.resolve()
+  }
+
   advance(): Promise<void> {
     this.#instance = null
     return Promise.resolve()

@@ -14,7 +14,7 @@ import type { Follower } from '../follower/follower.ts'
 import { Slot } from '../follower/slot.ts'
 import { digestOf, hashOf, withFile } from '../hashes.ts'
 import type { Replica } from '../replica.ts'
-import { readOrigin, writeHistory } from '../source/history-file.ts'
+import { readOrigin, removeCheckpointRecord, writeHistory } from '../source/history-file.ts'
 import { grantOf } from './saved-role.ts'
 
 const LOG_ENDINGS = ['.wal', '.wal.checkpoint', '.wal.recovery', '.wal.owner']
@@ -130,6 +130,7 @@ export class PrimaryFile {
   async install(replica: Replica, { follower, description, history }: Installation): Promise<void> {
     await this.syncPlace()
     await this.removeWork()
+    await removeCheckpointRecord(replica.folder)
     await writeHistory(replica.folder, { ...history, origin: await readOrigin(this.#path) })
     await replica.becomeSource(follower, description)
   }

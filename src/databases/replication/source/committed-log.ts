@@ -6,7 +6,7 @@
 import { hasCommitEnd } from '../../../engines/duckdb/file/log-file.ts'
 import { BLOCK_BYTES, type ByteRange } from '../core/blocks.ts'
 import { type OpenFile, readRecent } from '../hashes.ts'
-import { addToChecksum, FIRST_SUM } from './checksums.ts'
+import { addToChecksum, FIRST_SUM } from '../../../engines/duckdb/file/file-format.ts'
 
 export interface Commits {
   /** The end of the last whole commit; 0 without one. */

@@ -36,7 +36,8 @@ import {
   withOpen,
 } from '../hashes.ts'
 import type { Capture, CaptureDeps, Captured } from './capture.ts'
-import { checkpointOf, findDamaged, unsoundIn } from './checksums.ts'
+import { checkpointOf } from '../../../engines/duckdb/file/file-format.ts'
+import { findDamaged, unsoundIn } from './checksums.ts'
 import { type Commits, NO_COMMITS, readCommits } from './committed-log.ts'
 import { originOf } from './history-file.ts'
 

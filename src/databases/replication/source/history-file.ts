@@ -1,18 +1,19 @@
 /** The history of a source, and where its DuckDB file stands. */
-import { fstatSync } from 'node:fs'
+import { closeSync, existsSync, fstatSync, openSync, statSync } from 'node:fs'
 import { mkdir, realpath, rm, stat } from 'node:fs/promises'
 import * as z from 'zod'
 import { MeshError } from '../../../base/errors.ts'
 import { ignoreMissing } from '../../../base/files/atomic-write.ts'
 import { readJsonFile, writeJsonFile } from '../../../base/files/json-file.ts'
 import type { Log } from '../../../base/log.ts'
+import { hasForeignCheckpoint } from '../../../engines/duckdb/file/checkpoint-record.ts'
 import { DUCKDB_HEAD_BYTES } from '../core/blocks.ts'
 import type { History, Origin } from '../core/lineage.ts'
 import { exportTagOf } from '../export-tag.ts'
 import { hashOf, readRange, readRecent, withFile, withOpen } from '../hashes.ts'
-import { historyPathOf } from '../paths.ts'
+import { checkpointRecordPathOf, historyPathOf } from '../paths.ts'
 import { walPositionSchema, versionSchema } from '../wire/messages.ts'
-import { checkpointOf } from './checksums.ts'
+import { checkpointOf } from '../../../engines/duckdb/file/file-format.ts'
 
 const { identity, epoch, run, sequence, mark } = versionSchema.shape
 
@@ -71,6 +72,34 @@ export async function checkHistory(database: string, folder: string, log: Log): 
 export async function writeHistory(folder: string, history: History): Promise<void> {
   await mkdir(folder, { recursive: true, mode: 0o700 })
   await writeJsonFile(historyPathOf(folder), history)
+}
+
+/** Lets the engine open whichever file it finds next. */
+export async function removeCheckpointRecord(folder: string): Promise<void> {
+  const record = checkpointRecordPathOf(folder)
+  if (existsSync(record)) await rm(record, { force: true })
+}
+
+/**
+ * Returns a test for a checkpoint that another program has made in a DuckDB file. It reads a file
+ * that has passed only after a change, so that each commit can afford it.
+ */
+export function foreignCheckpointTest(path: string, folder: string): () => boolean {
+  const record = checkpointRecordPathOf(folder)
+  let passed = ''
+  return () => {
+    if (!existsSync(record)) return false
+    const { ino, ctimeNs } = statSync(path, { bigint: true })
+    const status = `${ino} ${ctimeNs}`
+    if (status === passed) return false
+    const file = openSync(path, 'r')
+    try {
+      if (!hasForeignCheckpoint(file, record)) passed = status
+      return status !== passed
+    } finally {
+      closeSync(file)
+    }
+  }
 }
 
 /** @param head the three headers of a DuckDB file */

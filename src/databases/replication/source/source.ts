@@ -12,6 +12,8 @@ import type { Log } from '../../../base/log.ts'
 import { Changes } from '../../../base/time/changes.ts'
 import type { Clock } from '../../../base/time/clock.ts'
 import { unlessAborted } from '../../../base/unless-aborted.ts'
+import { lastRecordedCheckpoint } from '../../../engines/duckdb/file/checkpoint-record.ts'
+import type { RemoteEngine } from '../../../engines/processes/remote-engine.ts'
 import { blockRange } from '../core/blocks.ts'
 import {
   firstRun,
@@ -25,9 +27,17 @@ import {
 import type { BlockPlace, Description, StateVersion, State } from '../core/state.ts'
 import { diskError, NoStateError, OtherFileFault, SourceFault } from '../follow-error.ts'
 import { digestOf } from '../hashes.ts'
+import { checkpointRecordPathOf } from '../paths.ts'
 import type { BlockQuestion, Publisher, StateAnswer, StateQuestion } from '../types.ts'
 import type { Capture, CaptureDeps } from './capture.ts'
-import { readHeaders, readHistory, readOrigin, writeHistory } from './history-file.ts'
+import {
+  foreignCheckpointTest,
+  readHeaders,
+  readHistory,
+  readOrigin,
+  removeCheckpointRecord,
+  writeHistory,
+} from './history-file.ts'
 
 export interface SourceDeps {
   readonly database: string
@@ -38,7 +48,7 @@ export interface SourceDeps {
   readonly description: Description
   readonly isWritable: boolean
   readonly capture: (deps: CaptureDeps) => Capture
-  readonly engine: CaptureDeps['engine']
+  readonly engine: () => RemoteEngine | null
   /** Whether a write may commit at any moment. */
   readonly isWriting: () => boolean
   readonly clock: Clock
@@ -56,6 +66,7 @@ export class Source implements Publisher {
   readonly #capture: Capture
   readonly #closing = new AbortController()
   readonly #changes: Changes
+  readonly #hasForeignCheckpoint: () => boolean
   #history: History
   #isSaved = false
   #saving: Promise<unknown> = Promise.resolve()
@@ -84,6 +95,7 @@ export class Source implements Publisher {
     this.#history = history
     this.#next = history.reserved + 1
     this.#changes = new Changes(deps.clock)
+    this.#hasForeignCheckpoint = foreignCheckpointTest(deps.path, deps.folder)
     this.#capture = deps.capture({
       ...deps,
       layout: deps.description,
@@ -97,10 +109,11 @@ export class Source implements Publisher {
    * @throws MeshError ERR_DATA_DIR_UNUSABLE
    */
   static async open(deps: SourceDeps): Promise<Source> {
-    const known = await readHistory(deps.folder)
+    const saved = await readHistory(deps.folder)
     const origin = deps.isWritable ? await readOrigin(deps.path) : null
     const identity = String(randomBytes(8).readBigUInt64BE())
-    if (known?.isAgreed === true && origin !== null && isOtherFile(known.origin, origin)) {
+    const known = saved && (await reconcile(saved, origin, deps))
+    if (known !== null && isRefused(known, origin, foreignCheckpointTest(deps.path, deps.folder))) {
       const source = new Source(deps, { ...known, completeAt: undefined })
       source.#noteOtherFile()
       return source
@@ -124,6 +137,12 @@ export class Source implements Publisher {
 
   get path(): string {
     return this.#deps.path
+  }
+
+  /** See `DuckDbOptions.checkpointRecord`. */
+  get checkpointRecord(): string | null {
+    const { isWritable, folder } = this.#deps
+    return isWritable && this.#history.isAgreed === true ? checkpointRecordPathOf(folder) : null
   }
 
   get description(): Description {
@@ -152,6 +171,11 @@ export class Source implements Publisher {
     return sequence === null ? this.#foundCompleteAt : { run: this.#history.run, sequence }
   }
 
+  /** Whether a write runs, or a state is being taken. */
+  get isBusy(): boolean {
+    return this.#taking !== null || this.#deps.isWriting()
+  }
+
   /** The time of the last failed attempt to take a state, whatever its reason. */
   get failedAtMs(): number {
     return this.#failedAtMs
@@ -169,16 +193,16 @@ export class Source implements Publisher {
   }
 
   /**
-   * Brings `fault` up to date by the headers of the file alone. It also saves a new checkpoint,
+   * Brings `fault` up to date without taking a state. It also saves a new checkpoint,
    * which the next start must know even if no follower has asked for a state.
    */
   async checkHeaders(): Promise<void> {
     const { origin: known, isAgreed } = this.#history
     try {
       const found = await readHeaders(this.#deps.path)
-      if (isAgreed !== true || found.head === known?.head) return
-      if (isOtherFile(known, found)) this.#noteOtherFile()
-      else if (this.#taking === null && !this.#needsRun)
+      if (isAgreed !== true) return
+      if (isOtherFile(known, found) || this.#hasForeignCheckpoint()) this.#noteOtherFile()
+      else if (found.head !== known?.head && this.#taking === null && !this.#needsRun)
         await this.#save((now) =>
           isOtherFile(now.origin, found) ? now : { ...now, origin: found },
         )
@@ -193,6 +217,9 @@ export class Source implements Publisher {
     await this.#taking?.catch(() => undefined)
     const origin = await readOrigin(this.#deps.path)
     await this.#save((history) => ({ ...nextRun(history, newRun(), origin), ended: [] }))
+    // The order matters: without the record, the old history would let followers take this file.
+    await removeCheckpointRecord(this.#deps.folder)
+    await this.#deps.engine()?.recordCheckpoints(this.checkpointRecord)
     this.#needsRun = false
     await this.check()
   }
@@ -204,7 +231,9 @@ export class Source implements Publisher {
 
   /** Saves `History.isAgreed`. @throws MeshError ERR_DATA_DIR_UNUSABLE */
   async setAgreed(isAgreed: History['isAgreed']): Promise<void> {
+    if (this.checkpointRecord === null) await removeCheckpointRecord(this.#deps.folder)
     await this.#save((history) => ({ ...history, isAgreed }))
+    await this.#deps.engine()?.recordCheckpoints(this.checkpointRecord)
   }
 
   /** Call it after each write, before its client hears of it. */
@@ -289,7 +318,7 @@ export class Source implements Publisher {
     try {
       const known = this.#history.origin
       const found = isWritable ? await readOrigin(path) : null
-      const isOther = this.#history.isAgreed === true && found !== null && isOtherFile(known, found)
+      const isOther = isRefused(this.#history, found, this.#hasForeignCheckpoint)
       const origin = isOther || isBreak(known, found) ? known : found
       const completeAt = origin === found ? this.completeAt : undefined
       await this.#save((history) => ({ ...history, origin, completeAt, reserved: this.#next }))
@@ -327,8 +356,7 @@ export class Source implements Publisher {
     this.#isPromised = false
     this.#changedAtMs = null
     const { files, origin } = await this.#capture.take(this.#suspects.splice(0))
-    if (this.#history.isAgreed === true && origin && isOtherFile(this.#history.origin, origin))
-      throw this.#noteOtherFile()
+    if (isRefused(this.#history, origin, this.#hasForeignCheckpoint)) throw this.#noteOtherFile()
     this.#fault = this.#failure = null
     const last = this.state
     const digest = files === last?.files ? last.digest : digestOf(files)
@@ -379,6 +407,33 @@ export class Source implements Publisher {
     this.#saving = Promise.allSettled([saved])
     return saved
   }
+}
+
+/** Brings the history and the engine's record of checkpoints together. Either may be ahead. */
+async function reconcile(
+  history: History,
+  found: Origin | null,
+  deps: SourceDeps,
+): Promise<History> {
+  const { folder, path } = deps
+  const { origin: known, isAgreed } = history
+  const recorded = lastRecordedCheckpoint(checkpointRecordPathOf(folder))
+  if (recorded === null || known === null || found === null) return history
+  // A release that keeps no such record may have served the file meanwhile.
+  if (isAgreed !== true || recorded < known.mark.checkpoints) {
+    await removeCheckpointRecord(folder)
+    return history
+  }
+  const isLater = found.mark.checkpoints > known.mark.checkpoints
+  if (!isLater || foreignCheckpointTest(path, folder)()) return history
+  // The engine has made this checkpoint, so a file with another inode was only moved.
+  return { ...history, origin: { ...known, inode: found.inode } }
+}
+
+/** Whether a primary with a writer's record has found a file that may lack its writes. */
+function isRefused(history: History, found: Origin | null, isForeign: () => boolean): boolean {
+  if (history.isAgreed !== true || found === null) return false
+  return isOtherFile(history.origin, found) || isForeign()
 }
 
 function newRun(): string {

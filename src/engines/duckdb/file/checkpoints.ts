@@ -7,6 +7,8 @@
  * column (schema-changes.ts). Such a commit waits until it is alone, and is written as a checkpoint
  * and not to the log, so that a kill leaves all of it or nothing. Nor is it enough for a follower,
  * so every change of the schema commits like that where a follower may have to take over.
+ *
+ * While checkpoints are recorded, this class also applies DuckDB's rule, to announce each of them.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
 import duckdb from '@duckdb/node-bindings'
@@ -19,6 +21,7 @@ import { engineThreads } from '../connections/engine-threads.ts'
 import type { WrittenSince } from '../duckdb-options.ts'
 import { runStatement } from '../raw-database.ts'
 import { type EngineFailure, readFailure } from '../sql-error.ts'
+import type { CheckpointRecord } from './checkpoint-record.ts'
 import type { FileWatch } from './file-watch.ts'
 import { WrittenBlocks } from './written-blocks.ts'
 
@@ -39,6 +42,9 @@ const MAKE_WAY_AGAIN_MS = 5_000
 const COLLECT_MS = 2_000
 /** Makes every commit go to the log, where a checkpoint then announces itself to the node. */
 const ALWAYS_LOG = `SET GLOBAL auto_checkpoint_skip_wal_threshold = ${Number.MAX_SAFE_INTEGER}`
+const NO_AUTOMATIC = "SET GLOBAL checkpoint_threshold = '1000TB'"
+const AUTOMATIC = 'RESET GLOBAL checkpoint_threshold'
+const LOG_BYTES_MAX = 16 * 2 ** 20
 const NOT_ALONE =
   'this change of the schema commits only while nothing else uses the database; it was rolled back'
 const POLL_MS = 10
@@ -49,6 +55,7 @@ export interface CheckpointsDeps {
   /** A connection for this class alone. */
   readonly connection: duckdb.Connection
   readonly watch: FileWatch
+  readonly record: CheckpointRecord
   /** Number of statements and transactions that use the database. */
   readonly users: () => number
   readonly onFailure: (failure: EngineFailure) => void
@@ -113,6 +120,17 @@ export class Checkpoints {
     })
   }
 
+  /** See `DuckDbOptions.checkpointRecord`. Never rejects. */
+  async recordAt(path: string | null): Promise<void> {
+    const { record } = this.#deps
+    await this.#committing
+    if (this.#isClosed || (path === null && !record.isKept)) return
+    await Promise.all([
+      this.#configure([path === null ? AUTOMATIC : NO_AUTOMATIC]),
+      record.keepAt(path),
+    ])
+  }
+
   /** Like `checkpoint`, but writes that keep overlapping do not prevent it. */
   async insist(): Promise<boolean> {
     await this.#committing
@@ -129,11 +147,11 @@ export class Checkpoints {
     if (this.#isClosed) return Promise.resolve(false)
     this.#isDue = true
     return this.#inTurn(async () => {
-      const { connection, watch, database, log, onFailure } = this.#deps
+      const { connection, watch, record, database, log, onFailure } = this.#deps
       if (!watch.mayCheckpoint()) return false
       this.#isDue = false
       try {
-        await watch.write(() => runStatement(connection, 'CHECKPOINT'))
+        await watch.write(() => record.announce(() => runStatement(connection, 'CHECKPOINT')))
         return true
       } catch (error) {
         const failure = readFailure(error)
@@ -150,7 +168,10 @@ export class Checkpoints {
    * operations short. Never rejects.
    */
   async catchUp(): Promise<void> {
-    const { users, onFailure } = this.#deps
+    const { users, watch, record, onFailure } = this.#deps
+    await record.catchUp()
+    if (record.isKept && this.#alone === null && watch.logBytes >= LOG_BYTES_MAX)
+      await this.insist()
     if (this.#isDue && this.#alone === null) await this.checkpoint()
     if (this.#isClosed || !this.#written.isOn || performance.now() < this.#collectAtMs) return
     if (!this.#isUsed && users() === 0) return
@@ -189,6 +210,7 @@ export class Checkpoints {
     this.#isClosed = true
     this.#endNodesHold?.()
     await this.#queue
+    await this.#deps.record.keepAt(null)
     duckdb.disconnect_sync(this.#deps.connection)
   }
 
@@ -206,8 +228,18 @@ export class Checkpoints {
   }
 
   async #commitAsCheckpoint(commit: () => Promise<void>): Promise<void> {
-    await this.#configure((name, value) => `SET GLOBAL ${name} = ${value}`)
-    await commit().finally(() => this.#configure((name) => `RESET GLOBAL ${name}`, ALWAYS_LOG))
+    const { record } = this.#deps
+    const settings = Object.entries(CHECKPOINT_SETTINGS)
+    await record.announce(async () => {
+      await this.#configure(settings.map(([name, value]) => `SET GLOBAL ${name} = ${value}`))
+      await commit().finally(() =>
+        this.#configure([
+          ...settings.map(([name]) => `RESET GLOBAL ${name}`),
+          ...(this.#written.isOn ? [ALWAYS_LOG] : []),
+          ...(record.isKept ? [NO_AUTOMATIC] : []),
+        ]),
+      )
+    })
     // DuckDB has used the log after all if the engine's own reads were in the way.
     if (await within(ALONE_WAIT_MS, () => this.checkpoint())) return
     throw new MeshError(
@@ -231,13 +263,8 @@ export class Checkpoints {
   }
 
   /** Only an invalidated database refuses, and the commit or checkpoint then reports that. */
-  #configure(
-    statement: (name: string, value: string) => string,
-    ifFollowed?: string,
-  ): Promise<void> {
+  #configure(sql: readonly string[]): Promise<void> {
     const { connection, onFailure } = this.#deps
-    const sql = Object.entries(CHECKPOINT_SETTINGS).map(([name, value]) => statement(name, value))
-    if (ifFollowed !== undefined && this.#written.isOn) sql.push(ifFollowed)
     return this.#inTurn(() =>
       runStatement(connection, sql.join('; ')).catch((error: unknown) => {
         onFailure(readFailure(error))

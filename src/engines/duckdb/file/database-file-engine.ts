@@ -17,6 +17,7 @@ import { Engine } from '../duckdb-engine.ts'
 import type { DuckDbOptions, WrittenSince } from '../duckdb-options.ts'
 import { type EngineFailure, readFailure, sqlError } from '../sql-error.ts'
 import type { StatementClassifier } from '../statements/classifier.ts'
+import type { CheckpointRecord } from './checkpoint-record.ts'
 import { Checkpoints, NotAloneError, within } from './checkpoints.ts'
 import type { FileWatch } from './file-watch.ts'
 import { logPathOf } from './log-file.ts'
@@ -24,6 +25,7 @@ import { isTemporary, kindOfWrite } from './schema-changes.ts'
 
 /** Kinds of error that never invalidate a database. */
 const HARMLESS = /^(?:Parser|Binder|Catalog|Constraint|Conversion|Permission)$/
+const MAY_CHECKPOINT = /\b(?:force_)?checkpoint"?\s*\(/i
 
 /** `schema`: a checkpoint follows the commit. `alone`: the commit is a checkpoint. */
 type CommitKind = 'rows' | 'schema' | 'alone'
@@ -34,6 +36,7 @@ export interface DatabaseFileDeps {
   /** A connection for checkpoints. */
   readonly connection: duckdb.Connection
   readonly watch: FileWatch
+  readonly record: CheckpointRecord
 }
 
 export class DatabaseFileEngine extends Engine {
@@ -42,6 +45,7 @@ export class DatabaseFileEngine extends Engine {
   /** See `DuckDbOptions.commitsSchemaAlone`. */
   commitsSchemaAlone = false
   readonly #options: DuckDbOptions
+  readonly #record: CheckpointRecord
   readonly #tables: DatabaseTables
   readonly #singleWrites: SingleWrites
   /** Ends the writes and transactions when the file is no longer served. */
@@ -56,13 +60,14 @@ export class DatabaseFileEngine extends Engine {
   #closed: Promise<void> | null = null
 
   constructor(options: DuckDbOptions, deps: DatabaseFileDeps) {
-    const { instance, classifier, connection, watch } = deps
+    const { instance, classifier, connection, watch, record } = deps
     // A computed column needs a transaction even where clients get none.
     const own = options.transactionsMax === 0 ? { ...options, transactionsMax: 1 } : options
     super(own, instance, classifier, null, options.role === 'primary' ? null : 'ERR_NOT_PRIMARY')
     const { database, log } = options
     this.#options = options
     this.watch = watch
+    this.#record = record
     this.#tables = new DatabaseTables({ database, instance, log, writes: () => this.writes })
     const users = (): number => this.#starting + this.counts().running + this.#transactions.size
     this.#singleWrites = new SingleWrites({
@@ -73,6 +78,7 @@ export class DatabaseFileEngine extends Engine {
       database,
       connection,
       watch,
+      record,
       log,
       users,
       onFailure: ({ kind }) => background(this.#checkValidity(kind)),
@@ -115,7 +121,9 @@ export class DatabaseFileEngine extends Engine {
     const ended = AbortSignal.any([signal, this.#leaving.signal])
     const write = { ...request, sql: withoutForce(sql), signal: ended }
     const result = await this.#singleWrites.run(signal, (seniority) =>
-      this.#start('write', signal, () => this.#commit(() => super.execute(write, seniority))),
+      this.#start('write', signal, () =>
+        this.#commit(() => this.#announced(write, () => super.execute(write, seniority))),
+      ),
     )
     if (kind === 'schema') await this.checkpoints.checkpoint()
     return result
@@ -172,6 +180,13 @@ export class DatabaseFileEngine extends Engine {
     } finally {
       this.#starting--
     }
+  }
+
+  /** Runs a statement, and announces the checkpoint that it may ask for. */
+  #announced<T>({ sql }: EngineRequest, work: () => Promise<T>): Promise<T> {
+    if (!this.#record.isKept) return work()
+    const isCheckpoint = ['CHECKPOINT', 'FORCE'].includes(firstWord(sql, 'duckdb'))
+    return isCheckpoint || MAY_CHECKPOINT.test(sql) ? this.#record.announce(work) : work()
   }
 
   #kindOf(request: EngineRequest): CommitKind {
@@ -234,7 +249,9 @@ export class DatabaseFileEngine extends Engine {
       execute: async (request) => {
         if (this.#leaving.signal.aborted || this.watch.change() !== null) await checkServed()
         if (mayWrite) kinds.add(this.#kindOf(request))
-        return await this.#checked(() => run(() => transaction.execute(request)))
+        return await this.#checked(() =>
+          run(() => this.#announced(request, () => transaction.execute(request))),
+        )
       },
       commit: async () => {
         await checkServed()
@@ -283,6 +300,7 @@ export class DatabaseFileEngine extends Engine {
           details: { database, started: 'unknown' },
         },
       )
+    await this.#record.catchUp()
     if (outcome.status === 'fulfilled') return outcome.value
     const error: unknown = outcome.reason
     // A commit may be in the log although the checkpoint that it began has failed.

@@ -18,14 +18,13 @@ import {
   writeFileSync,
 } from 'node:fs'
 import { dirname } from 'node:path'
+import { HEAD_BYTES } from './file-format.ts'
 import { claimFile, type FileUse, inodeOf } from './file-owners.ts'
 import { type FileId, isSameFile, type LogOwner, logPathOf, ownerPathOf } from './log-file.ts'
 
 /** `replaced`: the path leads to another file, or to none. `touched`: only the time is new. */
 export type FileChange = 'replaced' | 'overwritten' | 'touched'
 
-/** The three headers. Each block after them begins with its checksum. */
-export const HEADER_BYTES = 3 * 4096
 const BLOCK_BYTES = 256 << 10
 const BLOCKS_SAMPLED = 64
 
@@ -71,6 +70,15 @@ export class FileWatch {
     this.#stamp = stampOf(stats)
     this.#fingerprint = this.#readFingerprint()
     this.adoptLog()
+  }
+
+  /** For reading the file. Opening and closing another descriptor would drop DuckDB's lock. */
+  get descriptor(): number {
+    return this.#descriptor
+  }
+
+  get logBytes(): number {
+    return Number(statOf(logPathOf(this.realPath))?.size ?? 0)
   }
 
   get bytes(): number {
@@ -205,11 +213,11 @@ export class FileWatch {
   /** Hashes the size, the headers, and the checksums of some blocks. */
   #readFingerprint(): string {
     const { bytes: size } = this
-    const bytes = Buffer.alloc(HEADER_BYTES)
+    const bytes = Buffer.alloc(HEAD_BYTES)
     const hash = createHash('sha256').update(String(size))
-    hash.update(bytes.subarray(0, readSync(this.#descriptor, bytes, 0, HEADER_BYTES, 0)))
+    hash.update(bytes.subarray(0, readSync(this.#descriptor, bytes, 0, HEAD_BYTES, 0)))
     const step = Math.ceil(size / BLOCK_BYTES / BLOCKS_SAMPLED) * BLOCK_BYTES
-    for (let at = HEADER_BYTES; at < size; at += step)
+    for (let at = HEAD_BYTES; at < size; at += step)
       hash.update(bytes.subarray(0, readSync(this.#descriptor, bytes, 0, 8, at)))
     return hash.digest('hex')
   }

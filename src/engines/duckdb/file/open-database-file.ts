@@ -11,10 +11,12 @@ import { openDatabase, runStatement, strings } from '../raw-database.ts'
 import { readFailure } from '../sql-error.ts'
 import { StatementClassifier } from '../statements/classifier.ts'
 import { macroLookup } from '../statements/function-lookup.ts'
+import { CheckpointRecord, hasForeignCheckpoint } from './checkpoint-record.ts'
 import { CHECKPOINT_SETTINGS } from './checkpoints.ts'
 import { DatabaseFileEngine } from './database-file-engine.ts'
 import { checkNoLogElsewhere } from './file-owners.ts'
-import { FileWatch, HEADER_BYTES } from './file-watch.ts'
+import { HEAD_BYTES } from './file-format.ts'
+import { FileWatch } from './file-watch.ts'
 import {
   inspectLog,
   keepLogCopy,
@@ -27,6 +29,9 @@ import { LOGGING_SETTING, makeLoggable } from './written-blocks.ts'
 
 const USED_BYTES = `SELECT (used_blocks * block_size)::VARCHAR FROM pragma_database_size()
   WHERE database_name = current_database()`
+
+/** A recovery may finish an interrupted checkpoint, and make one of its own. */
+const RECOVERY_CHECKPOINTS = 2
 
 export interface FileOpening {
   readonly options: DuckDbOptions
@@ -45,7 +50,9 @@ export async function openDatabaseFile(opening: FileOpening): Promise<DatabaseFi
   const connections: duckdb.Connection[] = []
   try {
     watch = new FileWatch({ database, path, role })
-    instance = await openWithLog(opening, watch)
+    const record = await openRecord(opening, watch)
+    const open = openWithLog.bind(null, opening, watch)
+    instance = await (watch.owner === null ? open() : record.announce(open, RECOVERY_CHECKPOINTS))
     const connection = await duckdb.connect(instance)
     connections.push(connection)
     // DuckDB would remove whatever log lies at the path by then. `Checkpoints` looks first.
@@ -63,7 +70,7 @@ export async function openDatabaseFile(opening: FileOpening): Promise<DatabaseFi
       { database, path, kind: 'file', role, computingMax },
       `Database ${database} is open: ${path}.`,
     )
-    return new DatabaseFileEngine(options, { instance, classifier, connection, watch })
+    return new DatabaseFileEngine(options, { instance, classifier, connection, watch, record })
   } catch (error) {
     for (const connection of connections) duckdb.disconnect_sync(connection)
     if (instance !== undefined) duckdb.close_sync(instance)
@@ -79,6 +86,23 @@ export async function openDatabaseFile(opening: FileOpening): Promise<DatabaseFi
 }
 
 type Connection = duckdb.Connection
+
+async function openRecord(
+  { options, path }: FileOpening,
+  { descriptor }: FileWatch,
+): Promise<CheckpointRecord> {
+  const { database, checkpointRecord = null, log } = options
+  if (checkpointRecord !== null && hasForeignCheckpoint(descriptor, checkpointRecord))
+    throw pathError(
+      database,
+      `another program has changed or replaced ${path}.`,
+      `Put the right file back, or see rdb db:nodes ${database}.`,
+      path,
+    )
+  const record = new CheckpointRecord({ database, descriptor, log })
+  await record.keepAt(checkpointRecord)
+  return record
+}
 
 async function openWithLog(opening: FileOpening, watch: FileWatch): Promise<duckdb.Database> {
   const { options, path, spillDir } = opening
@@ -184,7 +208,7 @@ async function checkWhole(
   connection: Connection,
 ): Promise<void> {
   const [[used = '0'] = []] = await strings(await duckdb.query(connection, USED_BYTES))
-  const neededBytes = HEADER_BYTES + Number(used)
+  const neededBytes = HEAD_BYTES + Number(used)
   if (bytes >= neededBytes) return
   throw pathError(
     options.database,

@@ -44,6 +44,7 @@ export class ServedFile implements DuckDbEngine {
   #foreignLogSinceMs: number | null = null
   #openings = 0
   #commitsSchemaAlone: boolean
+  #checkpointRecord: string | null
   #isCatchingUp = false
   #isClosed = false
 
@@ -51,6 +52,7 @@ export class ServedFile implements DuckDbEngine {
     this.#options = options
     this.#path = path
     this.#commitsSchemaAlone = options.commitsSchemaAlone === true
+    this.#checkpointRecord = options.checkpointRecord ?? null
   }
 
   /** @throws MeshError ERR_DATABASE_PATH */
@@ -127,6 +129,12 @@ export class ServedFile implements DuckDbEngine {
   commitSchemaAlone(isOn: boolean): void {
     this.#commitsSchemaAlone = isOn
     if (this.#current !== null) this.#current.commitsSchemaAlone = isOn
+  }
+
+  async recordCheckpoints(path: string | null): Promise<void> {
+    this.#checkpointRecord = path
+    await Promise.allSettled([this.#switching])
+    await this.#usable()?.checkpoints.recordAt(path)
   }
 
   async close(): Promise<void> {
@@ -252,13 +260,14 @@ export class ServedFile implements DuckDbEngine {
   }
 
   async #open(): Promise<DatabaseFileEngine> {
-    const options = this.#options
+    const options = { ...this.#options, checkpointRecord: this.#checkpointRecord }
     const folder = await spillFolder(options)
     // Instances name their spill files alike, so those that run together need folders of their own.
     const isAlone = folder === '' || this.#retiring.size === 0
     const spillDir = isAlone ? folder : join(folder, String(this.#openings))
     const earlierLog = this.#earlierLog
     const engine = await openDatabaseFile({ options, path: this.#path, spillDir, earlierLog })
+    await engine.checkpoints.recordAt(this.#checkpointRecord)
     // Fixes the values that a replay has computed. After a fatal error it would fail again, as on
     // a full disk, and the database would serve no reads either.
     const isRecovered = this.role === 'primary' && engine.watch.owner !== null

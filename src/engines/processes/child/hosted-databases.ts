@@ -77,6 +77,10 @@ export class HostedDatabases {
       ;(await this.#engines.get(database))?.commitSchemaAlone?.(isOn)
       return null
     },
+    recordCheckpoints: async ({ database, path }) => {
+      await (await this.#engines.get(database))?.recordCheckpoints?.(path)
+      return null
+    },
     written: async ({ database, holdMs }) => {
       await this.#closing.get(database)
       return (await (await this.#engines.get(database))?.writtenBlocks?.(holdMs)) ?? null

@@ -1,9 +1,10 @@
 /** Real processes: two copies of a DuckDB file, and a third voter without data. */
 import { readdir, rename, rm } from 'node:fs/promises'
 import { join } from 'node:path'
-import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
+import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
 import type { GroupView } from '../../../../src/coordination/views.ts'
 import { connect } from '../../../../src/index.ts'
+import { convertDatabase } from '../../../../src/node/databases/convert-database.ts'
 import { collect } from '../../../support/collect.ts'
 import { type NodeProcess, TestMesh } from '../../../support/processes/nodes.ts'
 import { prepareFile } from '../../engines/duckdb/fixtures.ts'
@@ -157,6 +158,51 @@ describe('a primary with failover=auto and sync=1', () => {
     const counting = '/*+ rdb: consistency=strong */ SELECT count(*) FROM t WHERE n <= -20'
     expect(await vi.waitFor(() => ask(counting), PATIENT)).toBe('2')
     expect((await change())?.stdout).toContain('failover=manual, sync=1')
+  })
+
+  it('takes the first write right after db:create and db:register', async () => {
+    const rdb = async (...args: string[]) =>
+      expect(await nodes['a']?.rdb(args), args.join(' ')).toMatchObject({ code: 0 })
+    const client = await connect({ dataDir: nodes['a']?.dataDir ?? '' })
+    onTestFinished(() => client.close())
+    await prepareFile(join(mesh.folder, 'one.duckdb'), [])
+    const steps = [
+      ['register', 'one'],
+      ['create', 'two'],
+    ] as const
+    for (const [method, file] of steps) {
+      const path = join(mesh.folder, `${file}.duckdb`)
+      const settings = { failover: 'auto', sync: 1 }
+      const entry = { ...settings, path, role: 'primary' }
+      // The other voters answer late, so that the primary has to wait for its record.
+      const signalVoters = (signal: NodeJS.Signals) =>
+        ['b', 'witness'].map((name) => nodes[name]?.child.kill(signal))
+      signalVoters('SIGSTOP')
+      setTimeout(() => signalVoters('SIGCONT'), 900)
+      await nodes['a']?.ask(
+        method === 'create'
+          ? { method: 'database-create', name: 'fresh', path, settings }
+          : { method: 'database-register', name: 'fresh', entry, save: true },
+      )
+      const sql = 'CREATE OR REPLACE TABLE t (n INTEGER)'
+      await collect((await client.query(sql, { database: 'fresh' })).rows())
+      await rdb('db:unregister', 'fresh')
+    }
+  })
+
+  it('is followed again after db:convert with takeover off', { timeout: 200_000 }, async () => {
+    const { primary, follower } = await listedPair()
+    const rdb = async (...args: string[]) =>
+      expect(await nodes['witness']?.rdb(args), args.join(' ')).toMatchObject({ code: 0 })
+    await rdb('db:failover', 'sales', '--failover', 'manual', '--sync', '0')
+    nodes[primary]?.child.kill('SIGTERM')
+    await nodes[primary]?.exited
+    const own = join(nodes['b']?.dataDir ?? '', 'copies', 'sales', 'primary')
+    await convertDatabase(join(primary === 'a' ? mesh.folder : own, 'sales.duckdb'))
+    await start(primary)
+    await write(-30)
+    await rdb('db:failover', 'sales', '--sync', '1')
+    expect(await listedPair()).toEqual({ primary, follower })
   })
 
   it('serves nothing from a new disk under the old name, until an operator says so', async () => {
