@@ -1,6 +1,7 @@
 /**
  * Finds out whether a primary can write. After a failure it tests the file, the disk and the
- * engine, because a statement may also fail for reasons of its own.
+ * engine, because a statement may also fail for reasons of its own. A disk that hangs gives no
+ * failure, so it is also tested while the primary stays busy.
  */
 import { open, realpath, rm } from 'node:fs/promises'
 import { basename, dirname, join } from 'node:path'
@@ -16,6 +17,8 @@ const CHECK_MS = 500
 const FAILED_WRITE_MS = 4_000
 /** The size of the test write: a disk with less room cannot take a checkpoint. */
 const PROBE_BYTES = 2 ** 20
+/** A busy primary syncs a small file at this interval. Its disk hangs if that times out. */
+const HANG_PROBE = { intervalMs: 5_000, timeoutMs: 10_000, bytes: 512 } as const
 /** Errors that say nothing about the node. */
 const OF_CLIENTS: ReadonlySet<string> = new Set([
   'ERR_SQL',
@@ -41,6 +44,9 @@ export class FaultWatch {
   #failedWrite: { readonly fault: MeshError; readonly untilMs: number } | null = null
   #watching: Promise<void> | null = null
   #isSuspect = false
+  #hang: MeshError | null = null
+  #busySinceMs: number | null = null
+  #isProbingHang = false
 
   constructor(deps: FaultWatchDeps) {
     this.#deps = deps
@@ -48,7 +54,7 @@ export class FaultWatch {
 
   /** Why the primary cannot write; null if it can. */
   get fault(): MeshError | null {
-    return this.#deps.source.fault ?? this.#failedWrite?.fault ?? this.#found
+    return this.#deps.source.fault ?? this.#failedWrite?.fault ?? this.#found ?? this.#hang
   }
 
   /** Call it when the source or the engine may have changed. */
@@ -57,6 +63,7 @@ export class FaultWatch {
     const refusal = engine()?.refusal() ?? null
     if (refusal !== null) this.#noteFailedWrite(refusal)
     if ((refusal ?? source.fault ?? source.failure) !== null) this.#suspect()
+    this.#watchForHang()
   }
 
   /** Begins a check, unless the statement alone explains its error. */
@@ -74,6 +81,32 @@ export class FaultWatch {
     if (!isOfFile || !hasSuccessor() || this.#failedWrite !== null) return
     const fault = this.#diskFault(message)
     this.#failedWrite = { fault, untilMs: clock.nowMs() + FAILED_WRITE_MS }
+  }
+
+  /** Without a successor, a slow disk is better than no primary. */
+  #watchForHang(): void {
+    const { source, hasSuccessor, clock } = this.#deps
+    const nowMs = clock.nowMs()
+    const isWatched = source.isBusy && hasSuccessor() && !this.#isProbingHang
+    this.#busySinceMs = isWatched ? (this.#busySinceMs ?? nowMs) : null
+    if (nowMs - (this.#busySinceMs ?? nowMs) >= HANG_PROBE.intervalMs) background(this.#probeHang())
+  }
+
+  async #probeHang(): Promise<void> {
+    const { source, clock, onChange } = this.#deps
+    const { timeoutMs, bytes } = HANG_PROBE
+    this.#isProbingHang = true
+    this.#busySinceMs = null
+    const timer = clock.setTimer(timeoutMs, () => {
+      this.#hang = this.#diskFault(`its disk has not answered for ${timeoutMs / 1000} s`)
+      onChange()
+    })
+    // A disk that fails with an error also fails the write.
+    await Promise.allSettled([probeBeside(source.path, bytes)])
+    timer.cancel()
+    this.#hang = null
+    this.#isProbingHang = false
+    onChange()
   }
 
   #suspect(): void {
@@ -101,7 +134,7 @@ export class FaultWatch {
     if ((source.fault ?? source.failure) !== null) await source.check()
     else await source.checkHeaders()
     if (source.fault !== null) return null
-    const [written] = await Promise.allSettled([probeBeside(source.path)])
+    const [written] = await Promise.allSettled([probeBeside(source.path, PROBE_BYTES)])
     if (written.status === 'rejected') return this.#diskFault(errorMessage(written.reason))
     const [opened] = await Promise.allSettled([engine()?.open()])
     if (opened.status === 'fulfilled') return source.failure
@@ -121,12 +154,12 @@ export class FaultWatch {
 }
 
 /** Writes and syncs a file on the disk of another. @throws the file system's error */
-async function probeBeside(path: string): Promise<void> {
+async function probeBeside(path: string, bytes: number): Promise<void> {
   const real = await realpath(path)
   const probe = join(dirname(real), `.${basename(real)}.probe`)
   const file = await open(probe, 'w', 0o600)
   try {
-    await file.writeFile(Buffer.alloc(PROBE_BYTES, 1))
+    await file.writeFile(Buffer.alloc(bytes, 1))
     await file.datasync()
   } finally {
     await file.close()
