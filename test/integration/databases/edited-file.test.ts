@@ -1,5 +1,5 @@
 /** A primary with a writer's record, a real engine process, and DuckDB as the other program. */
-import { copyFile, mkdtemp, readFile, rename, rm, stat, writeFile } from 'node:fs/promises'
+import { copyFile, mkdtemp, open, readFile, rename, rm, stat, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
@@ -10,6 +10,7 @@ import { checkpointRecordPathOf } from '../../../src/databases/replication/paths
 import { readOrigin } from '../../../src/databases/replication/source/history-file.ts'
 import { openSource } from '../../../src/databases/replication/source/open-source.ts'
 import type { Source } from '../../../src/databases/replication/source/source.ts'
+import { FaultWatch } from '../../../src/databases/replication/takeover/fault-watch.ts'
 import { DUCKDB_VERSION } from '../../../src/engines/duckdb/version.ts'
 import { EngineProcesses } from '../../../src/engines/processes/engine-processes.ts'
 import { RemoteEngine } from '../../../src/engines/processes/remote-engine.ts'
@@ -173,6 +174,33 @@ describe('the file of a primary with a record', { timeout: 120_000 }, () => {
     await writeFile(checkpointRecordPathOf(folder), stale)
     await start()
     await expectServed()
+  })
+
+  it('is found damaged in a block that the engine has not written', async () => {
+    await run('CREATE TABLE big AS SELECT hash(n) AS h FROM range(500000) r(n)')
+    // The second state reads the blocks of that table once more.
+    await source.latest()
+    await source.check()
+    const file = await open(path, 'r+')
+    await file.write('damaged!', 2_000_000).finally(() => file.close())
+    await source.check()
+    expect(source.fault).toBeNull()
+    const closing = new AbortController()
+    const watch = new FaultWatch({
+      database,
+      source,
+      clock,
+      signal: closing.signal,
+      engine: () => engine,
+      hasSuccessor: () => true,
+      onChange: () => undefined,
+    })
+    await vi
+      .waitFor(() => {
+        watch.refresh()
+        expect(watch.fault?.message).toContain('is damaged: block 7')
+      }, PATIENT)
+      .finally(() => closing.abort())
   })
 
   it('may be converted while takeover is off', async () => {

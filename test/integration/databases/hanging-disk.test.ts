@@ -18,7 +18,7 @@ it('a busy primary has a fault while its disk hangs', async () => {
   const onChange = vi.fn()
   const watch = new FaultWatch({
     database: 'sales',
-    source: { path, isBusy: true, fault: null, failure: null } as Source,
+    source: { path, isBusy: true, state: null, fault: null, failure: null } as Source,
     engine: () => null,
     hasSuccessor: () => true,
     onChange,

@@ -186,8 +186,12 @@ export class Source implements Publisher {
     return this.#deps.isWriting() || (this.#writtenAt ?? 0) > sequence
   }
 
-  /** Tries to take a new state, so that `fault` and `failedAtMs` are up to date. */
-  async check(): Promise<void> {
+  /**
+   * Tries to take a new state, so that `fault` and `failedAtMs` are up to date.
+   * @param suspects blocks to read again
+   */
+  async check(suspects: readonly BlockPlace[] = []): Promise<void> {
+    this.#suspects.push(...suspects)
     this.handleChange()
     await Promise.allSettled([this.latest()])
   }

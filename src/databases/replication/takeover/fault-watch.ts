@@ -10,6 +10,7 @@ import { errorMessage, MeshError } from '../../../base/errors.ts'
 import { type Clock, pause } from '../../../base/time/clock.ts'
 import type { RemoteEngine } from '../../../engines/processes/remote-engine.ts'
 import { followError } from '../follow-error.ts'
+import { Scrubber } from '../source/scrubber.ts'
 import type { Source } from '../source/source.ts'
 
 const CHECK_MS = 500
@@ -40,6 +41,7 @@ export interface FaultWatchDeps {
 
 export class FaultWatch {
   readonly #deps: FaultWatchDeps
+  readonly #scrubber: Scrubber
   #found: MeshError | null = null
   #failedWrite: { readonly fault: MeshError; readonly untilMs: number } | null = null
   #watching: Promise<void> | null = null
@@ -50,6 +52,7 @@ export class FaultWatch {
 
   constructor(deps: FaultWatchDeps) {
     this.#deps = deps
+    this.#scrubber = new Scrubber(deps)
   }
 
   /** Why the primary cannot write; null if it can. */
@@ -64,6 +67,7 @@ export class FaultWatch {
     if (refusal !== null) this.#noteFailedWrite(refusal)
     if ((refusal ?? source.fault ?? source.failure) !== null) this.#suspect()
     this.#watchForHang()
+    if (this.fault === null) background(this.#scrubber.step())
   }
 
   /** Begins a check, unless the statement alone explains its error. */
