@@ -21,6 +21,7 @@ const FAULT_MS = 2_500
 const FAULT_MS_MAX = 10_000
 const RECOVERY_TIMEOUT_MS = 45_000
 const REPAIR_TIMEOUT_MS = 20_000
+const START_TIMEOUT_MS = 90_000
 const LAG_MS_MAX = 1_500
 
 interface Step {
@@ -50,7 +51,8 @@ async function play(run: Run): Promise<void> {
   clients.start([MIXED, MIXED, READER])
   await clients.untilWritten(HOSTS, 0)
   try {
-    let copied = await untilCopiesAreGood(run)
+    // All engines start now, which takes long on a busy machine.
+    let copied = await untilCopiesAreGood(run, START_TIMEOUT_MS)
     for (const [index, step] of [...steps.entries()].slice(settings.from - 1)) {
       const kind = `${step.name} at the ${step.at}`
       const label = `fault ${index + 1}, ${kind}`
@@ -185,14 +187,17 @@ function untilFollowed(site: Site): Promise<Parts> {
 }
 
 /** Waits until every copy has the writes that are acknowledged now, and returns those. */
-async function untilCopiesAreGood({ site, clients }: Run): Promise<Call[]> {
+async function untilCopiesAreGood(
+  { site, clients }: Run,
+  timeoutMs = REPAIR_TIMEOUT_MS,
+): Promise<Call[]> {
   const acknowledged = clients.calls.filter(({ outcome }) => outcome === 'done')
   for (const host of HOSTS) {
     const attempt = async (): Promise<void> => {
       const defect = await findDefect(site, host, acknowledged)
       if (defect !== null) throw new Error(defect)
     }
-    await eventually('good copies', attempt, REPAIR_TIMEOUT_MS)
+    await eventually('good copies', attempt, timeoutMs)
   }
   return acknowledged
 }
