@@ -304,6 +304,8 @@ export class EngineProcess {
   }
 
   #checkAnswers(): void {
+    // The start has a timeout of its own.
+    if (!this.#hasStarted) return
     const silentMs = this.#deps.clock.nowMs() - this.#answeredMs
     if (silentMs > HUNG_MS) this.kill(`did not answer for ${HUNG_MS / 1000} s`)
     else if (silentMs > PING_AFTER_MS && !this.#isPinged) {

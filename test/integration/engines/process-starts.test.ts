@@ -3,6 +3,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 import { silentLog as log } from '../../../src/base/log.ts'
+import { EngineProcess } from '../../../src/engines/processes/engine-process.ts'
 import { EngineProcesses } from '../../../src/engines/processes/engine-processes.ts'
 import { RemoteEngine } from '../../../src/engines/processes/remote-engine.ts'
 import { VirtualClock } from '../../support/clock.ts'
@@ -60,6 +61,16 @@ describe('the start of engine processes', () => {
     expect(await Promise.race([started, advanced.then(() => 'advanced')])).toBe('advanced')
     await engine.close()
     await opening
+  })
+
+  it('may take longer than a running process may be silent', async () => {
+    const socketPath = join(folder, 'slow.sock')
+    const slow = new EngineProcess({ socketPath, onReopened: () => undefined, clock, log })
+    slow.enter()
+    clock.advance(29_000)
+    const { isEnded } = slow
+    await slow.stop()
+    expect(isEnded).toBe(false)
   })
 
   it('uses the process that was started ahead', async () => {
