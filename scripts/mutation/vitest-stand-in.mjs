@@ -25,10 +25,13 @@ export function onTestFinished(cleanUp) {
 
 function withEach(define) {
   const each = (rows) => (name, run) => {
-    for (const row of rows) {
+    for (const [index, row] of rows.entries()) {
       const values = Array.isArray(row) ? row : [row]
       const shown = values.slice(0, name.match(/%[sidj]/g)?.length ?? 0)
-      const title = format(name, ...shown).replace(/\$(\w+)/g, (_, key) => row[key])
+      const title = format(name.replace('%#', index), ...shown).replace(
+        /\$(\w+)/g,
+        (_, key) => row[key],
+      )
       define(title, () => run(...values))
     }
   }
