@@ -15,6 +15,7 @@ function setUp(ofEngine: object | null = {}) {
   const check = (name: string) => () => Promise.resolve(checks.push(name))
   const source = {
     path: disk.put('shop.duckdb'),
+    state: null,
     fault: null as Error | null,
     failure: null as Error | null,
     check: check('file'),

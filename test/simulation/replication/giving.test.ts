@@ -105,8 +105,9 @@ describe('the preparation', () => {
 
   it('reports errors of the disk', async () => {
     const { log, follower, giving, prepare } = setUp()
-    follower.seed = follower.remove = fails
+    follower.seed = fails
     await expect(prepare()).rejects.toThrow('EIO')
+    follower.remove = fails
     await giving.close()
     expect(log.lines).toEqual([like(/Spare files of shop are left: EIO/)])
   })
@@ -156,6 +157,13 @@ describe('the pause', () => {
     follower.seed = () => Promise.resolve(++tries > 3)
     await expect(giving.pause(B)).rejects.toThrow('did not get the last state')
     expect([tries, gate.closedFor]).toEqual([3, null])
+  })
+
+  it('ends by itself after 15 s', async () => {
+    const { clock, gate, giving, pause } = setUp()
+    const id = await pause()
+    await clock.pass(15_000)
+    expect([gate.closedFor, await giving.commit(B, id)]).toEqual([null, { type: 'refused' }])
   })
 
   it('leaves no timer when the node stops', async () => {

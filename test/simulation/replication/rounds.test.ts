@@ -8,7 +8,7 @@ import { Receiver } from '../../../src/databases/replication/takeover/receiver.t
 import { Shipper } from '../../../src/databases/replication/takeover/shipper.ts'
 import { TailFile } from '../../../src/databases/replication/takeover/tail-file.ts'
 import { DriverClock, fake } from '../../support/drivers.ts'
-import { newFile } from './database-file.ts'
+import { entryOf, logHeaderOf, newFile } from './database-file.ts'
 
 const MIB = 2 ** 20
 
@@ -17,18 +17,22 @@ describe('the shipper', () => {
 
   /** The follower takes a second for each answer. */
   function setUp(answerAt: (seconds: number) => object) {
-    const clock = new DriverClock()
+    const [disk, clock] = [new LoneDisk(), new DriverClock()]
     const asked: string[] = []
     const ask = ({ type }: { type: string }) => {
       clock.advance(1_000)
       return Promise.resolve({ type: 'held', sequence: 5, place, ...answerAt(asked.push(type)) })
     }
     const source = {
-      path: new LoneDisk().put('shop.duckdb'),
+      path: disk.put('shop.duckdb'),
       history: { run: 'run' },
       position: () => ({ sequence: 5 }),
     }
-    return { asked, shipper: new Shipper(fake({ database: 'shop', source, link: { ask }, clock })) }
+    return {
+      disk,
+      asked,
+      shipper: new Shipper(fake({ database: 'shop', source, link: { ask }, clock })),
+    }
   }
 
   it.each([
@@ -48,6 +52,20 @@ describe('the shipper', () => {
     )
     for (let round = 0; round < 4; round++) await shipper.ship()
     expect(asked).toEqual(['state', 'log', 'log', 'state', 'state'])
+  })
+
+  it.each([
+    [0, ['state', 'log']],
+    [1, ['state', 'log', 'state']],
+  ])('counts a commit as shipped only if no byte is missing: %i', async (missing, questions) => {
+    const log = Buffer.concat([logHeaderOf(0), entryOf('rows'), entryOf('commit')])
+    const { disk, asked, shipper } = setUp((seconds) =>
+      seconds === 1 ? {} : { place: { ...place, logBytes: log.length - missing } },
+    )
+    await shipper.ship()
+    disk.put('shop.duckdb.wal', log)
+    await shipper.ship()
+    expect(asked).toEqual(questions)
   })
 
   it('refuses an answer to another question', async () => {

@@ -197,6 +197,17 @@ describe('an undecided offer', () => {
     expect(disk.text('.shop.duckdb.handover/shop.duckdb')).toBe('data')
   })
 
+  it('names the new work file before it places it, if the first one was lost', async () => {
+    const { disk, clock, replica, answers, taking } = setUp(UNDECIDED)
+    await clock.timed(taking.take(false))
+    disk.remove(`${disk.path}/.shop.duckdb.handover`)
+    answers['commit'] = { type: 'granted', history: {} }
+    Object.assign(replica, { folder: disk.path, becomeSource: done })
+    expect(await clock.timed(taking.take(true))).toEqual({ ms: 500, value: true })
+    const inode = String(disk.get(replica.primaryPathOf()).number)
+    expect(replica.savedRole).toMatchObject({ offer: { id: 'id', inode } })
+  })
+
   it('ends when a takeover promotes the copy', async () => {
     const { clock, replica, taking } = setUp(UNDECIDED)
     clock.setTimer(100, () => Object.assign(replica, { follower: null, role: 'primary' }))
@@ -220,6 +231,12 @@ describe('a primary that has stepped aside', () => {
     const { clock, replica, orders, take, steps } = besideFaultyPrimary()
     clock.setTimer(700, () => (replica.role = 'primary'))
     expect([await take(), orders.at(-1), steps()]).toEqual([{ ms: 1_000 }, true, ''])
+  })
+
+  it('counts as taken over if that happens at the last moment', async () => {
+    const { clock, replica, take } = besideFaultyPrimary()
+    clock.setTimer(29_900, () => (replica.role = 'primary'))
+    expect(await take()).toEqual({ ms: 30_000 })
   })
 
   it('is given up 30 s after the last new command', async () => {

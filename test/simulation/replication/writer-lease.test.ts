@@ -37,6 +37,7 @@ function setUp(policy = SYNC, history: { isAgreed?: boolean } = { isAgreed: true
   const source = {
     path: new LoneDisk().put('shop.duckdb'),
     history: { identity: '1', epoch: 2, run: 'run', ...history },
+    state: null,
     fault: null as MeshError | null,
     failure: null,
     failedAtMs: -Infinity,
@@ -197,6 +198,14 @@ describe('a commit without a follower, with withoutFollower=block', () => {
 })
 
 describe('a fault', () => {
+  it('is found without any write, if the source fails to give a state', async () => {
+    const { clock, source, lease, start } = setUp()
+    await start()
+    Object.assign(source, { failure: gone })
+    await clock.pass(1_000)
+    expect(lease.fault).toBe(gone)
+  })
+
   it('holds the writes until it has passed, and is logged once', async () => {
     const { clock, log, source, holds, lease, start } = setUp()
     await start()
