@@ -6,7 +6,7 @@ import { LruMap } from '../../../base/core/lru-map.ts'
 import { MeshError } from '../../../base/errors.ts'
 import { StatementParser } from '../../../engines/postgres/statements/statement-parser.ts'
 import { cannotDescribe } from '../../../query-protocol/description.ts'
-import { columnsMark } from '../../../sql/column-marks.ts'
+import { COLUMNS_CHANGED, columnsMark } from '../../../sql/column-marks.ts'
 import { firstWord } from '../../../sql/statements.ts'
 import { objectsQuery, TABLE_LISTS } from '../catalog/engine-objects.ts'
 import type { Catalog, CatalogSession, StatementPlan } from '../catalog/types.ts'
@@ -43,6 +43,8 @@ const CACHED_MAX = 1024
 /** The cached statements have at most this many characters together. Their trees are far larger. */
 const CACHED_CHARACTERS_MAX = 1 << 20
 const STATEMENT_CHARACTERS_MAX = 16_384
+/** Copies that lag may disagree for a moment about the columns of a table. */
+const PLANS_MAX = 4
 const VERSION = '15.0'
 
 interface Statement extends Parsed {
@@ -120,6 +122,23 @@ export class Planner {
     if (plan.kind === 'catalog' || plan.change !== undefined) return plan
     const qualified = await this.#qualified(plan.sql)
     return qualified === plan.sql ? plan : { ...plan, sql: qualified, originOf: () => 0 }
+  }
+
+  /** Uses the plan of a statement, and plans again if the engine has found other columns. */
+  async withPlan<T>(
+    sql: string,
+    request: PlanRequest,
+    use: (plan: StatementPlan) => Promise<T>,
+  ): Promise<T> {
+    for (let count = 1; ; count++) {
+      try {
+        return await use(await this.plan(sql, request))
+      } catch (error) {
+        const isStale = error instanceof MeshError && error.details['kind'] === COLUMNS_CHANGED
+        if (!isStale || count === PLANS_MAX) throw error
+        this.types.forget()
+      }
+    }
   }
 
   async #plan(sql: string, request?: PlanRequest): Promise<StatementPlan> {

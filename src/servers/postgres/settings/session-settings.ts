@@ -159,6 +159,15 @@ export class SessionSettings {
     return level === 'warning' || level === 'error' ? [] : warnings.map(warningNotice)
   }
 
+  /** Returns the warnings for differences from PostgreSQL, unless the client wants errors only. */
+  warningsOf(
+    differences: ReadonlyArray<{ readonly message: string; readonly hint?: string }> = [],
+  ): ReportFields[] {
+    if (this.#valueOf('client_min_messages') === 'error') return []
+    const head = { S: 'WARNING', V: 'WARNING', C: '01000' }
+    return differences.map(({ message, hint }) => ({ ...head, M: message, H: hint }))
+  }
+
   /** Remembers where a query ran. Returns the notice for a client that wants one, or null. */
   handleRoute(report: RouteReport): ReportFields | null {
     this.#mesh.handleRoute(report)

@@ -1,4 +1,4 @@
-/** Translates the expressions in the definition of a table: defaults, checks, keys and conversions. */
+/** Translates the expressions of a table: defaults, checks, keys and conversions. */
 import type { Fields } from '../syntax/syntax-tree.ts'
 import { nameParts, type StatementText } from '../syntax/statement-text.ts'
 import { assign, convert, settle } from '../typed/casts.ts'

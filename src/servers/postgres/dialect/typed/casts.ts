@@ -155,7 +155,7 @@ export function assign(value: Value, column: SqlType, context: Context): Value {
   return castAs(fill(template, sql), column)
 }
 
-/** Returns the type to which PostgreSQL brings the branches of CASE or UNION. @throws NotPostgres */
+/** Returns the type that PostgreSQL gives the branches of CASE or UNION. @throws NotPostgres */
 export function commonType(types: readonly SqlType[]): SqlType {
   const known = types.filter(({ name }) => name !== 'unknown')
   return known.reduce((common, type) => {
@@ -191,7 +191,7 @@ export function settle<Settled extends Value>(value: Settled, context: Context):
   return value.type.name === 'unknown' ? { ...value, ...readAs(value, TEXT, context) } : value
 }
 
-/** Records a difference unless DuckDB sorts and groups the values of this type as PostgreSQL does. */
+/** Records a difference unless DuckDB sorts and groups this type as PostgreSQL does. */
 export function expectSortable({ type, items }: Value, context: Context): void {
   const { name, declared } = itemOf(type)
   if (name === 'record') for (const item of items ?? []) expectSortable(item, context)

@@ -1,4 +1,4 @@
-/** The types that PostgreSQL gives to expressions, and the types of DuckDB that hold their values. */
+/** The types that PostgreSQL gives to expressions, and the types of DuckDB that hold them. */
 import { columnTypeOf } from '../../catalog/engine-types.ts'
 import { UNBOUNDED_NUMERIC } from '../../encoding/literals.ts'
 import type { DeclaredType } from '../schema/tables.ts'
@@ -14,9 +14,9 @@ export interface SqlType {
   readonly name: string
   /** DuckDB's type, where the name does not imply it. For an array, that of its items. */
   readonly engine?: string | undefined
-  /** The size of the DECIMAL that holds a `numeric`. Without it, a DOUBLE approximates the value. */
+  /** The size of the DECIMAL that holds a `numeric`. Without it, a DOUBLE approximates it. */
   readonly digits?: Digits | undefined
-  /** The value is PostgreSQL's, but not its text: the zeros after a number, or the spaces in JSON. */
+  /** The value is PostgreSQL's, but not its text: zeros after a number, or spaces in JSON. */
   readonly hasOtherText?: boolean | undefined
   /** The name that the client gave, such as `bpchar` or `inet`. */
   readonly declared?: string | undefined

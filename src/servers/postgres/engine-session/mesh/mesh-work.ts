@@ -11,12 +11,11 @@ import { withDeadline } from '../../../../base/time/with-deadline.ts'
 import { MeshError, notStarted } from '../../../../base/errors.ts'
 import { readOnlyTransactionError } from '../../../../engines/engine-errors.ts'
 import { isWriteForbidden } from '../../../../query-protocol/core/client-rights.ts'
-import { COLUMNS_CHANGED } from '../../../../sql/column-marks.ts'
 import { findHintComments } from '../../../../sql/hint-comments.ts'
 import { decodeHints, type RouteHints } from '../../../../sql/hints.ts'
 import { CURRENT_MARK, SERIALIZABLE_MARK } from '../../../../sql/isolation-marks.ts'
 import { firstWord } from '../../../../sql/statements.ts'
-import type { ReportFields, RowColumn } from '../../wire/server-messages.ts'
+import type { RowColumn } from '../../wire/server-messages.ts'
 import { TIMEOUT_MS_MAX } from '../../../../query-protocol/wire/messages.ts'
 import type { ColumnField } from '../../../../query-protocol/results/column-field.ts'
 import { openCatalog } from '../../catalog/catalog.ts'
@@ -47,8 +46,6 @@ import { readToEnd } from '../../../../query-protocol/results/encoded-result.ts'
 type WorkOf<Kind extends Work['kind']> = Extract<Work, { readonly kind: Kind }>
 
 const KEEP_ALIVE_MS = 10_000
-/** Copies that lag may disagree for a moment about the columns of a table. */
-const PLANS_MAX = 4
 const CHANGES_TABLES: ReadonlySet<string> = new Set(['CREATE', 'ALTER', 'DROP', 'COMMENT'])
 
 interface RunOptions {
@@ -196,10 +193,7 @@ export class MeshWork {
     return this.#locks.hasLocks ? { consistency: 'strong' } : {}
   }
 
-  /**
-   * Plans a statement of the client, and uses the plan. It plans again if the engine has found other
-   * columns than the plan assumed. `hinted` is the client's text with the hints.
-   */
+  /** Plans a statement of the client, and uses the plan. `hinted` is the text with its hints. */
   async #withPlan<T>(
     {
       sql,
@@ -225,15 +219,7 @@ export class MeshWork {
           signal,
         )
       }
-    for (let count = 1; ; count++) {
-      try {
-        return await use(await this.#planner.plan(sql, { ...client, asking }), signal)
-      } catch (error) {
-        const isStale = error instanceof MeshError && error.details['kind'] === COLUMNS_CHANGED
-        if (!isStale || count === PLANS_MAX) throw error
-        this.#planner.types.forget()
-      }
-    }
+    return await this.#planner.withPlan(sql, { ...client, asking }, (plan) => use(plan, signal))
   }
 
   #describe({ sql, typeIds = [] }: WorkOf<'describe'>): Promise<Description> {
@@ -255,19 +241,6 @@ export class MeshWork {
     )
   }
 
-  #warningsOf(
-    warnings: ReadonlyArray<{ readonly message: string; readonly hint?: string }> = [],
-  ): ReportFields[] {
-    if (this.#settings.get('client_min_messages') === 'error') return []
-    return warnings.map(({ message: M, hint: H }) => ({
-      S: 'WARNING',
-      V: 'WARNING',
-      C: '01000',
-      M,
-      H,
-    }))
-  }
-
   async #openPlan(
     { cursor, sql, parameters }: WorkOf<'open'>,
     plan: StatementPlan,
@@ -281,7 +254,7 @@ export class MeshWork {
       return {
         columns: [],
         notice: null,
-        warnings: this.#warningsOf(changed.map((message) => ({ message }))),
+        warnings: this.#settings.warningsOf(changed.map((message) => ({ message }))),
       }
     }
     const response = await this.#runPlan(sql, plan, parameters, signal)
@@ -291,7 +264,7 @@ export class MeshWork {
     if (this.#cursors.size === 1) this.#keepAlive()
     const { route } = response
     const warnings = [
-      ...this.#warningsOf(plan.warnings),
+      ...this.#settings.warningsOf(plan.warnings),
       ...this.#settings.noticesOf(response.warnings),
     ]
     const columns = await this.#catalog.withDeclaredTypes(sql, opened.columns)
@@ -307,7 +280,7 @@ export class MeshWork {
     return this.#withPlan(query, (plan) => this.#copyPlan(work, plan.kind === 'mesh' ? plan : null))
   }
 
-  /** @param plan the plan of the query in COPY, which is not rewritten again within another query */
+  /** @param plan the plan of the query in COPY, which must not be rewritten again */
   async #copyPlan(
     { cursor, statement, sql: hinted }: WorkOf<'copy-out'>,
     plan: StatementPlan | null,
@@ -326,7 +299,10 @@ export class MeshWork {
     return {
       columnCount,
       isBinary,
-      warnings: [...this.#warningsOf(plan?.warnings), ...this.#settings.noticesOf(warnings)],
+      warnings: [
+        ...this.#settings.warningsOf(plan?.warnings),
+        ...this.#settings.noticesOf(warnings),
+      ],
     }
   }
 

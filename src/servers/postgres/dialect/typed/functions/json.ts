@@ -21,11 +21,13 @@ function withQuotedNumbers(json: string): string {
   return String.raw`left(regexp_replace(${json} || ' 0', '${pattern}', '\1"${MARK}\2"', 'g'), -10)`
 }
 
-/** Returns the text of the part of a document at a path, with the spaces that `jsonb` has. */
-function partText(json: string, path: string): string {
-  const part = `json_extract(${withQuotedNumbers(json)}, ${path})`
-  const spaced = String.raw`left(regexp_replace(${part} || ',', '(?:${STRING}|[^",:])*[,:]', '\0 ', 'g'), -2)`
-  return String.raw`regexp_replace(${spaced}, '"${MARK}([^"]*)"', '\1', 'g')`
+/** Returns the text of the part of a document at a path. A part of `jsonb` always has spaces. */
+function partText({ sql: json, type }: Value, path: string): string {
+  const quoted = `json_extract(${withQuotedNumbers('$1')}, $2)`
+  const tight = String.raw`regexp_replace(${quoted}, '"${MARK}([^"]*)"', '\1', 'g')`
+  const spaced = String.raw`left(regexp_replace(${tight} || ',', '(?:${STRING}|[^",:])*[,:]', '\0 ', 'g'), -2)`
+  const asWritten = `CASE WHEN contains($1, ${tight}) THEN ${tight} ELSE ${spaced} END`
+  return fill(type.name === 'jsonb' ? spaced : asWritten, json, path)
 }
 
 /** Returns a text that two documents share if they are equal as `jsonb`. */
@@ -38,12 +40,12 @@ export function jsonKey({ sql }: Value): Value {
 function partAt({ args: [json], result }: Call, path: string): Value {
   if (isJson(result)) {
     const hasOtherText = json.type.name === 'json' || json.type.hasOtherText
-    return castAs(partText(json.sql, path), { ...result, hasOtherText })
+    return castAs(partText(json, path), { ...result, hasOtherText })
   }
   const sql = once(
     [json.sql],
     (document) =>
-      `CASE WHEN json_type(${document}, ${path}) IN ('DOUBLE', 'OBJECT', 'ARRAY') THEN ${partText(document, path)} ELSE json_extract_string(${document}, ${path}) END`,
+      `CASE WHEN json_type(${document}, ${path}) IN ('DOUBLE', 'OBJECT', 'ARRAY') THEN ${partText({ ...json, sql: document }, path)} ELSE json_extract_string(${document}, ${path}) END`,
   )
   return { sql, type: TEXT }
 }
@@ -92,7 +94,7 @@ const STRING_FORM = 'CAST(to_json($1) AS VARCHAR)'
 const TIME_FORM = String.raw`('"' || regexp_replace(regexp_replace($1, ' (\d)', 'T\1'), '(T.*[+-]\d\d)( BC)?$', '\1:00\2') || '"')`
 const FLOAT_FORM = `CASE WHEN $1 IN ('NaN', 'Infinity', '-Infinity') THEN '"' || $1 || '"' ELSE $1 END`
 
-/** Writes values as the text of `json` or of `jsonb`, which differ in spaces and the order of keys. */
+/** Writes values as the text of `json` or of `jsonb`, which has other spaces and sorted keys. */
 class JsonWriter {
   readonly #context: Context
   readonly #isBinary: boolean

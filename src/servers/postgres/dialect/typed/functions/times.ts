@@ -153,11 +153,12 @@ function parseTime(call: Call): Value | null {
 const INTERVAL_QUOTIENT = `(date_trunc('day', $1) * (1 / $2)
   + to_microseconds(CAST(epoch_us($1 - date_trunc('day', $1)) / $2 AS BIGINT)))`
 
-/** PostgreSQL adds months, then days, then the time. Around a change of offset the order matters. */
+/** PostgreSQL adds months, then days, then the time. DuckDB begins with the time. */
 function addInZone(call: Call): string {
   const { name, args } = call
   const [time, span] = args[0].type.name === 'interval' ? [args[1], args[0]] : args
-  if (isInUtc(call)) return `(${time.sql} ${name} ${span.sql})`
+  if (isInUtc(call))
+    return `CAST(CAST(${time.sql} AS TIMESTAMP) ${name} ${span.sql} AS TIMESTAMPTZ)`
   const onCalendar = (moment: string, step: string): string =>
     `CASE WHEN ${step} = to_days(0) THEN ${moment} ELSE CAST(CAST(${moment} AS TIMESTAMP) ${name} ${step} AS TIMESTAMPTZ) END`
   const days = onCalendar(
