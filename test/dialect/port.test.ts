@@ -69,7 +69,13 @@ describe.skipIf(postgresBin === null)('the port of a DuckDB database beside Post
 
   it("leaves DuckDB's own SQL to DuckDB", () =>
     withJudge(server, async ({ port }) => {
+      await port.require(`CREATE TABLE own AS FROM range(1) SELECT (2::hugeint << 125) + (2::hugeint << 124) AS huge,
+        '2024-01-01 00:00:00.123456789'::timestamp_ns AS ns, 'a'::enum('a') AS label`)
       const answers = {
+        "SELECT count(*) FROM own WHERE ns = '2024-01-01 00:00:00.123456789' AND huge > 0": '1',
+        "SELECT coalesce(label, 'none') FROM own": 'a',
+        "SELECT 1 WHERE regexp_matches('a', 'a')": '1',
+        "SELECT 'a' COLLATE nocase = 'A'": 't',
         'SELECT list_sum(ARRAY[1, 2])': '3',
         'SELECT round(1.25::float8, 1)': '1.3',
         'SELECT b FROM (SELECT 1 AS a, a + 1 AS b) q': '2',

@@ -1,5 +1,8 @@
 -- One statement a line, run in this order. A line `-- outcome` says what the port does from there on.
 -- equal
+CREATE TABLE early (at timestamptz(0), local timestamp(2))
+INSERT INTO early VALUES ('2024-01-01 00:00:00.6Z', '2024-01-01 00:00:00.1249')
+DROP TABLE early
 CREATE TYPE level AS ENUM ('low', 'medium', 'high')
 CREATE TABLE teams (id serial PRIMARY KEY, name varchar(20) UNIQUE, rating numeric(3,2), total numeric, tags text[] DEFAULT '{a,"b c"}', logo bytea DEFAULT '\x0102')
 CREATE TABLE items (id int PRIMARY KEY, team int REFERENCES teams ON DELETE CASCADE, name text CHECK (name NOT LIKE 'x\_%'), price numeric(10,2), weight float, stars int, level level CHECK (level >= 'low'), doc jsonb, at timestamptz, host inet, code char(2), half int GENERATED ALWAYS AS (stars / 2) STORED)
@@ -92,6 +95,21 @@ SET TIME ZONE 'America/New_York'
 SELECT date_trunc('hour', "createdAt"), date_trunc('second', "createdAt"), regexp_replace('किताब!', '\W', '', 'g') FROM "Log"
 SELECT 1.23456::numeric, substr('abc', -1, 3), current_user, '1' IN (1, '1'::text)
 SELECT round(sum(total * 2e5 * total) / sum(total), 2), 'ab'::char(2) = 'ab '::varchar FROM teams WHERE total < 1
+SELECT id % 2 AS "Id", count(*) FROM items GROUP BY "Id"
+SELECT -id AS "Id" FROM items ORDER BY id
+SELECT count(*) FROM generate_series(1, 500) WHERE floor(random() * 2) IN (0, 1) AND nullif(floor(random() * 2), 0) IS DISTINCT FROM 0
+SELECT round((doc->>'p')::numeric, 1), count(*) FROM items GROUP BY (doc->>'p')::numeric
+SELECT s::timestamp, s::timestamptz, s::date, s COLLATE "C" < 'a' FROM unnest('{2024-01-05T23:00:00-05:30,2024-01-05 10:00:00 UTC}'::text[]) s
+CREATE VIEW lowly AS SELECT id FROM items WHERE coalesce(level, 'medium') < 'high'
+ALTER TYPE level ADD VALUE 'extreme'
+CREATE TABLE lists AS SELECT ARRAY[1.5] AS numbers
+ALTER TABLE lists ADD few int[3], ADD at timestamptz(0)
+INSERT INTO lists VALUES ('{1.234}', '{1}')
+CREATE TABLE moments (at timestamptz(0) DEFAULT now())
+ALTER TABLE moments ALTER at TYPE timestamptz
+BEGIN
+INSERT INTO moments DEFAULT VALUES RETURNING at = now()
+ROLLBACK
 -- warned
 INSERT INTO "Log" (id) VALUES (9), (1) ON CONFLICT (id) DO UPDATE SET n = 5 RETURNING id
 SELECT avg(stars), 1 / 3.0 FROM items
@@ -131,3 +149,7 @@ INSERT INTO "Log" (id, n) VALUES (2, 1), (2, 900) ON CONFLICT (id) DO UPDATE SET
 INSERT INTO "Log" (id, n) SELECT 2, unnest(ARRAY[1, 900]) ON CONFLICT (id) DO UPDATE SET n = excluded.n WHERE excluded.n > "Log".n
 SELECT count(*) FROM (SELECT setval('teams_id_seq', 90)) q
 INSERT INTO stock (id) SELECT nextval('teams_id_seq') FROM items ORDER BY id DESC
+DELETE FROM stock WHERE EXISTS (SELECT FROM (SELECT 2 AS "ID") q WHERE "ID" = id)
+CREATE TABLE twins AS SELECT 1 AS a, 2 AS "A"
+SELECT CASE CASE CASE CASE CASE CASE CASE CASE CASE CASE CASE CASE id WHEN 1 THEN 2 WHEN 2 THEN 3 WHEN 3 THEN 1 END WHEN 1 THEN 2 WHEN 2 THEN 3 WHEN 3 THEN 1 END WHEN 1 THEN 2 WHEN 2 THEN 3 WHEN 3 THEN 1 END WHEN 1 THEN 2 WHEN 2 THEN 3 WHEN 3 THEN 1 END WHEN 1 THEN 2 WHEN 2 THEN 3 WHEN 3 THEN 1 END WHEN 1 THEN 2 WHEN 2 THEN 3 WHEN 3 THEN 1 END WHEN 1 THEN 2 WHEN 2 THEN 3 WHEN 3 THEN 1 END WHEN 1 THEN 2 WHEN 2 THEN 3 WHEN 3 THEN 1 END WHEN 1 THEN 2 WHEN 2 THEN 3 WHEN 3 THEN 1 END WHEN 1 THEN 2 WHEN 2 THEN 3 WHEN 3 THEN 1 END WHEN 1 THEN 2 WHEN 2 THEN 3 WHEN 3 THEN 1 END WHEN 1 THEN 2 WHEN 2 THEN 3 WHEN 3 THEN 1 END FROM items
+SELECT s::numeric FROM unnest('{0.1234567890123456}'::text[]) s

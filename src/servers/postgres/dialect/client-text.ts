@@ -65,10 +65,12 @@ function isLimitOfDuckDb(
   { typed, isParsed, warnings = [] }: StatementPlan,
 ): boolean {
   const { C: code = '', M: message = '' } = reportError(error, 0)
-  const missing = /Function with name (\w+) does not exist/.exec(message)?.[1]
+  const missing = /Function with name (\S+) does not exist/.exec(message)?.[1]
   if (missing !== undefined) return ROUTINES.has(missing)
   if (typed === undefined && warnings.length === 0) return isParsed === true && code === '42601'
-  if (/^(?:Parser|Binder)$/.test(String(error.details['kind']))) return LIMITS.test(code)
+  if (message.includes('"exception_type":"INTERNAL"')) return true
+  if (/^(?:Parser|Binder|Serialization)$/.test(String(error.details['kind'])))
+    return LIMITS.test(code)
   const isDoubted = warnings.some((each) => each.message !== APPROXIMATE && !each.isOfResult)
   return /^22(?!012)/.test(code) && (isDoubted || BEYOND_DUCKDB.test(message))
 }
@@ -77,7 +79,11 @@ function isLimitOfDuckDb(
 export function errorOfPlan(error: unknown, plan: StatementPlan): unknown {
   if (!(error instanceof MeshError && error.code === 'ERR_SQL' && isLimitOfDuckDb(error, plan)))
     return withClientPosition(error, plan)
-  return new SessionError('0A000', `DuckDB cannot run this statement: ${reportError(error, 0).M}`, {
-    hint: plan.warnings?.[0]?.hint ?? GENERAL_HINT,
-  })
+  return new SessionError(
+    '0A000',
+    `DuckDB cannot run this statement: ${reportError(error, 0).M?.replace(/,"stack_trace.*/, '')}`,
+    {
+      hint: plan.warnings?.[0]?.hint ?? GENERAL_HINT,
+    },
+  )
 }

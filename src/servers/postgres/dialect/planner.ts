@@ -245,6 +245,7 @@ export class Planner {
     }
     const environment = {
       ...sessionValues(facts),
+      characters: sql.length,
       relation: (name: string) => lookUp({ kind: 'relation', name }),
       type: (name: string) => lookUp({ kind: 'type', name }).columns[0]?.type ?? UNKNOWN,
     }

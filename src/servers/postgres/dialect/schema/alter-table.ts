@@ -163,7 +163,7 @@ const ACTIONS: Readonly<Record<string, Action>> = {
         : { sql: column.source ?? stored, type: typeOf(column) }
     const oldDefault =
       column.default === null || column.isGenerated ? null : castAs(column.default, typeOf(column))
-    const old = typeOf(column)
+    const [old, defaultBefore] = [typeOf(column), column.default]
     setType(definition, column, type, using - 1)
     checkRetyped(draft, table, column, old)
     const converted =
@@ -175,9 +175,15 @@ const ACTIONS: Readonly<Record<string, Action>> = {
       old.name !== typeOf(column).name &&
       !/^(?:int|text|enum)/.test(old.name) &&
       Number.isNaN(Number(column.default ?? 0))
-    if (isRecast) column.default = assignedSql(definition, oldDefault, column) ?? column.default
+    const isNow = /^(?:make_timestamptz\(+epoch_us\(now\(\)\).*|now\(\)|current_timestamp)$/i.test(
+      column.default ?? '',
+    )
+    if (isNow && typeOf(column).name.startsWith('timestamp') && old.size !== typeOf(column).size)
+      column.default = defaultOf(definition, column, null, 'now()')
+    else if (isRecast)
+      column.default = assignedSql(definition, oldDefault, column) ?? column.default
     const action = `ALTER ${sqlIdentifier(column.name)} TYPE ${column.type}`
-    if (hadCheck || (isRecast && oldDefault !== null)) draft.rebuild(table)
+    if (hadCheck || column.default !== defaultBefore) draft.rebuild(table)
     else
       changeOrRebuild(
         draft,

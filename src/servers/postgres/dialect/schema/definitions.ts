@@ -57,7 +57,7 @@ export function setType(definition: Definition, column: Column, type: Fields, la
   if (!isEnum && MISSING_TYPES.test(name))
     throw unsupported(`the type ${name}`, 'Use text, json or several columns instead.')
   column.type = text.changedFrom(startOf(text, type), last)
-  column.declared = undefined
+  column.declared = undefined as Column['declared']
   if (isEnum) column.declared = { ...named, isArray }
   else if (RECORDED_TYPES.has(name)) column.declared = { name, size, isArray }
   else if (TIME_TYPES.has(name) && size !== undefined) {
@@ -65,11 +65,13 @@ export function setType(definition: Definition, column: Column, type: Fields, la
     if (name !== 'timestamp') column.type = isArray ? `${name}[]` : name
   }
   if (size !== undefined && !isEnum) keepExact(draft, column, name, size)
-  if (draft.hasEngineRules && !isEnum) column.declared = undefined
+  if (draft.hasEngineRules && !isEnum && !column.declared?.isRounded) column.declared = undefined
   const respelled =
     name === 'numeric' && size === undefined ? UNBOUNDED_NUMERIC : (SERIALS[name] ?? FLOATS[name])
   if (respelled !== undefined)
     column.type = respelled + '[]'.repeat(listOf(type['arrayBounds']).length)
+  // PostgreSQL ignores the declared length of an array.
+  if (!draft.hasEngineRules) column.type = column.type.replace(/\[\d+\]$/, '[]')
   noteType(definition, column, type)
   if (isArray && size !== undefined && RECORDED_TYPES.has(name))
     draft.warnings.push(`the length of the items of column "${column.name}" is not checked`)
@@ -79,7 +81,9 @@ export function setType(definition: Definition, column: Column, type: Fields, la
 function keepExact(draft: Draft, column: Column, type: string, size: number): void {
   const isHonoured = size >= 6 || (type === 'timestamp' && size % 3 === 0)
   if (type !== 'bpchar' && type !== 'interval' && (!TIME_TYPES.has(type) || isHonoured)) return
-  if (draft.hasEngineRules)
+  if (draft.hasEngineRules && type.startsWith('timestamp') && column.declared?.isArray === false)
+    column.declared = { ...column.declared, isRounded: true }
+  else if (draft.hasEngineRules)
     draft.warnings.push(`the values of column "${column.name}" are neither padded nor rounded`)
   else if (column.declared?.isArray === false)
     column.declared = { ...column.declared, isExact: true }
@@ -152,7 +156,12 @@ export function defaultOf(
 ): string {
   const { type, declared } = column
   const isNow = /^\(*(?:now\(\)|current_timestamp(?:\(\d\))?)\)*$/i.test(value)
-  if (isNow && declared?.isExact === true && declared.name.startsWith('timestamp')) {
+  if (
+    isNow &&
+    declared !== undefined &&
+    (declared.isExact ?? declared.isRounded) &&
+    declared.name.startsWith('timestamp')
+  ) {
     const step = 10 ** (6 - (declared.size ?? 6))
     return `make_timestamptz((epoch_us(now()) + ${step / 2}) // ${step} * ${step})`
   }

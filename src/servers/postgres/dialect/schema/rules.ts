@@ -15,7 +15,8 @@ export function hasPostgresRules({ columns, constraints }: Table): boolean {
   return (
     columns.some(
       ({ sequence, declared }) =>
-        sequence !== undefined || (declared !== undefined && declared.schema === undefined),
+        sequence !== undefined ||
+        (declared !== undefined && (declared.schema ?? declared.isRounded) === undefined),
     ) || constraints.some(({ reference }) => (reference?.keptBy ?? 'engine') !== 'engine')
   )
 }

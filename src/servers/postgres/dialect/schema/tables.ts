@@ -30,6 +30,8 @@ export interface DeclaredType {
   readonly isArray: boolean
   /** Whether a check refuses the values that PostgreSQL would pad or round. */
   readonly isExact?: true
+  /** Marks the precision of a timestamp that was declared under DuckDB's rules. */
+  readonly isRounded?: true
   /** Schema of an enum. */
   readonly schema?: string | undefined
 }

@@ -33,7 +33,7 @@ const OTHERWISE =
 
 /** Whether a value of this type stands for a DuckDB type that counts or overflows otherwise. */
 function isStandIn(type: SqlType): boolean {
-  return type.engine !== undefined && /^_?(?:int\d|numeric)$/.test(type.name)
+  return type.engine?.endsWith('HUGEINT') === false && /^_?(?:int\d|numeric)$/.test(type.name)
 }
 
 /** Converts a value to the type that has this name. It ignores the size of `to`. */
@@ -95,7 +95,10 @@ function mapItems(array: Value, change: (item: Value) => Value): Value {
 /** Converts a value as `CAST` does, which cuts and rounds it to the size of the type. */
 export function cast(value: Value, to: SqlType, context: Context): Value {
   const converted = convert(value, to, context)
-  if (to.digits === undefined && to.size === undefined) return converted
+  const hasOtherUnit =
+    to.name === 'timestamp' && to.engine === undefined && converted.type.engine !== undefined
+  if (to.digits === undefined && to.size === undefined)
+    return hasOtherUnit ? castAs(converted.sql, to) : converted
   if (isArray(to)) return mapItems(converted, (item) => cast(item, itemOf(to), context))
   const { sql, constant } = converted
   const { name, digits, size = 0, declared } = to
@@ -132,9 +135,12 @@ const TIME_PRECISIONS: Readonly<Record<string, number>> = { TIMESTAMP_S: 0, TIME
 export function assign(value: Value, column: SqlType, context: Context): Value {
   const { name, engine = '', digits } = column
   if (name === 'native' && value.type.name !== 'unknown') return value
-  // PostgreSQL has no nanoseconds, and DuckDB finds the labels of an enum by itself.
-  const isForEngine = engine.endsWith('_NS') || name === 'enum'
-  if (isForEngine && value.type.name === 'unknown') return convert(value, TEXT, context)
+  // DuckDB finds the labels of an enum by itself.
+  if (name.endsWith('enum') && value.type.name === 'unknown')
+    return convert(value, isArray(column) ? arrayOf(TEXT) : TEXT, context)
+  const isForEngine =
+    value.type.engine === engine || (engine.endsWith('_NS') && value.type.name === 'text')
+  if (isForEngine && column.size === undefined) return value
   if (engineTypeOf(itemOf(column)) !== UNBOUNDED_NUMERIC || digits === undefined)
     return cast(
       value,
@@ -211,5 +217,5 @@ export function output(value: Value, context: Context): Value {
   // A result of this type is sent without the zeros at its end.
   const isPadded =
     name === 'numeric' && hasOtherText === true && digits?.scale === UNBOUNDED.digits?.scale
-  return isPadded ? cast(value, UNBOUNDED, context) : settle(value, context)
+  return isPadded ? castAs(value.sql, UNBOUNDED) : settle(value, context)
 }

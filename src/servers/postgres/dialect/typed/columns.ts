@@ -88,14 +88,21 @@ export function columnOf(fields: Fields, from: Scope): Field {
 }
 
 function unqualified(name: string, from: Scope): Field | undefined {
-  const own = findColumn(from.columns, name)
-  if (own !== undefined)
-    return from.isClear?.(name) === true ? { ...own, sql: nameSql(own.name) } : own
-  for (let scope = from.outer; scope !== null; scope = scope.outer) {
-    const found = findColumn(scope.columns, name)
-    if (found !== undefined) return found
+  let found: Field | undefined
+  for (
+    let scope: Scope | null = from;
+    scope !== null && found?.name !== name;
+    scope = scope.outer
+  ) {
+    if (found !== undefined && hasExactly(scope.columns, name)) checkDistinct(name, [found.name])
+    found ??= findColumn(scope.columns, name)
   }
-  return undefined
+  if (found === undefined || !from.columns.includes(found)) return found
+  return from.isClear?.(name) === true ? { ...found, sql: nameSql(found.name) } : found
+}
+
+export function hasExactly(columns: readonly Field[], name: string): boolean {
+  return columns.some((column) => column.name === name)
 }
 
 function wholeRow({ alias, columns, isOptional }: Source): Field {

@@ -1,11 +1,12 @@
 /** Compares values, rows, and a value with the items of a list. */
+import { sqlString } from '../../../../sql/quoting.ts'
 import { apply } from './apply.ts'
 import { commonType, convert, expectSortable, unify } from './casts.ts'
 import { flatItems, untypedText } from './constants.ts'
 import { type Context, NotPostgres } from './context.ts'
 import { jsonKey } from './functions/json.ts'
 import { digitsOf, exactTo, expectExact, widest } from './numerics.ts'
-import { bound, fill, listSql } from './sql-text.ts'
+import { bound, fill, isVolatile, listSql } from './sql-text.ts'
 import {
   arrayOf,
   BOOL,
@@ -43,7 +44,8 @@ export function isRow(value: Value): value is Value & { readonly items: readonly
 /** Returns expressions that DuckDB compares as PostgreSQL compares these values. */
 export function comparable(operator: string, values: readonly Value[], context: Context): Value[] {
   const types = values.map(({ type }) => type)
-  if (types.every(isInteger)) return [...values]
+  if (types.every((type) => isInteger(type) || (type.name === 'numeric' && type.engine)))
+    return [...values]
   const common = commonType(types)
   const all = (type = common): Value[] => values.map((each) => convert(each, type, context))
   const isOrdering = ORDERING.test(operator)
@@ -74,10 +76,16 @@ export function comparable(operator: string, values: readonly Value[], context: 
 }
 
 /** DuckDB compares an enum with a text by the alphabet. */
-function asLabels(values: readonly Value[], isOrdering: boolean, context: Context): Value[] {
+export function asLabels(values: readonly Value[], isOrdering: boolean, context: Context): Value[] {
   const typed = values.find(({ type }) => type.name === 'enum') as Value
   return values.map((value) => {
     if (value.type.name !== 'unknown') return value
+    const { engine = '' } = typed.type
+    const isLabel =
+      typeof value.constant !== 'string' ||
+      !engine.startsWith('ENUM(') ||
+      engine.includes(sqlString(value.constant))
+    if (isOrdering && !isLabel) throw new NotPostgres('a text that is no label')
     const text = convert(value, TEXT, context)
     return isOrdering ? { sql: `cast_to_type(${text.sql}, ${typed.sql})`, type: typed.type } : text
   })
@@ -122,6 +130,10 @@ function compareRows(
 
 /** Writes `value IN (items)`. */
 export function isAmong(value: Value, items: readonly Value[], context: Context): Value {
+  if (!isRow(value) && isVolatile(value.sql))
+    return condition(
+      bound([value.sql], (sql) => isAmong({ sql, type: value.type }, items, context).sql),
+    )
   const isConstant = items.every(({ constant }) => constant !== undefined)
   const isAlike = items.every(({ type }) => type.name === value.type.name)
   const isMixed =

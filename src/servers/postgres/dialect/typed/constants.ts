@@ -83,6 +83,14 @@ function read({ constant = null, parameter }: Value, wanted: SqlType, context: C
     throw isNestedList(wanted) && constant.startsWith('{')
       ? severalDimensions()
       : new NotPostgres(constant)
+  // PostgreSQL has no nanoseconds.
+  if (wanted.engine?.endsWith('_NS') === true && /\.\d{7}/.test(constant ?? ''))
+    return castAs(read({ sql: '', type: UNKNOWN, constant, parameter }, TEXT, context).sql, wanted)
+  if (context.isStored && wanted.engine?.startsWith('ENUM') === true)
+    context.differs(
+      'DuckDB would keep the present labels of this enum for good',
+      'Cast the constant to its type.',
+    )
   if (name === 'record') throw unsupported('a text as a row', 'Write ROW(…).')
   const text = constant === null ? null : canonicalText(constant, wanted, context)
   const type = typeFor(text, wanted)

@@ -25,6 +25,8 @@ export interface Environment {
   /** DuckDB's name of the schema `public`. */
   readonly publicSchema: string
   readonly timeZone: string
+  /** The length of the client's statement, which bounds that of its translation. */
+  readonly characters?: number
   /** SQL for session values such as `current_user`, keyed by function name. */
   readonly constants: ReadonlyMap<string, string>
   readonly setting: (name: string) => string | undefined
@@ -43,6 +45,8 @@ export interface Context extends Environment {
   readonly isStored: boolean
   /** Whether the statement uses a list of lists, for which `NotPostgres` proves nothing. */
   hasNestedList: boolean
+  /** The quotients in GROUP BY. They have no `exactTo`, whose operands would not be grouped. */
+  readonly grouped: Set<string>
   /** Records a difference. It becomes a warning of a read, and the refusal of a change. */
   readonly differs: (message: string, hint?: string) => void
   /** Records a difference in what a change returns, and not in what it stores. */

@@ -1,11 +1,12 @@
 /** Translates an expression. A kind of node that is not listed here is refused. */
 import { severalDimensions } from '../../encoding/input/input-errors.ts'
+import { unsupported } from '../schema/draft.ts'
 import { constantText, type Fields, lastName, listOf, unwrap } from '../syntax/syntax-tree.ts'
 import { apply } from './apply.ts'
 import { callOf, sessionValue } from './calls.ts'
 import { cast, convert, expectSortable, settle, unify } from './casts.ts'
 import { columnOf, getColumn, starOf } from './columns.ts'
-import { condition, operate } from './comparisons.ts'
+import { asLabels, condition, operate } from './comparisons.ts'
 import { constantOf, untypedText } from './constants.ts'
 import {
   type Context,
@@ -34,6 +35,9 @@ import {
   TEXT,
   type Value,
 } from './types.ts'
+
+/** Some translations repeat an operand, so that nested ones could grow without a bound. */
+const GROWTH = { start: 200_000, factor: 200 }
 
 type Translate = (fields: Fields, scope: Scope) => Value
 
@@ -78,11 +82,20 @@ export function translateExpression(node: unknown, scope: Scope): Value {
   if (translate === undefined) throw unsupportedSyntax(kind)
   if (typeof known === 'string') expectOnly(fields, known)
   const value = translate(fields, scope)
-  if (isNestedList(value.type)) scope.context.hasNestedList = true
-  return value
+  const { context } = scope
+  if (isNestedList(value.type)) context.hasNestedList = true
+  if (
+    kind !== 'RowExpr' &&
+    value.sql.length > GROWTH.start + GROWTH.factor * (context.characters ?? 0)
+  )
+    throw unsupported('an expression that is nested so deep', 'Compute its parts in a subquery.')
+  return value.exactTo && context.grouped.has(value.sql) ? { ...value, exactTo: undefined } : value
 }
 
 export function conditionOf(node: unknown, scope: Scope): string {
+  // PostgreSQL's function of this name returns rows, and DuckDB's a truth value.
+  if (lastName(unwrap(node)[1]['funcname']) === 'regexp_matches')
+    throw new NotPostgres('regexp_matches')
   const value = valueOf(node, scope)
   // Only a function with a warning has such a type.
   return value.type.name === 'foreign' ? value.sql : convert(value, BOOL, scope.context).sql
@@ -159,7 +172,8 @@ function oneOf(
   write: (branches: readonly Value[]) => string,
   context: Context,
 ): Value {
-  const branches = unify(values, context)
+  const isEnum = values.some(({ type }) => type.name === 'enum')
+  const branches = unify(isEnum ? asLabels(values, true, context) : values, context)
   const value = { sql: write(branches), type: (branches[0] as Value).type }
   if (value.type.name !== 'numeric' || values.every(({ exactTo }) => exactTo === undefined))
     return value
@@ -258,15 +272,22 @@ function partOf({ arg, indirection }: Fields, scope: Scope): Value {
 }
 
 function asKey(value: Value): Value {
-  return value.sql === value.constant ? untypedText(value.constant) : value
+  return typeof value.constant === 'string' ? untypedText(value.constant) : value
 }
 
 /** Texts compare by their bytes, as in a PostgreSQL database with the collation C.UTF-8. */
 function collated({ arg, collname }: Fields, scope: Scope): Value {
   const name = lastName(collname)
+  const value = valueOf(arg, scope)
+  // A column of DuckDB may have a collation of its own.
+  const isKept =
+    /^(?:nocase|noaccent|nfc)$/.test(name) ||
+    (name === 'C' && !scope.context.isStored && value.type.name === 'text')
+  if (isKept)
+    return { sql: `(${convert(value, TEXT, scope.context).sql} COLLATE ${name})`, type: TEXT }
   if (!/^(?:C|C\.utf8|POSIX|default|ucs_basic)$/.test(name))
     scope.context.differs(`the collation "${name}" is ignored: texts compare by their bytes`)
-  return valueOf(arg, scope)
+  return value
 }
 
 const CLOCK_TYPES: Readonly<Record<string, string>> = {

@@ -5,7 +5,7 @@ import { commonType, convert } from './casts.ts'
 import { condition, isAmong, operate, quantify } from './comparisons.ts'
 import { type Context, expectOnly, type Scope, valueOf } from './context.ts'
 import { likeSql } from './functions/patterns.ts'
-import { isVolatile } from './sql-text.ts'
+import { bound, mayRepeat } from './sql-text.ts'
 import { FLOAT8, isFloat, isInteger, TEXT, type Value } from './types.ts'
 
 /** @param fields the fields of an `A_Expr` */
@@ -49,12 +49,17 @@ function between(kind: string, value: Value, bounds: readonly Value[], context: 
 
 /** The result has the type that PostgreSQL's `=` gives to its left operand. */
 function nullIf(a: Value, b: Value, context: Context): Value {
-  if (isVolatile(a.sql)) context.differs('DuckDB computes the first argument of NULLIF twice')
   const common = commonType([a.type, b.type])
   const isKept =
     a.type.name !== 'unknown' &&
     (isInteger(common) || isFloat(a.type) || /^(?:date|timestamp)/.test(common.name))
   const promoted = isFloat(common) && a.type.name !== 'unknown' ? FLOAT8 : common
   const { sql, type } = isKept ? a : convert(a, promoted, context)
+  if (!mayRepeat(a.sql) && a.constant === undefined) {
+    const other = b.type.name === 'unknown' ? convert(b, common, context) : b
+    const body = (left: string, right: string): string =>
+      nullIf({ sql: left, type: a.type }, { sql: right, type: other.type }, context).sql
+    return { sql: bound([a.sql, other.sql], body), type }
+  }
   return { sql: `CASE WHEN ${operate('=', a, b, context).sql} THEN NULL ELSE ${sql} END`, type }
 }

@@ -45,12 +45,14 @@ export function isVolatile(sql: string): boolean {
   return VOLATILE.test(sql)
 }
 
+export function mayRepeat(sql: string): boolean {
+  return sql.length <= REPEATED_CHARACTERS_MAX && !isVolatile(sql)
+}
+
 type Body = (...operands: string[]) => string
 
 /** Builds an expression that uses its operands several times, but computes each only once. */
 export function once(operands: readonly string[], body: Body): string {
-  const mayRepeat = (sql: string): boolean =>
-    sql.length <= REPEATED_CHARACTERS_MAX && !isVolatile(sql)
   return operands.every(mayRepeat) ? body(...operands) : bound(operands, body)
 }
 

@@ -78,7 +78,7 @@ function arrayText(array: Value, context: Context): string {
 
 const DAY = String.raw`\d{4}[-/]\d\d?[-/]\d\d?`
 const CLOCK = String.raw`\d\d?:\d\d(:[0-5]\d(\.\d{1,6})?)?`
-const OFFSET = String.raw`(z|[+-]\d\d(:?\d\d)?)`
+const OFFSET = String.raw`(z| utc|[+-]\d\d(:?\d\d)?)`
 const NUMBER = String.raw`[+-]?(\d+\.?\d*|\.\d+)`
 
 /** The texts that DuckDB's cast reads as PostgreSQL does, or refuses. */
@@ -87,7 +87,7 @@ const INPUTS: Readonly<Record<string, string>> = {
   date: `${DAY}([ t]${CLOCK}${OFFSET}?)?|-?infinity`,
   time: CLOCK,
   timetz: `${CLOCK}${OFFSET}`,
-  timestamp: `${DAY}([ t]${CLOCK}z?)?|-?infinity`,
+  timestamp: `${DAY}([ t]${CLOCK}${OFFSET}?)?|-?infinity`,
   timestamptz: `${DAY}([ t]${CLOCK}${OFFSET}?)?|-?infinity`,
   interval: String.raw`(-?\d+ *(year|mon|month|week|day|hour|min|minute|sec|second|millisecond|microsecond)s? *)*(-?\d+:\d\d:\d\d(\.\d{1,6})?)?`,
   bit: '[01]+',
@@ -115,7 +115,9 @@ export function fromText({ sql }: Value, type: SqlType, context: Context): Value
   if (type.name === 'bytea') return guarded(String.raw`[^\\]*`, type, 'encode($1)')
   if (type.name === 'jsonb') return castAs(sql, { ...type, hasOtherText: true })
   const forms = INPUTS[type.name]
-  if (forms !== undefined) return guarded(forms, type)
+  // PostgreSQL ignores an offset here.
+  const local = String.raw`regexp_replace($1, '(?i)(:[\d.]+)${OFFSET} *$', '\1')`
+  if (forms !== undefined) return guarded(forms, type, type.name === 'timestamp' ? local : '$1')
   if (!READ_ALIKE.test(type.name))
     context.differs(`DuckDB casts a text to ${type.declared ?? 'this type'} by its own rules`)
   return castAs(sql, type)

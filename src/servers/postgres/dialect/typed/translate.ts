@@ -7,12 +7,14 @@ import type { QueryValue } from '../../../../query-protocol/core/query-value.ts'
 import { SessionError } from '../../engine-session/session-error.ts'
 import { type Fields, findAll, listOf, namesOf, unwrap } from '../syntax/syntax-tree.ts'
 import { assign, output } from './casts.ts'
+import { checkDistinct } from './columns.ts'
 import {
   type Context,
   type Difference,
   type Environment,
   expectOnly,
   NotPostgres,
+  type Query,
   type Scope,
   unsupportedSyntax,
 } from './context.ts'
@@ -26,7 +28,7 @@ import { relationName, UnknownColumns } from './statements/from.ts'
 import { translateQuery } from './statements/query.ts'
 import { checkSequenceCalls, sequenceCallsIn } from './statements/sequence-calls.ts'
 import { sqlOf, withColumns } from './subqueries.ts'
-import { isOffered, UNBOUNDED } from './types.ts'
+import { arrayOf, isArray, isOffered, itemOf, UNBOUNDED } from './types.ts'
 
 export interface Translation {
   /** Null if DuckDB gets the statement as its own. */
@@ -75,6 +77,7 @@ export function beginTranslation(
     parameters: new Parameters(client),
     isStored,
     hasNestedList: false,
+    grouped: new Set(),
     differs: (message, hint = GENERAL_HINT) => differences.set(message, { message, hint }),
     warns: (message, hint) => differences.set(message, { message, hint, isOfResult: true }),
     expression: translateExpression,
@@ -150,19 +153,27 @@ function headSql(relation: unknown, columns: unknown, { context }: Scope): strin
 function viewSql(fields: Fields, scope: Scope): string {
   expectOnly(fields, 'view aliases query replace withCheckOption')
   if (fields['withCheckOption'] !== 'NO_CHECK_OPTION') throw unsupportedSyntax('WITH CHECK OPTION')
+  const query = withColumns(storedQuery(fields, scope), (each) => output(each, scope.context))
   const head = headSql(fields['view'], fields['aliases'], scope)
-  return `CREATE ${fields['replace'] === true ? 'OR REPLACE ' : ''}VIEW ${head} AS ${statementSql(fields['query'], scope)}`
+  return `CREATE ${fields['replace'] === true ? 'OR REPLACE ' : ''}VIEW ${head} AS ${sqlOf(query)}`
+}
+
+function storedQuery(fields: Fields, scope: Scope): Query {
+  const query = translateQuery(fields['query'], scope)
+  const names = query.columns.map(({ name }) => name)
+  for (const name of names) checkDistinct(name, names)
+  return query
 }
 
 function newTableSql(fields: Fields, scope: Scope): string {
   const [into, { context }] = [fields['into'] as Fields, scope]
   expectOnly(fields, 'query into objtype if_not_exists')
   expectOnly(into, 'rel colNames onCommit skipData')
-  const query = withColumns(translateQuery(fields['query'], scope), (each) => {
+  const query = withColumns(storedQuery(fields, scope), (each) => {
     const value = output(each, context)
-    const { name, size, engine } = value.type
+    const { name, size, engine } = itemOf(value.type)
     return name === 'numeric' && (size ?? engine) === undefined
-      ? assign(value, UNBOUNDED, context)
+      ? assign(value, isArray(value.type) ? arrayOf(UNBOUNDED) : UNBOUNDED, context)
       : value
   })
   const head = headSql(into['rel'], into['colNames'], scope)

@@ -2,7 +2,7 @@
 import { sqlString } from '../../../../../sql/quoting.ts'
 import { NotPostgres } from '../context.ts'
 import { convert } from '../casts.ts'
-import { fill, listSql, refusalSql } from '../sql-text.ts'
+import { fill, listSql, once, refusalSql } from '../sql-text.ts'
 import { castAs, decimal, FLOAT8, type Value } from '../types.ts'
 import { type Call, constantIn, type Rules, SAME } from './rule.ts'
 
@@ -126,11 +126,14 @@ function toChar(call: Call): string | null {
     .join('')
     .split('\0')
   const checked = fill(inUsualYears('$1', time), time.sql)
-  const calls = pieces.flatMap((piece, at) => {
-    const sql = `strftime(${checked}, ${sqlString(piece)})`
-    return piece === '' ? [] : at % 2 === 0 ? sql : `rpad(${sql}, 9, ' ')`
-  })
-  return `(${calls.join(' || ')})`
+  const write = (moment: string): string => {
+    const calls = pieces.flatMap((piece, at) => {
+      const sql = `strftime(${moment}, ${sqlString(piece)})`
+      return piece === '' ? [] : at % 2 === 0 ? sql : `rpad(${sql}, 9, ' ')`
+    })
+    return `(${calls.join(' || ')})`
+  }
+  return pieces.length === 1 ? write(checked) : once([checked], write)
 }
 
 /** DuckDB's `strptime` reads these parts as PostgreSQL does, or fails. */

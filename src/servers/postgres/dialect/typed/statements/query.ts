@@ -1,15 +1,14 @@
 /** Any statement that reads or changes rows, with its WITH. */
-import { unsupported } from '../../schema/draft.ts'
-import { isSameName } from '../../schema/tables.ts'
-import { type Fields, findAll, listOf, namesOf, unwrap } from '../../syntax/syntax-tree.ts'
+import { type Fields, listOf, namesOf, unwrap } from '../../syntax/syntax-tree.ts'
 import { expectOnly, type Query, type Scope, unsupportedSyntax } from '../context.ts'
 import { wide } from '../numerics.ts'
 import { nameSql } from '../sql-text.ts'
 import { settled, sqlOf, withColumns } from '../subqueries.ts'
 import { castAs, engineTypeOf, type Field } from '../types.ts'
-import { CHANGE_KINDS, changeOf } from './changes.ts'
-import { relationName, renamed } from './from.ts'
+import { changeOf } from './changes.ts'
+import { renamed } from './from.ts'
 import { selectOf, setOperationOf } from './select.ts'
+import { checkUnseen, isNamed, namedTables } from './unseen-changes.ts'
 
 const MATERIALIZED: Readonly<Record<string, string>> = {
   CTEMaterializeAlways: 'MATERIALIZED ',
@@ -23,8 +22,8 @@ export function translateQuery(node: unknown, outer: Scope): Query {
   let scope = outer
   const written = definitions.map((definition, at) => {
     expectOnly(definition, 'ctename aliascolnames ctematerialized ctequery')
-    const uses = ({ ctename }: Fields): boolean =>
-      clause['recursive'] === true && namedTables(definition).some((each) => isNamed(each, ctename))
+    const read = clause['recursive'] === true ? namedTables(definition) : []
+    const uses = ({ ctename }: Fields): boolean => read.some((each) => isNamed(each, ctename))
     if (definitions.slice(at + 1).some(uses)) throw unsupportedSyntax('a later query of WITH')
     const query = uses(definition)
       ? recursionOf(definition, scope)
@@ -36,7 +35,7 @@ export function translateQuery(node: unknown, outer: Scope): Query {
   })
   const body = kind === 'SelectStmt' ? selectOf(fields, scope) : changeOf(kind, fields, scope)
   if (written.length === 0) return body
-  for (const definition of definitions) checkUnseen(definition, fields, scope)
+  checkUnseen(definitions, fields, scope)
   const start = `WITH ${clause['recursive'] === true ? 'RECURSIVE ' : ''}${written.join(', ')} `
   return { ...body, sqlWith: (columns) => start + body.sqlWith(columns) }
 }
@@ -48,14 +47,6 @@ function queryOf(node: unknown, scope: Scope): Query {
 function withQuery(scope: Scope, { ctename, aliascolnames }: Fields, { columns }: Query): Scope {
   const queries = new Map(scope.queries).set(String(ctename), renamed(columns, aliascolnames))
   return { ...scope, queries }
-}
-
-function namedTables(tree: unknown): Fields[] {
-  return findAll(tree, 'RangeVar', 'relation').filter((each) => 'relname' in each)
-}
-
-function isNamed(relation: Fields, query: unknown): boolean {
-  return relation['relname'] === query && !('schemaname' in relation)
 }
 
 /** DuckDB casts the rows of each step to the types of the first, and so would round them. */
@@ -78,38 +69,4 @@ function recursionOf(definition: Fields, scope: Scope): Query {
       'Cast it to one numeric(precision, scale) in both parts.',
     )
   return query
-}
-
-/** In PostgreSQL, no part of a statement sees the changes of its WITH. In DuckDB, all do. */
-function checkUnseen(definition: Fields, statement: Fields, { context, queries }: Scope): void {
-  const [kind, change] = unwrap(definition['ctequery'])
-  if (!CHANGE_KINDS.includes(kind)) return
-  const table = String((change['relation'] as Fields)['relname'])
-  const own = new Set(namedTables(change))
-  // A query of WITH that only this change reads has run before it.
-  const others = findAll(statement, 'CommonTableExpr').toReversed()
-  for (const each of [...others, ...others]) {
-    const users = namedTables(statement).filter((relation) => isNamed(relation, each['ctename']))
-    if (unwrap(each['ctequery'])[0] === 'SelectStmt' && users.every((user) => own.has(user)))
-      for (const relation of namedTables(each)) own.add(relation)
-  }
-  const maySee = (relation: Fields): boolean => {
-    const name = String(relation['relname'])
-    if (own.has(relation)) return false
-    if (isSameName(name, table)) return true
-    const isQuery = queries.has(name) || others.some(({ ctename }) => ctename === name)
-    if (isQuery && !('schemaname' in relation)) return false
-    const { isTable, hasActions } = context.relation(relationName(relation, context))
-    return !isTable || (hasActions && kind !== 'InsertStmt')
-  }
-  const added = findAll({ InsertStmt: statement }, 'InsertStmt').filter(
-    (each) => 'override' in each && !('onConflictClause' in each),
-  )
-  const isOnlyAdded = (relation: Fields): boolean =>
-    added.some((each) => each['relation'] === relation)
-  if (namedTables(statement).some((relation) => !isOnlyAdded(relation) && maySee(relation)))
-    throw unsupported(
-      `reading rows that WITH may change in "${table}"`,
-      'Use the result of RETURNING, or two statements in a transaction.',
-    )
 }

@@ -4,7 +4,7 @@ import { isSameName } from '../../schema/tables.ts'
 import { columnName } from '../../syntax/column-names.ts'
 import { type Fields, findAll, listOf, namesOf, unwrap } from '../../syntax/syntax-tree.ts'
 import { convert, expectSortable, unify } from '../casts.ts'
-import { columnOf, named, starOf } from '../columns.ts'
+import { columnOf, hasExactly, named, starOf } from '../columns.ts'
 import {
   type Context,
   expectOnly,
@@ -83,11 +83,14 @@ function plainSelectOf(fields: Fields, outer: Scope): Query {
     const [, window] = unwrap(each)
     return `${nameSql(String(window['name']))} AS ${windowSql(window, scope)}`
   })
+  const groupedBefore = scope.context.grouped.size
+  const groups = keys.groupsSql(fields['groupClause'])
+  if (scope.context.grouped.size > groupedBefore) return plainSelectOf(fields, outer)
   const distinct = keys.distinctSql(fields['distinctClause'])
   const rest = [
     from && ` FROM ${from}`,
     clauseSql('WHERE', fields['whereClause'], scope),
-    'groupClause' in fields ? ` GROUP BY ${keys.groupsSql(fields['groupClause'])}` : '',
+    groups && ` GROUP BY ${groups}`,
     clauseSql('HAVING', fields['havingClause'], whole),
     windows.length === 0 ? '' : ` WINDOW ${windows.join(', ')}`,
     orderSql(fields['sortClause'], (node) => keys.sortSql(node)),
@@ -116,7 +119,10 @@ class Keys {
 
   sortSql(node: unknown): string {
     const result = resultOf(node, this.#columns)
-    return result === undefined ? this.#expressionSql(node) : this.#positionSql(result)
+    const name = bareName(node)
+    const isInput =
+      result === undefined || (result.name !== name && hasExactly(this.#scope.columns, name))
+    return isInput ? this.#expressionSql(node) : this.#positionSql(result)
   }
 
   distinctSql(clause: unknown): string {
@@ -143,8 +149,13 @@ class Keys {
       const written = { EMPTY: '', SETS: 'GROUPING SETS' }[keyword] ?? keyword
       return `${written} (${this.groupsSql(fields['content'])})`
     }
-    const isInput = kind === 'ColumnRef' && resultOf(node, this.#scope.columns) !== undefined
-    return isInput ? this.#expressionSql(node) : this.sortSql(node)
+    const name = bareName(node)
+    const [input] = named(this.#scope.columns, name, (each) => each.name)
+    const isInput = input !== undefined && (input.name === name || !hasExactly(this.#columns, name))
+    if (isInput) return this.#expressionSql(node)
+    const { sql, exactTo } = resultOf(node, this.#columns) ?? valueOf(node, this.#scope)
+    if (exactTo !== undefined) this.#scope.context.grouped.add(sql)
+    return this.sortSql(node)
   }
 
   /** PostgreSQL computes a key only once if it is also a result. */
@@ -162,12 +173,16 @@ class Keys {
   }
 }
 
+/** Returns the name of a column that is written without its table; otherwise nothing. */
+function bareName(node: unknown): string {
+  const [name = '', ...more] = namesOf(unwrap(node)[1]['fields'])
+  return more.length === 0 ? name : ''
+}
+
 /** Returns the result that a key names or counts. @throws NotPostgres */
 function resultOf(node: unknown, columns: readonly Field[]): Field | undefined {
   const [kind, fields] = unwrap(node)
-  const [name = '', ...more] = kind === 'ColumnRef' ? namesOf(fields['fields']) : []
-  if (kind !== 'A_Const')
-    return more.length > 0 ? undefined : named(columns, name, (each) => each.name)[0]
+  if (kind !== 'A_Const') return named(columns, bareName(node), (each) => each.name)[0]
   const result = columns[Number((fields['ival'] as Fields | undefined)?.['ival']) - 1]
   if (result === undefined) throw new NotPostgres('a constant as a key')
   return result
