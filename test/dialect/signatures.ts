@@ -141,7 +141,7 @@ async function subjectsOf(judge: Judge): Promise<Subject[]> {
     const write = ([value]: readonly string[]): string => `CAST(${value} AS ${DOMAINS[to].type})`
     const cast = {
       topic: 'cast',
-      name: `to ${to}`,
+      name: `to ${to === 'mood' ? 'enum' : DOMAINS[to].type}`,
       domains: [from],
       types: [from === to ? 'text' : from],
       isSame: false,

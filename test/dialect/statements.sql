@@ -59,6 +59,7 @@ SELECT array_agg(DISTINCT name), json_agg(DISTINCT stars), string_agg(DISTINCT n
 SELECT count(*) FROM generate_series(1, 200) WHERE CASE (random() * 0.99 + 0.5)::int % 2 + floor(random() * 2)::int WHEN 1 THEN true WHEN 2 THEN true END
 SELECT '{"a":[1.50,2], "b": [1, 2]}'::json ->> k, '{"a":{"b":[1,2]}}'::json->'a'->>'b' FROM unnest('{a,b}'::text[]) k
 SELECT timestamptz '1999-12-01' + interval '1 month -1 second'
+SELECT 'x' || to_json(name) || to_json(id), to_json(id) || 'y' FROM items
 -- Parameters
 /* bound */ SELECT id, name || '{x}' FROM items WHERE id = ANY ('{1,3}') AND name NOT LIKE 'x\_%' AND price > '0.001' LIMIT '5'
 /* bound */ SELECT id FROM items WHERE (stars, id) > ('4', '2') AND level >= 'medium' AND level = ANY ('{high}') AND name ~ '^k\w'

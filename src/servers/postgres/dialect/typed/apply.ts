@@ -11,6 +11,7 @@ import {
   arrayOf,
   castAs,
   isArray,
+  isJson,
   isOffered,
   itemOf,
   type SqlType,
@@ -47,7 +48,11 @@ export function apply(
   clauses = NO_CLAUSES,
 ): Applied {
   const types = given.map(({ type }) => type.name)
-  const signature = chooseOverload(name, types)
+  // A view shows `jsonb` as `json`, so this may join two documents and not two texts.
+  const isDocument = ({ type, constant }: Value): boolean =>
+    isJson(type) || (type.name === 'unknown' && /^\s*[[{].*[\]}]\s*$/s.test(constant ?? ''))
+  const joinsJson = name === '||' && types.includes('json') && given.every(isDocument)
+  const signature = chooseOverload(name, joinsJson ? ['jsonb', 'jsonb'] : types)
   const isForeign =
     ROUTINES.get(name)?.length === 0 || types.some((type) => type.endsWith('foreign'))
   if (signature === null && !(isForeign && ROUTINES.has(name))) throw new NotPostgres(name)

@@ -75,9 +75,8 @@ export function chooseOverload(name: string, types: readonly string[]): Signatur
   const known = types.find((type) => type !== 'unknown') ?? 'unknown'
   const assumed = types.map((type) => (type === 'unknown' ? known : type))
   if (!/^\w/.test(name)) {
-    const alike = String(assumed).replaceAll(/\bjson\b/g, 'jsonb')
-    const exact = candidates.find(({ parameters }) => String(parameters) === alike)
-    if (exact !== undefined && (known !== 'json' || name === '||')) return exact
+    const exact = candidates.find(({ parameters }) => String(parameters) === String(assumed))
+    if (exact !== undefined) return exact
   }
   keepBest((parameter, type) => parameter === type)
   keepBest(
