@@ -76,6 +76,8 @@ class OutlineBuilder {
   /** Adds the lexer's current token. */
   addToken(): void {
     const { kind, text } = this.#lexer
+    // DuckDB passes over empty statements, so they must not hide the first keyword.
+    if (text === ';' && this.#parts.length === 0) return
     if (kind === 'word') this.#addWord(text)
     else if (kind === 'string') this.#addString(text)
     else if (kind === 'number') this.#addNumber(text)

@@ -32,11 +32,11 @@ export function fromFirstToken(sql: string, dialect: Dialect): string {
   return sql.slice(lexer.start)
 }
 
-/** The first word after comments and opening parentheses, in upper case; otherwise empty. */
+/** The first word after comments, semicolons and parentheses, in upper case; otherwise empty. */
 export function firstWord(sql: string, dialect: Dialect): string {
   const lexer = new SqlLexer(sql, dialect)
   do lexer.next()
-  while (lexer.isMark('('))
+  while (lexer.isMark('(') || lexer.isMark(';'))
   return lexer.keyword
 }
 

@@ -1,5 +1,13 @@
 /** Reads the files of a host's copy with DuckDB itself, without asking its node. */
-import { copyFileSync, existsSync, mkdirSync, realpathSync, rmSync, statSync } from 'node:fs'
+import {
+  existsSync,
+  mkdirSync,
+  readFileSync,
+  realpathSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs'
 import { join } from 'node:path'
 import { DuckDBInstance } from '@duckdb/node-api'
 import { eventually } from '../copies/site.ts'
@@ -41,8 +49,9 @@ async function takeSnapshot(site: Site, host: number, folder: string): Promise<s
   rmSync(folder, { recursive: true, force: true })
   mkdirSync(folder)
   const path = join(folder, 'copy.duckdb')
+  // copyFileSync never returns if the file shrinks meanwhile.
   for (const ending of ['', '.wal', '.wal.checkpoint'])
-    if (existsSync(real + ending)) copyFileSync(real + ending, path + ending)
+    if (existsSync(real + ending)) writeFileSync(path + ending, readFileSync(real + ending))
   if (status() !== before || realpathSync(file) !== real) throw new Error(`${file} keeps changing`)
   return path
 }

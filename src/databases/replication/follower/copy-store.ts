@@ -12,7 +12,7 @@ import { basename, join } from 'node:path'
 import { background } from '../../../base/background.ts'
 import { ignoreMissing } from '../../../base/files/atomic-write.ts'
 import { Changes } from '../../../base/time/changes.ts'
-import type { Clock } from '../../../base/time/clock.ts'
+import { type Clock, waitAtMost } from '../../../base/time/clock.ts'
 import type { Layout } from '../core/blocks.ts'
 import { type BlockPlace, bytesOf, isSameEntry, logNameOf, type State } from '../core/state.ts'
 import { followError } from '../follow-error.ts'
@@ -51,6 +51,10 @@ const READERS_WAIT_MS = 1_000
 const APPENDED_BYTES_MAX = 8 * 2 ** 20
 
 const NOTHING = { fetch: () => Promise.resolve(null), onBytes: () => undefined }
+
+const CANCEL_WAIT_MS = 2_000
+/** A takeover hashes a spare of this size anew, in about a second. The audit covers others. */
+const REHASHED_BYTES_MAX = 2 ** 30
 
 export class CopyStore {
   readonly #deps: CopyStoreDeps
@@ -199,6 +203,7 @@ export class CopyStore {
     const served = this.#served
     if (served === null) throw new Error('no state is served')
     const slot = await this.#freeSlot(served.slot.layout, signal)
+    if (bytesOf(served.state.files) <= REHASHED_BYTES_MAX) slot.distrust()
     const missed = await slot.build(served.state.files, { ...NOTHING, beside: served.slot, signal })
     if (missed.length > 0) throw new Error('the served files are damaged')
     this.#spares = this.#spares.filter((spare) => spare !== slot)
@@ -347,9 +352,13 @@ export class CopyStore {
     if (fitting().length + 1 < SLOTS_MAX[layout.kind]) return this.#newSlot(layout)
     const [oldest] = fitting()
     if (oldest !== undefined && this.#deps.mayCancelReaders?.() === true) {
-      await this.#deps.untilReleased(oldest, true)
+      await waitAtMost(this.#deps.clock, CANCEL_WAIT_MS, this.#deps.untilReleased(oldest, true))
       await this.#released.until(() => free() !== undefined, READERS_WAIT_MS, signal)
-      if (free() === oldest) return oldest
+      if (!this.#read.has(oldest)) return oldest
+      // DuckDB cannot interrupt every query. It reads on in the deleted file.
+      this.#spares = this.#spares.filter((spare) => spare !== oldest)
+      await rm(oldest.path, { recursive: true, force: true })
+      return this.#newSlot(layout)
     }
     throw followError(
       `queries or transactions still read earlier states of ${database}, so there is no room for the next`,

@@ -4,7 +4,7 @@
  */
 import { fstatSync } from 'node:fs'
 import { type Checkpoint, FreeList, hasChecksum } from '../../../engines/duckdb/file/file-format.ts'
-import { DUCKDB_HEAD_BYTES } from '../core/blocks.ts'
+import { type ByteRange, DUCKDB_HEAD_BYTES } from '../core/blocks.ts'
 import { type OpenFile, readRange } from '../hashes.ts'
 
 /** Returns the numbers of the blocks with a wrong checksum, in bytes from that offset of a file. */
@@ -35,4 +35,27 @@ export async function findDamaged(
     for (const block of free.parse(bytes)) suspects.delete(block)
   }
   return suspects.values().next().value ?? null
+}
+
+/**
+ * Whether the checkpoint or the log may use a block in this range. DuckDB turns free blocks into
+ * zeros without a write, by cutting the file and letting it grow again.
+ * @param hasLoggedBlocks whether the log refers to blocks, which the checkpoint counts as free
+ */
+export async function mayHoldData(
+  file: OpenFile,
+  checkpoint: Checkpoint,
+  range: ByteRange,
+  hasLoggedBlocks: boolean,
+): Promise<boolean> {
+  const { blockBytes } = checkpoint
+  const bytes = await readRange(file, range)
+  const zeros = Buffer.alloc(blockBytes)
+  const blocks: number[] = []
+  for (let at = 0; at < range.length; at += blockBytes) {
+    if (bytes.length < range.length || bytes.subarray(at, at + blockBytes).equals(zeros))
+      return false
+    blocks.push((range.offset + at - DUCKDB_HEAD_BYTES) / blockBytes)
+  }
+  return hasLoggedBlocks || (await findDamaged(file, checkpoint, blocks)) !== null
 }

@@ -7,7 +7,8 @@
  * Otherwise it keeps the hashes and tries again; after some attempts, new writes wait for it.
  *
  * Small commits change only the log. For all others the engine says which blocks it has written.
- * When it cannot, the whole file is hashed. No state has a damaged block.
+ * When it cannot, the whole file is hashed. No state has a damaged block, nor one that has
+ * changed although the engine's list lacks it.
  */
 import { closeSync, fdatasync, fstatSync, realpathSync, statSync } from 'node:fs'
 import { promisify } from 'node:util'
@@ -37,7 +38,7 @@ import {
 } from '../hashes.ts'
 import type { Capture, CaptureDeps, Captured } from './capture.ts'
 import { checkpointOf } from '../../../engines/duckdb/file/file-format.ts'
-import { findDamaged, unsoundIn } from './checksums.ts'
+import { findDamaged, mayHoldData, unsoundIn } from './checksums.ts'
 import { type Commits, NO_COMMITS, readCommits } from './committed-log.ts'
 import { originOf } from './history-file.ts'
 
@@ -67,6 +68,8 @@ const CHECKPOINT_SPACING_MS_MAX = 10_000
 const REST_MS = 10_000
 const FORGET_MS = 120_000
 const WATCH_MS = 500
+/** DuckDB lists a write only after it, so a reader may see the new bytes a little earlier. */
+const LISTED_WITHIN_MS = 2_000
 
 const FREE_ATTEMPTS = 3
 const HOLD_MS = 1_000
@@ -89,8 +92,13 @@ export class DatabaseCapture implements Capture {
   /** The damage that the last attempt found. A block being written looks damaged only once. */
   #damage: string | null = null
   #hashedInode: bigint | null = null
+  #hashedBytes = 0
   /** Blocks that were written since they were read. */
   #stale: Set<number> | 'all' = 'all'
+  /** Blocks to read again, although the engine has not listed them. */
+  readonly #suspects = new Set<number>()
+  /** Blocks that have changed without a listed write, each with the time when that was found. */
+  readonly #unlisted = new Map<number, number>()
   /** The engine's last answer; null if it was closed. */
   #listed: WrittenSince | null = null
   /**
@@ -115,7 +123,7 @@ export class DatabaseCapture implements Capture {
     const { database, path, layout } = this.#deps
     this.#watch?.cancel()
     for (const { file, index } of suspects) {
-      if (file === layout.root) this.#markStale(index)
+      if (file === layout.root) this.#suspects.add(index)
       else if (this.#taken !== null) this.#taken = { ...this.#taken, logId: null }
     }
     try {
@@ -200,11 +208,11 @@ export class DatabaseCapture implements Capture {
       if (commits.obstacle !== null) return commits.obstacle
 
       const fileStat = statOf(this.#realPath)
-      const hasStale = this.#stale === 'all' || this.#stale.size > 0
+      const hasStale = this.#stale === 'all' || this.#stale.size + this.#suspects.size > 0
       const isListed =
         hasStale || this.#unwrittenStat !== fileStat || last?.file.hashes !== this.#hashes
       const entry =
-        last !== null && !isListed ? last.file : await this.#hashFile(file, head, fileStat)
+        last !== null && !isListed ? last.file : await this.#hashFile(file, head, fileStat, commits)
       if (entry === null) return 'changed'
       const damage = isListed ? await this.#findDamage(file, head) : null
       let logEntry = known?.log ?? null
@@ -230,7 +238,12 @@ export class DatabaseCapture implements Capture {
   }
 
   /** Returns null if the file has changed in ways that are unknown. */
-  async #hashFile(file: OpenFile, head: Buffer, fileStat: string): Promise<FileEntry | null> {
+  async #hashFile(
+    file: OpenFile,
+    head: Buffer,
+    fileStat: string,
+    commits: Commits,
+  ): Promise<FileEntry | null> {
     const { layout, signal } = this.#deps
     await this.#list()
     const { size } = fstatSync(file.fd)
@@ -239,7 +252,11 @@ export class DatabaseCapture implements Capture {
     const hashes = [this.#keep(head), ...old.slice(1, count)]
     // The length of the last block changes with that of the file.
     const indexes = Array.from({ length: count - 1 }, (_, index) => index + 1).filter(
-      (index) => stale === 'all' || stale.has(index) || index >= hashes.length - 1,
+      (index) =>
+        stale === 'all' ||
+        stale.has(index) ||
+        this.#suspects.has(index) ||
+        index >= hashes.length - 1,
     )
     const rangeOf = (index: number): ByteRange => blockRange(layout, layout.root, size, index)
     const checkpoint = checkpointOf(head)
@@ -252,7 +269,28 @@ export class DatabaseCapture implements Capture {
       const isInFlux = stale === 'all' ? hash !== old[index] : stale.has(index)
       if (old.length > 0 && isInFlux) this.#cache.set(hash, Buffer.from(bytes))
     })
+    // With smaller blocks than ours, the last one also changes when the file grows or shrinks.
+    const lastFull = blockAt(layout, layout.root, Math.min(size, this.#hashedBytes)) - 1
+    const unlisted = indexes.filter(
+      (index) =>
+        stale !== 'all' && !stale.has(index) && index <= lastFull && hashes[index] !== old[index],
+    )
+    this.#suspects.clear()
+    for (const index of unlisted) {
+      if (
+        checkpoint === null ||
+        !(await mayHoldData(file, checkpoint, rangeOf(index), commits.withBlocks > 0))
+      )
+        continue
+      // The state keeps the sound hash, so that no follower takes the new bytes.
+      hashes[index] = old[index] as string
+      this.#suspects.add(index)
+      if (!this.#unlisted.has(index)) this.#unlisted.set(index, this.#deps.clock.nowMs())
+    }
+    for (const index of this.#unlisted.keys())
+      if (!this.#suspects.has(index)) this.#unlisted.delete(index)
     this.#hashes = hashes
+    this.#hashedBytes = size
     this.#stale = new Set()
     this.#unwrittenStat = fileStat
     return this.#listed !== null || statOf(this.#realPath) === fileStat ? { size, hashes } : null
@@ -268,7 +306,8 @@ export class DatabaseCapture implements Capture {
     for (const index of this.#unsound.keys())
       if (index >= this.#hashes.length) this.#unsound.delete(index)
     const block = await findDamaged(file, checkpoint, [...this.#unsound.values()].flat())
-    if (block === null) return null
+    const isOverdue = (atMs: number): boolean => this.#deps.clock.nowMs() - atMs >= LISTED_WITHIN_MS
+    if (block === null) return [...this.#unlisted.values()].some(isOverdue) ? 'a block' : null
     for (const index of this.#unsound.keys()) this.#markStale(index)
     return `block ${block}`
   }
@@ -276,7 +315,7 @@ export class DatabaseCapture implements Capture {
   #damageError(damage: string): SourceFault {
     const { database, path } = this.#deps
     return new SourceFault(
-      `${path}, the source of ${database}, is damaged: ${damage} is cut off or has a wrong checksum`,
+      `${path}, the source of ${database}, is damaged: ${damage} is cut off, has a wrong checksum, or was not written by its engine`,
       'Check its disk. Followers keep their sound data: let one take over, or restore a backup.',
     )
   }
@@ -382,7 +421,7 @@ export class DatabaseCapture implements Capture {
     this.#watch = clock.setTimer(WATCH_MS, () => {
       const restMs = clock.nowMs() - sinceMs
       if (restMs >= FORGET_MS) this.#cache.clear()
-      if (this.#fileStats() !== fileStats) return onChange()
+      if (this.#fileStats() !== fileStats || this.#unlisted.size > 0) return onChange()
       if (restMs < REST_MS || this.#taken?.log === null) return this.#watchFor(fileStats, sinceMs)
       this.#wantsCheckpoint = true
       onChange()

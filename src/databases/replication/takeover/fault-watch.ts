@@ -3,6 +3,7 @@
  * engine, because a statement may also fail for reasons of its own. A disk that hangs gives no
  * failure, so it is also tested while the primary stays busy.
  */
+import { realpathSync } from 'node:fs'
 import { open, realpath, rm } from 'node:fs/promises'
 import { basename, dirname, join } from 'node:path'
 import { background } from '../../../base/background.ts'
@@ -81,7 +82,10 @@ export class FaultWatch {
   /** DuckDB names the file that it could not write. A spill file is no reason to step aside. */
   #noteFailedWrite({ message }: MeshError): void {
     const { source, hasSuccessor, clock } = this.#deps
-    const isOfFile = [`.wal"`, `${basename(source.path)}"`].some((end) => message.includes(end))
+    const real = realPathOf(source.path)
+    const isNamed = (path: string): boolean =>
+      [`"${path}"`, `"${path}.wal`].some((name) => message.includes(name))
+    const isOfFile = [source.path, real].some(isNamed) && !message.includes('No files found')
     if (!isOfFile || !hasSuccessor() || this.#failedWrite !== null) return
     const fault = this.#diskFault(message)
     this.#failedWrite = { fault, untilMs: clock.nowMs() + FAILED_WRITE_MS }
@@ -154,6 +158,14 @@ export class FaultWatch {
       `${source.path}, the source of ${database}, cannot be written: ${reason.replace(/\.$/, '')}`,
       `Free some space on its disk, or repair it. rdb db:promote ${database} at the synchronous follower moves the writes there.`,
     )
+  }
+}
+
+function realPathOf(path: string): string {
+  try {
+    return realpathSync.native(path)
+  } catch {
+    return path // The probe reports a file that cannot be found.
   }
 }
 

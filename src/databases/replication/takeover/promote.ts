@@ -1,6 +1,6 @@
 /**
- * Makes a primary of a follower that the record names. Its spare slot becomes the file, so the time
- * does not grow with the database, and reads go on meanwhile. It can be repeated after a crash.
+ * Makes a primary of a follower that the record names. Its spare slot becomes the file, so
+ * nothing is copied, and reads go on meanwhile. It can be repeated after a crash.
  */
 import { randomBytes } from 'node:crypto'
 import { mkdir, stat } from 'node:fs/promises'

@@ -8,7 +8,7 @@ import { sqlIdentifier } from '../../../sql/quoting.ts'
 import type { Databases } from '../../databases.ts'
 import { blockRange } from '../core/blocks.ts'
 import { type BlockPlace, bytesOf, placesOf, type State } from '../core/state.ts'
-import { followError } from '../follow-error.ts'
+import { followError, SourceFault } from '../follow-error.ts'
 import type { Follower } from '../follower/follower.ts'
 import { hashOf } from '../hashes.ts'
 import { replicaOf } from '../open-replication.ts'
@@ -121,7 +121,13 @@ export class LocalChecks {
 
 async function checkFiles(replica: Replica, work: Work): Promise<Omit<Findings, 'tables'>> {
   const { source, follower } = replica
-  if (source !== null) return await checkSource(source, () => replica.gate.running > 0, work)
+  if (source !== null)
+    return await checkSource(source, () => replica.gate.running > 0, work).catch(
+      (error: unknown) => {
+        if (!(error instanceof SourceFault) || source.description.kind !== 'duckdb') throw error
+        return { damaged: [source.description.root], skipped: 0 }
+      },
+    )
   const damaged = follower === null ? [] : await checkFollower(follower, work)
   return { damaged: damaged.slice(0, NAMED_MAX), skipped: 0 }
 }

@@ -6,7 +6,7 @@
  */
 import duckdb from '@duckdb/node-bindings'
 import { MeshError } from '../../../base/errors.ts'
-import { followsTableName, type SqlToken } from '../../../sql/outline.ts'
+import { calledNames, followsTableName, type SqlToken } from '../../../sql/outline.ts'
 
 const SESSION =
   'Connections are shared: settings and prepared statements of a session are not kept. Send one complete statement.'
@@ -141,6 +141,12 @@ export function checkKeywords(tokens: readonly SqlToken[]): void {
   if (first.text === 'CREATE' || first.text === 'DROP' || first.text === 'ALTER') {
     const object = objectKind(tokens)
     if (object.temporary) throw refusal('temporary objects are not allowed here', SESSION, position)
+    // Reading a view counts as a read, so nothing would announce its checkpoint.
+    if (
+      object.kind === 'VIEW' &&
+      [...calledNames(tokens)].some((name) => /^(?:force_)?checkpoint$/.test(name))
+    )
+      throw refusal('checkpoint() is not allowed in a view', 'Send CHECKPOINT itself.', position)
     if (REFUSED_OBJECTS.has(object.kind))
       throw refusal(`${first.text} ${object.kind} is not allowed here`, FILES, position)
   }
