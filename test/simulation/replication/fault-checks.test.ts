@@ -38,7 +38,7 @@ function setUp(ofEngine: object | null = {}) {
 it.each([
   ['a bug', new Error('a bug'), []],
   ['a wrong statement', failedWrite('shop.duckdb', 'Conversion'), []],
-  ['a failed spill', failedWrite('spill.tmp'), [null]],
+  ['a failed spill', failedWrite('/spill/shop.duckdb'), [null]],
   ['an unexplained error', unexplained, [null]],
 ])('finds no fault after %s, and leaves no file or timer', async (_, error, found) => {
   const { disk, clock, faults, watch } = setUp(null)
@@ -60,8 +60,9 @@ it('checks twice a second at most, and again after a later error', async () => {
 it.each([
   ['shop.duckdb', 'FATAL'],
   ['shop.duckdb.wal', 'IO'],
-])('steps aside for 4 s after the first failed write of %s', async (file, kind) => {
-  const { clock, watch } = setUp()
+])('steps aside for 4 s after the first failed write of %s', async (name, kind) => {
+  const { disk, clock, watch } = setUp()
+  const file = `${disk.path}/${name}`
   watch.handleError(failedWrite(file, kind))
   await clock.pass(3_999)
   expect(watch.fault?.message.split('cannot be written: ')[1]).toBe(`Could not write "${file}"`)
@@ -81,13 +82,14 @@ it('reports a full disk until it has room again', async () => {
 })
 
 it.each([
-  [unexplained, /does not open it/],
-  [failedWrite('shop.duckdb'), /cannot be written/],
-])('reports an engine that does not start: %#', async (error, fault) => {
-  const { clock, faults, watch } = setUp({
-    refusal: () => error,
-    open: () => Promise.reject(error),
+  [() => unexplained, /does not open it/],
+  [failedWrite, /cannot be written/],
+])('reports an engine that does not start: %#', async (errorFor, fault) => {
+  const { clock, faults, source, watch } = setUp({
+    refusal: (): Error => error,
+    open: (): Promise<never> => Promise.reject(error),
   })
+  const error = errorFor(source.path)
   watch.refresh()
   await clock.pass(0)
   expect(faults).toEqual([like(fault)])
