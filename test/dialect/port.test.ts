@@ -1,6 +1,7 @@
 import { readFile } from 'node:fs/promises'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { nameSql } from '../../src/servers/postgres/dialect/typed/sql-text.ts'
+import { collect } from '../support/collect.ts'
 import { postgresBin, TestServer } from '../support/processes/postgres.ts'
 import { runGenerated } from './generator/run.ts'
 import type { Judge } from './judge.ts'
@@ -49,7 +50,7 @@ describe.skipIf(postgresBin === null)('the port of a DuckDB database beside Post
       await expectEqual(judge, 'CREATE TABLE t (v text)', "DELETE FROM t WHERE v = ''")
       const alter = 'ALTER TABLE t ALTER v TYPE bytea USING NULL'
       await judge.postgres.require(alter)
-      await Array.fromAsync((await node.query(alter, { database: 'shop' })).rows())
+      await collect((await node.query(alter, { database: 'shop' })).rows())
       await expectEqual(judge, String.raw`INSERT INTO t VALUES ('\x89504e47')`)
     }))
 

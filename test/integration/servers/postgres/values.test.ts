@@ -28,7 +28,7 @@ const CASES = Object.entries(TYPE_FORMS).flatMap(([type, forms]) => [
   ...(type.endsWith('tz') ? ZONES : []).map((zone) => ({
     type,
     zone,
-    forms: { read: forms.read },
+    forms: { read: forms.read, wrong: [] },
   })),
 ])
 
