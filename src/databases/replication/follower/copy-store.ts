@@ -131,8 +131,10 @@ export class CopyStore {
     for (const name of await readdir(folder))
       if (/^state\.json\.\w+\.tmp$/.test(name)) await rm(join(folder, name), { force: true })
     const names = (await readdir(join(folder, 'slots'))).filter((name) => /^\d+$/.test(name))
-    this.#left = names.filter((name) => name !== held?.slot)
-    this.#lastName = Math.max(0, Number(held?.slot ?? 0), ...names.map(Number))
+    // A seeding that is tried again opens the store again. Two slots must never share a folder.
+    const used = held === null ? this.slots.map(nameOf) : [held.slot]
+    this.#left = names.filter((name) => !used.includes(name))
+    this.#lastName = Math.max(0, ...[...used, ...names].map(Number))
     if (held === null) return
     const { stamp, description, digest, logBytes } = held
     const slot = new Slot(join(folder, 'slots', held.slot), description)

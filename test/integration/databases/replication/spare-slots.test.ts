@@ -23,14 +23,14 @@ async function setUp() {
     mayCancelReaders: () => true,
   })
   await store.open(null)
-  const serve = (sequence: number) => {
+  const serve = (sequence: number, arrives = true) => {
     const bytes = Buffer.from(`state ${sequence}`)
     const files = new Map([[root, { size: bytes.length, hashes: [hashOf(bytes)] }]])
     const stamp = { identity: '1', epoch: 1, sequence, run: 'r', mark: null }
     const quiet = { onBytes: () => undefined, onShowing: () => undefined, mayAppend: false }
     return store.advance(
       { stamp, description, files, digest: digestOf(files) },
-      { ...quiet, fetch: () => Promise.resolve(bytes) },
+      { ...quiet, fetch: () => Promise.resolve(arrives ? bytes : null) },
     )
   }
   return { store, serve }
@@ -54,4 +54,15 @@ it('serves the next state although no reader of the earlier ones can be cancelle
   for (const sequence of [1, 2, 3, 4]) await serve(sequence)
   expect(await readFile(store.pathOf(description), 'utf8')).toBe('state 4')
   expect(store.slots).toHaveLength(3)
+})
+
+it('keeps the spare apart from the served files after a seeding was tried again', async () => {
+  const { store, serve } = await setUp()
+  expect(await serve(1, false)).toHaveLength(1)
+  await store.open(null)
+  await serve(2)
+  await store.tidy()
+  const served = store.served?.slot.pathOf(root) ?? ''
+  await serve(3)
+  expect(await readFile(served, 'utf8')).toBe('state 2')
 })
