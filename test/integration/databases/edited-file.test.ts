@@ -1,7 +1,9 @@
 /** A primary with a writer's record, a real engine process, and DuckDB as the other program. */
+import { rmSync } from 'node:fs'
 import { copyFile, mkdtemp, open, readFile, rename, rm, stat, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { setImmediate } from 'node:timers/promises'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 import { silentLog as log } from '../../../src/base/log.ts'
 import { systemClock as clock } from '../../../src/base/time/system-clock.ts'
@@ -123,6 +125,28 @@ describe('the file of a primary with a record', { timeout: 120_000 }, () => {
     await edit()
     await start()
     await expectRefused()
+  })
+
+  it.each([0, 85])(
+    'is not recovered from a log whose last commit was filled with %i',
+    async (byte) => {
+      const { size } = await stat(`${path}.wal`)
+      await run('INSERT INTO t VALUES (2)')
+      await kill()
+      await writeFile(`${path}.wal`, (await readFile(`${path}.wal`)).fill(byte, size))
+      await start()
+      await expect(engine.open()).rejects.toThrow('its end is overwritten')
+    },
+  )
+
+  it('has the rows of a commit whose new log was removed at once', async () => {
+    await run('CHECKPOINT')
+    const { number } = await recorded()
+    const writing = run('INSERT INTO t FROM range(100000)').then(() => 'written')
+    while ((await Promise.race([writing, setImmediate()])) !== 'written')
+      rmSync(`${path}.wal`, { force: true })
+    // If the removal came after the commit, the engine sees the log vanish and reopens the file.
+    await vi.waitFor(async () => expect((await recorded()).number).toBeGreaterThan(number), PATIENT)
   })
 
   it('is refused if it was edited while the idle engine was closed', async () => {

@@ -3,7 +3,7 @@
  * grows. After a header, each entry is its length, its checksum, and a payload that begins with the
  * entry's type.
  */
-import { hasCommitEnd } from '../../../engines/duckdb/file/log-file.ts'
+import { FRAMED_START, hasCommitEnd, headerBytesOf } from '../../../engines/duckdb/file/log-file.ts'
 import { BLOCK_BYTES, type ByteRange } from '../core/blocks.ts'
 import { type OpenFile, readRecent } from '../hashes.ts'
 import { addToChecksum, FIRST_SUM } from '../../../engines/duckdb/file/file-format.ts'
@@ -24,10 +24,6 @@ export interface Commits {
 
 export const NO_COMMITS: Commits = { size: 0, count: 0, withBlocks: 0, obstacle: null }
 
-const LOG_START = Buffer.from('640062650002', 'hex')
-const HEADER_END = Buffer.from('ffff', 'hex')
-/** With the format of DuckDB 2.0, the header has the 16 bytes of the file's identity here. */
-const IDENTITY_FIELD = Buffer.from('660010', 'hex')
 const CHECKSUM_AT = 8
 const FRAME_BYTES = 16
 /** The number of a field, then the type. */
@@ -51,7 +47,7 @@ export async function readCommits(log: OpenFile, size: number, known: Commits): 
     const bytes = window.bytes.subarray(at - window.offset)
     if (at === 0) {
       // A log in an older format waits for its checkpoint.
-      if (!bytes.subarray(0, LOG_START.length).equals(LOG_START))
+      if (!bytes.subarray(0, FRAMED_START.length).equals(FRAMED_START))
         return { ...commits, obstacle: 'schema' }
       at = headerBytesOf(bytes)
       continue
@@ -86,21 +82,4 @@ async function checksumOf(log: OpenFile, { offset, length }: ByteRange): Promise
     sum = addToChecksum(sum, await readRecent(log, range))
   }
   return sum
-}
-
-/** Returns Infinity for a header that is not whole yet. */
-function headerBytesOf(bytes: Buffer): number {
-  let at = LOG_START.length
-  const skipNumber = (): void => {
-    while ((bytes[at++] ?? 0) >= 0x80);
-  }
-  // The bytes of these numbers may look like the end of the header.
-  if (bytes.subarray(at, at + IDENTITY_FIELD.length).equals(IDENTITY_FIELD)) {
-    at += IDENTITY_FIELD.length
-    for (let count = 0; count < 16; count++) skipNumber()
-    at += 2
-    skipNumber()
-  }
-  const end = bytes.indexOf(HEADER_END, at)
-  return end === -1 ? Infinity : end + HEADER_END.length
 }

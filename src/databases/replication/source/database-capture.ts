@@ -99,6 +99,8 @@ export class DatabaseCapture implements Capture {
   readonly #suspects = new Set<number>()
   /** Blocks that have changed without a listed write, each with the time when that was found. */
   readonly #unlisted = new Map<number, number>()
+  /** Blocks read while the log refers to blocks. Only the next checkpoint may cut them off. */
+  readonly #maybeLogged = new Set<number>()
   /** The engine's last answer; null if it was closed. */
   #listed: WrittenSince | null = null
   /**
@@ -271,22 +273,27 @@ export class DatabaseCapture implements Capture {
     })
     // With smaller blocks than ours, the last one also changes when the file grows or shrinks.
     const lastFull = blockAt(layout, layout.root, Math.min(size, this.#hashedBytes)) - 1
+    if (hashes[0] !== old[0]) this.#maybeLogged.clear()
+    // Without a list, only a wrong checksum shows that a change was not the engine's.
+    const isUnlisted = (index: number): boolean =>
+      stale === 'all' ? this.#maybeLogged.has(index) && this.#unsound.has(index) : !stale.has(index)
     const unlisted = indexes.filter(
-      (index) =>
-        stale !== 'all' && !stale.has(index) && index <= lastFull && hashes[index] !== old[index],
+      (index) => isUnlisted(index) && index <= lastFull && hashes[index] !== old[index],
     )
     this.#suspects.clear()
+
+    const isLogged = commits.withBlocks > 0
+    const matters = async (index: number): Promise<boolean> =>
+      this.#maybeLogged.has(index) ||
+      (checkpoint !== null && (await mayHoldData(file, checkpoint, rangeOf(index), isLogged)))
     for (const index of unlisted) {
-      if (
-        checkpoint === null ||
-        !(await mayHoldData(file, checkpoint, rangeOf(index), commits.withBlocks > 0))
-      )
-        continue
+      if (!(await matters(index))) continue
       // The state keeps the sound hash, so that no follower takes the new bytes.
       hashes[index] = old[index] as string
       this.#suspects.add(index)
       if (!this.#unlisted.has(index)) this.#unlisted.set(index, this.#deps.clock.nowMs())
     }
+    if (isLogged) for (const index of indexes) this.#maybeLogged.add(index)
     for (const index of this.#unlisted.keys())
       if (!this.#suspects.has(index)) this.#unlisted.delete(index)
     this.#hashes = hashes

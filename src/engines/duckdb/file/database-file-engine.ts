@@ -301,6 +301,9 @@ export class DatabaseFileEngine extends Engine {
         },
       )
     await this.#record.catchUp()
+    // Either nothing was logged, and this does nothing; or the new log was removed at once.
+    if (outcome.status === 'fulfilled' && this.#record.isKept && watch.owner === null)
+      await this.checkpoints.checkpoint()
     if (outcome.status === 'fulfilled') return outcome.value
     const error: unknown = outcome.reason
     // A commit may be in the log although the checkpoint that it began has failed.

@@ -13,8 +13,10 @@ export const LOG_ENDINGS = ['.wal', '.wal.checkpoint', '.wal.recovery']
 /** Each log begins with the first field of an entry. */
 const ENTRY_START = Buffer.from('6400', 'hex')
 /** The header of a log whose entries each have a length and a checksum. */
-const FRAMED_START = Buffer.from('640062650002', 'hex')
+export const FRAMED_START = Buffer.from('640062650002', 'hex')
 const HEADER_END = Buffer.from('ffff', 'hex')
+/** With the format of DuckDB 2.0, the header has the 16 bytes of the file's identity here. */
+const IDENTITY_FIELD = Buffer.from('660010', 'hex')
 const HEADER_BYTES_MAX = 128
 const FRAME_HEAD_BYTES = 16
 /** The checksum and the payload of the entry that ends each commit. */
@@ -86,8 +88,30 @@ export function hasCommitEnd(descriptor: number, from: number, to: number): bool
   return false
 }
 
-/** `cut`: the last entry is incomplete, as after a kill during a commit. */
-export async function inspectLog(path: string): Promise<'whole' | 'cut' | 'damaged' | 'junk'> {
+/** Returns Infinity for a header that is not whole yet. */
+export function headerBytesOf(bytes: Buffer): number {
+  let at = FRAMED_START.length
+  const skipNumber = (): void => {
+    while ((bytes[at++] ?? 0) >= 0x80);
+  }
+  // The bytes of these numbers may look like the end of the header.
+  if (bytes.subarray(at, at + IDENTITY_FIELD.length).equals(IDENTITY_FIELD)) {
+    at += IDENTITY_FIELD.length
+    for (let count = 0; count < 16; count++) skipNumber()
+    at += 2
+    skipNumber()
+  }
+  const end = bytes.indexOf(HEADER_END, at)
+  return end === -1 ? Infinity : end + HEADER_END.length
+}
+
+/**
+ * `cut`: the last entry is incomplete, as after a kill during a commit. `garbled`: the log has
+ * bytes that begin no entry.
+ */
+export async function inspectLog(
+  path: string,
+): Promise<'whole' | 'cut' | 'garbled' | 'damaged' | 'junk'> {
   // A log that never opens must not block the other databases of the process.
   const file = await open(logPathOf(path))
   const descriptor = file.fd
@@ -99,15 +123,20 @@ export async function inspectLog(path: string): Promise<'whole' | 'cut' | 'damag
       start.subarray(0, mark.length).equals(mark.subarray(0, start.length))
     if (!beginsWith(ENTRY_START)) return 'junk'
     if (size === 0 || !beginsWith(FRAMED_START)) return 'whole'
-    let at = start.indexOf(HEADER_END) + HEADER_END.length
+    let at = headerBytesOf(start)
+    if (at === Infinity) return 'cut'
     let lastEntry = at
-    while (at > FRAMED_START.length && at + FRAME_HEAD_BYTES <= size) {
+    let isGarbled = false
+    while (at + FRAME_HEAD_BYTES <= size) {
       lastEntry = at
-      readSync(descriptor, bytes, 0, FRAME_HEAD_BYTES, at)
+      const read = readSync(descriptor, bytes, 0, FRAME_HEAD_BYTES + ENTRY_START.length, at)
+      const entry = bytes.subarray(FRAME_HEAD_BYTES, read)
+      isGarbled ||= !entry.equals(ENTRY_START.subarray(0, entry.length))
       at += FRAME_HEAD_BYTES + Number(bytes.readBigUInt64LE())
     }
-    if (at === size) return 'whole'
-    return at > size && hasCommitEnd(descriptor, lastEntry, size) ? 'damaged' : 'cut'
+    if (at > size && hasCommitEnd(descriptor, lastEntry, size)) return 'damaged'
+    if (isGarbled) return 'garbled'
+    return at === size ? 'whole' : 'cut'
   } finally {
     await file.close()
   }

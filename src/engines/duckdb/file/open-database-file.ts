@@ -133,7 +133,10 @@ async function openWithLog(opening: FileOpening, watch: FileWatch): Promise<duck
   let copy = isPrimary && state !== 'whole' ? await keepLogCopy(watch.realPath) : null
   if (state === 'junk') throw failure('it is not a log of DuckDB.', copy)
   if (state === 'damaged') throw failure('an entry is damaged, and commits follow it.', copy)
-  if (state === 'cut')
+  // A power cut may leave this, too. But a follower knows whether commits stood there.
+  if (state === 'garbled' && typeof options.checkpointRecord === 'string')
+    throw failure('its end is overwritten, and may have held commits.', copy)
+  if (state !== 'whole')
     log.warn(
       { database, path: logPath, copy },
       `The log of ${database} ends within a commit, as after a crash. That commit is left out.`,

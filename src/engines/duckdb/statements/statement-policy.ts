@@ -227,6 +227,7 @@ function objectKind(tokens: readonly SqlToken[]): { kind: string; temporary: boo
       token.text !== 'REPLACE' &&
       token.text !== 'PERSISTENT' &&
       token.text !== 'UNIQUE' &&
+      token.text !== 'RECURSIVE' &&
       token.text !== 'LOCAL' &&
       token.text !== 'GLOBAL'
     )

@@ -297,32 +297,36 @@ describe('the capture of a DuckDB file', () => {
     expect(files).toEqual(replaced.files)
   })
 
-  it.each(['bytes of a bulk insert', 'two values that change places, with the same checksum'])(
-    'publishes no change that the engine has not made: %s',
-    async (kind) => {
-      await opened()
-      await capture.take([])
-      if (kind.includes('bulk'))
-        await run('INSERT INTO t SELECT n, hash(n) FROM range(1228800) AS r(n)')
-      const hashes = (await capture.take([])).files.get(layout.root)?.hashes ?? []
-      const index = kind.includes('bulk') ? hashes.length - 1 : 3
-      const offset = blockRange(layout, layout.root, Infinity, index).offset + 5000
-      const file = await open(path, 'r+')
-      const words = (await readFile(path)).subarray(offset, offset + 16).reverse()
-      await file.write(kind.includes('bulk') ? words : words.swap64(), 0, 16, offset)
-      await file.close()
-      const { files } = await capture.take([{ file: layout.root, index }])
-      expect(files.get(layout.root)?.hashes).toEqual(hashes)
-      await vi.waitFor(() => expect(capture.take([])).rejects.toThrow('is damaged'), 30_000)
-    },
-  )
+  it.each([
+    'bytes of a bulk insert',
+    'zeros over a bulk insert',
+    'two values that change places, with the same checksum',
+  ])('publishes no change that the engine has not made: %s', async (kind) => {
+    await opened()
+    await capture.take([])
+    if (kind.includes('bulk'))
+      await run('INSERT INTO t SELECT n, hash(n) FROM range(1228800) AS r(n)')
+    const hashes = (await capture.take([])).files.get(layout.root)?.hashes ?? []
+    const index = kind.includes('bulk') ? hashes.length - 1 : 3
+    const offset = blockRange(layout, layout.root, Infinity, index).offset + 5000
+    const file = await open(path, 'r+')
+    const words = (await readFile(path)).subarray(offset, offset + 16).reverse()
+    await file.write(kind.includes('bulk') ? words : words.swap64(), 0, 16, offset)
+    if (kind.includes('zeros'))
+      await file.write(Buffer.alloc(256 << 10), 0, 256 << 10, offset - 5000)
+    await file.close()
+    const { files } = await capture.take([{ file: layout.root, index }])
+    expect(files.get(layout.root)?.hashes).toEqual(hashes)
+    await vi.waitFor(() => expect(capture.take([])).rejects.toThrow('is damaged'), 30_000)
+  })
 
-  it.each([';CREATE TEMP TABLE hidden (n INTEGER)', 'CREATE VIEW hidden AS FROM checkpoint()'])(
-    'refuses %s',
-    async (sql) => {
-      await expect(run(sql)).rejects.toThrow('not allowed')
-    },
-  )
+  it.each([
+    ';CREATE TEMP TABLE hidden (n INTEGER)',
+    'CREATE VIEW hidden AS FROM checkpoint()',
+    'CREATE RECURSIVE VIEW hidden (a) AS FROM checkpoint()',
+  ])('refuses %s', async (sql) => {
+    await expect(run(sql)).rejects.toThrow('not allowed')
+  })
 
   it('refuses an encrypted file', async () => {
     const flags = (await readFile(path)).readUInt8(20)
