@@ -40,6 +40,8 @@ const UNREADY_COPIES_ASKED_MAX = 3
 /** Longest wait of a read that cannot leave its replica, and the pause between two checks. */
 const CATCH_UP_MS = 10_000
 const CATCH_UP_POLL_MS = 50
+/** Writes wait this long for a new primary that asks coordination whether its name is free. */
+const NAME_CHECK_MS = 10_000
 const NEVER = new AbortController().signal
 
 /** Dependencies that all databases of a node share. */
@@ -106,6 +108,7 @@ export class Database {
   /** The last position that each peer was asked to confirm, unless it could not. */
   readonly #reached = new Map<string, { position: string; answer: Promise<boolean> }>()
   #local: LocalCopy | null = null
+  #localSinceMs = -Infinity
   /** The consistency of reads that ask for none, from the settings of the local copy. */
   #consistency = DEFAULT_CONSISTENCY
   #unsubscribe: (() => void) | undefined
@@ -194,6 +197,10 @@ export class Database {
     if (members.selfState === 'joining') return true
     const nowMs = clock.nowMs()
     if (nowMs < startingUntilMs && this.candidates().length > 0) return true
+    if (isWrite && nowMs < this.#localSinceMs + NAME_CHECK_MS && this.#local?.ready === true) {
+      const { offer } = this
+      if (offer?.engine === 'duckdb' && offer.server?.report === null) return true
+    }
     for (const [peerId, expected] of this.#returning) {
       const record = members.member(peerId)?.signed.record
       if (record === undefined || !expected.isAwaited(nowMs, record.datagramEpoch)) {
@@ -472,6 +479,7 @@ export class Database {
     this.#consistency = consistency
     this.#unsubscribe?.()
     this.#local = engine === null ? null : new LocalCopy(engine)
+    this.#localSinceMs = this.#deps.clock.nowMs()
     this.#unsubscribe = engine?.onChange?.(this.#deps.onChange)
     engine?.failover?.followPosition((peerId) => this.askPrimaryPosition(peerId))
   }
