@@ -3,6 +3,7 @@ import { sqlIdentifier } from '../../../../sql/quoting.ts'
 import { SessionError } from '../../engine-session/session-error.ts'
 import { type Fields, listOf, unwrap } from '../syntax/syntax-tree.ts'
 import { castAs, engineTypeOf, isInteger, type SqlType } from '../typed/types.ts'
+import { checkActionOrder } from './action-order.ts'
 import { addColumn, addConstraint, addIdentity, defaultOf, setType } from './definitions.ts'
 import { type Draft, unsupported } from './draft.ts'
 import { assignedSql, type Definition, readExpression, typeOf } from './expressions.ts'
@@ -27,8 +28,9 @@ type Action = (definition: Definition, fields: Fields, start: number) => void
 export function alterTable(definition: Definition, statement: Fields): void {
   const { text } = definition
   let start = startOf(text, statement['relation'] as Fields)
-  for (const command of listOf(statement['cmds'])) {
-    const [, fields] = unwrap(command)
+  const actions = listOf(statement['cmds']).map((command) => unwrap(command)[1])
+  checkActionOrder(actions)
+  for (const fields of actions) {
     const action = ACTIONS[String(fields['subtype'])]
     if (action === undefined)
       throw unsupported('this action of ALTER TABLE', 'Leave it out of the migration.')

@@ -34,6 +34,16 @@ function usersOf({ tables }: Draft, type: TableName): Array<readonly [Table, Col
   )
 }
 
+/** DuckDB would keep the columns that CASCADE drops with their type. @throws SessionError */
+export function checkUnused(draft: Draft, type: TableName): void {
+  const [table, column] = usersOf(draft, type)[0] ?? []
+  if (table !== undefined)
+    throw unsupported(
+      `dropping the type "${type.name}" with its columns`,
+      `Drop the column "${column?.name}" of "${table.name}" first.`,
+    )
+}
+
 function replaceType(draft: Draft, from: TableName, to: TableName, labels: string[]): void {
   const values = `ENUM (${labels.map(sqlString).join(', ')})`
   draft.between.push(`DROP TYPE ${qualified(from)}`, `CREATE TYPE ${qualified(to)} AS ${values}`)

@@ -118,9 +118,10 @@ export function qualified({ schema, name }: TableName): string {
   return `${sqlIdentifier(schema)}.${sqlIdentifier(name)}`
 }
 
-/** DuckDB ignores the case of names, also in quotes. */
+/** DuckDB ignores the case of ASCII letters in names, also in quotes. */
 export function isSameName(one: string, other: string): boolean {
-  return one.toLowerCase() === other.toLowerCase()
+  const fold = (name: string): string => name.replace(/[A-Z]/g, (letter) => letter.toLowerCase())
+  return one === other || (one.length === other.length && fold(one) === fold(other))
 }
 
 export function isSameTable(one: TableName, other: TableName): boolean {

@@ -14,7 +14,7 @@ import {
 } from './alter-table.ts'
 import { addColumn, addConstraint } from './definitions.ts'
 import { Draft, type Step, unsupported } from './draft.ts'
-import { alterEnum, renameEnum } from './enums.ts'
+import { alterEnum, checkUnused, renameEnum } from './enums.ts'
 import type { SessionValues } from './expressions.ts'
 import { addIndex, dropIndex, findIndex } from './indexes.ts'
 import { needsPostgresRules } from './rules.ts'
@@ -213,6 +213,11 @@ function drop(translation: Translation): void {
     case 'OBJECT_SEQUENCE':
       for (const name of names) dropSequence(translation, name)
       return
+    case 'OBJECT_TYPE':
+      if (fields['behavior'] === 'DROP_CASCADE')
+        for (const type of objects)
+          checkUnused(draft, draft.dottedName(namesOf(unwrap(type)[1]['names'])))
+      return runUnchanged(translation)
     default:
       runUnchanged(translation)
   }
