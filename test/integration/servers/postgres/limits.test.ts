@@ -11,6 +11,8 @@ const NOTICED_MS = 2_000
 const STARTUP = Buffer.from('\0\0\0\x1d\0\x03\0\0user\0me\0database\0numbers\0\0', 'latin1')
 STARTUP.writeInt32BE(STARTUP.length)
 
+const COUNT = 'SELECT count(*)::integer AS count FROM primes'
+
 let mesh: TestMesh
 let node: NodeProcess
 let port: number
@@ -33,14 +35,15 @@ class Neighbour {
   static async start(): Promise<Neighbour> {
     const client = new pg.Client({ host: '127.0.0.1', port, database: 'numbers', user: 'me' })
     await client.connect()
-    await client.query('SELECT 1')
+    // The first query of a table reads its file and its column types.
+    await client.query(COUNT)
     return new Neighbour(client)
   }
 
   async #run(): Promise<void> {
     while (!this.#isOver) {
       const startedMs = performance.now()
-      const { rows } = await this.#client.query('SELECT count(*)::integer AS count FROM primes')
+      const { rows } = await this.#client.query(COUNT)
       expect(rows).toEqual([{ count: 4 }])
       this.longestMs = Math.max(this.longestMs, performance.now() - startedMs)
       this.queries++
