@@ -85,7 +85,8 @@ const FUNCTIONS: Readonly<Record<string, ReadonlyArray<readonly [string, string]
   pg_get_serial_sequence: [
     [
       'x, column_',
-      `(SELECT any_value(object_definition) FROM object_definitions WHERE object_columns = [relation_id(x)::VARCHAR, column_::VARCHAR])`,
+      // A macro repeats its argument, and SQLAlchemy's is a subquery that is costly to plan.
+      `(SELECT any_value(object_definition) FROM object_definitions, (SELECT x AS object_owner) WHERE object_columns = [relation_id(object_owner)::VARCHAR, column_::VARCHAR])`,
     ],
   ],
   pg_get_userbyid: [['x', 'role_name(x)']],
