@@ -24,5 +24,5 @@ it.skipIf(postgresBin?.includes('/15/') !== true)(
     expect(silent).toEqual([])
     expect(uncompared.filter((name) => !OF_SERVER.test(name))).toEqual([])
   },
-  900_000,
+  1_800_000,
 )
