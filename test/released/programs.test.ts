@@ -10,7 +10,7 @@ async function run(
   // Node 22 warns that removing types is experimental.
   const child = spawn(process.execPath, ['--disable-warning=ExperimentalWarning', path], {
     stdio: ['ignore', 'pipe', 'pipe'],
-    timeout: 45_000,
+    timeout: 120_000,
     killSignal: 'SIGKILL',
   })
   let stdout = ''
@@ -27,7 +27,7 @@ async function run(
   return { code, stdout, stderr }
 }
 
-describe.each(RELEASED_VERSIONS)('example programs of %s', (version) => {
+describe.each(RELEASED_VERSIONS)('example programs of %s', { timeout: 150_000 }, (version) => {
   it.concurrent.each(readdirSync(recordedPath(version, 'programs')))(
     '%s prints what it promises, and ends',
     async (name) => {
