@@ -25,6 +25,9 @@ beforeAll(async () => {
     if (seeds.length === 0) seeds.push(node.tcpMultiaddrs[0] as string)
   }
   await until('all are members', async () => (await read('SELECT name FROM nodes')).length === 3)
+  // On a busy machine, a member's first query takes longer than a peer waits for it.
+  for (const node of nodes)
+    await collect((await node.query('SELECT count(*) FROM load', { database: 'reedbase' })).rows())
   await until('all have samples', async () => {
     const rows = await read(`SELECT DISTINCT node FROM load WHERE node LIKE '%-%'`)
     return rows.length === 3
