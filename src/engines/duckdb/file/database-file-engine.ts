@@ -301,7 +301,7 @@ export class DatabaseFileEngine extends Engine {
         },
       )
     await this.#record.catchUp()
-    // Either nothing was logged, and this does nothing; or the new log was removed at once.
+    // No log after a commit: nothing changed, or the log was deleted and only memory has the rows.
     if (outcome.status === 'fulfilled' && this.#record.isKept && watch.owner === null)
       await this.checkpoints.checkpoint()
     if (outcome.status === 'fulfilled') return outcome.value

@@ -133,7 +133,7 @@ async function openWithLog(opening: FileOpening, watch: FileWatch): Promise<duck
   let copy = isPrimary && state !== 'whole' ? await keepLogCopy(watch.realPath) : null
   if (state === 'junk') throw failure('it is not a log of DuckDB.', copy)
   if (state === 'damaged') throw failure('an entry is damaged, and commits follow it.', copy)
-  // A power cut may leave this, too. But a follower knows whether commits stood there.
+  // Garbled bytes may have been commits, so a follower that has them must take over.
   if (state === 'garbled' && typeof options.checkpointRecord === 'string')
     throw failure('its end is overwritten, and may have held commits.', copy)
   if (state !== 'whole')

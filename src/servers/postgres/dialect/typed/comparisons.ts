@@ -58,7 +58,7 @@ export function comparable(operator: string, values: readonly Value[], context: 
   if (isJson(common) && !isOrdering) return all({ name: 'jsonb' }).map(jsonKey)
   if (isOrdering || common.name === 'record' || isJson(itemOf(common)))
     for (const value of values) expectSortable(value, context)
-  // The spaces at the end of a char(n) do not count, and no stored one has any.
+  // PostgreSQL ignores trailing spaces when it compares char(n) values.
   const isPadded = types.some(({ declared }) => declared === 'bpchar')
   if (
     isPadded &&

@@ -1,4 +1,4 @@
-/** What PostgreSQL does to a value that it stores in a column, where DuckDB does not. */
+/** The rules for storing a value in a column that PostgreSQL has and DuckDB lacks. */
 
 import type { ColumnField } from '../../../../query-protocol/results/column-field.ts'
 import type { DeclaredType } from '../../dialect/schema/tables.ts'
