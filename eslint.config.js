@@ -75,6 +75,14 @@ export default tseslint.config(
           message: 'This loads fetch and WebSocket, too: 13 MB. Use process.getBuiltinModule().',
         })),
       ],
+      'no-restricted-properties': [
+        'error',
+        {
+          object: 'AbortSignal',
+          property: 'any',
+          message: 'Node 22 loses timeouts there. Use anySignal() of base/any-signal.ts.',
+        },
+      ],
     },
   },
   {

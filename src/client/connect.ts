@@ -1,4 +1,5 @@
 /** `connect()`: a client of the local node over its socket, or of any node over libp2p. */
+import { anySignal } from '../base/any-signal.ts'
 import { MeshError } from '../base/errors.ts'
 import type { QueryResponse } from '../query-protocol/types.ts'
 import type { QueryRequest } from '../query-protocol/wire/types.ts'
@@ -44,7 +45,7 @@ async function connectAs(isCommandLine: boolean, given: ConnectOptions): Promise
   const timeout = AbortSignal.timeout(Math.ceil(options.timeoutMs))
   return await connectWithin(
     options,
-    options.signal === undefined ? timeout : AbortSignal.any([options.signal, timeout]),
+    options.signal === undefined ? timeout : anySignal([options.signal, timeout]),
     timeout,
   )
 }

@@ -1,4 +1,5 @@
 /** The connection to one node: the local one over its socket, or any over libp2p. */
+import { anySignal } from '../base/any-signal.ts'
 import { systemClock } from '../base/time/system-clock.ts'
 import { MeshError, type MeshErrorInit } from '../base/errors.ts'
 import { QueryConnections } from '../query-protocol/client/connections.ts'
@@ -115,7 +116,7 @@ export class NodeLink implements RequestSender {
         const leftMs = Math.floor(deadlineMs - systemClock.nowMs())
         if (!provesNotStarted(error) || leftMs <= 0 || signal?.aborted === true) throw error
         const late = AbortSignal.timeout(leftMs)
-        const ended = signal === undefined ? late : AbortSignal.any([signal, late])
+        const ended = signal === undefined ? late : anySignal([signal, late])
         if (!(await returns(ended).catch(() => false))) throw error
       }
     }

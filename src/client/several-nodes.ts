@@ -7,6 +7,7 @@
  * the caller gets the original error. Nothing is retried once rows have arrived.
  */
 import { randomBytes } from 'node:crypto'
+import { anySignal } from '../base/any-signal.ts'
 import { systemClock } from '../base/time/system-clock.ts'
 import { background } from '../base/background.ts'
 import { withDeadline } from '../base/time/with-deadline.ts'
@@ -135,7 +136,7 @@ export class SeveralNodes implements RequestSender {
     const answer = this.#ask(
       connection,
       request,
-      signal === undefined ? left.signal : AbortSignal.any([signal, left.signal]),
+      signal === undefined ? left.signal : anySignal([signal, left.signal]),
     )
     const silence = Promise.withResolvers<null>()
     const unwatch = connection.silent.watch('', () => {

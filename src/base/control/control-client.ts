@@ -1,4 +1,5 @@
 /** Calls to the local node over `/reedbase/control/1.0`. */
+import { anySignal } from '../any-signal.ts'
 import { LineReader } from '../streams/line-reader.ts'
 import { isErrorCode, MeshError } from '../errors.ts'
 import type { ByteStream } from '../streams/streams.ts'
@@ -102,7 +103,7 @@ export async function callControlOnce(
     for await (const payload of callControl(
       target,
       request,
-      signal === undefined ? silence : AbortSignal.any([signal, silence]),
+      signal === undefined ? silence : anySignal([signal, silence]),
     ))
       return payload
   } catch (error) {

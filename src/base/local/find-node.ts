@@ -1,5 +1,6 @@
 /** Finds the local node by its data folder, and connects to its socket. */
 import { resolve } from 'node:path'
+import { anySignal } from '../any-signal.ts'
 import { readRuntimeFile, type RuntimeFile } from './runtime-file.ts'
 import { connectLocal } from './connect-local.ts'
 import { MeshError } from '../errors.ts'
@@ -59,7 +60,7 @@ async function openOnce(
   const silence = AbortSignal.timeout(answerWaitMs)
   try {
     return await connectLocal(node.socketPath, protocol, {
-      signal: signal === undefined ? silence : AbortSignal.any([signal, silence]),
+      signal: signal === undefined ? silence : anySignal([signal, silence]),
     })
   } catch (error) {
     if (signal?.aborted !== true && (silence.aborted || isQueueFull(error)))

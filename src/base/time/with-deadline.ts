@@ -1,3 +1,4 @@
+import { anySignal } from '../any-signal.ts'
 import type { Clock } from './clock.ts'
 import { toError } from '../errors.ts'
 import { unlessAborted } from '../unless-aborted.ts'
@@ -21,7 +22,7 @@ export async function withDeadline<T>(
   signal?.throwIfAborted()
   const deadline = new AbortController()
   const timer = clock.setTimer(timeoutMs, () => deadline.abort(timeoutError()))
-  const either = signal === undefined ? deadline.signal : AbortSignal.any([signal, deadline.signal])
+  const either = signal === undefined ? deadline.signal : anySignal([signal, deadline.signal])
   try {
     return await unlessAborted(work(either), either, () => toError(either.reason))
   } finally {

@@ -4,6 +4,7 @@
  */
 import { readFile } from 'node:fs/promises'
 import type { IncomingMessage } from 'node:http'
+import { anySignal } from '../../base/any-signal.ts'
 import { hasTimedOut } from '../../base/core/time-limit.ts'
 import { MeshError } from '../../base/errors.ts'
 import { type Clock, pause } from '../../base/time/clock.ts'
@@ -274,7 +275,7 @@ export class EtcdGateway {
       late.abort(new Error(`no answer within ${ANSWER_MS_MAX} ms`)),
     )
     try {
-      return await run(AbortSignal.any([signal, late.signal]))
+      return await run(anySignal([signal, late.signal]))
     } catch (error) {
       late.signal.throwIfAborted()
       throw error

@@ -5,6 +5,7 @@
  * an etcd that is gone although nobody uses it: a crash ends the watch at once, but a host that
  * hangs or disappears does not.
  */
+import { anySignal } from '../../base/any-signal.ts'
 import { type Clock, pause } from '../../base/time/clock.ts'
 import { background } from '../../base/background.ts'
 import type { Log } from '../../base/log.ts'
@@ -87,7 +88,7 @@ export class EtcdWatch {
       const response = await gateway.open(
         'watch',
         { create_request: { ...rangeOf(prefix), ...from } },
-        AbortSignal.any([this.#stopped.signal, over.signal]),
+        anySignal([this.#stopped.signal, over.signal]),
       )
       const objects = new JsonObjects()
       for await (const chunk of response.setEncoding('utf8') as AsyncIterable<string>) {

@@ -1,5 +1,6 @@
 /** Holds leases for commands such as `rdb lease:run`. */
 import { setTimeout as delay } from 'node:timers/promises'
+import { anySignal } from '../../base/any-signal.ts'
 import { MeshError } from '../../base/errors.ts'
 import { background } from '../../base/background.ts'
 import type { Lease, LeaseService } from './leases.ts'
@@ -49,7 +50,7 @@ export class LeasesOfCommands {
     { name, ttlMs, waitMs, purpose }: HoldRequest,
     caller: AbortSignal,
   ): AsyncGenerator<LeaseUpdate, void, void> {
-    const signal = AbortSignal.any([caller, this.#stopped.signal])
+    const signal = anySignal([caller, this.#stopped.signal])
     const acquired = this.#leases.acquire(name, {
       ttlMs,
       purpose,
@@ -68,7 +69,7 @@ export class LeasesOfCommands {
         const endsAtMs = Number(process.hrtime.bigint() / 1_000n) / 1_000 + remainingMs
         yield { kind: 'held', token: lease.token, remainingMs, endsAtMs }
         await delay(ttlMs / UPDATES_PER_TTL, undefined, {
-          signal: AbortSignal.any([lease.signal, signal]),
+          signal: anySignal([lease.signal, signal]),
         }).catch(() => undefined)
       }
     } finally {

@@ -1,5 +1,6 @@
 /** Leases for programs on this node: `node.leases`. */
 import { randomBytes } from 'node:crypto'
+import { anySignal } from '../../base/any-signal.ts'
 import { LeaseKeeper, type LeaseEffect } from './core/lease-keeper.ts'
 import { background } from '../../base/background.ts'
 import {
@@ -134,7 +135,7 @@ export class Leases implements LeaseService {
     const { clock, onLease } = this.#deps
     const stopWaiting = new AbortController()
     const ended = [this.#stopped.signal, ...(options.signal === undefined ? [] : [options.signal])]
-    const signal = AbortSignal.any([...ended, stopWaiting.signal])
+    const signal = anySignal([...ended, stopWaiting.signal])
     const timers: Timer[] = []
     const untilMs = clock.nowMs() + (waitMs ?? 0)
     const limitWait = (msMin: number): void => {
@@ -201,7 +202,7 @@ export class Leases implements LeaseService {
       onAnswer()
       const position = await held.promise
       if (position === null) return null
-      const token = await grant?.(position, AbortSignal.any([...ended, own.lost.signal]))
+      const token = await grant?.(position, anySignal([...ended, own.lost.signal]))
       own.lost.signal.throwIfAborted()
       return this.#lease(id, own, token ?? position)
     } catch (error) {
@@ -255,10 +256,7 @@ export class Leases implements LeaseService {
     const { agreement, log } = this.#deps
     this.#forget(id)
     try {
-      await agreement.release(
-        id,
-        AbortSignal.any([this.#stopped.signal, AbortSignal.timeout(5_000)]),
-      )
+      await agreement.release(id, anySignal([this.#stopped.signal, AbortSignal.timeout(5_000)]))
     } catch (error) {
       log.debug({ err: error }, 'a lease could not be released, and ends by itself')
     }

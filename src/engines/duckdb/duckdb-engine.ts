@@ -3,6 +3,7 @@
  * database (open-duckdb.ts) and turns its errors into the mesh's.
  */
 import duckdb from '@duckdb/node-bindings'
+import { anySignal } from '../../base/any-signal.ts'
 import { MeshError } from '../../base/errors.ts'
 import { background } from '../../base/background.ts'
 import type { Log } from '../../base/log.ts'
@@ -182,7 +183,7 @@ export class Engine implements DuckDbEngine {
     const { references, isDescription = false } = inspection
     const access = request.isWrite === true ? 'write' : inspection.access
     if (access === 'write' && this.#writeRefusal !== null) throw this.#refuseWrite()
-    const signal = AbortSignal.any([request.signal, this.#closing.signal])
+    const signal = anySignal([request.signal, this.#closing.signal])
     const isWhole = access === 'write' || isShort(inspection, request.sql)
     const execution = {
       access,
@@ -241,7 +242,7 @@ export class Engine implements DuckDbEngine {
 
   async begin({ access, signal: callers }: BeginOptions): Promise<EngineTransaction> {
     if (access === 'write' && this.#writeRefusal !== null) throw this.#refuseWrite()
-    const signal = AbortSignal.any([callers, this.#closing.signal])
+    const signal = anySignal([callers, this.#closing.signal])
     const tables = (await this.#tables?.holdAll(signal)) ?? null
     try {
       return await this.#begin(access, signal, tables)

@@ -1,4 +1,5 @@
 /** The engine for a database of a PostgreSQL server. The server stores and replicates the data. */
+import { anySignal } from '../../base/any-signal.ts'
 import { ALL_WRITERS, type ClusterMembership } from '../../base/core/clusters.ts'
 import { MeshError } from '../../base/errors.ts'
 import { background } from '../../base/background.ts'
@@ -289,7 +290,7 @@ export class Engine implements PostgresEngine {
       return await (this.#reader?.reads ?? this.#reads).execute(request)
     }
     if (access === 'read') return await this.#reads.execute(request)
-    const signal = AbortSignal.any([request.signal, this.#closing.signal])
+    const signal = anySignal([request.signal, this.#closing.signal])
     const startedMs = performance.now()
     let delivered = false
     let run: QueryRun | null = null

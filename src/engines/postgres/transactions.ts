@@ -2,6 +2,7 @@
  * Transactions of a PostgreSQL server: each takes a connection out of the pool, and its statements
  * run there.
  */
+import { anySignal } from '../../base/any-signal.ts'
 import type { MeshError } from '../../base/errors.ts'
 import type { Access, BeginOptions, EngineRequest, EngineTransaction } from '../engine.ts'
 import type { EngineResult } from '../../query-protocol/results/encoded-result.ts'
@@ -84,7 +85,7 @@ export class Transactions {
     isReadOnly = false,
   }: BeginOptions): Promise<EngineTransaction> {
     const { pool, timelines, classifier, positions, closing, cancel, forget } = this.#deps
-    const signal = AbortSignal.any([callers, closing])
+    const signal = anySignal([callers, closing])
     const releaseSlot = await this.#slots.acquire(signal)
     let on: PooledConnection
     try {

@@ -1,5 +1,6 @@
 /** A transaction that runs in an engine process. */
 import { randomBytes } from 'node:crypto'
+import { anySignal } from '../../base/any-signal.ts'
 import { MeshError } from '../../base/errors.ts'
 import { background } from '../../base/background.ts'
 import type { BeginOptions, EngineRequest, EngineTransaction } from '../engine.ts'
@@ -43,7 +44,7 @@ export class RemoteTransaction implements EngineTransaction {
       randomBytes(TRANSACTION_ID_BYTES).toString('hex'),
     )
     try {
-      const life = AbortSignal.any([signal, transaction.#life.signal])
+      const life = anySignal([signal, transaction.#life.signal])
       const lease = await transaction.#step('begin', { access }, life)
       background(transaction.#watch(lease, onLost))
     } catch (error) {

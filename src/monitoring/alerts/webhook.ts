@@ -4,6 +4,7 @@
  * receiver refuses for good is logged with its reason and not repeated. Receivers recognise
  * repetitions by `id`.
  */
+import { anySignal } from '../../base/any-signal.ts'
 import type { AlertReceiver } from './receiver-option.ts'
 import type { Clock, Timer } from '../../base/time/clock.ts'
 import type { Log } from '../../base/log.ts'
@@ -148,7 +149,7 @@ export class Webhook {
       body,
       // Deliver alerts only to the configured address.
       redirect: 'error',
-      signal: AbortSignal.any([this.#stopped.signal, AbortSignal.timeout(requestTimeoutMs)]),
+      signal: anySignal([this.#stopped.signal, AbortSignal.timeout(requestTimeoutMs)]),
     })
     if (response.ok) {
       await response.body?.cancel()

@@ -3,6 +3,7 @@
  * `metrics` and `load`, over the mesh, and puts those in the place of the table. Members apply the
  * conditions of the query themselves, so that only the rows that it needs travel.
  */
+import { anySignal } from '../../base/any-signal.ts'
 import { ClientQueryResult } from '../../client/query-result.ts'
 import { errorMessage, MeshError, notStarted } from '../../base/errors.ts'
 import type { OwnStatement } from '../../engines/duckdb/memory-content.ts'
@@ -179,7 +180,7 @@ export class MemberTables {
       const response = await askMember(
         peerId,
         { sql, timeoutMs: ANSWER_TIMEOUT_MS },
-        AbortSignal.any([signal, timeout.signal]),
+        anySignal([signal, timeout.signal]),
       )
       return await cellsOf(new ClientQueryResult(response))
     } catch (error) {

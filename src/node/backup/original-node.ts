@@ -1,4 +1,5 @@
 /** Looks for the node of which a backup was taken: it must not run beside its restored copy. */
+import { anySignal } from '../../base/any-signal.ts'
 import { MeshError } from '../../base/errors.ts'
 import { runningNodes } from '../../base/local/running-nodes.ts'
 import { openRemote } from '../../client/remote-node.ts'
@@ -20,7 +21,7 @@ export async function findOriginal(
   const timeout = AbortSignal.timeout(dialTimeoutMs)
   const options = {
     keyringDir: dataDir,
-    signal: AbortSignal.any([signal, timeout]),
+    signal: anySignal([signal, timeout]),
     ...(cluster === null ? {} : { cluster }),
   }
   const answers = tcpMultiaddrs.slice(0, addressesMax).map(async (address) => {

@@ -3,6 +3,7 @@
  * configuration file, then announced to the mesh. An unregistered database is removed from the file
  * and the mesh, gets time to finish its queries, then closes.
  */
+import { anySignal } from '../../base/any-signal.ts'
 import type { ConfigFile } from '../config/config-file.ts'
 import { MeshError } from '../../base/errors.ts'
 import { type Clock, waitAtMost } from '../../base/time/clock.ts'
@@ -133,9 +134,7 @@ export class DatabaseRegistry {
     try {
       const isSaved = save && config !== null
       const signal =
-        caller === undefined
-          ? this.#stopping.signal
-          : AbortSignal.any([caller, this.#stopping.signal])
+        caller === undefined ? this.#stopping.signal : anySignal([caller, this.#stopping.signal])
       const engine = await openInTime({
         database: name,
         open: () => open(database),

@@ -2,6 +2,7 @@
  * Follows the agreed settings, stores them on disk and applies them. A node that was away reads the
  * current settings as soon as it sees a leader. Until then the last known ones apply.
  */
+import { anySignal } from '../../base/any-signal.ts'
 import { authorOf, isSameChange, type SettingRecords, versionOf } from './core/records.ts'
 import { background } from '../../base/background.ts'
 import {
@@ -176,7 +177,7 @@ export class SettingsFollower {
 
   async #read(): Promise<void> {
     const { agreement, source: currentSource } = this.#deps
-    const signal = AbortSignal.any([this.#stopping.signal, AbortSignal.timeout(READ_TIMEOUT_MS)])
+    const signal = anySignal([this.#stopping.signal, AbortSignal.timeout(READ_TIMEOUT_MS)])
     const asked = currentSource()
     const values = await agreement.values(SETTING_PREFIX, signal)
     this.counters.reads++

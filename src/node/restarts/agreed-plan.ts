@@ -1,4 +1,5 @@
 /** Reads and changes the agreed plan of the rolling restart, and follows its changes. */
+import { anySignal } from '../../base/any-signal.ts'
 import { currentNode, type RestartPlan } from './core/plan.ts'
 import { MeshError } from '../../base/errors.ts'
 import type { Clock, Timer } from '../../base/time/clock.ts'
@@ -62,7 +63,7 @@ export class AgreedPlan {
    */
   async read(): Promise<RestartPlan | null> {
     const { agreement } = this.#deps
-    const signal = AbortSignal.any([this.#stopped.signal, AbortSignal.timeout(readTimeoutMs)])
+    const signal = anySignal([this.#stopped.signal, AbortSignal.timeout(readTimeoutMs)])
     const values = await agreement.values(RESTART_KEY, signal)
     const { value, version } = values.find(({ key }) => key === RESTART_KEY) ?? {
       value: null,
@@ -85,7 +86,7 @@ export class AgreedPlan {
       })
     const version = await this.#deps.agreement.change(
       { key: RESTART_KEY, value: encodeRestartPlan(plan), ifVersion: this.#version },
-      AbortSignal.any([this.#stopped.signal, AbortSignal.timeout(readTimeoutMs)]),
+      anySignal([this.#stopped.signal, AbortSignal.timeout(readTimeoutMs)]),
     )
     this.#set(plan, version)
   }

@@ -2,6 +2,7 @@
  * Carries out the agreed rolling restart while this node holds its lease. During a restart, every
  * node queues for the lease, so another one continues when this node restarts or fails.
  */
+import { anySignal } from '../../base/any-signal.ts'
 import type { RestartPlan } from './core/plan.ts'
 import { background, reportUnexpected } from '../../base/background.ts'
 import { type NodeReport, type RestartEffect, RestartMachine } from './core/restart-machine.ts'
@@ -86,7 +87,7 @@ export class Conductor {
         continue
       }
       try {
-        await this.#conduct(AbortSignal.any([stopped, lease.signal]))
+        await this.#conduct(anySignal([stopped, lease.signal]))
       } finally {
         await lease.release()
       }

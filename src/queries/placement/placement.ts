@@ -8,6 +8,7 @@
  *    A replica takes a read only if it has what the read must see (consistent-reads.ts).
  * 4. If no node takes it, it waits for a primary or a returning copy (waits.ts), or is refused.
  */
+import { anySignal } from '../../base/any-signal.ts'
 import { ALL_WRITERS } from '../../base/core/clusters.ts'
 import { decide } from '../routing/core/decide.ts'
 import type { Decision, LocalView, PeerView } from '../routing/core/types.ts'
@@ -114,7 +115,7 @@ export class Placement {
           throw behindError(database.name, peerId, database.consistencyOf(asked.hints))
         // The peer may have been given up during the question. That reason lets the next one try.
         controller.signal.throwIfAborted()
-        connection = await connectAt(peerId, AbortSignal.any([signal, controller.signal]))
+        connection = await connectAt(peerId, anySignal([signal, controller.signal]))
         return { ...CONNECTED, route: null }
       },
       runHere: async (_request, route) => {

@@ -1,4 +1,5 @@
 /** Time limits for the begin and commit of an engine, and the errors of transactions. */
+import { anySignal } from '../../base/any-signal.ts'
 import { unlessAborted } from '../../base/unless-aborted.ts'
 import { MeshError, notStarted } from '../../base/errors.ts'
 import type { Clock } from '../../base/time/clock.ts'
@@ -23,7 +24,7 @@ export async function beginWithin(
   begin: (life: AbortSignal) => Promise<EngineTransaction>,
 ): Promise<EngineTransaction> {
   const late = new AbortController()
-  const life = AbortSignal.any([signal, late.signal])
+  const life = anySignal([signal, late.signal])
   const timer = clock.setTimer(Math.max(0, boundMs - clock.nowMs()), () => {
     late.abort(notStarted('ERR_NOT_SERVING', 'the engine did not begin the transaction in time'))
   })

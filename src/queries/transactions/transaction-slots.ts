@@ -6,6 +6,7 @@
  * A begin waits until its deadline while its queue moves. If no slot becomes free for a while, it
  * is refused: the slots may be held by transactions that wait for this very begin.
  */
+import { anySignal } from '../../base/any-signal.ts'
 import { Admission } from '../admission/core/admission.ts'
 import type { Priority } from '../../base/core/priority.ts'
 import { MeshError } from '../../base/errors.ts'
@@ -109,7 +110,7 @@ export class TransactionSlots {
     }
     watch(this.#clock.nowMs())
     try {
-      const left = AbortSignal.any([signal, standstill.signal])
+      const left = anySignal([signal, standstill.signal])
       return await admission.enter(priority, { signal: left, deadlineMs })
     } catch (error) {
       const isQueueFull = error instanceof MeshError && error.code === 'ERR_OVERLOADED'

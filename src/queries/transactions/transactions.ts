@@ -8,6 +8,7 @@
  * transaction. Through it every node on the way learns at once when the sender is gone, and rolls
  * back, or when the node with the transaction is gone, and reports the loss.
  */
+import { anySignal } from '../../base/any-signal.ts'
 import { RecentMap } from '../../base/core/recent-map.ts'
 import { NO_HINTS } from '../../sql/hints.ts'
 import { MeshError, notStarted } from '../../base/errors.ts'
@@ -183,7 +184,7 @@ export class Transactions {
       deadlineMs,
       ask: async (peer, asked, { controller }) => {
         const target = { ...peer, lost: new AbortController() }
-        const own = AbortSignal.any([signal, controller.signal])
+        const own = anySignal([signal, controller.signal])
         const answer = await this.#askToBegin(target, asked, own).catch((error: unknown) => {
           throw controller.signal.aborted ? controller.signal.reason : error
         })
@@ -232,7 +233,7 @@ export class Transactions {
       )
     })
     try {
-      return await sendTo(this.#deps, target, request, AbortSignal.any([signal, lost.signal]))
+      return await sendTo(this.#deps, target, request, anySignal([signal, lost.signal]))
     } catch (error) {
       if (lost.signal.aborted) throw lost.signal.reason
       if (
@@ -288,7 +289,7 @@ export class Transactions {
     }
     const explain = (error: unknown): unknown => this.#lossAt(target, error, step)
     try {
-      const lifetime = AbortSignal.any([signal, target.lost.signal])
+      const lifetime = anySignal([signal, target.lost.signal])
       const response = await sendTo(this.#deps, target, request, lifetime)
       noteCommit()
       const batches = new PassedBatches(response.batches, { explain })

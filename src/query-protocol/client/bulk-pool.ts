@@ -1,4 +1,5 @@
 /** The bulk streams to one target. They open on demand, and carry one large result at a time. */
+import { anySignal } from '../../base/any-signal.ts'
 import { MeshError } from '../../base/errors.ts'
 import type { ByteStream } from '../../base/streams/streams.ts'
 import { BulkReceiver } from './bulk-receiver.ts'
@@ -64,7 +65,7 @@ export class BulkPool {
     try {
       stream = await openWithin(
         (signal) => open(target, QUERY_PROTOCOL, signal),
-        AbortSignal.any([timeout.signal, this.#opening.signal]),
+        anySignal([timeout.signal, this.#opening.signal]),
       )
     } finally {
       timer.cancel()

@@ -1,6 +1,7 @@
 /** `rdb stop`, `rdb leave` and `rdb db:measure:stop`: stops the local node gracefully. */
 import { setTimeout as delay } from 'node:timers/promises'
 import type { Command } from 'commander'
+import { anySignal } from '../../../base/any-signal.ts'
 import { MeshError } from '../../../base/errors.ts'
 import { background } from '../../../base/background.ts'
 import type { LeavingView } from '../../../node/restarts/views.ts'
@@ -88,7 +89,7 @@ export async function stopNode(
   const gone = new AbortController()
   if (inFlight > 0) background(showProgress(node, inFlight, { stdout, gone: gone.signal }))
   try {
-    await untilGone(node, AbortSignal.any([node.signal, waited]))
+    await untilGone(node, anySignal([node.signal, waited]))
   } catch (error) {
     await stdout.write('\n')
     if (!waited.aborted || node.signal.aborted) throw error

@@ -1,5 +1,6 @@
 /** `rdb restart`: restarts the local node, or all nodes one after the other. */
 import type { Command } from 'commander'
+import { anySignal } from '../../../base/any-signal.ts'
 import type { ArgumentsOf } from '../../../base/control/methods.ts'
 import { MeshError } from '../../../base/errors.ts'
 import type { ControlMethods } from '../../../node/control/methods.ts'
@@ -161,7 +162,7 @@ async function restartHere(
       pid,
       version,
       build = null,
-    } = await untilRestarted(node.dataDir, startedWallMs, AbortSignal.any([node.signal, late]))
+    } = await untilRestarted(node.dataDir, startedWallMs, anySignal([node.signal, late]))
     const tookMs = Math.round(wallMs() - stoppedWallMs)
     const built = build === null ? '' : `, build ${build}`
     await write(` back after ${formatDuration(tookMs)}, version ${version}${built}.\n`)

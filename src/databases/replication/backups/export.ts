@@ -1,6 +1,7 @@
 /** Chooses the copy that an export reads, and writes its state. */
 import { stat } from 'node:fs/promises'
 import { join } from 'node:path'
+import { anySignal } from '../../../base/any-signal.ts'
 import { MeshError } from '../../../base/errors.ts'
 import type { Clock } from '../../../base/time/clock.ts'
 import { readStandIn } from '../../../engines/files/tables/stand-ins.ts'
@@ -43,7 +44,7 @@ export async function exportDatabase(deps: ExportDeps, options: WriteOptions): P
   const { replica, peers, clock } = deps
   const { peer, isCurrent } = await chooseCopy(deps, options)
   const ended = new AbortController()
-  const signal = AbortSignal.any([options.signal, ended.signal])
+  const signal = anySignal([options.signal, ended.signal])
   const traffic = replica?.traffic ?? { sentBytes: 0, receivedBytes: 0 }
   const { database } = options
   const fetcher = new Fetcher({ database, peers, bandwidthBytes: null, traffic, signal, clock })

@@ -2,6 +2,7 @@
  * Runs writes at a primary that may be taken over: none is acknowledged before it is confirmed, and
  * no error or statement of a write transaction shows a commit that a takeover could still undo.
  */
+import { anySignal } from '../../../base/any-signal.ts'
 import { errorMessage, MeshError, notStarted } from '../../../base/errors.ts'
 import { unlessAborted } from '../../../base/unless-aborted.ts'
 import { cancelledError } from '../../../engines/engine-errors.ts'
@@ -57,7 +58,7 @@ export async function confirmedTransaction(
   // The transaction may end without a commit, so its snapshot needs a confirmation of its own.
   let isSnapshotSafe = gate.unconfirmed === 0 && gate.doubt === null
   const confirmStatement = ({ signal }: EngineRequest): Promise<void> =>
-    confirmShown(lease, 'ERR_TRANSACTION_LOST', AbortSignal.any([signal, options.signal]))
+    confirmShown(lease, 'ERR_TRANSACTION_LOST', anySignal([signal, options.signal]))
   return {
     execute: async (request) => {
       let result: EngineResult | undefined

@@ -1,4 +1,5 @@
 /** Hashes the local copy afresh for `rdb db:verify`, whichever node runs the command. */
+import { anySignal } from '../../../base/any-signal.ts'
 import { background } from '../../../base/background.ts'
 import { MeshError } from '../../../base/errors.ts'
 import { inParallel } from '../../../base/in-parallel.ts'
@@ -100,7 +101,7 @@ export class LocalChecks {
     if (this.#jobs.size >= JOBS_MAX)
       throw new MeshError('ERR_OVERLOADED', `${JOBS_MAX} checks of copies run there already`)
     const ending = new AbortController()
-    const signal = AbortSignal.any([ending.signal, this.#deps.signal])
+    const signal = anySignal([ending.signal, this.#deps.signal])
     const work = { doneBytes: 0, totalBytes: 0, signal, clock }
     const findings = checkFiles(replica, work).then(async (found) => ({
       ...found,

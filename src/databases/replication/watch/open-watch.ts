@@ -1,4 +1,5 @@
 /** Shows the copies of all members, which it asks only when somebody looks, and verifies them. */
+import { anySignal } from '../../../base/any-signal.ts'
 import type { Stoppable } from '../../../base/closers.ts'
 import { errorMessage, MeshError } from '../../../base/errors.ts'
 import { parseFields } from '../../../base/json-fields.ts'
@@ -114,7 +115,7 @@ export class CopyWatch implements Stoppable {
 
   async *verify(name: string, signal: AbortSignal): AsyncGenerator<VerificationProgress> {
     const { verifyCopies } = await import('./verify.ts')
-    const ended = AbortSignal.any([signal, this.#stopping.signal])
+    const ended = anySignal([signal, this.#stopping.signal])
     const database = this.#deps.databases.get(name)
     yield* verifyCopies(database, { ...this.#deps, ask: this.#ask, signal: ended })
   }

@@ -7,6 +7,7 @@
  * end, and then it runs.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
+import { anySignal } from '../../../base/any-signal.ts'
 import { MeshError } from '../../../base/errors.ts'
 import { type Release, Semaphore } from '../../../base/semaphore.ts'
 import { cancelledError } from '../../engine-errors.ts'
@@ -113,7 +114,7 @@ async function untilEnded(
   signal: AbortSignal,
 ): Promise<void> {
   const done = new AbortController()
-  const limit = sleep(limitMs, null, { signal: AbortSignal.any([signal, done.signal]) })
+  const limit = sleep(limitMs, null, { signal: anySignal([signal, done.signal]) })
   const ends = writers === null ? [] : [Promise.all(writers.map(({ ended }) => ended))]
   await Promise.race([Promise.allSettled([limit]), ...ends])
   done.abort()

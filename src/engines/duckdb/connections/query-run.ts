@@ -7,6 +7,7 @@
  * EXPLAIN ANALYZE, which keeps no rows and reports errors.
  */
 import type duckdb from '@duckdb/node-bindings'
+import { anySignal } from '../../../base/any-signal.ts'
 import type { Log } from '../../../base/log.ts'
 import { background } from '../../../base/background.ts'
 import { emptyChunk, type OpenResult } from '../results/open-result.ts'
@@ -121,7 +122,7 @@ export class QueryRun {
     if (this.#ahead !== null || this.#ending !== null) return
     if (this.#leaving === null) {
       this.#leaving = new AbortController()
-      this.#callSignal = AbortSignal.any([this.#deps.signal, this.#leaving.signal])
+      this.#callSignal = anySignal([this.#deps.signal, this.#leaving.signal])
     }
     this.#ahead = this.#fetch()
     // The next `fetch` reports a failure. After a cancellation no `fetch` may follow, and the

@@ -3,6 +3,7 @@
  * would survive a kill, and if the file is still the one at the served path.
  */
 import type duckdb from '@duckdb/node-bindings'
+import { anySignal } from '../../../base/any-signal.ts'
 import { background } from '../../../base/background.ts'
 import { MeshError, notStarted } from '../../../base/errors.ts'
 import { firstWord } from '../../../sql/statements.ts'
@@ -118,7 +119,7 @@ export class DatabaseFileEngine extends Engine {
     if (!isWrite) return await this.#start('read', signal, () => super.execute(request))
     const kind = this.#kindOf(request)
     if (kind === 'alone') return await this.#executeAlone(request)
-    const ended = AbortSignal.any([signal, this.#leaving.signal])
+    const ended = anySignal([signal, this.#leaving.signal])
     const write = { ...request, sql: withoutForce(sql), signal: ended }
     const result = await this.#singleWrites.run(signal, (seniority) =>
       this.#start('write', signal, () =>
@@ -135,7 +136,7 @@ export class DatabaseFileEngine extends Engine {
   }
 
   #begin(options: BeginOptions): Promise<EngineTransaction> {
-    const signal = AbortSignal.any([options.signal, this.#leaving.signal])
+    const signal = anySignal([options.signal, this.#leaving.signal])
     return this.#start(options.access, signal, async () => {
       const transaction = await super.begin({ ...options, signal })
       return this.#guard(transaction, options.access === 'write', signal)

@@ -7,6 +7,7 @@ import { statSync } from 'node:fs'
 import { readdir, rm, stat, statfs } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import duckdb from '@duckdb/node-bindings'
+import { anySignal } from '../../../base/any-signal.ts'
 import { MeshError } from '../../../base/errors.ts'
 import { openDatabase } from '../../duckdb/raw-database.ts'
 import { readFailure } from '../../duckdb/sql-error.ts'
@@ -100,7 +101,7 @@ export class CacheSpace {
         },
       )
     try {
-      const result = await work(AbortSignal.any([signal, tooLarge.signal]))
+      const result = await work(anySignal([signal, tooLarge.signal]))
       check()
       if (tooLarge.signal.aborted) throw refuse()
       return result

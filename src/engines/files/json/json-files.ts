@@ -2,6 +2,7 @@
 import { open } from 'node:fs/promises'
 import { join } from 'node:path'
 import duckdb from '@duckdb/node-bindings'
+import { anySignal } from '../../../base/any-signal.ts'
 import type { TableNotice, TableSettings } from '../../file-tables.ts'
 import { interruptible } from '../../duckdb/connections/interruptible.ts'
 import { strings } from '../../duckdb/raw-database.ts'
@@ -112,7 +113,7 @@ async function importFiles(
       throw error
     }),
     survey.isUtf8
-      ? interruptible(connection, AbortSignal.any([signal, failure.signal]), () =>
+      ? interruptible(connection, anySignal([signal, failure.signal]), () =>
           importJson(inputs, context),
         )
       : [],

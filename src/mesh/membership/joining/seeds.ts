@@ -15,6 +15,7 @@
  * new nodes at any moment, and those nodes may not know this one.
  */
 import { isIP } from 'node:net'
+import { anySignal } from '../../../base/any-signal.ts'
 import { MeshError, errorMessage } from '../../../base/errors.ts'
 import { background } from '../../../base/background.ts'
 import { type Random, jittered } from '../../../base/core/random.ts'
@@ -278,7 +279,7 @@ export class Seeds {
     const { kind } = contact
     try {
       const timeout = AbortSignal.timeout(dialTimeoutMs)
-      const peerId = await dial(address, AbortSignal.any([this.#stop.signal, timeout]))
+      const peerId = await dial(address, anySignal([this.#stop.signal, timeout]))
       contact.peerId = peerId
       if (peerId === selfPeerId) return false
       const isSynced = await sync(peerId)

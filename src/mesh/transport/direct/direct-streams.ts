@@ -12,6 +12,7 @@
  */
 import type { Connection } from '@libp2p/interface'
 import type { Socket } from 'node:net'
+import { anySignal } from '../../../base/any-signal.ts'
 import type { Clock } from '../../../base/time/clock.ts'
 import type { Log } from '../../../base/log.ts'
 import type { ByteStream } from '../../../base/streams/streams.ts'
@@ -248,7 +249,7 @@ export class DirectStreams {
       try {
         return await secureOutbound(
           { host, port, ...ticket },
-          AbortSignal.any([signal, AbortSignal.timeout(DIRECT_DIAL_TIMEOUT_MS)]),
+          anySignal([signal, AbortSignal.timeout(DIRECT_DIAL_TIMEOUT_MS)]),
         )
       } catch (error) {
         signal.throwIfAborted()

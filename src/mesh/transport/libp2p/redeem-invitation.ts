@@ -2,6 +2,7 @@
 import type { PrivateKey } from '@libp2p/interface'
 import { tcp } from '@libp2p/tcp'
 import { createLibp2p } from 'libp2p'
+import { anySignal } from '../../../base/any-signal.ts'
 import { MeshError } from '../../../base/errors.ts'
 import type { InvitationText } from '../../membership/joining/wire/invitation.ts'
 import { parseAddress } from './connections/address.ts'
@@ -66,7 +67,7 @@ export async function redeemInvitation(
       const timeout = AbortSignal.timeout(REDEEM_TIMEOUT_MS)
       try {
         await network.dial(parseAddress(address).encapsulate(`/p2p/${peerId}`), {
-          signal: signal === undefined ? timeout : AbortSignal.any([signal, timeout]),
+          signal: signal === undefined ? timeout : anySignal([signal, timeout]),
         })
       } catch (reason) {
         const result = settled()

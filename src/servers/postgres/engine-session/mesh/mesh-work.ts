@@ -1,4 +1,5 @@
 /** Does the work of a session: runs its queries in the mesh, and holds their results. */
+import { anySignal } from '../../../../base/any-signal.ts'
 import { background } from '../../../../base/background.ts'
 import { toRequest } from '../../../../client/request.ts'
 import { SessionPositions } from '../../../../client/session-positions.ts'
@@ -446,7 +447,7 @@ export class MeshWork {
   }
 
   get #signal(): AbortSignal {
-    return AbortSignal.any([this.#closed.signal, this.#running.signal])
+    return anySignal([this.#closed.signal, this.#running.signal])
   }
 
   /** Runs a statement that COPY has written for DuckDB. */
