@@ -400,6 +400,11 @@ export class Database {
     return this.#waitingWrites.wait(untilMs, signal)
   }
 
+  /** Resolves when no write waits for a primary here, or at `untilMs`. */
+  untilWritesResume(untilMs: number): Promise<void> {
+    return this.#waitingWrites.untilEmpty(untilMs)
+  }
+
   /** Why the node's server gets no writes although it answers as a primary; otherwise null. */
   refusedPrimary(peerId: string): RefusedPrimary | null {
     return this.#writer.refused(peerId)

@@ -62,6 +62,7 @@ export interface QueriesDeps extends Omit<RoutingDeps, 'options' | 'memberViews'
 
 export interface Queries extends Stoppable {
   readonly service: QueryService
+  readonly waits: Pick<Waits, 'handleStopping'>
   readonly strategies: DatabaseStrategies
   readonly pricing: PriceRouting
   readonly queryLog: QueryLog
@@ -225,7 +226,7 @@ function openSlowQueries({
 function openPlacement(
   deps: QueriesDeps,
   closers: Closers,
-): Pick<Queries, 'service' | 'strategies' | 'pricing' | 'forget' | 'counters'> {
+): Pick<Queries, 'service' | 'waits' | 'strategies' | 'pricing' | 'forget' | 'counters'> {
   const { options, databases, clock } = deps
   const { engines } = deps.engines
   const { admission } = deps.routing
@@ -272,6 +273,7 @@ function openPlacement(
   })
   return {
     service,
+    waits,
     strategies,
     pricing,
     forget: (database) => {

@@ -62,6 +62,8 @@ const QUESTION_BYTES_MAX = 1_024
 const TAKING_BACK_MS = 20_000
 /** Service managers allow a stop 30 s, of which running queries get ten. */
 const LEAVING_MS = 10_000
+/** Longest wait for gossip to announce the successor, once that has the writes. */
+const SUCCESSOR_NEWS_MS = 3_000
 /** A primary with this CPU load or more counts as busy: its reads may soon move to followers. */
 const BUSY_CPU_PERCENT = 50
 
@@ -156,6 +158,12 @@ export async function openReplication(
       if (answersReads) replica.warmUp()
     }
   }
+  /** Resolves when the writes that waited here for the handover are on their way again. */
+  const lend = async (replica: Replica, takesBack: boolean): Promise<void> => {
+    await (await handovers()).lend(replica, takesBack)
+    const untilMs = clock.nowMs() + SUCCESSOR_NEWS_MS
+    await databases.get(replica.database).untilWritesResume(untilMs)
+  }
   return {
     counters,
     start: () => {
@@ -167,13 +175,13 @@ export async function openReplication(
     force: async (...asked) => await (await handovers()).force(...asked),
     lendWrites: async (isRolling) => {
       const lent = isRolling ? primaries() : primaries().filter(isAutomatic)
-      await Promise.all(lent.map(async (replica) => await (await handovers()).lend(replica, true)))
+      await Promise.all(lent.map((replica) => lend(replica, true)))
     },
     leaveWrites: (isRestart) => {
       isStopping = true
       const given = isRestart ? [] : primaries().filter(isAutomatic)
       if (given.length === 0) return null
-      const all = given.map(async (replica) => await (await handovers()).lend(replica, false))
+      const all = given.map((replica) => lend(replica, false))
       return waitAtMost(clock, LEAVING_MS, Promise.all(all))
     },
     isTakingBack: (database) => resuming.has(database),

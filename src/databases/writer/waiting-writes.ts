@@ -1,5 +1,5 @@
 /** The writes that wait while one database has no primary, as during a failover. */
-import type { Clock, Timer } from '../../base/time/clock.ts'
+import { type Clock, pause, type Timer } from '../../base/time/clock.ts'
 import { MeshError } from '../../base/errors.ts'
 
 /** Bounds the waiting writes of all databases together. Clients rarely have as many. */
@@ -45,6 +45,11 @@ export class WaitingWrites {
     this.#waiting.delete(entry)
     total.waitingWrites--
     signal.removeEventListener('abort', end)
+  }
+
+  async untilEmpty(untilMs: number): Promise<void> {
+    const { clock } = this.#deps
+    while (this.#waiting.size > 0 && clock.nowMs() < untilMs) await pause(clock, POLL_INTERVAL_MS)
   }
 
   stop(): void {

@@ -8,11 +8,13 @@ import type { Queries } from '../../queries/open-queries.ts'
 const farewellTimeoutMs = 1_500
 /** Maximum time to notify `rdb monitor` clients of the shutdown. */
 const monitorEndMs = 500
+/** Longest wait of a client's write for the successor, while this node hands over and stops. */
+const successorWaitMs = 1_000
 
 interface ShutdownDeps {
   readonly drainMs: number
   readonly membership: Pick<MembershipPlane, 'leave' | 'driver'>
-  readonly queries: Pick<Queries, 'server' | 'ownQueries'>
+  readonly queries: Pick<Queries, 'server' | 'ownQueries' | 'waits'>
   readonly logs: Pick<LogStream, 'end'>
   /** Hands writes to other nodes before the leave. Returns null if there are none. */
   readonly leaveWrites: (isRestart: boolean) => Promise<void> | null
@@ -59,12 +61,15 @@ export class Shutdown {
 
   async #run(reason: string, isRestart: boolean): Promise<void> {
     const { drainMs, membership, queries, logs, close, startAgain, log } = this.#deps
-    const { server, ownQueries } = queries
+    const { server, ownQueries, waits } = queries
     log.info({ reason, inFlight: server.inFlight + ownQueries.inFlight }, `stopping: ${reason}`)
+    waits.handleStopping(successorWaitMs)
     const leaving = this.#deps.leaveWrites(isRestart)
     if (leaving !== null)
       await leaving.catch((err: unknown) => log.warn({ err }, 'the writes were not handed over'))
     membership.leave()
+    // A node that has left gets no news of members, so it would never see a new primary.
+    waits.handleStopping(0)
     await Promise.all([
       server.drain(drainMs),
       ownQueries.drain(drainMs),

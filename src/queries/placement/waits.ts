@@ -6,6 +6,7 @@
  *   see an earlier write of its session.
  * - Any request waits while every copy that could answer restarts, and for a moment after the
  *   connection to the last copy broke.
+ * - A node that stops cuts these waits short, so that its clients can go to another node.
  */
 import { type Clock, pause } from '../../base/time/clock.ts'
 import { MeshError } from '../../base/errors.ts'
@@ -65,17 +66,27 @@ export class Waits {
   /** `waits` counts the pauses for a returning copy or a broken connection. */
   readonly counters = { waits: 0 }
   readonly #deps: WaitsDeps
+  /** Each one ends a wait for a primary. */
+  readonly #wakers = new Set<AbortController>()
   #waiting = 0
+  #stoppingWaitMs = Infinity
 
   constructor(deps: WaitsDeps) {
     this.#deps = deps
   }
 
-  /** @throws MeshError of the last attempt; ERR_NO_PRIMARY when too many writes wait */
+  /** Refuses, from now on, each request that has waited for `waitMs` and still finds no copy. */
+  handleStopping(waitMs: number): void {
+    this.#stoppingWaitMs = waitMs
+    for (const waker of this.#wakers) waker.abort()
+  }
+
+  /** @throws MeshError of the last attempt; ERR_DRAINING; ERR_NO_PRIMARY if too many writes wait */
   async run<T>(waiting: Waiting, attempt: Attempt<T>): Promise<T> {
     const { databases, retryBudget, clock } = this.#deps
     const { request, signal } = waiting
     let tries: ReconnectTries | null = null
+    let sinceMs: number | null = null
     for (;;) {
       try {
         return await (this.#needsPrimary(waiting)
@@ -92,6 +103,8 @@ export class Waits {
           pauseMs = tries.handleFailure(nowMs, error.breaks)
         }
         if (pauseMs === null) throw error
+        sinceMs ??= clock.nowMs()
+        if (clock.nowMs() >= sinceMs + this.#stoppingWaitMs) throw stoppingError(request, error)
         this.#waiting++
         this.counters.waits++
         await pause(clock, pauseMs, signal)
@@ -131,8 +144,23 @@ export class Waits {
         if (!isUnstarted(error, endsWithPrimary) || signal.aborted) throw error
         if (isFoundToWrite(request, error)) throw error
         if (isLast) throw afterWait(error, clock.nowMs() - startedMs)
-        await database.untilWriter(untilMs, signal)
+        const stopsAtMs = startedMs + this.#stoppingWaitMs
+        if (clock.nowMs() >= stopsAtMs) throw stoppingError(request, error)
+        await this.#untilWriter(request.database, Math.min(untilMs, stopsAtMs), signal)
       }
+    }
+  }
+
+  async #untilWriter(database: string, untilMs: number, signal: AbortSignal): Promise<void> {
+    const waker = new AbortController()
+    const wake = (): void => waker.abort()
+    signal.addEventListener('abort', wake, { once: true })
+    this.#wakers.add(waker)
+    try {
+      await this.#deps.databases.get(database).untilWriter(untilMs, waker.signal)
+    } finally {
+      this.#wakers.delete(waker)
+      signal.removeEventListener('abort', wake)
     }
   }
 
@@ -150,6 +178,14 @@ export class Waits {
 function isUnstarted(error: unknown, codes: ReadonlySet<string>): error is MeshError {
   return (
     error instanceof MeshError && codes.has(error.code) && error.details['started'] !== 'unknown'
+  )
+}
+
+function stoppingError({ database }: Waiting['request'], cause: unknown): MeshError {
+  return new MeshError(
+    'ERR_DRAINING',
+    `the node is shutting down, and no copy of ${database} takes the query now. It has not started`,
+    { details: { database, started: 'no' }, cause },
   )
 }
 

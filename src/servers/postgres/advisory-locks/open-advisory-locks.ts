@@ -25,6 +25,7 @@ import {
 /** A peer needs one stream, and more while earlier ones are closing. */
 const INBOUND_STREAMS_MAX = 8
 const OPEN_TIMEOUT_MS = 10_000
+const LEAVE_CHECK_MS = 100
 
 export interface AdvisoryLocksDeps extends PlaneDeps {
   readonly membership: MembershipPlane
@@ -119,9 +120,7 @@ export async function openAdvisoryLocks(deps: AdvisoryLocksDeps): Promise<Adviso
     })
     return {
       linkFor: async (database: string, signal: AbortSignal) => {
-        const owner = databases.get(database)
-        if (owner.primary !== null && !owner.hasWriter())
-          await owner.untilWriter(deps.clock.nowMs() + MOVING_MS, signal)
+        await untilKeeper(deps, database, signal)
         const peerId = keeperOf(deps, database)
         if (peerId === self.peerId) return local
         const link = opening.get(peerId) ?? open(peerId)
@@ -138,6 +137,23 @@ export async function openAdvisoryLocks(deps: AdvisoryLocksDeps): Promise<Adviso
       },
     }
   })
+}
+
+/** Waits while the writes move. @throws MeshError ERR_DRAINING */
+async function untilKeeper(
+  { membership, databases, clock }: AdvisoryLocksDeps,
+  name: string,
+  signal: AbortSignal,
+): Promise<void> {
+  const database = databases.get(name)
+  const untilMs = clock.nowMs() + MOVING_MS
+  while (database.primary !== null && !database.hasWriter()) {
+    if (signal.aborted || clock.nowMs() >= untilMs) return
+    // A node that has left would never see the new primary.
+    if (membership.members.selfState === 'left')
+      throw notStarted('ERR_DRAINING', `the node is shutting down, and knows no primary of ${name}`)
+    await database.untilWriter(clock.nowMs() + LEAVE_CHECK_MS, signal)
+  }
 }
 
 /** Returns the PeerId of the one node that has the primary. @throws MeshError, SessionError */

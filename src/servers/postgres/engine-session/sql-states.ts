@@ -14,6 +14,7 @@ import { SessionError } from './session-error.ts'
 const MESH_STATES: Readonly<Partial<Record<ErrorCode, string>>> = {
   ERR_DATABASE_UNKNOWN: '3D000',
   ERR_DRAINING: '57P01',
+  ERR_NODE_STOPPED: '57P01',
   ERR_ENGINE_CRASHED: '54001',
   ERR_FORBIDDEN: '42501',
   ERR_NO_HEALTHY_PEER: '57P03',

@@ -49,8 +49,38 @@ function setUp(primary: string | null = 'a') {
         return mesh.isUp ? Promise.resolve(`on ${mesh.primary}`) : Promise.reject(error)
       },
     )
-  return { clock, failOver, attempts, write }
+  return { clock, failOver, attempts, write, wait, databases }
 }
+
+describe('a write at a node that stops', () => {
+  it('goes to a successor that comes in time, and the handover waits for that', async () => {
+    const { clock, failOver, write, wait, databases } = setUp()
+    wait.handleStopping(1_000)
+    const written = write()
+    await clock.pass(100)
+    const startedMs = clock.nowMs()
+    const resumed = databases
+      .get('users')
+      .untilWritesResume(Infinity)
+      .then(() => clock.nowMs())
+    await clock.pass(800)
+    failOver()
+    await clock.pass(100)
+    expect(await written).toBe('on b')
+    expect(await resumed).toBeGreaterThan(startedMs + 800)
+  })
+
+  it.each([0, 1_000])('is refused as not started after %i ms, also if it waits', async (ms) => {
+    const { clock, write, wait } = setUp()
+    const early = write().catch((error: unknown) => error)
+    await clock.pass(100)
+    wait.handleStopping(ms)
+    const late = write().catch((error: unknown) => error)
+    await clock.pass(ms + 40)
+    const refusal = { code: 'ERR_DRAINING', details: { started: 'no' } }
+    expect(await Promise.all([early, late])).toMatchObject([refusal, refusal])
+  })
+})
 
 describe('a write without a primary', () => {
   it('waits, and runs on the primary that comes up', async () => {
