@@ -9,6 +9,7 @@ import { probePort } from '../mesh/transport/port-probe.ts'
 import { DEFAULT_PACE, FAST_PACE } from './raft/core/pace.ts'
 import type { CoordinationListener } from './coordination.ts'
 import { openPlane, type Stoppable } from '../base/closers.ts'
+import { MeshError } from '../base/errors.ts'
 import type { PlaneDeps } from '../base/plane.ts'
 import { Listeners } from '../base/listeners.ts'
 import type { MembershipPlane } from '../mesh/membership/open-membership.ts'
@@ -33,6 +34,8 @@ import type { CoordinationEventView } from './views.ts'
  * may.
  */
 const RETIRE_TYPE = 'reedbase.coordination.retire'
+/** Type of the request that asks the leader to remove the voter whose PeerId it carries. */
+const REMOVE_TYPE = 'reedbase.coordination.remove'
 
 interface CoordinationDeps extends PlaneDeps {
   readonly options: CoordinationOptions & Pick<TransportOptions, 'cluster'>
@@ -56,6 +59,8 @@ export interface CoordinationPlane extends Stoppable {
   start(): Promise<void>
   /** Ensures that the group can continue without this node, which is about to stop. */
   retire(): Promise<void>
+  /** Removes a voter whose node has left. @throws MeshError ERR_NO_COORDINATION */
+  removeVoter(peerId: string): Promise<void>
   counters(): Readonly<Record<string, number>>
 }
 
@@ -83,6 +88,10 @@ export async function openCoordination(deps: CoordinationDeps): Promise<Coordina
       membership.driver.updateSelf({ coordination: 'etcd' })
     }
     messages.product.handle(RETIRE_TYPE, ({ from }) => group.retire(from.peerId, RETIRE_MS))
+    messages.product.handle(
+      REMOVE_TYPE,
+      ({ body }) => typeof body === 'string' && group.removeVoter(body, RETIRE_MS),
+    )
     const leases = new Leases({
       agreement,
       fencing,
@@ -109,8 +118,9 @@ export async function openCoordination(deps: CoordinationDeps): Promise<Coordina
           group,
           selfPeerId: membership.self.peerId,
           clock,
-          ask: (leader) => askToRetire(deps, leader),
+          ask: (leader) => askLeader(deps, leader, RETIRE_TYPE),
         }),
+      removeVoter: (peerId) => removeVoter(deps, group, peerId),
       counters: () => ({ ...group.counters(), ...leases.counters() }),
     }
   })
@@ -124,15 +134,33 @@ async function openEtcdFor(
   return await openEtcd({ target, clusterLabel: options.cluster, clock, log })
 }
 
-/** Asks a leader whether this node may stop. */
-async function askToRetire(
+async function removeVoter(
+  deps: CoordinationDeps,
+  group: MeshGroup,
+  peerId: string,
+): Promise<void> {
+  const isRemoved = group.isLeading
+    ? await group.removeVoter(peerId, RETIRE_MS)
+    : group.leader !== null && (await askLeader(deps, group.leader, REMOVE_TYPE, peerId))
+  if (isRemoved) return
+  throw new MeshError(
+    'ERR_NO_COORDINATION',
+    `${deps.membership.nameOf(peerId)} is a voter, and no leader has confirmed its removal`,
+    { nextStep: 'Run the command again while most voters are up: see rdb coordination:status.' },
+  )
+}
+
+/** Resolves to whether a leader has done what the request asks for. */
+async function askLeader(
   { membership: { nameOf }, messages, log }: CoordinationDeps,
   peerId: string,
+  type: string,
+  body?: string,
 ): Promise<boolean> {
   const leader = { peerId, name: nameOf(peerId) }
   try {
     const options = { timeoutMs: 2 * RETIRE_MS }
-    return (await messages.product.request(leader, RETIRE_TYPE, undefined, options)) === true
+    return (await messages.product.request(leader, type, body, options)) === true
   } catch (error) {
     log.debug({ err: error }, 'the leader of the coordination group did not answer')
     return false

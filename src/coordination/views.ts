@@ -3,12 +3,14 @@
 export interface GroupVoterView {
   readonly peerId: string
   readonly name: string
-  /** False also for a node that is up but cannot vote; see `problem`. */
+  /** False also for a node that is up but cannot vote; see `problem` and `hasLostLog`. */
   readonly isUp: boolean
   readonly isLeader: boolean
   readonly isLocal: boolean
   /** Why the node cannot vote although it is up, such as a full disk; otherwise absent. */
   readonly problem?: string
+  /** True if the node is up without its log, as after a restore, and no leader refills it. */
+  readonly hasLostLog?: true
   /** Last known addresses of a node that is down; otherwise absent. */
   readonly tcpMultiaddrs?: readonly string[]
 }

@@ -79,7 +79,7 @@ export class GroupMesh {
     const place = { ...record, ...site }
     const health = { isSteady: true, isFlapping: false }
     const state = { ...health, isGone: false, wasRemoved: false, awayMs: 0 }
-    this.#members.set(peerId, { peerId, ...place, ...state, awaySinceMs: null })
+    this.#members.set(peerId, { peerId, ...state, ...place, awaySinceMs: null })
     await node.group.start()
     for (const other of this.#running.values()) if (other !== node) other.group.handleJoined(peerId)
     return node
@@ -99,6 +99,11 @@ export class GroupMesh {
   /** The node says farewell, and goes on until `end`. */
   leave(peerId: string): void {
     this.#markAway(peerId, 'left')
+  }
+
+  /** Drops a node that has ended from the members, as a reboot of the others may. */
+  forget(peerId: string): void {
+    this.#members.delete(peerId)
   }
 
   dataDirOf(peerId: string): string {

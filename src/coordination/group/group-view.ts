@@ -8,7 +8,7 @@ import type { Belonging } from './belonging.ts'
 import type { MeshGroup } from './mesh-group.ts'
 
 export interface GroupViewDeps {
-  readonly group: Pick<MeshGroup, 'leader' | 'term' | 'diskFailures'> & {
+  readonly group: Pick<MeshGroup, 'leader' | 'term' | 'diskFailures' | 'lostLogs'> & {
     readonly belonging: Pick<Belonging, 'group'>
   }
   readonly membership: Pick<MembershipPlane, 'self' | 'nameOf' | 'addressesOf'> & {
@@ -23,6 +23,7 @@ export function groupView({
     leader,
     term,
     diskFailures,
+    lostLogs,
   },
   membership: { self, members, nameOf, addressesOf },
 }: GroupViewDeps): GroupView {
@@ -34,11 +35,13 @@ export function groupView({
     const isLocal = peerId === self.peerId
     const isNodeUp = isLocal || isUp(members.member(peerId), leader !== null)
     const failure = diskFailures.find((one) => one.peerId === peerId)
+    const hasLostLog = isNodeUp && failure === undefined && lostLogs.includes(peerId)
     return {
       peerId,
       name: nameOf(peerId),
-      isUp: isNodeUp && failure === undefined,
+      isUp: isNodeUp && failure === undefined && !hasLostLog,
       isLocal,
+      ...(hasLostLog ? { hasLostLog } : {}),
       ...(isNodeUp && failure !== undefined ? { problem: failure.reason } : {}),
       ...(isNodeUp ? {} : { tcpMultiaddrs: addressesOf(peerId) }),
     }

@@ -21,6 +21,7 @@ import { Announcements, type Notice } from './announcements.ts'
 import { Belonging, type GroupHandler } from './belonging.ts'
 import { DiskFailures } from '../voters/disk-failures.ts'
 import { Dismissal } from '../voters/dismissal.ts'
+import { LostLogs } from '../voters/lost-logs.ts'
 import { ForeignGroups } from './foreign-groups.ts'
 import { GroupClient } from './group-client.ts'
 import { GroupLinks, type GroupLinksDeps, NO_GROUP } from './group-links.ts'
@@ -55,6 +56,7 @@ export class MeshGroup {
   readonly #dismissal: Dismissal
   readonly #foreign: ForeignGroups
   readonly #disks: DiskFailures
+  readonly #lostLogs: LostLogs
   readonly #run = randomBytes(8).toString('hex')
   /** Voter ids that other nodes have reported, by PeerId. */
   readonly #voterIds = new Map<string, string | null>()
@@ -100,6 +102,18 @@ export class MeshGroup {
       repair: async () => await this.belonging.repair(),
       report: (reason) => this.#reportDisk(reason),
     })
+    this.#lostLogs = new LostLogs({
+      ...deps,
+      isOwnLost: () => {
+        const { group } = this.belonging
+        return group?.voterId === null && group.voters.includes(deps.selfPeerId)
+      },
+      report: () => {
+        for (const { peerId, awayMs } of deps.members())
+          if (awayMs === 0 && peerId !== deps.selfPeerId)
+            this.#links.send(peerId, { kind: 'hello', run: this.#run, voter: null })
+      },
+    })
     this.#manager = new VoterManager({
       ...deps,
       members: () => this.#disks.markIn(deps.members()),
@@ -136,6 +150,13 @@ export class MeshGroup {
     return this.voter?.consensus.role === 'leader'
   }
 
+  /** Whether the nodes of most voters are up. */
+  get isQuorumUp(): boolean {
+    const voters = this.belonging.group?.voters ?? []
+    const up = this.#deps.members().filter((one) => one.awayMs === 0 && voters.includes(one.peerId))
+    return up.length > voters.length / 2
+  }
+
   /** PeerId of the leader; null while none is known. */
   get leader(): string | null {
     return this.#leader?.peerId ?? null
@@ -148,6 +169,11 @@ export class MeshGroup {
   /** Voters that cannot write their log, as far as this node knows. */
   get diskFailures(): readonly DiskFailure[] {
     return this.#disks.list
+  }
+
+  /** PeerIds of nodes without a log. Empty while there is a leader, which enlists them again. */
+  get lostLogs(): readonly string[] {
+    return this.leader === null ? this.#lostLogs.list : []
   }
 
   counters() {
@@ -184,12 +210,14 @@ export class MeshGroup {
   async start(): Promise<void> {
     await this.belonging.resume()
     await this.#links.start()
+    this.#lostLogs.start()
   }
 
   async stop(): Promise<void> {
     this.#manager.stop()
     this.#dismissal.stop()
     this.#disks.stop()
+    this.#lostLogs.stop()
     this.#foreign.stop()
     await this.belonging.stop()
     this.#links.stop()
@@ -204,6 +232,11 @@ export class MeshGroup {
   /** Resolves to true when the node may stop, and to false if only another node can decide that. */
   async retire(peerId: string, boundMs: number): Promise<boolean> {
     return await this.#manager.retire(peerId, boundMs)
+  }
+
+  /** See `VoterManager.remove`. */
+  async removeVoter(peerId: string, boundMs: number): Promise<boolean> {
+    return await this.#manager.remove(peerId, boundMs)
   }
 
   /** Starts to hand the leadership to another voter. Returns false if no other voter can lead. */
@@ -288,9 +321,16 @@ export class MeshGroup {
     if (frame.kind === 'enlist') background(this.#enlist(groupId, peerId))
     else if (frame.kind === 'hello') {
       if (own === null || own === groupId) this.#voterIds.set(peerId, frame.voter)
+      if (own === groupId && frame.voter === null) this.#handleNoLog(peerId)
       this.#connectVoters()
     } else if (own === groupId) this.#handleFrame(peerId, frame)
     else if (frame.kind === 'notice') this.#foreign.consider(groupId, frame)
+  }
+
+  #handleNoLog(peerId: string): void {
+    this.#lostLogs.handleReport(peerId)
+    // A node that does not vote has no other way to learn that its leader was restored.
+    if (this.voter === null && peerId === this.leader) this.#handleLeader(null)
   }
 
   #handleFrame(peerId: string, frame: Exclude<ConsensusFrame, { kind: 'enlist' | 'hello' }>): void {

@@ -1,7 +1,7 @@
 /**
  * Ensures that the group can continue without this node, which is about to stop. Usually nothing
- * has to change. If the group needs this node's vote, the leader first gives it to another member
- * or makes the group smaller.
+ * has to change. If the group needs this node's vote, the leader first gives it to another member.
+ * Without one, the node stays a voter, and the group waits for its return.
  */
 import { type Clock, pause } from '../../base/time/clock.ts'
 import type { MeshGroup } from '../group/mesh-group.ts'
@@ -11,7 +11,10 @@ export const RETIRE_MS = 3_000
 const CHECK_MS = 10
 
 export interface RetirementDeps {
-  readonly group: Pick<MeshGroup, 'belonging' | 'leader' | 'isLeading' | 'retire' | 'handOver'>
+  readonly group: Pick<
+    MeshGroup,
+    'belonging' | 'leader' | 'isLeading' | 'isQuorumUp' | 'retire' | 'handOver'
+  >
   readonly selfPeerId: string
   readonly clock: Clock
   /** Asks the leader to call its `retire` for this node. Resolves to false if it does not lead. */
@@ -26,10 +29,11 @@ export async function retire({ group, selfPeerId, clock, ask }: RetirementDeps):
   let isSpared = false
   while (!isSpared && !isRemoved() && clock.nowMs() < untilMs) {
     const { leader } = group
+    if (leader === null && !group.isQuorumUp) break
     if (leader === null) await pause(clock, CHECK_MS)
     else if (leader === selfPeerId) isSpared = await group.retire(selfPeerId, RETIRE_MS)
     else isSpared = await ask(leader)
   }
-  const isHandedOver = group.handOver()
+  const isHandedOver = group.isQuorumUp && group.handOver()
   while (isHandedOver && group.isLeading && clock.nowMs() < untilMs) await pause(clock, CHECK_MS)
 }

@@ -1,9 +1,14 @@
 /**
- * Chooses the voters while this node leads: it lets new ones copy the log, and removes those that
- * are gone. It changes one voter at a time, so that a quorum always remains.
+ * Chooses the voters while this node leads: it lets new ones copy the log, and replaces those that
+ * stay away. It changes one voter at a time, so that a quorum always remains.
  */
 import type { Configuration, Voter } from '../raft/core/types.ts'
-import { type CurrentVoter, nextVoterStep, type VoterCandidate } from './core/voter-choice.ts'
+import {
+  type CurrentVoter,
+  nextVoterStep,
+  type VoterCandidate,
+  voterCountOf,
+} from './core/voter-choice.ts'
 import { type Clock, type Timer, pause } from '../../base/time/clock.ts'
 import type { Log } from '../../base/log.ts'
 
@@ -50,6 +55,10 @@ export class VoterManager {
   readonly #askedMs = new Map<string, number>()
   /** PeerIds of voters that are about to leave. They must be replaced first. */
   readonly #retiring = new Set<string>()
+  /** PeerIds of departed voters that an operator is removing. */
+  readonly #removing = new Set<string>()
+  /** Time at which this node began to lead. */
+  #startedMs: number | null = null
   #timer: Timer | null = null
 
   constructor(deps: VoterManagerDeps) {
@@ -57,6 +66,7 @@ export class VoterManager {
   }
 
   start(): void {
+    this.#startedMs ??= this.#deps.clock.nowMs()
     this.#timer ??= this.#deps.clock.setTimer(STEP_INTERVAL_MS, () => {
       this.#timer = null
       this.step()
@@ -68,14 +78,14 @@ export class VoterManager {
   stop(): void {
     this.#timer?.cancel()
     this.#timer = null
+    this.#startedMs = null
     this.#askedMs.clear()
     this.#retiring.clear()
   }
 
   /**
-   * Resolves to true when the node may stop without costing the group its quorum. That is usually
-   * at once, because a restarting voter is not replaced. Resolves to false if this node does not
-   * lead, or after `boundMs`.
+   * Resolves to true when the node may stop. That is at once, unless a replacement would save the
+   * quorum. Resolves to false if this node does not lead, or after `boundMs`.
    */
   async retire(peerId: string, boundMs: number): Promise<boolean> {
     const { clock, configuration } = this.#deps
@@ -95,13 +105,31 @@ export class VoterManager {
     return false
   }
 
-  /** Returns whether the other voters that are up would be a quorum. */
+  /**
+   * Removes a voter that is away, on an operator's order. Resolves to false if it is up, if this
+   * node does not lead, or after `boundMs`.
+   */
+  async remove(peerId: string, boundMs: number): Promise<boolean> {
+    const { clock, configuration, members } = this.#deps
+    if (members().some((member) => member.peerId === peerId && member.awayMs === 0)) return false
+    const untilMs = clock.nowMs() + boundMs
+    const votes = () => configuration()?.voters.some((voter) => voter.peerId === peerId)
+    this.#removing.add(peerId)
+    while (votes() === true && clock.nowMs() < untilMs) {
+      this.step()
+      await pause(clock, RETIRE_INTERVAL_MS)
+    }
+    this.#removing.delete(peerId)
+    return votes() === false
+  }
+
+  /** Returns whether the other voters are a quorum, or too few members stay to make one. */
   #isSpared(peerId: string, { voters }: Configuration): boolean {
     if (!voters.some((voter) => voter.peerId === peerId)) return true
     const staying = this.#deps
       .members()
       .filter((member) => member.peerId !== peerId && member.awayMs === 0)
-    return staying.length === 0 || isQuorumAmong(staying, voters)
+    return staying.length < voterCountOf(voters.length) / 2 || isQuorumAmong(staying, voters)
   }
 
   /** Takes the next step, if one is needed. */
@@ -111,14 +139,15 @@ export class VoterManager {
     if (current === null) return
     const all = members()
     const names = new Map(all.map(({ peerId, name }) => [peerId, name]))
-    const step = nextVoterStep(
-      // Remove voters that are gone before those that wait to leave, because the latter still
-      // answer.
-      current.voters
-        .toSorted((one, other) => this.#waits(one) - this.#waits(other))
-        .map((voter) => this.#stateOf(voter, all)),
-      this.#candidates(all, current),
-    )
+    // Replace voters that are gone before those that wait to leave, which still answer.
+    const states = current.voters
+      .toSorted((one, other) => this.#waits(one) - this.#waits(other))
+      .map((voter) => this.#stateOf(voter, all))
+    // After a reboot, membership may not know a voter yet. It gets the usual time to return.
+    const isAwaited = states.some(({ peerId, state }) => state === 'present' && !names.has(peerId))
+    if (isAwaited && states.every(({ state }) => state !== 'removed' && state !== 'lost')) return
+    const learners = current.learners.filter(({ peerId }) => !this.#wasRemoved(peerId, all))
+    const step = nextVoterStep(states, this.#candidates(all, states), learners.length)
     if (step === null) return
     if (step.kind === 'add') return this.#add(step.peerId)
     const leaving = current.voters.find(({ id }) => id === step.voterId)
@@ -139,8 +168,9 @@ export class VoterManager {
     const current = this.#deps.configuration()
     if (current === null || !this.#askedMs.has(voter.peerId)) return
     if ([...current.voters, ...current.learners].some(({ id }) => id === voter.id)) return
-    // This replaces an earlier learner that never caught up.
-    this.#deps.change({ ...current, learners: [voter] })
+    // This replaces an earlier learner that never caught up, and the voter whose log the node lost.
+    const voters = current.voters.filter(({ peerId }) => peerId !== voter.peerId)
+    this.#deps.change({ voters, learners: [voter] })
   }
 
   #add(peerId: string): void {
@@ -152,38 +182,37 @@ export class VoterManager {
   }
 
   #stateOf({ id, peerId }: Voter, members: readonly ManagedMember[]): CurrentVoter {
+    if (this.#wasRemoved(peerId, members)) return { id, peerId, state: 'removed' }
     const member = members.find((other) => other.peerId === peerId)
+    const nowMs = this.#deps.clock.nowMs()
+    const awayMs = member?.awayMs ?? Math.max(1, nowMs - (this.#startedMs ?? nowMs))
+    // While a voter waits to leave, there is no time to wait for those that are away.
+    const patienceMs = this.#retiring.size > 0 ? 1 : ABSENCE_MS_MAX
+    if (awayMs >= patienceMs || this.#retiring.has(peerId)) return { id, peerId, state: 'absent' }
     const known = this.#deps.voterIdOf(peerId)
-    const isLost =
-      member === undefined || this.#isLeaving(member) || (known !== undefined && known !== id)
-    if (isLost) return { id, peerId, state: 'lost' }
-    return { id, peerId, state: member.awayMs >= ABSENCE_MS_MAX ? 'absent' : 'present' }
+    const isLost = awayMs === 0 && known !== undefined && known !== id
+    return { id, peerId, state: isLost ? 'lost' : 'present' }
+  }
+
+  #wasRemoved(peerId: string, members: readonly ManagedMember[]): boolean {
+    if (this.#removing.has(peerId)) return true
+    return members.some((member) => member.peerId === peerId && member.wasRemoved)
   }
 
   #waits({ peerId }: Voter): number {
     return Number(this.#retiring.has(peerId))
   }
 
-  /**
-   * Returns the members that can vote. A voter that left a moment ago may be restarting, and stays
-   * a voter. Other nodes that left do not count: they may have run only for a moment.
-   */
-  #candidates(members: readonly ManagedMember[], { voters }: Configuration): VoterCandidate[] {
+  /** Returns the members that can vote. A voter that may be restarting counts as steady. */
+  #candidates(
+    members: readonly ManagedMember[],
+    voters: readonly CurrentVoter[],
+  ): VoterCandidate[] {
     return members.flatMap((member) => {
-      const votes = voters.some(({ peerId }) => peerId === member.peerId)
-      if (this.#isLeaving(member) || (member.isGone && !votes)) return []
-      const isKept = votes && !member.isFlapping && member.awayMs < ABSENCE_MS_MAX
-      return [isKept ? { ...member, isSteady: true } : member]
+      if (voters.some(({ peerId, state }) => peerId === member.peerId && state === 'present'))
+        return [{ ...member, isSteady: !member.isFlapping }]
+      return member.isGone || this.#retiring.has(member.peerId) ? [] : [member]
     })
-  }
-
-  /**
-   * Returns whether a member no longer counts. While a voter waits to leave, members that have left
-   * stop counting at once.
-   */
-  #isLeaving({ peerId, isGone, wasRemoved, awayMs }: ManagedMember): boolean {
-    const isOut = isGone && (awayMs >= ABSENCE_MS_MAX || this.#retiring.size > 0)
-    return isOut || wasRemoved || this.#retiring.has(peerId)
   }
 }
 

@@ -20,9 +20,6 @@ export const memberName = nameOf('member', 128)
 
 export const membershipMethods = {
   members: method({}, ({ memberViews }: Deps) => memberViews.list()),
-  'force-leave': method({ member: memberName }, (deps: Deps, { member }) =>
-    forceLeave(deps, member),
-  ),
   /** With `mesh`, the node also asks every member for its paths. */
   reachability: method(
     { mesh: flag },
@@ -40,7 +37,7 @@ export const membershipMethods = {
  * Removes a failed member for good.
  * @throws MeshError ERR_MEMBER_UNKNOWN, ERR_MEMBER_ALIVE, ERR_DRAINING
  */
-function forceLeave({ memberViews, membership }: Deps, text: string): ForceLeaveView {
+export function forceLeave({ memberViews, membership }: Deps, text: string): ForceLeaveView {
   const members = memberViews.list()
   const named = members.map((view) => ({
     peerId: view.record.peerId,

@@ -29,6 +29,7 @@ function viewOf(
       leader,
       term: 1,
       diskFailures,
+      lostLogs: [],
     },
     membership: {
       self: { peerId: self, name: self },

@@ -102,9 +102,9 @@ function votersTable({ voters }: GroupView, { stdout }: CliContext): string {
       // The address shows on which hosts to start the voters that are down.
       ...(isAddressShown ? [{ title: 'ADDRESS', priority: 1 }] : []),
     ],
-    voters.map(({ name, isUp, isLeader, isLocal, problem, tcpMultiaddrs = [] }) => [
+    voters.map(({ name, isUp, isLeader, isLocal, problem, hasLostLog, tcpMultiaddrs = [] }) => [
       isLocal ? `${name} (local)` : name,
-      isUp ? 'up' : problem === undefined ? 'down' : 'failing',
+      isUp ? 'up' : hasLostLog ? 'no log' : problem === undefined ? 'down' : 'failing',
       isLeader ? 'leader' : '',
       tcpMultiaddrs.slice(0, 1).map(formatAddress).join(''),
     ]),
@@ -133,6 +133,8 @@ function rivalsText({ rivals }: GroupView): string {
 }
 
 function survivalText({ voters, spareVoters, leader }: GroupView): string {
+  if (spareVoters < 0 && voters.some(({ hasLostLog }) => hasLostLog))
+    return 'Too few voters are up with their log: nothing can be agreed. rdb doctor says what to do.'
   if (spareVoters < 0)
     return `Most voters are down: nothing can be agreed. Start them, or see rdb coordination:recover --help.`
   if (leader === null)

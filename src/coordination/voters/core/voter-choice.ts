@@ -4,6 +4,9 @@
  * group rarely changes.
  *
  * A mesh of two nodes has one voter: two would stop when either of them fails.
+ *
+ * A voter is only ever replaced by another member. The group shrinks only when an operator removes
+ * one, so that any majority of the same hosts can go on after a reboot.
  */
 
 export interface VoterCandidate {
@@ -21,10 +24,11 @@ export interface CurrentVoter {
   readonly peerId: string
   /**
    * State of the voter:
-   * - `lost`: its node left, was removed, or has another log by now;
-   * - `absent`: its node has been down for so long that a stable member may replace it.
+   * - `absent`: its node has been down for so long that a stable member may replace it;
+   * - `lost`: its node is up, but has lost the log with which it voted;
+   * - `removed`: an operator removed it.
    */
-  readonly state: 'present' | 'absent' | 'lost'
+  readonly state: 'present' | 'absent' | 'lost' | 'removed'
 }
 
 export type VoterStep =
@@ -33,25 +37,33 @@ export type VoterStep =
 
 const COUNTS = [5, 3, 1] as const
 
+/** Returns the number of voters that so many nodes have. */
+export function voterCountOf(nodes: number): number {
+  return COUNTS.find((count) => count <= nodes) ?? 1
+}
+
 /**
  * Returns the next step towards the best voters; null when the group needs no change.
  *
  * @param members every expected member, including failed ones
+ * @param learners the number of members that copy the log in order to vote
  */
 export function nextVoterStep(
   voters: readonly CurrentVoter[],
   members: readonly VoterCandidate[],
+  learners = 0,
 ): VoterStep | null {
+  const removed = voters.find(({ state }) => state === 'removed')
+  if (removed !== undefined && voters.length > 1) return { kind: 'remove', voterId: removed.id }
   const lost = voters.find(({ state }) => state === 'lost')
-  if (lost !== undefined && voters.length > 1) return { kind: 'remove', voterId: lost.id }
+  if (lost !== undefined) return { kind: 'add', peerId: lost.peerId }
   const present = new Set(
     voters.filter(({ state }) => state === 'present').map(({ peerId }) => peerId),
   )
   const able = members.filter(({ isSteady, peerId }) => isSteady || present.has(peerId))
-  // Members that are down keep a group from shrinking, but do not make it grow: it would stop at an
-  // even size, which needs one more voter for a quorum and survives no more failures.
-  const size = Math.max(able.length, Math.min(voters.length, members.length))
-  const count = COUNTS.find((some) => some <= size) ?? 1
+  // Members that are down do not make a group grow: it would stop at an even size, which needs one
+  // more voter for a quorum and survives no more failures.
+  const count = voterCountOf(Math.max(able.length, voters.length + learners))
   const wanted = chooseVoters(count, able, present)
   if (voters.length <= count) {
     // Add before removing, so that the group never has too few voters.

@@ -1,6 +1,7 @@
 import { stat, truncate } from 'node:fs/promises'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
+import { pause } from '../../../../src/base/time/clock.ts'
 import { retire, RETIRE_MS } from '../../../../src/coordination/voters/retirement.ts'
 import { coordinationContract } from '../../../contract/coordination.ts'
 import { GroupMesh, type GroupNode } from '../../../support/group-mesh.ts'
@@ -133,44 +134,76 @@ describe('the coordination group', () => {
     }
   })
 
-  it('keeps its quorum when one node after the other leaves', async () => {
-    const nodes = await startAll(3)
-    await mesh.until('three voters', () => nodes.every((node) => votersOf(node).length === 3))
-    for (const { peerId, group } of nodes.slice(0, 2)) {
-      let isRetired = false
-      const ask = (leader: string): Promise<boolean> =>
-        nodes.find((node) => node.peerId === leader)?.group.retire(peerId, RETIRE_MS) ??
-        Promise.resolve(false)
-      mesh.leave(peerId)
-      void retire({ group, selfPeerId: peerId, clock: mesh.clock, ask }).then(() => {
-        isRetired = true
-      })
-      await mesh.until(`${peerId} to be spared`, () => isRetired)
-      await mesh.end(peerId, 'left')
-    }
-    await mesh.pass(3_000)
-    expect(nodes[2]?.group.isLeading).toBe(true)
-    expect(votersOf(nodes[2])).toEqual([nodes[2]?.peerId])
-  })
-
-  it('keeps its quorum when two of three nodes leave at once', async () => {
-    const nodes = await startAll(3)
-    await mesh.until('three voters', () => nodes.every((node) => votersOf(node).length === 3))
-    const leader = nodes.find(({ group }) => group.isLeading) as GroupNode
-    const leaving = nodes.filter((node) => node !== leader)
-    const retired: string[] = []
+  /** Stops nodes at the same time, as `rdb stop` does. */
+  async function stop(leaving: readonly GroupNode[], all: readonly GroupNode[]): Promise<void> {
+    let retired = 0
     for (const { peerId } of leaving) mesh.leave(peerId)
     for (const { peerId, group } of leaving) {
-      const ask = (): Promise<boolean> => leader.group.retire(peerId, RETIRE_MS)
-      void retire({ group, selfPeerId: peerId, clock: mesh.clock, ask }).then(() => {
-        retired.push(peerId)
-      })
+      const ask = async (leader: string): Promise<boolean> => {
+        await pause(mesh.clock, 10)
+        const asked = all.find((node) => node.peerId === leader)
+        return (await asked?.group.retire(peerId, RETIRE_MS)) === true
+      }
+      void retire({ group, selfPeerId: peerId, clock: mesh.clock, ask }).then(() => retired++)
     }
-    await mesh.until('both to be spared', () => retired.length === 2)
-    for (const peerId of retired) await mesh.end(peerId, 'left')
-    await mesh.pass(3_000)
-    expect(leader.group.isLeading).toBe(true)
-    expect(votersOf(leader)).toEqual([leader.peerId])
+    await mesh.until('the nodes to stop', () => retired === leaving.length, RETIRE_MS / 2)
+    for (const { peerId } of leaving) await mesh.end(peerId, 'left')
+  }
+
+  it.each(
+    ['in turn', 'together', 'by a power cut'].flatMap((how) =>
+      ['n0', 'n2'].map((late) => ({ how, late })),
+    ),
+  )('keeps its voters when all stop $how and $late returns late', async ({ how, late }) => {
+    const nodes = await startAll(3)
+    await mesh.until('three voters', () => nodes.every((node) => votersOf(node).length === 3))
+    if (how === 'together') await stop(nodes, nodes)
+    for (const node of nodes)
+      if (how === 'in turn') {
+        await stop([node], nodes)
+        await mesh.pass(65_000)
+      } else await mesh.end(node.peerId, 'killed')
+    mesh.forget(late)
+    const early: GroupNode[] = []
+    for (const { peerId } of nodes) if (peerId !== late) early.push(await mesh.start(peerId))
+    await mesh.pass(70_000)
+    expect(early.map(({ group }) => group.isLeading)).toContain(true)
+    for (const node of early) expect(votersOf(node)).toEqual(['n0', 'n1', 'n2'])
+  })
+
+  it('gives a voter that membership does not know a minute, and then replaces it', async () => {
+    const nodes = await startAll(3)
+    await mesh.until('three voters', () => nodes.every((node) => votersOf(node).length === 3))
+    await mesh.end('n0', 'killed')
+    mesh.forget('n0')
+    await mesh.start('n3')
+    await mesh.pass(50_000)
+    expect(votersOf(nodes[1])).toEqual(['n0', 'n1', 'n2'])
+    await mesh.pass(20_000)
+    expect(votersOf(nodes[1])).toEqual(['n1', 'n2', 'n3'])
+  })
+
+  it('shrinks when an operator removes a voter that is away', async () => {
+    const nodes = await startAll(3)
+    await mesh.until('three voters', () => nodes.every((node) => votersOf(node).length === 3))
+    const { group } = nodes[0] as GroupNode
+    expect(await group.removeVoter('n2', RETIRE_MS)).toBe(false)
+    await mesh.end('n2', 'left')
+    const [isRemoved] = await Promise.all([group.removeVoter('n2', RETIRE_MS), mesh.pass(3_000)])
+    expect(isRemoved).toBe(true)
+    expect(votersOf(nodes[1])).toEqual(['n0'])
+  })
+
+  it('takes back a voter that lost its disk, even on probation', async () => {
+    const nodes = await startAll(3)
+    await mesh.until('three voters', () => nodes.every((node) => votersOf(node).length === 3))
+    await mesh.end('n2', 'killed')
+    await mesh.loseDisk('n2')
+    const { group } = await mesh.start('n2', { isSteady: false })
+    await mesh.pass(15_000)
+    const voters = nodes[0]?.group.voter?.consensus.configuration.voters
+    expect(voters).toHaveLength(3)
+    expect(voters).toContainEqual({ id: group.voter?.id, peerId: 'n2' })
   })
 
   it('elects again when a voter restarts while another one is down', async () => {
@@ -231,21 +264,13 @@ describe('the coordination group', () => {
     expect(mesh.clock.nowMs() - startMs).toBeLessThan(RETIRE_MS / 2)
   })
 
-  it('removes voters that are gone before one that is about to leave', async () => {
-    const nodes = await startAll(5)
-    await mesh.until('five voters', () => nodes.every((node) => votersOf(node).length === 5))
-    const leader = nodes.find(({ group }) => group.isLeading)
-    const others = nodes.filter((node) => node !== leader).map(({ peerId }) => peerId)
-    const [first = '', second = '', third = ''] = others
-    await mesh.end(second, 'left')
-    await mesh.end(third, 'left')
-    let isSpared = false
-    void leader?.group.retire(first, RETIRE_MS).then((answer) => {
-      isSpared = answer
-    })
-    await mesh.until('the voter to be spared', () => isSpared)
-    await mesh.until('the others to be removed', () => votersOf(leader).length === 3)
-    expect(votersOf(leader)).toContain(first)
+  it('keeps its quorum with another member when a second voter stops', async () => {
+    const nodes = await startAll(4)
+    await mesh.until('three voters', () => nodes.every((node) => votersOf(node).length === 3))
+    for (const node of nodes.slice(1, 3)) await stop([node], nodes)
+    await mesh.pass(5_000)
+    expect(nodes[0]?.group.isLeading).toBe(true)
+    expect(votersOf(nodes[0])).toEqual(['n0', 'n2', 'n3'])
   })
 
   it('notifies a voter that it was replaced while it was away', async () => {

@@ -73,8 +73,21 @@ it('a voter that stays away is replaced by a steady member, and kept while there
   expect(Math.min(...sizes)).toBe(3)
 })
 
-it('a voter whose node left or lost its log stops counting at once', () => {
-  const voters = [voter('a'), voter('b'), voter('c', 'lost')]
+it('a group keeps its size while a voter is unknown, or copies the log anew', () => {
+  const [voters, members] = [
+    [voter('a'), voter('b')],
+    [member('a'), member('b')],
+  ]
+  expect(nextVoterStep([...voters, voter('c', 'absent')], members)).toBeNull()
+  expect(nextVoterStep([...voters, voter('c', 'lost')], members)).toEqual({
+    kind: 'add',
+    peerId: 'c',
+  })
+  expect(nextVoterStep(voters, members, 1)).toBeNull()
+})
+
+it('a voter that an operator removed stops counting at once', () => {
+  const voters = [voter('a'), voter('b'), voter('c', 'removed')]
   expect(nextVoterStep(voters, [member('a'), member('b')])).toEqual({
     kind: 'remove',
     voterId: 'of c',
