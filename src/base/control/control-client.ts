@@ -10,7 +10,8 @@ import {
   type ControlReply,
   type ControlRequest,
 } from './wire.ts'
-import { findLocalNode, openLocal, unresponsiveError } from '../local/find-node.ts'
+import { findLocalNode, type LocalNode, openLocal, unresponsiveError } from '../local/find-node.ts'
+import { watchdogSignal } from '../process/watchdog.ts'
 
 export interface ControlTarget {
   /** The node's data folder. Default: that of `chooseDataDir`. */
@@ -59,7 +60,14 @@ export async function* callControl(
   request: ControlRequest,
   signal?: AbortSignal,
 ): AsyncGenerator<unknown, void, void> {
-  const node = await findLocalNode(target.dataDir, signal)
+  yield* callNode(await findLocalNode(target.dataDir, signal), request, signal)
+}
+
+async function* callNode(
+  node: LocalNode,
+  request: ControlRequest,
+  signal: AbortSignal | undefined,
+): AsyncGenerator<unknown, void, void> {
   const stream = await openLocal(node, CONTROL_PROTOCOL, signal)
   const lines = readLines(stream)
   const parts: unknown[] = []
@@ -98,18 +106,21 @@ export async function callControlOnce(
   request: ControlRequest,
   signal?: AbortSignal,
 ): Promise<unknown> {
-  const silence = AbortSignal.timeout(replyWaitMs)
+  const node = await findLocalNode(target.dataDir, signal)
+  const watchdog = watchdogSignal({ pid: node.pid, limitMs: replyWaitMs })
+  const silence = watchdog.signal
   try {
-    for await (const payload of callControl(
-      target,
+    for await (const payload of callNode(
+      node,
       request,
       signal === undefined ? silence : anySignal([signal, silence]),
     ))
       return payload
   } catch (error) {
     if (!silence.aborted || signal?.aborted === true) throw error
-    const node = await findLocalNode(target.dataDir)
-    throw unresponsiveError(node, error)
+    throw unresponsiveError(await findLocalNode(target.dataDir), error)
+  } finally {
+    watchdog.cancel()
   }
   throw new MeshError('ERR_NO_NODE', 'the node ended the call without an answer')
 }

@@ -9,6 +9,7 @@ import { CONTROL_LINE_BYTES_MAX, type ControlReply } from './wire.ts'
 import { systemClock } from '../time/system-clock.ts'
 import { LineReader } from '../streams/line-reader.ts'
 import { fieldsOf } from '../json-fields.ts'
+import { setWatchdog } from '../process/watchdog.ts'
 
 /**
  * Answers a request. Each item of an async iterable becomes an `event` line; anything else,
@@ -38,7 +39,7 @@ export function serveControl(
 ): void {
   const { requestTimeoutMs = 5_000, clock = systemClock } = options
   const call = new ControlCall(stream, handler, options)
-  const timer = clock.setTimer(requestTimeoutMs, () =>
+  const timer = setWatchdog({ clock, limitMs: requestTimeoutMs }, () =>
     stream.abort(new MeshError('ERR_PROTOCOL', `no request within ${requestTimeoutMs} ms`)),
   )
   let hasRequest = false

@@ -14,7 +14,11 @@ import { SocketByteStream } from '../streams/socket-byte-stream.ts'
 export async function connectLocal(
   path: string,
   protocol: string,
-  options: { readonly signal?: AbortSignal; readonly clock?: Clock } = {},
+  options: {
+    readonly signal?: AbortSignal
+    readonly clock?: Clock
+    readonly timeoutMs?: number
+  } = {},
 ): Promise<ByteStream> {
   const { signal } = options
   signal?.throwIfAborted()
@@ -33,7 +37,7 @@ export async function connectLocal(
       socket.once('close', () => reject(new Error('the connection was closed')))
     })
     socket.write(`${protocol}\n`)
-    const answer = await readLine(socket, options.clock ?? systemClock)
+    const answer = await readLine(socket, options.clock ?? systemClock, options.timeoutMs)
     if (answer !== protocol) {
       throw new MeshError(
         'ERR_PROTOCOL',

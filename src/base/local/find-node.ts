@@ -7,14 +7,12 @@ import { MeshError } from '../errors.ts'
 import type { ByteStream } from '../streams/streams.ts'
 import { chooseDataDir, withRunningNodes } from './choose-node.ts'
 import { untilReturned } from './node-return.ts'
+import { watchdogSignal } from '../process/watchdog.ts'
 
-/**
- * Timeout for the first line of a connection. It is shorter than the socket's own timeout, whose
- * error is vaguer.
- */
+/** Timeout for the first line of a connection, without the node's waits for a CPU. */
 const answerWaitMs = 4_000
 
-interface LocalNode extends RuntimeFile {
+export interface LocalNode extends RuntimeFile {
   /** Absolute path. */
   readonly dataDir: string
 }
@@ -57,15 +55,19 @@ async function openOnce(
   protocol: string,
   signal: AbortSignal | undefined,
 ): Promise<ByteStream> {
-  const silence = AbortSignal.timeout(answerWaitMs)
+  const watchdog = watchdogSignal({ pid: node.pid, limitMs: answerWaitMs })
+  const silence = watchdog.signal
   try {
     return await connectLocal(node.socketPath, protocol, {
       signal: signal === undefined ? silence : anySignal([signal, silence]),
+      timeoutMs: Infinity,
     })
   } catch (error) {
     if (signal?.aborted !== true && (silence.aborted || isQueueFull(error)))
       throw unresponsiveError(node, error)
     throw error
+  } finally {
+    watchdog.cancel()
   }
 }
 

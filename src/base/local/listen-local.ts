@@ -26,6 +26,8 @@ export interface LocalListenOptions {
   readonly connectionsMax?: number
   /** Refuses one protocol above this many open connections, to leave slots for the others. */
   readonly crowded?: { readonly protocol: string; readonly connectionsMax: number }
+  /** Timeout for the first line of a connection. */
+  readonly lineTimeoutMs?: number
   readonly clock?: Clock
   readonly log?: Log
 }
@@ -71,7 +73,7 @@ export async function listenLocal(
     counters.accepted++
     sockets.add(socket)
     socket.once('close', () => sockets.delete(socket))
-    readLine(socket, clock)
+    readLine(socket, clock, options.lineTimeoutMs)
       .then((protocol) => {
         const { crowded } = options
         if (protocol === crowded?.protocol && sockets.size > crowded.connectionsMax) {

@@ -4,6 +4,7 @@
  */
 import type { Socket } from 'node:net'
 import type { Clock } from '../time/clock.ts'
+import { setWatchdog } from '../process/watchdog.ts'
 
 /** Maximum length of the first line of a local connection. */
 export const PROTOCOL_LINE_BYTES_MAX = 256
@@ -44,7 +45,7 @@ export function readLine(
         finish(new Error(`no line within ${PROTOCOL_LINE_BYTES_MAX} bytes`))
     }
     const onEarlyEnd = (): void => finish(new Error('the connection ended before its first line'))
-    const timer = clock.setTimer(timeoutMs, () =>
+    const timer = setWatchdog({ clock, limitMs: timeoutMs }, () =>
       finish(new Error(`no line within ${timeoutMs} ms`)),
     )
     socket.on('data', onData)

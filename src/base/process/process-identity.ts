@@ -30,12 +30,15 @@ export function isRunning(identity: ProcessIdentity): boolean {
 }
 
 function readProcess(pid: number): { readonly state: string; readonly startTicks: number } | null {
-  const stat = readKernelFile(`/proc/${pid}/stat`)
-  if (stat === null) return null
-  // The second field is the program's name in parentheses, which may contain spaces and
-  // parentheses. The state is the third field, the start time the 22nd.
-  const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ')
-  return { state: fields[0] ?? '', startTicks: Number(fields[19] ?? 0) }
+  const fields = readStatFields(`/proc/${pid}/stat`)
+  return fields && { state: fields[0] ?? '', startTicks: Number(fields[19] ?? 0) }
+}
+
+/** Returns the fields of a `stat` file of /proc from the third on, which is the state. */
+export function readStatFields(path: string): readonly string[] | null {
+  const stat = readKernelFile(path)
+  // The second field is the program's name in parentheses, and may contain spaces and parentheses.
+  return stat === null ? null : stat.slice(stat.lastIndexOf(')') + 2).split(' ')
 }
 
 function readBoot(): string {

@@ -6,12 +6,20 @@
 import { execFile } from 'node:child_process'
 import { readFile } from 'node:fs/promises'
 import type { Log } from '../log.ts'
+import { setWatchdog } from './watchdog.ts'
+import { background } from '../background.ts'
+import { type Clock, pause } from '../time/clock.ts'
+import { systemClock } from '../time/system-clock.ts'
 
-const timeoutMs = 5_000
+/** Generous, because systemd ends a node whose notification was lost on a busy host. */
+const timeoutMs = 60_000
+const extension = { everyMs: 10_000, byMs: 60_000 } as const
 
 export interface ServiceManager {
   ready(status: string): Promise<void>
   stopping(): Promise<void>
+  /** Extends systemd's timeout for a start or stop, until a watchdog of `limitMs` expires. */
+  whileWorking<T>(work: Promise<T>, limitMs: number): Promise<T>
 }
 
 type Run = (command: string, args: readonly string[]) => Promise<void>
@@ -23,6 +31,7 @@ export function serviceManager(
   env: Readonly<Record<string, string | undefined>>,
   log: Log,
   run: Run = execute,
+  clock: Clock = systemClock,
 ): ServiceManager {
   const notify = async (...states: string[]): Promise<void> => {
     if ((env['NOTIFY_SOCKET'] ?? '') === '') return
@@ -39,7 +48,23 @@ export function serviceManager(
       )
     }
   }
+  const extendUntil = async (signal: AbortSignal): Promise<void> => {
+    for (;;) {
+      await pause(clock, extension.everyMs, signal)
+      if (signal.aborted) return
+      await notify(`EXTEND_TIMEOUT_USEC=${extension.byMs * 1000}`)
+    }
+  }
   return {
+    whileWorking: (work, limitMs) => {
+      const over = new AbortController()
+      const watchdog = setWatchdog({ clock, limitMs }, () => over.abort())
+      background(extendUntil(over.signal))
+      return work.finally(() => {
+        watchdog.cancel()
+        over.abort()
+      })
+    },
     ready: (status) => notify('READY=1', `STATUS=${status}`),
     stopping: () => notify('STOPPING=1', 'STATUS=leaving the mesh'),
   }

@@ -12,7 +12,14 @@ export interface Clock {
    * to half a second, to run it together with other such work.
    */
   setTimer(delayMs: number, callback: () => void, timing?: 'on-beat'): Timer
+  /** Reads the CPU time of a process. Without it, as in virtual time, watchdogs are plain timers. */
+  readonly cpuUseOf?: (pid: number) => CpuUse
 }
+
+/** A runnable process has or waits for a CPU. A held one is stopped, or waits for a disk. */
+export type CpuUse =
+  | { readonly state: 'runnable' | 'held' | 'asleep'; readonly usedMs: number }
+  | { readonly state: 'unknown'; readonly loadPerCpu: number }
 
 export interface Timer {
   cancel(): void

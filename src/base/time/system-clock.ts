@@ -2,6 +2,7 @@ import { performance } from 'node:perf_hooks'
 import { Beat } from './beat.ts'
 import type { Clock } from './clock.ts'
 import { guarded } from '../background.ts'
+import { readCpuUse } from '../process/cpu-use.ts'
 
 /**
  * Node fires a timer above 2^31 − 1 ms at once, so longer waits end early and the caller waits
@@ -39,6 +40,7 @@ export function watchTimerDelays(): TimerDelays {
 export const systemClock: Clock = {
   nowMs: () => performance.now(),
   wallMs: () => Date.now(),
+  cpuUseOf: readCpuUse,
   setTimer(delayMs, callback, timing) {
     if (timing === 'on-beat') return beat.setTimer(delayMs, callback)
     // Node cuts off fractions and counts from the start of the turn, so its timers fire up to a

@@ -5,6 +5,7 @@ import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import { errorMessage, MeshError } from '../../base/errors.ts'
 import { nodeLogName, readyMessage } from './start-file.ts'
+import { watchdogSignal } from '../../base/process/watchdog.ts'
 
 const checkMs = 50
 const reportMs = 1_000
@@ -48,16 +49,17 @@ export async function startDetached(start: DetachedStart): Promise<DetachedNode>
   const { pid = 0 } = child
   const startedMs = performance.now()
   let reportedMs = startedMs
+  const watchdog = watchdogSignal({ pid, limitMs: waitMsMax })
   try {
     for (;;) {
       if (child.exitCode !== null || child.signalCode !== null)
         throw startError(child, logFile, await tail(logFile, logStart))
       if (isReady()) break
       const nowMs = performance.now()
-      if (nowMs - startedMs >= waitMsMax)
+      if (watchdog.signal.aborted)
         throw new MeshError(
           'ERR_START_FAILED',
-          `the node (process ${pid}) is still starting after ${Math.round(waitMsMax / 1000)} s`,
+          `the node (process ${pid}) is still starting after ${Math.round((nowMs - startedMs) / 1000)} s`,
           {
             nextStep: `Read ${logFile}, and check with rdb db:measure:status whether it answers.`,
             details: { pid, log: logFile },
@@ -73,6 +75,7 @@ export async function startDetached(start: DetachedStart): Promise<DetachedNode>
     if (signal.aborted) child.kill('SIGTERM')
     throw error
   } finally {
+    watchdog.cancel()
     if (child.connected) child.disconnect()
   }
   child.unref()

@@ -8,6 +8,7 @@ import { MeshError } from '../../base/errors.ts'
 import type { Clock } from '../../base/time/clock.ts'
 import type { Log } from '../../base/log.ts'
 import type { QueryEngine } from '../../engines/engine.ts'
+import { setWatchdog } from '../../base/process/watchdog.ts'
 
 /** Recovering the last writes of a large file takes time, and the start of a node can wait. */
 export const START_OPEN_TIMEOUT_MS = 300_000
@@ -54,9 +55,12 @@ export async function openInTime({
   const seconds = timeoutMs / 1000
   const timers = [
     clock.setTimer(Math.min(warnAfterMs, timeoutMs / 2), () => {
-      log.warn(details, `${database} has not opened yet; waiting for ${seconds} s in all`)
+      log.warn(
+        details,
+        `${database} has not opened yet; waiting for ${seconds} s in all, or longer on a busy host`,
+      )
     }),
-    clock.setTimer(timeoutMs, () => {
+    setWatchdog({ clock, limitMs: timeoutMs }, () => {
       reject(
         new MeshError(
           'ERR_DATABASE_PATH',

@@ -21,12 +21,16 @@ import type { Log } from '../../base/log.ts'
 import { QueryConnections } from '../../query-protocol/client/connections.ts'
 import type { QueryResponse } from '../../query-protocol/types.ts'
 import type { QueryRequest } from '../../query-protocol/wire/types.ts'
+import { retryLimitMs, setWatchdog } from '../../base/process/watchdog.ts'
 
 export interface EngineProcessDeps {
   /** A free path for the socket. */
   readonly socketPath: string
   /** Called when the process has opened a database's file again, or has failed to. */
   readonly onReopened: (database: string, refusal: MeshError | null) => void
+  /** Recent processes that were killed for a timeout. Each gives this one more time. */
+  readonly timeouts?: number
+  readonly onTimeout?: () => void
   readonly clock: Clock
   readonly log: Log
 }
@@ -40,8 +44,10 @@ const START_TIMEOUT_MS = 30_000
 const CLOSE_TIMEOUT_MS = 10_000
 const WATCH_INTERVAL_MS = 250
 const PING_AFTER_MS = 1_000
-/** A process that does not respond for this long is killed. */
+/** A process that does not respond for this long, without waits for a CPU, is killed. */
 const HUNG_MS = 15_000
+/** Connections outwait the watchdog, which alone judges the process. */
+const CONNECT_TIMEOUT_MS = 3_600_000
 /** Length of the tail of stderr that is reported at exit, such as the reason for an abort. */
 const STDERR_CHARACTERS_MAX = 2_000
 /** Each large result that is being read takes a connection. */
@@ -76,14 +82,15 @@ export class EngineProcess {
   #lastUsedMs: number
   #watch: Timer | null = null
   #answeredMs: number
-  #isPinged = false
+  /** The watchdog of the start, or of a ping that has no answer yet. */
+  #watchdog: Timer | null
   #reason: EndReason | null = null
   #hasStarted = false
   #isEnded = false
   #stderr = ''
 
   constructor(deps: EngineProcessDeps) {
-    const { socketPath, clock, log } = deps
+    const { socketPath, clock } = deps
     this.#deps = deps
     this.#answeredMs = this.#lastUsedMs = clock.nowMs()
     this.#child = fork(entryPath, [socketPath], {
@@ -93,7 +100,9 @@ export class EngineProcess {
       stdio: ['ignore', 'ignore', 'pipe', 'ipc'],
     })
     this.#connections = new QueryConnections({
-      open: (_target, protocol, signal) => connectLocal(socketPath, protocol, { signal }),
+      open: (_target, protocol, signal) =>
+        connectLocal(socketPath, protocol, { signal, timeoutMs: CONNECT_TIMEOUT_MS }),
+      openTimeoutMs: CONNECT_TIMEOUT_MS,
       idleMs: 24 * 3_600_000,
       bulkStreamsMax: LARGE_RESULTS_MAX,
       bulkWaitersMax: LARGE_RESULTS_MAX,
@@ -132,17 +141,7 @@ export class EngineProcess {
         () => this.kill('was ended after an unexpected error'),
       ),
     )
-    const timer = clock.setTimer(START_TIMEOUT_MS, () => {
-      this.kill(`did not start within ${START_TIMEOUT_MS / 1000} s`)
-    })
-    background(
-      Promise.race([this.started, this.ended])
-        .catch(() => undefined)
-        .then(() => {
-          timer.cancel()
-          log.debug({ pid: this.#child.pid }, 'an engine process has started')
-        }),
-    )
+    this.#watchdog = this.#killAfter(START_TIMEOUT_MS, 'did not start within')
   }
 
   get pid(): number | undefined {
@@ -247,7 +246,10 @@ export class EngineProcess {
   /** Closes the databases, then ends the process. */
   async stop(): Promise<void> {
     const late = Promise.withResolvers<void>()
-    const timer = this.#deps.clock.setTimer(CLOSE_TIMEOUT_MS, late.resolve)
+    const timer = setWatchdog(
+      { clock: this.#deps.clock, pid: this.pid, limitMs: CLOSE_TIMEOUT_MS },
+      late.resolve,
+    )
     const closing = Promise.allSettled(this.databases.map((name) => this.close(name)))
     await Promise.race([closing, late.promise])
     timer.cancel()
@@ -260,12 +262,25 @@ export class EngineProcess {
     this.#child.kill('SIGKILL')
   }
 
+  #killAfter(usualMs: number, failure: string): Timer {
+    const { clock, timeouts = 0 } = this.#deps
+    const limitMs = retryLimitMs(usualMs, timeouts)
+    return setWatchdog({ clock, pid: this.pid, limitMs }, () => {
+      this.#deps.onTimeout?.()
+      this.kill(`${failure} ${limitMs / 1000} s`)
+    })
+  }
+
   #handleMessage(message: FromEngine, handleReady: () => void): void {
     this.#answeredMs = this.#deps.clock.nowMs()
-    this.#isPinged = false
+    if (this.#hasStarted || message.kind === 'ready') {
+      this.#watchdog?.cancel()
+      this.#watchdog = null
+    }
     switch (message.kind) {
       case 'ready':
         this.#hasStarted = true
+        this.#deps.log.debug({ pid: this.pid }, 'an engine process has started')
         handleReady()
         return
       case 'answer':
@@ -283,6 +298,7 @@ export class EngineProcess {
   }
 
   #handleEnd(): void {
+    this.#watchdog?.cancel()
     this.#watch?.cancel()
     for (const command of this.#commands.values()) command.reject(endedError())
     // The sockets may close later than the process exits.
@@ -304,14 +320,10 @@ export class EngineProcess {
   }
 
   #checkAnswers(): void {
-    // The start has a timeout of its own.
-    if (!this.#hasStarted) return
     const silentMs = this.#deps.clock.nowMs() - this.#answeredMs
-    if (silentMs > HUNG_MS) this.kill(`did not answer for ${HUNG_MS / 1000} s`)
-    else if (silentMs > PING_AFTER_MS && !this.#isPinged) {
-      this.#isPinged = true
-      this.#child.send({ id: 0, command: 'ping', value: null }, () => undefined)
-    }
+    if (this.#watchdog !== null || silentMs <= PING_AFTER_MS) return
+    this.#watchdog = this.#killAfter(HUNG_MS, 'did not answer for')
+    this.#child.send({ id: 0, command: 'ping', value: null }, () => undefined)
   }
 
   /**

@@ -37,6 +37,8 @@ const OPEN_DATABASES_MAX = 32
 const OPENING_ATTEMPTS_MAX = 3
 /** The pause between processes that keep failing to start doubles within these bounds. */
 const START_PAUSE_MS = { min: 250, max: 2_000 } as const
+/** Processes that start within this time after a timeout get longer limits. */
+const TIMEOUT_REMEMBERED_MS = 10 * 60_000
 const IDLE_MS = 5 * 60_000
 const SWEEP_INTERVAL_MS = 30_000
 
@@ -64,6 +66,7 @@ export class EngineProcesses {
   #spare: EngineProcess | null = null
   #failedStarts: { readonly count: number; readonly atMs: number; readonly error: unknown } | null =
     null
+  #timeouts = { count: 0, untilMs: -Infinity }
   #started = 0
   #sweep: Timer | null = null
 
@@ -223,7 +226,12 @@ export class EngineProcesses {
 
   #fork(): EngineProcess {
     const { nodeSocketPath, clock, log } = this.#deps
+    const timeouts = clock.nowMs() < this.#timeouts.untilMs ? this.#timeouts.count : 0
     const process = new EngineProcess({
+      timeouts,
+      onTimeout: () => {
+        this.#timeouts = { count: timeouts + 1, untilMs: clock.nowMs() + TIMEOUT_REMEMBERED_MS }
+      },
       socketPath: socketPathBeside(nodeSocketPath, `e${++this.#started}`),
       onReopened: (database, refusal) => this.#uses.get(database)?.spec.onReopened?.(refusal),
       clock,

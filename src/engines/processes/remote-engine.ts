@@ -34,6 +34,7 @@ import { SuspectQueries, type SuspectQuery } from './suspect-queries.ts'
 import { Semaphore } from '../../base/semaphore.ts'
 import { refuseDecisionsSchema } from '../../sql/decisions-schema.ts'
 import { cancelledError } from '../engine-errors.ts'
+import { setWatchdog } from '../../base/process/watchdog.ts'
 
 export interface RemoteEngineDeps {
   readonly processes: EngineProcesses
@@ -500,7 +501,10 @@ export class RemoteEngine implements QueryEngine {
   async #explainEnd(error: unknown, process: EngineProcess): Promise<unknown> {
     if (!(error instanceof MeshError) || !isBreak(error)) return error
     const late = Promise.withResolvers<null>()
-    const timer = this.#deps.clock.setTimer(END_WAIT_MS, () => late.resolve(null))
+    const { clock } = this.#deps
+    const timer = setWatchdog({ clock, pid: process.pid, limitMs: END_WAIT_MS }, () =>
+      late.resolve(null),
+    )
     const reason = await Promise.race([process.ended, late.promise])
     timer.cancel()
     if (reason === null) return error

@@ -30,6 +30,7 @@ import { BulkSender } from './bulk-sender.ts'
 import type { QueryServerCounters, ServerContext } from './context.ts'
 import { ServerSession } from './session.ts'
 import { encodeFailure } from '../wire/failures.ts'
+import { setWatchdog } from '../../base/process/watchdog.ts'
 
 export interface QueryServerOptions {
   readonly handler: QueryHandler
@@ -147,7 +148,7 @@ export class QueryServer {
       stream.abort(new MeshError('ERR_PROTOCOL', why))
     }
     const writer = new FrameWriter(stream, () => handler?.onUnblocked())
-    const timer = clock.setTimer(this.#helloTimeoutMs, () =>
+    const timer = setWatchdog({ clock, limitMs: this.#helloTimeoutMs }, () =>
       abort(`no first frame within ${this.#helloTimeoutMs} ms`),
     )
     const isAllowed = (frame: Frame, frameBytes: number): boolean => {

@@ -73,6 +73,14 @@ describe('the start of engine processes', () => {
     expect(isEnded).toBe(false)
   })
 
+  it('gets more time after a timeout', async () => {
+    for (const seconds of [30, 60, 120]) {
+      const attempt = classify()
+      clock.advance(seconds * 1000)
+      await expect(attempt).rejects.toThrow(`did not start within ${seconds} s`)
+    }
+  })
+
   it('uses the process that was started ahead', async () => {
     processes.startAhead()
     processes.startAhead()

@@ -11,6 +11,7 @@ import { durationFlag } from '../../flag-values.ts'
 import type { LocalNode } from '../../local-node.ts'
 import { counted } from '../../output/format.ts'
 import { formatDuration } from '../../../base/duration-text.ts'
+import { watchdogSignal } from '../../../base/process/watchdog.ts'
 
 /** Time to notify the mesh and to close databases, beyond the --drain of running queries. */
 const closingMs = 20_000
@@ -85,7 +86,8 @@ export async function stopNode(
       : ` after ${counted(inFlight, 'running query', 'running queries')}, at most ${formatDuration(drainMs)}`
   await stdout.write(`Stopping ${name}${running}…`)
   const { untilGone } = await modules.control()
-  const waited = AbortSignal.timeout(Math.ceil(givenMs ?? drainMs + closingMs))
+  const watchdog = watchdogSignal({ pid, limitMs: drainMs + closingMs })
+  const waited = givenMs === null ? watchdog.signal : AbortSignal.timeout(Math.ceil(givenMs))
   const gone = new AbortController()
   if (inFlight > 0) background(showProgress(node, inFlight, { stdout, gone: gone.signal }))
   try {
@@ -98,6 +100,7 @@ export async function stopNode(
       details: { pid },
     })
   } finally {
+    watchdog.cancel()
     gone.abort()
   }
   await stdout.write(' stopped.\n')

@@ -23,6 +23,8 @@ import { counted } from '../../output/format.ts'
 import { repeated } from '../../flag-values.ts'
 
 const startGraceMs = 5_000
+/** The node asks systemd for more time this long, not counting waits for a CPU. */
+const serviceLimitsMs = { start: 300_000, close: 10_000 } as const
 
 interface OwnFlags {
   readonly background?: true
@@ -198,9 +200,10 @@ async function start({ flags, defaultName, notes }: StartPlan, context: CliConte
       })
       throw error
     })
-    const node = await unlessStuck(starting, signals.first, { log, context })
-    reloadOnHangUp(node, log, context)
     const manager = serviceManager(env, log)
+    const watched = manager.whileWorking(starting, serviceLimitsMs.start)
+    const node = await unlessStuck(watched, signals.first, { log, context })
+    reloadOnHangUp(node, log, context)
     await manager.ready(`${options.name} serves ${counted(options.databases.length, 'database')}`)
     await context.notifyParent(readyMessage)
     // Save compiled code now, because a node that is killed could not do it later.
@@ -209,7 +212,7 @@ async function start({ flags, defaultName, notes }: StartPlan, context: CliConte
     if (signal !== null) {
       log.info({ signal }, `${signal} received, stopping; send it again to exit immediately`)
       await manager.stopping()
-      await node.stop(signal)
+      await manager.whileWorking(node.stop(signal), options.drainMs + serviceLimitsMs.close)
     }
     await restarter.finish()
     if (signal === null) throw new Exit(0)

@@ -13,6 +13,7 @@ import type { RemoteEngine } from '../../../engines/processes/remote-engine.ts'
 import { followError } from '../follow-error.ts'
 import { Scrubber } from '../source/scrubber.ts'
 import type { Source } from '../source/source.ts'
+import { setWatchdog } from '../../../base/process/watchdog.ts'
 
 const CHECK_MS = 500
 /** After a failed write the primary steps aside for this long, so that a follower can take over. */
@@ -105,7 +106,7 @@ export class FaultWatch {
     const { timeoutMs, bytes } = HANG_PROBE
     this.#isProbingHang = true
     this.#busySinceMs = null
-    const timer = clock.setTimer(timeoutMs, () => {
+    const timer = setWatchdog({ clock, limitMs: timeoutMs }, () => {
       this.#hang = this.#diskFault(`its disk has not answered for ${timeoutMs / 1000} s`)
       onChange()
     })

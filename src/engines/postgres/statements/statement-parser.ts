@@ -5,36 +5,54 @@
  */
 import { Worker } from 'node:worker_threads'
 import { MeshError, notStarted } from '../../../base/errors.ts'
-import { background, guarded } from '../../../base/background.ts'
+import { background } from '../../../base/background.ts'
 import { locationAt } from '../error-fields.ts'
 import type { ParserAnswer, ParserReply, ParserRequest } from './parser-worker.ts'
 import type { StatementFacts } from './statement-facts.ts'
 import type { StatementKind } from './statement-kinds.ts'
 import { factsOfUnparsed } from './unparsed-statement.ts'
 import { closedError } from '../../engine-errors.ts'
+import { retryLimitMs, setWatchdog } from '../../../base/process/watchdog.ts'
+import { systemClock } from '../../../base/time/system-clock.ts'
+import type { Clock, Timer } from '../../../base/time/clock.ts'
 
 const WAITING_MAX = 1024
-/** Timeout for the worker's next reply. */
+/** Timeout for the worker's next reply, without waits for a CPU. */
 const ANSWER_TIMEOUT_MS = 10_000
 
 /** Enough for about 6,000 operators in a row. */
 const STACK_MB = 1
 
 interface Waiter {
+  readonly request: ParserRequest
   readonly resolve: (answer: ParserAnswer) => void
   readonly reject: (error: MeshError) => void
 }
 
 export class StatementParser {
+  readonly #clock: Clock
   #worker: Worker | null = null
-  #waiting = new Map<number, Waiter>()
+  readonly #waiting = new Map<number, Waiter>()
   #nextId = 1
-  #timer: NodeJS.Timeout | null = null
+  #watchdog: Timer | null = null
+  /** Timeouts since the last reply. */
+  #timeouts = 0
   #closed = false
   /** Threads that had to be replaced. */
   replaced = 0
 
-  /** @throws MeshError ERR_SQL as `factsOfUnparsed` decides, ERR_QUERY_TOO_LARGE, ERR_OVERLOADED */
+  constructor(clock: Clock = systemClock) {
+    this.#clock = clock
+  }
+
+  get waiting(): number {
+    return this.#waiting.size
+  }
+
+  /**
+   * @throws MeshError ERR_SQL as `factsOfUnparsed` decides, ERR_QUERY_TOO_LARGE, ERR_OVERLOADED,
+   * ERR_QUERY_TIMEOUT
+   */
   async parse(sql: string): Promise<StatementFacts> {
     // The parser refuses an empty text in another way than one of comments alone.
     const answer = await this.#ask(sql === '' ? ' ' : sql, 'facts')
@@ -68,15 +86,25 @@ export class StatementParser {
     if (this.#waiting.size >= WAITING_MAX)
       throw notStarted('ERR_OVERLOADED', `${this.#waiting.size} statements wait for the parser.`)
     return new Promise((resolve, reject) => {
-      const id = this.#nextId++
-      this.#waiting.set(id, { resolve, reject })
-      this.#start().postMessage({ id, sql, wants } satisfies ParserRequest)
-      this.#timer ??= setTimeout(
-        guarded(() => {
-          this.#replace(tooDeep())
-        }),
-        ANSWER_TIMEOUT_MS,
-      ).unref()
+      const request: ParserRequest = { id: this.#nextId++, sql, wants }
+      this.#start().postMessage(request)
+      this.#waiting.set(request.id, { request, resolve, reject })
+      if (this.#watchdog === null) this.#watchOldest()
+    })
+  }
+
+  /** Limits the time for the statement that the thread parses now. */
+  #watchOldest(): void {
+    this.#watchdog?.cancel()
+    this.#watchdog = null
+    const [oldest] = this.#waiting.values()
+    if (oldest === undefined) return
+    const limitMs = retryLimitMs(ANSWER_TIMEOUT_MS, this.#timeouts)
+    this.#watchdog = setWatchdog({ clock: this.#clock, limitMs }, () => {
+      this.#timeouts++
+      this.#waiting.delete(oldest.request.id)
+      oldest.reject(timedOut(limitMs))
+      this.#replace()
     })
   }
 
@@ -95,53 +123,40 @@ export class StatementParser {
       if (this.#worker !== worker) return
       const waiter = this.#waiting.get(id)
       this.#waiting.delete(id)
-      if (this.#timer !== null) clearTimeout(this.#timer)
-      this.#timer =
-        this.#waiting.size === 0
-          ? null
-          : setTimeout(
-              guarded(() => {
-                this.#replace(tooDeep())
-              }),
-              ANSWER_TIMEOUT_MS,
-            ).unref()
+      this.#timeouts = 0
       waiter?.resolve(answer)
-      if (answer.kind === 'broken')
-        this.#replace(
-          new MeshError('ERR_OVERLOADED', 'The parser was restarted.', {
-            details: { started: 'no' },
-          }),
-        )
+      if (answer.kind === 'broken') this.#replace()
+      else this.#watchOldest()
     })
     worker.on('error', (error: Error) => {
-      if (this.#worker === worker)
-        this.#replace(
-          new MeshError('ERR_INTERNAL', `PostgreSQL's parser failed: ${error.message}`, {
-            details: { started: 'no' },
-            cause: error,
-          }),
-        )
+      if (this.#worker !== worker) return
+      this.replaced++
+      this.#end(
+        new MeshError('ERR_INTERNAL', `PostgreSQL's parser failed: ${error.message}`, {
+          details: { started: 'no' },
+          cause: error,
+        }),
+      )
     })
     return worker
   }
 
-  /**
-   * Ends the thread and rejects all statements that wait for it. The next one starts a new thread.
-   */
-  #replace(error: MeshError): void {
+  /** Ends the thread, and gives the statements that wait for it to a new one. */
+  #replace(): void {
     this.replaced++
-    this.#end(error)
+    background(this.#worker?.terminate())
+    this.#worker = null
+    this.#watchOldest()
+    for (const { request } of this.#waiting.values()) this.#start().postMessage(request)
   }
 
+  /** Ends the thread, and rejects the statements that wait for it. */
   #end(error: MeshError): void {
-    const worker = this.#worker
-    const waiting = this.#waiting
+    background(this.#worker?.terminate())
     this.#worker = null
-    this.#waiting = new Map()
-    if (this.#timer !== null) clearTimeout(this.#timer)
-    this.#timer = null
-    background(worker?.terminate())
-    for (const waiter of waiting.values()) waiter.reject(error)
+    for (const waiter of this.#waiting.values()) waiter.reject(error)
+    this.#waiting.clear()
+    this.#watchOldest()
   }
 
   close(): void {
@@ -178,6 +193,17 @@ function refusal(sql: string, answer: ParserAnswer): MeshError {
         }
       : {}),
   })
+}
+
+function timedOut(limitMs: number): MeshError {
+  return new MeshError(
+    'ERR_QUERY_TIMEOUT',
+    `parsing the statement timed out after ${limitMs / 1000} s`,
+    {
+      details: { started: 'no' },
+      nextStep: 'Send it again: it has not started. Check the load of this host.',
+    },
+  )
 }
 
 function tooDeep(): MeshError {

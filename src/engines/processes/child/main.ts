@@ -62,6 +62,7 @@ async function main(socketPath: string): Promise<void> {
   const server = new QueryServer({
     handler: new HostedQueries(databases).handle,
     stallMs: STALL_MS,
+    helloTimeoutMs: STALL_MS,
     log,
   })
   process.on('message', (message: ToEngine) => {
@@ -77,6 +78,7 @@ async function main(socketPath: string): Promise<void> {
   })
   await listenLocal(socketPath, {
     protocols: { [QUERY_PROTOCOL]: (stream) => server.accept(stream) },
+    lineTimeoutMs: STALL_MS,
     connectionsMax: CONNECTIONS_MAX,
     log,
   })

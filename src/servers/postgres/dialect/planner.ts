@@ -4,7 +4,7 @@
  */
 import { LruMap } from '../../../base/core/lru-map.ts'
 import { MeshError } from '../../../base/errors.ts'
-import { StatementParser } from '../../../engines/postgres/statements/statement-parser.ts'
+import { ParserPool } from '../../../engines/postgres/statements/parser-pool.ts'
 import { cannotDescribe } from '../../../query-protocol/description.ts'
 import { COLUMNS_CHANGED, columnsMark } from '../../../sql/column-marks.ts'
 import { firstWord } from '../../../sql/statements.ts'
@@ -55,7 +55,7 @@ interface Statement extends Parsed {
 
 /** State that the sessions of a node share. */
 interface Shared {
-  readonly parser: StatementParser
+  readonly parser: ParserPool
   /** Null for a text that PostgreSQL's parser refuses. */
   readonly statements: LruMap<Statement | null>
   readonly relations: LruMap<KnownRelation>
@@ -66,7 +66,7 @@ const sharedByNode = new WeakMap<PostgresInspection, Shared>()
 function sharedOf(inspection: PostgresInspection): Shared {
   const known = sharedByNode.get(inspection)
   if (known !== undefined) return known
-  const parser = new StatementParser()
+  const parser = new ParserPool()
   const shared: Shared = {
     parser,
     statements: new LruMap(CACHED_MAX, CACHED_CHARACTERS_MAX),
@@ -157,7 +157,7 @@ export class Planner {
         ? { ...(await this.#respelled(parsed.sql, parsed, facts)), isParsed: true }
         : { kind: 'mesh', sql }
     if (statement.sql !== sql && !isAboutRows(statementOf(parsed.tree)))
-      return planStatement(sql, await this.#shared.parser.tree(sql), facts)
+      return planStatement(sql, await this.#shared.parser.tree(this.#deps.database, sql), facts)
     if (!statement.isTyped || request === undefined) return await respell()
     const [translation, marks] = await this.#translate(sql, parsed, facts, request)
     const { warnings, values, typeIds } = translation
@@ -174,10 +174,9 @@ export class Planner {
     const { parser, statements } = this.#shared
     const known = statements.get(sql)
     if (known !== undefined) return known
-    const statement = await parseStatement(sql, (text) => parser.tree(text)).then(
-      inspect,
-      ignoreSyntax,
-    )
+    const statement = await parseStatement(sql, (text) =>
+      parser.tree(this.#deps.database, text),
+    ).then(inspect, ignoreSyntax)
     if (sql.length <= STATEMENT_CHARACTERS_MAX) statements.set(sql, statement)
     return statement
   }

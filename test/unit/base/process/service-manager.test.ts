@@ -4,6 +4,7 @@ import {
   serviceManager,
 } from '../../../../src/base/process/service-manager.ts'
 import { createRecordingLog } from '../../../support/log.ts'
+import { VirtualClock } from '../../../support/clock.ts'
 
 describe('serviceManager', () => {
   it('is notified when the node is ready and when it stops', async () => {
@@ -21,6 +22,21 @@ describe('serviceManager', () => {
       ['systemd-notify', `--pid=${process.pid}`, 'READY=1', 'STATUS=listens'],
       ['systemd-notify', `--pid=${process.pid}`, 'STOPPING=1', 'STATUS=leaving the mesh'],
     ])
+  })
+
+  it.each([
+    ['it ends', 25_000, 2],
+    ['it is stuck', 100_000, 4],
+  ])('is asked for more time for a start until %s', async (_, startMs, count) => {
+    const clock = new VirtualClock()
+    const states: unknown[] = []
+    const run = async (_command: string, args: readonly string[]) => void states.push(args[1])
+    const manager = serviceManager({ NOTIFY_SOCKET: 'notify' }, createRecordingLog(), run, clock)
+    const start = new Promise<void>((resolve) => clock.setTimer(startMs, resolve))
+    const watched = manager.whileWorking(start, 45_000)
+    for (let seconds = 0; seconds < 100; seconds++) await clock.pass(1_000)
+    await watched
+    expect(states).toEqual(Array(count).fill('EXTEND_TIMEOUT_USEC=60000000'))
   })
 
   it('is not notified without NOTIFY_SOCKET', async () => {
