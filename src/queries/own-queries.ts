@@ -9,7 +9,7 @@ import { runTransaction } from '../client/transaction.ts'
 import type { QueryOptions, QueryResult, Transaction, TransactionOptions } from '../client/types.ts'
 import type { ClientRights } from '../query-protocol/core/client-rights.ts'
 import { MeshError, notStarted, toMeshError } from '../base/errors.ts'
-import type { Clock, Timer } from '../base/time/clock.ts'
+import { type Clock, type Timer, waitAtMost } from '../base/time/clock.ts'
 import type { Log } from '../base/log.ts'
 import type { StreamRemote } from '../base/streams/streams.ts'
 import type { EngineBatch } from '../query-protocol/results/encoded-result.ts'
@@ -36,6 +36,8 @@ export class OwnQueries {
   readonly #deps: OwnQueriesDeps
   readonly #running = new Set<OwnQuery>()
   #isDraining = false
+  /** A statement that a server has accepted may need several queries, also during the drain. */
+  #servesSessions = true
   #onIdle: (() => void) | null = null
 
   constructor(deps: OwnQueriesDeps) {
@@ -59,7 +61,7 @@ export class OwnQueries {
     rights: ClientRights | null = null,
   ): Promise<QueryResponse> {
     if (signal.aborted) throw notStarted('ERR_QUERY_CANCELLED', 'the caller cancelled the query')
-    return await this.#admit(request, signal).start(rights)
+    return await this.#admit(request, signal, this.#servesSessions).start(rights)
   }
 
   /** @throws MeshError; what `work` throws */
@@ -73,13 +75,15 @@ export class OwnQueries {
   }
 
   async #send(request: QueryRequest, signal: AbortSignal | undefined): Promise<QueryResponse> {
-    return await withClientSpan(request, async (spanned) => this.#admit(spanned, signal).start())
+    return await withClientSpan(request, async (spanned) =>
+      this.#admit(spanned, signal, !this.#isDraining).start(),
+    )
   }
 
-  #admit(request: QueryRequest, signal: AbortSignal | undefined): OwnQuery {
+  #admit(request: QueryRequest, signal: AbortSignal | undefined, isOpen: boolean): OwnQuery {
     const { parameters, transaction } = request
     const isInside = transaction !== undefined && transaction.step !== 'begin'
-    if (this.#isDraining && !isInside)
+    if (!isOpen && !isInside)
       throw notStarted('ERR_NODE_STOPPED', 'the node is stopping, or has stopped')
     // A local engine gets the parameters without encoding. Refuse what a peer could not get.
     parameters.forEach(encodeValue)
@@ -97,12 +101,19 @@ export class OwnQueries {
     return query
   }
 
-  /** Refuses new queries, gives the running ones up to `boundMs`, and ends the rest. */
-  async drain(boundMs: number): Promise<void> {
+  /**
+   * Refuses new queries, gives the running ones up to `boundMs`, and ends the rest.
+   * @param sessions resolves when the servers' clients have finished; `stream` works until then
+   */
+  async drain(boundMs: number, sessions?: Promise<unknown>): Promise<void> {
+    const { clock } = this.#deps
+    const untilMs = clock.nowMs() + boundMs
     this.#isDraining = true
+    if (sessions !== undefined) await waitAtMost(clock, boundMs, sessions)
+    this.#servesSessions = false
     if (this.#running.size > 0) {
       await new Promise<void>((resolve) => {
-        const timer = this.#deps.clock.setTimer(boundMs, resolve)
+        const timer = clock.setTimer(Math.max(0, untilMs - clock.nowMs()), resolve)
         this.#onIdle = () => {
           timer.cancel()
           resolve()

@@ -6,7 +6,7 @@ import { toError } from '../../base/errors.ts'
 import { didYouMean } from '../../base/options/suggestion.ts'
 import type { PlaneDeps } from '../../base/plane.ts'
 import type { ByteStream } from '../../base/streams/streams.ts'
-import { waitAtMost } from '../../base/time/clock.ts'
+import { pause, waitAtMost } from '../../base/time/clock.ts'
 import type { LatencyPlane } from '../../mesh/latency/open-latency.ts'
 import { serviceMsOf } from '../../mesh/load/core/peer-loads.ts'
 import type { LoadPlane } from '../../mesh/load/open-load.ts'
@@ -64,6 +64,9 @@ const TAKING_BACK_MS = 20_000
 const LEAVING_MS = 10_000
 /** Longest wait for gossip to announce the successor, once that has the writes. */
 const SUCCESSOR_NEWS_MS = 3_000
+/** Time for the last writes of a primary that could not hand over. */
+const LAST_WRITES_MS = 2_000
+const LAST_WRITES_POLL_MS = 10
 /** A primary with this CPU load or more counts as busy: its reads may soon move to followers. */
 const BUSY_CPU_PERCENT = 50
 
@@ -164,6 +167,13 @@ export async function openReplication(
     const untilMs = clock.nowMs() + SUCCESSOR_NEWS_MS
     await databases.get(replica.database).untilWritesResume(untilMs)
   }
+  /** The leave sets off a takeover, which would make the outcome of running writes unknown. */
+  const finishWrites = async ({ gate }: Replica): Promise<void> => {
+    gate.isRetired = true
+    const untilMs = clock.nowMs() + LAST_WRITES_MS
+    while (gate.running + gate.unconfirmed > 0 && clock.nowMs() < untilMs)
+      await pause(clock, LAST_WRITES_POLL_MS)
+  }
   return {
     counters,
     start: () => {
@@ -179,10 +189,12 @@ export async function openReplication(
     },
     leaveWrites: (isRestart) => {
       isStopping = true
-      const given = isRestart ? [] : primaries().filter(isAutomatic)
+      const given = primaries().filter(isAutomatic)
       if (given.length === 0) return null
-      const all = given.map((replica) => lend(replica, false))
-      return waitAtMost(clock, LEAVING_MS, Promise.all(all))
+      const all = isRestart ? [] : given.map((replica) => lend(replica, false))
+      return waitAtMost(clock, LEAVING_MS, Promise.all(all)).then(async () => {
+        await Promise.all(given.map(finishWrites))
+      })
     },
     isTakingBack: (database) => resuming.has(database),
     stop: () => {

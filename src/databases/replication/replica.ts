@@ -440,7 +440,7 @@ export class Replica implements Publisher {
     const { database, gate } = this
     if (this.#own === null || (this.positions?.refusal ?? null) !== null)
       return replicaError(database)
-    if (gate.closedFor !== 'writes') return null
+    if (gate.closedFor !== 'writes' && !gate.isRetired) return null
     return notStarted('ERR_NOT_PRIMARY', `the writes of ${database} are moving to another node`)
   }
 

@@ -11,6 +11,8 @@ export interface WriteGateDeps {
 export class WriteGate {
   /** A handover keeps out sessions that want their first advisory lock, and then writes as well. */
   closedFor: 'locks' | 'writes' | null = null
+  /** Set for good when the node is about to leave, and a follower to take over. */
+  isRetired = false
   readonly #deps: WriteGateDeps
   #running = 0
   #ended = 0
@@ -42,7 +44,7 @@ export class WriteGate {
 
   /** Returns the function to call once, when the session has no lock; null if it must wait. */
   enterLocks(): (() => void) | null {
-    if (this.closedFor !== null) return null
+    if (this.closedFor !== null || this.isRetired) return null
     this.#locks++
     return () => {
       this.#locks--

@@ -70,11 +70,9 @@ export class Shutdown {
     membership.leave()
     // A node that has left gets no news of members, so it would never see a new primary.
     waits.handleStopping(0)
-    await Promise.all([
-      server.drain(drainMs),
-      ownQueries.drain(drainMs),
-      ...this.#drains.map((drain) => drain(drainMs)),
-    ])
+    const served = server.drain(drainMs)
+    const sessions = Promise.all(this.#drains.map((drain) => drain(drainMs)))
+    await Promise.all([served, sessions, ownQueries.drain(drainMs, sessions)])
     await membership.driver.waitForLeaveSent(farewellTimeoutMs)
     await logs.end(reason, monitorEndMs)
     await close()

@@ -11,6 +11,7 @@ import {
 import { collect } from '../../support/collect.ts'
 import { createRecordingLog } from '../../support/log.ts'
 import { VirtualClock } from '../../support/clock.ts'
+import { toRequest } from '../../../src/client/request.ts'
 
 const trailer = { rows: 1, engineMs: 1, load: null }
 
@@ -222,6 +223,18 @@ describe('draining', () => {
     await expect(waiting).rejects.toMatchObject({ code: 'ERR_DRAINING' })
     await draining
     expect(queries.inFlight).toBe(0)
+  })
+
+  it('serves the sessions of servers until they have finished', async () => {
+    const { queries } = setUp(() => Promise.resolve(response([[1]])))
+    const stream = () =>
+      queries.stream(toRequest('SELECT 1', { database: 'db' }), new AbortController().signal)
+    const sessions = Promise.withResolvers<void>()
+    const draining = queries.drain(1_000, sessions.promise)
+    expect(await collect((await stream()).batches)).toHaveLength(1)
+    sessions.resolve()
+    await draining
+    await expect(stream()).rejects.toMatchObject({ code: 'ERR_NODE_STOPPED' })
   })
 
   it('ends at once when no query runs', async () => {
