@@ -22,9 +22,12 @@ import { EngineProcesses } from '../../engines/processes/engine-processes.ts'
 import { RemoteEngine } from '../../engines/processes/remote-engine.ts'
 import { EngineUses } from './uses.ts'
 import { strictTables } from './strict-tables.ts'
+import { waitAtMost } from '../../base/time/clock.ts'
 
 /** An engine's default share of the cgroup's or host's memory. The application needs the rest. */
 const memoryShareDefault = 0.25
+/** Databases open in order, but the next one does not wait longer than this for a slow one. */
+const headStartMs = 1_000
 
 export interface EnginesDeps extends PlaneDeps {
   readonly options: DatabasesOptions & {
@@ -83,16 +86,26 @@ async function openConfigured(
     await Promise.all([...engines.values()].map((engine) => engine.close()))
   })
   for (const { name, open } of plugins.databases) engines.set(name, await open(log))
+  const failure = new AbortController()
+  const openings: Array<Promise<QueryEngine | null>> = []
   for (const database of options.databases) {
-    const engine = await openInTime({
+    const opening = openInTime({
       database: database.name,
       open: () => openDatabase(database, deps, processes),
       timeoutMs: START_OPEN_TIMEOUT_MS,
+      signal: failure.signal,
       clock,
       log,
+    }).catch((error: unknown) => {
+      failure.abort(error)
+      return null
     })
-    engines.set(database.name, engine)
+    openings.push(opening)
+    await waitAtMost(clock, headStartMs, opening)
   }
+  for (const engine of await Promise.all(openings))
+    if (engine !== null) engines.set(engine.database, engine)
+  failure.signal.throwIfAborted()
   return engines
 }
 

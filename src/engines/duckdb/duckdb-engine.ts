@@ -96,6 +96,7 @@ export class Engine implements DuckDbEngine {
   readonly role: DatabaseRole
   readonly isReadOnly: boolean
   protected readonly writers: Writers
+  readonly #threads = engineThreads.share()
   readonly #tables: LiveTables | null
   readonly #instance: duckdb.Database
   readonly #classifier: StatementClassifier
@@ -234,7 +235,7 @@ export class Engine implements DuckDbEngine {
     return new QueryRun({
       connection,
       signal,
-      threads: engineThreads,
+      threads: this.#threads,
       log: this.#log,
       release: (state) => this.#pool.release(connection, state),
     })
@@ -262,7 +263,7 @@ export class Engine implements DuckDbEngine {
       connection,
       writers: access === 'write' ? this.writers : null,
       signal,
-      threads: engineThreads,
+      threads: this.#threads,
       log: this.#log,
       release: (state) => {
         // Clear the classifier's cache after a rollback, too: it may hold changes that are undone.

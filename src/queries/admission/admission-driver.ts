@@ -1,4 +1,9 @@
-/** The queue in front of the engines: a query holds a ticket while it runs, or waits for one. */
+/**
+ * The queue in front of the engines: a query holds a ticket while it runs, or waits for one.
+ *
+ * Queries that wait for one database, such as for its files, may hold every slot. So a database
+ * without a running query starts one beyond the adaptive limit, though never beyond `limitMax`.
+ */
 import { MeshError } from '../../base/errors.ts'
 import type {
   Finish,
@@ -8,7 +13,7 @@ import type {
   QueuePosition,
   ShedReason,
 } from './core/admission.ts'
-import type { Priority } from '../../base/core/priority.ts'
+import { PRIORITIES, type Priority } from '../../base/core/priority.ts'
 import type { Clock } from '../../base/time/clock.ts'
 import { MachineTimer } from '../../base/time/machine-timer.ts'
 import { ServiceWatch } from '../routing/service-times.ts'
@@ -20,7 +25,14 @@ export interface WaitLimits {
   readonly deadlineMs: number
 }
 
+/** The queries of one database. */
+interface Lane {
+  running: number
+  readonly waiting: Record<Priority, Set<string>>
+}
+
 interface WaitingQuery {
+  readonly lane: Lane
   readonly priority: Priority
   readonly enteredMs: number
   readonly admit: (ticket: Ticket) => void
@@ -63,6 +75,7 @@ export class AdmissionDriver {
   readonly #clock: Clock
   readonly #timer: MachineTimer
   readonly #waiters = new Map<string, Waiter>()
+  readonly #lanes = new Map<string, Lane>()
   readonly #finished: Finished = (finish) => {
     this.#perform(this.#admission.finish(this.#clock.nowMs(), finish))
   }
@@ -113,11 +126,11 @@ export class AdmissionDriver {
   }
 
   /** Returns null if no slot is free. This is the hot path: it needs no promise and no timer. */
-  tryEnter(priority: Priority): Ticket | null {
+  tryEnter(priority: Priority, database = ''): Ticket | null {
     if (!this.#admission.hasFreeSlot || this.#closedFor !== null) return null
     const id = String(this.#sequence++)
     this.#admission.arrive(this.#clock.nowMs(), { id, priority, deadlineMs: Infinity })
-    return new Ticket(id, this.#finished)
+    return this.#ticket(id, this.#laneOf(database))
   }
 
   /**
@@ -138,11 +151,15 @@ export class AdmissionDriver {
    * displaced this one, ERR_QUERY_TIMEOUT when the deadline passes first, both with details.started
    * `no`; the signal's reason; the reason given to `close`
    */
-  async enter(priority: Priority, { signal, deadlineMs }: WaitLimits): Promise<Ticket> {
+  async enter(
+    priority: Priority,
+    { signal, deadlineMs }: WaitLimits,
+    database = '',
+  ): Promise<Ticket> {
     signal.throwIfAborted()
     if (this.#closedFor !== null) throw this.#closedFor
     const nowMs = this.#clock.nowMs()
-    const ticket = deadlineMs > nowMs ? this.tryEnter(priority) : null
+    const ticket = deadlineMs > nowMs ? this.tryEnter(priority, database) : null
     if (ticket !== null) return ticket
     const id = String(this.#sequence++)
     const onAbort = guarded((): void => {
@@ -151,9 +168,12 @@ export class AdmissionDriver {
     })
     try {
       return await new Promise<Ticket>((admit, refuse) => {
-        this.#waiters.set(id, { query: { priority, enteredMs: nowMs, admit, refuse } })
+        const lane = this.#laneOf(database)
+        lane.waiting[priority].add(id)
+        this.#waiters.set(id, { query: { lane, priority, enteredMs: nowMs, admit, refuse } })
         signal.addEventListener('abort', onAbort, { once: true })
         this.#perform(this.#admission.arrive(nowMs, { id, priority, deadlineMs }))
+        this.#startIfIdle(lane)
       })
     } finally {
       signal.removeEventListener('abort', onAbort)
@@ -170,12 +190,46 @@ export class AdmissionDriver {
     }
   }
 
+  #laneOf(database: string): Lane {
+    let lane = this.#lanes.get(database)
+    if (lane === undefined) {
+      for (const [name, other] of this.#lanes)
+        if (other.running === 0 && firstOf(other) === undefined) this.#lanes.delete(name)
+      lane = {
+        running: 0,
+        waiting: { critical: new Set(), high: new Set(), normal: new Set(), low: new Set() },
+      }
+      this.#lanes.set(database, lane)
+    }
+    return lane
+  }
+
+  #ticket(id: string, lane: Lane): Ticket {
+    let isRunning = true
+    lane.running++
+    return new Ticket(id, (finish) => {
+      if (!isRunning) return
+      isRunning = false
+      lane.running--
+      this.#finished(finish)
+      this.#startIfIdle(lane)
+    })
+  }
+
+  #startIfIdle(lane: Lane): void {
+    const admission = this.#admission
+    if (lane.running > 0 || admission.waitingTotal === 0) return
+    const id = firstOf(lane)
+    if (id === undefined || this.running + this.admitted >= admission.options.limitMax) return
+    this.#perform([...admission.cancel(this.#clock.nowMs(), id), ...admission.admit(id)])
+  }
+
   #perform(effects: readonly AdmissionEffect[]): void {
     for (const effect of effects) {
       const waiter = this.#settle(effect.id)
       switch (effect.kind) {
         case 'start':
-          waiter?.admit(new Ticket(effect.id, this.#finished))
+          waiter?.admit(this.#ticket(effect.id, waiter.lane))
           break
         case 'shed':
           waiter?.refuse(this.#overloaded(effect.reason, waiter.priority))
@@ -203,6 +257,7 @@ export class AdmissionDriver {
     if (waiter === undefined) return null
     this.#waiters.delete(id)
     const { query } = waiter
+    query?.lane.waiting[query.priority].delete(id)
     waiter.query = null
     return query
   }
@@ -218,6 +273,12 @@ export class AdmissionDriver {
       details: { started: 'no', retryable: true, reason, priority },
     })
   }
+}
+
+/** Returns the id of the oldest waiting query of the highest priority. */
+function firstOf({ waiting }: Lane): string | undefined {
+  for (const priority of PRIORITIES) for (const id of waiting[priority]) return id
+  return undefined
 }
 
 /** Counters for the status of the node. */

@@ -123,11 +123,21 @@ class EngineRun implements BatchObserver {
     // A private engine has the tables that explain an overload: they must not queue behind it. A
     // transaction may hold the locks that all the running queries wait for.
     if (this.#engine.isPrivate === true) return true
-    return this.#start(transaction === undefined ? admission.tryEnter(priority) : admission.admit())
+    return this.#start(
+      transaction === undefined
+        ? admission.tryEnter(priority, this.#engine.database)
+        : admission.admit(),
+    )
   }
 
   async enter(): Promise<void> {
-    this.#start(await this.#deps.admission.enter(this.#request.priority, this.#request))
+    this.#start(
+      await this.#deps.admission.enter(
+        this.#request.priority,
+        this.#request,
+        this.#engine.database,
+      ),
+    )
   }
 
   #start(ticket: Ticket | null): boolean {

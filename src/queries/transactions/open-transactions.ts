@@ -345,7 +345,7 @@ export class OpenTransactions {
 
   /** The request's deadline is that of the whole transaction, so the wait has its own bound. */
   async #enter(
-    { priority }: QueryRequest,
+    { priority, database }: QueryRequest,
     signal: AbortSignal,
     deadlineMs: number,
     boundMs: number,
@@ -353,8 +353,8 @@ export class OpenTransactions {
     const { admission } = this.#deps
     try {
       return (
-        admission.tryEnter(priority) ??
-        (await admission.enter(priority, { signal, deadlineMs: boundMs }))
+        admission.tryEnter(priority, database) ??
+        (await admission.enter(priority, { signal, deadlineMs: boundMs }, database))
       )
     } catch (error) {
       const isLate = error instanceof MeshError && error.code === 'ERR_QUERY_TIMEOUT'

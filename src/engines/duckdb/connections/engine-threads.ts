@@ -12,10 +12,19 @@ const POOL_SIZE_MAX = 1024
 
 export class EngineThreads {
   readonly #slots: Semaphore
+  readonly #count: number
+  readonly #pool: EngineThreads | null
 
-  constructor(slots: number) {
+  constructor(slots: number, pool: EngineThreads | null = null) {
+    this.#count = slots
+    this.#pool = pool
     // The number of connections and file tables bounds the queue.
     this.#slots = new Semaphore({ slots, waitingMax: Infinity, abortError: cancelledError })
+  }
+
+  /** Returns the threads for one database, which leave a fifth of these to the others. */
+  share(): EngineThreads {
+    return new EngineThreads(this.#count - Math.floor(this.#count / 5), this)
   }
 
   get waiting(): number {
@@ -30,7 +39,7 @@ export class EngineThreads {
   async run<T>(signal: AbortSignal, call: () => Promise<T>): Promise<T> {
     const release = await (this.#slots.tryAcquire() ?? this.#slots.acquire(signal))
     try {
-      return await call()
+      return await (this.#pool === null ? call() : this.#pool.run(signal, call))
     } finally {
       release()
     }

@@ -45,6 +45,7 @@ const readerThreads = new EngineThreads(
 export class TableRefresher {
   readonly checks: TableChecks
   readonly #deps: RefresherDeps
+  readonly #threads = readerThreads.share()
   readonly #closing = new AbortController()
   readonly #running = new Set<Promise<void>>()
 
@@ -107,7 +108,7 @@ export class TableRefresher {
         await this.#drop(table)
         return
       }
-      await readerThreads.run(signal, () =>
+      await this.#threads.run(signal, () =>
         engineThreads.run(signal, async () => {
           for (let reads = 1; ; reads++) {
             // The folder may have been listed again since the refresh was asked for.

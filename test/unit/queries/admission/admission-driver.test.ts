@@ -153,3 +153,18 @@ describe('AdmissionDriver', () => {
     expect(clock.pending).toBe(0)
   })
 })
+
+it('runs the queries of a database one by one while another holds every slot', async () => {
+  const { driver } = setUp({ limitMin: 1, limitInitial: 1, limitMax: 2 })
+  const at = (database: string) =>
+    driver.enter('normal', { signal: never, deadlineMs: Infinity }, database)
+  const stuck = await at('a')
+  const first = await at('b')
+  const [second, beyondMax] = [at('b'), at('c')]
+  expect(driver.waitingTotal).toBe(2)
+  first.finish('completed', 1)
+  await second
+  expect([driver.running, driver.admitted, driver.waitingTotal]).toEqual([1, 1, 1])
+  stuck.finish('completed', 1)
+  await beyondMax
+})

@@ -42,3 +42,14 @@ describe('engine threads', () => {
     ).rejects.toThrow('ran')
   })
 })
+
+it('keeps threads for a second database while the first wants all', async () => {
+  const pool = new EngineThreads(15)
+  const [busy, other] = [pool.share(), pool.share()]
+  const { signal } = new AbortController()
+  const held = Promise.withResolvers<void>()
+  const calls = Array.from({ length: 20 }, () => busy.run(signal, () => held.promise))
+  expect(await other.run(signal, () => Promise.resolve(busy.waiting))).toBe(8)
+  held.resolve()
+  await Promise.all(calls)
+})
