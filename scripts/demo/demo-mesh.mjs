@@ -9,6 +9,7 @@ import { check, command, until } from './narrator.mjs'
 
 export const DATABASE = 'travel'
 
+const commandMs = 300_000
 const stopWaitMs = 5_000
 const logLinesShown = 8
 const hiddenFlags = [
@@ -55,7 +56,12 @@ export class DemoMesh {
     })
     // All nodes measure the same machine. Pinned loads keep its other work out of the routing.
     await until(`${name} to pin its load`, () =>
-      this.ask(node, { method: 'drill-start', cpuPercent: 20, memoryPercent: 20, forMs: 600_000 }),
+      this.ask(node, {
+        method: 'drill-start',
+        cpuPercent: 20,
+        memoryPercent: 20,
+        forMs: 3_600_000,
+      }),
     )
     return node
   }
@@ -64,7 +70,7 @@ export class DemoMesh {
   async run(node, args, isDone = ({ code }) => code === 0) {
     command(`$ rdb ${args.join(' ')} --node ${node.name}`)
     await until(`rdb ${args[0]}`, async () => {
-      const result = await rdb([...args, '--data-dir', node.dataDir])
+      const result = await rdb([...args, '--data-dir', node.dataDir], { timeoutMs: commandMs })
       if (!(await isDone(result))) throw new Error(result.stderr)
       return true
     })

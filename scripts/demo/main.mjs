@@ -1,6 +1,6 @@
 // npm run demo: three node processes show a copy, a read that moves, and a takeover of the writes.
 import { mkdtemp } from 'node:fs/promises'
-import { tmpdir } from 'node:os'
+import { availableParallelism, loadavg, tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { parseArgs, styleText } from 'node:util'
 import { DATABASE, DemoMesh } from './demo-mesh.mjs'
@@ -10,8 +10,9 @@ import { tellStory } from './story.mjs'
 const usage = `npm run demo [-- --keep]
 
   --keep  leave the mesh running at the end, and say how to talk to it`
-/** Ends a demo that hangs. A busy machine may take ten times as long as a quiet one. */
+/** Ends a demo that hangs. Time counts less while processes queue for the CPUs. */
 const timeoutMs = 300_000
+const slowdownMax = 6
 
 const flags = readFlags()
 const mesh = new DemoMesh(await mkdtemp(join(tmpdir(), 'reedbase-demo-')), {
@@ -53,9 +54,16 @@ function readFlags() {
 function interruption() {
   return new Promise((_resolve, reject) => {
     for (const signal of ['SIGINT', 'SIGTERM']) process.on(signal, () => reject(signal))
-    setTimeout(() => {
-      reject(new StepFailed(`after ${timeoutMs / 1000} s, still waiting for ${describeWait()}`))
-    }, timeoutMs)
+    let leftMs = timeoutMs
+    setInterval(() => {
+      leftMs -= 1000 / Math.min(slowdownMax, Math.max(1, loadavg()[0] / availableParallelism()))
+      if (leftMs <= 0)
+        reject(
+          new StepFailed(
+            `after ${duration(performance.now())}, still waiting for ${describeWait()}`,
+          ),
+        )
+    }, 1000)
   })
 }
 

@@ -63,7 +63,7 @@ async function createDatabase(path) {
 
 async function readUnderOverload(mesh, node, bookings) {
   title('2. A read leaves an overloaded node, and is still fresh')
-  await mesh.run(node, ['drill', '--cpu', '95', '--memory', '20', '--for', '10m'])
+  await mesh.run(node, ['drill', '--cpu', '95', '--memory', '20', '--for', '1h'])
   let write = null
   // A follower that does not catch up in time leaves the read to the primary, so it is repeated.
   const { ids, route, afterMs } = await until('a read to move to a follower', () =>

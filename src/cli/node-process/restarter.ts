@@ -26,6 +26,7 @@ import {
 import { type CliContext, Exit } from '../context.ts'
 import { checkNewAddresses } from './new-addresses.ts'
 import { argsOf } from './start-file.ts'
+import { setWatchdog } from '../../base/process/watchdog.ts'
 
 /** Exit code that makes a service manager start the node again (EX_TEMPFAIL). */
 const restartExitCode = 75
@@ -140,11 +141,11 @@ async function reportFailure(
 async function checkProgram(): Promise<void> {
   const program = resolve(process.argv[1] ?? '')
   await new Promise<void>((done, reject) => {
-    execFile(
+    const child = execFile(
       process.execPath,
       [...process.execArgv, program, 'version'],
-      { timeout: versionMsMax },
       (error, _stdout, stderr) => {
+        watchdog.cancel()
         if (error === null) done()
         else
           reject(
@@ -155,5 +156,14 @@ async function checkProgram(): Promise<void> {
           )
       },
     )
+    const watchdog = setWatchdog({ pid: child.pid, limitMs: versionMsMax }, () => {
+      reject(
+        new MeshError(
+          'ERR_UPGRADE_FAILED',
+          `the upgraded program timed out after ${versionMsMax / 1000} s`,
+        ),
+      )
+      child.kill('SIGKILL')
+    })
   })
 }

@@ -229,7 +229,7 @@ export class MembershipDriver {
     this.#clockWarnedAtMs = this.#nowMs
     this.#deps.log.warn(
       { peerId: from, skewMs: Math.round(aheadMs) },
-      `ignored an announcement ${Math.round(Math.abs(aheadMs) / 1000)} s ${aheadMs > 0 ? 'ahead of' : 'behind'} this node's clock; compare the clocks of both hosts`,
+      `ignored an announcement ${Math.round(Math.abs(aheadMs) / 1000)} s ${aheadMs > 0 ? 'ahead of' : 'behind'} this node's clock; ${aheadMs > 0 ? '' : 'unless a busy host or network delayed it, '}compare the clocks of both hosts`,
     )
   }
 
