@@ -5,11 +5,10 @@ import { mkdir, readdir, readFile, rm, writeFile } from 'node:fs/promises'
 import { join, relative, sep } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { rolldown } from 'rolldown'
+import { CHILD_PROGRAMS, UNBUNDLED_PACKAGES } from '../dist/base/builds/build-files.js'
 
 const dist = fileURLToPath(new URL('../dist/', import.meta.url))
 const out = join(dist, 'bundle')
-/** Packages with native code, WebAssembly or workers, which need files next to their own. */
-const separate = /^(@duckdb\/|libpg-query|pino|systeminformation|thread-stream|yaml$)/
 
 /** Lets the bundled modules of this project find the files next to their sources. */
 const ownPlaces = {
@@ -66,19 +65,56 @@ async function licensesOf(moduleIds) {
   return `${texts.join(`\n\n${'-'.repeat(80)}\n\n`)}\n`
 }
 
+/**
+ * Gives each module of a node that imports others on demand a function `preload`, which imports them
+ * all, and lists those modules for `keepLibraryBuild`. Only the module itself can preload: Node
+ * looks for the file at the first import from each module, even if it has loaded that file before.
+ */
+const preloading = {
+  name: 'preloading',
+  async buildEnd() {
+    const start = join(dist, 'node/start-operated-node.js')
+    const reached = new Set([start])
+    const paths = []
+    for (const id of reached) {
+      const { importedIds, dynamicallyImportedIds } = this.getModuleInfo(id)
+      for (const next of [...importedIds, ...dynamicallyImportedIds])
+        if (next.startsWith(dist)) reached.add(next)
+      if (id === start || dynamicallyImportedIds.length === 0) continue
+      paths.push(relative(dist, id).split(sep).join('/'))
+      const code = await readFile(id, 'utf8')
+      const imports = new Set(code.match(/\bimport\((['"])[^'"]+\1\)/g))
+      const line = `\nexport const preload = () => Promise.all([${[...imports].join(', ')}])\n`
+      if (!code.endsWith(line)) await writeFile(id, code + line)
+    }
+    await writeFile(join(out, 'preloading.json'), JSON.stringify(paths))
+  },
+}
+
+/** Bundles one program, and returns its chunks. */
+async function bundle(name, path, plugins = []) {
+  const program = await rolldown({
+    input: { [name]: join(dist, path) },
+    platform: 'node',
+    external: (id) => UNBUNDLED_PACKAGES.some((name) => `${id}/`.startsWith(`${name}/`)),
+    plugins: [ownPlaces, withoutSchemas, ...plugins],
+  })
+  const { output } = await program.generate({
+    format: 'esm',
+    chunkFileNames: '[name]-[hash].js',
+    comments: { legal: false, annotation: false, jsdoc: false },
+  })
+  return output
+}
+
 await rm(out, { recursive: true, force: true })
-const bundle = await rolldown({
-  input: { main: join(dist, 'cli/main.js') },
-  platform: 'node',
-  external: separate,
-  plugins: [ownPlaces, withoutSchemas],
-})
-const { output } = await bundle.generate({
-  format: 'esm',
-  chunkFileNames: '[name]-[hash].js',
-  comments: { legal: false, annotation: false, jsdoc: false },
-})
 await mkdir(out, { recursive: true })
+const programs = await Promise.all([
+  bundle('main', 'cli/main.js', [preloading]),
+  ...Object.entries(CHILD_PROGRAMS).map(([name, path]) => bundle(name, path)),
+])
+// main.js is the first chunk. Write it last, because commands take it as the sign of a whole bundle.
+const output = programs.flat().reverse()
 for (const chunk of output) await writeFile(join(out, chunk.fileName), inAscii(chunk))
 const moduleIds = output.flatMap(({ modules = {} }) => Object.keys(modules))
 await writeFile(join(out, 'LICENSES.txt'), await licensesOf(moduleIds))

@@ -3,7 +3,7 @@
  * node with a query, the library, its types. Meanwhile it installs the last commit globally from
  * its git URL.
  *
- *     npm run package [-- --json]
+ *     npm run package [-- --node PATH --json]
  *
  * Prints its size, what an installation takes, and how long its commands take to start. Exits 1
  * when anything of it fails, or when the package holds what is of no use to its users.
@@ -12,13 +12,20 @@ import { execFile, spawn } from 'node:child_process'
 import { existsSync, globSync } from 'node:fs'
 import { mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
-import { dirname, join } from 'node:path'
+import { dirname, join, resolve } from 'node:path'
 import { fileURLToPath, pathToFileURL } from 'node:url'
 import { promisify } from 'node:util'
 import { readFlags } from './flags.ts'
 
-const { values: flags } = readFlags('npm run package [-- --json]\n\n  --json  figures as JSON', {
-  options: { json: { type: 'boolean', default: false } },
+const usage = `npm run package [-- flags]
+
+  --node PATH  the Node that runs the installed package; default: this one
+  --json       figures as JSON`
+const { values: flags } = readFlags(usage, {
+  options: {
+    node: { type: 'string', default: process.execPath },
+    json: { type: 'boolean', default: false },
+  },
 })
 const run = promisify(execFile)
 const repository = fileURLToPath(new URL('..', import.meta.url))
@@ -28,8 +35,8 @@ const rdb = join(app, 'node_modules/.bin/rdb')
 const say = (line: string): void => {
   process.stderr.write(`${line}\n`)
 }
-// The Node that runs this, also for the installed command.
-const env = { ...process.env, PATH: `${dirname(process.execPath)}:${process.env['PATH'] ?? ''}` }
+const usersNode = resolve(flags.node)
+const env = { ...process.env, PATH: `${dirname(usersNode)}:${process.env['PATH'] ?? ''}` }
 
 interface PackedFile {
   readonly path: string
@@ -119,6 +126,13 @@ async function installFromFile(): Promise<Sizes> {
   const everywhere = await run(join(folder, 'global/bin/rdb'), ['--help'], { cwd: '/', env })
   expect('rdb from any folder', everywhere.stdout.includes('Usage: rdb'))
 
+  say('uninstalling it under a running node')
+  await expectQuery(join(folder, 'global/bin/rdb'), join(folder, 'global-app'), async () => {
+    const args = ['uninstall', '-g', '--prefix', join(folder, 'global'), 'reedbase-mesh']
+    await run('npm', args, { cwd: folder, env })
+    return rdb
+  })
+
   say('linking the checkout')
   const linked = join(folder, 'linked')
   await mkdir(join(linked, 'lib'), { recursive: true })
@@ -136,7 +150,10 @@ async function installFromFile(): Promise<Sizes> {
   const { stdout: versionLine } = await run(rdb, ['version'], { cwd: app, env })
   expect('rdb version', versionLine.includes(version))
   expect('the build', versionLine.includes('build') === existsSync(join(repository, '.git')))
-  await expectQuery(rdb, app)
+  await expectQuery(rdb, app, async () => {
+    await run(rdb, ['restart'], { cwd: app, env })
+    return rdb
+  })
 
   say('the library and its types')
   await writeFile(
@@ -149,34 +166,19 @@ await node.stop('done')
 export const isError = (error: unknown): boolean => error instanceof MeshError
 `,
   )
+  // Only the module system is set, for the await at the top level. The app has no @types/node.
   const tsc = join(repository, 'node_modules/typescript/bin/tsc')
-  await run(
-    process.execPath,
-    [
-      tsc,
-      '--noEmit',
-      '--strict',
-      '--skipLibCheck',
-      'false',
-      '--module',
-      'nodenext',
-      '--target',
-      'es2024',
-      '--types',
-      'node',
-      '--typeRoots',
-      join(repository, 'node_modules/@types'),
-      'use.ts',
-    ],
-    { cwd: app, env },
-  ).catch((error: unknown) => {
+  await run(process.execPath, [tsc, '--strict', '--module', 'nodenext', 'use.ts'], {
+    cwd: app,
+    env,
+  }).catch((error: unknown) => {
     throw new Error(
       `the types do not compile:\n${(error as { readonly stdout: string }).stdout.slice(0, 4_000)}`,
     )
   })
   expect(
     'the library',
-    (await run(process.execPath, ['use.ts'], { cwd: app, env })).stdout.includes('most: 5'),
+    (await run(usersNode, ['use.js'], { cwd: app, env })).stdout.includes('most: 5'),
   )
 
   return {
@@ -190,7 +192,7 @@ export const isError = (error: unknown): boolean => error instanceof MeshError
 async function report(sizes: Sizes): Promise<void> {
   const figures = {
     ...sizes,
-    bareNodeMs: await quickest(process.execPath, ['-e', '0']),
+    bareNodeMs: await quickest(usersNode, ['-e', '0']),
     versionMs: await quickest(rdb, ['version']),
     helpMs: await quickest(rdb, ['--help']),
   }
@@ -210,13 +212,20 @@ function expect(what: string, holds: boolean): void {
   if (!holds) throw new Error(`${what} does not work from the package`)
 }
 
-/** Starts a node with a small database in the folder, and queries it. */
-async function expectQuery(command: string, cwd: string): Promise<void> {
+/**
+ * Starts a node with a small database in the folder, and queries it.
+ * @param meanwhile runs between the two, and returns the command for the query
+ */
+async function expectQuery(
+  command: string,
+  cwd: string,
+  meanwhile?: () => Promise<string>,
+): Promise<void> {
   await mkdir(join(cwd, 'data/numbers'), { recursive: true })
   await writeFile(join(cwd, 'data/numbers/primes.csv'), 'n,prime\n1,2\n2,3\n3,5\n')
   await withNode(command, cwd, async () => {
     const answered = await run(
-      command,
+      (await meanwhile?.()) ?? command,
       ['db:query', 'numbers', 'SELECT sum(prime) AS total FROM primes', '--format', 'json'],
       { cwd, env },
     )

@@ -99,10 +99,11 @@ export interface CliContext {
   /** Ends the process immediately with this signal. */
   exitNow(signal: StopSignal): void
   /**
-   * Replaces this process with `rdb` and these arguments and variables; process id and terminal
-   * stay the same. Null where the system or Node does not support that.
+   * Replaces this process with `rdb` and these arguments and variables; the terminal stays the
+   * same. Null where the system does not support that.
    */
-  readonly replaceProcess: ((args: readonly string[], env: CliContext['env']) => never) | null
+  readonly replaceProcess:
+    ((args: readonly string[], env: CliContext['env']) => Promise<never>) | null
 }
 
 /** The reader of stdout has closed the pipe, like `head` does. Commands then end quietly. */
@@ -168,22 +169,17 @@ export function processContext(argv: readonly string[]): CliContext {
         if (process.send === undefined || !process.connected) resolve()
         else process.send(message, undefined, undefined, () => resolve())
       }),
-    replaceProcess: process.platform === 'win32' || process.execve === undefined ? null : replace,
+    replaceProcess:
+      process.platform === 'win32'
+        ? null
+        : async (args, env) =>
+            (await import('./node-process/replace-process.ts')).replaceProcess(args, env),
     // process.exit would wait for native threads, and an engine may keep one busy for hours.
     exitNow: (signal) => {
       process.removeAllListeners(signal)
       process.kill(process.pid, signal)
     },
   }
-}
-
-function replace(args: readonly string[], env: CliContext['env']): never {
-  const [program = ''] = process.argv.slice(1)
-  return process.execve?.(
-    process.execPath,
-    [process.execPath, ...process.execArgv, program, ...args],
-    env,
-  ) as never
 }
 
 /** EPIPE for a pipe, ECONNRESET for a socket with unread data. */

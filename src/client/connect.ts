@@ -1,6 +1,9 @@
 /** `connect()`: a client of the local node over its socket, or of any node over libp2p. */
+import { isIPv4 } from 'node:net'
 import { anySignal } from '../base/any-signal.ts'
 import { MeshError } from '../base/errors.ts'
+import { chooseDataDir } from '../base/local/choose-node.ts'
+import { isLabel } from '../base/name-forms.ts'
 import type { QueryResponse } from '../query-protocol/types.ts'
 import type { QueryRequest } from '../query-protocol/wire/types.ts'
 import { isUnanswered, mayCommit, unknownOutcome } from '../query-protocol/write-outcome.ts'
@@ -39,7 +42,7 @@ export async function connectCommandLine(options: ConnectOptions = {}): Promise<
 }
 
 async function connectAs(isCommandLine: boolean, given: ConnectOptions): Promise<Client> {
-  const options = { ...given, isCommandLine }
+  const options = { ...(await withNamedNode(given)), isCommandLine }
   if (options.timeoutMs === undefined) return await connectWithin(options, options.signal, null)
   checkTimeout(options.timeoutMs)
   const timeout = AbortSignal.timeout(Math.ceil(options.timeoutMs))
@@ -48,6 +51,17 @@ async function connectAs(isCommandLine: boolean, given: ConnectOptions): Promise
     options.signal === undefined ? timeout : anySignal([options.signal, timeout]),
     timeout,
   )
+}
+
+/** Replaces the name of a local node with its data folder. */
+async function withNamedNode(options: ConnectOptions): Promise<ConnectOptions> {
+  const { node, ...others } = options
+  if (!isLabel(node) || isIPv4(node)) return options
+  if (options.dataDir !== undefined)
+    throw new MeshError('ERR_OPTION_INVALID', `dataDir and the name ${node} both choose the node`, {
+      nextStep: 'Leave one of them out. For a node on another host, give host:port.',
+    })
+  return { ...others, dataDir: await chooseDataDir(process.cwd(), node) }
 }
 
 async function connectWithin(

@@ -14,9 +14,10 @@ export interface ConnectOptions {
    */
   readonly dataDir?: string
   /**
-   * `host:port` or multiaddr of any node, for a connection over libp2p instead. Of several, the
-   * client uses the first that answers, moves on when it dies or hangs, and returns later. Reads
-   * without a row and writes that have not started are then sent again.
+   * The name of a node that runs for this user, or `host:port` or multiaddr of any node for a
+   * connection over libp2p. Of several addresses, the client uses the first that answers, moves on
+   * when it dies or hangs, and returns later. Reads without a row and writes that have not started
+   * are then sent again.
    */
   readonly node?: string | readonly string[]
   /** With `node`: the folder with the keyring of the mesh. Default `dataDir` or `.reedbase`. */

@@ -25,7 +25,7 @@ export async function chooseDataDir(cwd: string, name?: string): Promise<string>
   if (second === undefined) return first?.dataDir ?? own
   if (found.some(({ dataDir }) => hasOwn && dataDir === realpathSync(own))) return own
   throw new MeshError('ERR_SEVERAL_NODES', `several nodes run for this user: ${listNodes(found)}`, {
-    nextStep: `Choose one, as with --node ${second.runtime.name}.`,
+    nextStep: `Choose one, as with --node ${second.runtime.name}, or in a program with connect({ node: '${second.runtime.name}' }).`,
   })
 }
 

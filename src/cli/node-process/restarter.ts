@@ -75,8 +75,8 @@ export function processRestarter(
       if (!isService && context.replaceProcess === null)
         throw new MeshError(
           'ERR_CANNOT_RESTART',
-          `Node ${process.versions.node} cannot replace a process on this system`,
-          { nextStep: 'Use Node 24, or run rdb db:measure:restart on the host of the node.' },
+          'a process cannot replace itself on this system',
+          { nextStep: 'Run rdb db:measure:restart on the host of the node.' },
         )
       const sources = sourcesWith(change)
       const { dataDir } = options
@@ -91,7 +91,7 @@ export function processRestarter(
           ...(refusal.nextStep === null ? {} : { nextStep: refusal.nextStep }),
         })
       await checkNewAddresses(options, next)
-      if (isUpgraded) await checkProgram()
+      await checkProgram(isUpgraded)
       checked = change
     },
     handleStopped: () => {
@@ -106,7 +106,7 @@ export function processRestarter(
         next === first
           ? process.argv.slice(2)
           : ['start', ...argsOf(next.flags, { withSecrets: true })]
-      context.replaceProcess?.(argumentsOf(args, options.dataDir), next.env)
+      await context.replaceProcess?.(argumentsOf(args, options.dataDir), next.env)
     },
   }
 }
@@ -137,8 +137,11 @@ async function reportFailure(
   )
 }
 
-/** @throws MeshError ERR_UPGRADE_FAILED when the installed program does not run */
-async function checkProgram(): Promise<void> {
+/**
+ * Tries the installed program, which may have been replaced or removed since the node started.
+ * @throws MeshError ERR_UPGRADE_FAILED, ERR_CANNOT_RESTART
+ */
+async function checkProgram(isUpgraded: boolean): Promise<void> {
   const program = resolve(process.argv[1] ?? '')
   await new Promise<void>((done, reject) => {
     const child = execFile(
@@ -150,8 +153,9 @@ async function checkProgram(): Promise<void> {
         else
           reject(
             new MeshError(
-              'ERR_UPGRADE_FAILED',
-              `the upgraded program does not run: ${stderr.trim() === '' ? error.message : stderr.trim()}`,
+              isUpgraded ? 'ERR_UPGRADE_FAILED' : 'ERR_CANNOT_RESTART',
+              `the ${isUpgraded ? 'upgraded' : 'installed'} program does not run: ${stderr.trim() === '' ? error.message : stderr.trim()}`,
+              isUpgraded ? {} : { nextStep: 'Install or build it again, then repeat the restart.' },
             ),
           )
       },

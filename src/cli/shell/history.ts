@@ -1,7 +1,7 @@
 /** The shell's history: one entry per line, in a file that only the user can read. */
 import { appendFile, chmod, mkdir, readFile, rename, stat, writeFile } from 'node:fs/promises'
-import { homedir } from 'node:os'
 import { dirname, join } from 'node:path'
+import { stateFolder } from '../../base/files/state-folder.ts'
 import { SqlLexer } from '../../sql/lexer.ts'
 
 export const HISTORY_ENTRIES_MAX = 1_000
@@ -11,14 +11,7 @@ const fileBytesMax = 4 * HISTORY_ENTRIES_MAX * HISTORY_ENTRY_CHARACTERS_MAX
 
 /** The path in XDG_STATE_HOME or, by default, in ~/.local/state. */
 export function historyPath(env: Readonly<Record<string, string | undefined>>): string {
-  const stateHome = env['XDG_STATE_HOME'] ?? ''
-  const home = env['HOME'] ?? ''
-  // XDG requires an absolute path and ignores others.
-  return join(
-    stateHome.startsWith('/') ? stateHome : join(home === '' ? homedir() : home, '.local', 'state'),
-    'reedbase-mesh',
-    'shell-history',
-  )
+  return join(stateFolder(env), 'shell-history')
 }
 
 export class ShellHistory {

@@ -5,7 +5,7 @@
 import { type ChildProcess, fork } from 'node:child_process'
 import { readFile, rm } from 'node:fs/promises'
 import { extname } from 'node:path'
-import { fileURLToPath } from 'node:url'
+import { keptPath, runningNodePath } from '../../base/builds/kept-build.ts'
 import { connectLocal } from '../../base/local/connect-local.ts'
 import { background, guarded } from '../../base/background.ts'
 import {
@@ -60,7 +60,7 @@ const PAGE_BYTES = 4_096
 const MEMORY_ALLOWANCE_BYTES = 768 << 20
 
 const extension = extname(import.meta.url)
-const entryPath = fileURLToPath(new URL(`./child/main${extension}`, import.meta.url))
+const entry = new URL(`./child/main${extension}`, import.meta.url)
 /** Tests run the sources, whose generated codecs have namespaces. */
 const sourceFlags = ['--experimental-transform-types', '--no-warnings']
 
@@ -93,7 +93,8 @@ export class EngineProcess {
     const { socketPath, clock } = deps
     this.#deps = deps
     this.#answeredMs = this.#lastUsedMs = clock.nowMs()
-    this.#child = fork(entryPath, [socketPath], {
+    this.#child = fork(keptPath(entry), [socketPath], {
+      execPath: runningNodePath(),
       execArgv: extension === '.ts' ? sourceFlags : [],
       // An engine computes on libuv's pool, whose four threads are too few for queries at once.
       env: { UV_THREADPOOL_SIZE: '16', ...process.env },

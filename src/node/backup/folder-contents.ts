@@ -60,6 +60,7 @@ export const FOLDER_CONTENTS: Readonly<Record<string, FileClass>> = {
   'node.sock': 'recreated',
   'e*.sock': 'recreated',
   'lock.*': 'recreated',
+  'builds/': 'recreated',
   'spill/': 'recreated',
   'table-cache/': 'recreated',
   '*.tmp': 'recreated',

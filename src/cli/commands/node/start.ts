@@ -152,6 +152,8 @@ async function start({ flags, defaultName, notes }: StartPlan, context: CliConte
     { boundHeapGrowth },
     { readyMessage, startFileOf },
     { serviceManager },
+    { warnUnlessKept },
+    { stopWithSupervisor },
     { processRestarter },
     { NextStart },
     { writeStartFile },
@@ -162,6 +164,8 @@ async function start({ flags, defaultName, notes }: StartPlan, context: CliConte
     import('../../../base/process/heap-growth.ts'),
     import('../../node-process/start-file.ts'),
     import('../../../base/process/service-manager.ts'),
+    import('../../../base/builds/kept-build.ts'),
+    import('../../node-process/replace-process.ts'),
     import('../../node-process/restarter.ts'),
     import('../../../node/restarts/next-start.ts'),
     import('../../../node/restarts/start-file.ts'),
@@ -176,6 +180,8 @@ async function start({ flags, defaultName, notes }: StartPlan, context: CliConte
     color: stdout.style('bold', 'x') !== 'x',
   })
   for (const note of notes) log.info({}, note)
+  warnUnlessKept(log)
+  stopWithSupervisor()
   collectBuffersEarly()
   boundHeapGrowth()
   const signals = watchSignals(context)

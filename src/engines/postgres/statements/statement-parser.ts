@@ -4,6 +4,7 @@
  * the thread is replaced after an overflow. It also keeps slow parses off the event loop.
  */
 import { Worker } from 'node:worker_threads'
+import { keptPath } from '../../../base/builds/kept-build.ts'
 import { MeshError, notStarted } from '../../../base/errors.ts'
 import { background } from '../../../base/background.ts'
 import { locationAt } from '../error-fields.ts'
@@ -111,9 +112,11 @@ export class StatementParser {
   #start(): Worker {
     if (this.#worker !== null) return this.#worker
     const worker = new Worker(
-      new URL(
-        import.meta.url.endsWith('.ts') ? './parser-worker.ts' : './parser-worker.js',
-        import.meta.url,
+      keptPath(
+        new URL(
+          import.meta.url.endsWith('.ts') ? './parser-worker.ts' : './parser-worker.js',
+          import.meta.url,
+        ),
       ),
       { name: 'postgres-parser', resourceLimits: { stackSizeMb: STACK_MB } },
     )

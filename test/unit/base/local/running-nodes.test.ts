@@ -111,7 +111,7 @@ describe('a caller without a data folder', () => {
     await expect(chooseDataDir(base)).rejects.toMatchObject({
       code: 'ERR_SEVERAL_NODES',
       message: `several nodes run for this user: one (${one.dataDir}), two (${two.dataDir})`,
-      nextStep: 'Choose one, as with --node two.',
+      nextStep: "Choose one, as with --node two, or in a program with connect({ node: 'two' }).",
     })
     expect(await chooseDataDir(base, 'one')).toBe(one.dataDir)
     await expect(chooseDataDir(base, 'three')).rejects.toMatchObject({ code: 'ERR_NO_NODE' })

@@ -1,0 +1,148 @@
+/**
+ * A folder with copies of installations, which the nodes of one user share.
+ *
+ * Each process that runs from a copy has a file in the copy's folder `users`. A copy is deleted only
+ * after `rmdir` of that folder has succeeded, and a process joins only by creating its file there.
+ * The file system orders the two, so no process loses its copy.
+ */
+import { createHash } from 'node:crypto'
+import * as fs from 'node:fs'
+import { hostname } from 'node:os'
+import { dirname, join } from 'node:path'
+import { identifyProcess, isRunning } from '../process/process-identity.ts'
+import { type BuildFile, CHILD_PROGRAMS, listBuildFiles } from './build-files.ts'
+
+/** A copy must leave this much room for the databases. */
+const FREE_BYTES_MIN = 256 << 20
+/** A younger copy may not have its first user yet. */
+const UNUSED_AGE_MS_MIN = 60_000
+const copyName = /^[0-9a-f]{16}(-\w{6})?$/
+const nativeLibrary = /\.(node|so|dylib)$/
+
+/**
+ * Returns the folder of a copy of the installation, which stays while this process runs.
+ * @throws an error that says why the store cannot hold one
+ */
+export function holdCopy(installation: string, store: string): string {
+  const files = listBuildFiles(installation)
+  const name = nameOf(files)
+  fs.mkdirSync(store, { recursive: true, mode: 0o700 })
+  // Root may run with another user's HOME, and must not load code that this user can change.
+  if (process.getuid !== undefined && fs.statSync(store).uid !== process.getuid())
+    throw new Error(`${store} belongs to another user`)
+  const shared = join(store, name)
+  const hasJoined = joinCopy(shared, files)
+  deleteUnusedCopies(store)
+  if (hasJoined) return shared
+
+  const own = fs.mkdtempSync(`${shared}-`)
+  try {
+    fillCopy(own, files)
+    if (nameOf(listBuildFiles(installation)) !== name)
+      throw new Error(`${installation} changed while it was copied`)
+    if (succeeds(() => fs.renameSync(own, shared), 'ENOTEMPTY', 'EEXIST')) return shared
+    if (!joinCopy(shared, files)) return own
+  } catch (error) {
+    deleteFolder(own)
+    throw error
+  }
+  deleteFolder(own)
+  return shared
+}
+
+/** The name covers the boot, because a copy is not flushed and may be damaged by a power cut. */
+function nameOf(files: readonly BuildFile[]): string {
+  const described = JSON.stringify([identifyProcess(process.pid).boot, files])
+  return createHash('sha256').update(described).digest('hex').slice(0, 16)
+}
+
+/** Returns false if the copy is missing, incomplete, or being deleted. */
+function joinCopy(copy: string, files: readonly BuildFile[]): boolean {
+  const isWhole = files.every(
+    ({ path, sizeBytes }) =>
+      fs.statSync(`${copy}/${path}`, { throwIfNoEntry: false })?.size === sizeBytes,
+  )
+  return isWhole && succeeds(() => addUser(copy), 'ENOENT')
+}
+
+function fillCopy(copy: string, files: readonly BuildFile[]): void {
+  fs.mkdirSync(join(copy, 'users'))
+  const userFile = addUser(copy)
+  if (!succeeds(() => fs.accessSync(userFile, fs.constants.X_OK), 'EACCES'))
+    throw new Error(`${dirname(copy)} is mounted with noexec`)
+  const { bavail, bsize } = fs.statfsSync(copy)
+  if (bavail * bsize < files.reduce((sum, file) => sum + file.sizeBytes, FREE_BYTES_MIN))
+    throw new Error(`${dirname(copy)} has too little free space`)
+
+  const placeOf = (path: string): string => {
+    fs.mkdirSync(dirname(join(copy, path)), { recursive: true })
+    return join(copy, path)
+  }
+  for (const { source, path } of files) {
+    const target = placeOf(path)
+    // Native libraries are large, and installers replace them instead of writing into them.
+    const isLinked =
+      nativeLibrary.test(path) &&
+      succeeds(() => fs.linkSync(source, target), 'EXDEV', 'EPERM', 'ENOTSUP', 'EMLINK')
+    if (!isLinked) fs.copyFileSync(source, target, fs.constants.COPYFILE_FICLONE)
+  }
+  for (const [name, path] of Object.entries(CHILD_PROGRAMS)) {
+    const toDist = '../'.repeat(path.split('/').length - 1)
+    fs.writeFileSync(placeOf(`dist/${path}`), `import '${toDist}bundle/${name}.js'\n`)
+  }
+}
+
+/** The file is empty, so that a process can join on a full disk. */
+function addUser(copy: string): string {
+  const { pid, startTicks, boot } = identifyProcess(process.pid)
+  const path = join(copy, 'users', [pid, startTicks, boot, pidNamespace(), hostname()].join('@'))
+  fs.writeFileSync(path, '', { mode: 0o700 })
+  return path
+}
+
+/** A process of another host or container cannot be seen from here, so it counts as running. */
+function hasEnded(user: string): boolean {
+  const [pid, startTicks, boot = '', namespace, host] = user.split('@')
+  if (host !== hostname()) return false
+  if (boot !== identifyProcess(process.pid).boot) return true
+  const identity = { pid: Number(pid), startTicks: Number(startTicks), boot }
+  return namespace === pidNamespace() && !isRunning(identity)
+}
+
+function pidNamespace(): string {
+  return String(fs.statSync('/proc/self/ns/pid', { throwIfNoEntry: false })?.ino ?? 0)
+}
+
+function deleteUnusedCopies(store: string): void {
+  for (const name of fs.readdirSync(store).filter((name) => copyName.test(name)))
+    // These errors mean that the copy is in use, or that another process is deleting it.
+    succeeds(() => deleteIfUnused(join(store, name)), 'ENOTEMPTY', 'EEXIST', 'ENOENT')
+}
+
+function deleteIfUnused(copy: string): void {
+  if (Math.abs(Date.now() - fs.statSync(copy).mtimeMs) < UNUSED_AGE_MS_MIN) return
+  const users = join(copy, 'users')
+  if (fs.existsSync(users)) {
+    for (const user of fs.readdirSync(users).filter(hasEnded)) fs.unlinkSync(join(users, user))
+    fs.rmdirSync(users)
+  }
+  // Move it away first, so that a new copy of the same build can take the name meanwhile.
+  const aside = fs.mkdtempSync(`${copy.replace(/-\w{6}$/, '')}-`)
+  fs.renameSync(copy, join(aside, 'deleted'))
+  deleteFolder(aside)
+}
+
+function deleteFolder(folder: string): void {
+  fs.rmSync(folder, { recursive: true, force: true })
+}
+
+/** Returns false if the call fails with one of the expected codes. */
+function succeeds(call: () => unknown, ...expected: readonly string[]): boolean {
+  try {
+    call()
+    return true
+  } catch (error) {
+    if (expected.includes((error as NodeJS.ErrnoException).code ?? '')) return false
+    throw error
+  }
+}

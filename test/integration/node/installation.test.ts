@@ -1,0 +1,88 @@
+/** A running node keeps its build while its installation is removed or replaced. */
+import { execFileSync, spawnSync } from 'node:child_process'
+import * as fs from 'node:fs'
+import { join } from 'node:path'
+import { fileURLToPath } from 'node:url'
+import pg from 'pg'
+import { afterEach, beforeEach, expect, it, vi } from 'vitest'
+import { connect } from '../../../src/client/connect.ts'
+import { collect } from '../../support/collect.ts'
+import { freePort } from '../../support/processes/free-port.ts'
+import { TestMesh, until } from '../../support/processes/nodes.ts'
+
+const repository = fileURLToPath(new URL('../../..', import.meta.url))
+let mesh: TestMesh
+let checkout: string
+
+function install(build: string): void {
+  fs.rmSync(checkout, { recursive: true, force: true })
+  fs.mkdirSync(checkout)
+  execFileSync('cp', ['-R', 'bin', 'dist', 'package.json', checkout], { cwd: repository })
+  fs.symlinkSync(join(repository, 'node_modules'), join(checkout, 'node_modules'))
+  fs.writeFileSync(join(checkout, 'dist/build.txt'), build)
+}
+
+beforeEach(async () => {
+  mesh = await TestMesh.create()
+  checkout = join(mesh.folder, 'installed')
+  vi.stubEnv('XDG_STATE_HOME', join(mesh.folder, 'state'))
+  install('aaaaaaaa')
+})
+
+afterEach(async () => {
+  vi.unstubAllEnvs()
+  await mesh.stop()
+})
+
+it('serves its first client and starts an engine without its installation, until a restart', async () => {
+  const port = await freePort()
+  const args = ['--postgres-listen', `127.0.0.1:${port}`]
+  const node = await mesh.start('one', { checkout, args, databaseArgs: [] })
+  await until('the port', async () => (await node.log()).includes('Serving PostgreSQL'))
+  fs.rmSync(checkout, { recursive: true })
+
+  expect(await node.rdb(['db:create', 'shop'])).toMatchObject({ code: 0 })
+  const client = new pg.Client({ host: '127.0.0.1', port, user: 'app', database: 'shop' })
+  await client.connect()
+  expect((await client.query('SELECT 7 / 2 AS n')).rows).toEqual([{ n: 3 }])
+  await client.end()
+  expect((await node.rdb(['restart'])).stderr).toContain('program does not run')
+
+  for (const softwareBuild of ['bbbbbbbb', 'cccccccc']) {
+    install(softwareBuild)
+    expect(await node.rdb(['restart'])).toMatchObject({ code: 0 })
+    expect(await node.members()).toMatchObject([{ record: { softwareBuild } }])
+  }
+  node.child.kill('SIGTERM')
+  expect(await node.exited).toEqual({ code: 0, signal: null })
+})
+
+it('keeps the build in the data folder if the user has no folder for it', async () => {
+  vi.stubEnv('XDG_STATE_HOME', '/dev/null')
+  const node = await mesh.start('homeless', { checkout })
+  await node.ready()
+  fs.rmSync(checkout, { recursive: true })
+
+  const client = await connect({ node: 'homeless' })
+  const result = await client.query('SELECT max(prime) AS n FROM primes')
+  expect(await collect(result.rows())).toEqual([{ n: 7n }])
+  await client.close()
+  expect(fs.readdirSync(join(node.dataDir, 'builds'))).toHaveLength(1)
+})
+
+it('protects a node inside a program', () => {
+  const program = `
+    const { createNode } = await import('./installed/dist/index.js')
+    const node = await createNode({ listen: '127.0.0.1:0' })
+    ;(await import('node:fs')).rmSync('installed', { recursive: true })
+    const result = await node.query('SELECT count(*) AS n FROM members', { database: 'reedbase' })
+    for await (const { n } of result.rows()) console.log(Number(n))
+    await node.stop('done')`
+  const options = { cwd: mesh.folder, encoding: 'utf8', timeout: 50_000 } as const
+  expect(
+    spawnSync(process.execPath, ['--input-type=module', '-e', program], options),
+  ).toMatchObject({
+    stderr: '',
+    stdout: '1\n',
+  })
+})

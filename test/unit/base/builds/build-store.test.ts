@@ -1,0 +1,65 @@
+import * as fs from 'node:fs'
+import { createRequire } from 'node:module'
+import { tmpdir } from 'node:os'
+import { dirname, join } from 'node:path'
+import { afterEach, beforeEach, expect, it } from 'vitest'
+import { holdCopy } from '../../../../src/base/builds/build-store.ts'
+
+let folder: string
+const MAIN = 'dist/bundle/main.js'
+const hold = () => holdCopy(join(folder, 'installed'), join(folder, 'store'))
+
+function write(path: string, text: string) {
+  fs.mkdirSync(dirname(join(folder, 'installed', path)), { recursive: true })
+  fs.writeFileSync(join(folder, 'installed', path), text)
+}
+
+beforeEach(() => {
+  folder = fs.mkdtempSync(join(tmpdir(), 'reedbase-builds-'))
+  write(MAIN, 'first')
+})
+afterEach(() => fs.rmSync(folder, { recursive: true }))
+
+it('shares one copy of a build, which a rebuild leaves alone', () => {
+  const first = hold()
+  expect(hold()).toBe(first)
+  write(MAIN, 'second')
+  expect(fs.readFileSync(join(hold(), MAIN), 'utf8')).toBe('second')
+  expect(fs.readFileSync(join(first, MAIN), 'utf8')).toBe('first')
+})
+
+it('does not use a copy with a damaged file', () => {
+  fs.truncateSync(join(hold(), MAIN))
+  expect(fs.readFileSync(join(hold(), MAIN), 'utf8')).toBe('first')
+})
+
+it('gives each package the version of a dependency that it had', () => {
+  for (const name of ['pino', 'yaml']) {
+    write(`node_modules/${name}/package.json`, '{ "dependencies": { "shared": "*" } }')
+    write(
+      `node_modules/${name}/index.js`,
+      'module.exports = require("shared/package.json").version',
+    )
+  }
+  write('node_modules/shared/package.json', '{ "version": 1, "dependencies": { "pino": "*" } }')
+  write('node_modules/yaml/node_modules/shared/package.json', '{ "version": 2 }')
+  const load = createRequire(join(hold(), MAIN))
+  expect([load('pino'), load('yaml')]).toEqual([1, 2])
+})
+
+it.each([
+  ['runs', {}, true],
+  ['has ended', { 1: '1' }, false],
+  ['ran before the last boot', { 2: 'earlier', 3: '1' }, false],
+  ['is in another container', { 1: '1', 3: '1' }, true],
+  ['is on another host', { 2: 'other', 4: 'elsewhere' }, true],
+])('deletes an old copy only if nobody uses it: its user %s', (_, fields, isKept) => {
+  const old = hold()
+  const [user = ''] = fs.readdirSync(join(old, 'users'))
+  const changed = Object.assign(user.split('@'), fields).join('@')
+  fs.renameSync(join(old, 'users', user), join(old, 'users', changed))
+  fs.utimesSync(old, 0, 0)
+  write(MAIN, 'second')
+  hold()
+  expect(fs.readdirSync(dirname(old))).toHaveLength(isKept ? 2 : 1)
+})
