@@ -38,6 +38,22 @@ interface Lab {
   readonly isDeployed: boolean
 }
 
+/** The labs that read their own flags. */
+const OTHER_LABS = new Map<string, () => Promise<(args: string[]) => Promise<number>>>([
+  ['postgres', async () => (await import('./postgres/main.ts')).runPostgresLab],
+  ['patroni', async () => (await import('./patroni/main.ts')).runPatroniLab],
+  ['writers', async () => (await import('./writers/main.ts')).runWritersLab],
+  ['kills', async () => (await import('./kills/main.ts')).runKillsLab],
+  ['copies', async () => (await import('./copies/main.ts')).runCopiesLab],
+  ['takeover', async () => (await import('./takeover/main.ts')).runTakeoverLab],
+  ['counters', async () => (await import('./counters/main.ts')).runCountersLab],
+  ['transfers', async () => (await import('./transfers/main.ts')).runTransfersLab],
+  ['cost', async () => (await import('./cost.ts')).runCostLab],
+  ['large', async () => (await import('./large/main.ts')).runLargeLab],
+  ['elect', async () => (await import('./elect/main.ts')).runElectLab],
+  ['hosts', async () => (await import('./hosts/main.ts')).runHostsLab],
+])
+
 const settleMs = 10_000
 const smokeNodes = 4
 const reportSmallNodes = 10
@@ -60,7 +76,7 @@ Runs real processes in network namespaces: this project's and serf's. Needs root
 
 deployed kills and stalls nodes that run docs/deploy/reedbase.yaml. report runs all that the project promises; smoke is a short form of kill and join that is skipped where namespaces are not allowed.
 
-npm run lab -- postgres breaks PostgreSQL servers, npm run lab -- patroni primaries under Patroni, npm run lab -- writers servers that all take writes, npm run lab -- kills a DuckDB primary, npm run lab -- transfers transactions across databases, npm run lab -- copies a primary and its followers, npm run lab -- takeover a primary that a follower replaces, npm run lab -- counters a primary with concurrent writers, and npm run lab -- elect leaders of the coordination group. npm run lab -- cost checks the bytes that rdb cost counts, and npm run lab -- large runs 100 nodes. They have flags of their own, which --help shows.`
+npm run lab -- postgres breaks PostgreSQL servers, npm run lab -- patroni primaries under Patroni, npm run lab -- writers servers that all take writes, npm run lab -- kills a DuckDB primary, npm run lab -- transfers transactions across databases, npm run lab -- copies a primary and its followers, npm run lab -- takeover a primary that a follower replaces, npm run lab -- counters a primary with concurrent writers, and npm run lab -- elect leaders of the coordination group. npm run lab -- hosts reboots and upgrades hosts, npm run lab -- cost checks the bytes that rdb cost counts, and npm run lab -- large runs 100 nodes. They have flags of their own, which --help shows.`
 
 function readArguments() {
   return readFlags(usage, {
@@ -82,50 +98,8 @@ function readArguments() {
 }
 
 async function main(): Promise<number> {
-  if (process.argv[2] === 'postgres') {
-    const { runPostgresLab } = await import('./postgres/main.ts')
-    return await runPostgresLab(process.argv.slice(3))
-  }
-  if (process.argv[2] === 'patroni') {
-    const { runPatroniLab } = await import('./patroni/main.ts')
-    return await runPatroniLab(process.argv.slice(3))
-  }
-  if (process.argv[2] === 'writers') {
-    const { runWritersLab } = await import('./writers/main.ts')
-    return await runWritersLab(process.argv.slice(3))
-  }
-  if (process.argv[2] === 'kills') {
-    const { runKillsLab } = await import('./kills/main.ts')
-    return await runKillsLab(process.argv.slice(3))
-  }
-  if (process.argv[2] === 'copies') {
-    const { runCopiesLab } = await import('./copies/main.ts')
-    return await runCopiesLab(process.argv.slice(3))
-  }
-  if (process.argv[2] === 'takeover') {
-    const { runTakeoverLab } = await import('./takeover/main.ts')
-    return await runTakeoverLab(process.argv.slice(3))
-  }
-  if (process.argv[2] === 'counters') {
-    const { runCountersLab } = await import('./counters/main.ts')
-    return await runCountersLab(process.argv.slice(3))
-  }
-  if (process.argv[2] === 'transfers') {
-    const { runTransfersLab } = await import('./transfers/main.ts')
-    return await runTransfersLab(process.argv.slice(3))
-  }
-  if (process.argv[2] === 'cost') {
-    const { runCostLab } = await import('./cost.ts')
-    return await runCostLab(process.argv.slice(3))
-  }
-  if (process.argv[2] === 'large') {
-    const { runLargeLab } = await import('./large/main.ts')
-    return await runLargeLab(process.argv.slice(3))
-  }
-  if (process.argv[2] === 'elect') {
-    const { runElectLab } = await import('./elect/main.ts')
-    return await runElectLab(process.argv.slice(3))
-  }
+  const load = OTHER_LABS.get(process.argv[2] ?? '')
+  if (load !== undefined) return await (await load())(process.argv.slice(3))
   const { values, positionals } = readArguments()
   const [name = ''] = positionals
   const whole = (

@@ -56,14 +56,14 @@ export function isWrite({ kind }: Call): boolean {
 
 export class Clients {
   readonly calls: Call[] = []
-  readonly #site: Site
+  readonly #site: Pick<Site, 'socketsOf'>
   readonly #random: () => number
   /** The last value that any client has seen in each register. */
   readonly #seen = new Map<number, number>()
   #running: Array<Promise<void>> = []
   #isStopping = false
 
-  constructor(site: Site, random: () => number) {
+  constructor(site: Pick<Site, 'socketsOf'>, random: () => number) {
     this.#site = site
     this.#random = random
   }
