@@ -20,6 +20,7 @@ const replacingTests = ['test/simulation/replication/*.test.ts']
 const long = [
   ...[
     'admission',
+    'advice',
     'backup',
     'compression',
     'configuration',

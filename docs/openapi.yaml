@@ -1466,6 +1466,7 @@ components:
               { tcpMultiaddrs: { type: array, items: { type: string } }, udp: { type: string } },
           }
         http: { type: [string, 'null'] }
+        tokenProblem: { type: string, description: Why this node refuses leases. }
         isHttpOpen: { type: boolean, description: HTTP serves clients without a token. }
         postgres:
           {
@@ -1558,6 +1559,7 @@ components:
               peerId: { type: string }
               name: { type: string }
               isUp: { type: boolean }
+              hasLostLog: { type: boolean, description: The node is up without its log. }
               isLeader: { type: boolean }
               isLocal: { type: boolean }
         spareVoters:

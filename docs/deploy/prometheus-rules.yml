@@ -65,7 +65,34 @@ groups:
         annotations:
           {
             summary: 'The nodes cannot agree: no leader, or no etcd',
-            remedy: 'Start the voters or etcd servers that rdb coordination:status shows as down.',
+            remedy: 'See what to start or recover: rdb doctor.',
+          }
+      - alert: ReedbaseLeasesRefused
+        expr:
+          max without (instance, severity) (reedbase_alert_active{rule="leasesRefused",
+          drill="false"}) == 1
+        labels: { severity: critical, rule: leasesRefused }
+        annotations:
+          { summary: '{{ $labels.node }} refuses leases', remedy: 'Run there: rdb doctor.' }
+      - alert: ReedbaseWritesRefused
+        expr:
+          max without (instance, severity) (reedbase_alert_active{rule="writesRefused",
+          drill="false"}) == 1
+        labels: { severity: critical, rule: writesRefused }
+        annotations:
+          {
+            summary: 'The primary of {{ $labels.subject }} takes no writes',
+            remedy: 'On {{ $labels.node }}: rdb doctor.',
+          }
+      - alert: ReedbaseVoterDown
+        expr:
+          max without (instance, severity) (reedbase_alert_active{rule="voterDown", drill="false"})
+          == 1
+        labels: { severity: warning, rule: voterDown }
+        annotations:
+          {
+            summary: 'The coordination group lacks the vote of {{ $labels.node }}',
+            remedy: 'See what to do: rdb doctor.',
           }
       - alert: ReedbaseCoordinationGroups
         expr:
@@ -95,13 +122,9 @@ groups:
         labels: { severity: critical, rule: memory }
         annotations:
           { summary: 'Memory of {{ $labels.instance }} is {{ $value | humanizePercentage }}' }
-      # As on the node, fewer than 20 queries a minute say nothing. An entry node without a copy forwards all: leave it out by its instance.
+      # Only the node knows which queries it forwards by design, such as writes at a follower.
       - alert: ReedbaseForwardRateHigh
-        expr:
-          (sum by (instance) (rate(reedbase_queries_total[1m])) * 60 >= 20) and on (instance)
-          (reedbase_forward_ratio unless on (instance) max_over_time(reedbase_drill_active[2m]) ==
-          1) > 0.5
-        for: 10m
+        expr: reedbase_alert_active{rule="forwardRate", drill="false"} == 1
         labels: { severity: critical, rule: forwardRate }
         annotations: { summary: '{{ $labels.instance }} forwards more than half of its queries' }
       - alert: ReedbasePeerLatencyHigh
@@ -146,9 +169,9 @@ groups:
         labels: { severity: critical, rule: partition }
         annotations: { summary: 'Many members were lost at once' }
       - alert: ReedbaseDisk
-        expr: reedbase_tables_writable == 0
+        expr: reedbase_tables_writable == 0 or reedbase_alert_active{rule="disk", subject!=""} == 1
         labels: { severity: critical, rule: disk }
-        annotations: { summary: 'The tables of {{ $labels.instance }} cannot be written' }
+        annotations: { summary: 'A disk of {{ $labels.instance }} cannot be written' }
       - alert: ReedbaseCopiesDiffer
         expr: max without (instance) (reedbase_database_differing_tables) > 0
         for: 10m
@@ -161,7 +184,7 @@ groups:
         annotations:
           {
             summary: 'The follower of {{ $labels.database }} on {{ $labels.instance }} is stuck',
-            remedy: 'rdb db:nodes has the reason and the next step.',
+            remedy: 'See why on that node: rdb doctor.',
           }
       - alert: ReedbaseFollowerBehind
         expr:
@@ -184,7 +207,10 @@ groups:
         for: 1m
         labels: { severity: warning, rule: noSuccessor }
         annotations:
-          { summary: 'Nobody would take over {{ $labels.database }}; rdb db:nodes says why' }
+          {
+            summary:
+              'Nobody would take over {{ $labels.database }}; rdb doctor at its primary says why',
+          }
       - alert: ReedbaseTakeoverRefused
         expr: reedbase_takeover_refused == 1
         for: 1m

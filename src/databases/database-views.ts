@@ -116,7 +116,9 @@ export class DatabaseViews {
       const isRefused = database.refusedPrimaries().some(({ peerId }) => peerId === self)
       const problem = isRefused ? null : (copyProblem(engine) ?? unarmedProblem(database))
       const replication = this.#deps.copyWatch.statusOf(database)
-      const handover = replicaOf(database)?.note ?? null
+      const replica = replicaOf(database)
+      const handover = replica?.note ?? null
+      const writeProblem = replica?.lease?.writeProblem ?? null
       return {
         name,
         role,
@@ -124,6 +126,8 @@ export class DatabaseViews {
         ready,
         lagMs: shownLagMs(database.offer, local.lagMs),
         problem,
+        ...(writeProblem !== null && { writeProblem }),
+        ...(replica?.follower?.shown?.mark && { followsWrites: true as const }),
         ...(replication === null ? {} : { replication }),
         ...(handover !== null && { handover }),
       }

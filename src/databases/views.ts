@@ -109,6 +109,10 @@ export interface LocalCopyView {
   readonly problem?: CopyProblemView | null
   /** Absent unless the copy is a source or a follower. */
   readonly replication?: ReplicationView
+  /** Why a primary with `failover=auto` or `sync=1` refuses writes; otherwise absent. */
+  readonly writeProblem?: CopyProblemView
+  /** True for a follower of a database that takes writes; otherwise absent. */
+  readonly followsWrites?: true
   /** Says how a handover has made the copy differ from the node's settings. */
   readonly handover?: string
 }

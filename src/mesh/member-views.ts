@@ -7,6 +7,7 @@ import type { Member, MemberState, PathFinding } from './membership/core/types.t
 import type { MembershipPlane } from './membership/open-membership.ts'
 import { recordView } from './membership/to-views.ts'
 import type { MemberView } from './membership/views.ts'
+import type { PeerClocks } from './peer-clocks.ts'
 
 export interface MemberViewsDeps {
   readonly membership: Pick<MembershipPlane, 'members' | 'names' | 'nameOf'> & {
@@ -15,6 +16,7 @@ export interface MemberViewsDeps {
   }
   readonly load: Pick<LoadPlane, 'monitor' | 'peers'>
   readonly latency: Pick<LatencyPlane, 'peers' | 'health'>
+  readonly clocks: Pick<PeerClocks, 'aheadMs'>
   readonly startedWallMs: number
   readonly clock: Clock
 }
@@ -34,6 +36,15 @@ export class MemberViews {
 
   localLoad(): LoadView {
     return loadView(this.#deps.load.monitor.digest())
+  }
+
+  /** How far the local clock is ahead of those of the members that are alive, where known. */
+  clockOffsets(): Array<{ readonly peerId: string; readonly aheadMs: number }> {
+    const { membership, clocks } = this.#deps
+    return membership.members.members().flatMap(({ state, signed: { record } }) => {
+      const aheadMs = state === 'alive' ? clocks.aheadMs(record.peerId) : null
+      return aheadMs === null ? [] : [{ peerId: record.peerId, aheadMs }]
+    })
   }
 
   countByState(): Record<MemberState, number> {
@@ -98,7 +109,7 @@ export class MemberViews {
       path: findings.get(peerId) ?? 'unknown',
       load:
         load === null ? null : { ...loadView(load), ageMs: Math.round(nowMs - load.reportedAtMs) },
-      clockAheadMs: state === 'alive' ? loads.clockAheadMs(nowMs, clock.wallMs(), peerId) : null,
+      clockAheadMs: state === 'alive' ? this.#deps.clocks.aheadMs(peerId) : null,
     }
   }
 }

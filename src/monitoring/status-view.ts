@@ -25,4 +25,6 @@ export interface MonitoredStatus {
   readonly coordination?: GroupView | null
   /** Null unless the nodes agree through etcd. Older nodes omit it. */
   readonly etcd?: EtcdView['etcd'] | null
+  /** Why this node refuses leases although a quorum may answer; otherwise absent. */
+  readonly tokenProblem?: string
 }

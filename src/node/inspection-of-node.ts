@@ -99,7 +99,7 @@ function inspectMesh({
   membership: { self, mesh, members, driver },
   users: { directory: users },
   coordination: { agreement, leases },
-  load: { peers: loads, driver: loadDriver },
+  load: { driver: loadDriver },
   latency: { distances, peers: latencies, service: latencyService },
   memberViews,
   databaseViews,
@@ -152,7 +152,7 @@ function inspectMesh({
     pingIntervalMs: () => latencies.options.pingIntervalMs,
     latencyTo: (peer) => latencies.summary(peer),
     traffic: (peer) => latencyService.traffic(peer),
-    clockOffsets: () => clockOffsets({ members, loads, clock }),
+    clockOffsets: () => memberViews.clockOffsets(),
     load: () => memberViews.localLoad(),
     forecast: () => forecast.view(),
     reading: () => loadDriver.lastReading,
@@ -168,18 +168,4 @@ function inspectMesh({
       closers.add(what, close)
     },
   }
-}
-
-function clockOffsets({
-  members,
-  loads,
-  clock,
-}: Pick<NodePlanes['membership'], 'members'> & {
-  readonly loads: NodePlanes['load']['peers']
-} & Pick<NodePlanes, 'clock'>): ReturnType<Inspection['clockOffsets']> {
-  return members.members().flatMap(({ state, signed: { record } }) => {
-    const aheadMs =
-      state === 'alive' ? loads.clockAheadMs(clock.nowMs(), clock.wallMs(), record.peerId) : null
-    return aheadMs === null ? [] : [{ peerId: record.peerId, aheadMs }]
-  })
 }

@@ -24,6 +24,7 @@ import { serveDailyLoad } from '../monitoring/forecast/quiet-hour/daily-load.ts'
 import { openObservation } from '../monitoring/open-observation.ts'
 import { createLoadMonitor, openLoad } from '../mesh/load/open-load.ts'
 import { openLatency } from '../mesh/latency/open-latency.ts'
+import { PeerClocks } from '../mesh/peer-clocks.ts'
 import { MemberViews } from '../mesh/member-views.ts'
 import { openDatabases } from '../databases/open-databases.ts'
 import { openReplication } from '../databases/replication/open-replication.ts'
@@ -82,11 +83,12 @@ export async function startNode(given: NodeOptions, deps: StartDeps): Promise<In
     closers.keep('load', load)
     const latency = await openLatency({ ...context, ...measurements, membership, load })
     closers.keep('latency', latency)
-    const memberViews = new MemberViews({ ...context, membership, load, latency })
-    const mesh = { ...context, membership, load, latency, memberViews }
-    const cost = closers.keep('cost', await openCost(mesh))
     const messages = await openMessages({ ...context, membership })
     closers.keep('messages', messages)
+    const clocks = new PeerClocks({ ...context, load, messages })
+    const memberViews = new MemberViews({ ...context, membership, load, latency, clocks })
+    const mesh = { ...context, membership, load, latency, memberViews }
+    const cost = closers.keep('cost', await openCost(mesh))
     const users = await openUsers({ ...context, membership, identity })
     closers.keep('users', users)
     const coordination = await openCoordination({ ...context, membership, messages })

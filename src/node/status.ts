@@ -101,6 +101,7 @@ export function nodeStatus(
         ? null
         : groupView({ group: coordination.group, membership }),
     etcd: coordination.etcd?.status ?? null,
+    ...(coordination.fencing.problem !== null && { tokenProblem: coordination.fencing.problem }),
     transactionsInDoubt: twoPhase.doubts(),
     localHealth: { score: members.localHealth, max: options.membership.localHealthMax },
     counters: flattenCounters({

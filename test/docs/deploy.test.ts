@@ -207,8 +207,8 @@ describe('the rules for Prometheus', () => {
       if (rule === undefined) continue
       const { above, forMs, severity: own, unit } = ALERT_RULES[rule]
       expect([rule, severity]).toEqual([rule, own])
-      // Of the clock, the node itself says when.
-      if (unit === 'state' || rule === 'clock') continue
+      // Some rules take over the verdict of the node.
+      if (unit === 'state' || expr.includes('reedbase_alert_active')) continue
       expect([rule, readDuration(duration)]).toEqual([rule, forMs])
       expect([rule, Number(/> ([\d.]+)$/.exec(expr)?.[1])]).toEqual([
         rule,

@@ -1,3 +1,4 @@
+import { isLoopback } from '../../mesh/transport/host-addresses.ts'
 import type { PathView } from '../../mesh/membership/views.ts'
 
 /**
@@ -10,10 +11,13 @@ export function pathProblem(
   here: string,
 ): { readonly text: string; readonly remedy: string } | null {
   const port = udp.slice(udp.lastIndexOf(':') + 1)
+  if (finding === 'unknown' || finding === 'direct') return null
+  if (isOnLoopback(udp))
+    return {
+      text: `${name} does not answer at ${udp}, which only its own host can reach`,
+      remedy: `If it shares the host of ${here}, check its load. Otherwise let it listen beyond loopback. On ${name}: rdb restart --listen 0.0.0.0:${port}`,
+    }
   switch (finding) {
-    case 'unknown':
-    case 'direct':
-      return null
     case 'stream-only':
       return {
         text: `${name} answers over TCP, but not over UDP`,
@@ -35,4 +39,9 @@ export function pathProblem(
         remedy: `Check that it is running and that ${here} has a route to it.`,
       }
   }
+}
+
+/** @param address `host:port`, with an IPv6 host in brackets */
+export function isOnLoopback(address: string): boolean {
+  return isLoopback(address.replaceAll(/[[\]]|:\d+$/g, ''))
 }

@@ -25,7 +25,7 @@ export class OtherFileFault extends SourceFault {
   constructor(database: string, path: string) {
     super(
       `${path} is not the file of ${database} that this node has written, or is an older one, or another program has changed it`,
-      `Put the right file back, or let a follower take over. To go on with this file and give up the other writes, run rdb db:promote ${database} --force on this node.`,
+      `Put the right file back, or let a follower take over. To go on with this file and lose the other writes, run on this node: rdb db:promote ${database} --force.`,
     )
   }
 }
@@ -68,7 +68,7 @@ const REFUSALS: Readonly<Record<Refusal, string>> = {
 export function refusalError(refusal: Refusal, database: string, source: string): MeshError {
   return followError(
     `${database} at ${source} ${REFUSALS[refusal]}, so this copy keeps what it has`,
-    `Put the right data back at ${source}. To accept it as it is and discard this copy's data, run rdb db:follow ${database} --reset on the follower's node; rdb db:export saves that data first.`,
+    `Put the right data back at ${source}. To accept it as it is and lose this copy's data, unless you export it first, run on the follower's node: rdb db:follow ${database} --reset.`,
   )
 }
 

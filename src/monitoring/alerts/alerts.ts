@@ -3,7 +3,7 @@
  * to the log, the receivers and subscribers.
  */
 import { type Alert, AlertBook, type AlertEffect } from './core/alert-book.ts'
-import { summaryOf } from './core/alert-text.ts'
+import { remedyOf, summaryOf } from './core/alert-text.ts'
 import { ALERT_RULES, alertRulesOf } from './core/rules.ts'
 import { receiverMark } from './receiver-option.ts'
 import type { MonitoringOptions } from '../options.ts'
@@ -118,7 +118,7 @@ export class Alerts implements AlertsSource {
   #report({ kind, alert }: AlertEffect): AlertView {
     const view = this.#view(alert)
     const { log } = this.#inspection
-    const { remedy: nextStep } = ALERT_RULES[alert.rule]
+    const nextStep = remedyOf(alert)
     const level =
       kind === 'resolved' || alert.isDrill
         ? 'info'

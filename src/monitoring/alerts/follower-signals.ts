@@ -11,11 +11,10 @@ export function followerSignals(
     if (replication?.part !== 'follower') return []
     const { activity, lagMs, problem } = replication
     const isStuck = activity === 'stuck' || activity === 'refusing'
-    const detail =
-      problem === null ? '' : `${problem.reason}. ${problem.nextStep.replace(/\.$/, '')}`
-    const stuck = { rule: 'followerStuck', subject, node, value: Number(isStuck), detail } as const
+    const why = problem && { detail: problem.reason, remedy: problem.nextStep }
+    const stuck = { rule: 'followerStuck', subject, node, value: Number(isStuck), ...why } as const
     return activity === 'following'
-      ? [stuck, { rule: 'followerLag', subject, node, value: lagMs, detail }]
+      ? [stuck, { rule: 'followerLag', subject, node, value: lagMs, ...why }]
       : [stuck]
   })
 }

@@ -1,16 +1,21 @@
 /**
  * Signals about the whole mesh: failed members, and databases that have lost copies. Every member
  * computes them from its own view. Members that left or were removed count as if they had never
- * been there.
+ * been there, unless they were the primary of copies that remain.
  */
 import type { Signal } from './core/alert-book.ts'
+import { ALERT_RULES } from './core/rules.ts'
 import type { PartitionStatusView } from '../../mesh/membership/partitions/views.ts'
+import type { MonitoredStatus } from '../status-view.ts'
+import { listOfNames, startAdvice, startOrRemoveAdvice } from './advice.ts'
+import { type LostPrimary, primaryAdvice } from './primary-advice.ts'
 import type { MemberView } from '../../mesh/membership/views.ts'
 import type { EventView } from '../events/views.ts'
 import { isWaitingPrimary, copyRoleOf } from '../../databases/replication/core/offered-role.ts'
 import type { DatabaseView } from '../../databases/views.ts'
 
 export interface MeshFacts {
+  readonly status: Pick<MonitoredStatus, 'databases' | 'coordination' | 'etcd'>
   readonly members: readonly MemberView[]
   readonly databases: readonly DatabaseView[]
   /** Latest last. */
@@ -20,11 +25,8 @@ export interface MeshFacts {
   readonly monotonicOf: (wallMs: number) => number
 }
 
-/** Maximum number of names that one sentence lists. */
-const namesMax = 5
-
 export function meshSignals(facts: MeshFacts): Signal[] {
-  return [...groupSignals(facts.members), ...outageSignals(facts)]
+  return [...groupSignals(facts.members), ...lossSignals(facts)]
 }
 
 /** Reports nodes that agree through different coordination groups, or some through etcd. */
@@ -42,7 +44,7 @@ function groupSignals(members: readonly MemberView[]): Signal[] {
   return [{ rule: 'coordinationGroups', value: 1, detail }]
 }
 
-function outageSignals(facts: MeshFacts): Signal[] {
+function lossSignals(facts: MeshFacts): Signal[] {
   const failed = facts.members.filter(({ state, denied }) => state === 'failed' && !denied)
   // The partition alert covers the members that the partition cut off.
   const cutOff = new Set(membersAway(facts))
@@ -72,17 +74,19 @@ export function membersAway({
     .slice(0, partition.away)
 }
 
-export function listOfNames(names: readonly string[]): string {
-  const shown = names.slice(0, namesMax)
-  const more = names.length - shown.length
-  if (more > 0) return `${shown.join(', ')} and ${more} more`
-  return new Intl.ListFormat('en', { type: 'conjunction' }).format(shown)
+/** Says how the mesh gets its quorum back. */
+export function quorumAdvice(members: readonly MemberView[]): string {
+  const down = members.filter(isDown).map(({ name }) => name)
+  return down.length === 0 ? ALERT_RULES.quorum.remedy : startOrRemoveAdvice(down)
 }
 
-function failureSignal(
-  { name, record, stateSinceWallMs }: MemberView,
-  { events, monotonicOf }: MeshFacts,
-): Signal {
+/** A failed member on probation answers again, and can be neither started nor removed. */
+function isDown({ state, probationUntilWallMs }: MemberView): boolean {
+  return state === 'failed' && typeof probationUntilWallMs !== 'number'
+}
+
+function failureSignal(member: MemberView, { events, monotonicOf }: MeshFacts): Signal {
+  const { name, record, stateSinceWallMs } = member
   const event = events.findLast(
     (candidate) => candidate.type === 'member-failed' && candidate.record.peerId === record.peerId,
   )
@@ -92,6 +96,7 @@ function failureSignal(
     node: name,
     value: 1,
     detail: event?.reason ?? '',
+    ...(isDown(member) && { remedy: startOrRemoveAdvice([name]) }),
     sinceMs: monotonicOf(stateSinceWallMs),
   }
 }
@@ -103,8 +108,9 @@ function databaseSignal(
     failed,
     alone,
   }: { readonly failed: readonly MemberView[]; readonly alone: readonly MemberView[] },
-  { members, databases, monotonicOf }: MeshFacts,
+  facts: MeshFacts,
 ): Signal | null {
+  const { members, databases, monotonicOf } = facts
   const copies = databases.find(({ name }) => name === database)?.copies ?? []
   const ready = copies.filter((copy) => copy.ready)
   const unready = copies.filter((copy) => !copy.ready).map(({ node }) => node)
@@ -126,7 +132,12 @@ function databaseSignal(
             ),
           ),
         }
-  const signal = { subject: database, value: 1, ...sinceMs }
+  const down = lostIn(failed.filter(isDown))
+  const remedy =
+    down.length > 0
+      ? startAdvice(down)
+      : `Its node knows why. On ${unready[0] ?? lost[0] ?? 'that node'}: rdb doctor.`
+  const signal = { subject: database, value: 1, remedy, ...sinceMs }
   if (ready.length === 0)
     return {
       ...signal,
@@ -136,9 +147,15 @@ function databaseSignal(
     }
   const primary = ready.some(({ role }) => role === 'primary')
     ? null
-    : lostPrimary(database, members, unready)
+    : lostPrimary(database, facts, unready)
   if (primary !== null)
-    return { ...signal, rule: 'noPrimary', node: primary.node, detail: primary.reason }
+    return {
+      ...signal,
+      rule: 'noPrimary',
+      node: primary.node,
+      detail: primary.reason,
+      remedy: primaryAdvice(database, primary, facts),
+    }
   // A follower that has no state yet was not lost. Its own node says if it is stuck.
   const broken = unready.filter((node) => !isFollowerAt(node, database, members))
   const missing = [...lostIn(alone), ...broken]
@@ -158,15 +175,12 @@ function isFollowerAt(node: string, database: string, members: readonly MemberVi
   return offers.some((offer) => offer.name === database && copyRoleOf(offer) === 'follower')
 }
 
-/**
- * Finds the primary that a database had. Null for a database that never had one in this mesh, and
- * when the primary's node left on purpose.
- */
+/** Finds the primary that a database had. Null for a database that never had one in this mesh. */
 function lostPrimary(
   database: string,
-  members: readonly MemberView[],
+  { members, status }: MeshFacts,
   unready: readonly string[],
-): { readonly node: string; readonly reason: string } | null {
+): LostPrimary | null {
   const offers = members.flatMap((member) => {
     const offer = member.record.databases.find(({ name }) => name === database)
     return offer === undefined || member.denied ? [] : [{ member, offer }]
@@ -175,29 +189,36 @@ function lostPrimary(
     .filter(({ member: { state } }) => state === 'alive' || state === 'suspect')
     .flatMap(({ offer: { server } }) => server?.inUse ?? [])
     .sort((one, other) => other.sinceMs - one.sinceMs)[0]
+  const primaries = offers.filter(({ offer }) => offer.role === 'primary')
   const had =
     inUse === undefined
-      ? offers.find(({ member: { state }, offer }) => offer.role === 'primary' && state !== 'left')
-          ?.member
+      ? (
+          primaries.find(({ member }) => member.state !== 'left') ??
+          primaries.find(({ member }) => member.removedBy === null)
+        )?.member
       : members.find(({ record }) => record.peerId === inUse.peerId)
-  if (had?.state === 'left' && had.removedBy === null) return null
   // Data files and read-only DuckDB files have a source, which never took writes.
   const isFiles = offers.every(({ offer }) => offer.engine === 'duckdb')
   const last = offers.find(({ member }) => member === had)
   if (last?.member.state === 'alive' && isWaitingPrimary(last.member.record.peerId, last.offer))
-    return { node: last.member.name, reason: `${last.member.name} waits for coordination` }
-  if (isFiles && last?.offer.role !== 'primary') return null
+    return {
+      node: last.member.name,
+      reason: `${last.member.name} waits for coordination`,
+      state: 'up',
+    }
+  const tookWrites = status.databases.some((copy) => copy.name === database && copy.followsWrites)
+  if (isFiles && !tookWrites && last?.offer.role !== 'primary') return null
   const node = had?.name ?? inUse?.name
   if (node === undefined) return null
-  const reason =
-    had === undefined || had.state === 'left'
-      ? `${node}, its last one, was removed`
-      : had.state === 'failed'
-        ? `${node} has failed`
-        : unready.includes(node)
-          ? `the copy on ${node} is not ready`
-          : `the server of ${node} takes no writes`
-  return { node, reason }
+  if (had === undefined || had.removedBy !== null)
+    return { node, reason: `${node}, its last one, was removed`, state: 'removed' }
+  if (had.state === 'left') return { node, reason: `${node} was stopped`, state: 'down' }
+  if (had.state === 'failed')
+    return { node, reason: `${node} has failed`, state: isDown(had) ? 'down' : 'up' }
+  const reason = unready.includes(node)
+    ? `the copy on ${node} is not ready`
+    : `the server of ${node} takes no writes`
+  return { node, reason, state: 'up' }
 }
 
 function reasonOf(lost: readonly string[], unready: readonly string[]): string {

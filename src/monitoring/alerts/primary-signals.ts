@@ -3,7 +3,7 @@ import type { Signal } from './core/alert-book.ts'
 import { isFormerSource, rivalPrimaries } from '../../databases/writer/rival-primaries.ts'
 import type { MonitoredStatus } from '../status-view.ts'
 import type { MemberView } from '../../mesh/membership/views.ts'
-import { listOfNames } from './mesh-signals.ts'
+import { listOfNames } from './advice.ts'
 
 /** A DuckDB primary that was taken over fails, or steps down by itself, within this time. */
 const STEP_DOWN_MS = 60_000

@@ -6,16 +6,17 @@ import type { Signal } from './core/alert-book.ts'
 import { Ring } from '../../base/core/ring.ts'
 import type { NodeInspection, NodeListener } from '../inspection.ts'
 import { wallOf } from '../../base/time/clock.ts'
-import type { GroupView } from '../../coordination/views.ts'
+import { isShortage } from '../../queries/routing/core/local-obstacle.ts'
 import type { MonitoredStatus } from '../status-view.ts'
 import type { MemberView } from '../../mesh/membership/views.ts'
 import type { RecordingState } from '../history/recording/disk-health.ts'
 import { certificateSignals, type ServedCertificate } from './certificate-signals.ts'
 import { followerSignals } from './follower-signals.ts'
-import { listOfNames, membersAway, meshSignals } from './mesh-signals.ts'
+import { membersAway, quorumAdvice } from './mesh-signals.ts'
 import { primarySignals } from './primary-signals.ts'
-import { transactionSignals } from './transaction-signals.ts'
-import { takeoverSignals } from './takeover-signals.ts'
+import { listOfNames } from './advice.ts'
+import { outageSignals } from './outage-signals.ts'
+import { PrimaryDisks } from './primary-disks.ts'
 
 /** Window for readings of CPU and memory. */
 const readingsWindowMs = 10_000
@@ -55,6 +56,7 @@ export class AlertSignals implements NodeListener {
   readonly #measurements = new Ring<Timed & { readonly peerId: string; readonly isLost: boolean }>(
     windowItemsMax,
   )
+  readonly #disks = new PrimaryDisks()
   /** Databases with a copy on this node, as of the last `read`. */
   #served: ReadonlySet<string>
 
@@ -83,13 +85,14 @@ export class AlertSignals implements NodeListener {
     sentBy,
     database,
     decision,
+    reason,
     decisionUs,
   }: Parameters<NonNullable<NodeListener['handleQuery']>>[0]): void {
     // Count only queries that this node could place: those of its own clients, on a local copy.
     if (sentBy === null && this.#served.has(database))
       this.#queries.push({
         atMs: this.#inspection.clock.nowMs(),
-        isForwarded: decision === 'forward',
+        isForwarded: decision === 'forward' && isShortage(reason),
         isDrill: this.#inspection.load().drill,
         decisionUs,
       })
@@ -110,8 +113,6 @@ export class AlertSignals implements NodeListener {
       ...primarySignals(members, status),
       ...this.#copySignals(),
       ...followerSignals(this.#inspection.name, status),
-      ...transactionSignals(this.#inspection.name, status),
-      ...takeoverSignals(this.#inspection.name, status),
       ...peerSignals(members),
       ...this.#meshSignals(status, members),
     ]
@@ -190,10 +191,7 @@ export class AlertSignals implements NodeListener {
     }
   }
 
-  #stateSignals(
-    { quorum, partition, coordination = null, etcd = null }: MonitoredStatus,
-    members: readonly MemberView[],
-  ): Signal[] {
+  #stateSignals({ quorum, partition }: MonitoredStatus, members: readonly MemberView[]): Signal[] {
     const problem = this.#sources.recording?.problem() ?? null
     const away = membersAway({ members, partition })
     return [
@@ -201,6 +199,7 @@ export class AlertSignals implements NodeListener {
         rule: 'quorum',
         value: quorum.hasQuorum ? 0 : 1,
         detail: `${quorum.reachable} of ${quorum.known} members are reachable, ${quorum.needed} are needed`,
+        remedy: quorumAdvice(members),
       },
       {
         rule: 'partition',
@@ -210,7 +209,6 @@ export class AlertSignals implements NodeListener {
             ? ''
             : `${partition.away} members are missing${away.length === 0 ? '' : ` (${listOfNames(away.map(({ name }) => name))})`}, ${partition.reachable} are reachable`,
       },
-      agreementSignal({ coordination, etcd }),
       {
         rule: 'disk',
         node: this.#inspection.name,
@@ -220,16 +218,19 @@ export class AlertSignals implements NodeListener {
     ]
   }
 
-  #meshSignals({ partition }: MonitoredStatus, members: readonly MemberView[]): Signal[] {
-    const { clock } = this.#inspection
+  #meshSignals(status: MonitoredStatus, members: readonly MemberView[]): Signal[] {
+    const { clock, name } = this.#inspection
     const offsetMs = wallOf(clock, 0)
-    return meshSignals({
+    const databases = this.#inspection.databases()
+    const outages = outageSignals(name, {
+      status,
       members,
-      databases: this.#inspection.databases(),
+      databases,
       events: this.#inspection.recentEvents(),
-      partition,
+      partition: status.partition,
       monotonicOf: (wallMs) => wallMs - offsetMs,
     })
+    return [...outages, ...this.#disks.read(name, databases)]
   }
 
   /** Returns one signal for each database whose copies differ. */
@@ -245,6 +246,7 @@ export class AlertSignals implements NodeListener {
         subject,
         value: 1,
         detail: first === undefined ? '' : `${first.summary}${more}`,
+        remedy: `Copy the right data to the others. See on each node what it has: rdb db:tables ${subject}.`,
       }
     })
   }
@@ -264,26 +266,6 @@ export class AlertSignals implements NodeListener {
       detail: `the local clock is ${Math.round(Math.abs(median) / 100) / 10} s ${median > 0 ? 'ahead of' : 'behind'} those of most of ${aheadMs.length} peers`,
     }
   }
-}
-
-function agreementSignal({
-  coordination,
-  etcd,
-}: Required<Pick<MonitoredStatus, 'coordination' | 'etcd'>>): Signal {
-  const problem =
-    etcd !== null
-      ? etcd.problem && `etcd fails (${etcd.problem})`
-      : coordination !== null && coordination.leader === null
-        ? `the coordination group has no leader, and ${downVoters(coordination)}`
-        : null
-  return { rule: 'noLeader', value: problem === null ? 0 : 1, detail: problem ?? '' }
-}
-
-function downVoters({ voters }: GroupView): string {
-  const down = voters.filter(({ isUp }) => !isUp).map(({ name }) => name)
-  return down.length === 0
-    ? 'its voters are up'
-    : `${listOfNames(down)} of its voters ${down.length === 1 ? 'is' : 'are'} down`
 }
 
 function servedIn({ databases }: MonitoredStatus): Set<string> {

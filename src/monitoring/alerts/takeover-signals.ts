@@ -5,14 +5,15 @@ import type { Signal } from './core/alert-book.ts'
 
 export function takeoverSignals(
   node: string,
-  { databases }: Pick<MonitoredStatus, 'databases'>,
+  { databases, coordination, etcd }: Pick<MonitoredStatus, 'databases' | 'coordination' | 'etcd'>,
 ): Signal[] {
+  const founding = !coordination && !etcd && { remedy: 'Found a group: rdb coordination:init.' }
   return databases.flatMap(({ name: subject, replication }) => {
     const signal = (rule: Signal['rule'], detail: string | null | undefined): Signal[] =>
       typeof detail === 'string' ? [{ rule, subject, node, value: 1, detail }] : []
     const takeover = replication?.part === 'source' ? replication.takeover : undefined
     return [
-      ...signal('takeoverRefused', takeover?.refusal),
+      ...signal('takeoverRefused', takeover?.refusal).map((one) => ({ ...one, ...founding })),
       ...signal('noSuccessor', takeover?.refusal === null ? lackOf(takeover) : null),
       ...signal('unmerged', replication?.unmerged?.join(', ')),
     ]

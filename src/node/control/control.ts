@@ -1,5 +1,6 @@
 /** Control methods that concern the node as a whole: `rdb status` and `rdb reload`. */
 import { method } from '../../base/control/methods.ts'
+import { forceLeaveMethod } from './force-leave.ts'
 import type { NodeStatusView } from '../status-view.ts'
 import type { Reloading } from './reloading.ts'
 
@@ -9,6 +10,7 @@ export interface Deps {
 }
 
 export const nodeMethods = {
+  'force-leave': forceLeaveMethod,
   status: method({}, ({ status }: Deps) => status()),
   /** Reads the configuration file and the files it names again. */
   reload: method({}, ({ reloading }: Deps) => reloading.run()),

@@ -6,17 +6,15 @@ import type { ForceLeaveView } from '../../mesh/membership/views.ts'
 
 type Deps = Parameters<typeof forceLeave>[0] & { readonly coordination: CoordinationPlane }
 
-export const forceLeaveMethods = {
-  'force-leave': method(
-    { member: memberName },
-    async (deps: Deps, { member }): Promise<ForceLeaveView> => {
-      const voter = departedVoter(deps, member)
-      if (voter === undefined) return forceLeave(deps, member)
-      await deps.coordination.removeVoter(voter.peerId)
-      return { ...voter, wasGone: false }
-    },
-  ),
-}
+export const forceLeaveMethod = method(
+  { member: memberName },
+  async (deps: Deps, { member }): Promise<ForceLeaveView> => {
+    const voter = departedVoter(deps, member)
+    if (voter === undefined) return forceLeave(deps, member)
+    await deps.coordination.removeVoter(voter.peerId)
+    return { ...voter, wasGone: false }
+  },
+)
 
 /**
  * Finds a voter that has left, or that membership has forgotten. Membership has nothing to remove

@@ -19,12 +19,10 @@ import { backupMethods } from '../databases/backups/control.ts'
 import { registryMethods } from '../databases/control.ts'
 import { settingsMethods } from '../mesh-settings/control.ts'
 import { restartMethods } from '../restarts/control.ts'
-import { forceLeaveMethods } from './force-leave.ts'
 import { nodeMethods } from './control.ts'
 
 export const controlMethods = {
   ...membershipMethods,
-  ...forceLeaveMethods,
   ...keyMethods,
   ...joiningMethods,
   ...accessMethods,

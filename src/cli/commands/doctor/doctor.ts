@@ -215,13 +215,14 @@ async function meshFindings(node: LocalNode): Promise<Finding[]> {
   const checks = await import('./mesh-checks.ts')
   let answers: MeshAnswers
   try {
-    const [status, members, keys, reachability] = await Promise.all([
+    const [status, members, databases, keys, reachability] = await Promise.all([
       node.ask('status'),
       node.ask('members'),
+      node.ask('databases'),
       node.ask('keys-list', { mesh: true }),
       node.ask('reachability', { mesh: true }),
     ])
-    answers = { status, members, keys, reachability }
+    answers = { status, members, databases, keys, reachability }
   } catch (error) {
     if (!(error instanceof MeshError) || node.signal.aborted) throw error
     return [fail('node', error.message, error.nextStep)]

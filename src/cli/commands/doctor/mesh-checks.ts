@@ -1,7 +1,10 @@
 /** Checks the mesh as a running node sees it: health, versions, clocks, keys and paths. */
 import { versionText } from '../../../base/core/version-text.ts'
-import type { ReplicationView } from '../../../databases/views.ts'
+import type { DatabaseView, ReplicationView } from '../../../databases/views.ts'
 import { ALERT_RULES } from '../../../monitoring/alerts/core/rules.ts'
+import { conditionOf, remedyOf } from '../../../monitoring/alerts/core/alert-text.ts'
+import { quorumAdvice } from '../../../monitoring/alerts/mesh-signals.ts'
+import { outageSignals } from '../../../monitoring/alerts/outage-signals.ts'
 import { rivalPrimaries } from '../../../databases/writer/rival-primaries.ts'
 import { overloadConsequence } from '../../../queries/routing/overload-consequence.ts'
 import type { NodeStatusView } from '../../../node/status-view.ts'
@@ -9,7 +12,7 @@ import type { MemberView, ReachabilityView } from '../../../mesh/membership/view
 import type { KeysView } from '../../../mesh/membership/keys/views.ts'
 import { counted, listed } from '../../output/format.ts'
 import { formatDuration } from '../../../base/duration-text.ts'
-import { pathProblem } from '../../output/path-problem.ts'
+import { isOnLoopback, pathProblem } from '../../output/path-problem.ts'
 import { activityText } from '../../output/replication-text.ts'
 import { isUp } from '../../output/state-text.ts'
 import { fail, type Finding, ok, warn } from './finding.ts'
@@ -22,22 +25,26 @@ const listedMax = 5
 export interface MeshAnswers {
   readonly status: NodeStatusView
   readonly members: readonly MemberView[]
+  readonly databases: readonly DatabaseView[]
   readonly keys: KeysView
   readonly reachability: ReachabilityView
 }
 
 /** @param options.version the version and build of this command */
 export function meshFindings(
-  { status, members, keys, reachability }: MeshAnswers,
+  answers: MeshAnswers,
   { version }: { readonly version: string },
 ): Finding[] {
+  const { status, members, keys, reachability } = answers
+  const loopback = loopbackFinding(answers)
   const up = members.filter(isUp)
   return [
     ...nodeFindings(status, members, version),
+    ...outageFindings(answers),
     versionFinding(up),
     ...clockFindings(members),
     ...keyFindings(keys),
-    ...pathFindings(reachability),
+    ...(loopback === null ? pathFindings(reachability) : [loopback]),
   ]
 }
 
@@ -56,14 +63,14 @@ function nodeFindings(
       : warn(
           'versions',
           `the node runs version ${running}, but this command is version ${version}`,
-          'Restart the node: rdb db:measure:restart',
+          'Restart the node: rdb restart',
         ),
     quorum.hasQuorum
       ? ok('mesh', `quorum: ${quorum.reachable} of ${quorum.known} members are here`)
       : fail(
           'mesh',
           `quorum lost: ${quorum.reachable} of ${quorum.known} members are here, ${quorum.needed} are needed`,
-          'Find the missing ones with rdb members --state failed. Remove those that will not come back: rdb members:force-leave',
+          quorumAdvice(members),
         ),
     partition === null
       ? null
@@ -103,16 +110,24 @@ function nodeFindings(
   ].filter((finding) => finding !== null)
 }
 
-/** Alerts about members, databases and certificates that no other check here covers. */
-const alertRules = new Set([
-  'memberFailed',
-  'noReadyCopy',
-  'noPrimary',
-  'lastCopy',
-  'noLeader',
-  'coordinationGroups',
-  'certificate',
-])
+/** Reports what stops or endangers writes and leases now, whether or not its alert has fired. */
+function outageFindings({ status, members, databases }: MeshAnswers): Finding[] {
+  const facts = { status, members, databases, events: [], partition: null }
+  const signals = outageSignals(status.name, { ...facts, monotonicOf: (wallMs) => wallMs })
+    // The check of the data folder lists the unmerged files.
+    .filter(({ rule, value }) => value === 1 && rule !== 'unmerged')
+  return [...Map.groupBy(signals, ({ rule }) => rule).values()]
+    .flatMap((ofRule) => ofRule.slice(0, listedMax))
+    .map((signal) => {
+      const { rule, subject = '', node = null, detail = '' } = signal
+      const text = conditionOf({ rule, subject, node, detail, value: 1, threshold: 0 })
+      const report = ALERT_RULES[rule].severity === 'critical' ? fail : warn
+      return report('alerts', text, remedyOf(signal))
+    })
+}
+
+/** Alerts about what only the node itself can check. */
+const alertRules = new Set(['certificate', 'disk'])
 
 function alertFindings({ alerts }: NodeStatusView): Finding[] {
   return alerts
@@ -153,9 +168,12 @@ function copyFinding({
   name,
   ready,
   problem = null,
+  writeProblem,
   replication,
 }: NodeStatusView['databases'][number]): Finding | null {
   if (replication?.part === 'follower') return followerFinding(name, replication)
+  // `outageFindings` reports these, with advice that fits the state of coordination.
+  if (writeProblem !== undefined || (ready && replication?.takeover?.refusal)) return null
   if (ready)
     return problem === null
       ? null
@@ -299,6 +317,23 @@ function keyFindings({ fingerprints: own, members }: KeysView): Finding[] {
   return findings
 }
 
+/** A node on loopback cannot talk to other hosts, whatever their firewalls allow. */
+function loopbackFinding({ status: { listen }, reachability }: MeshAnswers): Finding | null {
+  const remote = reachability.paths
+    .filter(
+      ({ state, finding }) =>
+        state === 'failed' || (state !== 'left' && finding !== 'direct' && finding !== 'unknown'),
+    )
+    .filter(({ udp, denied }) => !denied && !isOnLoopback(udp))
+    .map(({ name }) => name)
+  if (!isOnLoopback(listen.udp) || remote.length === 0) return null
+  return fail(
+    'reachability',
+    `this node listens on loopback only (${listen.udp}), so ${listed(remote, listedMax)} cannot reach it`,
+    `Listen on the addresses of this host: rdb restart --listen 0.0.0.0${listen.udp.slice(listen.udp.lastIndexOf(':'))}`,
+  )
+}
+
 function pathFindings({ name: here, paths, mesh }: ReachabilityView): Finding[] {
   const up = paths.filter((path) => isUp(path) && !path.denied)
   const findings = up
@@ -329,6 +364,8 @@ function pathFindings({ name: here, paths, mesh }: ReachabilityView): Finding[] 
       ),
     )
   if (findings.length > 0) return findings
+  // Failed members have findings of their own.
+  if (up.length === 0 && paths.some(({ state }) => state === 'failed')) return []
   if (up.length === 0)
     return [
       warn(

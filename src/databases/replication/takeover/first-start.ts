@@ -51,7 +51,7 @@ export class FirstStart {
     if (namesake === undefined) return null
     return followError(
       `coordination knows another database called ${database}, which ${namesake.record.writer.name} has written last`,
-      `Start a follower of it, and serve this copy with --follow ${database}. To go on with this file and give up that database, run rdb db:promote ${database} --force on this node.`,
+      `Start a follower of it, and serve this copy with --follow ${database}. To go on with this file and lose that database, run on this node: rdb db:promote ${database} --force.`,
     )
   }
 

@@ -6,6 +6,7 @@ import { Changes } from '../../../base/time/changes.ts'
 import { type Clock, waitAtMost } from '../../../base/time/clock.ts'
 import { MachineTimer } from '../../../base/time/machine-timer.ts'
 import type { RemoteEngine } from '../../../engines/processes/remote-engine.ts'
+import type { CopyProblemView } from '../../views.ts'
 import { handoverError, OtherFileFault } from '../follow-error.ts'
 import type { Source } from '../source/source.ts'
 import type { RecordRequest } from './core/known-record.ts'
@@ -137,13 +138,25 @@ export class WriterLease {
 
   /** The error for a write that could not be acknowledged; null if it may begin. */
   get obstacle(): MeshError | null {
-    const { database, clock } = this.#deps
-    const { unarmed, hold } = this
-    const refuse = (reason: string, nextStep: string): MeshError =>
-      new MeshError('ERR_NOT_PRIMARY', `the primary of ${database} takes no writes: ${reason}`, {
+    const { database } = this.#deps
+    const problem = this.writeProblem
+    if (problem === null) return null
+    const { reason, nextStep } = problem
+    return new MeshError(
+      'ERR_NOT_PRIMARY',
+      `the primary of ${database} takes no writes: ${reason}`,
+      {
         nextStep,
         details: { database, started: 'no' },
-      })
+      },
+    )
+  }
+
+  /** Why no write may begin; null if one may. */
+  get writeProblem(): CopyProblemView | null {
+    const { database, clock } = this.#deps
+    const { unarmed, hold } = this
+    const refuse = (reason: string, nextStep: string): CopyProblemView => ({ reason, nextStep })
     if (this.#isFree) return null
     const fault = this.wrongData ?? this.#faults.fault
     if (fault !== null) return refuse(fault.message, fault.nextStep)
@@ -152,11 +165,14 @@ export class WriterLease {
     const obstacle =
       this.#running === null ? 'lease' : this.#running.machine.obstacle(clock.nowMs())
     if (obstacle === 'lease')
-      return refuse(hold ?? 'its lease has run out, since no quorum answers', ABOUT_VOTERS)
+      return refuse(
+        hold ?? 'its lease has run out, since no quorum answers',
+        'Check the voters: rdb coordination:status.',
+      )
     if (obstacle === null) return null
     return refuse(
       'it has no synchronous follower',
-      `Start a follower, or serve ${database} with withoutFollower=continue.`,
+      `Start a follower. To write to one disk meanwhile, and lose those writes if it fails: rdb db:failover ${database} --without-follower continue.`,
     )
   }
 

@@ -28,6 +28,8 @@ export interface Alert {
   readonly threshold: number
   /** Additional information; may be empty. */
   readonly detail: string
+  /** See `Signal.remedy`. */
+  readonly remedy?: string | undefined
   readonly sinceMs: number
   readonly firedAtMs: number | null
   readonly resolvedAtMs: number | null
@@ -41,6 +43,8 @@ export interface Signal {
   /** The watched object; empty by default. */
   readonly subject?: string
   readonly detail?: string
+  /** The next step in this very state, in place of the rule's remedy. */
+  readonly remedy?: string
   /** Name of the member to look at first; null by default. */
   readonly node?: string | null
   /** Conditions of a drill are kept apart, so that a drill never hides a real one. */
@@ -65,6 +69,7 @@ interface Open extends Omit<Alert, 'state' | 'resolvedAtMs'> {
   threshold: number
   severity: AlertSeverity
   detail: string
+  remedy: string | undefined
   node: string | null
   graceMs: number
   firedAtMs: number | null
@@ -141,6 +146,7 @@ export class AlertBook {
     open.value = value
     open.graceMs = signal.graceMs ?? 0
     if (detail !== '') open.detail = detail
+    if (value > settings.above) open.remedy = signal.remedy
     open.node = node ?? open.node
     const isBelow = value <= settings.above * (1 - ALERT_RULES[rule].marginRatio)
     if (!isBelow) {
@@ -173,6 +179,7 @@ export class AlertBook {
       subject,
       value,
       detail,
+      remedy: signal.remedy,
       node,
       isDrill,
       severity: settings.severity,

@@ -4,16 +4,29 @@ import { ALERT_RULES } from './rules.ts'
 
 /** Says what is wrong, on which node, and what to do; for a resolved alert, what has ended. */
 export function summaryOf(alert: Alert): string {
-  const text = alert.state === 'resolved' ? describeEnd(alert) : describe(alert)
+  const text =
+    alert.state === 'resolved' ? describeEnd(alert) : `${conditionOf(alert)}. ${remedyOf(alert)}`
   return alert.isDrill ? `Fire drill: ${text}` : text
 }
 
-function describe({ rule, subject, node, value, threshold, detail }: Alert): string {
-  const { title, unit, fired, remedy } = ALERT_RULES[rule]
+export function remedyOf({ rule, remedy }: Pick<Alert, 'rule' | 'remedy'>): string {
+  return remedy ?? ALERT_RULES[rule].remedy
+}
+
+/** Says what is wrong, without a full stop. */
+export function conditionOf({
+  rule,
+  subject,
+  node,
+  value,
+  threshold,
+  detail,
+}: Pick<Alert, 'rule' | 'subject' | 'node' | 'value' | 'threshold' | 'detail'>): string {
+  const { title, unit, fired } = ALERT_RULES[rule]
   const more = detail === '' ? '' : `: ${detail}`
   const what = fired?.(subject) ?? `${title}${of(subject || (unit === 'state' ? null : node))}`
   const figures = unit === 'state' ? '' : comparison({ value, threshold }, unit)
-  return `${what}${figures}${more}. ${remedy}`
+  return `${what}${figures}${more}`
 }
 
 /** The value may have fallen below the threshold before the alert is resolved. */

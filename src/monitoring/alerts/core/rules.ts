@@ -75,7 +75,7 @@ const SPECS = {
     forMs: 10 * minuteMs,
     title: 'Share of queries that are forwarded',
     remedy:
-      'Most queries run on other nodes, because this one lacks CPU or a copy of the data. rdb db:explain-route shows why.',
+      'Most queries run on other nodes, because this one is overloaded or its copy is unfit. See which: rdb status.',
   },
   peerLatency: {
     scope: 'node',
@@ -85,7 +85,7 @@ const SPECS = {
     marginRatio: 0.1,
     forMs: 10 * minuteMs,
     title: 'Round trip (p99)',
-    remedy: 'Check the network to that node with rdb db:latency and rdb reachability --mesh.',
+    remedy: 'Check the network to that node: rdb reachability --mesh.',
   },
   decisionTime: {
     scope: 'node',
@@ -106,7 +106,7 @@ const SPECS = {
     forMs: 5 * minuteMs,
     title: 'Failed measurements',
     remedy:
-      'Pings and datagrams go unanswered. rdb reachability shows to which nodes; rdb doctor checks this host.',
+      'Pings and datagrams go unanswered. See to which nodes: rdb reachability. Check this host: rdb doctor.',
   },
   quorum: {
     scope: 'mesh',
@@ -116,8 +116,7 @@ const SPECS = {
     marginRatio: 0,
     forMs: 0,
     title: 'Quorum lost',
-    remedy:
-      'Too few members are reachable. Bring them back, or remove those that are gone for good with rdb members:force-leave.',
+    remedy: 'Too few members are reachable. See which are missing: rdb members.',
   },
   partition: {
     scope: 'mesh',
@@ -159,7 +158,7 @@ const SPECS = {
     marginRatio: 0,
     forMs: 0,
     title: 'Second primary',
-    remedy: 'rdb doctor says what to do. Until then, programs may write to the wrong one.',
+    remedy: 'Programs may write to the wrong one. See what to do: rdb doctor.',
   },
   copies: {
     scope: 'mesh',
@@ -169,23 +168,21 @@ const SPECS = {
     marginRatio: 0,
     forMs: 10 * minuteMs,
     title: 'Difference between the copies',
-    remedy:
-      'Run rdb db:tables with the name of the database on each of these nodes to see what they have, and copy the right data to the others.',
+    remedy: 'Copy the right data to the other nodes.',
   },
   memberFailed: {
     ...OUTAGE,
     title: 'Failed member',
     fired: (node) => `${node} has failed`,
     resolved: (node) => `${node} is back, or was removed`,
-    remedy:
-      'Look at its host and its log, and start it again. If it is gone for good, remove it with rdb members:force-leave.',
+    remedy: 'It answers again, and is readmitted when its probation ends.',
   },
   noReadyCopy: {
     ...OUTAGE,
     title: 'No ready copy',
     fired: (database) => `No node can answer queries on ${database}`,
     resolved: (database) => `Queries on ${database} are answered again`,
-    remedy: 'Start one of its nodes again, or serve a copy on another one with rdb db:register.',
+    remedy: 'Start one of its nodes again, or serve a copy on another one.',
   },
   noPrimary: {
     ...OUTAGE,
@@ -207,8 +204,33 @@ const SPECS = {
     title: 'No agreement',
     fired: () => 'The nodes cannot agree',
     resolved: () => 'The nodes can agree again',
-    remedy:
-      'Leases end and shared settings cannot change; queries go on. Start the voters or etcd servers that rdb coordination:status shows as down.',
+    remedy: 'See which voters or etcd servers are down: rdb coordination:status.',
+  },
+  leasesRefused: {
+    ...OUTAGE,
+    scope: 'node',
+    title: 'Refused leases',
+    fired: () => 'Leases are refused',
+    resolved: () => 'Leases are given again',
+    remedy: 'Raise the fencing tokens, which is safe at any time: rdb coordination:raise-tokens.',
+  },
+  writesRefused: {
+    ...OUTAGE,
+    scope: 'node',
+    title: 'Refused writes',
+    fired: (database) => `The primary of ${database} takes no writes`,
+    resolved: (database) => `The primary of ${database} no longer refuses writes`,
+    remedy: 'See why on its node: rdb doctor.',
+  },
+  voterDown: {
+    ...RISK,
+    scope: 'mesh',
+    /** Longer than a reboot, and than the replacement by another member. */
+    forMs: 5 * minuteMs,
+    title: 'Missing voter',
+    fired: (node) => `The coordination group lacks the vote of ${node}`,
+    resolved: (node) => `${node} votes again, or is no longer a voter`,
+    remedy: 'Free or repair its disk. It then votes again by itself.',
   },
   coordinationGroups: {
     ...OUTAGE,
@@ -240,7 +262,7 @@ const SPECS = {
     title: 'Stuck follower',
     fired: (database) => `A follower of ${database} is stuck`,
     resolved: (database) => `The follower of ${database} is no longer stuck`,
-    remedy: 'rdb db:nodes shows all copies.',
+    remedy: 'See why on its node: rdb doctor.',
   },
   followerLag: {
     scope: 'node',
@@ -260,7 +282,7 @@ const SPECS = {
     title: 'Transaction in doubt',
     fired: (database) => `${database} holds a transaction in doubt`,
     resolved: (database) => `${database} no longer holds a transaction in doubt`,
-    remedy: 'It keeps its locks. rdb transactions shows them, and what it waits for.',
+    remedy: 'It keeps its locks. See what it waits for: rdb transactions.',
   },
   noSuccessor: {
     ...RISK,
@@ -268,14 +290,15 @@ const SPECS = {
     fired: (database) => `Nobody would take over the writes of ${database} now`,
     resolved: (database) => `The writes of ${database} no longer lack a successor`,
     remedy:
-      'Start the followers and voters that rdb db:nodes and coordination:status show as down.',
+      'A takeover needs a follower and three voters. See which nodes to start or add: rdb members.',
   },
   takeoverRefused: {
     ...RISK,
     title: 'Refused takeover',
     fired: (database) => `The settings failover and sync of ${database} are refused`,
     resolved: (database) => `The settings failover and sync of ${database} are no longer refused`,
-    remedy: 'rdb coordination:status shows the voters, and rdb coordination:init founds a group.',
+    remedy:
+      'A takeover needs three voters. See which nodes to start or add: rdb coordination:status.',
   },
   unmerged: {
     ...RISK,

@@ -68,6 +68,17 @@ export function findObstacle(request: RouteRequest, local: LocalView): Obstacle 
   return foreseen === null ? null : { kind: 'forecast', code: null, reason: foreseen }
 }
 
+const SHORTAGE =
+  /^(?:Local (?!node |copy )|Local node (?:is above|runs) |Local copy of \S+ (?:is not ready|has not followed)|A query takes |Queries are slow)/
+
+/**
+ * Whether the reason of a route says that this node is overloaded or slow, or its copy unfit. Other
+ * queries leave by design, such as writes and strong reads. A route carries only this text.
+ */
+export function isShortage(reason: string): boolean {
+  return SHORTAGE.test(reason)
+}
+
 function hard(reason: string, code: RefusalCode | null = null): Obstacle {
   return { kind: 'hard', code, reason }
 }

@@ -84,7 +84,7 @@ describe('Alerts', () => {
         state: 'firing',
         severity: 'critical',
         summary: expect.stringMatching(
-          /^Second primary of w: w1 and w2 take writes, and their data drift apart\. rdb doctor/,
+          /^Second primary of w: w1 and w2 take writes, and their data drift apart\. .*rdb doctor/,
         ),
       },
     ])
@@ -152,7 +152,7 @@ describe('Alerts', () => {
         state: 'firing',
         severity: 'warning',
         summary: expect.stringMatching(
-          /^Difference between the copies of users: orders has other rows or columns on far than on near, and 1 more table differs\. Run rdb db:tables/,
+          /^Difference between the copies of users: orders has other rows or columns on far than on near, and 1 more table differs\. .*rdb db:tables users/,
         ) as string,
       },
     ])

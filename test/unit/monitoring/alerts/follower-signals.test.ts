@@ -13,15 +13,15 @@ function signalsOf(given: Partial<ReplicationView>): string[] {
   }
   const copy = { name: 'sales', role: 'replica', engine: 'duckdb', ready: true, lagMs: null }
   return followerSignals('b', { databases: [{ ...copy, replication }] }).map(
-    ({ rule, value, detail }) => `${rule} ${value} ${detail}`.trim(),
+    ({ rule, value, detail = '', remedy = '' }) => `${rule} ${value} ${detail} ${remedy}`.trim(),
   )
 }
 
 it.each<[Partial<ReplicationView>, string[]]>([
   [{}, ['followerStuck 0', 'followerLag 90000']],
   [{ activity: 'fetching' }, ['followerStuck 0']],
-  [{ activity: 'stuck', problem }, ['followerStuck 1 a is down. Start it']],
-  [{ activity: 'refusing', problem }, ['followerStuck 1 a is down. Start it']],
+  [{ activity: 'stuck', problem }, ['followerStuck 1 a is down Start it.']],
+  [{ activity: 'refusing', problem }, ['followerStuck 1 a is down Start it.']],
   [{ part: 'source', activity: 'serving' }, []],
 ])('a copy with %j gives %j', (given, expected) => {
   expect(signalsOf(given)).toEqual(expected)

@@ -105,6 +105,7 @@ export function inspected(settings: object = {}) {
       sentBy: null,
       database: 'users',
       decision: 'local',
+      reason: 'Local CPU 85% exceeds threshold 80%',
       decisionUs: 50,
       ...record,
     } as QueryRecord

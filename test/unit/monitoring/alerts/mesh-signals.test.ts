@@ -46,9 +46,15 @@ function reported(
   databases: readonly DatabaseView[],
   partition: MeshFacts['partition'] = null,
 ): string[] {
-  return meshSignals({ members, databases, events: [], partition, monotonicOf: (ms) => ms }).map(
-    ({ rule, subject = '', node = null, detail = '' }) =>
-      `${rule} ${subject} (${node ?? ''}) ${detail}`.trim(),
+  return meshSignals({
+    status: { databases: [] },
+    members,
+    databases,
+    events: [],
+    partition,
+    monotonicOf: (ms) => ms,
+  }).map(({ rule, subject = '', node = null, detail = '' }) =>
+    `${rule} ${subject} (${node ?? ''}) ${detail}`.trim(),
   )
 }
 
@@ -118,13 +124,15 @@ describe('meshSignals', () => {
     )
   })
 
-  it('reports the primary that replicas remember as missing, until its node leaves on purpose', () => {
+  it('reports the primary that replicas remember as missing, even if its node was stopped', () => {
     const replicas = ['a', 'b'].map((name) => member(name, 'alive', [usedFrom('c')]))
     const databases = [database('a', 'b')]
     expect(reported([...replicas, member('c', 'alive', [{}])], databases)).toEqual([
       'noPrimary users (c) the server of c takes no writes',
     ])
-    expect(reported([...replicas, member('c', 'left')], databases)).toEqual([])
+    expect(reported([...replicas, member('c', 'left')], databases)).toEqual([
+      'noPrimary users (c) c was stopped',
+    ])
     const removed = member('c', 'left', [], { removedBy: 'a' })
     expect(reported([...replicas, removed], databases)).toEqual([
       'noPrimary users (c) c, its last one, was removed',

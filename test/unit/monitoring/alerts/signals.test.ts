@@ -1,5 +1,7 @@
 import { describe, expect, it } from 'vitest'
 import { AlertSignals } from '../../../../src/monitoring/alerts/signals.ts'
+import { findObstacle } from '../../../../src/queries/routing/core/local-obstacle.ts'
+import type { LocalView, RouteRequest } from '../../../../src/queries/routing/core/types.ts'
 import { inspected } from './inspected.ts'
 
 function signals(problem: string | null = null) {
@@ -52,6 +54,31 @@ describe('AlertSignals', () => {
     for (let i = 0; i < 100; i++) query({ database: 'reedbase' })
     for (let i = 0; i < 100; i++) query({ database: 'elsewhere', decision: 'forward' })
     expect(read()).toMatchObject({ forwardRate: 100 })
+  })
+
+  it.each([
+    ['write', {}, { overloaded: true }, 0],
+    ['read', { maxStalenessMs: 0 }, { overloaded: true }, 0],
+    ['read', { pinnedTo: 'other' }, {}, 0],
+    ['read', { preferRemote: true }, {}, 0],
+    ['read', {}, { role: null }, 0],
+    ['read', {}, { overloaded: true }, 100],
+    ['read', {}, { inFlight: 9 }, 100],
+    ['read', {}, { ready: false }, 100],
+    ['read', {}, { isOrphaned: true }, 100],
+    ['read', {}, { comparison: { forwardedRatio: 1, hereMs: 9, elsewhereMs: 1 } }, 100],
+  ])('rates a %s with %j at a replica with %j as %i', (access, hints, local, forwardRate) => {
+    const none = { pinnedTo: null, stickTo: null, zone: null, labels: null, maxStalenessMs: null }
+    const replica = { role: 'replica', ready: true, lagMs: 5, inFlight: 0, inFlightMax: 9 }
+    const { reason = '' } =
+      findObstacle(
+        { database: 'users', access, hints: { ...none, ...hints } } as RouteRequest,
+        { ...replica, ...local } as LocalView,
+      ) ?? {}
+    expect(reason).not.toBe('')
+    const { query, read } = signals()
+    for (let i = 0; i < 20; i++) query({ decision: 'forward', reason })
+    expect(read()).toMatchObject({ forwardRate })
   })
 
   it('returns the p99 of routing decisions in milliseconds', () => {

@@ -52,6 +52,7 @@ function setUp(members: readonly MemberView[] = [], isInMesh = true) {
         member: (peerId: string) => ({ state: removed.includes(peerId) ? 'left' : 'failed' }),
       },
     },
+    coordination: { group: { belonging: { group: null } } },
     observation: {
       events: {
         async *subscribe(first: readonly MemberEventView[]) {

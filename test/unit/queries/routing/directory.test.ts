@@ -135,7 +135,11 @@ function setUp({
     latency: { peers: latencies, health },
     clock,
   }
-  const memberViews = new MemberViews({ ...shared, startedWallMs: 0 })
+  const memberViews = new MemberViews({
+    ...shared,
+    clocks: { aheadMs: () => null },
+    startedWallMs: 0,
+  })
   const views = new DatabaseViews({
     ...shared,
     memberViews,

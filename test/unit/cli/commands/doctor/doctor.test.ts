@@ -207,7 +207,7 @@ describe('doctor: network', () => {
 const status = {
   name: 'local1',
   version: '0.1.0',
-  listen: { tcpMultiaddrs: ['/ip4/127.0.0.1/tcp/7400'], udp: '127.0.0.1:7400' },
+  listen: { tcpMultiaddrs: ['/ip4/10.0.0.1/tcp/7400'], udp: '10.0.0.1:7400' },
   http: null,
   alerts: [],
   nameConflict: false,
@@ -243,6 +243,7 @@ const path = (name: string, finding: string): ReachabilityView['paths'][number] 
   }) as unknown as ReachabilityView['paths'][number]
 const answers = (changes: Partial<MeshAnswers> = {}): MeshAnswers => ({
   status,
+  databases: [],
   members: [member('local1', null), member('b', 3), member('c', -4)],
   keys: { fingerprints: ['a'], removed: [], members: [key('b'), key('c')] },
   reachability: {
@@ -257,6 +258,14 @@ const judged = (changes: Partial<MeshAnswers> = {}): Finding[] =>
   bad(meshFindings(answers(changes), { version: '0.1.0' }))
 
 describe('doctor: mesh', () => {
+  it('blames no firewall for a node on loopback', () => {
+    const listen = { ...status.listen, udp: '127.0.0.1:7400' }
+    const reachability = { ...answers().reachability, paths: [path('b', 'stream-only')] }
+    expect(judged({ status: { ...status, listen }, reachability })).toMatchObject([
+      { remedy: 'Listen on the addresses of this host: rdb restart --listen 0.0.0.0:7400' },
+    ])
+  })
+
   it('compares no keys where nodes have none', () => {
     const silent = key('b', { fingerprints: null, problem: 'The stream was reset by the peer.' })
     const members = [silent]
@@ -266,7 +275,7 @@ describe('doctor: mesh', () => {
 
   it('reports no problem if all is well', () => {
     expect(brief(meshFindings(answers(), { version: '0.1.0' }))).toEqual([
-      'ok ports: the node listens on /ip4/127.0.0.1/tcp/7400, udp 127.0.0.1:7400',
+      'ok ports: the node listens on /ip4/10.0.0.1/tcp/7400, udp 10.0.0.1:7400',
       'ok mesh: quorum: 3 of 3 members are here',
       'ok versions: all 3 members run version 0.1.0, protocol version 1',
       'ok clock: agrees with 2 other members within 2s',
@@ -447,7 +456,13 @@ describe('doctor: mesh', () => {
 })
 
 describe('doctor: alerts', () => {
-  it('lists those about members and databases, without drills', () => {
+  it('reports an outage before its alert fires', () => {
+    expect(judged({ status: { ...status, tokenProblem: 'it was restored' } })).toMatchObject([
+      { level: 'fail', remedy: expect.stringContaining('rdb coordination:raise-tokens') },
+    ])
+  })
+
+  it('lists those about disks and certificates, without drills', () => {
     const alert = (rule: string, changes: object = {}): NodeStatusView['alerts'][number] =>
       ({
         rule,
@@ -456,14 +471,14 @@ describe('doctor: alerts', () => {
         ...changes,
       }) as unknown as NodeStatusView['alerts'][number]
     const alerts = [
-      alert('noPrimary'),
-      alert('lastCopy', { severity: 'warning' }),
-      alert('noReadyCopy', { summary: 'Fire drill: nothing is wrong.' }),
+      alert('disk'),
+      alert('certificate', { severity: 'warning' }),
+      alert('disk', { summary: 'Fire drill: nothing is wrong.' }),
       alert('cpu'),
     ]
     expect(brief(judged({ status: { ...status, alerts } }))).toEqual([
-      'fail alerts: noPrimary. Mend it.',
-      'warn alerts: lastCopy. Mend it.',
+      'fail alerts: disk. Mend it.',
+      'warn alerts: certificate. Mend it.',
     ])
   })
 })

@@ -1,0 +1,59 @@
+/** Says how a database that has lost its primary gets one again. */
+import { copyRoleOf } from '../../databases/replication/core/offered-role.ts'
+import { AGREEMENT_FIRST, startAdvice } from './advice.ts'
+import { lacksAgreement } from './agreement-signals.ts'
+import type { MeshFacts } from './mesh-signals.ts'
+
+export interface LostPrimary {
+  readonly node: string
+  readonly reason: string
+  readonly state: 'up' | 'down' | 'removed'
+}
+
+export function primaryAdvice(
+  database: string,
+  { node, state }: LostPrimary,
+  facts: MeshFacts,
+): string {
+  if (state === 'up') return `Its node knows why. On ${node}: rdb doctor.`
+  const succession = successionAdvice(database, facts)
+  return state === 'removed'
+    ? succession
+    : `${startAdvice([node])} If it is gone for good, another copy must take the writes. ${succession}`
+}
+
+function successionAdvice(database: string, { members, databases, status }: MeshFacts): string {
+  const ready = (databases.find(({ name }) => name === database)?.copies ?? []).filter(
+    (copy) => copy.ready,
+  )
+  if (ready.some(({ engine }) => engine !== 'duckdb'))
+    return 'Promote a replica at its server, which loses the writes that it lacks.'
+  const followers = members
+    .filter(({ name }) => ready.some(({ node }) => node === name))
+    .filter(({ record }) =>
+      record.databases.some((offer) => offer.name === database && copyRoleOf(offer) === 'follower'),
+    )
+    .map(({ name }) => name)
+    .toSorted()
+  const [first] = followers
+  if (first === undefined)
+    return 'Serve one with role=primary, which loses the writes that it lacks.'
+  if (lacksAgreement(status)) return AGREEMENT_FIRST
+  const local = status.databases.find(({ name }) => name === database)
+  if (local?.followsWrites !== true) return `A follower knows how. On ${first}: rdb doctor.`
+  const takeover = local.replication?.takeover
+  const synchronous = followers.find((name) => name === takeover?.synchronousFollower)
+  const promote = `rdb db:promote ${database} --force.`
+  if (synchronous !== undefined)
+    return `${synchronous} has every acknowledged write. On ${synchronous}: ${promote}`
+  const choice = followers.length > 1 ? ', so prefer another follower if its lag is less' : ''
+  const risk = `This loses the writes that ${first} lacks${choice}.`
+  if (takeover !== undefined) return `${risk} On ${first}: ${promote}`
+  const file = `${database}-primary.duckdb`
+  const steps = [
+    `db:export ${database} ${file}`,
+    `db:unfollow ${database}`,
+    `db:register ${database} ${file} --role primary`,
+  ]
+  return `${risk} ${steps.map((step) => `On ${first}: rdb ${step}.`).join(' ')}`
+}
