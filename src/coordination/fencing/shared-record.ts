@@ -10,6 +10,8 @@ import type { RecordFile } from './record-file.ts'
 const PAUSE_MS_PER_PEER = 50
 /** Maximum time for which a lease waits for the records of other members. */
 const EXCHANGE_MS_MAX = 1_000
+/** Time between two searches for a member that confirms a restored record. */
+const CONFIRM_INTERVAL_MS = 3_000
 const WITNESSED_MAX = 10_000
 
 export interface SentRecord extends TokenRecord {
@@ -45,6 +47,7 @@ export class SharedRecord {
   #writing: Promise<void> = Promise.resolve()
   #isDiskFailing = false
   #pause: Timer | null = null
+  #confirming: Timer | null = null
   #isSendDue = false
   #isStopped = false
 
@@ -54,6 +57,7 @@ export class SharedRecord {
     this.#isInUse = deps.stored !== null
     const sinceWallMs = Math.max(1, Math.trunc(deps.clock.wallMs()))
     this.#record = deps.stored ?? { highest: 0, sinceWallMs, isRestored: false }
+    this.#seekWitness()
   }
 
   get record(): TokenRecord {
@@ -121,6 +125,7 @@ export class SharedRecord {
     this.#pause?.cancel()
     if (this.#isSendDue) await this.exchangeWithAll()
     this.#isStopped = true
+    this.#confirming?.cancel()
     await this.#writing
   }
 
@@ -149,7 +154,18 @@ export class SharedRecord {
     const isInDoubt = own.isRestored !== other.isRestored && !isWitness
     this.#record = isInDoubt ? { ...merged, isRestored: true } : merged
     this.#isConfirmed ||= own.isRestored && !this.#record.isRestored
+    this.#seekWitness()
     return true
+  }
+
+  /** Asks again while the record is in doubt, so that no alert fires if a member can confirm it. */
+  #seekWitness(): void {
+    if (!this.#record.isRestored) return
+    this.#confirming ??= this.#deps.clock.setTimer(CONFIRM_INTERVAL_MS, () => {
+      this.#confirming = null
+      if (this.#record.isRestored) this.#sendSoon()
+      this.#seekWitness()
+    })
   }
 
   /** Sends the record to all members: at once, or after the pause that follows the last time. */

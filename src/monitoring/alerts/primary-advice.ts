@@ -52,8 +52,8 @@ function successionAdvice(database: string, { members, databases, status }: Mesh
   const file = `${database}-primary.duckdb`
   const steps = [
     `db:export ${database} ${file}`,
-    `db:unfollow ${database}`,
+    `db:unfollow ${database} --force`,
     `db:register ${database} ${file} --role primary`,
   ]
-  return `${risk} ${steps.map((step) => `On ${first}: rdb ${step}.`).join(' ')}`
+  return `${risk} The second step deletes its copy, so go on only after the export has succeeded. ${steps.map((step) => `On ${first}: rdb ${step}.`).join(' ')}`
 }

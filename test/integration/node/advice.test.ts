@@ -6,7 +6,7 @@ import type { Finding } from '../../../src/cli/commands/doctor/finding.ts'
 import type { NodeStatusView } from '../../../src/node/status-view.ts'
 import { commandsIn } from '../../support/advice.ts'
 import { freePort } from '../../support/processes/free-port.ts'
-import { type NodeProcess, TestMesh } from '../../support/processes/nodes.ts'
+import { type NodeProcess, runRdb, TestMesh } from '../../support/processes/nodes.ts'
 
 const NAMES = ['a', 'b', 'c']
 const AUTOMATIC = ' --failover auto --sync 1'
@@ -38,7 +38,13 @@ async function end(signal: NodeJS.Signals, ...names: string[]): Promise<void> {
 }
 
 async function run(name: string, line: string, ...more: string[]): Promise<string> {
-  const { code, stdout, stderr } = await node(name).rdb([...line.split(' '), ...more])
+  const [command = '', ...args] = [...line.split(' '), ...more]
+  const { code, stdout, stderr } = await runRdb([
+    command,
+    '--data-dir',
+    node(name).dataDir,
+    ...args,
+  ])
   expect(code, `${line} on ${name}: ${stderr}`).toBe(0)
   return stdout
 }
