@@ -1,4 +1,4 @@
-/** Every command that an alert or `rdb doctor` advises is complete: it parses where no node runs. */
+/** Every command that an alert or `rdb doctor` advises parses where no node runs. */
 import { globSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
