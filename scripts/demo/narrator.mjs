@@ -2,7 +2,8 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import { styleText } from 'node:util'
 
-const pollMs = 50
+/** The pause grows with the wait, so that polling leaves the CPU of a busy machine to the nodes. */
+const pollMs = { min: 50, max: 1_000 }
 
 /** A wrong answer or a dead node. It ends the demo, whereas `until` retries other errors. */
 export class StepFailed extends Error {}
@@ -30,6 +31,7 @@ export const describeWait = () => lastWait
  */
 export async function until(what, attempt) {
   lastWait = what
+  const startedMs = performance.now()
   for (;;) {
     try {
       const value = await attempt()
@@ -38,6 +40,6 @@ export async function until(what, attempt) {
       if (error instanceof StepFailed) throw error
       lastWait = `${what} (last error: ${error.message})`
     }
-    await delay(pollMs)
+    await delay(Math.min(pollMs.max, pollMs.min + (performance.now() - startedMs) / 20))
   }
 }

@@ -10,7 +10,7 @@ import { check, command, confirm, duration, note, say, title, until } from './na
 const BUSIEST = 'SELECT origin, count(*) FROM flights GROUP BY 1 ORDER BY 2 DESC LIMIT 3'
 /** Acknowledged writes before the kill, and again after it. */
 const writesEachSide = 20
-/** Time after the kill from which the demo believes that nobody will take over. */
+/** The demo believes that nobody will take over when an obstacle has lasted this long. */
 const obstacleAfterMs = 20_000
 
 export async function tellStory(mesh) {
@@ -137,10 +137,13 @@ async function killUnderWrites(mesh, bookings) {
     primary.child.kill('SIGKILL')
     await primary.exited
     const goneMs = performance.now()
+    let hopefulMs = goneMs
     const { obstacle } = await until('writes after the kill', async () => {
       if (writesSince(goneMs).length > 0) return { obstacle: null }
-      const own = performance.now() > goneMs + obstacleAfterMs && (await ownCopy(mesh, entry))
-      return own?.replication?.takeover?.obstacle && own.replication.takeover
+      const takeover = (await ownCopy(mesh, entry)).replication?.takeover
+      // A new primary has an obstacle, too, until it has a synchronous follower of its own.
+      if (!takeover?.obstacle || (await findPrimary(mesh)) !== null) hopefulMs = performance.now()
+      return performance.now() > hopefulMs + obstacleAfterMs && takeover
     })
     // A primary drops a synchronous follower that is too slow, possibly just before the kill.
     if (obstacle !== null) {

@@ -15,6 +15,7 @@ import { formatDuration } from '../../../base/duration-text.ts'
 import type { FlagChange } from '../../../node/config/start-flags.ts'
 import { addChangeOptions, flagChangeOf } from './restart-flags.ts'
 import { followRestart, restartText } from './restart-progress.ts'
+import { watchdogSignal } from '../../../base/process/watchdog.ts'
 
 const waits = { pauseMs: 2_000, awayMs: 120_000 } as const
 
@@ -156,7 +157,9 @@ async function restartHere(
     inFlight === 0 ? '' : ` after ${counted(inFlight, 'running query', 'running queries')}`
   await write(`Restarting ${name}${running}…`)
   const stoppedWallMs = wallMs()
-  const late = AbortSignal.timeout(Math.ceil(drainMs + awayMs))
+  const limitMs = Math.ceil(drainMs + awayMs)
+  const watchdog = watchdogSignal({ pid: stopping.pid, limitMs })
+  const late = timeout === undefined ? watchdog.signal : AbortSignal.timeout(limitMs)
   try {
     const {
       pid,
@@ -175,6 +178,8 @@ async function restartHere(
       nextStep: 'Read its log; rdb start starts it again if its process has ended.',
       cause: error,
     })
+  } finally {
+    watchdog.cancel()
   }
 }
 
