@@ -12,7 +12,7 @@ export interface Clock {
    * to half a second, to run it together with other such work.
    */
   setTimer(delayMs: number, callback: () => void, timing?: 'on-beat'): Timer
-  /** Reads the CPU time of a process. Without it, as in virtual time, watchdogs are plain timers. */
+  /** Reads a process's CPU time. Without it, as in virtual time, watchdogs are plain timers. */
   readonly cpuUseOf?: (pid: number) => CpuUse
 }
 
