@@ -10,6 +10,15 @@ export const nodeLogName = 'node.log'
 export const readyMessage = 'ready'
 /** Options with URLs that may hold a token. They are not saved. */
 const withheldKeys: ReadonlySet<string> = new Set(['alerts.webhook', 'traces.endpoint'])
+/** Variables without secrets that decide which server a node reaches, and how it answers. */
+const savedVariables: readonly string[] = [
+  CONFIG_ENV,
+  ...`TZ NODE_EXTRA_CA_CERTS PGAPPNAME PGCHANNELBINDING PGCONNECT_TIMEOUT PGDATABASE PGHOST
+    PGHOSTADDR PGLOADBALANCEHOSTS PGOPTIONS PGPASSFILE PGPORT PGREQUIREAUTH PGREQUIREPEER
+    PGREQUIRESSL PGSERVICE PGSERVICEFILE PGSSLCERT PGSSLCERTMODE PGSSLCRL PGSSLCRLDIR PGSSLKEY
+    PGSSLMAXPROTOCOLVERSION PGSSLMINPROTOCOLVERSION PGSSLMODE PGSSLNEGOTIATION PGSSLROOTCERT
+    PGSSLSNI PGSYSCONFDIR PGTARGETSESSIONATTRS PGUSER`.split(/\s+/),
+]
 
 /** Reports whether the value must not be saved. A URL of etcd is secret only with a password. */
 function holdsSecret(key: string, value: unknown): boolean {
@@ -41,8 +50,10 @@ export function startFileOf(
     if (holdsSecret(key, value)) withheld.push(variable)
     else saved[variable] = value
   }
-  const config = env[CONFIG_ENV]
-  if (config !== undefined) saved[CONFIG_ENV] = config
+  for (const variable of savedVariables) {
+    const value = env[variable]
+    if (value !== undefined) saved[variable] = value
+  }
   return {
     args: argsOf(flags),
     cwd,
@@ -50,6 +61,7 @@ export function startFileOf(
     withheld,
     logFile: logFileOf(dataDir),
     ...(defaultName === undefined ? {} : { defaultName }),
+    ...(env['SYSTEMD_EXEC_PID'] === String(process.pid) ? { isService: true } : {}),
   }
 }
 

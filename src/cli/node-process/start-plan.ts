@@ -8,6 +8,8 @@ import { readStartFile, type StartFile } from '../../node/restarts/start-file.ts
 import { isUrl } from '../../engines/postgres/connections/connection-target.ts'
 import { MeshError } from '../../base/errors.ts'
 import { hostName } from '../../mesh/membership/options.ts'
+import { loadMemberSnapshot } from '../../mesh/membership/snapshot/member-snapshot.ts'
+import { loadNodeConfiguration } from '../../node/config/options.ts'
 import { CONFIG_ENV } from '../../node/config/table.ts'
 import { databaseNameForm } from '../../base/name-forms.ts'
 import type { CliContext } from '../context.ts'
@@ -45,10 +47,11 @@ export async function planStart(
     env['REEDBASE_DATA_DIR'] !== undefined ||
     env[CONFIG_ENV] !== undefined
   if (isFolderNamed) {
-    const dataDir = resolve(
-      cwd,
-      String(given['dataDir'] ?? env['REEDBASE_DATA_DIR'] ?? '.reedbase'),
-    )
+    const path = given['dataDir'] ?? env['REEDBASE_DATA_DIR']
+    const dataDir =
+      path === undefined
+        ? loadNodeConfiguration({ flags, env, cwd }).options.dataDir
+        : resolve(cwd, String(path))
     return { flags, defaultName: await chooseName(dataDir), notes: [] }
   }
   const folder = await chooseFolder(flags, cwd)
@@ -147,7 +150,10 @@ async function alreadyRunning(dataDir: string): Promise<MeshError> {
   )
 }
 
-/** Returns the name of the last start, or the host's name with a number if that is in use. */
+/**
+ * Returns the name that the data folder has, or the host's name with a number if that is in use.
+ * Only a name that was chosen in this way yields to another running node.
+ */
 async function chooseName(dataDir: string): Promise<string> {
   const taken = new Set(
     (await runningNodes())
@@ -156,7 +162,11 @@ async function chooseName(dataDir: string): Promise<string> {
   )
   const last = await readStartFile(dataDir).catch(() => null)
   const host = hostName()
-  if (last?.defaultName !== undefined && !taken.has(last.defaultName)) return last.defaultName
+  // The node itself warns of a damaged file when it starts.
+  const snapshot = await loadMemberSnapshot(dataDir, { log: { warn: () => undefined } })
+  const kept = snapshot?.name ?? last?.defaultName
+  const wasChosen = kept === host || kept?.replace(/-\d+$/, '') === host.slice(0, 58)
+  if (kept !== undefined && !(wasChosen && taken.has(kept))) return kept
   let name = host
   for (let number = 2; taken.has(name); number++) name = `${host.slice(0, 58)}-${number}`
   return name

@@ -15,7 +15,7 @@ export interface StartFile {
   /** Arguments of `rdb start`, without the withheld ones. */
   readonly args: readonly string[]
   readonly cwd: string
-  /** `REEDBASE_…` variables, without the withheld ones. */
+  /** `REEDBASE_…` variables without the withheld ones, and others that hold no secret. */
   readonly env: Readonly<Record<string, string>>
   /** Names of flags and variables that were given and are not stored. */
   readonly withheld: readonly string[]
@@ -23,6 +23,8 @@ export interface StartFile {
   readonly logFile: string | null
   /** The name that the node takes if no option gives one. */
   readonly defaultName?: string
+  /** Set if systemd started the process. */
+  readonly isService?: true
 }
 
 /** @throws MeshError ERR_DATA_DIR_UNUSABLE */
@@ -42,7 +44,15 @@ export async function readStartFile(folderPath: string): Promise<StartFile | nul
   })
 }
 
-function asStartFile({ args, cwd, env, withheld, logFile, defaultName }: Fields): StartFile | null {
+function asStartFile({
+  args,
+  cwd,
+  env,
+  withheld,
+  logFile,
+  defaultName,
+  isService,
+}: Fields): StartFile | null {
   return areTexts(args) &&
     areTexts(withheld) &&
     typeof cwd === 'string' &&
@@ -58,6 +68,7 @@ function asStartFile({ args, cwd, env, withheld, logFile, defaultName }: Fields)
         withheld,
         logFile,
         ...(defaultName === undefined ? {} : { defaultName }),
+        ...(isService === true ? { isService } : {}),
       }
     : null
 }

@@ -1,8 +1,6 @@
 /** `rdb db:measure:status` and `rdb db:measure:restart`: a node in the background. */
 import type { Command } from 'commander'
-import { readStartFile } from '../../../node/restarts/start-file.ts'
-import { MeshError } from '../../../base/errors.ts'
-import { OPTION_TABLE } from '../../../node/config/table.ts'
+import { lastStart } from '../../node-process/last-start.ts'
 import { writeDuration } from '../../../base/options/core/quantity.ts'
 import type { MeasurementView } from '../../../node/databases/views.ts'
 import { jsonText, nodeCommand, viewCommand, type ViewFlags } from '../../command.ts'
@@ -47,7 +45,7 @@ export function configureMeasureRestart(command: Command, context: CliContext): 
     notes: `Stops the node like rdb leave and starts it in the background, in the same folder and with the flags and REEDBASE_… variables of its last start. A stopped node is only started. Addresses of webhooks and trace collectors are not saved, because they may hold secrets: set their variables again or put them into the configuration file. Other variables, such as PGPASSWORD, are taken from this command.`,
     examples: ['rdb db:measure:restart', 'rdb db:measure:restart users_prod --timeout 1m'],
     run: async (node, flags: LeaveFlags & ViewFlags, database: string | undefined) => {
-      const start = await lastStart(node.dataDir, context)
+      const start = await lastStart(node.dataDir, context.env)
       const isJson = flags.json === true
       const stdout = isJson ? { ...context.stdout, write: () => Promise.resolve() } : context.stdout
       await node.onlineOrOffline<unknown>(
@@ -130,44 +128,4 @@ function measurementText(view: MeasurementView, { stdout, wallMs }: CliContext):
     ],
     stdout,
   )
-}
-
-/**
- * The command line and environment of the last start.
- * @throws MeshError ERR_NO_NODE if no command has started a node, ERR_OPTION_INVALID if a value
- * that was not saved is missing
- */
-async function lastStart(
-  dataDir: string,
-  { env }: CliContext,
-): Promise<Pick<DetachedStart, 'args' | 'env' | 'cwd'>> {
-  const last = await readStartFile(dataDir)
-  if (last === null)
-    throw new MeshError('ERR_NO_NODE', `no rdb command has started a node on ${dataDir}`, {
-      nextStep:
-        'Start one with rdb db:measure:start or rdb start. A node inside a program restarts with it.',
-    })
-  const missing = last.withheld.filter(
-    (name) => env[name] === undefined && env[variableOf(name)] === undefined,
-  )
-  if (missing.length > 0)
-    throw new MeshError(
-      'ERR_OPTION_INVALID',
-      `${missing.join(', ')} of the last start was not saved, because it may hold a secret`,
-      {
-        nextStep: `Set ${variableOf(missing[0] ?? '')} for this command, or put the value into the configuration file.`,
-      },
-    )
-  const others = Object.entries(env).filter(([name]) => !name.startsWith('REEDBASE_'))
-  const withheld = last.withheld.map(variableOf).map((name) => [name, env[name]] as const)
-  return {
-    args: last.args.filter((arg) => !arg.startsWith('--data-dir=')),
-    env: { ...Object.fromEntries(others), ...last.env, ...Object.fromEntries(withheld) },
-    cwd: last.cwd,
-  }
-}
-
-/** The environment variable of a flag. A variable is returned unchanged. */
-function variableOf(name: string): string {
-  return OPTION_TABLE.find(({ flag }) => flag === name)?.env ?? name
 }

@@ -188,7 +188,7 @@ async function start({ flags, defaultName, notes }: StartPlan, context: CliConte
   try {
     const { dataDir } = options
     const fileOf = (given: OptionSources): StartFile =>
-      startFileOf(given.flags, { ...given, dataDir })
+      startFileOf(given.flags, { ...given, dataDir, defaultName: options.name })
     const nextStart = new NextStart({
       dataDir,
       sources,

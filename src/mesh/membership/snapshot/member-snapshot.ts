@@ -55,7 +55,7 @@ export interface MemberSnapshot {
 /** Reads the file. Null without one, or with a warning for an invalid one. Never throws. */
 export async function loadMemberSnapshot(
   folderPath: string,
-  { log }: { readonly log: Log },
+  { log }: { readonly log: Pick<Log, 'warn'> },
 ): Promise<MemberSnapshot | null> {
   const path = join(folderPath, fileName)
   try {
