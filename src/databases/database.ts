@@ -573,7 +573,7 @@ export class Database {
     for (const member of members.members()) {
       const { record } = member.signed
       const { peerId } = record
-      const offer = this.#offerIn(record)
+      const offer = member.removedBy === null ? this.#offerIn(record) : null
       if (offer === null || (isForRouting && (member.state === 'left' || !isAllowed(peerId))))
         continue
       const load = loads.get(peerId)

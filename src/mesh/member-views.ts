@@ -51,12 +51,12 @@ export class MemberViews {
     const { members } = this.#deps.membership
     const counts = { joining: 0, alive: 0, suspect: 0, failed: 0, left: 0 }
     counts[members.selfState]++
-    for (const { state } of members.members()) counts[state]++
+    for (const { state, removedBy } of members.members()) if (removedBy === null) counts[state]++
     return counts
   }
 
-  /** This node first. */
-  list(): MemberView[] {
+  /** Lists this node first. Members that an operator removed are left out unless asked for. */
+  list({ withRemoved = false }: { readonly withRemoved?: boolean } = {}): MemberView[] {
     const { membership, load, startedWallMs } = this.#deps
     const { members, names } = membership
     const { record } = members.self
@@ -78,7 +78,8 @@ export class MemberViews {
       removedBy: null,
       path: null,
     }
-    return [self, ...members.members().map((member) => this.#memberView(member, findings))]
+    const others = members.members().filter(({ removedBy }) => withRemoved || removedBy === null)
+    return [self, ...others.map((member) => this.#memberView(member, findings))]
   }
 
   #memberView(member: Member, findings: ReadonlyMap<string, PathFinding>): MemberView {

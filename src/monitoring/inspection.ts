@@ -48,7 +48,7 @@ export interface NodeInspection extends Configured<
 
   status(): MonitoredStatus
   /** This node first. */
-  members(): MemberView[]
+  members(options?: { readonly withRemoved: boolean }): MemberView[]
   /** Every database that a member serves, by name. */
   databases(): DatabaseView[]
   /** Tables that are not the same in all copies of a database. */

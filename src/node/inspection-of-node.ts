@@ -137,7 +137,7 @@ function inspectMesh({
       driver.updateSelf({ alertReceivers })
     },
     isDraining: () => members.selfState === 'left',
-    members: () => memberViews.list(),
+    members: (options) => memberViews.list(options),
     settings: control.meshSettings.service,
     databases: () => databaseViews.databasesView(control.registry.list()),
     differences: () => databaseViews.differences(),

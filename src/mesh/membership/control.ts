@@ -11,7 +11,7 @@ export interface Deps {
   readonly membership: MembershipPlane
   readonly memberViews: {
     self(): { readonly name: string; readonly peerId: string }
-    list(): readonly MemberView[]
+    list(options?: { readonly withRemoved: boolean }): readonly MemberView[]
   }
 }
 
@@ -38,7 +38,7 @@ export const membershipMethods = {
  * @throws MeshError ERR_MEMBER_UNKNOWN, ERR_MEMBER_ALIVE, ERR_DRAINING
  */
 export function forceLeave({ memberViews, membership }: Deps, text: string): ForceLeaveView {
-  const members = memberViews.list()
+  const members = memberViews.list({ withRemoved: true })
   const named = members.map((view) => ({
     peerId: view.record.peerId,
     name: view.name,

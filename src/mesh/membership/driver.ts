@@ -11,6 +11,7 @@ import type {
   MemberRecord,
   MembershipEffect,
   Packet,
+  SavedMember,
 } from './core/types.ts'
 import type { GossipVerdict } from '../transport/libp2p/gossip.ts'
 import type { Mesh } from '../transport/libp2p/mesh.ts'
@@ -47,8 +48,10 @@ export interface MemberListener {
   handleUnreachable?(peerId: string): void
   /** A member failed, left or was forgotten. */
   handleGone?(peerId: string): void
-  /** The member table dropped a member that had left or failed long ago. */
+  /** A member was removed, or the member table dropped it. */
   handleForgotten?(peerId: string): void
+  /** A sync or an earlier run has changed the member table. Tombstones arrive without an event. */
+  handleTable?(): void
   /** A datagram was acknowledged. `coordinate`: the sender's, if it sent one. */
   handleRtt?(peerId: string, rttMs: number, coordinate: Coordinate | null): void
   /** A datagram was not acknowledged in time. */
@@ -86,6 +89,7 @@ export class MembershipDriver {
   readonly #timer: MachineTimer
   readonly #syncs: SyncDriver
   #isStopped = false
+  #reportedTombstones = '0 0'
   #clockWarnedAtMs = -Infinity
   #twinWarnedAtMs = -Infinity
   readonly #counters = {
@@ -106,7 +110,13 @@ export class MembershipDriver {
     this.#timer = new MachineTimer(deps.clock, deps.membership, (nowMs) => {
       perform(deps.membership.handleTimeout(nowMs))
     })
-    this.#syncs = new SyncDriver({ ...deps, perform })
+    this.#syncs = new SyncDriver({
+      ...deps,
+      perform: (effects) => {
+        perform(effects)
+        this.#reportTombstones()
+      },
+    })
   }
 
   get counters(): Readonly<Record<string, number>> {
@@ -158,6 +168,12 @@ export class MembershipDriver {
   /** Removes a member that an operator does not expect back. */
   removeMember(peerId: string): void {
     this.#perform(this.#membership.removeMember(this.#nowMs, peerId))
+  }
+
+  /** Lists members of an earlier run as failed or removed, and dials the failed ones. */
+  restore(saved: readonly SavedMember[]): void {
+    this.#perform(this.#membership.restore(this.#nowMs, saved))
+    this.#reportTombstones()
   }
 
   /** Probes a member out of turn. */
@@ -222,6 +238,14 @@ export class MembershipDriver {
     const permitted = permittedUpdates(updates, from, this.#deps.mayRemove)
     this.#perform(this.#membership.handleUpdates(this.#nowMs, { from, updates: permitted }))
     return relayVerdict(this.#membership, from, recipients)
+  }
+
+  #reportTombstones(): void {
+    const counts = `${this.#membership.countOf('failed')} ${this.#membership.countOf('left')}`
+    if (counts === this.#reportedTombstones) return
+    this.#reportedTombstones = counts
+    this.#deps.addresses.handleTable(this.#membership.members())
+    this.#deps.listeners.notify((listener) => listener.handleTable?.())
   }
 
   #warnOfClock(from: string, aheadMs: number): void {
@@ -362,5 +386,7 @@ export class MembershipDriver {
       })
     if (type === 'member-failed' || type === 'member-left')
       listeners.notify((listener) => listener.handleGone?.(peerId))
+    if (type === 'member-left' && event.evidence === 'operator')
+      listeners.notify((listener) => listener.handleForgotten?.(peerId))
   }
 }

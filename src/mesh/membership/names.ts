@@ -32,6 +32,11 @@ export class NameWatch {
     this.#claim(record, true)
   }
 
+  /** A member is listed as failed, although no event has said so. */
+  handleAbsent(record: MemberRecord): void {
+    this.#claim(record, false)
+  }
+
   handleEvent({ type, record }: MemberEvent): void {
     if (type === 'member-joined' || type === 'member-updated' || type === 'member-refuted')
       this.#claim(record, true)

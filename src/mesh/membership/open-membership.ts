@@ -32,6 +32,7 @@ import { memberEventView } from './to-views.ts'
 import { softwareBuild, softwareVersion } from '../../base/version.ts'
 import { MembershipDriver, type MemberListener } from './driver.ts'
 import { MemberMemory } from './snapshot/member-memory.ts'
+import { loadMemberRecords, recordsToStore, saveMemberRecords } from './snapshot/member-records.ts'
 import { NameWatch } from './names.ts'
 import { expectedMembers, PartitionDriver } from './partitions/partitions.ts'
 import { type AccessControl, openAccess } from './access/open-access.ts'
@@ -147,13 +148,20 @@ export async function openMembership(given: MembershipDeps): Promise<MembershipP
     )
     const { access, permissions, keyring: keys } = accessControl
     const { members, memory } = table
+    const verifier = createRecordVerifier()
+    const saved = await loadMemberRecords(dataDir, {
+      cluster: options.cluster,
+      verifier,
+      clock,
+      log,
+    })
     const driver = new MembershipDriver({
       membership: members,
       datagrams,
       mesh,
       addresses,
       probePort,
-      verifier: createRecordVerifier(),
+      verifier,
       clock,
       random,
       log,
@@ -177,7 +185,7 @@ export async function openMembership(given: MembershipDeps): Promise<MembershipP
       resolve: async (host) => (await lookup(host, { all: true })).map(({ address }) => address),
       sync: (peerId) => driver.sync(peerId),
       aliveCount: () => members.aliveCount,
-      isMember: (peerId) => members.stateOf(peerId) !== undefined,
+      isMember: (peerId) => (members.stateOf(peerId) ?? 'failed') !== 'failed',
     })
     closers.keep('seeds', seeds)
     const { peerId } = mesh
@@ -187,7 +195,7 @@ export async function openMembership(given: MembershipDeps): Promise<MembershipP
       mesh,
       clock,
       paths: () => members.paths(),
-      members: () => reachedMembers(table),
+      members: () => reachedMembers(table).filter(({ removedBy }) => removedBy === null),
       isAllowed: access.isAllowed,
       nameOf: table.nameOf,
     })
@@ -203,6 +211,7 @@ export async function openMembership(given: MembershipDeps): Promise<MembershipP
       hasSeeds: () => seeds.hasOthers,
       start: async () => {
         mesh.onGossip('members', (from, bytes) => driver.handleAnnouncement(from, bytes))
+        driver.restore(saved.filter(({ removedBy }) => removedBy !== null))
         await reachability.start()
         await driver.start()
         await keys.start()
@@ -214,6 +223,8 @@ export async function openMembership(given: MembershipDeps): Promise<MembershipP
           `${options.name} listens on ${writeHostPort(datagrams.local)} (TCP and UDP)`,
         )
         await seeds.join()
+        // Members count as failed only after the attempt to reach them.
+        driver.restore(saved)
         driver.becomeAlive()
         await joining.discovery?.start()
         listeners.notify((listener) => listener.handleJoined?.())
@@ -317,9 +328,17 @@ function watchMembers(
   }: Table & Pick<MembershipPlane, 'listeners' | 'driver'>,
 ) {
   const { options, dataDir, publish, clock, random, log } = deps
+  // Until the node has joined, its table lacks the stored records and must not replace them.
+  let hasJoined = false
   const snapshots = new SnapshotWriter({
-    collect: () => memory.collect(reachedMembers({ members, addresses })),
-    save: (snapshot) => saveMemberSnapshot(dataDir, snapshot),
+    collect: () => ({
+      ...memory.collect(reachedMembers({ members, addresses })),
+      ...(hasJoined && { records: recordsToStore(members.members(), clock) }),
+    }),
+    save: async (snapshot) => {
+      await saveMemberSnapshot(dataDir, snapshot)
+      if (snapshot.records) await saveMemberRecords(dataDir, options.cluster, snapshot.records)
+    },
     clock,
     log,
   })
@@ -334,11 +353,18 @@ function watchMembers(
   listeners.add({
     handleEvent: (event) => {
       nameWatch.handleEvent(event)
-      snapshots.handleChange()
+      if (hasJoined && (event.type === 'member-joined' || event.type === 'member-left'))
+        snapshots.handleUrgentChange()
+      else snapshots.handleChange()
       const partition = partitions.handleEvent(event)
       const record = addresses.reached(event.record)
       publish(memberEventView({ ...event, record }, { clock, nameOf }), partition)
       if (event.type === 'member-left') coordinates.forget(event.record.peerId)
+    },
+    handleTable: () => {
+      for (const { state, signed } of members.members())
+        if (state === 'failed') nameWatch.handleAbsent(signed.record)
+      snapshots.handleChange()
     },
     handleForgotten: (peerId) => {
       nameWatch.forget(peerId)
@@ -353,11 +379,12 @@ function watchMembers(
     partitions,
     coordinates,
     start: () => {
+      hasJoined = members.selfState === 'alive'
       // Tombstones live twice as long, so the table still shows whether such a member has left.
       partitions.remember(memory.expected(options.membership.tombstoneRetentionMs / 2))
       partitions.start()
       // Stores since when this node has had its name, even when nobody else is there.
-      snapshots.handleChange()
+      snapshots.handleUrgentChange()
     },
     counters: () => ({
       coordinates: coordinates.counters,

@@ -101,7 +101,7 @@ export class AlertSignals implements NodeListener {
   read(): Signal[] {
     // Read these once: both go through all members, which takes longer than the rest.
     const status = this.#inspection.status()
-    const members = this.#inspection.members()
+    const members = this.#inspection.members({ withRemoved: true })
     this.#served = servedIn(status)
     return [
       ...this.#loadSignals(),

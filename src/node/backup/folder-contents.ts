@@ -25,6 +25,7 @@ export const FOLDER_CONTENTS: Readonly<Record<string, FileClass>> = {
   'users.json': 'state',
   '*.required': 'state',
   'members.json': 'state',
+  'member-records.json': 'state',
   'joined.json': 'state',
   'mesh-settings.json': 'state',
   'primaries.json': 'state',

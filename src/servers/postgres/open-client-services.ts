@@ -115,7 +115,7 @@ export async function openClientServices(deps: ClientServicesDeps): Promise<Clie
     databases,
     isInTouch: (peerId) => peerId === self.peerId || peers().includes(peerId),
     isUnjoined: () =>
-      (options.seeds.length > 0 || options.join !== null) && members.members().length === 0,
+      (options.seeds.length > 0 || options.join !== null) && !members.hasHeardOfMembers,
     clock,
   }
   return {

@@ -208,8 +208,8 @@ export function lackOfVoters({ etcd, group }: TakeoverDeps['coordination']): str
 
 function coordinationOf({ coordination, membership }: TakeoverDeps): 'open' | 'none' | 'unknown' {
   if (coordination.agreement.isOpen) return 'open'
-  const others = membership.members.members()
-  if (others.length === 0) return membership.hasSeeds() ? 'unknown' : 'none'
+  const others = membership.members.members().filter(({ removedBy }) => removedBy === null)
+  if (!membership.members.hasHeardOfMembers && membership.hasSeeds()) return 'unknown'
   return others.some(({ signed }) => signed.record.coordination) ? 'unknown' : 'none'
 }
 

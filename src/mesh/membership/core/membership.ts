@@ -38,6 +38,7 @@ import type {
   MembershipEffect,
   Packet,
   Path,
+  SavedMember,
   SignedRecord,
   SyncEntry,
   Update,
@@ -93,6 +94,13 @@ export class Membership {
 
   get aliveCount(): number {
     return this.countOf('alive')
+  }
+
+  /** Whether this run has learned of a member, beyond those that `restore` has listed. */
+  get hasHeardOfMembers(): boolean {
+    const { table, selfId } = this.#shared
+    for (const { tombstoneOf } of table.entries()) if (tombstoneOf !== selfId) return true
+    return false
   }
 
   /** How each member is reached from here. */
@@ -231,6 +239,13 @@ export class Membership {
     const { incarnation } = entry
     this.#components.beliefs.remove(nowMs, entry, selfId)
     this.#components.outbox.announceUrgently({ kind: 'removed', peerId, incarnation, from: selfId })
+    return this.#finish(nowMs)
+  }
+
+  /** Lists the members of an earlier run that the table lacks, as failed or removed. */
+  restore(nowMs: number, saved: readonly SavedMember[]): MembershipEffect[] {
+    if (this.selfState === 'left') return []
+    for (const member of saved) this.#components.tableMerge.restore(nowMs, member)
     return this.#finish(nowMs)
   }
 

@@ -82,7 +82,7 @@ export const MEMBERSHIP_OPTIONS = {
   tombstoneRetentionMs: duration(
     24 * HOUR_MS,
     [60_000, 720 * HOUR_MS],
-    'How long failed and departed members are remembered. Raise it so that partitions of that length heal without a restart.',
+    'How long members that left are remembered; failed ones stay until they are removed. Raise it if nodes are down for so long that they miss a departure.',
   ),
   stallToleranceMs: duration(
     500,

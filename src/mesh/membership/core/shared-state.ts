@@ -33,6 +33,7 @@ export type DeadlineName =
   | `suspect:${string}`
   | `probation:${string}`
   | `settle:${string}`
+  | `offer:${string}`
   | `forget:${string}`
 
 /** Ping periods for which a member counts as busy after an overload or a refuted suspicion. */

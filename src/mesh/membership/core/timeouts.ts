@@ -93,6 +93,9 @@ export class Timeouts {
       case 'settle':
         lifecycle.settle(nowMs, subject)
         break
+      case 'offer':
+        this.#components.tableMerge.offerRestored(subject)
+        break
       case 'forget':
         lifecycle.forget(nowMs, subject)
         break

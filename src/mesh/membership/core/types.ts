@@ -218,6 +218,14 @@ export interface Member {
   readonly wasMet?: boolean
 }
 
+/** A member as an earlier run of this node knew it. */
+export interface SavedMember {
+  readonly signed: SignedRecord
+  readonly removedBy: string | null
+  /** Time since its failure or removal; 0 if it was alive when that run ended. */
+  readonly ageMs: number
+}
+
 /** How this node's packets reach a member; see paths.ts. */
 export type PathFinding =
   /** Not probed yet. */

@@ -16,6 +16,7 @@ import type { KeysAnswer } from '../keys/wire/keys.ts'
 import type { TransportOptions } from '../../transport/options.ts'
 import { type JoiningOptions, LOCAL_TARGET } from './options.ts'
 import { isLoopback } from '../../transport/host-addresses.ts'
+import { removeMemberRecords } from '../snapshot/member-records.ts'
 import { inviteFromLocalNode } from './local-node.ts'
 import {
   addressTarget,
@@ -139,5 +140,7 @@ async function storeKeys(dataDir: string, answer: KeysAnswer): Promise<void> {
   const { keys, removed, useVersion } = await loadKeyring(dataDir)
   const own = keys.map((key) => ({ key, fingerprint: keyFingerprint(key) }))
   const ring = joinRings(own.length === 0 ? null : { keys: own, removed, useVersion }, answer)
+  // A node that gets its first key has left the mesh that it knew.
+  if (ring !== null && own.length === 0) await removeMemberRecords(dataDir)
   if (ring !== null) await saveKeyring(dataDir, { ...ring, keys: ring.keys.map(({ key }) => key) })
 }

@@ -12,6 +12,7 @@ import { isMissing, writeFileAtomically } from '../../../base/files/atomic-write
 import { isMapping, isListOf } from '../../../base/json-fields.ts'
 import { isCount } from '../wire/decoding.ts'
 import { Alarm } from '../../../base/time/alarm.ts'
+import type { StoredRecord } from './member-records.ts'
 
 const fileName = 'members.json'
 const version = 1
@@ -22,7 +23,7 @@ export const SNAPSHOT_MEMBERS_MAX = 64
 export const SNAPSHOT_AGE_MS_MAX = 7 * 24 * 3_600_000
 const addressesMax = 8
 const charactersMax = 256
-/** Shortest time between two writes. */
+/** Shortest time between two writes, unless a member has joined or left. */
 const writeIntervalMs = 10_000
 /** Time to wait for more changes, which come in bursts. */
 const settleMs = 1_000
@@ -50,6 +51,8 @@ export interface MemberSnapshot {
   /** Unix milliseconds since when it has this name. */
   readonly nameSinceWallMs: number
   readonly members: readonly SnapshotMember[]
+  /** The content of `member-records.json`, which is written at the same times. */
+  readonly records?: readonly StoredRecord[]
 }
 
 /** Reads the file. Null without one, or with a warning for an invalid one. Never throws. */
@@ -95,7 +98,7 @@ export interface SnapshotWriterDeps {
   readonly log: Log
 }
 
-/** Writes the snapshot after changes, at most every 10 s, and at the end. */
+/** Writes the snapshot after changes and at the end. */
 export class SnapshotWriter {
   readonly #deps: SnapshotWriterDeps
   readonly #alarm: Alarm
@@ -120,6 +123,11 @@ export class SnapshotWriter {
     this.#arm(Math.max(this.#deps.clock.nowMs() + settleMs, this.#lastCheckMs + writeIntervalMs))
   }
 
+  /** Schedules a write within a second, for a change that a power cut must not undo. */
+  handleUrgentChange(): void {
+    this.#arm(Math.max(this.#deps.clock.nowMs(), this.#lastCheckMs + settleMs))
+  }
+
   /** Writes the current state, then nothing more. */
   async close(): Promise<void> {
     this.#closed = true
@@ -136,7 +144,7 @@ export class SnapshotWriter {
     const nowMs = this.#deps.clock.nowMs()
     this.#lastCheckMs = nowMs
     // The last write has not finished.
-    if (this.#writing !== null) return this.#arm(nowMs + writeIntervalMs)
+    if (this.#writing !== null) return this.#arm(nowMs + settleMs)
     const snapshot = this.#deps.collect()
     if (identityOf(snapshot) !== this.#written || nowMs - this.#lastWriteMs >= refreshIntervalMs) {
       this.#writing = this.#write(snapshot).finally(() => {
@@ -166,7 +174,7 @@ export class SnapshotWriter {
 }
 
 /** The content without the times, which always change. */
-function identityOf({ name, nameSinceWallMs, members }: MemberSnapshot): string {
+function identityOf({ name, nameSinceWallMs, members, records = [] }: MemberSnapshot): string {
   return JSON.stringify([
     name,
     nameSinceWallMs,
@@ -177,6 +185,9 @@ function identityOf({ name, nameSinceWallMs, members }: MemberSnapshot): string 
         tcpMultiaddrs,
         hasLeft,
       ])
+      .sort(),
+    records
+      .map(({ envelope, removedBy, sinceWallMs }) => [envelope, removedBy, sinceWallMs === null])
       .sort(),
   ])
 }

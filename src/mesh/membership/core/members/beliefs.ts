@@ -290,7 +290,11 @@ export class Beliefs {
     else if (suspicion !== null) this.#deps.shared.noteBusy(nowMs, entry)
     const isBack =
       (state === 'failed' || state === 'left') &&
-      this.#deps.lifecycle.takeBack(nowMs, entry, hasRestarted)
+      this.#deps.lifecycle.takeBack(
+        nowMs,
+        entry,
+        hasRestarted || signed.record.udpHost !== before.udpHost,
+      )
     if (state === 'suspect') table.setState(nowMs, entry, 'alive')
     if (state !== 'failed' || isBack) entry.accusers = []
     this.#accepted({ kind: 'record', signed })

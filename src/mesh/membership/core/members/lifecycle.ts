@@ -15,10 +15,12 @@
  * PARTITION_LOOKBACK_MS before it was found. Syncs report a member on probation as alive, since a
  * node that never saw it fail has no reason to keep it out.
  *
- * Tombstones. Failed and left members are remembered for `tombstoneRetentionMs`, so that old gossip
- * revives nobody: syncs offer them for the first half, and in the second half they are stored but
- * not offered, so that no two nodes renew one another's (extension). In a full table the oldest one
- * makes room for a newcomer, and without one the newcomer is refused.
+ * Tombstones. A failed member stays until it returns or is removed. A removal stays too, for the
+ * nodes that are down and still list the member. A member that left is remembered for
+ * `tombstoneRetentionMs`, so that old gossip revives nobody: syncs offer it for the first half, and
+ * in the second half it is stored but not offered, so that no two nodes renew one another's
+ * (extension). In a full table the oldest tombstone makes room for a newcomer, and without one the
+ * newcomer is refused.
  */
 import type { DirectPings } from '../detection/direct-pings.ts'
 import { FlapDamping, probationMs } from '../detection/flap-damping.ts'
@@ -164,7 +166,7 @@ export class Lifecycle {
   /**
    * Handles the return of a failed or left member, whose entry already holds the new record.
    * Returns true when it is readmitted at once, false when it is on probation first. `restarted`:
-   * the member's process is new.
+   * the member's process or address is new.
    */
   takeBack(nowMs: number, entry: MemberEntry, restarted: boolean): boolean {
     const { features, deadlines, options, isJudging } = this.#shared
@@ -292,7 +294,8 @@ export class Lifecycle {
     deadlines.delete(`probation:${peerId}`)
     this.#prober.drop(nowMs, entry)
     this.#watches.drop(nowMs, peerId)
-    deadlines.set(`forget:${peerId}`, nowMs + options.tombstoneRetentionMs / 2)
+    if (entry.leave === null) deadlines.delete(`forget:${peerId}`)
+    else deadlines.set(`forget:${peerId}`, nowMs + options.tombstoneRetentionMs / 2)
   }
 }
 

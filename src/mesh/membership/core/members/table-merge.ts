@@ -8,6 +8,7 @@
  * | failed, of a known member          | a suspicion by the sender, and a probe at once          |
  * | failed, left, removed; a stranger  | a tombstone without an event: old gossip revives nobody |
  * | left or removed, of a known member | like the leave, or the removal by the sender            |
+ * | failed or removed, here too        | the later of the two; a removal outranks its failure    |
  * | this node as suspect or failed     | refuted                                                 |
  *
  * Another table's verdict may come from the far side of a partition, so it is only a suspicion
@@ -18,11 +19,15 @@
 import type { Prober } from '../detection/prober.ts'
 import type { Outbox } from '../gossip/outbox.ts'
 import type { SharedState } from '../shared-state.ts'
-import type { SyncEntry } from '../types.ts'
+import type { SavedMember, SyncEntry } from '../types.ts'
 import type { Beliefs } from './beliefs.ts'
 import { EVIDENCE_REASONS } from './event-reasons.ts'
 import type { Lifecycle } from './lifecycle.ts'
+import type { MemberEntry } from './member-table.ts'
 import { isIncarnation, judge } from './precedence.ts'
+
+/** Time for which syncs omit a restored member, which other nodes may well be reaching. */
+export const RESTORED_SILENCE_MS = 30_000
 
 interface TableMergeDeps {
   readonly shared: SharedState
@@ -49,17 +54,8 @@ export class TableMerge {
       this.#addTombstone(nowMs, entry, from)
       return
     }
-    // A second source for a member's death, or the first one again, does not contradict the
-    // tombstone.
-    if (
-      isTombstone &&
-      leave === null &&
-      held !== undefined &&
-      held.tombstoneOf !== null &&
-      incarnation <= held.incarnation &&
-      from !== peerId
-    ) {
-      counters.updatesStale++
+    if (isTombstone && leave === null && from !== peerId && held !== undefined && isLost(held)) {
+      this.#mergeTombstones(nowMs, held, entry, from)
       return
     }
     const wasActive = table.isActive(peerId)
@@ -75,6 +71,58 @@ export class TableMerge {
     else if (state === 'failed' && peerId === selfId)
       this.#deps.beliefs.applyOwnVerdict(nowMs, incarnation)
     else if (state === 'failed') this.#suspect(nowMs, peerId, incarnation, from)
+  }
+
+  /** Lists a member of an earlier run as failed or removed, unless the table knows it already. */
+  restore(nowMs: number, { signed, removedBy, ageMs }: SavedMember): void {
+    const { table, selfId, deadlines } = this.#deps.shared
+    const { peerId } = signed.record
+    if (peerId === selfId || table.get(peerId) !== undefined) return
+    const state = removedBy === null ? 'failed' : 'left'
+    this.#addTombstone(nowMs, { signed, state, leave: null, ageMs }, selfId)
+    const entry = table.get(peerId)
+    if (entry === undefined) return
+    entry.removedBy = removedBy
+    if (removedBy !== null) return
+    entry.wasMet = true
+    entry.silent = true
+    deadlines.set(`offer:${peerId}`, nowMs + RESTORED_SILENCE_MS)
+  }
+
+  /** Begins to offer a restored member that has not returned. */
+  offerRestored(peerId: string): void {
+    const entry = this.#deps.shared.table.get(peerId)
+    if (entry?.state !== 'failed') return
+    entry.silent = false
+    this.#deps.shared.version++
+  }
+
+  /**
+   * Merges a row about a member that both tables list as failed or removed. Nodes that went down at
+   * different times hold different records of it, and the newer record must not revive it.
+   */
+  #mergeTombstones(nowMs: number, held: MemberEntry, row: SyncEntry, from: string): void {
+    const { shared, beliefs } = this.#deps
+    const { signed, state, ageMs = 0 } = row
+    const { incarnation, datagramEpoch } = signed.record
+    const isNewer = incarnation > held.incarnation && isIncarnation(incarnation)
+    if (isNewer) {
+      const hasRunSinceRemoval =
+        held.state === 'left' &&
+        datagramEpoch !== held.signed.record.datagramEpoch &&
+        nowMs - ageMs > held.stateSinceMs
+      held.signed = signed
+      held.incarnation = incarnation
+      held.tombstoneOf = from
+      held.view = null
+      shared.version++
+      if (state === 'failed' && hasRunSinceRemoval) {
+        held.removedBy = null
+        shared.table.setState(nowMs - ageMs, held, 'failed')
+      }
+    }
+    if (state === 'left') beliefs.applyRemoved(nowMs, { peerId: held.peerId, incarnation, from })
+    else if (!isNewer) shared.counters.updatesStale++
   }
 
   #suspect(nowMs: number, peerId: string, incarnation: number, accuser: string): void {
@@ -105,12 +153,12 @@ export class TableMerge {
     // In a full table no tombstone replaces another: each sync would bring back what the last one
     // drove out.
     if (table.size + 1 >= options.membersMax) return
-    // The tombstone is as old here as at the sender. One that is too old to be offered, or of
+    // The tombstone is as old here as at the sender. A leave that is too old to be offered, or of
     // unknown age, is stored for the whole time but never passed on.
     const offeredMs = options.tombstoneRetentionMs / 2
     const leftMs = ageMs === undefined ? 0 : Math.max(0, offeredMs - ageMs)
-    const isSilent = leftMs === 0
-    const sinceMs = isSilent ? nowMs : nowMs - offeredMs + leftMs
+    const isSilent = leave !== null && leftMs === 0
+    const sinceMs = isSilent ? nowMs : nowMs - (ageMs ?? 0)
     const entry = table.add(sinceMs, signed, state === 'left' ? 'left' : 'failed')
     if (state === 'left') {
       entry.incarnation = incarnation
@@ -122,7 +170,13 @@ export class TableMerge {
     // It failed before this node knew it, so this node cannot know whether it was unstable.
     entry.cutOff = true
     entry.silent = isSilent
-    deadlines.set(`forget:${peerId}`, nowMs + (isSilent ? 2 * offeredMs : leftMs))
+    if (leave !== null)
+      deadlines.set(`forget:${peerId}`, nowMs + (isSilent ? 2 * offeredMs : leftMs))
     this.#deps.shared.version++
   }
+}
+
+/** Whether the member has failed or was removed, and has not answered since. */
+function isLost({ state, probationUntilMs, removedBy }: MemberEntry): boolean {
+  return removedBy !== null || (state === 'failed' && probationUntilMs === null)
 }
