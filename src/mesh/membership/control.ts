@@ -37,7 +37,10 @@ export const membershipMethods = {
  * Removes a failed member for good.
  * @throws MeshError ERR_MEMBER_UNKNOWN, ERR_MEMBER_ALIVE, ERR_DRAINING
  */
-export function forceLeave({ memberViews, membership }: Deps, text: string): ForceLeaveView {
+export async function forceLeave(
+  { memberViews, membership }: Deps,
+  text: string,
+): Promise<ForceLeaveView> {
   const members = memberViews.list({ withRemoved: true })
   const named = members.map((view) => ({
     peerId: view.record.peerId,
@@ -88,5 +91,6 @@ export function forceLeave({ memberViews, membership }: Deps, text: string): For
       { nextStep: 'Run the command again in a moment, or on another node.' },
     )
   }
+  await membership.save()
   return { peerId, name, wasGone: false }
 }

@@ -59,6 +59,8 @@ export interface MemberListener {
   handleLoad?(peerId: string, load: LoadDigest): void
   /** This node has joined the mesh, or runs alone because no seed answered. */
   handleJoined?(): void
+  /** This node has changed its addresses. */
+  handleMoved?(): void
   /** The minority policy of this node begins or ceases to refuse every query. */
   handleRefusing?(isRefusing: boolean): void
 }

@@ -12,7 +12,11 @@ import {
 } from './snapshot/member-snapshot.ts'
 import type { Mesh } from '../transport/libp2p/mesh.ts'
 import { probePort } from '../transport/port-probe.ts'
-import { hostAddresses } from '../transport/host-addresses.ts'
+import { background } from '../../base/background.ts'
+import { AddressWatch } from '../transport/address-watch.ts'
+import { followName } from '../transport/named-address.ts'
+import { followHost } from './addresses/follow-host.ts'
+import { hostAddresses, isLoopback } from '../transport/host-addresses.ts'
 import { ownAddressTowards } from '../transport/udp/own-address.ts'
 import { MemberAddresses } from './addresses/member-addresses.ts'
 import { OwnAddresses } from './addresses/own-addresses.ts'
@@ -24,7 +28,7 @@ import { Membership } from './core/membership.ts'
 import type { Datagrams } from '../transport/datagrams.ts'
 import { createRecordSigner, createRecordVerifier } from './wire/signatures.ts'
 import { type Closers, openPlane, type Stoppable } from '../../base/closers.ts'
-import type { DatabaseOffer, Member } from './core/types.ts'
+import type { DatabaseOffer, Member, MemberRecord } from './core/types.ts'
 import { ReachabilityService } from './reachability/reachability.ts'
 import { writeHostPort } from '../../base/options/values.ts'
 import { Listeners } from '../../base/listeners.ts'
@@ -40,7 +44,12 @@ import { Seeds } from './joining/seeds.ts'
 import type { PlaneDeps } from '../../base/plane.ts'
 import { joinAtStart } from './joining/at-start.ts'
 import { type Joining, openJoining } from './joining/open-joining.ts'
-import { openSockets, reachableUdp, type SocketOptions } from '../transport/sockets.ts'
+import {
+  checkExposure,
+  openSockets,
+  reachableUdp,
+  type SocketOptions,
+} from '../transport/sockets.ts'
 import type { MeshOptions } from '../transport/libp2p/network.ts'
 import type { AccessOptions } from './access/options.ts'
 import type { JoiningOptions } from './joining/options.ts'
@@ -89,6 +98,8 @@ export interface MembershipPlane extends AccessControl, Stoppable, Omit<Joining,
   join(): Promise<void>
   /** Whether a seed may lead to another node. */
   hasSeeds(): boolean
+  /** Writes the members to the data folder now. A failure is only logged. */
+  save(): Promise<void>
   leave(): void
   counters(): object
 }
@@ -111,10 +122,17 @@ interface Table {
 export async function openMembership(given: MembershipDeps): Promise<MembershipPlane> {
   const { dataDir, identity, clock, random, log } = given
   return await openPlane(log, async (closers) => {
-    const { listen, target } = await joinAtStart(given)
+    const { listen, chooseHost, target } = await joinAtStart(given)
     const options = { ...given.options, listen }
     const deps = { ...given, options }
     const keyring = await loadKeyring(dataDir)
+    // A node that waits on loopback needs the same protection as on its address.
+    checkExposure(given.options, keyring.keys.length)
+    const { advertise } = options
+    const advertised =
+      advertise &&
+      ((await followName(advertise.host, { flag: '--advertise', dataDir, log })) ??
+        (() => Promise.resolve(advertise.host)))
     const { mesh, datagrams } = await openSockets(options, {
       dataDir,
       identity,
@@ -140,7 +158,9 @@ export async function openMembership(given: MembershipDeps): Promise<MembershipP
       clock,
       log,
     })
-    const table = await openTable(deps, { mesh, datagrams, addresses })
+    const resolved = advertise && { ...advertise, host: (await advertised?.()) ?? advertise.host }
+    const udp = await reachableUdp({ advertise: resolved }, datagrams.local)
+    const table = await openTable(deps, { mesh, datagrams, addresses }, udp)
     const listeners = new Listeners<MemberListener>(log)
     const accessControl = await openAccess(
       { ...deps, ...table, loaded: keyring, listeners },
@@ -188,6 +208,23 @@ export async function openMembership(given: MembershipDeps): Promise<MembershipP
       isMember: (peerId) => (members.stateOf(peerId) ?? 'failed') !== 'failed',
     })
     closers.keep('seeds', seeds)
+    const check = followHost({
+      mesh,
+      datagrams,
+      host: listen.host,
+      chooseHost,
+      advertised,
+      log,
+      record: () => members.self.record,
+      onMoved: (patch) => {
+        if (patch.udpHost !== members.self.record.udpHost) own.handleMoved()
+        driver.updateSelf(patch)
+        for (const peer of mesh.connectedPeers()) background(addresses.reconnect(peer))
+        seeds.handleMoved()
+        listeners.notify((listener) => listener.handleMoved?.())
+      },
+    })
+    const addressWatch = closers.keep('address watch', new AddressWatch({ check, clock, log }))
     const { peerId } = mesh
     const joining = openJoining({ ...deps, ...table, access, keys, driver, seeds }, closers)
     const reachability = new ReachabilityService({
@@ -229,8 +266,10 @@ export async function openMembership(given: MembershipDeps): Promise<MembershipP
         await joining.discovery?.start()
         listeners.notify((listener) => listener.handleJoined?.())
         watches.start()
+        if (chooseHost !== null || !isLoopback(listen.host)) addressWatch.start()
       },
       leave: () => {
+        addressWatch.stop()
         seeds.stop()
         driver.leave()
       },
@@ -252,6 +291,7 @@ export async function openMembership(given: MembershipDeps): Promise<MembershipP
 async function openTable(
   { options, dataDir, identity, offers, alertReceivers, clock, random, log }: MembershipDeps,
   { mesh, datagrams, addresses }: Pick<Table, 'mesh' | 'datagrams' | 'addresses'>,
+  udp: Pick<MemberRecord, 'udpHost' | 'udpPort'>,
 ): Promise<Table> {
   const memory = new MemberMemory({
     loaded: await loadMemberSnapshot(dataDir, { log }),
@@ -265,7 +305,7 @@ async function openTable(
       name: options.name,
       incarnation: clock.wallMs(),
       tcpMultiaddrs: mesh.multiaddrs(),
-      ...(await reachableUdp(options, datagrams.local)),
+      ...udp,
       datagramPublicKey: datagrams.local.publicKey,
       datagramEpoch: datagrams.local.epoch,
       datacenter: options.datacenter,
@@ -378,6 +418,7 @@ function watchMembers(
   return {
     partitions,
     coordinates,
+    save: () => snapshots.flush(),
     start: () => {
       hasJoined = members.selfState === 'alive'
       // Tombstones live twice as long, so the table still shows whether such a member has left.

@@ -69,3 +69,11 @@ export interface Datagrams {
   counters(): DatagramCounters
   close(): Promise<void>
 }
+
+export interface MovableDatagrams extends Datagrams {
+  /**
+   * Moves to the same port on another address, with the same keys.
+   * @throws MeshError ERR_PORT_BUSY, ERR_ADDRESS_UNAVAILABLE; the old socket then stays
+   */
+  moveTo(host: string): Promise<void>
+}

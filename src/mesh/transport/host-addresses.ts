@@ -6,6 +6,8 @@ export interface HostAddress {
   /** Name of the interface. */
   readonly link: string
   readonly host: string
+  /** Length of the subnet's prefix, if the system reports it. */
+  readonly prefixBits?: number
 }
 
 /** Most addresses that a member record holds. */
@@ -26,7 +28,11 @@ export function isWildcard(host: string): boolean {
 export function hostAddresses(): HostAddress[] {
   try {
     return Object.entries(networkInterfaces()).flatMap(([link, addresses = []]) =>
-      addresses.map(({ address }) => ({ link, host: address })),
+      addresses.map(({ address, cidr }) => ({
+        link,
+        host: address,
+        ...(cidr ? { prefixBits: Number(cidr.split('/')[1]) } : {}),
+      })),
     )
   } catch {
     // Peers then take this node's address from its connections and datagrams.

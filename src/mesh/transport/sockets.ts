@@ -18,7 +18,7 @@ import { openDatagrams } from './udp/datagrams.ts'
 import type { Random } from '../../base/core/random.ts'
 import { MeshError } from '../../base/errors.ts'
 import type { Clock } from '../../base/time/clock.ts'
-import type { Datagrams } from './datagrams.ts'
+import type { Datagrams, MovableDatagrams } from './datagrams.ts'
 import type { Log } from '../../base/log.ts'
 import type { PingOptions } from '../latency/options.ts'
 import type { TransportOptions } from './options.ts'
@@ -43,7 +43,7 @@ const nearPortsMax = 20
 
 interface Sockets {
   readonly mesh: Mesh
-  readonly datagrams: Datagrams
+  readonly datagrams: MovableDatagrams
 }
 
 /** @throws MeshError ERR_INSECURE_LISTEN, ERR_PORT_BUSY, ERR_ADDRESS_UNAVAILABLE */

@@ -51,6 +51,7 @@ export const FOLDER_CONTENTS: Readonly<Record<string, FileClass>> = {
   'copies/*/checkpoint.json': 'recreated',
   'copies/*/synced.log': 'recreated',
   'copies/*/*/': 'recreated',
+  'addresses.json': 'recreated',
   'nodes.csv': 'recreated',
   '.gitignore': 'recreated',
   'coordination/log.damaged': 'recreated',

@@ -156,6 +156,7 @@ export async function openControl(deps: ControlDeps): Promise<Control> {
     }
     closers.add('runtime file', () => removeRuntimeFile(dataDir))
     closers.keep('start notes', notes)
+    deps.membership.listeners.add({ handleMoved: () => background(notes.write()) })
     await notes.write()
     await removeRestartNote(dataDir)
     closers.add('note for commands', await registerRunningNode(dataDir, { clock, log }))

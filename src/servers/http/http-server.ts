@@ -1,5 +1,5 @@
 /** Serves health checks, API, metrics and dashboard on one port until the node closes. */
-import { listenForClients } from '../listening/listen.ts'
+import { listenAndFollow } from '../listening/follow-address.ts'
 import { createHttpApp } from './http-app.ts'
 import type { HttpDeps } from './http-context.ts'
 import { type Protection, requiresToken } from './protection/protection.ts'
@@ -22,7 +22,7 @@ export async function startHttp(deps: HttpDeps, protection: Protection): Promise
     reload.prepare({ ...http, listen: options.http.listen }),
   )
   const { listen } = options.http
-  const { host, port } = await listenForClients({
+  await listenAndFollow({
     serverName: 'HTTP',
     flag: '--http-listen',
     listen: listen === 'off' ? 'auto' : listen,
@@ -33,14 +33,17 @@ export async function startHttp(deps: HttpDeps, protection: Protection): Promise
     log,
     open: (address) => app.listen(address),
     server: app.server,
+    node: inspection,
+    announce: async ({ host, port }) => {
+      const urlHost = host.includes(':') ? `[${host}]` : host
+      const url = `${protection.tls === null ? 'http' : 'https'}://${urlHost}:${port}`
+      await inspection.announceHttp(url, () => !requiresToken(reload.inUse))
+      const hasToken = requiresToken(protection)
+      log.info(
+        { url, token: hasToken },
+        `Serving HTTP on ${url}${hasToken ? '' : ', open to every user of this host; set http.requireToken or http.tokenFile to require a token'}`,
+      )
+    },
   })
-  const urlHost = host.includes(':') ? `[${host}]` : host
-  const url = `${protection.tls === null ? 'http' : 'https'}://${urlHost}:${port}`
-  await inspection.announceHttp(url, () => !requiresToken(reload.inUse))
-  const hasToken = requiresToken(protection)
-  log.info(
-    { url, token: hasToken },
-    `Serving HTTP on ${url}${hasToken ? '' : ', open to every user of this host; set http.requireToken or http.tokenFile to require a token'}`,
-  )
   return () => reload.inUse
 }

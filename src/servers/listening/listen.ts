@@ -32,9 +32,11 @@ export async function listenForClients(deps: ListenDeps): Promise<HostPort> {
   }
   guardServer(server)
   // Accepting can fail, for example without free file descriptors. The server goes on listening.
-  server.on('error', (error) =>
-    log.warn({ err: error }, `${serverName} could not accept a connection: ${error.message}`),
-  )
+  server.on('error', (error: NodeJS.ErrnoException) => {
+    // A move to another address reports its own failure.
+    if (error.syscall !== 'listen')
+      log.warn({ err: error }, `${serverName} could not accept a connection: ${error.message}`)
+  })
   const bound = server.address()
   return { host, port: typeof bound === 'object' && bound !== null ? bound.port : port }
 }

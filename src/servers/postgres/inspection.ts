@@ -18,7 +18,10 @@ interface Options extends TlsOptions {
 }
 
 export interface PostgresInspection
-  extends ServerInspection, Configured<Options>, Pick<NodeInspection, 'engineProcesses'> {
+  extends
+    ServerInspection,
+    Configured<Options>,
+    Pick<NodeInspection, 'engineProcesses' | 'dataDir'> {
   /** Connections to PostgreSQL servers of the mesh, for sessions that speak the protocol. */
   readonly postgresServers: ServerTargets
   readonly postgresClients: ClientServices

@@ -9,7 +9,7 @@ import { MeshError } from '../../base/errors.ts'
 import { type HostPort, writeHostPort } from '../../base/options/values.ts'
 import type { PostgresInspection } from './inspection.ts'
 import { isLoopback } from '../listening/client-address.ts'
-import { listenForClients } from '../listening/listen.ts'
+import { listenAndFollow } from '../listening/follow-address.ts'
 import type { LoadedTls } from '../listening/tls-files.ts'
 import type { Clients } from './clients.ts'
 import type { ConnectionMetrics } from './connection-metrics.ts'
@@ -76,7 +76,12 @@ export async function startPostgresServer({
       },
     }),
   )
-  const bound = await listenForClients({
+  inspection.onClose('PostgreSQL protocol', async () => {
+    const closed = new Promise((resolve) => server.close(resolve))
+    clients?.close()
+    await closed
+  })
+  await listenAndFollow({
     serverName: 'PostgreSQL protocol',
     flag: '--postgres-listen',
     listen: listen === 'off' ? 'auto' : listen,
@@ -87,15 +92,13 @@ export async function startPostgresServer({
     log,
     open: (wanted) => open(server, wanted),
     server,
+    node: inspection,
+    announce: async (bound) => {
+      const address = writeHostPort(bound)
+      await inspection.announcePostgres(address)
+      log.info({ address }, `Serving PostgreSQL clients on ${address}`)
+    },
   })
-  inspection.onClose('PostgreSQL protocol', async () => {
-    const closed = new Promise((resolve) => server.close(resolve))
-    clients?.close()
-    await closed
-  })
-  const address = writeHostPort(bound)
-  await inspection.announcePostgres(address)
-  log.info({ address }, `Serving PostgreSQL clients on ${address}`)
   return () => tlsInUse
 }
 

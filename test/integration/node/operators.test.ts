@@ -395,12 +395,9 @@ describe('operators', () => {
       code: 0,
       stdout: 'db3 is removed. Every member learns of it within moments.\n',
     })
-    await until(
-      'it to be off everywhere',
-      async () => (await stateAt(two, 'db3'))?.removedBy === 'db1',
-    )
+    await until('it to be off everywhere', async () => (await stateAt(two, 'db3')) === undefined)
     await until('it to count no more', async () => (await two.status()).quorum.known === 2)
-    expect(await stateAt(one, 'db3')).toMatchObject({ state: 'left', removedBy: 'db1' })
+    expect(await stateAt(one, 'db3')).toBeUndefined()
     await until('the event', () =>
       linesOf<EventView>(watchJson).some((event) => event.type === 'member-left'),
     )

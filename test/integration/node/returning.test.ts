@@ -162,3 +162,44 @@ describe.skipIf(!canIsolate)('a node on its own host', () => {
     expect(output).toMatch(/alive[^]*The disk is full/)
   })
 })
+
+describe.skipIf(!canIsolate)('after a power cut', () => {
+  const prelude = `
+    cut() { for n; do kill -9 $("$NODE" -p "require('./$n/node.json').pid"); done; }
+    await() { until "$@" > /dev/null 2>&1; do sleep 0.1; done; }`
+
+  it('waits for a named address, follows it, and keeps its name', async () => {
+    const output = await runIsolated(`${prelude}
+      ip link add e type veth peer name f; ip link set e up; ip link set f up
+      start() { rdb start --data-dir a --background --insecure "$@"; }
+      start --listen 10.9.0.1:7400 2>&1 | grep -o ERR_ADDRESS_UNAVAILABLE
+      ip addr add 10.9.0.1/24 dev e
+      start --name first --listen 10.9.0.1:7400 > /dev/null
+      cut a; ip addr flush dev e
+      rdb restart --data-dir a
+      for host in 10.9.0.1 10.9.0.7; do
+        ip addr flush dev e; ip addr add $host/24 dev e
+        await grep $host:7400 a/node.json
+        (exec 3<> /dev/tcp/$host/7400)
+      done
+      cut a; start`)
+    expect(output).toMatch(/^ERR_ADDRESS_UNAVAILABLE\nfirst was stopped, .*\nfirst runs in/)
+  })
+
+  it('lists a member that stays away as failed, until it is removed', async () => {
+    const output = await runIsolated(`${prelude}
+      reboot() { cut a; rdb restart --data-dir a > /dev/null; rdb members --data-dir a --json; }
+      rdb start --data-dir a --background > /dev/null
+      rdb start --data-dir b --name lost --seed 127.0.0.1:7400 --background > /dev/null
+      await grep envelope a/member-records.json
+      cut b; reboot
+      rdb members:force-leave lost --data-dir a
+      reboot`)
+    expect(output.match(/(?<="state": ")\w+|is removed/g)).toEqual([
+      'alive',
+      'failed',
+      'is removed',
+      'alive',
+    ])
+  })
+})

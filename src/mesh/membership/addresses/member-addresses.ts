@@ -30,7 +30,7 @@ const ownHostsAgeMsMax = 5_000
 
 export interface MemberAddressesDeps {
   readonly datagrams: Pick<Datagrams, 'local' | 'setPeer' | 'removePeer'>
-  readonly mesh: Pick<Mesh, 'setMembers' | 'remoteEnds' | 'findListener'>
+  readonly mesh: Pick<Mesh, 'setMembers' | 'remoteEnds' | 'findListener' | 'replaceStalled'>
   readonly hostAddresses: () => readonly HostAddress[]
   /** Called when a member is found to listen at another address than before. */
   readonly onReached: (address: HostPort) => void
@@ -92,7 +92,9 @@ export class MemberAddresses {
     const { peerId } = record
     const former = this.#entries.get(peerId)
     // A member that has restarted may have moved.
-    const kept = former?.record.datagramEpoch === record.datagramEpoch ? former : undefined
+    const isSameRun = former?.record.datagramEpoch === record.datagramEpoch
+    const hasLostAddress = isSameRun && lacksAddressOf(former.record, record)
+    const kept = isSameRun && !hasLostAddress ? former : undefined
     const announced = former?.record === record ? former.announced : announcedIn(record)
     const entry: Entry = {
       routes: routesOf(announced, NO_EVIDENCE, this.#local),
@@ -109,6 +111,15 @@ export class MemberAddresses {
     this.#route(entry, this.#deps.mesh.remoteEnds(peerId))
     this.#isMeshOutdated ||=
       former?.hasLeft !== hasLeft || former.multiaddrs.join() !== entry.multiaddrs.join()
+    if (hasLostAddress && !hasLeft) background(this.reconnect(peerId))
+  }
+
+  /** Replaces the connections to a member that a change of address has left without an answer. */
+  async reconnect(peerId: string): Promise<void> {
+    const { mesh, log } = this.#deps
+    await mesh.replaceStalled(peerId).catch((error: unknown) => {
+      log.debug({ peerId, err: error }, 'a connection over a lost address could not be replaced')
+    })
   }
 
   /** Catches up with the member table, which also changes without events, and updates the mesh. */
@@ -218,6 +229,14 @@ export class MemberAddresses {
       this.#ownHosts = { hosts: new Set(hostAddresses().map(({ host }) => host)), readMs }
     return this.#ownHosts.hosts
   }
+}
+
+/** Whether an address of the earlier record is gone. A DNS name may have got another address. */
+function lacksAddressOf(before: MemberRecord, after: MemberRecord): boolean {
+  return (
+    before.tcpMultiaddrs.some((address) => !after.tcpMultiaddrs.includes(address)) ||
+    (after.tcpMultiaddrs.length === 1 && before.udpHost !== after.udpHost)
+  )
 }
 
 function announcedIn({ tcpMultiaddrs, udpHost, udpPort }: MemberRecord): Announced {

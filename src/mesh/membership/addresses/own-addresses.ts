@@ -19,7 +19,7 @@ export interface OwnAddressesDeps {
 
 export class OwnAddresses {
   readonly #deps: OwnAddressesDeps
-  /** The address changes once at most, so that members on two networks cannot make it flap. */
+  /** The address is corrected only once, so that members on two networks cannot make it flap. */
   #isSettled: boolean
 
   constructor(deps: OwnAddressesDeps) {
@@ -30,6 +30,11 @@ export class OwnAddresses {
   /** A member listens at this address. */
   handleReached(address: HostPort): void {
     if (!this.#isSettled) background(this.#settle(address))
+  }
+
+  /** The host has lost the first address, so the next member that is reached shows it anew. */
+  handleMoved(): void {
+    this.#isSettled = !this.#deps.mesh.announcesEveryAddress
   }
 
   stop(): void {

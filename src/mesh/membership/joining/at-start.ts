@@ -2,13 +2,14 @@
  * Joins at the start of a node, before its sockets open: redeems the invitation, which brings the
  * cluster keys, and chooses the address to listen on.
  */
-import { networkInterfaces } from 'node:os'
+import { firstHost } from '../../transport/address-watch.ts'
+import { followListenHost, type HostChoice } from '../../transport/named-address.ts'
 import { type Joined, type JoinedRoute, readJoined, writeJoined } from './joined-file.ts'
 import { loadKeyring, saveKeyring } from '../keys/keyring-file.ts'
 import { hostPort, parseAddress } from '../../transport/libp2p/connections/address.ts'
 import { invitationId } from '../../transport/libp2p/handshake/invitations.ts'
 import type { MeshOptions } from '../../transport/libp2p/network.ts'
-import { ownAddressTowards } from '../../transport/udp/own-address.ts'
+import { isOwnAddress, ownAddressTowards } from '../../transport/udp/own-address.ts'
 import type { Log } from '../../../base/log.ts'
 import { keyFingerprint } from '../../transport/cluster.ts'
 import { type InvitationText, isInvitation } from './wire/invitation.ts'
@@ -37,6 +38,8 @@ interface StartDeps {
 interface JoinedStart {
   /** The address to listen on, which the joined node can reach. */
   readonly listen: TransportOptions['listen']
+  /** Chooses the address anew when the network changes. Null if the address is fixed. */
+  readonly chooseHost: HostChoice | null
   /** Null when this node joins through its seeds alone. */
   readonly target: JoinTarget | null
 }
@@ -48,48 +51,62 @@ interface JoinedStart {
 export async function joinAtStart(deps: StartDeps): Promise<JoinedStart> {
   const target = await targetAtStart(deps)
   const { listen, isListenGiven } = deps.options
-  const host = isListenGiven ? null : await hostToListenOn(target, deps)
-  return { listen: host === null ? listen : { ...listen, host }, target }
+  const { dataDir, log } = deps
+  const route = isListenGiven ? null : await routeAtStart(target, deps)
+  const chooseHost =
+    route === null
+      ? await followListenHost(listen.host, { flag: '--listen', dataDir, log })
+      : followRoute(route, deps)
+  const host = await firstHost(route?.host ?? listen.host, chooseHost, log)
+  return { listen: { ...listen, host }, chooseHost, target }
 }
 
 /**
- * Returns the address of this host at which the joined node reaches it, and remembers it for starts
- * without `--join`. Null if the node has not joined another host.
+ * Returns the route to the joined node, or that of an earlier start. Its host is loopback if there
+ * has never been a route. Null if the node has not joined another host.
  */
-async function hostToListenOn(target: JoinTarget | null, deps: StartDeps): Promise<string | null> {
-  const { dataDir, log } = deps
-  const joined = await readJoined(dataDir)
-  const route = (await routeTowards(target?.addresses[0])) ?? (await keptRoute(joined.route, deps))
-  if (route === null) return null
-  const { host, towards } = route
-  if (host !== joined.route?.host || towards !== joined.route.towards)
-    await writeJoined(dataDir, { ...joined, route }).catch((error: unknown) => {
-      log.warn({ err: error }, `${host} was not saved; the next start needs --join or --listen`)
-    })
-  log.info(
-    { host, address: towards },
-    `listens on ${host}, where ${endpointOf(towards)?.host ?? towards} reaches this node; set --listen for another address`,
+async function routeAtStart(
+  target: JoinTarget | null,
+  { options, dataDir }: StartDeps,
+): Promise<JoinedRoute | null> {
+  const { route: kept } = await readJoined(dataDir)
+  const towards = target?.addresses[0]
+  const found = await routeTowards(towards)
+  // A node whose keyring was taken away has left its mesh, and may listen only on loopback.
+  if (!options.insecure && (await loadKeyring(dataDir)).keys.length === 0) return found
+  // The first address of an invitation need not be the one that answered.
+  const isKept = kept !== null && target?.addresses.includes(kept.towards) === true
+  const isRemote = towards !== undefined && !isLoopback(endpointOf(towards)?.host ?? '')
+  return (
+    (isKept ? kept : found) ?? kept ?? (isRemote ? { host: options.listen.host, towards } : null)
   )
-  return host
 }
 
-/** Returns the route of an earlier start, with a new address if the host has lost the old one. */
-async function keptRoute(
-  route: JoinedRoute | null,
-  { options, dataDir, log }: StartDeps,
-): Promise<JoinedRoute | null> {
-  if (route === null) return null
-  // A node whose keyring was taken away has left its mesh, and may listen only on loopback.
-  if (!options.insecure && (await loadKeyring(dataDir)).keys.length === 0) return null
-  const own = Object.values(networkInterfaces()).flatMap((addresses) => addresses ?? [])
-  if (own.some(({ address }) => address === route.host)) return route
-  const moved = await routeTowards(route.towards)
-  if (moved === null)
-    log.warn(
-      { ...route, nextStep: 'Run rdb restart when the network is up, or set --listen.' },
-      `this host no longer has the address ${route.host} and no route to its mesh, so the node listens only on loopback`,
+/**
+ * Chooses the address of this host at which the joined node reaches it, and remembers it for starts
+ * without `--join`.
+ */
+function followRoute(first: JoinedRoute, { dataDir, log }: StartDeps): HostChoice {
+  const { towards } = first
+  let chosen: string | null = null
+  return async () => {
+    const last = chosen ?? first.host
+    const host = (await routeTowards(towards))?.host ?? ((await isOwnAddress(last)) ? last : null)
+    if (host === null || host === chosen || isLoopback(host)) return host
+    chosen = host
+    const joined = await readJoined(dataDir)
+    if (host !== joined.route?.host || towards !== joined.route.towards)
+      await writeJoined(dataDir, { ...joined, route: { host, towards } }).catch(
+        (error: unknown) => {
+          log.warn({ err: error }, `${host} was not saved; the next start needs --join or --listen`)
+        },
+      )
+    log.info(
+      { host, address: towards },
+      `listens on ${host}, where ${endpointOf(towards)?.host ?? towards} reaches this node; set --listen for another address`,
     )
-  return moved
+    return host
+  }
 }
 
 /** Returns null without an address, without a route to it, or if it is on this host's loopback. */

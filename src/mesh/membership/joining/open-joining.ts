@@ -58,7 +58,9 @@ export function openJoining(deps: JoiningDeps, closers: Closers): Joining {
     keyring: keys,
     seeds,
     sync: (peerId) => driver.sync(peerId),
-    ownHost: datagrams.local.host,
+    get ownHost() {
+      return datagrams.local.host
+    },
     nameOf,
     aliveCount: () => members.aliveCount,
   })

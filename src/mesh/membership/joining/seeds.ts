@@ -142,6 +142,13 @@ export class Seeds {
     this.#armAloneCheck()
   }
 
+  /** This node has a new address. If it is alone, it retries without waiting out its backoff. */
+  handleMoved(): void {
+    if (this.#retry === null || this.#deps.aliveCount() > 0) return
+    this.#failedRounds = 0
+    this.#armRetry()
+  }
+
   stop(): void {
     this.#stop.abort()
     this.#retry?.cancel()
@@ -180,6 +187,7 @@ export class Seeds {
         ? Math.min(retryMsMax, firstRetryMs * 2 ** Math.min(16, this.#failedRounds))
         : Math.min(visitPauseMsMax, retryMsMax * (1 + others))
     this.#isRetrySlow = others > 0
+    this.#retry?.cancel()
     this.#retry = clock.setTimer(jittered(random, pauseMs), () => {
       this.#isRetrySlow = false
       if (this.#stop.signal.aborted) return
@@ -208,7 +216,6 @@ export class Seeds {
     if (this.#deps.aliveCount() > 0) return
     if (this.#isRetrySlow) {
       // The node has lost its last peer, and must not wait out a pause of up to an hour.
-      this.#retry?.cancel()
       this.#failedRounds = 0
       this.#armRetry()
     }

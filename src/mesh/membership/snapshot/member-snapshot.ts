@@ -128,6 +128,13 @@ export class SnapshotWriter {
     this.#arm(Math.max(this.#deps.clock.nowMs(), this.#lastCheckMs + settleMs))
   }
 
+  /** Writes a change now, and waits for the disk. */
+  async flush(): Promise<void> {
+    await this.#writing
+    if (!this.#closed) this.#writeIfChanged()
+    await this.#writing
+  }
+
   /** Writes the current state, then nothing more. */
   async close(): Promise<void> {
     this.#closed = true

@@ -169,6 +169,15 @@ export class Mesh implements PeerStreams {
     return first === host
   }
 
+  /** Listens on the same port of another address. If that fails, the old listener stays. */
+  async moveTo(host: string): Promise<void> {
+    if (this.#phase !== 'started') throw notRunning()
+    const address = tcpMultiaddr(host, this.#port)
+    const { network } = this.#deps
+    if (network.getMultiaddrs().some((one) => hostPort(one)?.host === host)) return
+    await network.services.listener.moveTo(address)
+  }
+
   #announced(): string[] {
     const { options, network } = this.#deps
     const { announce = [], host } = options

@@ -19,6 +19,7 @@ import { silentLogger } from './silent-logger.ts'
 import { closeWithMuxer } from './transport/close-with-muxer.ts'
 import { joinWrites } from './transport/joined-writes.ts'
 import { keepAlive } from './transport/keep-alive.ts'
+import { type ListenerMover, listenerMover } from './transport/move-listener.ts'
 import { readLengthsQuietly } from './transport/noise-lengths.ts'
 import { PendingShare } from './transport/pending-share.ts'
 import { thinWindowUpdates } from './transport/thin-window-updates.ts'
@@ -29,7 +30,7 @@ import type { Log } from '../../../base/log.ts'
 import type { MeshCounters } from './counters.ts'
 import type { Encrypters } from './handshake/encrypters.ts'
 
-type Services = { identify: Identify; gossip?: GossipSub }
+type Services = { identify: Identify; listener: ListenerMover; gossip?: GossipSub }
 export type Network = Libp2p<Services>
 
 /** Maximum addresses of one peer that a dial tries. */
@@ -158,6 +159,7 @@ export async function createNetwork(
     ...(options.metrics === undefined ? {} : { metrics: options.metrics }),
     services: {
       identify: identify({ timeout: limits.openTimeoutMs, maxObservedAddresses: 1 }),
+      listener: listenerMover,
       ...(isClient ? {} : { gossip: createGossipService() }),
     },
   })

@@ -5,7 +5,13 @@ import { once } from 'node:events'
 import { isIP } from 'node:net'
 import { MeshError } from '../../../base/errors.ts'
 import type { Clock } from '../../../base/time/clock.ts'
-import type { DatagramCounters, DatagramHandler, DatagramPeer, Datagrams } from '../datagrams.ts'
+import type {
+  DatagramCounters,
+  DatagramHandler,
+  DatagramPeer,
+  Datagrams,
+  MovableDatagrams,
+} from '../datagrams.ts'
 import { listenError } from '../../../base/streams/listen-error.ts'
 import type { TrafficMeter } from '../traffic-meter.ts'
 import { payloadBytesMax } from './datagram-header.ts'
@@ -39,7 +45,7 @@ const receiveBufferBytes = 1 << 20
  * Opens the socket and creates the datagram keys of this start.
  * @throws MeshError ERR_PORT_BUSY, ERR_ADDRESS_UNAVAILABLE
  */
-export async function openDatagrams(options: OpenDatagramsOptions): Promise<Datagrams> {
+export async function openDatagrams(options: OpenDatagramsOptions): Promise<MovableDatagrams> {
   const local = createLocalKeys({
     peerId: options.peerId,
     epoch: nextEpoch(options.clock.wallMs()),
@@ -98,12 +104,12 @@ async function bindSocket(host: string, port: number): Promise<Socket> {
   }
 }
 
-class UdpDatagrams implements Datagrams {
-  readonly local: Datagrams['local']
+class UdpDatagrams implements MovableDatagrams {
+  local: Datagrams['local']
   readonly payloadBytesMax = payloadBytesMax
-  readonly #socket: Socket
+  #socket: Socket
   readonly #sealing: Sealing
-  readonly #isIpv6: boolean
+  #isIpv6 = false
   readonly #traffic: TrafficMeter | undefined
   #handler: DatagramHandler = () => false
   #closed: Promise<void> | null = null
@@ -128,12 +134,28 @@ class UdpDatagrams implements Datagrams {
   } satisfies DatagramCounters
 
   constructor(socket: Socket, keys: LocalKeys, sealing: Sealing, traffic?: TrafficMeter) {
-    const { address, port, family } = socket.address()
+    const { address, port } = socket.address()
     this.local = { host: address, port, publicKey: keys.publicKey, epoch: keys.epoch }
     this.#socket = socket
     this.#sealing = sealing
     this.#traffic = traffic
-    this.#isIpv6 = family === 'IPv6'
+    this.#use(socket)
+  }
+
+  async moveTo(host: string): Promise<void> {
+    const socket = await bindSocket(host, this.local.port)
+    if (this.#closed !== null) {
+      socket.close()
+      return
+    }
+    this.#socket.close()
+    this.#socket = socket
+    this.local = { ...this.local, host: socket.address().address }
+    this.#use(socket)
+  }
+
+  #use(socket: Socket): void {
+    this.#isIpv6 = socket.address().family === 'IPv6'
     socket.on(
       'message',
       guarded((datagram, source) => this.#receive(datagram, source)),

@@ -22,3 +22,20 @@ export async function ownAddressTowards(host: string, port: number): Promise<str
     socket?.close()
   }
 }
+
+/**
+ * Asks the system whether a socket can listen on an IP address. The list of interfaces omits those
+ * without a carrier, and includes IPv6 addresses that are not usable yet.
+ */
+export async function isOwnAddress(host: string): Promise<boolean> {
+  const socket = createSocket(isIPv6(host) ? 'udp6' : 'udp4')
+  try {
+    await once(socket.bind({ address: host, port: 0, exclusive: true }), 'listening')
+    return true
+  } catch (error) {
+    // Other errors say nothing about the address, and the listener reports them.
+    return (error as NodeJS.ErrnoException).code !== 'EADDRNOTAVAIL'
+  } finally {
+    socket.close()
+  }
+}

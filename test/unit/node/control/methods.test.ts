@@ -43,6 +43,7 @@ function setUp(members: readonly MemberView[] = [], isInMesh = true) {
         paths: () => [],
         askMesh: () => Promise.resolve({ answered: 1, silent: [], degraded: [], omitted: 0 }),
       },
+      save: () => Promise.resolve(),
       driver: {
         removeMember: (peerId: string) => {
           if (isInMesh) removed.push(peerId)

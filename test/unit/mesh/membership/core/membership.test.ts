@@ -446,7 +446,7 @@ describe('push-pull sync', () => {
     ])
   })
 
-  it('unknown dead members become silent tombstones without an event', () => {
+  it('unknown dead members become tombstones without an event', () => {
     const machine = createAlive(['a'])
     const effects = machine.handleSync(1, {
       from: 'a',
@@ -470,7 +470,11 @@ describe('push-pull sync', () => {
         }),
       ),
     ).toEqual([])
-    expect(offeredBy(machine).map((entry) => entry.signed.record.peerId)).toEqual(['self', 'a'])
+    expect(offeredBy(machine).map((entry) => entry.signed.record.peerId)).toEqual([
+      'self',
+      'a',
+      'dead',
+    ])
   })
 
   it('a node that syncs while it is considered failed is notified at once', () => {

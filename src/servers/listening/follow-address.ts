@@ -1,0 +1,54 @@
+/** Opens the port of a server, and moves it when its address comes late or is replaced. */
+import { once } from 'node:events'
+import { Server } from 'node:net'
+import type { HostPort } from '../../base/options/values.ts'
+import type { Clock } from '../../base/time/clock.ts'
+import { AddressWatch, firstHost } from '../../mesh/transport/address-watch.ts'
+import { followListenHost } from '../../mesh/transport/named-address.ts'
+import { type ListenDeps, listenForClients } from './listen.ts'
+
+interface FollowDeps extends ListenDeps {
+  readonly server: Server
+  readonly node: {
+    readonly dataDir: string
+    readonly clock: Clock
+    onClose(name: string, close: () => Promise<void>): void
+  }
+  /** Called with the first address and with each later one. */
+  announce(address: HostPort): Promise<void>
+}
+
+/** @throws MeshError ERR_PORT_BUSY, ERR_ADDRESS_UNAVAILABLE */
+export async function listenAndFollow(deps: FollowDeps): Promise<void> {
+  const { listen, flag, server, serverName, node, log, announce } = deps
+  const { dataDir, clock } = node
+  const choose =
+    listen === 'auto' ? null : await followListenHost(listen.host, { flag, dataDir, log })
+  if (listen === 'auto' || choose === null) return await announce(await listenForClients(deps))
+  const first = { ...listen, host: await firstHost(listen.host, choose, log) }
+  let bound = await listenForClients({ ...deps, listen: first })
+  let isClosed = false
+  /** True from the close of the old port until the new one is open. */
+  let isMoving = false
+  const check = async (): Promise<boolean> => {
+    const host = await choose()
+    if (host === null) return false
+    if (isClosed || (!isMoving && (host === bound.host || !server.listening))) return true
+    isMoving = true
+    // The close() of an HTTP server would also end its idle connections.
+    if (server.listening) Server.prototype.close.call(server)
+    await once(server.listen({ ...bound, host }), 'listening')
+    isMoving = false
+    bound = { ...bound, host }
+    await announce(bound)
+    return true
+  }
+  const watch = new AddressWatch({ check, clock, log })
+  node.onClose(`address of ${serverName}`, () => {
+    isClosed = true
+    watch.stop()
+    return Promise.resolve()
+  })
+  await announce(bound)
+  watch.start()
+}
