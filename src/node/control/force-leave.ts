@@ -10,7 +10,7 @@ export const forceLeaveMethod = method(
   { member: memberName },
   async (deps: Deps, { member }): Promise<ForceLeaveView> => {
     const voter = departedVoter(deps, member)
-    if (voter === undefined) return forceLeave(deps, member)
+    if (voter === undefined) return await forceLeave(deps, member)
     await deps.coordination.removeVoter(voter.peerId)
     return { ...voter, wasGone: false }
   },
@@ -21,7 +21,9 @@ export const forceLeaveMethod = method(
  * then, but the group still counts on it.
  */
 function departedVoter({ coordination, membership, memberViews }: Deps, text: string) {
-  const others = memberViews.list().filter((one) => one.state !== 'left' || one.removedBy !== null)
+  const others = memberViews
+    .list({ withRemoved: true })
+    .filter((one) => one.state !== 'left' || one.removedBy !== null)
   if (others.some(({ name, state }) => name === text && state !== 'left')) return undefined
   return coordination.group.belonging.group?.voters
     .filter((peerId) => !others.some(({ record }) => record.peerId === peerId))

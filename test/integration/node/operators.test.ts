@@ -263,7 +263,7 @@ describe('operators', () => {
         [],
       )
       expect((await own.rdb(['reachability'])).stdout).toContain(
-        `db4 sends datagrams, but does not answer those of db1. Open port ${proxy.port}/udp on db4 for db1.\n`,
+        'db4 does not answer at 127.0.0.1:',
       )
       expect((await own.rdb(['members'])).stdout).toMatch(/db4 .* does not hear this node +│\n/)
       // On a busy host db4 may be suspected first, and that is the news then.

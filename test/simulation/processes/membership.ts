@@ -67,6 +67,9 @@ export class SimulatedMembership {
           return { record: own(), envelope }
         },
         selfState: 'alive',
+        get hasHeardOfMembers() {
+          return members.size > 0
+        },
         get aliveCount() {
           return members.size
         },

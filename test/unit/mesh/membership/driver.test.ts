@@ -84,6 +84,7 @@ class Node {
             this.wanted.push(members.map(({ peerId }) => peerId))
           },
           remoteEnds: () => ({}),
+          replaceStalled: () => Promise.resolve(),
           findListener: () => Promise.resolve(null),
         },
         hostAddresses: () => [],

@@ -16,7 +16,7 @@ it('checks after a change, until a check succeeds, and every 30 s', async () => 
   const checksIn = async (seconds: number): Promise<number> => {
     const before = check.mock.calls.length
     for (let second = 0; second < seconds; second++) {
-      await clock.advance(1_000)
+      clock.advance(1_000)
       await turn()
     }
     return check.mock.calls.length - before

@@ -45,7 +45,7 @@ export class TableMerge {
   }
 
   apply(nowMs: number, from: string, entry: SyncEntry): void {
-    const { table, selfId, counters, isJudging } = this.#deps.shared
+    const { table, selfId, isJudging } = this.#deps.shared
     const { signed, state, leave } = entry
     const { peerId, incarnation } = signed.record
     const isTombstone = state === 'failed' || state === 'left'

@@ -12,7 +12,7 @@ import { FakeMesh } from './fake-mesh.ts'
 
 const MANUAL = { ...SYNC, isAutomatic: false }
 const POLL = { type: 'poll', database: 'shop' } as const
-const memberWith = (record: object) => ({ signed: { record } })
+const memberWith = (record: object) => ({ signed: { record }, removedBy: null })
 const following = () => ({ follower: { shown: HELD, served: HELD, stalenessMs: 0, store: {} } })
 const copyAt = (peerId: string, state: string, system: string | null = '1') => ({
   peerId,
@@ -59,6 +59,7 @@ async function setUp(
   const members = {
     self: { record: { capacity: 3 } },
     aliveCount: others.length,
+    hasHeardOfMembers: others.length > 0,
     members: () => others.map(memberWith),
     member: (peerId: string) => (peerId === 'strong' ? memberWith({ capacity: 4 }) : undefined),
   }
