@@ -39,8 +39,11 @@ describe('rdb restart', () => {
       await delay(20)
     }
     await client.close()
-    expect(JSON.parse((await restart).stdout)).toMatchObject({ name: 'only', pid: before.pid })
     const after = await node.status()
+    // Without execve, the first process stays as the supervisor of a new one.
+    const { pid } = process.execve === undefined ? after : before
+    expect(JSON.parse((await restart).stdout)).toMatchObject({ name: 'only', pid })
+    expect(node.hasExited).toBe(false)
     expect(Date.now() - after.uptimeMs).toBeGreaterThan(startedMs + 100)
     expect(after.listen).toEqual(before.listen)
   })
