@@ -1,3 +1,4 @@
+import zlib from 'node:zlib'
 import { defineConfig } from 'vitest/config'
 
 /** Tests that measure the heap of their process, and so need one of their own. */
@@ -165,6 +166,10 @@ const releasedPure = ['commands', 'messages', 'settings'].map(
   (name) => `test/released/${name}.test.ts`,
 )
 
+/** These tests write samples with Zstandard, which the oldest supported Node lacks. */
+const beyondThisNode =
+  'zstdCompressSync' in zlib ? [] : ['test/integration/engines/files/{read,append}-text.test.ts']
+
 export default defineConfig({
   test: {
     pool: 'forks',
@@ -201,7 +206,7 @@ export default defineConfig({
             ...heapTests,
             ...replacingTests,
           ],
-          exclude: [...long, ...root, ...releasedPure],
+          exclude: [...long, ...root, ...releasedPure, ...beyondThisNode],
         },
       },
       {

@@ -2,6 +2,7 @@
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { callControlOnce } from '../../../src/base/control/control-client.ts'
+import type { GroupView } from '../../../src/coordination/views.ts'
 import type { ControlRequest } from '../../../test/support/control-requests.ts'
 import { addressOf } from '../addresses.ts'
 import { eventually } from '../copies/site.ts'
@@ -45,6 +46,10 @@ export class Site {
     await this.#startNew(first, '--listen 0.0.0.0:7400')
     await Promise.all(others.map((host) => this.join(host, first)))
     await first.run('rdb coordination:init')
+    await eventually('three voters', async () => {
+      const { voters } = await this.ask<GroupView>(first, { method: 'coordination-status' })
+      if (voters.length < HOSTS.length) throw new Error(`there are ${voters.length}`)
+    })
     await first.run(`rdb db:create ${DATABASE} --failover auto --sync 1`)
     await Promise.all(others.map((host) => host.run(`rdb db:follow ${DATABASE}`)))
     for (const sql of SCHEMA.split(';')) await first.run(`rdb db:query ${DATABASE} '${sql}'`)
