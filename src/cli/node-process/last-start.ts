@@ -4,6 +4,7 @@ import { MeshError } from '../../base/errors.ts'
 import { OPTION_TABLE } from '../../node/config/table.ts'
 import { readStartFile } from '../../node/restarts/start-file.ts'
 import type { DetachedStart } from './daemon.ts'
+import { savedVariables } from './start-file.ts'
 
 /**
  * Returns the command line, working directory and environment of the last start.
@@ -38,7 +39,11 @@ export async function lastStart(
     throw new MeshError('ERR_CANNOT_RESTART', `the node last ran in ${last.cwd}, which is gone`, {
       nextStep: `Create or mount that folder, or run rdb start --data-dir ${dataDir} with the options of the node.`,
     })
-  const others = Object.entries(env).filter(([name]) => !name.startsWith('REEDBASE_'))
+  // A variable such as PGPORT in the caller's shell must not lead the node to another server.
+  const settled = last.isEnvComplete === true ? savedVariables : []
+  const others = Object.entries(env).filter(
+    ([name]) => !name.startsWith('REEDBASE_') && !settled.includes(name),
+  )
   const withheld = needed.map(variableOf).map((name) => [name, env[name]] as const)
   return {
     args: last.args.filter((arg) => !arg.startsWith('--data-dir=')),

@@ -11,7 +11,7 @@ export const readyMessage = 'ready'
 /** Options with URLs that may hold a token. They are not saved. */
 const withheldKeys: ReadonlySet<string> = new Set(['alerts.webhook', 'traces.endpoint'])
 /** Variables without secrets that decide which server a node reaches, and how it answers. */
-const savedVariables: readonly string[] = [
+export const savedVariables: readonly string[] = [
   CONFIG_ENV,
   ...`TZ NODE_EXTRA_CA_CERTS PGAPPNAME PGCHANNELBINDING PGCONNECT_TIMEOUT PGDATABASE PGHOST
     PGHOSTADDR PGLOADBALANCEHOSTS PGOPTIONS PGPASSFILE PGPORT PGREQUIREAUTH PGREQUIREPEER
@@ -60,6 +60,7 @@ export function startFileOf(
     env: saved,
     withheld,
     logFile: logFileOf(dataDir),
+    isEnvComplete: true,
     ...(defaultName === undefined ? {} : { defaultName }),
     ...(env['SYSTEMD_EXEC_PID'] === String(process.pid) ? { isService: true } : {}),
   }

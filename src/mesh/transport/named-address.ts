@@ -86,6 +86,18 @@ function neighboursOf(named: string, addresses: readonly HostAddress[]): string[
   })
 }
 
+/** Stores the port that has replaced a taken default port. With null, returns the stored one. */
+export async function rememberedPort(
+  defaultPort: number,
+  chosen: number | null,
+  deps: Omit<NamedDeps, 'flag'>,
+): Promise<number | null> {
+  const found = chosen === null ? null : [String(chosen)]
+  const stored = await remembered(String(defaultPort), found, { ...deps, flag: 'port' })
+  const port = Number(stored?.[0])
+  return Number.isInteger(port) && port > 0 && port < 65_536 ? port : null
+}
+
 /** Stores the addresses found for an option's value. Without any, returns the stored ones. */
 async function remembered(
   named: string,

@@ -13,6 +13,7 @@ import { MESH_LIMITS } from './libp2p/limits.ts'
 import { createMesh, type Mesh } from './libp2p/mesh.ts'
 import type { MeshOptions } from './libp2p/network.ts'
 import { readRestartNote } from '../../base/local/restart-note.ts'
+import { rememberedPort } from './named-address.ts'
 import { TrafficMeter } from './traffic-meter.ts'
 import { openDatagrams } from './udp/datagrams.ts'
 import type { Random } from '../../base/core/random.ts'
@@ -51,12 +52,16 @@ export async function openSockets(options: SocketOptions, deps: SocketDeps): Pro
   const { host, port } = options.listen
   checkExposure(options, deps.clusterKeys.length)
   const former = await readRestartNote(deps.dataDir)
-  const ports = portsToTry(options, former?.meshPort ?? null)
+  // Nodes of one host that swapped their ports at a reboot would not find each other.
+  const keepsPort = !options.isListenGiven && port !== 0 && isLoopback(host)
+  const keptPort = keepsPort ? await rememberedPort(port, null, deps) : null
+  const ports = portsToTry(options, former?.meshPort ?? keptPort)
   for (let index = 0; ; index++) {
     try {
       const sockets = await openPair(options, deps, ports[index] as number)
       const chosen = sockets.datagrams.local.port
-      if (port !== 0 && chosen !== port)
+      if (keepsPort && chosen !== (keptPort ?? port)) await rememberedPort(port, chosen, deps)
+      if (port !== 0 && chosen !== port && chosen !== keptPort)
         deps.log.info(
           { port, chosen },
           `Port ${port} is taken, so this node uses ${chosen}; --listen ${host}:PORT names another`,

@@ -25,6 +25,8 @@ export interface StartFile {
   readonly defaultName?: string
   /** Set if systemd started the process. */
   readonly isService?: true
+  /** Set if `env` also covers the time zone and libpq's variables. Earlier versions omit them. */
+  readonly isEnvComplete?: true
 }
 
 /** @throws MeshError ERR_DATA_DIR_UNUSABLE */
@@ -52,6 +54,7 @@ function asStartFile({
   logFile,
   defaultName,
   isService,
+  isEnvComplete,
 }: Fields): StartFile | null {
   return areTexts(args) &&
     areTexts(withheld) &&
@@ -69,6 +72,7 @@ function asStartFile({
         logFile,
         ...(defaultName === undefined ? {} : { defaultName }),
         ...(isService === true ? { isService } : {}),
+        ...(isEnvComplete === true ? { isEnvComplete } : {}),
       }
     : null
 }

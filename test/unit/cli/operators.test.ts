@@ -383,7 +383,7 @@ describe('members:force-leave', () => {
     expect(process.requests).toEqual([{ method: 'force-leave', member: 'db3' }])
     const again = new FakeProcess({ control: () => ({ peerId: 'c', name: 'db3', wasGone: true }) })
     expect((await again.run('members:force-leave', 'db3')).stdout).toBe(
-      'db3 was already removed.\n',
+      'db3 has left, or was already removed.\n',
     )
     expect(await new FakeProcess().run('members:force-leave')).toMatchObject({ code: 2 })
   })

@@ -86,7 +86,7 @@ async function examine(node: LocalNode, flags: Flags, context: CliContext): Prom
       : await startFindings({ ...options, dataDir }, { isRunning: state.isAnswering })),
     ...(state.isAnswering
       ? [
-          ...(await meshFindings(node.at(dataDir))),
+          ...(await meshFindings(node.at(dataDir), options)),
           ...(await servedTableFindings(node.at(dataDir), options?.databases ?? [])),
         ]
       : options === null
@@ -211,7 +211,7 @@ async function loadConfiguration(
   }
 }
 
-async function meshFindings(node: LocalNode): Promise<Finding[]> {
+async function meshFindings(node: LocalNode, options: NodeOptions | null): Promise<Finding[]> {
   const checks = await import('./mesh-checks.ts')
   let answers: MeshAnswers
   try {
@@ -227,7 +227,10 @@ async function meshFindings(node: LocalNode): Promise<Finding[]> {
     if (!(error instanceof MeshError) || node.signal.aborted) throw error
     return [fail('node', error.message, error.nextStep)]
   }
-  return checks.meshFindings(answers, { version: versionText(softwareVersion, softwareBuild) })
+  const { lostAddressFinding } = await import('./network-checks.ts')
+  const lost = options && (await lostAddressFinding(options.listen, answers.status.listen.udp))
+  const version = versionText(softwareVersion, softwareBuild)
+  return [...(lost === null ? [] : [lost]), ...checks.meshFindings(answers, { version })]
 }
 
 function reportText({ findings, counts }: Report, output: TextOutput): string {

@@ -4,11 +4,11 @@ import { lookup } from 'node:dns/promises'
 import { once } from 'node:events'
 import { type AddressInfo, createServer, isIPv6, type Server } from 'node:net'
 import { connectOnce } from '../../../base/streams/connect-once.ts'
-import { ownAddressTowards } from '../../../mesh/transport/udp/own-address.ts'
+import { isOwnAddress, ownAddressTowards } from '../../../mesh/transport/udp/own-address.ts'
 import { MeshError } from '../../../base/errors.ts'
 import type { NodeOptions } from '../../../node/config/options.ts'
 import { type HostPort, writeHostPort } from '../../../base/options/values.ts'
-import { isLoopback } from '../../../mesh/transport/host-addresses.ts'
+import { isLoopback, isWildcard } from '../../../mesh/transport/host-addresses.ts'
 import { fail, type Finding, ok, warn } from './finding.ts'
 
 const dialMs = 2_000
@@ -26,6 +26,22 @@ export async function networkFindings(options: NodeOptions): Promise<Finding[]> 
     await loopbackFinding(options),
     ...(await seedFindings(seeds, (seed) => handshakeWithSeed(seed, options))),
   ].filter((finding) => finding !== null)
+}
+
+/**
+ * Finds a running node whose host has neither its configured address nor a replacement.
+ * @param bound the `host:port` on which the node listens now
+ */
+export async function lostAddressFinding(listen: HostPort, bound: string): Promise<Finding | null> {
+  if (isLoopback(listen.host) || isWildcard(listen.host)) return null
+  const host = bound.replace(/^\[|\]?:\d+$/g, '')
+  if ((await isOwnAddress(listen.host)) || (!isLoopback(host) && (await isOwnAddress(host))))
+    return null
+  return warn(
+    'ports',
+    `this host does not have the address ${listen.host}, so no other host reaches the node`,
+    `Bring that address back, or listen on every address: rdb restart --listen 0.0.0.0:${listen.port}`,
+  )
 }
 
 /**

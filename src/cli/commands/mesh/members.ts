@@ -53,7 +53,7 @@ export function configureForceLeave(command: Command, context: CliContext): void
     look: (node, _flags: ViewFlags, member: string) => node.ask('force-leave', { member }),
     text: ({ name, wasGone }) =>
       wasGone
-        ? `${name} was already removed.\n`
+        ? `${name} has left, or was already removed.\n`
         : `${name} is removed. Every member learns of it within moments.\n`,
   })
 }

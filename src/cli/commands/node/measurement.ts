@@ -45,7 +45,10 @@ export function configureMeasureRestart(command: Command, context: CliContext): 
     notes: `Stops the node like rdb leave and starts it in the background, in the same folder and with the flags and REEDBASE_… variables of its last start. A stopped node is only started. Addresses of webhooks and trace collectors are not saved, because they may hold secrets: set their variables again or put them into the configuration file. Other variables, such as PGPASSWORD, are taken from this command.`,
     examples: ['rdb db:measure:restart', 'rdb db:measure:restart users_prod --timeout 1m'],
     run: async (node, flags: LeaveFlags & ViewFlags, database: string | undefined) => {
-      const start = await lastStart(node.dataDir, context.env)
+      const last = await lastStart(node.dataDir, context.env)
+      // Unlike rdb restart, this command passes on the caller's variables, such as PGHOST.
+      const own = Object.entries(context.env).filter(([name]) => !name.startsWith('REEDBASE_'))
+      const start = { ...last, env: { ...last.env, ...Object.fromEntries(own) } }
       const isJson = flags.json === true
       const stdout = isJson ? { ...context.stdout, write: () => Promise.resolve() } : context.stdout
       await node.onlineOrOffline<unknown>(

@@ -1,4 +1,5 @@
 /** Keeps the sockets and the member record of this node on the addresses that its host has. */
+import { isLoopback } from '../../transport/host-addresses.ts'
 import type { Log } from '../../../base/log.ts'
 import { writeHostPort } from '../../../base/options/values.ts'
 import type { MovableDatagrams } from '../../transport/datagrams.ts'
@@ -24,8 +25,15 @@ interface FollowHostDeps {
 export function followHost(deps: FollowHostDeps): () => Promise<boolean> {
   const { mesh, datagrams, chooseHost, advertised, record, onMoved, log } = deps
   let bound = deps.host
+  let isLost = false
   return async () => {
     const host = chooseHost === null ? bound : await chooseHost()
+    if (host === null && !isLost && !isLoopback(bound))
+      log.warn(
+        { host: bound, nextStep: 'Bring the address back, or follow the advice of rdb doctor.' },
+        `this host has lost the address ${bound}, so no other host reaches this node`,
+      )
+    isLost = host === null
     if (host === null) return false
     const hasMoved = host !== bound
     if (hasMoved) {

@@ -27,6 +27,7 @@ describe('startFileOf', () => {
         'REEDBASE_TRACES_ENDPOINT',
       ]) as string[],
       logFile: null,
+      isEnvComplete: true,
     })
     expect(JSON.stringify(start)).not.toMatch(/secret|token/)
   })

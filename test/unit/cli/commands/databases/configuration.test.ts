@@ -586,7 +586,7 @@ describe('db:measure:start', () => {
 describe('db:measure:restart', () => {
   const start = {
     args: ['--config=my.yaml', '--name=local1', `--data-dir=old`],
-    cwd: '/srv/app',
+    cwd: tmpdir(),
     env: { REEDBASE_RACK: 'r1' },
     withheld: [] as string[],
     logFile: null,
@@ -622,7 +622,7 @@ describe('db:measure:restart', () => {
     expect(starts).toMatchObject([
       {
         args: ['--config=my.yaml', '--name=local1', `--data-dir=${cwd}/.reedbase`],
-        cwd: '/srv/app',
+        cwd: tmpdir(),
       },
     ])
     expect(starts[0]?.env).toEqual({ REEDBASE_RACK: 'r1', PGPASSWORD: 'p' })
