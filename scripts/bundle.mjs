@@ -66,8 +66,8 @@ async function licensesOf(moduleIds) {
 }
 
 /**
- * Gives each module of a node that imports others on demand a function `preload`, which imports them
- * all, and lists those modules for `keepLibraryBuild`. Only the module itself can preload: Node
+ * Gives each module of a node that imports others on demand a function `preload`, which imports
+ * them all, and lists those modules for `keepLibraryBuild`. Only the module itself can: Node
  * looks for the file at the first import from each module, even if it has loaded that file before.
  */
 const preloading = {
@@ -113,7 +113,7 @@ const programs = await Promise.all([
   bundle('main', 'cli/main.js', [preloading]),
   ...Object.entries(CHILD_PROGRAMS).map(([name, path]) => bundle(name, path)),
 ])
-// main.js is the first chunk. Write it last, because commands take it as the sign of a whole bundle.
+// main.js is the first chunk. Write it last: commands take it as the sign of a whole bundle.
 const output = programs.flat().reverse()
 for (const chunk of output) await writeFile(join(out, chunk.fileName), inAscii(chunk))
 const moduleIds = output.flatMap(({ modules = {} }) => Object.keys(modules))

@@ -1,6 +1,6 @@
 /**
  * Hosts that need no root. Each boot has new namespaces for network, processes, mounts and the host
- * name, inside one user namespace that also holds the bridge. Only the host's folder outlasts a boot.
+ * name, inside one user namespace that also holds the bridge. Only its folder outlasts a boot.
  */
 import { type ChildProcess, execFile, spawn } from 'node:child_process'
 import { randomUUID } from 'node:crypto'
@@ -21,7 +21,7 @@ export interface CommandResult {
   readonly stderr: string
 }
 
-/** Starts a shell in a session of its own. It reads commands from a pipe, and so ends with the lab. */
+/** Starts a shell in a session of its own. It reads from a pipe, and so ends with the lab. */
 async function startShell(
   wrapper: readonly string[],
   env?: NodeJS.ProcessEnv,

@@ -1,4 +1,4 @@
-/** Decides whether the mesh is whole, and follows the advice of `rdb doctor` where that is allowed. */
+/** Decides whether the mesh is whole, and follows the advice of `rdb doctor` where allowed. */
 import type { Finding } from '../../../src/cli/commands/doctor/finding.ts'
 import type { GroupView } from '../../../src/coordination/views.ts'
 import type { NodesView } from '../../../src/databases/views.ts'

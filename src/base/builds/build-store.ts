@@ -1,7 +1,7 @@
 /**
  * A folder with copies of installations, which the nodes of one user share.
  *
- * Each process that runs from a copy has a file in the copy's folder `users`. A copy is deleted only
+ * Each process that runs from a copy has a file in its folder `users`. A copy is deleted only
  * after `rmdir` of that folder has succeeded, and a process joins only by creating its file there.
  * The file system orders the two, so no process loses its copy.
  */
