@@ -189,11 +189,17 @@ export async function openReplication(
     },
     leaveWrites: (isRestart) => {
       isStopping = true
-      const given = primaries().filter(isAutomatic)
-      if (given.length === 0) return null
-      const all = isRestart ? [] : given.map((replica) => lend(replica, false))
+      if (loaded === undefined && !primaries().some(isAutomatic)) return null
+      const given = new Set(primaries().filter(isAutomatic))
+      const all = replicas().map(async (replica) => {
+        // After the leave, a primary that has paused for this copy would wait for it in vain.
+        await (await handovers()).untilUnpaused(replica)
+        if (!primaries().includes(replica) || !isAutomatic(replica)) return
+        given.add(replica)
+        if (!isRestart) await lend(replica, false)
+      })
       return waitAtMost(clock, LEAVING_MS, Promise.all(all)).then(async () => {
-        await Promise.all(given.map(finishWrites))
+        await Promise.all([...given].map(finishWrites))
       })
     },
     isTakingBack: (database) => resuming.has(database),

@@ -47,6 +47,7 @@ function setUp(others: object[], own = {}) {
   const handovers = new Handovers(
     fake({
       membership: { self: A, mesh },
+      isStopping: () => false,
       databases: { get: () => ({ candidates: () => copies }) },
       peersOf: () => ({ copies: () => copies, mayTakeWrites, sourceInUse: () => null }),
       clock,

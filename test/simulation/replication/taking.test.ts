@@ -17,7 +17,7 @@ const ANSWERS = {
 }
 const UNDECIDED = { commit: { type: 'working' } }
 
-function setUp(script: Record<string, object> = {}) {
+function setUp(script: Record<string, object> = {}, stopsAt?: string) {
   const [disk, clock, log] = [new LoneDisk(), new DriverClock(), createRecordingLog()]
   const { store, contents } = fakeStore()
   const until = (holds: () => boolean, ms: number) => (holds() ? done() : pause(clock, ms))
@@ -43,8 +43,19 @@ function setUp(script: Record<string, object> = {}) {
   }
   const closing = new AbortController()
   const peers = { copies: () => copies, sourceInUse: () => null }
+  const isStopping = () => asked.some((question) => question.ask === stopsAt)
   const taking = new Taking(
-    fake({ replica, database: 'shop', self: B, peers, ask, signal: closing.signal, clock, log }),
+    fake({
+      replica,
+      database: 'shop',
+      self: B,
+      peers,
+      ask,
+      isStopping,
+      signal: closing.signal,
+      clock,
+      log,
+    }),
   )
   const repeat = async (isForced?: boolean) => {
     for (let isRepeat = false; !(await taking.take(isRepeat, isForced));) isRepeat = true
@@ -243,5 +254,26 @@ describe('a primary that has stepped aside', () => {
     const { clock, orders, taking, take } = besideFaultyPrimary()
     await clock.timed(taking.take(false))
     expect([await take(), orders.at(-1)]).toEqual([failure(30_000, /has not finished/), false])
+  })
+})
+
+describe('a taker that stops', () => {
+  it.each([
+    ['prepare', 'prepare cancel'],
+    ['pause', 'prepare pause cancel'],
+  ])('calls the handover off after %s', async (stopsAt, expected) => {
+    const { clock, taking, replica, steps } = setUp({}, stopsAt)
+    await clock.timed(taking.take(false).catch(() => undefined))
+    await expect(taking.take(true)).rejects.toThrow(/is stopping/)
+    expect([steps(), replica.savedRole]).toEqual([expected, null])
+  })
+
+  it('stays until the paused giver has decided', async () => {
+    const { clock, taking, answers, steps } = setUp(UNDECIDED, 'commit')
+    await clock.timed(taking.take(false))
+    answers['commit'] = ANSWERS.commit
+    const stepsAtLeave = taking.untilUnpaused().then(steps)
+    await clock.timed(stepsAtLeave)
+    expect(await stepsAtLeave).toMatch(/commit cancel$/)
   })
 })

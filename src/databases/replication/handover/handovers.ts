@@ -88,7 +88,13 @@ export class Handovers {
     taking.resume()
     if (!existsSync(lentPathOf(replica.folder))) return
     await this.#takeBack(replica, signal)
-    if (!signal.aborted) await rm(lentPathOf(replica.folder), { force: true })
+    if (!signal.aborted && !this.#deps.isStopping())
+      await rm(lentPathOf(replica.folder), { force: true })
+  }
+
+  /** Resolves when no primary has paused its writes for this copy. */
+  async untilUnpaused(replica: Replica): Promise<void> {
+    await this.#sides.get(replica)?.taking.untilUnpaused()
   }
 
   /** Hands the writes to the nearest follower: until this node has restarted, or for good. */
@@ -145,7 +151,7 @@ export class Handovers {
     let tries = 0
     for (; tries < RETURN_TRIES && clock.nowMs() < untilMs; await pause(clock, RETRY_MS, signal)) {
       const follower = replica.follower
-      if (follower === null || signal.aborted) return
+      if (follower === null || signal.aborted || this.#deps.isStopping()) return
       if ((follower.lagMs ?? Infinity) >= CAUGHT_UP_MS) continue
       if (chooseSource(peers.copies(), peers.sourceInUse())?.takesWrites !== true) continue
       tries++
@@ -234,6 +240,7 @@ export class Handovers {
     const taking = new Taking({
       ...deps,
       peers: peersOf(database),
+      isStopping: this.#deps.isStopping,
       ask: (peer, question, asking) => this.#ask(peer, question, asking),
     })
     replica.giving = giving

@@ -17,6 +17,7 @@ import { grantOf, type Offer, offerOf } from './saved-role.ts'
 
 export interface TakingDeps extends SideDeps {
   readonly peers: Peers
+  readonly isStopping: () => boolean
   /** @throws MeshError */
   readonly ask: (peer: NamedPeer, question: Question, signal: AbortSignal) => Promise<Answer>
 }
@@ -34,6 +35,7 @@ interface Attempt {
   /** Whether writes may be lost that only a faulty file of the giver has. */
   readonly isForced?: boolean
   file?: PrimaryFile
+  hasAskedToPause?: true
   paused?: { readonly id: string; readonly stamp: StateVersion }
   history?: History
   /** Why the handover is called off, or does not advance. */
@@ -79,6 +81,17 @@ export class Taking {
     await waitAtMost(clock, HOLD_MS, this.#running)
     if (attempt.failure !== undefined) throw attempt.failure
     return attempt.isOver === true
+  }
+
+  /** Resolves when the giver's writes no longer wait for this copy. */
+  async untilUnpaused(): Promise<void> {
+    if (this.#attempt?.hasAskedToPause === true) await this.#running
+  }
+
+  /** @throws MeshError ERR_HANDOVER */
+  #refuseIfStopping(): void {
+    const { isStopping, self } = this.#deps
+    if (isStopping()) throw handoverError(`${self.name} is stopping`, 'Choose another follower.')
   }
 
   async close(): Promise<void> {
@@ -192,6 +205,8 @@ export class Taking {
         await this.#prepare(attempt)
         break
       case 'pause': {
+        this.#refuseIfStopping()
+        attempt.hasAskedToPause = true
         const answer = await this.#ask(attempt, { ask: 'pause' })
         if (answer.type !== 'paused') throw unexpected(answer)
         attempt.paused = answer
@@ -199,6 +214,8 @@ export class Taking {
       }
       case 'offer':
         await this.#offer(attempt)
+        // This is the last moment to withdraw: the giver has not been asked to commit.
+        this.#refuseIfStopping()
         break
       case 'commit': {
         const answer = await this.#ask(attempt, { ask: 'commit', id: this.#recorded().id })
