@@ -1,7 +1,8 @@
 /** Describes the folders under `copies/`, for commands that work whether the node runs or not. */
-import { existsSync, globSync, readdirSync } from 'node:fs'
+import { existsSync, readdirSync } from 'node:fs'
 import { readdir } from 'node:fs/promises'
 import { join } from 'node:path'
+import { globSync } from '../../base/files/glob.ts'
 import { ignoreMissing } from '../../base/files/atomic-write.ts'
 import { COPIES_FOLDER, copyFolderOf, primaryFolderOf, unmergedFolderOf } from './paths.ts'
 

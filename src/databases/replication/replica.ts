@@ -3,9 +3,10 @@
  * files of its own is plain until a peer first asks to follow it, and a source from then on. A
  * handover turns a source into a follower, and a follower into a source.
  */
-import { existsSync, globSync } from 'node:fs'
+import { existsSync } from 'node:fs'
 import { realpath } from 'node:fs/promises'
 import { basename, join } from 'node:path'
+import { globSync } from '../../base/files/glob.ts'
 import { background } from '../../base/background.ts'
 import { errorMessage, type MeshError, notStarted } from '../../base/errors.ts'
 import type { Log } from '../../base/log.ts'

@@ -2,11 +2,12 @@
  * Restores a data folder from a backup. The files are unpacked and checked in a folder of their
  * own, then moved into place. The data folder itself is never renamed: it may be a mount point.
  */
-import { existsSync, globSync } from 'node:fs'
+import { existsSync } from 'node:fs'
 import { lchown, mkdir, readdir, rename, rm, stat, utimes } from 'node:fs/promises'
 import { basename, dirname, join } from 'node:path'
 import { Readable } from 'node:stream'
 import { finished } from 'node:stream/promises'
+import { globSync } from '../../base/files/glob.ts'
 import { errorMessage, MeshError } from '../../base/errors.ts'
 import { syncFolder, writeFileAtomically } from '../../base/files/atomic-write.ts'
 import { openDataFolder } from '../../base/files/data-folder.ts'

@@ -1,8 +1,9 @@
 /** The DuckDB databases of a data folder, as files of a backup. */
 import { randomBytes } from 'node:crypto'
-import { createReadStream, globSync } from 'node:fs'
+import { createReadStream } from 'node:fs'
 import { mkdtemp, rm, stat } from 'node:fs/promises'
 import { join, posix, sep } from 'node:path'
+import { globSync } from '../../base/files/glob.ts'
 import { ignoreMissing } from '../../base/files/atomic-write.ts'
 import { isDuckDbFile } from '../../engines/duckdb/database-path.ts'
 import { copyDatabase } from '../../engines/duckdb/file/copy-database.ts'
