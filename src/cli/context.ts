@@ -4,6 +4,7 @@ import { Socket } from 'node:net'
 import { addAbortSignal } from 'node:stream'
 import { isatty } from 'node:tty'
 import { styleText } from 'node:util'
+import { replaceProcess } from './node-process/replace-process.ts'
 import type { ControlClient, ControlTarget } from '../base/control/control-client.ts'
 import type { chooseDataDir } from '../base/local/choose-node.ts'
 import type { hasRuntimeFile, untilGone } from '../base/local/node-end.ts'
@@ -169,11 +170,7 @@ export function processContext(argv: readonly string[]): CliContext {
         if (process.send === undefined || !process.connected) resolve()
         else process.send(message, undefined, undefined, () => resolve())
       }),
-    replaceProcess:
-      process.platform === 'win32'
-        ? null
-        : async (args, env) =>
-            (await import('./node-process/replace-process.ts')).replaceProcess(args, env),
+    replaceProcess: process.platform === 'win32' ? null : replaceProcess,
     // process.exit would wait for native threads, and an engine may keep one busy for hours.
     exitNow: (signal) => {
       process.removeAllListeners(signal)

@@ -174,8 +174,7 @@ async function operate(
     const { openHistory } = await import('../monitoring/history/open-history.ts')
     const isRecorded = recording !== null
     const history = openHistory({ engine: meshEngine, inspection, alerts, isRecorded })
-    const files = async () =>
-      await (await import('../monitoring/dashboard/dashboard-files.ts')).dashboardFiles()
+    const { dashboardFiles: files } = await import('../monitoring/dashboard/dashboard-files.ts')
     protectionInUse = await startHttp(
       { inspection, metrics, alerts, recording, history, observer: http, tracing, files },
       protection,

@@ -17,7 +17,6 @@ const FREE_BYTES_MIN = 256 << 20
 /** A younger copy may not have its first user yet. */
 const UNUSED_AGE_MS_MIN = 60_000
 const copyName = /^[0-9a-f]{16}(-\w{6})?$/
-const nativeLibrary = /\.(node|so|dylib)$/
 
 /**
  * Returns the folder of a copy of the installation, which stays while this process runs.
@@ -78,14 +77,9 @@ function fillCopy(copy: string, files: readonly BuildFile[]): void {
     fs.mkdirSync(dirname(join(copy, path)), { recursive: true })
     return join(copy, path)
   }
-  for (const { source, path } of files) {
-    const target = placeOf(path)
-    // Native libraries are large, and installers replace them instead of writing into them.
-    const isLinked =
-      nativeLibrary.test(path) &&
-      succeeds(() => fs.linkSync(source, target), 'EXDEV', 'EPERM', 'ENOTSUP', 'EMLINK')
-    if (!isLinked) fs.copyFileSync(source, target, fs.constants.COPYFILE_FICLONE)
-  }
+  // A hard link would not do: `cp` over an installation writes into the files that it has.
+  for (const { source, path } of files)
+    fs.copyFileSync(source, placeOf(path), fs.constants.COPYFILE_FICLONE)
   for (const [name, path] of Object.entries(CHILD_PROGRAMS)) {
     const toDist = '../'.repeat(path.split('/').length - 1)
     fs.writeFileSync(placeOf(`dist/${path}`), `import '${toDist}bundle/${name}.js'\n`)

@@ -1,5 +1,8 @@
-/** Replaces this process with a new run of `rdb`, for a restart. */
-import { spawn } from 'node:child_process'
+/**
+ * Replaces this process with a new run of `rdb`, for a restart. This module is not loaded on
+ * demand, because a restart must work after the files of the running build were deleted.
+ */
+import { reenterWorkingDirectory } from '../../base/process/working-directory.ts'
 
 type Env = Readonly<Record<string, string | undefined>>
 
@@ -22,6 +25,7 @@ export async function replaceProcess(args: readonly string[], env: Env): Promise
     await new Promise((sent) => process.send?.({ args, env }, undefined, undefined, sent))
     process.exit(0)
   }
+  reenterWorkingDirectory()
   process.execve?.(process.execPath, [process.execPath, ...commandLine(args)], env)
   for (let run: Run = { args, env }; ;) run = await supervise(run)
 }
@@ -37,6 +41,8 @@ function commandLine(args: readonly string[]): string[] {
 
 /** Resolves with the next run if the node asks for one. Otherwise ends as the node has ended. */
 function supervise({ args, env }: Run): Promise<Run> {
+  const { spawn } = process.getBuiltinModule('node:child_process')
+  reenterWorkingDirectory()
   // In its own session, the node gets a Ctrl-C only once: a second one would cut its drain short.
   const node = spawn(process.execPath, commandLine(args), {
     detached: true,

@@ -1,6 +1,8 @@
 /** Starts the node of this process again, with its flags as commands have changed them. */
 import { execFile } from 'node:child_process'
+import { existsSync } from 'node:fs'
 import { resolve } from 'node:path'
+import { reenterWorkingDirectory } from '../../base/process/working-directory.ts'
 import {
   readRestartNote,
   removeRestartNote,
@@ -78,6 +80,11 @@ export function processRestarter(
           'a process cannot replace itself on this system',
           { nextStep: 'Run rdb db:measure:restart on the host of the node.' },
         )
+      const problem = reenterWorkingDirectory()
+      if (problem !== null)
+        throw new MeshError('ERR_CANNOT_RESTART', problem, {
+          nextStep: 'Create that folder again, then repeat the restart.',
+        })
       const sources = sourcesWith(change)
       const { dataDir } = options
       const next = loadNodeConfiguration({
@@ -142,6 +149,10 @@ async function reportFailure(
  * @throws MeshError ERR_UPGRADE_FAILED, ERR_CANNOT_RESTART
  */
 async function checkProgram(isUpgraded: boolean): Promise<void> {
+  if (!existsSync(process.execPath))
+    throw new MeshError('ERR_CANNOT_RESTART', `Node is no longer at ${process.execPath}`, {
+      nextStep: 'Run rdb stop and then rdb restart on its host, to use the installed Node.',
+    })
   const program = resolve(process.argv[1] ?? '')
   await new Promise<void>((done, reject) => {
     const child = execFile(

@@ -2,7 +2,7 @@
 import { readdir, readFile } from 'node:fs/promises'
 import { createRequire } from 'node:module'
 import { dirname, extname, join } from 'node:path'
-import { fileURLToPath } from 'node:url'
+import { keptPath } from '../../base/builds/kept-build.ts'
 
 /** Files by URL path, such as `/` and `/assets/app.js`. */
 export type DashboardFiles = ReadonlyMap<
@@ -20,7 +20,7 @@ const contentTypes: Readonly<Record<string, string>> = {
 
 /** Returns the files by URL path; the page itself is at `/`. */
 export async function dashboardFiles(): Promise<DashboardFiles> {
-  const page = fileURLToPath(new URL('page/', import.meta.url))
+  const page = keptPath(new URL('page/', import.meta.url))
   const names = await readdir(page, { recursive: true })
   const { modules, others } = libraryFiles()
   const files = [
@@ -67,7 +67,7 @@ function libraryFiles(): {
   readonly others: readonly LibraryFile[]
 } {
   const vendor = '/assets/vendor'
-  const { resolve } = createRequire(import.meta.url)
+  const { resolve } = createRequire(keptPath(new URL(import.meta.url)))
   const uplot = dirname(resolve('uplot/package.json'))
   const parser = resolve('eventsource-parser')
   const force = resolve('d3-force')

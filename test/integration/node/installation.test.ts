@@ -70,19 +70,45 @@ it('keeps the build in the data folder if the user has no folder for it', async 
   expect(fs.readdirSync(join(node.dataDir, 'builds'))).toHaveLength(1)
 })
 
-it('protects a node inside a program', () => {
+it('protects a node inside a program', async () => {
+  const address = `127.0.0.1:${await freePort()}`
   const program = `
     const { createNode } = await import('./installed/dist/index.js')
-    const node = await createNode({ listen: '127.0.0.1:0' })
+    const node = await createNode({ listen: '127.0.0.1:0', http: { listen: '${address}' } })
     ;(await import('node:fs')).rmSync('installed', { recursive: true })
     const result = await node.query('SELECT count(*) AS n FROM members', { database: 'reedbase' })
     for await (const { n } of result.rows()) console.log(Number(n))
+    console.log((await fetch('http://${address}/')).status)
     await node.stop('done')`
   const options = { cwd: mesh.folder, encoding: 'utf8', timeout: 50_000 } as const
   expect(
     spawnSync(process.execPath, ['--input-type=module', '-e', program], options),
   ).toMatchObject({
     stderr: '',
-    stdout: '1\n',
+    stdout: '1\n200\n',
+  })
+})
+
+it('serves and restarts after its working directory and its kept build were deleted', async () => {
+  vi.stubEnv('NODE_OPTIONS', '')
+  const port = await freePort()
+  const args = ['--postgres-listen', `127.0.0.1:${port}`]
+  const node = await mesh.start('inside', { checkout, cwd: checkout, args, databaseArgs: [] })
+  await until('the port', async () => (await node.log()).includes('Serving PostgreSQL'))
+  fs.rmSync(checkout, { recursive: true })
+  expect((await node.rdb(['restart'])).stderr).toContain(`${checkout} was deleted`)
+
+  install('bbbbbbbb')
+  const client = new pg.Client({ host: '127.0.0.1', port, user: 'app', database: 'reedbase' })
+  await client.connect()
+  expect((await client.query('SELECT 7 / 2 AS n')).rows).toEqual([{ n: 3 }])
+  await client.end()
+
+  install('cccccccc')
+  fs.rmSync(join(mesh.folder, 'state/reedbase-mesh/builds'), { recursive: true })
+  expect(await node.rdb(['restart'])).toMatchObject({ code: 0 })
+  expect(await node.rdb(['backup', join(mesh.folder, 'saved')])).toMatchObject({
+    code: 0,
+    stderr: '',
   })
 })

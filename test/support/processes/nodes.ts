@@ -235,6 +235,7 @@ export class TestMesh {
       key = 'shared',
       dataDirName = name,
       checkout,
+      cwd,
     }: {
       seeds?: readonly string[]
       args?: readonly string[]
@@ -243,6 +244,7 @@ export class TestMesh {
       dataDirName?: string
       /** Another built checkout whose node to run. */
       checkout?: string | undefined
+      cwd?: string
     } = {},
   ): Promise<NodeProcess> {
     const dataDir = join(this.folder, dataDirName, '.reedbase')
@@ -273,7 +275,7 @@ export class TestMesh {
         ...(databaseArgs ?? ['--db', `numbers=${database},threads=1`]),
         ...args,
       ],
-      { stdio: ['ignore', log.fd, log.fd] },
+      { cwd, stdio: ['ignore', log.fd, log.fd] },
     )
     await log.close()
     const node = new NodeProcess(name, dataDir, logPath, child, logOfEarlierLivesBytes)

@@ -4,6 +4,7 @@
  * the thread is replaced after an overflow. It also keeps slow parses off the event loop.
  */
 import { Worker } from 'node:worker_threads'
+import { reenterWorkingDirectory } from '../../../base/process/working-directory.ts'
 import { keptPath } from '../../../base/builds/kept-build.ts'
 import { MeshError, notStarted } from '../../../base/errors.ts'
 import { background } from '../../../base/background.ts'
@@ -111,6 +112,7 @@ export class StatementParser {
 
   #start(): Worker {
     if (this.#worker !== null) return this.#worker
+    const problem = reenterWorkingDirectory()
     const worker = new Worker(
       keptPath(
         new URL(
@@ -135,7 +137,8 @@ export class StatementParser {
       if (this.#worker !== worker) return
       this.replaced++
       this.#end(
-        new MeshError('ERR_INTERNAL', `PostgreSQL's parser failed: ${error.message}`, {
+        new MeshError('ERR_INTERNAL', `PostgreSQL's parser failed: ${problem ?? error.message}`, {
+          ...(problem === null ? {} : { nextStep: 'Create that folder again.' }),
           details: { started: 'no' },
           cause: error,
         }),

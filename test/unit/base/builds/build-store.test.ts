@@ -63,3 +63,11 @@ it.each([
   hold()
   expect(fs.readdirSync(dirname(old))).toHaveLength(isKept ? 2 : 1)
 })
+
+it('keeps a native library that an installation overwrites in place', () => {
+  const library = 'dist/bundle/libduckdb.so'
+  write(library, 'first')
+  const copy = hold()
+  write(library, 'second')
+  expect(fs.readFileSync(join(copy, library), 'utf8')).toBe('first')
+})
