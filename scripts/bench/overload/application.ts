@@ -13,6 +13,19 @@ const CONNECTIONS = 32
 const CHECK_CONNECTIONS = 4
 const TIMEOUT_MS = 15_000
 const READ = 'SELECT count(*), avg(amount) FROM orders WHERE customer BETWEEN $1 AND $2'
+/** The write and its check, by the table that is written. Reads always scan `orders`. */
+const WRITES = {
+  payments: {
+    insert: 'INSERT INTO payments VALUES ($1)',
+    check: 'SELECT id FROM payments WHERE id = $1',
+  },
+  orders: {
+    insert: 'INSERT INTO orders VALUES ($1, 1)',
+    check: 'SELECT amount FROM orders WHERE customer = $1',
+  },
+} as const
+
+export type WrittenTable = keyof typeof WRITES
 
 /** Creates the tables, in PostgreSQL or DuckDB. Each read scans all orders. */
 export function schema(orders: number): string {
@@ -30,8 +43,8 @@ export interface Answer {
   readonly isCheck: boolean
 }
 
-/** The tables outlive an application, so ids continue. */
-let lastPayment = 0
+/** The tables outlive an application, so ids continue. No earlier customer has one. */
+let lastId = CUSTOMERS
 
 export class Application {
   readonly #pool: pg.Pool
@@ -39,10 +52,10 @@ export class Application {
   readonly #checks: pg.Pool
   /** Every system gets the same sequence of requests. */
   readonly #random = createRandom(1)
-  /** Requests that have arrived and have no answer yet. */
-  pending = 0
+  readonly #writes: (typeof WRITES)[WrittenTable]
 
-  constructor(port: number) {
+  constructor(port: number, written: WrittenTable = 'payments') {
+    this.#writes = WRITES[written]
     const open = (max: number): pg.Pool =>
       new pg.Pool({
         connectionString: `postgres://mesh@127.0.0.1:${port}/${DATABASE}`,
@@ -66,11 +79,8 @@ export class Application {
     return (1000 * reads) / (performance.now() - startedMs)
   }
 
-  /** Sends requests at a rate. Resolves when the last is sent; `answers` resolves later. */
-  async offer(
-    perSecond: number,
-    seconds: number,
-  ): Promise<{ readonly answers: Promise<Answer[]> }> {
+  /** Sends requests at a rate, and returns their answers. */
+  async offer(perSecond: number, seconds: number): Promise<Answer[]> {
     const startedMs = performance.now()
     // Sorted random times are the arrivals of a Poisson process with exactly this count.
     const times = Array.from(
@@ -84,7 +94,7 @@ export class Application {
       requests.push(this.#request(dueMs))
     }
     await delay(Math.max(0, startedMs + 1000 * seconds - performance.now()))
-    return { answers: Promise.all(requests).then((all) => all.flat()) }
+    return (await Promise.all(requests)).flat()
   }
 
   async close(): Promise<void> {
@@ -93,11 +103,11 @@ export class Application {
 
   async #request(dueMs: number): Promise<Answer[]> {
     if (this.#random() >= WRITE_RATIO) return [await this.#timed(dueMs, false, this.#read())]
-    const id = ++lastPayment
-    const insert = this.#pool.query('INSERT INTO payments VALUES ($1)', [id])
+    const id = ++lastId
+    const insert = this.#pool.query(this.#writes.insert, [id])
     const write = await this.#timed(dueMs, false, insert)
     if (write.outcome !== 'ok') return [write]
-    const check = this.#checks.query('SELECT id FROM payments WHERE id = $1', [id])
+    const check = this.#checks.query(this.#writes.check, [id])
     return [write, await this.#timed(write.endedMs, true, check)]
   }
 
@@ -107,12 +117,10 @@ export class Application {
   }
 
   async #timed(dueMs: number, isCheck: boolean, query: Promise<pg.QueryResult>): Promise<Answer> {
-    this.pending++
     const outcome = await query.then(
       ({ rows }) => (isCheck && rows.length === 0 ? 'stale' : 'ok'),
       (error: unknown) => error as Error,
     )
-    this.pending--
     return { dueMs, endedMs: performance.now(), outcome, isCheck }
   }
 }

@@ -7,7 +7,7 @@ import { readFlags } from '../../flags.ts'
 import { plainOutput } from '../../lab/figures.ts'
 import { Application } from './application.ts'
 import { CORES, Host } from './host.ts'
-import { BOUND_MS, type Kill, kill, type Ramp, ramp } from './measures.ts'
+import { BOUND_MS, type Kill, kill, type Ramp, ramp, type Step } from './measures.ts'
 import { pgpoolBin } from './pgpool.ts'
 import { ALONE, type System, SYSTEMS } from './systems.ts'
 
@@ -18,20 +18,24 @@ const TARGETS = [
   ['mesh', 'pgbouncer', 2],
   ['mesh', 'pgpool', 1],
   ['mesh-primary', 'pgbouncer', 2],
+  ['duckdb', 'duckdb-one', 2],
+  ['written', 'written-one', 1.5],
 ] as const
+/** Five requests of such a step lie above its p99, and it outlasts the load readings of a node. */
+const STEP = { requests: 500, seconds: 5 }
 
 const usage = `npm run bench:overload [-- options]
 
-Raises the rate of an application past what one server carries, then kills a replica. A round
-takes about 6 minutes. Needs root, control groups, PostgreSQL, PgBouncer and Pgpool-II.
+Raises the rate of an application until a step misses the bound, then kills a replica. A round
+takes about 15 minutes. Needs root, control groups, PostgreSQL, PgBouncer and Pgpool-II.
 
-  --check       exit with 1 unless mesh and mesh-primary reach 2 times PgBouncer's rate, mesh
-                reaches Pgpool-II's, and no read of a node is stale
+  --check       exit with 1 on a stale read of a node, if steps are shortened or left out, or below
+                ${TARGETS.map(([name, other, ratio]) => `${name}: ${ratio} × ${other}`).join(`\n${' '.repeat(16)}`)}
   --short       one round with steps of 1 s, to see that the bench runs; too short for figures
   --only NAMES  some of ${NAMES.join(',')}
   --rounds N    how often each system runs; its round with the median rate counts (3)
-  --seconds N   length of a step (2.5)
-  --from N      the first step, as a multiple of what one server carries (0.5)
+  --seconds N   length of a step (${STEP.requests} requests, and at least ${STEP.seconds} s)
+  --from N      leave out the steps below this multiple of what one server carries
   --json FILE   the figures of every step, for programs`
 const { values: flags } = readFlags(usage, {
   options: {
@@ -40,13 +44,14 @@ const { values: flags } = readFlags(usage, {
     short: { type: 'boolean', default: false },
     rounds: { type: 'string' },
     seconds: { type: 'string' },
-    from: { type: 'string', default: '0.5' },
+    from: { type: 'string', default: '0' },
     json: { type: 'string' },
   },
 })
 const chosen = flags.only.split(',') as Name[]
 const rounds = Number(flags.rounds ?? (flags.short ? 1 : 3))
-const stepSeconds = Number(flags.seconds ?? (flags.short ? 1 : 2.5))
+const stepSeconds = Number(flags.seconds ?? (flags.short ? 1 : STEP.seconds))
+const stepRequests = flags.seconds === undefined && !flags.short ? STEP.requests : 0
 const from = Number(flags.from)
 const areNumbers = Number.isInteger(rounds) && rounds > 0 && stepSeconds > 0 && from <= 3
 if (!chosen.every((name) => NAMES.includes(name)) || !areNumbers) {
@@ -98,7 +103,7 @@ for (const signal of ['SIGINT', 'SIGTERM'])
 
 /** Starts a system on fresh hosts, and removes everything after `use`. */
 async function withSystem<T>(
-  { start, hosts: count }: Pick<System, 'start' | 'hosts'>,
+  { start, hosts: count, written }: Pick<System, 'start' | 'hosts' | 'written'>,
   use: (application: Application, hosts: readonly Host[]) => Promise<T>,
 ): Promise<T> {
   try {
@@ -107,7 +112,7 @@ async function withSystem<T>(
       undos.push(() => host.remove())
       return host
     })
-    const application = new Application(await start(hosts, (undo) => undos.push(undo)))
+    const application = new Application(await start(hosts, (undo) => undos.push(undo)), written)
     const result = await use(application, hosts)
     await application.close()
     return result
@@ -138,7 +143,6 @@ function drawResults(results: ReadonlyMap<Name, Summary>): string {
   const titles = [
     'rate',
     'all rounds',
-    'lower steps missed',
     'p99 up to it',
     'stale reads',
     'errors',
@@ -150,9 +154,8 @@ function drawResults(results: ReadonlyMap<Name, Summary>): string {
     [{ title: 'through' }, ...titles.map((title) => ({ title, align: 'right' as const }))],
     [...results].map(([name, { ramp, kill, rates, stale, checks }]) => [
       SYSTEMS[name].title,
-      `${ramp.perSecond}/s`,
-      rates.join(', '),
-      `${ramp.missedSteps}`,
+      `${Math.round(ramp.perSecond)}/s`,
+      rates.map(Math.round).join(', '),
       ms(ramp.p99Ms),
       `${stale} of ${checks}`,
       `${ramp.total.errors}`,
@@ -167,7 +170,8 @@ function judge(results: ReadonlyMap<Name, Summary>): Array<{ what: string; isMet
   const rates = TARGETS.flatMap(([name, other, target]) => {
     const [own, theirs] = [results.get(name)?.ramp, results.get(other)?.ramp]
     if (own === undefined || theirs === undefined) return []
-    const ratio = own.perSecond / theirs.perSecond
+    // Five steps make exactly 2, except for the rounding of floats.
+    const ratio = Number((own.perSecond / theirs.perSecond).toFixed(6))
     const what = `${name} has ${ratio.toFixed(2)} × the rate of ${other} (target: ${target})`
     return [{ what, isMet: ratio >= target && ratio < Infinity }]
   })
@@ -177,7 +181,10 @@ function judge(results: ReadonlyMap<Name, Summary>): Array<{ what: string; isMet
       what: `${name} has ${stale} stale reads (target: 0)`,
       isMet: stale === 0,
     }))
-  return [...rates, ...fresh]
+  const isLong = ({ perSecond }: Step): boolean =>
+    stepSeconds >= STEP.seconds && Math.max(stepRequests, perSecond * stepSeconds) >= STEP.requests
+  const isWhole = from === 0 && [...results.values()].every(({ ramp }) => ramp.steps.every(isLong))
+  return [...rates, ...fresh, { what: 'all steps have run, at full length', isMet: isWhole }]
 }
 
 const lack = await findLack()
@@ -187,6 +194,12 @@ if (lack !== null) {
 }
 
 const capacities: Partial<Record<System['engine'], number>> = {}
+
+function printStep({ perSecond, p50Ms, p99Ms, cpuPercents }: Step): void {
+  process.stderr.write(
+    `  ${Math.round(perSecond)}/s: p50 ${ms(p50Ms)}, p99 ${ms(p99Ms)}, CPU of the hosts ${cpuPercents.join(', ')} %\n`,
+  )
+}
 
 /** Runs one round of a system, and reports its steps. */
 async function measure(name: Name): Promise<Result> {
@@ -201,16 +214,12 @@ async function measure(name: Name): Promise<Result> {
   ))
   process.stderr.write(`${system.title}; one server alone carries ${capacity} reads a second\n`)
   const result = await withSystem(system, async (application, hosts) => {
-    const plan = { capacity, stepSeconds, from, hosts }
+    const plan = { capacity, stepRequests, stepSeconds, from, hosts, onStep: printStep }
     return {
       ramp: await ramp(application, plan),
       kill: hosts.length > 1 ? await kill(application, plan) : null,
     }
   })
-  for (const { perSecond, p50Ms, p99Ms, cpuPercents } of result.ramp.steps)
-    process.stderr.write(
-      `  ${perSecond}/s: p50 ${ms(p50Ms)}, p99 ${ms(p99Ms)}, CPU of the hosts ${cpuPercents.join(', ')} %\n`,
-    )
   for (const [when, tally] of [
     ['in the steps', result.ramp.total],
     ['after the kill', result.kill],
@@ -225,7 +234,9 @@ for (let round = 0; round < rounds; round++)
 const results = new Map([...measured].map(([name, all]) => [name, summarize(all)]))
 
 const checks = judge(results)
-process.stdout.write(`The highest step with a p99 of at most ${BOUND_MS} ms:\n`)
+process.stdout.write(
+  `The highest rate up to which every step has a p99 of at most ${BOUND_MS} ms:\n`,
+)
 process.stdout.write(drawResults(results))
 process.stdout.write(
   'After the kill: pause is the longest time without an answer, slowest the longest request.\n',
@@ -233,7 +244,15 @@ process.stdout.write(
 for (const { what, isMet } of checks) process.stdout.write(`${isMet ? 'met' : 'MISSED'}: ${what}\n`)
 if (flags.json !== undefined) {
   const systems = Object.fromEntries(results)
-  const figures = { cores: CORES, boundMs: BOUND_MS, stepSeconds, capacities, systems, checks }
+  const figures = {
+    cores: CORES,
+    boundMs: BOUND_MS,
+    stepRequests,
+    stepSeconds,
+    capacities,
+    systems,
+    checks,
+  }
   writeFileSync(flags.json, `${JSON.stringify(figures, null, 2)}\n`)
 }
 process.exit(flags.check && checks.some(({ isMet }) => !isMet) ? 1 : 0)

@@ -1,4 +1,4 @@
-/** Raises the application's rate in steps until the system falls behind, then kills a replica. */
+/** Raises the application's rate in steps until one misses the bound, then kills a replica. */
 import { setTimeout as delay } from 'node:timers/promises'
 import { worst } from '../../lab/figures.ts'
 import type { Answer, Application } from './application.ts'
@@ -7,10 +7,11 @@ import { CORES, type Host } from './host.ts'
 /** A step is within the bound if 99 % of its requests are answered within this time. */
 export const BOUND_MS = 200
 const WARM_UP_SECONDS = 5
-/** The steps end once the requests of this many seconds wait. */
-const BACKLOG_SECONDS = 0.5
-/** Rates, in tenths of what one server carries. */
-const TENTHS = Array.from({ length: 31 }, (_, step) => 5 + step)
+/** The rate doubles in this many steps. */
+const STEPS_TO_DOUBLE = 5
+/** Rates, as multiples of what one server carries: from 0.4 to 3.2. */
+const STEPS = Array.from({ length: 16 }, (_, step) => 0.4 * 2 ** (step / STEPS_TO_DOUBLE))
+const KILL_AFTER_SECONDS = 2.5
 /** The rate during the kill is more than one server carries, and less than two do. */
 const KILL_SERVERS = 1.3
 
@@ -30,11 +31,9 @@ export interface Step extends Tally {
 }
 
 export interface Ramp {
-  /** The highest step within the bound; 0 if there is none. */
+  /** The last step before the first that missed the bound; 0 if there is none. */
   readonly perSecond: number
-  /** How many lower steps missed the bound. */
-  readonly missedSteps: number
-  /** The 99th percentile of all requests up to that step, also of steps that missed the bound. */
+  /** The 99th percentile of all requests up to that step. */
   readonly p99Ms: number
   /** Counts over all steps. */
   readonly total: Tally
@@ -51,42 +50,40 @@ export interface Kill extends Tally {
 export interface Plan {
   /** Reads a second that one server carries. */
   readonly capacity: number
+  /** A step has at least this many requests, and lasts at least this long. */
+  readonly stepRequests: number
   readonly stepSeconds: number
   /** Steps below this multiple of `capacity` are left out. */
   readonly from: number
   readonly hosts: readonly Host[]
+  readonly onStep: (step: Step) => void
 }
 
-export async function ramp(application: Application, plan: Plan): Promise<Ramp> {
-  const { capacity, stepSeconds, from, hosts } = plan
-  const rates = TENTHS.filter((tenths) => tenths / 10 >= from).map((tenths) =>
-    Math.round((capacity * tenths) / 10),
-  )
+export async function ramp(application: Pick<Application, 'offer'>, plan: Plan): Promise<Ramp> {
+  const { capacity, stepRequests, stepSeconds, from, hosts } = plan
   // Connections open, and a node compiles its code.
-  const warmUp = await application.offer(capacity / 2, WARM_UP_SECONDS)
-  await warmUp.answers
-  const offered = []
-  for (const perSecond of rates) {
+  await application.offer(capacity * (STEPS[0] as number), WARM_UP_SECONDS)
+  const steps: Step[] = []
+  const answers: Answer[][] = []
+  for (const multiple of STEPS.filter((one) => one >= from)) {
+    const perSecond = capacity * multiple
     const before = hosts.map((host) => host.cpuMs())
-    const { answers } = await application.offer(perSecond, stepSeconds)
+    const startedMs = performance.now()
+    const own = await application.offer(perSecond, Math.max(stepSeconds, stepRequests / perSecond))
+    const quotaMs = (performance.now() - startedMs) * CORES
     const cpuPercents = hosts.map((host, at) =>
-      Math.round((host.cpuMs() - (before[at] ?? NaN)) / (10 * stepSeconds * CORES)),
+      Math.round((100 * (host.cpuMs() - (before[at] ?? NaN))) / quotaMs),
     )
-    offered.push({ perSecond, cpuPercents, answers })
-    // Below what one server carries, a backlog is a stall that passes.
-    if (perSecond >= capacity && application.pending > BACKLOG_SECONDS * perSecond) break
+    const step = { perSecond, cpuPercents, ...tally(own) }
+    steps.push(step)
+    answers.push(own)
+    plan.onStep(step)
+    if (!isWithinBound(step)) break
   }
-  const answers = await Promise.all(offered.map((step) => step.answers))
-  const steps = offered.map(({ perSecond, cpuPercents }, at) => ({
-    perSecond,
-    cpuPercents,
-    ...tally(answers[at] ?? []),
-  }))
-  const best = steps.findLastIndex(isWithinBound)
+  const held = steps.filter(isWithinBound)
   return {
-    perSecond: steps[best]?.perSecond ?? 0,
-    missedSteps: steps.slice(0, best + 1).filter((step) => !isWithinBound(step)).length,
-    p99Ms: tally(answers.slice(0, best + 1).flat()).p99Ms,
+    perSecond: held.at(-1)?.perSecond ?? 0,
+    p99Ms: tally(answers.slice(0, held.length).flat()).p99Ms,
     total: tally(answers.flat()),
     steps,
   }
@@ -98,18 +95,18 @@ function isWithinBound({ p99Ms, errors }: Tally): boolean {
 
 /** Kills all processes of the last host, and judges the requests that end after that. */
 export async function kill(application: Application, plan: Plan): Promise<Kill> {
-  const { capacity, stepSeconds, hosts } = plan
+  const { capacity, hosts } = plan
   const perSecond = Math.round(KILL_SERVERS * capacity)
-  const killing = delay(1000 * stepSeconds).then(async () => {
+  const killing = delay(1000 * KILL_AFTER_SECONDS).then(async () => {
     const atMs = performance.now()
     await hosts.at(-1)?.kill()
     return atMs
   })
-  const [{ answers }, killedMs] = await Promise.all([
-    application.offer(perSecond, 3 * stepSeconds),
+  const [answers, killedMs] = await Promise.all([
+    application.offer(perSecond, 3 * KILL_AFTER_SECONDS),
     killing,
   ])
-  const later = (await answers).filter(({ endedMs }) => endedMs >= killedMs)
+  const later = answers.filter(({ endedMs }) => endedMs >= killedMs)
   const ends = later
     .filter(({ outcome }) => outcome === 'ok')
     .map(({ endedMs }) => endedMs)

@@ -9,7 +9,7 @@ import { freePort } from '../../../test/support/processes/free-port.ts'
 import { type NodeProcess, TestMesh, until } from '../../../test/support/processes/nodes.ts'
 import { TestBouncer } from '../../../test/support/processes/pgbouncer.ts'
 import { TestServer } from '../../../test/support/processes/postgres.ts'
-import { DATABASE, schema } from './application.ts'
+import { DATABASE, schema, type WrittenTable } from './application.ts'
 import type { Host } from './host.ts'
 import { startPgpool } from './pgpool.ts'
 
@@ -33,6 +33,7 @@ export interface System {
   readonly engine: 'postgres' | 'duckdb'
   /** Number of hosts that it uses. */
   readonly hosts: 1 | 3
+  readonly written?: WrittenTable
   /** Returns the application's port. `hosts` are as many as the system uses. */
   readonly start: (hosts: readonly Host[], defer: Defer) => Promise<number>
 }
@@ -78,6 +79,20 @@ export const SYSTEMS = {
   },
   'duckdb-one': { title: 'DuckDB, one node', engine: 'duckdb', hosts: 1, start: startDuckdb },
   duckdb: { title: 'DuckDB, with two followers', engine: 'duckdb', hosts: 3, start: startDuckdb },
+  'written-one': {
+    title: 'DuckDB, written table, one node',
+    engine: 'duckdb',
+    hosts: 1,
+    written: 'orders',
+    start: startDuckdb,
+  },
+  written: {
+    title: 'DuckDB, written table, two followers',
+    engine: 'duckdb',
+    hosts: 3,
+    written: 'orders',
+    start: startDuckdb,
+  },
 } as const satisfies Record<string, System>
 
 /** Starts a primary on the first host, and a streaming replica on each other one. */
