@@ -8,7 +8,7 @@ import { type Consistency, DEFAULT_CONSISTENCY } from '../base/core/consistency.
 import { type Clock, pause } from '../base/time/clock.ts'
 import { MeshError } from '../base/errors.ts'
 import type { Log } from '../base/log.ts'
-import type { AskedPosition, DatabaseRole, QueryEngine } from '../engines/engine.ts'
+import type { AskedPosition, DatabaseRole, EngineRequest, QueryEngine } from '../engines/engine.ts'
 import type { PeerStatus } from '../mesh/latency/core/peer-status.ts'
 import type { PeerLoads } from '../mesh/load/core/peer-loads.ts'
 import type { CopyReport } from '../mesh/load/core/types.ts'
@@ -181,9 +181,13 @@ export class Database {
    * later reads; undefined if the given one is still valid, or there is no local copy.
    * @throws MeshError ERR_TOO_STALE if another copy may have the write, ERR_WRITE_LOST
    */
-  async untilLocalHas(position: string, signal: AbortSignal): Promise<string | undefined> {
+  async untilLocalHas(
+    position: string,
+    signal: AbortSignal,
+    read?: Pick<EngineRequest, 'sql' | 'parameters'>,
+  ): Promise<string | undefined> {
     if (this.#local === null) return undefined
-    return await awaitWrite(this.#local.engine, position, this.#deps.self.peerId, signal)
+    return await awaitWrite(this.#local.engine, position, this.#deps.self.peerId, signal, read)
   }
 
   /** Tables that are not the same in all copies. */

@@ -149,11 +149,18 @@ export interface QueryEngine {
   /**
    * Waits, briefly, until a read here sees the write at a position that any copy of the database
    * has reported. Returns the position for later calls, which names the newest timeline. Absent if
-   * the engine has no positions: sessions then read where they wrote, for a time.
+   * the engine has no positions: sessions then read where they wrote, for a time. If `read` is
+   * given, only that statement follows, so writes that cannot change its answer need no wait.
    * @throws MeshError ERR_TOO_STALE with `details.reason` `position` if another copy may have the
    * write, ERR_WRITE_LOST if none will ever have it
    */
-  readonly awaitPosition?: ((position: string, signal: AbortSignal) => Promise<string>) | undefined
+  readonly awaitPosition?:
+    | ((
+        position: string,
+        signal: AbortSignal,
+        read?: Pick<EngineRequest, 'sql' | 'parameters'>,
+      ) => Promise<string>)
+    | undefined
   /**
    * The position that covers everything that a read here would see now; null if it is unknown.
    * With it and `awaitPosition`, reads that move between copies never go back in time.

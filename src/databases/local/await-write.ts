@@ -1,5 +1,5 @@
 import { MeshError } from '../../base/errors.ts'
-import type { QueryEngine } from '../../engines/engine.ts'
+import type { EngineRequest, QueryEngine } from '../../engines/engine.ts'
 import { unlessAborted } from '../../base/unless-aborted.ts'
 
 /**
@@ -12,10 +12,11 @@ export async function awaitWrite(
   after: string,
   peerId: string,
   signal: AbortSignal,
+  read?: Pick<EngineRequest, 'sql' | 'parameters'>,
 ): Promise<string | undefined> {
   try {
     if (engine.awaitPosition !== undefined) {
-      const position = await unlessAborted(engine.awaitPosition(after, signal), signal)
+      const position = await unlessAborted(engine.awaitPosition(after, signal, read), signal)
       return position === after ? undefined : position
     }
   } catch (error) {

@@ -15,6 +15,9 @@ import { switchPointsSince, isBeyond, type WriterRecord } from './takeover/core/
 /** After this time, running the read at the primary is faster than waiting for the state. */
 const STATE_WAIT_MS = 250
 
+/** Whether the answer of a read is known not to depend on the rows of these tables. */
+export type IgnoresTables = (tables: readonly string[]) => Promise<boolean>
+
 export class CopyPositions implements FailoverServer {
   readonly #database: string
   readonly #role: () => SourceRole | FollowerRole
@@ -78,7 +81,7 @@ export class CopyPositions implements FailoverServer {
   }
 
   /** @throws MeshError ERR_TOO_STALE, ERR_WRITE_LOST */
-  async untilReached(text: string, signal: AbortSignal): Promise<string> {
+  async untilReached(text: string, signal: AbortSignal, ignores?: IgnoresTables): Promise<string> {
     const role = this.#role()
     const wanted = readPosition(text)
     if (role.kind === 'source' && this.refusal === null) {
@@ -90,7 +93,8 @@ export class CopyPositions implements FailoverServer {
       // A position of a later epoch shows a takeover that this node has not heard of yet.
       if (wanted.timeline <= source.history.epoch) return text
     }
-    if (role.kind === 'follower' && (await reaches(role.follower, wanted, signal))) return text
+    if (role.kind === 'follower' && (await reaches(role.follower, wanted, signal, ignores)))
+      return text
     throw new MeshError('ERR_TOO_STALE', `this copy of ${this.#database} lacks a recent write`, {
       details: { database: this.#database, started: 'no', reason: 'position' },
     })
@@ -117,6 +121,7 @@ function reaches(
   follower: Follower,
   wanted: Position | null,
   signal: AbortSignal,
+  ignores: IgnoresTables | undefined,
 ): Promise<boolean> {
   const isReached = (): boolean => {
     const served = follower.isAstray ? null : follower.served
@@ -126,7 +131,34 @@ function reaches(
     return served.epoch >= wanted.timeline && served.sequence >= wanted.lsn
   }
   const isEarlier = (follower.served?.epoch ?? 0) > (wanted?.timeline ?? 0)
-  return follower.until(isReached, follower.isOrphaned || isEarlier ? 0 : STATE_WAIT_MS, signal)
+  const reaching = follower.until(
+    isReached,
+    follower.isOrphaned || isEarlier ? 0 : STATE_WAIT_MS,
+    signal,
+  )
+  if (isReached() || ignores === undefined) return reaching
+  const sparing = isSpared(follower, wanted, ignores)
+  return Promise.race([reaching, sparing.then((isSo) => isSo || reaching)])
+}
+
+/** Whether all commits that the follower lacks have changed only tables that the read ignores. */
+async function isSpared(
+  follower: Follower,
+  wanted: Position | null,
+  ignores: IgnoresTables,
+): Promise<boolean> {
+  const isOnTimeline = (): boolean => {
+    const { served, isAstray } = follower
+    return (
+      !isAstray &&
+      served !== null &&
+      served.identity === wanted?.system &&
+      served.epoch === wanted.timeline
+    )
+  }
+  // No earlier answer will do: commits share a position until its state is taken.
+  const changed = isOnTimeline() ? await follower.changedTables.ask() : null
+  return changed !== null && (await ignores(changed)) && isOnTimeline()
 }
 
 export function positionText({

@@ -39,6 +39,7 @@ import type {
   Publisher,
   StateAnswer,
   StateQuestion,
+  TablesQuestion,
   Traffic,
 } from './types.ts'
 import { WriteGate } from './write-gate.ts'
@@ -307,6 +308,10 @@ export class Replica implements Publisher {
   async answerBlock(question: BlockQuestion, signal: AbortSignal): Promise<Uint8Array | null> {
     const publisher: Publisher | null = this.source ?? this.follower
     return (await publisher?.answerBlock(question, signal)) ?? null
+  }
+
+  async answerTables(question: TablesQuestion): Promise<readonly string[] | null> {
+    return (await this.source?.answerTables(question)) ?? null
   }
 
   /** Returns a follower that has not started. @throws MeshError ERR_DATA_DIR_UNUSABLE */

@@ -49,7 +49,13 @@ export class ReplicatedEngine implements QueryEngine {
 
   get awaitPosition(): QueryEngine['awaitPosition'] {
     const { positions } = this.replica
-    return positions?.untilReached.bind(positions)
+    if (positions === null) return undefined
+    return (position, signal, read) =>
+      positions.untilReached(
+        position,
+        signal,
+        read && ((tables) => this.#ignores(read, tables, signal)),
+      )
   }
 
   get currentPosition(): QueryEngine['currentPosition'] {
@@ -159,6 +165,19 @@ export class ReplicatedEngine implements QueryEngine {
 
   close(): Promise<void> {
     return this.replica.close()
+  }
+
+  async #ignores(
+    read: Pick<EngineRequest, 'sql' | 'parameters'>,
+    tables: readonly string[],
+    signal: AbortSignal,
+  ): Promise<boolean> {
+    const isAmong = (table: string): boolean => tables.includes(table)
+    // A table that the statement names needs no plan.
+    if (this.tablesOf(read.sql).some(isAmong)) return false
+    // A statement that cannot be planned waits, and gets its error when it runs.
+    const used = await this.#servedEngine?.tablesRead(read, signal).catch(() => null)
+    return used?.some(isAmong) === false
   }
 
   readonly #handleError = (error: unknown): never => {

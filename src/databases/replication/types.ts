@@ -56,6 +56,15 @@ export interface StateAnswer {
   readonly freshMs: number
   /** Whether the asker may take the writes over. Absent unless coordination records the writer. */
   readonly mayTakeOver?: boolean | undefined
+  /** Whether the source answers a `TablesQuestion`. Earlier releases would close the stream. */
+  readonly namesTables?: boolean | undefined
+}
+
+/** Asks which tables of a DuckDB file have changed since a state. */
+export interface TablesQuestion extends Pick<StateVersion, 'run'> {
+  /** The hash of the file's headers, which name its checkpoint. */
+  readonly head: string
+  readonly logBytes: number
 }
 
 export interface BlockQuestion extends BlockPlace {
@@ -72,6 +81,8 @@ export interface Publisher {
   answerState(question: StateQuestion, signal: AbortSignal): Promise<StateAnswer>
   /** Returns null without the block. The bytes may be wrong: whoever asks checks their hash. */
   answerBlock(question: BlockQuestion, signal: AbortSignal): Promise<Uint8Array | null>
+  /** See `ChangedTables.since`. Only a source knows. @throws MeshError ERR_FOLLOW */
+  answerTables?(question: TablesQuestion): Promise<readonly string[] | null>
 }
 
 /** Bytes as they travelled, after compression. */

@@ -173,6 +173,10 @@ export class Engine implements DuckDbEngine {
     return this.#classifier.tablesOf(sql)
   }
 
+  tablesRead(sql: string): Promise<readonly string[] | null> {
+    return this.#classifier.tablesRead(sql)
+  }
+
   async #inspect(asked: EngineRequest): Promise<[Inspection, NamedRequest]> {
     const inspection = await this.#classifier.inspect(asked.sql, asked.signal)
     const sql = inspection.isDescription === true ? describedSql(asked.sql) : asked.sql

@@ -31,6 +31,10 @@ export interface EngineCommands {
     readonly takes: { readonly database: string | null; readonly sql: string }
     readonly gives: Classified
   }
+  tablesRead: {
+    readonly takes: { readonly database: string; readonly sql: string }
+    readonly gives: readonly string[] | null
+  }
   define: {
     readonly takes: { readonly database: string; readonly statements: readonly OwnStatement[] }
     readonly gives: null

@@ -35,6 +35,7 @@ import { Semaphore } from '../../base/semaphore.ts'
 import { refuseDecisionsSchema } from '../../sql/decisions-schema.ts'
 import { cancelledError } from '../engine-errors.ts'
 import { setWatchdog } from '../../base/process/watchdog.ts'
+import { type Statement, withValues } from '../duckdb/conflicts/statement-plan.ts'
 
 export interface RemoteEngineDeps {
   readonly processes: EngineProcesses
@@ -180,6 +181,15 @@ export class RemoteEngine implements QueryEngine {
 
   tablesOf(sql: string): readonly string[] {
     return this.#statements.get(sql)?.tables ?? []
+  }
+
+  /** See `DuckDbEngine.tablesRead`. @throws MeshError */
+  tablesRead(read: Statement, signal: AbortSignal): Promise<readonly string[] | null> {
+    const sql = withValues(read.sql, read.parameters)
+    return this.#runSafely(read, 'read', signal, async () => {
+      const value = await this.#ask('tablesRead', { database: this.#key, sql }, signal)
+      return { value, ended: Promise.resolve() }
+    })
   }
 
   async tables(): Promise<readonly TableReport[]> {

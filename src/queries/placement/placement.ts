@@ -323,7 +323,11 @@ export class Placement {
       if (!isAfterWrite(covered.after)) return runHere(covered, route)
       return databases
         .get(database)
-        .untilLocalHas(covered.after, signal)
+        .untilLocalHas(
+          covered.after,
+          signal,
+          covered.transaction === undefined ? covered : undefined,
+        )
         .then((position) => runHere(covered, route, position))
     })
   }

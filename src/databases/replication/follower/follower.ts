@@ -5,6 +5,7 @@ import type { Log } from '../../../base/log.ts'
 import { Changes } from '../../../base/time/changes.ts'
 import type { Clock } from '../../../base/time/clock.ts'
 import { MachineTimer } from '../../../base/time/machine-timer.ts'
+import { SharedQuestion } from '../../../base/time/shared-question.ts'
 import { DUCKDB_VERSION, isNewerDuckDb } from '../../../engines/duckdb/version.ts'
 import { Keeper } from '../backups/keeper.ts'
 import type { ReplicationView } from '../../views.ts'
@@ -56,6 +57,8 @@ const SILENT_AFTER_MS = 10 * 60_000
 export class Follower implements Publisher {
   readonly store: CopyStore
   readonly guard: Guard
+  /** Asks the source which tables have changed since the served state. Null stands for all. */
+  readonly changedTables: SharedQuestion<readonly string[]>
   /** See `StateAnswer.mayTakeOver`; from the last answer of the source. */
   mayTakeOver: boolean | undefined
   /** The epoch of the writer's record by which the served state was last judged. */
@@ -75,6 +78,8 @@ export class Follower implements Publisher {
   #missed: readonly BlockPlace[] = []
   /** The newest state that a query may have seen. */
   #shown: StateVersion | null = null
+  /** The oldest state that a new query may see. The store has each a moment earlier. */
+  #inEngine: State | null = null
   #progress: Progress | null = null
   #failure: { readonly error: MeshError; readonly sinceMs: number; isLogged: boolean } | null = null
   #step: Promise<void> = Promise.resolve()
@@ -95,6 +100,12 @@ export class Follower implements Publisher {
     this.#held = held
     this.#firstCopyLog = new FirstCopyLog(deps)
     this.#changes = new Changes(clock)
+    this.changedTables = new SharedQuestion({
+      // A failing source is reported by the question for its next state.
+      ask: () => this.#askTables().catch(() => null),
+      timeoutMs: STATE_WAIT_MS,
+      clock,
+    })
     this.store = new CopyStore({
       ...deps,
       mayCancelReaders: () => this.isSynchronous,
@@ -308,7 +319,7 @@ export class Follower implements Publisher {
     this.#isUnchecked = false
     const state = this.store.served?.state
     this.#shown = state?.stamp ?? null
-    if (state !== undefined) await this.#deps.serve(state, this.store.pathOf(state.description))
+    if (state !== undefined) await this.#serve(state)
     else if (this.#held !== null) this.#logDamage()
     if (state !== undefined) this.#keeper?.handleServed(state)
     return this.#machine.handleOpened(this.#deps.clock.nowMs(), this.store.served !== null)
@@ -385,7 +396,7 @@ export class Follower implements Publisher {
     }
     const mended = await this.store.mend()
     if (mended !== null) {
-      await this.#deps.serve(mended, this.store.pathOf(mended.description))
+      await this.#serve(mended)
       log.info({ database }, `The copy of ${database} is mended, and is served.`)
       return this.#machine.handleOpened(clock.nowMs(), this.store.served !== null)
     }
@@ -421,8 +432,23 @@ export class Follower implements Publisher {
     return effect
   }
 
+  async #askTables(): Promise<readonly string[] | null> {
+    const state = this.#inEngine
+    const head = state?.files.get(state.description.root)?.hashes[0]
+    if (state === null || state.stamp.mark === null || head === undefined) return null
+    const { run, mark } = state.stamp
+    return (
+      (await this.#connected?.fetcher.askTables({ run, head, logBytes: mark.logBytes })) ?? null
+    )
+  }
+
+  async #serve(state: State): Promise<void> {
+    await this.#deps.serve(state, this.store.pathOf(state.description))
+    this.#inEngine = state
+  }
+
   async #build(mayAppend: boolean, fetcher: Fetcher): Promise<FollowerEffect | null> {
-    const { database, serve, clock, log } = this.#deps
+    const { database, clock, log } = this.#deps
     if (this.#answered === null) throw new Error('no state was answered')
     const { state, source } = this.#answered
     const progress = { doneBytes: 0, totalBytes: bytesOf(state.files) }
@@ -454,7 +480,7 @@ export class Follower implements Publisher {
         `${database} changes at ${source.name} faster than it arrives here, or arrives damaged`,
         'Wait: what has arrived is kept. If it lasts, raise the bandwidth, or write less.',
       )
-    await serve(state, this.store.pathOf(state.description))
+    await this.#serve(state)
     this.#keeper?.handleServed(state)
     this.#noteSuccess()
     this.#furthest = { bytes: 0, atMs: clock.nowMs() }

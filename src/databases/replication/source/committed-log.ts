@@ -7,6 +7,7 @@ import { FRAMED_START, hasCommitEnd, headerBytesOf } from '../../../engines/duck
 import { BLOCK_BYTES, type ByteRange } from '../core/blocks.ts'
 import { type OpenFile, readRecent } from '../hashes.ts'
 import { addToChecksum, FIRST_SUM } from '../../../engines/duckdb/file/file-format.ts'
+import { loggedTable } from '../../../engines/duckdb/file/logged-table.ts'
 
 export interface Commits {
   /** The end of the last whole commit; 0 without one. */
@@ -28,12 +29,21 @@ const CHECKSUM_AT = 8
 const FRAME_BYTES = 16
 /** The number of a field, then the type. */
 const TYPE_AT = FRAME_BYTES + 2
-const TYPE = { blocks: 29, checkpoint: 99, commit: 100 } as const
+const TYPE = { table: 25, blocks: 29, checkpoint: 99, commit: 100 } as const
 /** The value of a sequence, the choice of a table, and inserted, deleted and updated rows. */
 const ROW_TYPES: ReadonlySet<number> = new Set([10, 25, 26, 27, 28])
 
-/** Returns `known` with the commits that follow it in the first `size` bytes. */
-export async function readCommits(log: OpenFile, size: number, known: Commits): Promise<Commits> {
+/**
+ * Returns `known` with the commits that follow it in the first `size` bytes.
+ * @param onTable gets each table that an entry names, or null for an unreadable name, and the end
+ * of that entry
+ */
+export async function readCommits(
+  log: OpenFile,
+  size: number,
+  known: Commits,
+  onTable?: (table: string | null, atBytes: number) => void,
+): Promise<Commits> {
   let commits = known
   let at = known.size
   let window = { offset: at, bytes: Buffer.alloc(0) as Buffer }
@@ -63,6 +73,8 @@ export async function readCommits(log: OpenFile, size: number, known: Commits): 
     const isRead = payload.length === entry.length
     const checksum = isRead ? addToChecksum(FIRST_SUM, payload) : await checksumOf(log, entry)
     if (checksum !== bytes.readBigUInt64LE(CHECKSUM_AT)) return { ...commits, obstacle: 'damage' }
+    if (type === TYPE.table)
+      onTable?.(loggedTable(isRead ? payload : await readRecent(log, entry)), at)
     if (type === TYPE.blocks) pending.hasBlocks = true
     else if (type !== TYPE.commit) pending.hasSchema ||= !ROW_TYPES.has(type)
     else if (pending.hasSchema) return { ...commits, obstacle: 'schema' }

@@ -28,8 +28,15 @@ import type { BlockPlace, Description, StateVersion, State } from '../core/state
 import { diskError, NoStateError, OtherFileFault, SourceFault } from '../follow-error.ts'
 import { digestOf } from '../hashes.ts'
 import { checkpointRecordPathOf } from '../paths.ts'
-import type { BlockQuestion, Publisher, StateAnswer, StateQuestion } from '../types.ts'
+import type {
+  BlockQuestion,
+  Publisher,
+  StateAnswer,
+  StateQuestion,
+  TablesQuestion,
+} from '../types.ts'
 import type { Capture, CaptureDeps } from './capture.ts'
+import { ChangedTables } from './changed-tables.ts'
 import {
   foreignCheckpointTest,
   readHeaders,
@@ -64,6 +71,7 @@ const SUSPECTS_MAX = 4_096
 export class Source implements Publisher {
   readonly #deps: SourceDeps
   readonly #capture: Capture
+  readonly #changedTables: ChangedTables
   readonly #closing = new AbortController()
   readonly #changes: Changes
   readonly #hasForeignCheckpoint: () => boolean
@@ -95,6 +103,7 @@ export class Source implements Publisher {
     this.#history = history
     this.#next = history.reserved + 1
     this.#changes = new Changes(deps.clock)
+    this.#changedTables = new ChangedTables(deps)
     this.#hasForeignCheckpoint = foreignCheckpointTest(deps.path, deps.folder)
     this.#capture = deps.capture({
       ...deps,
@@ -289,7 +298,15 @@ export class Source implements Publisher {
     await this.#changes.until(hasNews, holdMs, signal)
     const { state, freshAtMs } = await unlessAborted(this.#current(), signal)
     const relation = held === null ? 'follows' : relationTo(held, this.#history)
-    return { state, relation, freshMs: freshAtMs - askedMs }
+    return { state, relation, freshMs: freshAtMs - askedMs, namesTables: this.#deps.isWritable }
+  }
+
+  async answerTables(question: TablesQuestion): Promise<readonly string[] | null> {
+    const { database, path, isWritable } = this.#deps
+    if (!isWritable || this.#fault !== null || question.run !== this.#history.run) return null
+    return await this.#changedTables.since(question).catch((error: unknown) => {
+      throw diskError(database, path, error)
+    })
   }
 
   async answerBlock({ hash, ...place }: BlockQuestion): Promise<Uint8Array | null> {

@@ -8,7 +8,7 @@ import { RequestWindow } from '../core/request-window.ts'
 import type { BlockPlace, StateVersion } from '../core/state.ts'
 import { TransferPace } from '../core/transfer-pace.ts'
 import { hashOf } from '../hashes.ts'
-import type { Peers, StateAnswer, StateQuestion, Traffic } from '../types.ts'
+import type { Peers, StateAnswer, StateQuestion, TablesQuestion, Traffic } from '../types.ts'
 import { Link } from './link.ts'
 import { REQUESTS_MAX } from './served-link.ts'
 
@@ -62,6 +62,12 @@ export class Fetcher {
   async askState(source: PeerCopy, question: StateQuestion): Promise<StateAnswer> {
     this.#source = source.peerId
     return await (await this.#link(source)).askState(question)
+  }
+
+  /** Asks the last source. Returns null if it cannot tell, or has no link. @throws MeshError */
+  async askTables(question: TablesQuestion): Promise<readonly string[] | null> {
+    const link = await this.#links.get(this.#source ?? '')
+    return (await link?.askTables(question)) ?? null
   }
 
   /** Ends the questions to the last source, unless that is this peer. */

@@ -14,6 +14,7 @@ import {
   type Peers,
   type StateAnswer,
   type StateQuestion,
+  type TablesQuestion,
   type Traffic,
 } from '../types.ts'
 import {
@@ -54,6 +55,7 @@ export class Link {
   /** The last state that the peer has sent. It sends only how the next differs. */
   #state: State | null = null
   #changed = new ChangedFiles(NO_FILES)
+  #namesTables = false
   #heardMs = 0
   #silence: Timer | null = null
 
@@ -109,6 +111,7 @@ export class Link {
         throw new Error('its files do not have its digest')
       this.#state = { stamp, description, files, digest }
       this.#changed = new ChangedFiles(files)
+      this.#namesTables = message.namesTables === true
       return { state: this.#state, relation, freshMs, mayTakeOver: message.mayTakeOver }
     } catch (error) {
       throw this.#refuse(error)
@@ -129,6 +132,13 @@ export class Link {
     } catch (error) {
       throw this.#refuse(error)
     }
+  }
+
+  /** Returns null if the peer cannot tell. @throws MeshError */
+  async askTables(question: TablesQuestion): Promise<readonly string[] | null> {
+    if (!this.#namesTables) return null
+    const { message } = await this.#ask({ type: 'tables', ...question })
+    return message.type === 'tables' ? message.tables : null
   }
 
   close(): void {

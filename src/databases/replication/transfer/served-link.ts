@@ -77,9 +77,12 @@ export class ServedLink {
   async #answer(request: Request): Promise<void> {
     try {
       const copy = this.#deps.copyOf(request.database)
-      await (request.type === 'state'
-        ? this.#answerState(request, copy)
-        : this.#answerBlock(request, copy))
+      if (request.type === 'state') await this.#answerState(request, copy)
+      else if (request.type === 'block') await this.#answerBlock(request, copy)
+      else {
+        const tables = (await copy.answerTables?.(request)) ?? null
+        copy.traffic.sentBytes += this.#send({ id: request.id, type: 'tables', tables })
+      }
     } catch (error) {
       if (this.signal.aborted) return
       const { code, message, nextStep } = toMeshError(error)

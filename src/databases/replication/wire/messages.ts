@@ -62,6 +62,13 @@ const requestSchema = z.discriminatedUnion('type', [
     from: count.max(BLOCK_BYTES),
     mayCompress: z.boolean(),
   }),
+  z.object({
+    ...request,
+    type: z.literal('tables'),
+    run: versionSchema.shape.run,
+    head: hash,
+    logBytes: count,
+  }),
 ])
 
 const answerSchema = z.discriminatedUnion('type', [
@@ -90,6 +97,12 @@ const answerSchema = z.discriminatedUnion('type', [
     relation: z.enum(RELATIONS),
     freshMs: z.number(),
     mayTakeOver: z.boolean().optional(),
+    namesTables: z.boolean().optional(),
+  }),
+  z.object({
+    id: count,
+    type: z.literal('tables'),
+    tables: z.array(z.string()).readonly().nullable(),
   }),
   z.object({ id: count, type: z.literal('block'), isCompressed: z.boolean() }),
   z.object({ id: count, type: z.literal('missing') }),

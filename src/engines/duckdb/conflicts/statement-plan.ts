@@ -111,7 +111,7 @@ function namesIn(sql: string): Set<string> {
 }
 
 /** Writes the parameters into the text, because DuckDB plans few statements without them. */
-function withValues(sql: string, parameters: readonly QueryValue[]): string {
+export function withValues(sql: string, parameters: readonly QueryValue[]): string {
   if (parameters.length === 0) return sql
   const lexer = new SqlLexer(sql, 'duckdb')
   const names = new Map<string, number>()

@@ -69,6 +69,10 @@ export class FollowedFile implements DuckDbEngine {
     return this.#use(({ engine }) => engine.classify(sql, signal))
   }
 
+  tablesRead(sql: string): Promise<readonly string[] | null> {
+    return this.#use(({ engine }) => engine.tablesRead(sql))
+  }
+
   tables(): Promise<readonly TableReport[]> {
     return this.#use(({ tables }) => tables.reports())
   }

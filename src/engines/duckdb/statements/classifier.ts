@@ -18,6 +18,7 @@ import { blankUnicodeSpaces } from '../../../sql/unicode-spaces.ts'
 import { descriptionPrefix } from './description.ts'
 import type { FunctionLookup } from './function-lookup.ts'
 import { withoutPivotColumns } from './pivot.ts'
+import { tablesInPlan } from './read-tables.ts'
 import {
   calledNames,
   outlineSql,
@@ -238,6 +239,14 @@ export class StatementClassifier implements Classifier {
   /** Tables of a statement that was inspected a short while ago; otherwise empty. */
   tablesOf(sql: string): readonly string[] {
     return this.#bySql.get(sql)?.tables ?? []
+  }
+
+  /** See `DuckDbEngine.tablesRead`. Unlike `inspect`, it binds the statement. */
+  async tablesRead(sql: string): Promise<readonly string[] | null> {
+    const { access, references, isDescription } = await this.inspect(sql)
+    if (isDescription === true) return []
+    if (access !== 'read' || references?.computesName !== false) return null
+    return tablesInPlan(await this.#call('system.main.json_serialize_plan', sql))
   }
 
   forget(): void {

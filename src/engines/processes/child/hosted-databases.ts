@@ -57,6 +57,8 @@ export class HostedDatabases {
       return null
     },
     classify: async ({ database, sql }) => await this.#classify(database, sql),
+    tablesRead: async ({ database, sql }) =>
+      (await (await this.engine(database)).tablesRead?.(sql)) ?? null,
     define: async ({ database, statements }) => {
       await (await this.engine(database)).define?.(statements)
       return null

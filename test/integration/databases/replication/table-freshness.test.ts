@@ -1,0 +1,109 @@
+/** A follower that lacks a commit answers only the reads which that commit cannot change. */
+import { DuckDBInstance } from '@duckdb/node-api'
+import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { ChangedTables } from '../../../../src/databases/replication/source/changed-tables.ts'
+import { readOrigin } from '../../../../src/databases/replication/source/history-file.ts'
+import type { MeshNode } from '../../../../src/index.ts'
+import { collect } from '../../../support/collect.ts'
+import { ask, CopyMesh, untilLocal } from '../../../support/copies.ts'
+import { until } from '../../../support/processes/nodes.ts'
+import { prepareFile } from '../../engines/duckdb/fixtures.ts'
+
+const mesh = await CopyMesh.create()
+afterAll(() => mesh.remove())
+
+it.each(['v1.0.0', 'latest'])(
+  'finds the changed tables in a log of the format %s',
+  async (format) => {
+    const path = mesh.at(`${format}.duckdb`)
+    const instance = await DuckDBInstance.create(path, { storage_compatibility_version: format })
+    const connection = await instance.connect()
+    const changed = new ChangedTables({ path, isWriting: () => false })
+    const stateAfter = async (sql: string) => {
+      await connection.run(sql)
+      const { head, mark } = await readOrigin(path)
+      return { run: 'r', head, logBytes: mark.logBytes }
+    }
+    const long = 'Ä.'.repeat(99)
+    try {
+      const first = await stateAfter(`CREATE SCHEMA s; CREATE TABLE s."${long}" AS SELECT 1 AS n;
+      CREATE TABLE a (n INT); CREATE TABLE b AS SELECT 1 AS n; CHECKPOINT`)
+      expect(await changed.since(first)).toEqual([])
+      const second = await stateAfter('INSERT INTO a VALUES (1)')
+      const third = await stateAfter(`BEGIN; UPDATE s."${long}" SET n = 2; TRUNCATE b; COMMIT`)
+      expect(await changed.since(second)).toEqual([long, 'b'])
+      expect(await changed.since(first)).toEqual(['a', long, 'b'])
+      expect(await changed.since(third)).toEqual([])
+      await connection.run('INSERT INTO a VALUES (2)')
+      expect(await changed.since(third)).toEqual(['a'])
+      await connection.run('CREATE VIEW v AS FROM a')
+      expect(await changed.since(third)).toBeNull()
+      await connection.run('CHECKPOINT; INSERT INTO a VALUES (3)')
+      expect(await changed.since(first)).toBeNull()
+    } finally {
+      connection.closeSync()
+      instance.closeSync()
+    }
+  },
+)
+
+describe('a follower that is behind', () => {
+  let source: MeshNode
+  let follower: MeshNode
+
+  async function answeredBy(sql: string, parameters: string[] = []): Promise<string | undefined> {
+    const options = { database: 'shop', parameters }
+    const result = await follower.query(sql, { ...options, route: 'consistency=strong' })
+    const own = await source.query(sql, { ...options, route: 'local-only' })
+    expect(await collect(result.rows())).toEqual(await collect(own.rows()))
+    return result.route?.executedBy.name
+  }
+
+  beforeAll(async () => {
+    const path = mesh.at('shop.duckdb')
+    await prepareFile(path, [
+      'CREATE SEQUENCE ids',
+      `CREATE TABLE "Payments" (id INT DEFAULT nextval('ids'), amount DOUBLE)`,
+      'CREATE TABLE flights AS SELECT 1 AS n',
+      'CREATE VIEW paid AS FROM payments',
+      'CREATE VIEW flown AS FROM flights',
+      'CREATE MACRO sign(x) AS (SELECT count(*) + x FROM payments)',
+    ])
+    source = await mesh.start('source', { databases: { shop: { path, role: 'primary' } } })
+    follower = await mesh.start('follower', {
+      databases: { shop: { follow: true, bandwidth: '40KB' } },
+    })
+    await untilLocal(follower, 'shop', 'FROM flights', '1')
+    await until(
+      'a read at the follower',
+      async () => (await answeredBy('FROM flights')) === 'follower',
+    )
+    // These take the follower a minute, and are too few for a checkpoint.
+    for (let commit = 0; commit < 3; commit++)
+      await ask(source, 'shop', 'INSERT INTO payments (amount) SELECT random() FROM range(100000)')
+  })
+
+  it.each<[string, string[]?]>([
+    ['FROM flights'],
+    ['FROM flown, range(2) ORDER BY ALL'],
+    ['SELECT n || $1 AS payments FROM flights', ['x']],
+  ])('answers %s', async (sql, parameters) => {
+    await expect.poll(() => answeredBy(sql, parameters), { timeout: 4_000 }).toBe('follower')
+  })
+
+  it.each<[string, string[]?]>([
+    ['SELECT count(*) FROM PAYMENTS WHERE id > 5'],
+    ['FROM flights WHERE n IN (SELECT id FROM paid)'],
+    ['SELECT sign(n) FROM flights'],
+    ['SELECT count(*) FROM query_table($1)', ['payments']],
+    ["SELECT currval('ids')"],
+    ['SELECT max(estimated_size) FROM duckdb_tables()'],
+  ])('passes on %s', async (sql, parameters) => {
+    expect(await answeredBy(sql, parameters)).toBe('source')
+  })
+
+  it('passes on a read as soon as its own table changes', async () => {
+    await ask(source, 'shop', 'UPDATE flights SET n = 2')
+    expect(await answeredBy('FROM flown')).toBe('source')
+  })
+})
