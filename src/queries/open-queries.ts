@@ -11,7 +11,7 @@ import { QUERY_PROTOCOL } from '../query-protocol/types.ts'
 import { type Closers, openPlane, type Stoppable } from '../base/closers.ts'
 import { DatabaseStrategies } from './routing/database-strategies.ts'
 import { HotspotDriver } from './routing/hotspots.ts'
-import { SessionBalance } from './routing/session-balance.ts'
+import { ReadBalance } from './routing/read-balance.ts'
 import { PriceRouting } from './routing/price-routing.ts'
 import { admissionCounters } from './admission/admission-driver.ts'
 import { QueryLog, type QueryLogDeps } from './log/query-log.ts'
@@ -69,7 +69,7 @@ export interface Queries extends Stoppable {
   readonly slowQueries: SlowQueries
   /** Statements that PostgreSQL clients send to servers. */
   readonly relayed: RelayedQueries
-  readonly sessionBalance: SessionBalance
+  readonly balance: ReadBalance
   /** Queries of the program that runs the node. */
   readonly ownQueries: OwnQueries
   /** Queries of clients and peers. */
@@ -94,7 +94,7 @@ export async function openQueries(deps: QueriesDeps): Promise<Queries> {
   } = deps
   return await openPlane(log, async (closers) => {
     const placement = openPlacement(deps, closers)
-    const { service } = placement
+    const { service, balance } = placement
     membership.listeners.add({
       handleUnreachable: (peerId) => {
         service.handlePeerDown(peerId)
@@ -119,22 +119,9 @@ export async function openQueries(deps: QueriesDeps): Promise<Queries> {
       defer: setImmediate,
     } satisfies QueryLogDeps
     const queryLog = new QueryLog(logDeps)
-    const sessionBalance = new SessionBalance({
-      selfPeerId: deps.membership.self.peerId,
-      // Sessions take no detour, so a peer that queries reach by one is not near for them.
-      distanceMsTo: (peerId) =>
-        deps.latency.twoHop.routeTo(peerId) === null
-          ? (deps.latency.peers.summary(peerId)?.minMs ?? null)
-          : null,
-      clock: deps.clock,
-      localView: (database) => routing.directory.localView(database),
-      peerViews: (database) => routing.directory.peerViews(database),
-      strategyOf: (database) => placement.strategies.nameOf(database),
-      options: options.routing.decision,
-    })
     const relayed = new RelayedQueries({
       ...logDeps,
-      statementsAt: (peerId) => sessionBalance.at(peerId),
+      statementsAt: (peerId) => balance.at(peerId),
       keep: (query) => queryLog.keep(query),
       onSum: onQuerySum,
       inFlightChanged: (inFlight) => load.monitor.setRelayed(inFlight),
@@ -160,7 +147,6 @@ export async function openQueries(deps: QueriesDeps): Promise<Queries> {
       queryLog,
       slowQueries,
       relayed,
-      sessionBalance,
       server,
       ownQueries: new OwnQueries({ handler, clock, log }),
       counters: () => ({ ...placement.counters(), queryServer: server.counters() }),
@@ -226,7 +212,10 @@ function openSlowQueries({
 function openPlacement(
   deps: QueriesDeps,
   closers: Closers,
-): Pick<Queries, 'service' | 'waits' | 'strategies' | 'pricing' | 'forget' | 'counters'> {
+): Pick<
+  Queries,
+  'service' | 'waits' | 'strategies' | 'pricing' | 'balance' | 'forget' | 'counters'
+> {
   const { options, databases, clock } = deps
   const { engines } = deps.engines
   const { admission } = deps.routing
@@ -254,6 +243,7 @@ function openPlacement(
   closers.add('shared reads', () => {
     sharedReads.stop()
   })
+  const balance = openBalance(deps, strategies)
   const local = localDeps(deps)
   const { retryBudget } = local
   const waits = new Waits({ databases, retryBudget, clock })
@@ -266,6 +256,7 @@ function openPlacement(
     hotspots,
     sharedReads,
     pricing,
+    balance,
     strategies: (database) => strategies.of(database),
   })
   closers.add('transactions', () => {
@@ -276,6 +267,7 @@ function openPlacement(
     waits,
     strategies,
     pricing,
+    balance,
     forget: (database) => {
       sharedReads.handleWrite(database)
     },
@@ -289,6 +281,26 @@ function openPlacement(
       ...admission.services.counters,
     }),
   }
+}
+
+function openBalance(
+  { membership, latency, load, routing, options, clock }: QueriesDeps,
+  strategies: DatabaseStrategies,
+): ReadBalance {
+  return new ReadBalance({
+    selfPeerId: membership.self.peerId,
+    // Sessions take no detour, so a peer that queries reach by one is not near for them.
+    distanceMsTo: (peerId) =>
+      latency.twoHop.routeTo(peerId) === null
+        ? (latency.peers.summary(peerId)?.minMs ?? null)
+        : null,
+    coresFor: (database) => load.monitor.coresFor(database),
+    clock,
+    localView: (database) => routing.directory.localView(database),
+    peerViews: (database) => routing.directory.peerViews(database),
+    strategyOf: (database) => strategies.nameOf(database),
+    options: options.routing.decision,
+  })
 }
 
 function openClassifier({ engines: { processes }, databases }: QueriesDeps): UnservedClassifier {

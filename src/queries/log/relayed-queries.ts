@@ -6,7 +6,7 @@ import { toRequest } from '../../client/request.ts'
 import type { ClientRights } from '../../query-protocol/core/client-rights.ts'
 import type { Clock } from '../../base/time/clock.ts'
 import type { QueryRequest, RouteReport } from '../../query-protocol/wire/types.ts'
-import { addDuration, type NodeStatements } from '../routing/session-balance.ts'
+import { addDuration, type NodeStatements } from '../routing/read-balance.ts'
 import type { QueryRecord } from './views.ts'
 import { LOGGED_SQL_CHARS_MAX, recordedSql } from './recorded-statement.ts'
 

@@ -77,6 +77,17 @@ export class Placement {
    * @throws MeshError the refusal, and whatever the node that runs the request answers
    */
   place(placed: PlacedRequest): Promise<QueryResponse> {
+    const { balance, databases, clock } = this.#deps
+    const { access, visited, transaction, database } = placed.request
+    const isOwnRead = access === 'read' && visited.length === 0 && transaction === undefined
+    if (balance === undefined || !isOwnRead || !databases.get(database).isReplicated)
+      return this.#place(placed)
+    const { revise, end } = balance.claim()
+    const startedMs = clock.nowMs()
+    return this.#place({ ...placed, revise }).finally(() => end(clock.nowMs() - startedMs))
+  }
+
+  #place(placed: PlacedRequest): Promise<QueryResponse> {
     const { request, signal, deadlineMs } = placed
     const hints = this.#withSession(placed)
     return this.#ownWrites.run({

@@ -10,7 +10,7 @@ import type { StreamRemote } from '../../base/streams/streams.ts'
 import type { PeerPermissions } from '../../mesh/membership/access/peer-permissions.ts'
 import type { Access } from '../../engines/engine.ts'
 import type { PriceRouting } from '../routing/price-routing.ts'
-import type { SessionClaim } from '../routing/session-balance.ts'
+import type { ReadBalance, ReadClaim } from '../routing/read-balance.ts'
 import type { QueryResponse, QueryWatch } from '../../query-protocol/types.ts'
 import type { QueryRequest, RouteReport } from '../../query-protocol/wire/types.ts'
 import type { ForwardingDeps, ForwardInput } from './forwarding.ts'
@@ -40,6 +40,8 @@ export interface PlacementDeps extends ForwardingDeps {
   readonly sessions: Sessions
   /** Without it, prices play no part. */
   readonly pricing?: PriceRouting
+  /** Without it, only the router's decision counts. */
+  readonly balance?: Pick<ReadBalance, 'claim'>
   /** Without waits, a request that finds no primary, or no copy, fails at once. */
   readonly waits?: Waits
   /** Without shared reads, every read runs on its own. */
@@ -58,7 +60,7 @@ export interface PlacedRequest extends Pick<ForwardInput, 'signal' | 'deadlineMs
   readonly watch?: QueryWatch | undefined
   /** The needs of a connection where several servers take writes. */
   readonly writers?: WriterWishes
-  readonly revise?: SessionClaim['revise'] | undefined
+  readonly revise?: ReadClaim['revise'] | undefined
   /** If set, the reported route names the consistency of these hints instead of `hints`. */
   readonly reportedHints?: Partial<RouteHints> | undefined
   /** `position` is the session's position for the caller, if it has changed. */
@@ -80,7 +82,7 @@ export interface ConnectRequest<Connection> extends Pick<PlacedRequest, 'reporte
   /** The session's needs where several servers take writes. Absent: any of them will do. */
   readonly writers?: WriterWishes | undefined
   /** May replace the router's decision, unless several servers take writes. */
-  readonly revise?: SessionClaim['revise'] | undefined
+  readonly revise?: ReadClaim['revise'] | undefined
   readonly timeoutMs: number
   readonly signal: AbortSignal
   readonly connectHere: () => Promise<Connection>

@@ -88,6 +88,7 @@ export class LoadMonitor {
   }
   #drill: DrillInput | null = null
   #expected: ExpectedLoad | null = null
+  #cores = Infinity
   #inFlight = 0
   #relayed = 0
   #readyDatabases: readonly string[] = []
@@ -183,6 +184,15 @@ export class LoadMonitor {
     }
   }
 
+  /**
+   * The number of statements that run here at once without waiting for a core. Infinity if that
+   * must not move reads: a drill pins the load, or the database may use all of the CPU.
+   */
+  coresFor(database: string): number {
+    const isIgnored = this.#drill !== null || this.thresholdsFor(database).cpuPercent >= 100
+    return isIgnored ? Infinity : Math.ceil(this.#cores)
+  }
+
   /** Returns the thresholds of the database, or else those of the node. O(1). */
   thresholdsFor(database: string): LoadThresholds {
     return this.#judgeOf.get(database)?.judge.thresholds ?? this.options
@@ -227,6 +237,7 @@ export class LoadMonitor {
   handleReading(nowMs: number, reading: LoadReading): LoadEffect[] {
     if (!isLoad(reading)) return []
     const { cpuPercent, memoryPercent, memoryBytes, processCpuPercent, eventLoopDelayMs } = reading
+    this.#cores = reading.cores ?? Infinity
     this.#cpuReadings.push(Math.min(100, cpuPercent))
     if (this.#cpuReadings.length > smoothingReadings) this.#cpuReadings.shift()
     this.#measured = {

@@ -68,6 +68,8 @@ export interface CopyReport {
 export interface LoadReading {
   /** CPU usage in percent of the host or of the control group's quota, whichever is higher. */
   readonly cpuPercent: number
+  /** The cores that this process may use; a quota may make it a fraction. Absent if unknown. */
+  readonly cores?: number
   /**
    * Memory usage in percent of the host's memory or of the control group's limit, whichever is
    * higher. Reclaimable cache does not count.

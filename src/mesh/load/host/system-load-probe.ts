@@ -3,6 +3,7 @@
  * control groups and reports the higher load: a container at its quota is loaded on an idle host,
  * and one below its quota is loaded on a busy host.
  */
+import { availableParallelism } from 'node:os'
 import type { LoadReading } from '../core/types.ts'
 import { type TimerDelays, watchTimerDelays } from '../../../base/time/system-clock.ts'
 import { readCgroup, type CgroupReading } from './cgroup.ts'
@@ -55,6 +56,7 @@ export function createSystemLoadProbe(sources: SystemLoadSources = {}): LoadProb
     nowMs = () => performance.now(),
     delays = watchTimerDelays(),
   } = sources
+  const hostCores = availableParallelism()
   let limits: CgroupReading = { cpu: [], memory: [] }
   let searchedAtMs = -Infinity
   const readLimits = (): CgroupReading => {
@@ -91,6 +93,7 @@ export function createSystemLoadProbe(sources: SystemLoadSources = {}): LoadProb
     )
     last = {
       cpuPercent: Math.min(100, Math.max(...cpuPercents)),
+      cores: Math.min(hostCores, ...after.cgroup.cpu.map(({ cores }) => cores)),
       memoryPercent: Math.min(100, Math.max(0, (100 * tightest.usedBytes) / tightest.limitBytes)),
       memoryBytes: Math.max(0, tightest.usedBytes),
       processCpuPercent:

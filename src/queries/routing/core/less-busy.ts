@@ -1,12 +1,11 @@
 /**
- * Evens out the reads of PostgreSQL sessions among copies. A session keeps its connection between
- * transactions, and no server refuses its statements, so a queue would grow at one copy for the
- * seconds that load reports take. The entry node knows at once how many of its statements each
- * copy has, and moves a read if that halves its wait:
+ * Evens out reads among copies. A queue would grow at one copy for the seconds that load reports
+ * take, but the entry node knows at once how many of its statements each copy has. A PostgreSQL
+ * session keeps its connection between transactions, and moves only if that halves its wait:
  *
  *     reliefRatio × (statements there + 1) ≤ statements here
  *
- * A session that needs a new connection anyway takes the copy with the fewest statements.
+ * A query, or a session that needs a new connection, takes the copy with the fewest statements.
  *
  * All statements pass through the entry node, so a queue at its own copy delays those at the peers,
  * too. While it shares its load, that copy therefore counts as two to four times as busy.
@@ -21,7 +20,7 @@ import type { RoutingOptions } from './options.ts'
 import type { LocalView, PeerView, RouteRequest } from './types.ts'
 
 /** From this many statements on, sessions wait for a connection of a default pool. */
-const CROWDED = 8
+export const CROWDED = 8
 const LOCAL_WEIGHT_MAX = 4
 /** After a read at the primary, the next one at a replica must ask the primary for its position. */
 const PRIMARY_WEIGHT = 1.5

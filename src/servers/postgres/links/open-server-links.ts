@@ -50,7 +50,7 @@ export async function openServerLinks(deps: ServerLinksDeps): Promise<ServerLink
     const targets = new ServerTargets({
       databases,
       placement: queries.service.placement,
-      balance: queries.sessionBalance,
+      balance: queries.balance,
       classifier,
       tunnels,
       nameOf,

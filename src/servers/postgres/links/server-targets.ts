@@ -27,7 +27,7 @@ import { WorkerStatements } from '../../../engines/postgres/statements/worker-st
 import type { PartitionDriver } from '../../../mesh/membership/partitions/partitions.ts'
 import type { Placement } from '../../../queries/placement/placement.ts'
 import type { WriterWishes } from '../../../queries/placement/writer-choice.ts'
-import type { SessionBalance } from '../../../queries/routing/session-balance.ts'
+import type { ReadBalance } from '../../../queries/routing/read-balance.ts'
 import type { RouteReport } from '../../../query-protocol/wire/types.ts'
 import type { RouteHints } from '../../../sql/hints.ts'
 import type { LinkRequest } from '../relay/link-source.ts'
@@ -66,7 +66,7 @@ export interface Target {
 export interface ServerTargetsDeps {
   readonly databases: Pick<Databases, 'get'>
   readonly placement: Pick<Placement, 'connect' | 'isSplit'>
-  readonly balance: Pick<SessionBalance, 'claim' | 'shouldLeave' | 'isSharing'>
+  readonly balance: Pick<ReadBalance, 'claim' | 'shouldLeave' | 'isSharing'>
   /** Classifies statements for databases without a local server. */
   readonly classifier: Pick<StatementClassifier, 'kindsOf'>
   readonly tunnels: Pick<Tunnels, 'take'>

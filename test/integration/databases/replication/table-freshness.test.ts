@@ -1,6 +1,7 @@
 /** A follower that lacks a commit answers only the reads which that commit cannot change. */
 import { DuckDBInstance } from '@duckdb/node-api'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { callControlOnce } from '../../../../src/base/control/control-client.ts'
 import { ChangedTables } from '../../../../src/databases/replication/source/changed-tables.ts'
 import { readOrigin } from '../../../../src/databases/replication/source/history-file.ts'
 import type { MeshNode } from '../../../../src/index.ts'
@@ -73,6 +74,9 @@ describe('a follower that is behind', () => {
     follower = await mesh.start('follower', {
       databases: { shop: { follow: true, bandwidth: '40KB' } },
     })
+    const calm = { method: 'drill-start', cpuPercent: 1, memoryPercent: 1, forMs: 600_000 } as const
+    for (const name of ['source', 'follower'])
+      await callControlOnce({ dataDir: mesh.at(name) }, calm)
     await untilLocal(follower, 'shop', 'FROM flights', '1')
     await until(
       'a read at the follower',

@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest'
 import { decide } from '../../../../src/queries/routing/core/decide.ts'
 import { parseRoutingOptions } from '../../../../src/queries/routing/core/options.ts'
 import type { LocalView, PeerView } from '../../../../src/queries/routing/core/types.ts'
-import { SessionBalance } from '../../../../src/queries/routing/session-balance.ts'
+import { ReadBalance } from '../../../../src/queries/routing/read-balance.ts'
 import { NO_HINTS, type RouteHints } from '../../../../src/sql/hints.ts'
 import { peerView } from '../../../contract/strategy.ts'
 import { VirtualClock } from '../../../support/clock.ts'
@@ -24,6 +24,7 @@ const gateway: LocalView = {
   lagMs: 0,
 }
 const calm = { role: 'primary', ready: true } as const
+const warm = { ...calm, cpuPercent: 50 }
 const hot = { overloaded: true, cpuPercent: 90 }
 
 interface Setup {
@@ -37,6 +38,7 @@ interface Setup {
   /** The shortest round trip to each peer; by default its usual one. */
   readonly distanceMs?: number
   readonly strategy?: string
+  readonly cores?: number
 }
 
 /** The router prefers `a`, which is nearer than `b`. */
@@ -48,13 +50,14 @@ function open({ counts, a, b, hints = {}, recentMs = 30, strategy = 'nearest', .
   ]
   const options = parseRoutingOptions()
   const clock = new VirtualClock()
-  const balance = new SessionBalance({
+  const balance = new ReadBalance({
     selfPeerId: 'self',
     distanceMsTo: (peerId) =>
       rest.distanceMs ?? peers.find((peer) => peer.peerId === peerId)?.latencyMs ?? null,
     clock,
     localView: () => local,
     peerViews: () => peers,
+    coresFor: () => rest.cores ?? 32,
     strategyOf: () => strategy,
     options,
   })
@@ -103,6 +106,10 @@ describe('the reads of sessions', () => {
     ['an overloaded copy when the others are crowded', { counts: [8, 0], b: hot }, 'b,a'],
     ['the least busy of overloaded copies', { counts: [2, 0], a: hot, b: hot }, 'b,a'],
     ['the choice of another strategy', { counts: [9, 0], strategy: 'locality' }, 'a,b'],
+    ['a local copy with a core for each', { counts: [1, 0, 4], cores: 4, local: warm }, 'local'],
+    ['a peer once they wait for a core', { counts: [1, 0, 5], cores: 4, local: warm }, 'b'],
+    ['a calm local copy where a few wait', { counts: [1, 0, 5], cores: 4, local: calm }, 'local'],
+    ['a peer in a burst that no reading shows', { counts: [1, 0, 12], cores: 4, local: calm }, 'b'],
     ['a local copy that is not overloaded', { counts: [0, 0, 30], local: calm }, 'local'],
     [
       'a peer when all copies are overloaded and the local one is the busiest',
@@ -156,6 +163,7 @@ describe('the reads of sessions', () => {
     }
     expect(balance.isSharing('other')).toBe(false)
     Object.assign(local, { cpuPercent: 10 })
+    clock.advance(3_000)
     expect([balance.isSharing('db'), leaves('self')]).toEqual([false, false])
     Object.assign(local, { cpuPercent: 60 })
     clock.advance(30_000)

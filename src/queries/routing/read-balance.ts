@@ -1,12 +1,15 @@
 /**
- * Counts the statements that this node's PostgreSQL sessions have at each node, and moves reads
- * away from the busiest copies (core/less-busy.ts). Other strategies than the default, and prices,
- * keep their own choice.
+ * Counts the statements that this node's clients have at each node, and moves reads away from the
+ * busiest copies (core/less-busy.ts). Other strategies than the default, and prices, keep their own
+ * choice.
+ *
+ * Load readings show an overload after two seconds, and by then a queue has built up. So the local
+ * copy begins to share its reads as soon as it has more statements than cores.
  */
 import { RecentMap } from '../../base/core/recent-map.ts'
 import type { Clock } from '../../base/time/clock.ts'
 import { NO_HINTS, type RouteHints } from '../../sql/hints.ts'
-import { lessBusy, type LessBusyInput, type SessionFigures } from './core/less-busy.ts'
+import { CROWDED, lessBusy, type LessBusyInput, type SessionFigures } from './core/less-busy.ts'
 import type { RoutingOptions } from './core/options.ts'
 import { nearest } from './core/strategies/nearest.ts'
 import type { Decision, LocalView, PeerView } from './core/types.ts'
@@ -19,42 +22,47 @@ const LATEST_WEIGHT = 1 / 8
 const NODES_MAX = 4_096
 /**
  * Sharing ends an overload, but not its cause, and all reads would return at once. So it goes on
- * for this long after the last read has left a queue at the local copy, unless the CPU is calm.
+ * for this long after the last queue at the local copy, unless the CPU is calm.
  */
 const SHARING_MS = 30_000
 const CALM_CPU_PERCENT = 30
+/** A calm reading may be this old. */
+const READING_LATE_MS = 3_000
 
-export interface SessionBalanceDeps extends Pick<SessionFigures, 'distanceMsTo'> {
+export interface ReadBalanceDeps extends Pick<SessionFigures, 'distanceMsTo'> {
   readonly selfPeerId: string
   readonly localView: (database: string) => LocalView
   readonly peerViews: (database: string) => readonly PeerView[]
+  /** See `LoadMonitor.coresFor`. */
+  readonly coresFor: (database: string) => number
   /** Name of the database's strategy. */
   readonly strategyOf: (database: string) => string
   readonly options: RoutingOptions
   readonly clock: Pick<Clock, 'nowMs'>
 }
 
-/** The statements of this node's sessions at one node. */
+/** The statements of this node's clients at one node. */
 export interface NodeStatements {
   /** Statements that run there, or wait for a connection there. */
   count: number
   recentMs: number
 }
 
-/** Counts a session at the copy that it is being connected to. */
-export interface SessionClaim {
+/** Counts a query at its copy, or a session at the copy that it is being connected to. */
+export interface ReadClaim {
   /** Returns the router's decision, or one for a less busy copy. */
   readonly revise: (decision: Decision, input: LessBusyInput) => Decision
-  readonly end: () => void
+  /** A query passes the time until its answer. */
+  readonly end: (durationMs?: number) => void
 }
 
-export class SessionBalance {
-  readonly #deps: SessionBalanceDeps
+export class ReadBalance {
+  readonly #deps: ReadBalanceDeps
   readonly #nodes = new RecentMap<string, NodeStatements>(NODES_MAX)
-  /** The end of sharing, by the databases that have a local copy. */
-  readonly #sharingUntilMs = new Map<string, number>()
+  /** The time of the last queue, by the databases that have a local copy. */
+  readonly #queuedAtMs = new Map<string, number>()
 
-  constructor(deps: SessionBalanceDeps) {
+  constructor(deps: ReadBalanceDeps) {
     this.#deps = deps
   }
 
@@ -65,11 +73,13 @@ export class SessionBalance {
     return node
   }
 
-  /** Whether the reads of sessions may leave the local copy, although its overload has ended. */
+  /** Whether reads may leave the local copy, although it does not count as overloaded. */
   isSharing(database: string): boolean {
     const { clock, localView } = this.#deps
-    const untilMs = this.#sharingUntilMs.get(database) ?? -Infinity
-    return clock.nowMs() < untilMs && localView(database).cpuPercent >= CALM_CPU_PERCENT
+    if (this.#hasQueue(database)) this.#queuedAtMs.set(database, clock.nowMs())
+    const sinceMs = clock.nowMs() - (this.#queuedAtMs.get(database) ?? -Infinity)
+    if (sinceMs < READING_LATE_MS) return true
+    return sinceMs < SHARING_MS && localView(database).cpuPercent >= CALM_CPU_PERCENT
   }
 
   /** Whether a session that has read at a node should be placed anew for its next read. */
@@ -90,10 +100,12 @@ export class SessionBalance {
     return this.#lessBusy(peerId, true, input) !== null
   }
 
-  claim(): SessionClaim {
+  claim(): ReadClaim {
     let claimed: NodeStatements | null = null
-    const end = (): void => {
-      if (claimed !== null) claimed.count--
+    const end = (durationMs?: number): void => {
+      if (claimed === null) return
+      claimed.count--
+      if (durationMs !== undefined) addDuration(claimed, durationMs)
       claimed = null
     }
     return {
@@ -108,6 +120,17 @@ export class SessionBalance {
         return better === null ? usual : moveTo(better, usual)
       },
     }
+  }
+
+  #hasQueue(database: string): boolean {
+    const { selfPeerId, coresFor, localView, peerViews } = this.#deps
+    const { count } = this.at(selfPeerId)
+    const cores = coresFor(database)
+    if (count <= cores || !this.#isBusy(selfPeerId)) return false
+    const { role, cpuPercent } = localView(database)
+    // At a calm CPU, a few statements more than cores wait for a lock or the disk.
+    const isShort = cpuPercent >= CALM_CPU_PERCENT || count >= cores + CROWDED
+    return role !== null && isShort && peerViews(database).some(({ ready }) => ready)
   }
 
   #isBusy(peerId: string): boolean {
@@ -131,8 +154,9 @@ export class SessionBalance {
     }
     const better = lessBusy(from, figures, input)
     if (better === null || hasPrices(local, peers())) return null
-    if (peerId === local.peerId && this.at(peerId).count > 0)
-      this.#sharingUntilMs.set(request.database, this.#deps.clock.nowMs() + SHARING_MS)
+    const isPressed = local.cpuPercent >= CALM_CPU_PERCENT && this.at(peerId).count > 0
+    if (peerId === local.peerId && isPressed)
+      this.#queuedAtMs.set(request.database, this.#deps.clock.nowMs())
     return better
   }
 }
@@ -147,7 +171,8 @@ function moveTo(
   usual: Exclude<Decision, { readonly kind: 'refuse' }>,
 ): Decision {
   const { lastResort } = usual
-  const reason = `${usual.explanation.reason}; ${copy.name} has the fewest statements from here`
+  const cause = usual.kind === 'local' ? 'Local reads have had to queue' : usual.explanation.reason
+  const reason = `${cause}; ${copy.name} has the fewest statements from here`
   const explanation = { ...usual.explanation, reason }
   if (!('latencyMs' in copy))
     return { kind: copy.overloaded ? 'local-overloaded' : 'local', lastResort, explanation }
