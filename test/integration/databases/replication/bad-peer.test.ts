@@ -50,6 +50,7 @@ function offering(sequence: number, texts: Record<string, string>, description =
   return ({ id, ...request }) => {
     if (request.type === 'block')
       return [block(id, Buffer.from(texts[request.file] ?? '').subarray(request.from))]
+    if (request.type === 'tables') return []
     if (request.held?.sequence === sequence && request.holdMs > 0) return []
     const digest = digestOf(files)
     return [
