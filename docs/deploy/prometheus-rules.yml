@@ -94,6 +94,16 @@ groups:
             summary: 'The coordination group lacks the vote of {{ $labels.node }}',
             remedy: 'See what to do: rdb doctor.',
           }
+      - alert: ReedbaseMemberStopped
+        expr:
+          max without (instance, severity) (reedbase_alert_active{rule="memberStopped",
+          drill="false"}) == 1
+        labels: { severity: warning, rule: memberStopped }
+        annotations:
+          {
+            summary: '{{ $labels.node }} was stopped and has not returned',
+            remedy: 'See what to do: rdb doctor.',
+          }
       - alert: ReedbaseCoordinationGroups
         expr:
           max without (instance, severity) (reedbase_alert_active{rule="coordinationGroups",

@@ -33,6 +33,8 @@ interface NodeCommand<Flags, Arguments extends unknown[]> extends Help {
   readonly isOwnFolder?: true
   /** `--node` may also be the address of a node elsewhere. */
   readonly takesAddress?: true
+  /** Replaces the search for a running node's data folder. */
+  readonly findFolder?: typeof findDataDir
   readonly run: (node: LocalNode, flags: Flags, ...given: Arguments) => Promise<unknown>
 }
 
@@ -106,7 +108,13 @@ export async function findDataDir(
 export function nodeCommand<Flags extends NodeFlags, Arguments extends unknown[]>(
   command: Command,
   context: CliContext,
-  { run, isOwnFolder, takesAddress, ...help }: NodeCommand<Flags, Arguments>,
+  {
+    run,
+    isOwnFolder,
+    takesAddress,
+    findFolder = findDataDir,
+    ...help
+  }: NodeCommand<Flags, Arguments>,
 ): void {
   addHelp(isOwnFolder === true ? addDataDirOption(command) : addNodeOptions(command), help)
   command.action(async (...given: unknown[]) => {
@@ -116,7 +124,7 @@ export function nodeCommand<Flags extends NodeFlags, Arguments extends unknown[]
     const dataDir =
       isOwnFolder === true || isElsewhere
         ? dataDirOf(flags, context)
-        : await findDataDir(flags, context)
+        : await findFolder(flags, context)
     await interruptible(context, (signal) =>
       run(
         new LocalNode(context, dataDir, signal),

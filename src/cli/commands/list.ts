@@ -262,7 +262,7 @@ export const commandGroups: Readonly<Record<string, readonly CommandEntry[]>> = 
     },
     {
       name: 'members:force-leave',
-      summary: 'remove a failed member from the mesh',
+      summary: 'remove a failed or stopped member',
       isDestructive: true,
       load: async () => (await import('./mesh/members.ts')).configureForceLeave,
     },

@@ -15,7 +15,7 @@ export function pathProblem(
   if (isOnLoopback(udp))
     return {
       text: `${name} does not answer at ${udp}, which only its own host can reach`,
-      remedy: `If it shares the host of ${here}, check its load. Otherwise let it listen beyond loopback. On ${name}: rdb restart --listen 0.0.0.0:${port}`,
+      remedy: `If it shares the host of ${here}, check its load. Otherwise let it listen beyond loopback. On ${name}: rdb restart --listen 0.0.0.0:${port} --node ${name}`,
     }
   switch (finding) {
     case 'stream-only':

@@ -3,7 +3,7 @@ import { flag, nameOf } from '../../base/control/fields.ts'
 import { method } from '../../base/control/methods.ts'
 import { MeshError } from '../../base/errors.ts'
 import { listText } from '../../base/list-text.ts'
-import { findMember } from './member-lookup.ts'
+import { findMember, type NamedMember } from './member-lookup.ts'
 import type { MembershipPlane } from './open-membership.ts'
 import type { ForceLeaveView, MemberView, ReachabilityView } from './views.ts'
 
@@ -34,7 +34,7 @@ export const membershipMethods = {
 }
 
 /**
- * Removes a failed member for good.
+ * Removes a member that has failed or left.
  * @throws MeshError ERR_MEMBER_UNKNOWN, ERR_MEMBER_ALIVE, ERR_DRAINING
  */
 export async function forceLeave(
@@ -42,26 +42,17 @@ export async function forceLeave(
   text: string,
 ): Promise<ForceLeaveView> {
   const members = memberViews.list({ withRemoved: true })
-  const named = members.map((view) => ({
-    peerId: view.record.peerId,
-    name: view.name,
-    state: view.state,
-  }))
-  // A departed member may have had the name of a present one.
-  const expected = named.filter(({ state }) => state !== 'left')
-  const gone = expected.some(({ name: other }) => other === text)
-    ? []
-    : named.filter(
-        (other) => other.state === 'left' && (other.name === text || other.peerId === text),
-      )
-  const { peerId, name } = findMember(text, gone.length > 0 ? gone : expected)
+  const { peerId, name } = memberToRemove(text, members)
   const member = members.find(({ record }) => record.peerId === peerId)
   if (member?.local === true)
     throw new MeshError('ERR_MEMBER_ALIVE', `${name} is the local node`, {
       nextStep: 'Run rdb leave to stop the local node.',
     })
-  if (member?.state === 'left') return { peerId, name, wasGone: true }
-  if (member?.state !== 'failed' || member.probationUntilWallMs !== null) {
+  if (member !== undefined && member.removedBy !== null) return { peerId, name, wasGone: true }
+  if (
+    (member?.state !== 'failed' && member?.state !== 'left') ||
+    member.probationUntilWallMs !== null
+  ) {
     const isReturning = member !== undefined && member.probationUntilWallMs !== null
     const namesakes = members.filter(
       (other) =>
@@ -84,7 +75,7 @@ export async function forceLeave(
     )
   }
   membership.driver.removeMember(peerId)
-  if (membership.members.member(peerId)?.state !== 'left') {
+  if ((membership.members.member(peerId)?.removedBy ?? null) === null) {
     throw new MeshError(
       'ERR_DRAINING',
       'this node is joining or leaving the mesh, so it cannot remove members',
@@ -93,4 +84,15 @@ export async function forceLeave(
   }
   await membership.save()
   return { peerId, name, wasGone: false }
+}
+
+/** Of several members with one name, prefers a present one, then one that is not yet removed. */
+function memberToRemove(text: string, members: readonly MemberView[]): NamedMember {
+  const all = members.map((view) => ({ ...view, peerId: view.record.peerId }))
+  const listed = all.filter(({ removedBy }) => removedBy === null)
+  const present = listed.filter(({ state }) => state !== 'left')
+  const among = [present, listed, all].find((group) =>
+    group.some(({ name, peerId }) => text === name || text === peerId),
+  )
+  return findMember(text, among ?? listed)
 }

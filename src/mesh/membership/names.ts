@@ -1,4 +1,5 @@
 /** Claims names for members as they come and go, and reports conflicts. */
+import { holdsCopy } from './core/members/member-table.ts'
 import type { NameRegistry, NameEffect } from './core/members/names.ts'
 import type { MemberEvent, MemberRecord } from './core/types.ts'
 import type { Clock, Timer } from '../../base/time/clock.ts'
@@ -32,7 +33,7 @@ export class NameWatch {
     this.#claim(record, true)
   }
 
-  /** A member is listed as failed, although no event has said so. */
+  /** A member is listed as failed or stopped, although no event has said so. */
   handleAbsent(record: MemberRecord): void {
     this.#claim(record, false)
   }
@@ -41,7 +42,9 @@ export class NameWatch {
     if (type === 'member-joined' || type === 'member-updated' || type === 'member-refuted')
       this.#claim(record, true)
     if (type === 'member-failed' || type === 'member-returning') this.#claim(record, false)
-    if (type === 'member-left') this.forget(record.peerId)
+    if (type !== 'member-left') return
+    if (holdsCopy(record)) this.#claim(record, false)
+    else this.forget(record.peerId)
   }
 
   forget(peerId: string): void {

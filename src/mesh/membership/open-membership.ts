@@ -20,6 +20,7 @@ import { hostAddresses, isLoopback } from '../transport/host-addresses.ts'
 import { ownAddressTowards } from '../transport/udp/own-address.ts'
 import { MemberAddresses } from './addresses/member-addresses.ts'
 import { OwnAddresses } from './addresses/own-addresses.ts'
+import { holdsCopy } from './core/members/member-table.ts'
 import { NameRegistry } from './core/members/names.ts'
 import { PartitionMonitor } from './partitions/core/partition.ts'
 import { QuorumWatch } from './partitions/core/quorum.ts'
@@ -402,8 +403,9 @@ function watchMembers(
       if (event.type === 'member-left') coordinates.forget(event.record.peerId)
     },
     handleTable: () => {
-      for (const { state, signed } of members.members())
-        if (state === 'failed') nameWatch.handleAbsent(signed.record)
+      for (const { state, signed, leave } of members.members())
+        if (state === 'failed' || (leave !== undefined && holdsCopy(signed.record)))
+          nameWatch.handleAbsent(signed.record)
       snapshots.handleChange()
     },
     handleForgotten: (peerId) => {

@@ -1,7 +1,7 @@
 /**
  * Shared sentences of the advice in alerts and `rdb doctor`. A command follows a colon, has real
- * names, and ends its sentence. One that must run at a certain node follows "On NAME:". Steps that
- * lose nothing come first.
+ * names, and ends its sentence. One that must run at a certain node follows "On NAME:" and ends
+ * with `--node NAME`, because its host may have several. Steps that lose nothing come first.
  */
 
 /** Maximum number of names that one sentence lists. */
@@ -17,7 +17,7 @@ export function listOfNames(names: readonly string[]): string {
 }
 
 export function startAdvice(nodes: readonly string[]): string {
-  const commands = nodes.slice(0, namesMax).map((node) => `On ${node}: rdb restart.`)
+  const commands = nodes.slice(0, namesMax).map((node) => `On ${node}: rdb restart --node ${node}.`)
   return `Start ${listOfNames(nodes)} again. ${commands.join(' ')}`
 }
 

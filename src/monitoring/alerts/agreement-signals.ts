@@ -66,7 +66,7 @@ function leaderAdvice(group: GroupView): string {
   steps.push(
     survivor === undefined
       ? 'If all voters are gone for good, restore one from its backup: rdb restore --help.'
-      : `${recover} the group once, which loses the leases, settings and takeovers that ${survivor} has not recorded. On ${survivor}: rdb coordination:recover --lose-what-others-agreed.`,
+      : `${recover} the group once, which loses the leases, settings and takeovers that ${survivor} has not recorded. On ${survivor}: rdb coordination:recover --lose-what-others-agreed --node ${survivor}.`,
   )
   return steps.join(' ')
 }

@@ -1,10 +1,11 @@
 /**
- * Signals about the whole mesh: failed members, and databases that have lost copies. Every member
- * computes them from its own view. Members that left or were removed count as if they had never
- * been there, unless they were the primary of copies that remain.
+ * Signals about the whole mesh: absent members, and databases that have lost copies. Every member
+ * computes them from its own view. Members that were removed, or left without a copy, count as if
+ * they had never been there, unless they were the primary of copies that remain.
  */
 import type { Signal } from './core/alert-book.ts'
 import { ALERT_RULES } from './core/rules.ts'
+import { holdsCopy } from '../../mesh/membership/core/members/member-table.ts'
 import type { PartitionStatusView } from '../../mesh/membership/partitions/views.ts'
 import type { MonitoredStatus } from '../status-view.ts'
 import { listOfNames, startAdvice, startOrRemoveAdvice } from './advice.ts'
@@ -49,13 +50,15 @@ function lossSignals(facts: MeshFacts): Signal[] {
   // The partition alert covers the members that the partition cut off.
   const cutOff = new Set(membersAway(facts))
   const alone = failed.filter((member) => !cutOff.has(member))
+  const stopped = facts.members.filter(isStopped)
   const names = new Set([
     ...facts.databases.map(({ name }) => name),
-    ...failed.flatMap(({ record }) => record.databases.map(({ name }) => name)),
+    ...[...failed, ...stopped].flatMap(({ record }) => record.databases.map(({ name }) => name)),
   ])
   return [
     ...alone.map((member) => failureSignal(member, facts)),
-    ...[...names].flatMap((name) => databaseSignal(name, { failed, alone }, facts) ?? []),
+    ...stopped.flatMap((member) => stopSignal(member, facts) ?? []),
+    ...[...names].flatMap((name) => databaseSignal(name, { failed, alone, stopped }, facts) ?? []),
   ]
 }
 
@@ -85,6 +88,27 @@ function isDown({ state, probationUntilWallMs }: MemberView): boolean {
   return state === 'failed' && typeof probationUntilWallMs !== 'number'
 }
 
+function isStopped({ state, removedBy, local, denied, record }: MemberView): boolean {
+  return state === 'left' && removedBy === null && !local && !denied && holdsCopy(record)
+}
+
+/** Returns null for a voter, which the alerts about the coordination group name. */
+function stopSignal(
+  { name, record, stateSinceWallMs }: MemberView,
+  { status, monotonicOf }: MeshFacts,
+): Signal | null {
+  if (status.coordination?.voters.some(({ peerId }) => peerId === record.peerId)) return null
+  return {
+    rule: 'memberStopped',
+    subject: name,
+    node: name,
+    value: 1,
+    detail: `it holds a copy of ${listOfNames(record.databases.map((offer) => offer.name))}`,
+    remedy: startOrRemoveAdvice([name]),
+    sinceMs: monotonicOf(stateSinceWallMs),
+  }
+}
+
 function failureSignal(member: MemberView, { events, monotonicOf }: MeshFacts): Signal {
   const { name, record, stateSinceWallMs } = member
   const event = events.findLast(
@@ -107,7 +131,8 @@ function databaseSignal(
   {
     failed,
     alone,
-  }: { readonly failed: readonly MemberView[]; readonly alone: readonly MemberView[] },
+    stopped,
+  }: Readonly<Record<'failed' | 'alone' | 'stopped', readonly MemberView[]>>,
   facts: MeshFacts,
 ): Signal | null {
   const { members, databases, monotonicOf } = facts
@@ -132,18 +157,21 @@ function databaseSignal(
             ),
           ),
         }
-  const down = lostIn(failed.filter(isDown))
+  // Stopping a copy is routine while another one answers.
+  const halted = ready.length === 0 ? lostIn(stopped) : []
+  const down = [...lostIn(failed.filter(isDown)), ...halted]
+  const holder = unready[0] ?? lost[0] ?? 'NAME'
   const remedy =
     down.length > 0
       ? startAdvice(down)
-      : `Its node knows why. On ${unready[0] ?? lost[0] ?? 'that node'}: rdb doctor.`
+      : `Its node knows why. On ${holder}: rdb doctor --node ${holder}.`
   const signal = { subject: database, value: 1, remedy, ...sinceMs }
   if (ready.length === 0)
     return {
       ...signal,
       rule: 'noReadyCopy',
-      node: lost[0] ?? unready[0] ?? null,
-      detail: reasonOf(lost, unready),
+      node: lost[0] ?? halted[0] ?? unready[0] ?? null,
+      detail: reasonOf(lost, unready, halted),
     }
   const primary = ready.some(({ role }) => role === 'primary')
     ? null
@@ -221,9 +249,16 @@ function lostPrimary(
   return { node, reason, state: 'up' }
 }
 
-function reasonOf(lost: readonly string[], unready: readonly string[]): string {
+function reasonOf(
+  lost: readonly string[],
+  unready: readonly string[],
+  stopped: readonly string[] = [],
+): string {
   return [
     lost.length === 0 ? [] : `${listOfNames(lost)} ${lost.length === 1 ? 'has' : 'have'} failed`,
+    stopped.length === 0
+      ? []
+      : `${listOfNames(stopped)} ${stopped.length === 1 ? 'was' : 'were'} stopped`,
     unready.length === 0
       ? []
       : unready.length === 1

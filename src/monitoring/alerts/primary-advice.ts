@@ -15,7 +15,7 @@ export function primaryAdvice(
   { node, state }: LostPrimary,
   facts: MeshFacts,
 ): string {
-  if (state === 'up') return `Its node knows why. On ${node}: rdb doctor.`
+  if (state === 'up') return `Its node knows why. On ${node}: rdb doctor --node ${node}.`
   const succession = successionAdvice(database, facts)
   return state === 'removed'
     ? succession
@@ -40,20 +40,22 @@ function successionAdvice(database: string, { members, databases, status }: Mesh
     return 'Serve one with role=primary, which loses the writes that it lacks.'
   if (lacksAgreement(status)) return AGREEMENT_FIRST
   const local = status.databases.find(({ name }) => name === database)
-  if (local?.followsWrites !== true) return `A follower knows how. On ${first}: rdb doctor.`
+  if (local?.followsWrites !== true)
+    return `A follower knows how. On ${first}: rdb doctor --node ${first}.`
   const takeover = local.replication?.takeover
   const synchronous = followers.find((name) => name === takeover?.synchronousFollower)
-  const promote = `rdb db:promote ${database} --force.`
+  const promoteOn = (node: string): string =>
+    `On ${node}: rdb db:promote ${database} --force --node ${node}.`
   if (synchronous !== undefined)
-    return `${synchronous} has every acknowledged write. On ${synchronous}: ${promote}`
+    return `${synchronous} has every acknowledged write. ${promoteOn(synchronous)}`
   const choice = followers.length > 1 ? ', so prefer another follower if its lag is less' : ''
   const risk = `This loses the writes that ${first} lacks${choice}.`
-  if (takeover !== undefined) return `${risk} On ${first}: ${promote}`
+  if (takeover !== undefined) return `${risk} ${promoteOn(first)}`
   const file = `${database}-primary.duckdb`
   const steps = [
     `db:export ${database} ${file}`,
     `db:unfollow ${database} --force`,
     `db:register ${database} ${file} --role primary`,
   ]
-  return `${risk} The second step deletes its copy, so go on only after the export has succeeded. ${steps.map((step) => `On ${first}: rdb ${step}.`).join(' ')}`
+  return `${risk} The second step deletes its copy, so go on only after the export has succeeded. ${steps.map((step) => `On ${first}: rdb ${step} --node ${first}.`).join(' ')}`
 }

@@ -12,13 +12,15 @@ export const forceLeaveMethod = method(
     const voter = departedVoter(deps, member)
     if (voter === undefined) return await forceLeave(deps, member)
     await deps.coordination.removeVoter(voter.peerId)
+    if (deps.membership.members.stateOf(voter.peerId) === 'left')
+      await forceLeave(deps, voter.peerId)
     return { ...voter, wasGone: false }
   },
 )
 
 /**
- * Finds a voter that has left, or that membership has forgotten. Membership has nothing to remove
- * then, but the group still counts on it.
+ * Finds a voter that has left, or that membership has forgotten. The group still counts on it,
+ * and its leader must confirm the removal.
  */
 function departedVoter({ coordination, membership, memberViews }: Deps, text: string) {
   const others = memberViews

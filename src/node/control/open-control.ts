@@ -13,6 +13,7 @@ import {
   socketPathFor,
   writeRuntimeFile,
 } from '../../base/local/runtime-file.ts'
+import { registerStartedNode } from '../restarts/started-nodes.ts'
 import { type StartFile, writeStartFile } from '../restarts/start-file.ts'
 import {
   readRestartNote,
@@ -159,6 +160,7 @@ export async function openControl(deps: ControlDeps): Promise<Control> {
     deps.membership.listeners.add({ handleMoved: () => background(notes.write()) })
     await notes.write()
     await removeRestartNote(dataDir)
+    if (origin !== null) await registerStartedNode(dataDir, process.env, log)
     closers.add('note for commands', await registerRunningNode(dataDir, { clock, log }))
     return {
       formerPorts: { http: former?.httpPort ?? null, postgres: former?.postgresPort ?? null },

@@ -41,8 +41,7 @@ async function run(name: string, line: string, ...more: string[]): Promise<strin
   const [command = '', ...args] = [...line.split(' '), ...more]
   const { code, stdout, stderr } = await runRdb([
     command,
-    '--data-dir',
-    node(name).dataDir,
+    ...(args.includes('--node') ? [] : ['--data-dir', node(name).dataDir]),
     ...args,
   ])
   expect(code, `${line} on ${name}: ${stderr}`).toBe(0)
@@ -173,6 +172,7 @@ it('leads back to writes that wait for a follower, and removes its stopped voter
   await untilAlert('a', 'writesRefused')
   expect(await follow('a', /takes no writes/)).toContain('lose')
   await follow('c', /lacks the vote of b/)
+  expect(await run('c', 'members --json')).not.toContain('"left"')
   await untilWhole('a', 'c')
 })
 

@@ -163,6 +163,45 @@ describe.skipIf(!canIsolate)('a node on its own host', () => {
   })
 })
 
+describe.skipIf(!canIsolate)('after a clean stop', () => {
+  const prelude = `
+    export XDG_STATE_HOME=$PWD/state
+    start() { rdb start --background --data-dir "$@" > /dev/null; }`
+
+  it('lists a member with a copy until it is removed, and advises how to start it', async () => {
+    const output = await runIsolated(`${prelude}
+      start a --name a --http-listen 127.0.0.1:7480
+      for name in holder visitor; do start $name --name $name --seed 127.0.0.1:7400; done
+      rdb db:create shop --node holder > /dev/null
+      for name in visitor holder a; do rdb stop --node $name > /dev/null; done
+      rdb restart --node a > /dev/null
+      rdb members --node a; echo ====
+      rdb doctor --node a --json | tee advice; echo ====
+      $(grep -om1 'rdb restart --node [a-z]*' advice); echo ====
+      rdb db:follow shop --node a > /dev/null
+      rdb stop --node holder > /dev/null
+      $(grep -om1 'rdb members:force-leave [a-z]*' advice); echo ====
+      rdb members; rdb db:query reedbase 'FROM members'
+      rdb db:nodes shop --json | grep '"name"'
+      "$NODE" -e "fetch('http://127.0.0.1:7480/metrics').then((r) => r.text()).then(console.log)" | grep -v -e ^# -e alert`)
+    const [members, doctor, restart, removal, views] = output.split('====')
+    expect(members).toMatch(/holder.*left/)
+    expect(members).not.toContain('visitor')
+    expect(doctor).toMatch(/holder was stopped and has not returned.*answer queries on shop/s)
+    expect(restart).toContain('holder was stopped, and now runs')
+    expect(removal).toContain('holder is removed')
+    expect(views).toContain('reedbase_')
+    expect(views?.match(/.*holder.*/g)).toBeNull()
+  })
+
+  it('starts no node for an unknown or ambiguous name', async () => {
+    const output = await runIsolated(`${prelude}
+      for folder in a b; do start $folder --name twin; rdb stop > /dev/null; done
+      for name in other twin; do rdb restart --node $name 2>&1 | grep -o 'ERR_[A-Z_]*'; done`)
+    expect(output).toBe('ERR_NO_NODE\nERR_SEVERAL_NODES\n')
+  })
+})
+
 describe.skipIf(!canIsolate)('after a power cut', () => {
   const prelude = `
     cut() { for n; do kill -9 $("$NODE" -p "require('./$n/node.json').pid"); done; }

@@ -43,10 +43,7 @@ export function configureMembers(command: Command, context: CliContext): void {
 }
 
 export function configureForceLeave(command: Command, context: CliContext): void {
-  command.argument(
-    '<member>',
-    'a failed member or a stopped voter: its name, its PeerId or the end of it',
-  )
+  command.argument('<member>', 'a failed or stopped member: its name, its PeerId or the end of it')
   viewCommand(command, context, {
     notes: `For a member that will not come back: nodes stop contacting it, and it no longer counts for the quorum. If it is running after all, it rejoins.`,
     examples: ['rdb members --state failed', 'rdb members:force-leave db3'],

@@ -1,10 +1,13 @@
 /** `rdb restart` for a node that has stopped or crashed: starts it as it last ran. */
+import { existsSync, realpathSync } from 'node:fs'
 import { MeshError } from '../../../base/errors.ts'
 import { isDataFolderLocked } from '../../../base/files/data-folder.ts'
 import { readRuntimeFile } from '../../../base/local/runtime-file.ts'
+import { loadMemberSnapshot } from '../../../mesh/membership/snapshot/member-snapshot.ts'
 import { type FlagChange, withChange } from '../../../node/config/start-flags.ts'
 import { readStartFile } from '../../../node/restarts/start-file.ts'
-import { jsonText } from '../../command.ts'
+import { startedFolders } from '../../../node/restarts/started-nodes.ts'
+import { dataDirOf, findDataDir, jsonText, type NodeFlags } from '../../command.ts'
 import type { CliContext } from '../../context.ts'
 import type { LocalNode } from '../../local-node.ts'
 import { lastStart } from '../../node-process/last-start.ts'
@@ -16,6 +19,56 @@ interface StoppedFlags {
   readonly upgrade?: true
   readonly json?: true
   readonly change: FlagChange | null
+}
+
+type SearchContext = Parameters<typeof findDataDir>[1]
+
+/**
+ * Finds the data folder as other commands do, except that `--node` may name a stopped node.
+ * @throws MeshError ERR_SEVERAL_NODES, ERR_NO_NODE, ERR_OPTION_INVALID
+ */
+export async function findRunningOrStopped(
+  flags: NodeFlags,
+  context: SearchContext,
+): Promise<string> {
+  try {
+    return await findDataDir(flags, context)
+  } catch (error) {
+    const { node } = flags
+    if (node === undefined || !(error instanceof MeshError) || error.code !== 'ERR_NO_NODE')
+      throw error
+    // The mesh shows a member as `name~suffix` while another one has its name.
+    const found = await stoppedFolders(node.replace(/~.*/, ''), context)
+    const [first, second] = found
+    if (first === undefined)
+      throw new MeshError('ERR_NO_NODE', `${error.message}. No stopped one is known by that name`, {
+        nextStep: `Run this on the host of ${node} as its user, or give its folder with --data-dir. Start a service with systemctl start.`,
+      })
+    if (second === undefined) return first
+    throw new MeshError(
+      'ERR_SEVERAL_NODES',
+      `several stopped nodes have the name ${node}: ${found.join(', ')}`,
+      {
+        nextStep: 'Choose one by its folder, with --data-dir instead of --node.',
+      },
+    )
+  }
+}
+
+/** Lists the unused data folders whose node last ran under this name. */
+async function stoppedFolders(name: string, context: SearchContext): Promise<string[]> {
+  // Earlier versions have not registered their folders.
+  const paths = [dataDirOf({}, context), ...(await startedFolders(context.env))]
+  const folders = new Set(
+    paths.filter((path) => existsSync(path)).map((path) => realpathSync(path)),
+  )
+  const found: string[] = []
+  for (const folder of folders) {
+    // The node itself warns of a damaged file when it starts.
+    const snapshot = await loadMemberSnapshot(folder, { log: { warn: () => undefined } })
+    if (snapshot?.name === name && !(await isDataFolderLocked(folder))) found.push(folder)
+  }
+  return found.sort()
 }
 
 /** Whether a command has started a node on the data folder, and none runs there now. */

@@ -16,7 +16,7 @@ import type { FlagChange } from '../../../node/config/start-flags.ts'
 import { addChangeOptions, flagChangeOf } from './restart-flags.ts'
 import { followRestart, restartText } from './restart-progress.ts'
 import { watchdogSignal } from '../../../base/process/watchdog.ts'
-import { isStopped, startStopped } from './restart-stopped.ts'
+import { findRunningOrStopped, isStopped, startStopped } from './restart-stopped.ts'
 
 const waits = { pauseMs: 2_000, awayMs: 120_000 } as const
 
@@ -49,7 +49,7 @@ export function configureRestart(command: Command, context: CliContext): void {
   addWhenOption(command)
   addChangeOptions(command)
   nodeCommand(command, context, {
-    notes: `Without --all or --nodes it restarts the local node, in the way in which it was started. Clients on its host wait for it, and other copies answer meanwhile. Any option of rdb start changes that option, for this restart and later ones; a repeatable one replaces its whole list. The node keeps running if it would not start with them. A node that has stopped or crashed starts in the background, with the options and the working directory of its last start.\nSeveral nodes restart one after the other, replicas before primaries: each lets its running queries finish, and must be back with all its databases before the next. The first that stays away ends the restart. It needs a coordination group (rdb coordination:init), and goes on without this command: Ctrl-C only stops the display. Exits with 0 only if all of them were restarted.\nWith --when quiet, this command itself waits for the quietest hour of these nodes. Until then, Ctrl-C or closing the terminal starts nothing.`,
+    notes: `Without --all or --nodes it restarts the local node, in the way in which it was started. Clients on its host wait for it, and other copies answer meanwhile. Any option of rdb start changes that option, for this restart and later ones; a repeatable one replaces its whole list. The node keeps running if it would not start with them. A node that has stopped or crashed starts in the background, with the options and the working directory of its last start; --node finds it by its name.\nSeveral nodes restart one after the other, replicas before primaries: each lets its running queries finish, and must be back with all its databases before the next. The first that stays away ends the restart. It needs a coordination group (rdb coordination:init), and goes on without this command: Ctrl-C only stops the display. Exits with 0 only if all of them were restarted.\nWith --when quiet, this command itself waits for the quietest hour of these nodes. Until then, Ctrl-C or closing the terminal starts nothing.`,
     examples: [
       'rdb restart',
       'rdb restart --cpu-threshold 70 --unset rack',
@@ -58,6 +58,7 @@ export function configureRestart(command: Command, context: CliContext): void {
       'rdb restart --nodes db1,db2 --upgrade',
       'rdb restart --status --json',
     ],
+    findFolder: findRunningOrStopped,
     run: async (node, flags: RestartFlags) => {
       const change = flagChangeOf(command, context.cwd)
       checkFlags(flags, change)

@@ -230,19 +230,19 @@ export class Membership {
 
   /**
    * Removes a member that an operator does not expect back; a living one refutes it. Does nothing
-   * for a member that is unknown or has left.
+   * for a member that is unknown or removed.
    */
   removeMember(nowMs: number, peerId: string): MembershipEffect[] {
     const { table, selfId, isJudging } = this.#shared
     const entry = table.get(peerId)
-    if (!isJudging || entry === undefined || entry.state === 'left') return []
+    if (!isJudging || entry?.removedBy !== null) return []
     const { incarnation } = entry
     this.#components.beliefs.remove(nowMs, entry, selfId)
     this.#components.outbox.announceUrgently({ kind: 'removed', peerId, incarnation, from: selfId })
     return this.#finish(nowMs)
   }
 
-  /** Lists the members of an earlier run that the table lacks, as failed or removed. */
+  /** Lists the members of an earlier run that the table lacks, as failed, left or removed. */
   restore(nowMs: number, saved: readonly SavedMember[]): MembershipEffect[] {
     if (this.selfState === 'left') return []
     for (const member of saved) this.#components.tableMerge.restore(nowMs, member)

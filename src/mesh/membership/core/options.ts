@@ -82,7 +82,7 @@ export const MEMBERSHIP_OPTIONS = {
   tombstoneRetentionMs: duration(
     24 * HOUR_MS,
     [60_000, 720 * HOUR_MS],
-    'How long members that left are remembered; failed ones stay until they are removed. Raise it if nodes are down for so long that they miss a departure.',
+    'How long members that left without a copy of a database are remembered; the others stay until they are removed. Raise it if nodes are down for so long that they miss a departure.',
   ),
   stallToleranceMs: duration(
     500,

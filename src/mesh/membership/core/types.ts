@@ -216,13 +216,16 @@ export interface Member {
   readonly removedBy: string | null
   /** True if the member has been alive here, and is not known from tombstones alone. */
   readonly wasMet?: boolean
+  /** Present if the member has left, and was not removed. */
+  readonly leave?: SignedLeave
 }
 
 /** A member as an earlier run of this node knew it. */
 export interface SavedMember {
   readonly signed: SignedRecord
   readonly removedBy: string | null
-  /** Time since its failure or removal; 0 if it was alive when that run ended. */
+  readonly leave?: SignedLeave | null
+  /** Time since its failure, leave or removal; 0 if it was alive when that run ended. */
   readonly ageMs: number
 }
 

@@ -10,6 +10,7 @@ import { readJsonFile, writeJsonFile } from '../../../base/files/json-file.ts'
 import { isListOf, isMapping } from '../../../base/json-fields.ts'
 import type { Log } from '../../../base/log.ts'
 import { type Clock, wallOf } from '../../../base/time/clock.ts'
+import { holdsCopy } from '../core/members/member-table.ts'
 import type { Member, SavedMember } from '../core/types.ts'
 import type { RecordVerifier } from '../wire/signatures.ts'
 
@@ -21,7 +22,9 @@ export interface StoredRecord {
   /** The signed record in base64. */
   readonly envelope: string
   readonly removedBy: string | null
-  /** Unix milliseconds of the failure or removal; null for a living member. */
+  /** The signed leave of a stopped member in base64. */
+  readonly leave?: string
+  /** Unix milliseconds of the failure, leave or removal; null for a living member. */
   readonly sinceWallMs: number | null
 }
 
@@ -39,13 +42,14 @@ export function recordsToStore(members: readonly Member[], clock: Clock): Stored
   const nowMs = clock.nowMs()
   let bytes = 0
   return members
-    .filter(({ state, removedBy }) => state !== 'left' || removedBy !== null)
+    .filter(({ leave, signed }) => leave === undefined || holdsCopy(signed.record))
     .sort((one, other) => (goneMs(other) ?? nowMs) - (goneMs(one) ?? nowMs))
     .slice(0, RECORDS_MAX)
     .filter(({ signed }) => (bytes += signed.envelope.length) <= envelopesBytesMax)
     .map((member) => ({
       envelope: Buffer.from(member.signed.envelope).toString('base64'),
       removedBy: member.removedBy,
+      ...(member.leave && { leave: Buffer.from(member.leave.envelope).toString('base64') }),
       sinceWallMs: goneMs(member) === null ? null : wallOf(clock, member.stateSinceMs),
     }))
 }
@@ -78,19 +82,25 @@ export async function loadMemberRecords(
     return null
   })
   if (file?.label !== cluster) return []
-  return file.records.flatMap(({ envelope, removedBy, sinceWallMs }) => {
-    const signed = verifier.verifyRecord(new Uint8Array(Buffer.from(envelope, 'base64')))
+  return file.records.flatMap(({ envelope, removedBy, leave: stored, sinceWallMs }) => {
+    const signed = verifier.verifyRecord(bytesOf(envelope))
+    const leave = stored === undefined ? null : verifier.verifyLeave(bytesOf(stored))
     const ageMs = sinceWallMs === null ? 0 : Math.max(0, clock.wallMs() - sinceWallMs)
-    return signed === null ? [] : [{ signed, removedBy, ageMs }]
+    return signed === null ? [] : [{ signed, removedBy, leave, ageMs }]
   })
+}
+
+function bytesOf(base64: string): Uint8Array {
+  return new Uint8Array(Buffer.from(base64, 'base64'))
 }
 
 function isStoredRecord(value: unknown): value is StoredRecord {
   if (!isMapping(value)) return false
-  const { envelope, removedBy, sinceWallMs } = value
+  const { envelope, removedBy, leave, sinceWallMs } = value
   return (
     typeof envelope === 'string' &&
     (removedBy === null || typeof removedBy === 'string') &&
+    (leave === undefined || typeof leave === 'string') &&
     (sinceWallMs === null || Number.isFinite(sinceWallMs))
   )
 }

@@ -232,6 +232,16 @@ const SPECS = {
     resolved: (node) => `${node} votes again, or is no longer a voter`,
     remedy: 'Free or repair its disk. It then votes again by itself.',
   },
+  memberStopped: {
+    ...RISK,
+    scope: 'mesh',
+    /** Longer than a reboot that installs updates. */
+    forMs: 15 * minuteMs,
+    title: 'Stopped member',
+    fired: (node) => `${node} was stopped and has not returned`,
+    resolved: (node) => `${node} is back, or was removed`,
+    remedy: 'Start it again, or remove it if it is gone for good.',
+  },
   coordinationGroups: {
     ...OUTAGE,
     title: 'Several coordination groups',

@@ -40,6 +40,6 @@ it.each([...commands])('rdb %s', async (line) => {
   const { code, stdout, stderr } = await run(name, ...(ACTING.test(line) ? ['--help'] : args))
   expect([0, 3], stderr).toContain(code)
   if (!ACTING.test(line)) return
-  const help = name === 'restart' ? (await run('start', '--help-all')).stdout : stdout
+  const help = name === 'restart' ? stdout + (await run('start', '--help-all')).stdout : stdout
   expect(args.filter((arg) => arg.startsWith('--') && !help.includes(arg))).toEqual([])
 })

@@ -82,9 +82,18 @@ describe('meshSignals', () => {
     ])
   })
 
-  it('ignores members that left or were removed', () => {
+  it('names a stopped member with a copy, and a database that only it served', () => {
+    const stopped = 'memberStopped b (b) it holds a copy of users'
+    expect(reported([member('b', 'left')], [database('a')])).toEqual([stopped])
+    expect(reported([member('b', 'left')], [])).toEqual([
+      stopped,
+      'noReadyCopy users (b) b was stopped',
+    ])
+  })
+
+  it('ignores members that left without a copy or were removed', () => {
     const gone = [
-      member('b', 'left'),
+      member('b', 'left', []),
       member('c', 'left', [{ role: 'primary' }], { removedBy: 'a' }),
     ]
     expect(reported([member('a', 'alive'), ...gone], [database('a')])).toEqual([])
@@ -131,6 +140,7 @@ describe('meshSignals', () => {
       'noPrimary users (c) the server of c takes no writes',
     ])
     expect(reported([...replicas, member('c', 'left')], databases)).toEqual([
+      'memberStopped c (c) it holds a copy of users',
       'noPrimary users (c) c was stopped',
     ])
     const removed = member('c', 'left', [], { removedBy: 'a' })

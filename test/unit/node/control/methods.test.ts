@@ -50,7 +50,7 @@ function setUp(members: readonly MemberView[] = [], isInMesh = true) {
         },
       },
       members: {
-        member: (peerId: string) => ({ state: removed.includes(peerId) ? 'left' : 'failed' }),
+        member: (peerId: string) => ({ removedBy: removed.includes(peerId) ? 'db1' : null }),
       },
     },
     coordination: { group: { belonging: { group: null } } },
@@ -103,8 +103,8 @@ describe('force-leave', () => {
     expect(removed).toEqual(['12D3KooWsamedb3'])
   })
 
-  it('does nothing for a member that has left', async () => {
-    const { ask, removed } = setUp([member('db3', { state: 'left' })])
+  it('does nothing for a member that was removed', async () => {
+    const { ask, removed } = setUp([member('db3', { state: 'left', removedBy: 'db1' })])
     expect([await ask({ method: 'force-leave', member: 'db3' }), removed]).toEqual([
       { peerId: '12D3KooWsamedb3', name: 'db3', wasGone: true },
       [],
@@ -124,7 +124,7 @@ describe('force-leave', () => {
       ['12D3KooWsamedb3'],
     ])
     expect(await ask({ method: 'force-leave', member: '12D3KooWearlier' })).toMatchObject({
-      wasGone: true,
+      wasGone: false,
     })
   })
 
@@ -144,7 +144,7 @@ describe('force-leave', () => {
     expect(await ask({ method: 'force-leave', member: '12D3KooWearlier' })).toEqual({
       peerId: '12D3KooWearlier',
       name: 'db3',
-      wasGone: true,
+      wasGone: false,
     })
   })
 

@@ -20,7 +20,7 @@
  */
 import { RecentMap } from '../../../../base/core/recent-map.ts'
 import { hashPeerId } from '../detection/observers.ts'
-import type { MemberEntry } from '../members/member-table.ts'
+import { holdsCopy, type MemberEntry } from '../members/member-table.ts'
 import {
   BucketDigests,
   bucketCountFor,
@@ -196,7 +196,7 @@ export class PushPull {
       // This node always wants to hear claims about itself.
       if (peerId === this.#shared.selfId) continue
       const incarnation = Math.max(signed.record.incarnation, leave?.incarnation ?? 0)
-      const state = classOf({ state: heard, probationUntilMs: null })
+      const state = classOf({ state: heard, probationUntilMs: null, signed, leave })
       const held = this.#shared.table.get(peerId)
       if (held?.incarnation === incarnation && classOf(held) === state) continue
       const hash = hashPeerId(peerId)
@@ -317,7 +317,10 @@ export class PushPull {
 function classOf({
   state,
   probationUntilMs,
-}: Pick<MemberEntry, 'state' | 'probationUntilMs'>): StateClass {
+  signed,
+  leave,
+}: Pick<MemberEntry, 'state' | 'probationUntilMs' | 'signed' | 'leave'>): StateClass {
+  if (leave !== null && holdsCopy(signed.record)) return STATE_CLASSES.stopped
   return probationUntilMs === null && (state === 'failed' || state === 'left')
     ? STATE_CLASSES[state]
     : STATE_CLASSES.living

@@ -182,13 +182,13 @@ export class Beliefs {
   applyRemoved(nowMs: number, claim: Omit<RemovedUpdate, 'kind'>): void {
     const entry = this.#claimedEntry(nowMs, claim, 'verdict')
     if (entry === null) return
-    // Operators remove failed members. For any other member the claim is a lie or comes too early,
-    // and then a sync repeats it.
+    // Operators remove members that failed or left. For any other the claim is a lie or comes too
+    // early, and then a sync repeats it.
     const verdict =
       isActive(entry) || entry.probationUntilMs !== null
         ? 'unproven'
         : this.#judge(entry, 'removed', claim.incarnation)
-    if (verdict === 'accept') this.remove(nowMs, entry, claim.from)
+    if (verdict === 'accept' && entry.removedBy === null) this.remove(nowMs, entry, claim.from)
     else this.#refuse(verdict)
   }
 

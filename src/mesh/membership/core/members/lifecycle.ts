@@ -15,8 +15,9 @@
  * PARTITION_LOOKBACK_MS before it was found. Syncs report a member on probation as alive, since a
  * node that never saw it fail has no reason to keep it out.
  *
- * Tombstones. A failed member stays until it returns or is removed. A removal stays too, for the
- * nodes that are down and still list the member. A member that left is remembered for
+ * Tombstones. A member that failed, or that left with a copy of a database, stays until it returns
+ * or is removed. A removal stays too, for the nodes that are down and still list the member.
+ * Any other member that left is remembered for
  * `tombstoneRetentionMs`, so that old gossip revives nobody: syncs offer it for the first half, and
  * in the second half it is stored but not offered, so that no two nodes renew one another's
  * (extension). In a full table the oldest tombstone makes room for a newcomer, and without one the
@@ -42,7 +43,7 @@ import {
   type SignedRecord,
 } from '../types.ts'
 import { failureReason, REASONS } from './event-reasons.ts'
-import { isActive, type MemberEntry } from './member-table.ts'
+import { holdsCopy, isActive, type MemberEntry } from './member-table.ts'
 
 export const PARTITION_LOOKBACK_MS = 60_000
 /**
@@ -294,7 +295,7 @@ export class Lifecycle {
     deadlines.delete(`probation:${peerId}`)
     this.#prober.drop(nowMs, entry)
     this.#watches.drop(nowMs, peerId)
-    if (entry.leave === null) deadlines.delete(`forget:${peerId}`)
+    if (entry.leave === null || holdsCopy(entry.signed.record)) deadlines.delete(`forget:${peerId}`)
     else deadlines.set(`forget:${peerId}`, nowMs + options.tombstoneRetentionMs / 2)
   }
 }

@@ -6,7 +6,14 @@
 import { randomInteger, type Random } from '../../../../base/core/random.ts'
 import { hashPeerId } from '../detection/observers.ts'
 import type { Suspicion } from '../detection/suspicion.ts'
-import type { FailedUpdate, Member, SignedLeave, SignedRecord, MemberState } from '../types.ts'
+import type {
+  FailedUpdate,
+  Member,
+  MemberRecord,
+  SignedLeave,
+  SignedRecord,
+  MemberState,
+} from '../types.ts'
 import type { HeldState } from './precedence.ts'
 
 export interface MemberEntry {
@@ -60,6 +67,11 @@ export interface MemberEntry {
 /** A suspect counts as active until it is declared failed (SWIM §4.2). */
 export function isActive({ state }: { readonly state: MemberState | undefined }): boolean {
   return state === 'alive' || state === 'suspect'
+}
+
+/** A member with a copy of a database is expected back after it has left. */
+export function holdsCopy({ databases }: Pick<MemberRecord, 'databases'>): boolean {
+  return databases.length > 0
 }
 
 /** Whether an active member is suspected, or silent since its connection broke a moment ago. */
@@ -220,6 +232,7 @@ export class MemberTable {
       flapping: entry.flapping,
       removedBy: entry.removedBy,
       wasMet: entry.wasMet,
+      ...(entry.leave !== null && { leave: entry.leave }),
     }
     return entry.view
   }

@@ -9,7 +9,7 @@
  * | suspect i           | i = j            | i = j: confirms  | never            | never        |
  * | failed i            | i = j            | i = j            | never            | never        |
  * | left i (signed)     | i ≥ j            | i ≥ j            | i ≥ j            | i > j        |
- * | removed i (ext.)    | i = j            | i = j            | i = j            | never        |
+ * | removed i (ext.)    | i = j            | i = j            | i = j            | i = j        |
  *
  * Extension: SWIM's Confirm is final; here a failed or left member returns with a higher
  * incarnation, because a restarted process keeps its identity.
@@ -32,7 +32,7 @@ export function judge(
   if (claim.kind === 'record') return isHigher ? 'accept' : 'stale'
   if (claim.kind === 'left') return isHigher || held.state !== 'left' ? 'accept' : 'stale'
   if (isHigher) return 'unproven'
-  if (claim.kind === 'removed') return held.state === 'left' ? 'stale' : 'accept'
+  if (claim.kind === 'removed') return 'accept'
   if (held.state === 'alive') return 'accept'
   if (held.state !== 'suspect') return 'stale'
   return claim.kind === 'suspect' ? 'confirm' : 'accept'

@@ -9,6 +9,7 @@
  * | failed, left, removed; a stranger  | a tombstone without an event: old gossip revives nobody |
  * | left or removed, of a known member | like the leave, or the removal by the sender            |
  * | failed or removed, here too        | the later of the two; a removal outranks its failure    |
+ * | left there and removed here        | the later of the two; a removal outranks its leave      |
  * | this node as suspect or failed     | refuted                                                 |
  *
  * Another table's verdict may come from the far side of a partition, so it is only a suspicion
@@ -23,7 +24,7 @@ import type { SavedMember, SyncEntry } from '../types.ts'
 import type { Beliefs } from './beliefs.ts'
 import { EVIDENCE_REASONS } from './event-reasons.ts'
 import type { Lifecycle } from './lifecycle.ts'
-import type { MemberEntry } from './member-table.ts'
+import { holdsCopy, type MemberEntry } from './member-table.ts'
 import { isIncarnation, judge } from './precedence.ts'
 
 /** Time for which syncs omit a restored member, which other nodes may well be reaching. */
@@ -54,7 +55,7 @@ export class TableMerge {
       this.#addTombstone(nowMs, entry, from)
       return
     }
-    if (isTombstone && leave === null && from !== peerId && held !== undefined && isLost(held)) {
+    if (isTombstone && from !== peerId && held !== undefined && staysAway(nowMs, held, entry)) {
       this.#mergeTombstones(nowMs, held, entry, from)
       return
     }
@@ -73,17 +74,17 @@ export class TableMerge {
     else if (state === 'failed') this.#suspect(nowMs, peerId, incarnation, from)
   }
 
-  /** Lists a member of an earlier run as failed or removed, unless the table knows it already. */
-  restore(nowMs: number, { signed, removedBy, ageMs }: SavedMember): void {
+  /** Lists a member of an earlier run as failed, left or removed, unless the table knows it. */
+  restore(nowMs: number, { signed, removedBy, leave = null, ageMs }: SavedMember): void {
     const { table, selfId, deadlines } = this.#deps.shared
     const { peerId } = signed.record
     if (peerId === selfId || table.get(peerId) !== undefined) return
-    const state = removedBy === null ? 'failed' : 'left'
-    this.#addTombstone(nowMs, { signed, state, leave: null, ageMs }, selfId)
+    const state = removedBy === null && leave === null ? 'failed' : 'left'
+    this.#addTombstone(nowMs, { signed, state, leave, ageMs }, selfId)
     const entry = table.get(peerId)
     if (entry === undefined) return
     entry.removedBy = removedBy
-    if (removedBy !== null) return
+    if (state === 'left') return
     entry.wasMet = true
     entry.silent = true
     deadlines.set(`offer:${peerId}`, nowMs + RESTORED_SILENCE_MS)
@@ -98,12 +99,12 @@ export class TableMerge {
   }
 
   /**
-   * Merges a row about a member that both tables list as failed or removed. Nodes that went down at
+   * Merges a row about a member that both tables list as away. Nodes that went down at
    * different times hold different records of it, and the newer record must not revive it.
    */
   #mergeTombstones(nowMs: number, held: MemberEntry, row: SyncEntry, from: string): void {
     const { shared, beliefs } = this.#deps
-    const { signed, state, ageMs = 0 } = row
+    const { signed, state, leave, ageMs = 0 } = row
     const { incarnation, datagramEpoch } = signed.record
     const isNewer = incarnation > held.incarnation && isIncarnation(incarnation)
     if (isNewer) {
@@ -121,7 +122,9 @@ export class TableMerge {
         shared.table.setState(nowMs - ageMs, held, 'failed')
       }
     }
-    if (state === 'left') beliefs.applyRemoved(nowMs, { peerId: held.peerId, incarnation, from })
+    // A row has the incarnation of its record, which that of the leave held here may exceed.
+    if (state === 'left' && leave === null && incarnation >= held.signed.record.incarnation)
+      beliefs.applyRemoved(nowMs, { peerId: held.peerId, incarnation: held.incarnation, from })
     else if (!isNewer) shared.counters.updatesStale++
   }
 
@@ -157,7 +160,8 @@ export class TableMerge {
     // unknown age, is stored for the whole time but never passed on.
     const offeredMs = options.tombstoneRetentionMs / 2
     const leftMs = ageMs === undefined ? 0 : Math.max(0, offeredMs - ageMs)
-    const isSilent = leave !== null && leftMs === 0
+    const expires = leave !== null && !holdsCopy(signed.record)
+    const isSilent = expires && leftMs === 0
     const sinceMs = isSilent ? nowMs : nowMs - (ageMs ?? 0)
     const entry = table.add(sinceMs, signed, state === 'left' ? 'left' : 'failed')
     if (state === 'left') {
@@ -170,13 +174,19 @@ export class TableMerge {
     // It failed before this node knew it, so this node cannot know whether it was unstable.
     entry.cutOff = true
     entry.silent = isSilent
-    if (leave !== null)
-      deadlines.set(`forget:${peerId}`, nowMs + (isSilent ? 2 * offeredMs : leftMs))
+    if (expires) deadlines.set(`forget:${peerId}`, nowMs + (isSilent ? 2 * offeredMs : leftMs))
     this.#deps.shared.version++
   }
 }
 
-/** Whether the member has failed or was removed, and has not answered since. */
-function isLost({ state, probationUntilMs, removedBy }: MemberEntry): boolean {
+/** Whether another table's tombstone meets one here, which its record must not revive. */
+function staysAway(nowMs: number, held: MemberEntry, row: SyncEntry): boolean {
+  const { state, probationUntilMs, removedBy, stateSinceMs, incarnation } = held
+  if (row.leave !== null) {
+    const hasRunSince =
+      row.signed.record.incarnation > incarnation && nowMs - (row.ageMs ?? 0) > stateSinceMs
+    return removedBy !== null && !hasRunSince
+  }
+  if (held.leave !== null) return row.state === 'left'
   return removedBy !== null || (state === 'failed' && probationUntilMs === null)
 }

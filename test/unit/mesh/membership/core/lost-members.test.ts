@@ -12,6 +12,7 @@ import {
   recordUpdate,
   reportFailed,
   signed,
+  signedLeave,
 } from './fixtures.ts'
 
 function restored(removedBy: string | null): Membership {
@@ -48,6 +49,53 @@ describe('a lost member', () => {
       updates: [recordUpdate('lost', 2, { udpHost: '10.9.9.9' })],
     })
     expect(machine.stateOf('lost')).toBe('alive')
+  })
+})
+
+describe('a stopped member', () => {
+  const copy = { databases: [{ name: 'shop', role: 'replica', engine: 'duckdb' }] } as const
+  const rowAt = (incarnation: number, ageMs: number): SyncEntry => ({
+    signed: signed('lost', incarnation, 300, copy),
+    state: 'left',
+    leave: signedLeave('lost', incarnation),
+    ageMs,
+  })
+
+  function stopped(patch: Partial<typeof copy>, incarnation = 5): Membership {
+    const machine = createAlive(['a'], { tombstoneRetentionMs: 60_000 })
+    const leave = signedLeave('lost', incarnation)
+    machine.handleUpdates(0, {
+      from: 'a',
+      updates: [recordUpdate('lost', 5, patch), { kind: 'left', leave }],
+    })
+    return machine
+  }
+
+  it('outlasts the retention only with a copy, also at a node that never met it', () => {
+    const newcomer = createAlive(['a'], { tombstoneRetentionMs: 60_000 })
+    newcomer.handleSync(0, { from: 'a', entries: [rowAt(5, 90_000)] })
+    const machines = [stopped(copy), newcomer, stopped({})]
+    for (const machine of machines) advance(machine, 200_000)
+    expect(machines.map((machine) => machine.countOf('left'))).toEqual([1, 1, 0])
+  })
+
+  it.each([5, 6])('that left at incarnation %i is removed where the gossip was missed', (at) => {
+    const [remover, other] = [stopped(copy, at), stopped(copy, at)]
+    remover.removeMember(0, 'lost')
+    expect(other.tableDigest).not.toEqual(remover.tableDigest)
+    other.handleSync(0, { from: 'a', entries: offeredBy(remover) })
+    expect(other.member('lost')?.removedBy).toBe('a')
+    expect(other.tableDigest).toEqual(remover.tableDigest)
+  })
+
+  it.each([
+    ['the same leave', rowAt(5, 0), 'a'],
+    ['a leave before the removal', rowAt(7, 2_000), 'a'],
+    ['a leave after the removal', rowAt(7, 500), null],
+  ])('that was removed, and has %s elsewhere', (_when, row, removedBy) => {
+    const machine = restored('a')
+    machine.handleSync(0, { from: 'a', entries: [row] })
+    expect(machine.member('lost')).toMatchObject({ state: 'left', removedBy })
   })
 })
 

@@ -201,6 +201,7 @@ describe('the rules', () => {
       ['leasesRefused', 0, 1 / 6, 'critical'],
       ['writesRefused', 0, 1 / 6, 'critical'],
       ['voterDown', 0, 5, 'warning'],
+      ['memberStopped', 0, 15, 'warning'],
       ['coordinationGroups', 0, 1 / 6, 'critical'],
       ['certificate', 0, 0, 'warning'],
       ['followerStuck', 0, 1, 'critical'],
