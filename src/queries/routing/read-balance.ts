@@ -4,7 +4,7 @@
  * choice.
  *
  * Load readings show an overload after two seconds, and by then a queue has built up. So the local
- * copy begins to share its reads as soon as it has more statements than cores.
+ * copy begins to share its reads as soon as the next one would wait for a core.
  */
 import { RecentMap } from '../../base/core/recent-map.ts'
 import type { Clock } from '../../base/time/clock.ts'
@@ -77,7 +77,9 @@ export class ReadBalance {
   isSharing(database: string): boolean {
     const { clock, localView } = this.#deps
     if (this.#hasQueue(database)) this.#queuedAtMs.set(database, clock.nowMs())
-    const sinceMs = clock.nowMs() - (this.#queuedAtMs.get(database) ?? -Infinity)
+    const queuedAtMs = this.#queuedAtMs.get(database)
+    if (queuedAtMs === undefined) return false
+    const sinceMs = clock.nowMs() - queuedAtMs
     if (sinceMs < READING_LATE_MS) return true
     return sinceMs < SHARING_MS && localView(database).cpuPercent >= CALM_CPU_PERCENT
   }
@@ -124,9 +126,10 @@ export class ReadBalance {
 
   #hasQueue(database: string): boolean {
     const { selfPeerId, coresFor, localView, peerViews } = this.#deps
-    const { count } = this.at(selfPeerId)
+    const { count, recentMs } = this.at(selfPeerId)
+    if (recentMs < WORTH_MOVING_MS) return false
     const cores = coresFor(database)
-    if (count <= cores || !this.#isBusy(selfPeerId)) return false
+    if (count < cores) return false
     const { role, cpuPercent } = localView(database)
     // At a calm CPU, a few statements more than cores wait for a lock or the disk.
     const isShort = cpuPercent >= CALM_CPU_PERCENT || count >= cores + CROWDED

@@ -117,9 +117,13 @@ export class ServerTargets {
 
   /** Whether reads and writes may need different servers. */
   isSplit(database: string, hints: Partial<RouteHints>): boolean {
-    const { partitions, placement, balance } = this.#deps
-    if (!partitions.allows('write') || placement.isSplit(database, hints)) return true
-    return this.ownerOf(database).cluster === null && balance.isSharing(database)
+    const { partitions, placement } = this.#deps
+    return !partitions.allows('write') || placement.isSplit(database, hints) || this.isSharing(database)
+  }
+
+  /** Whether reads leave the local server because they queue there. Runs for each statement. */
+  isSharing(database: string): boolean {
+    return this.#deps.balance.isSharing(database) && this.ownerOf(database).cluster === null
   }
 
   /** Whether a session's next read should leave the server at a node for a less busy one. */

@@ -77,7 +77,9 @@ export class MeshLinks implements LinkSource {
     const hints = this.#deps.hints()
     const nowMs = inspection.clock.nowMs()
     const recheckMs = this.#isSplit ? RECHECK_SPLIT_MS : RECHECK_MS
-    if (hints !== this.#hints || nowMs - this.#checkedAtMs > recheckMs) {
+    // A queue builds up in less time than that.
+    const hasBegun = !this.#isSplit && inspection.postgresServers.isSharing(database)
+    if (hasBegun || hints !== this.#hints || nowMs - this.#checkedAtMs > recheckMs) {
       // A session that asks for another place gives up its server.
       if (hints !== this.#hints && namesPlace(hints) && placeOf(hints) !== placeOf(this.#hints))
         this.#home.peerId = null
