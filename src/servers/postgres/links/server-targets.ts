@@ -118,7 +118,9 @@ export class ServerTargets {
   /** Whether reads and writes may need different servers. */
   isSplit(database: string, hints: Partial<RouteHints>): boolean {
     const { partitions, placement } = this.#deps
-    return !partitions.allows('write') || placement.isSplit(database, hints) || this.isSharing(database)
+    return (
+      !partitions.allows('write') || placement.isSplit(database, hints) || this.isSharing(database)
+    )
   }
 
   /** Whether reads leave the local server because they queue there. Runs for each statement. */

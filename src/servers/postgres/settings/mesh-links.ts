@@ -38,6 +38,11 @@ export interface MeshLinksDeps {
 /** Intervals for rechecking the load. A split session waits longer, so that it does not flap. */
 const RECHECK_MS = 250
 const RECHECK_SPLIT_MS = 3_000
+/**
+ * A session that has written stays at a busy server for this long, for `currval()`. Without a
+ * limit, all sessions of a pool would end up at the primary.
+ */
+const WRITER_STAYS_MS = 1_000
 /** A session that avoided a lagging replica tries it again after this time. */
 const DETOUR_MS = 1_000
 /** Classifiers by database and role, for a local engine or else for the node. */
@@ -159,7 +164,7 @@ export class MeshLinks implements LinkSource {
     consistency.handleTaken(
       access === 'read' ? { peerId: route.executedBy.peerId, hints: placed } : null,
     )
-    const takenMs = isDetour ? inspection.clock.nowMs() : 0
+    const takenMs = inspection.clock.nowMs()
     const isBalanced = access === 'read' && !asksOwn && role === undefined && cluster === null
     const { peerId } = route.executedBy
     return new RoutedLink(link, this, () => {
@@ -167,9 +172,9 @@ export class MeshLinks implements LinkSource {
       if (isDetour && inspection.clock.nowMs() - takenMs > DETOUR_MS) return false
       if (isExplaining() || hints !== this.#deps.hints() || cluster !== owner.cluster) return false
       if (!inspection.postgresServers.partitions.allows(access)) return false
-      // A session that has written keeps its connection, for `currval()`.
-      if (isBalanced && !link.state.mayHaveTraces)
-        if (inspection.postgresServers.shouldLeave(peerId, database, hints)) return false
+      if (isBalanced && inspection.postgresServers.shouldLeave(peerId, database, hints))
+        if (!link.state.mayHaveTraces || inspection.clock.nowMs() - takenMs > WRITER_STAYS_MS)
+          return false
       // Once the split ends, statements are not classified, so writes would reach this server.
       return !isSplit || this.isSplit()
     })
