@@ -67,8 +67,8 @@ const SUCCESSOR_NEWS_MS = 3_000
 /** Time for the last writes of a primary that could not hand over. */
 const LAST_WRITES_MS = 2_000
 const LAST_WRITES_POLL_MS = 10
-/** A primary with this CPU load or more counts as busy: its reads may soon move to followers. */
-const BUSY_CPU_PERCENT = 50
+/** A primary with this CPU load or more counts as busy: its reads may move from 30 % on. */
+const BUSY_CPU_PERCENT = 20
 
 export function replicaOf({ local }: Pick<Database, 'local'>): Replica | null {
   return local?.engine instanceof ReplicatedEngine ? local.engine.replica : null

@@ -535,7 +535,9 @@ export class Replica implements Publisher {
 
   async #serveState(state: State, path: string): Promise<void> {
     await this.#serve(filesOf(state, path))
-    await this.#engine?.remote.advance()
+    const { run, mark } = state.stamp
+    // A change of the schema travels only with its checkpoint.
+    await this.#engine?.remote.advance(mark && `${run} ${mark.checkpoints}`)
   }
 
   /** Keeps the engine unless its settings change. */

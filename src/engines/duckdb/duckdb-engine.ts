@@ -24,6 +24,7 @@ import {
 } from '../engine-errors.ts'
 import { type EncodedStart, streamResult } from '../result-stream.ts'
 import { lockRows, prepareLocks } from './conflicts/row-locks.ts'
+import type { Statement } from './conflicts/statement-plan.ts'
 import type { Writer } from './conflicts/writer.ts'
 import { Writers } from './conflicts/writers.ts'
 import { ConnectionPool } from './connections/connection-pool.ts'
@@ -109,6 +110,7 @@ export class Engine implements DuckDbEngine {
   /** Such an engine serves one of many states, so that its end is no news. */
   readonly #isFollowed: boolean
   readonly #closing = new AbortController()
+  readonly #running = new Map<EngineConnection, NamedRequest>()
   #isClosed = false
   #writes = 0
 
@@ -145,6 +147,18 @@ export class Engine implements DuckDbEngine {
 
   counts(): { running: number; waiting: number } {
     return { running: this.#pool.busy, waiting: this.#pool.waiting }
+  }
+
+  /** The statements outside of transactions that hold a connection. */
+  get runningStatements(): Statement[] {
+    return Array.from(this.#running.values(), ({ written, parameters }) => ({
+      sql: written,
+      parameters,
+    }))
+  }
+
+  get hasTransactions(): boolean {
+    return this.#transactionPool.busy > 0
   }
 
   /** Writes that have ended, successful or not. */
@@ -211,7 +225,7 @@ export class Engine implements DuckDbEngine {
     request: NamedRequest,
     { access, isWhole, isDescription, signal, onBegun, seniority }: Execution,
   ): Promise<EngineResult> {
-    const run = this.#runOn(await this.#pool.acquire(signal), signal)
+    const run = this.#runOn(await this.#pool.acquire(signal), request, signal)
     const fail = (error: unknown): Promise<MeshError> => this.#fail(run, request, error)
     let writer: Writer | null = null
     try {
@@ -235,13 +249,17 @@ export class Engine implements DuckDbEngine {
     }
   }
 
-  #runOn(connection: EngineConnection, signal: AbortSignal): QueryRun {
+  #runOn(connection: EngineConnection, request: NamedRequest, signal: AbortSignal): QueryRun {
+    this.#running.set(connection, request)
     return new QueryRun({
       connection,
       signal,
       threads: this.#threads,
       log: this.#log,
-      release: (state) => this.#pool.release(connection, state),
+      release: (state) => {
+        this.#running.delete(connection)
+        this.#pool.release(connection, state)
+      },
     })
   }
 
@@ -420,8 +438,8 @@ export class Engine implements DuckDbEngine {
     })
   }
 
-  async #findReason(request: EngineRequest, signal: AbortSignal): Promise<EngineFailure | null> {
-    const run = this.#runOn(await this.#pool.acquire(signal), signal)
+  async #findReason(request: NamedRequest, signal: AbortSignal): Promise<EngineFailure | null> {
+    const run = this.#runOn(await this.#pool.acquire(signal), request, signal)
     return await findFailureReason(run, request, async (sql) => {
       return (await this.#prepare(run, { sql }, request)).statement
     })

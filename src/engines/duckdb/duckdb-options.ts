@@ -69,8 +69,8 @@ export interface DuckDbEngine extends QueryEngine {
   /** Changes the tables of a database in memory; absent for others. */
   define?(statements: readonly OwnStatement[]): Promise<void>
   /**
-   * The tables whose rows decide the answer of a read without parameters. Null if it is not known
-   * to depend only on them and on the schema.
+   * The tables whose rows decide the answer of a read, whatever its parameters. Null if it is not
+   * known to depend only on them and on the schema.
    */
   tablesRead?(sql: string): Promise<readonly string[] | null>
   /** Makes later queries see the files as they are now. Only for a followed DuckDB file. */

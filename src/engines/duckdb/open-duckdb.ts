@@ -5,7 +5,7 @@
 import { resolve } from 'node:path'
 import type { DuckDbEngine, DuckDbOptions } from './duckdb-options.ts'
 import { inspectUnowned } from './file/file-owners.ts'
-import { FollowedFile } from './file/followed-file.ts'
+import { FollowedFile } from './followed/followed-file.ts'
 import { ServedFile } from './file/served-file.ts'
 import { MemoryEngine } from './memory-database.ts'
 import { DataFilesEngine } from '../files/tables/data-files-engine.ts'

@@ -117,6 +117,7 @@ export class RemoteEngine implements QueryEngine {
   /** Resolves when no retry is running or queued. */
   #retriesEnded: PromiseWithResolvers<void> | null = null
   #writes = 0
+  #schema: string | null = null
   #openings = 0
   #nextWarmUpMs = -Infinity
   #isClosed = false
@@ -184,12 +185,17 @@ export class RemoteEngine implements QueryEngine {
   }
 
   /** See `DuckDbEngine.tablesRead`. @throws MeshError */
-  tablesRead(read: Statement, signal: AbortSignal): Promise<readonly string[] | null> {
-    const sql = withValues(read.sql, read.parameters)
-    return this.#runSafely(read, 'read', signal, async () => {
-      const value = await this.#ask('tablesRead', { database: this.#key, sql }, signal)
-      return { value, ended: Promise.resolve() }
-    })
+  async tablesRead(read: Statement, signal: AbortSignal): Promise<readonly string[] | null> {
+    const plan = (sql: string): Promise<readonly string[] | null> =>
+      this.#runSafely(read, 'read', signal, async () => {
+        const value = await this.#ask('tablesRead', { database: this.#key, sql }, signal)
+        return { value, ended: Promise.resolve() }
+      })
+    const { sql, parameters } = read
+    // A follower keeps its plans, and one without the values serves all calls of the statement.
+    return (
+      (await plan(sql)) ?? (parameters.length > 0 ? await plan(withValues(sql, parameters)) : null)
+    )
   }
 
   async tables(): Promise<readonly TableReport[]> {
@@ -273,11 +279,16 @@ export class RemoteEngine implements QueryEngine {
     await this.#ask('version', { database: this.#key })
   }
 
-  /** Makes later queries see the new state of a followed database. */
-  async advance(): Promise<void> {
+  /**
+   * Makes later queries see the new state of a followed database.
+   * @param schema equal for states that differ only in rows; null if that is unknown
+   */
+  async advance(schema: string | null): Promise<void> {
     const database = this.#key
     await this.#askIfStarted((process) => process.ask('advance', { database }))
-    this.#handleWrite()
+    if (schema !== null && schema === this.#schema) this.#writes++
+    else this.#handleWrite()
+    this.#schema = schema
   }
 
   /** Tells an open database of a change of `DuckDbOptions.commitsSchemaAlone`. */

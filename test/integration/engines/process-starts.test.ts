@@ -57,7 +57,7 @@ describe('the start of engine processes', () => {
     const engine = new RemoteEngine(spec, { processes, clock })
     const opening = Promise.allSettled([engine.open()])
     const started = processes.openIn('sales')?.started.then(() => 'started')
-    const advanced = Promise.all([engine.untilReleased(folder), engine.advance()])
+    const advanced = Promise.all([engine.untilReleased(folder), engine.advance(null)])
     expect(await Promise.race([started, advanced.then(() => 'advanced')])).toBe('advanced')
     await engine.close()
     await opening

@@ -3,7 +3,15 @@
  * grows. After a header, each entry is its length, its checksum, and a payload that begins with the
  * entry's type.
  */
-import { FRAMED_START, hasCommitEnd, headerBytesOf } from '../../../engines/duckdb/file/log-file.ts'
+import {
+  ENTRY_TYPE,
+  FRAME_HEAD_BYTES,
+  FRAMED_START,
+  hasCommitEnd,
+  headerBytesOf,
+  ROW_ENTRY_TYPES,
+  TYPE_AT,
+} from '../../../engines/duckdb/file/log-file.ts'
 import { BLOCK_BYTES, type ByteRange } from '../core/blocks.ts'
 import { type OpenFile, readRecent } from '../hashes.ts'
 import { addToChecksum, FIRST_SUM } from '../../../engines/duckdb/file/file-format.ts'
@@ -26,12 +34,6 @@ export interface Commits {
 export const NO_COMMITS: Commits = { size: 0, count: 0, withBlocks: 0, obstacle: null }
 
 const CHECKSUM_AT = 8
-const FRAME_BYTES = 16
-/** The number of a field, then the type. */
-const TYPE_AT = FRAME_BYTES + 2
-const TYPE = { table: 25, blocks: 29, checkpoint: 99, commit: 100 } as const
-/** The value of a sequence, the choice of a table, and inserted, deleted and updated rows. */
-const ROW_TYPES: ReadonlySet<number> = new Set([10, 25, 26, 27, 28])
 
 /**
  * Returns `known` with the commits that follow it in the first `size` bytes.
@@ -63,20 +65,20 @@ export async function readCommits(
       continue
     }
     const type = bytes.readUInt8(TYPE_AT)
-    const entry = { offset: at + FRAME_BYTES, length: Number(bytes.readBigUInt64LE()) }
+    const entry = { offset: at + FRAME_HEAD_BYTES, length: Number(bytes.readBigUInt64LE()) }
     at = entry.offset + entry.length
-    if (type === TYPE.checkpoint) return { ...commits, obstacle: 'checkpoint' }
-    if (at > size && hasCommitEnd(log.fd, entry.offset - FRAME_BYTES, size))
+    if (type === ENTRY_TYPE.checkpoint) return { ...commits, obstacle: 'checkpoint' }
+    if (at > size && hasCommitEnd(log.fd, entry.offset - FRAME_HEAD_BYTES, size))
       return { ...commits, obstacle: 'damage' }
     if (at > size) break
-    const payload = bytes.subarray(FRAME_BYTES, FRAME_BYTES + entry.length)
+    const payload = bytes.subarray(FRAME_HEAD_BYTES, FRAME_HEAD_BYTES + entry.length)
     const isRead = payload.length === entry.length
     const checksum = isRead ? addToChecksum(FIRST_SUM, payload) : await checksumOf(log, entry)
     if (checksum !== bytes.readBigUInt64LE(CHECKSUM_AT)) return { ...commits, obstacle: 'damage' }
-    if (type === TYPE.table)
+    if (type === ENTRY_TYPE.table)
       onTable?.(loggedTable(isRead ? payload : await readRecent(log, entry)), at)
-    if (type === TYPE.blocks) pending.hasBlocks = true
-    else if (type !== TYPE.commit) pending.hasSchema ||= !ROW_TYPES.has(type)
+    if (type === ENTRY_TYPE.blocks) pending.hasBlocks = true
+    else if (type !== ENTRY_TYPE.commit) pending.hasSchema ||= !ROW_ENTRY_TYPES.has(type)
     else if (pending.hasSchema) return { ...commits, obstacle: 'schema' }
     else {
       const withBlocks = commits.withBlocks + Number(pending.hasBlocks)

@@ -18,7 +18,20 @@ const HEADER_END = Buffer.from('ffff', 'hex')
 /** With the format of DuckDB 2.0, the header has the 16 bytes of the file's identity here. */
 const IDENTITY_FIELD = Buffer.from('660010', 'hex')
 const HEADER_BYTES_MAX = 128
-const FRAME_HEAD_BYTES = 16
+/** The length and the checksum of an entry. */
+export const FRAME_HEAD_BYTES = 16
+/** A payload begins with the number of a field, then the entry's type. */
+export const TYPE_AT = FRAME_HEAD_BYTES + 2
+export const ENTRY_TYPE = {
+  sequence: 10,
+  table: 25,
+  insert: 26,
+  blocks: 29,
+  checkpoint: 99,
+  commit: 100,
+} as const
+/** The value of a sequence, the choice of a table, and inserted, deleted and updated rows. */
+export const ROW_ENTRY_TYPES: ReadonlySet<number> = new Set([10, 25, 26, 27, 28])
 /** The checksum and the payload of the entry that ends each commit. */
 const COMMIT_END = Buffer.from('e7fe7d722fed3d5e640064ffff', 'hex')
 const SEARCH_BYTES = 256 << 10

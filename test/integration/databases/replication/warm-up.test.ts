@@ -27,6 +27,6 @@ it('starts the engine of a follower once its primary is busy with reads', async 
   for (let reads = 0; reads < 20; reads++) await ask(source, 'sales', READ)
   expect([hasEngine('a'), hasEngine('b')]).toEqual([true, false])
 
-  await drill(60)
+  await drill(25)
   await until('the engine of the follower', () => hasEngine('b'))
 })
