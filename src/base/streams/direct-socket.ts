@@ -3,6 +3,8 @@
  * Node.js allocates 64 KiB for each read. While nothing is queued, `readFrom` and `writeTo` pass by
  * the streams of Node.js, which would take a third of the relay's processor time.
  */
+// The global `Buffer` is a getter, which each use would call.
+import { Buffer } from 'node:buffer'
 import { writeSync } from 'node:fs'
 import { Socket, type SocketConstructorOpts } from 'node:net'
 import { reportUnexpected } from '../background.ts'

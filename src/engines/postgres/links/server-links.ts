@@ -5,6 +5,7 @@
  * lock while the queue stands still.
  */
 import type { Socket } from 'node:net'
+import { performance } from 'node:perf_hooks'
 import {
   type ClientPool,
   NODE_LOGIN,

@@ -132,13 +132,18 @@ export class StatementRuns {
 
   /** Handles EmptyQueryResponse. */
   handleEmpty(): void {
-    if (this.#waiting[0]?.isQuery === false) this.#waiting.shift()
+    if (this.#waiting[0]?.isQuery === false) this.#takeFirst()
+  }
+
+  /** Usually one statement waits, and `pop` avoids the call into V8's runtime of `shift`. */
+  #takeFirst(): Run | undefined {
+    return this.#waiting.length === 1 ? this.#waiting.pop() : this.#waiting.shift()
   }
 
   #handleAnswer(run: Run): void {
     run.isAnswered = true
     if (run.isQuery) return
-    this.#waiting.shift()
+    this.#takeFirst()
     this.#end(run)
   }
 
@@ -151,7 +156,7 @@ export class StatementRuns {
       if (run !== undefined) this.#fail(run, code)
       return
     }
-    const run = this.#waiting.shift() as Run
+    const run = this.#takeFirst() as Run
     this.#fail(run, code)
   }
 
@@ -165,7 +170,7 @@ export class StatementRuns {
   handleReady(isInTransaction: boolean): void {
     const batch = this.#ended++
     for (let run = this.#waiting[0]; run !== undefined && run.batch <= batch;) {
-      this.#waiting.shift()
+      this.#takeFirst()
       if (run.isAnswered) this.#end(run)
       run = this.#waiting[0]
     }

@@ -118,16 +118,16 @@ export class SessionSettings {
   }
 
   get isExplaining(): boolean {
-    return this.#routing.isExplaining
+    return this.#routing().isExplaining
   }
 
   /** The route hints of the session. The object stays the same until they change. */
   get hints(): Partial<RouteHints> {
-    return this.#routing.hints
+    return this.#routing().hints
   }
 
   /** Each statement asks for these, so they are read anew only after a change of the values. */
-  get #routing(): Routing {
+  #routing(): Routing {
     const known = this.#knownRouting
     if (known?.session === this.#session && known.local === this.#local) return known
     const hints = this.#mesh.hints(

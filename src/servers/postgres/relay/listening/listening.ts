@@ -75,6 +75,7 @@ export class Listening implements ListeningSession {
   /** Whether the session is one of the few that keep a connection for listening. */
   keepsLink(link: ServerLink): boolean {
     const { pinned } = this.#deps.shared
+    if (!this.needsLink && pinned.size === 0) return false
     if (!this.needsLink) pinned.delete(this)
     else if (pinned.size < PINNED_MAX && link.mayPin()) pinned.add(this)
     return pinned.has(this)

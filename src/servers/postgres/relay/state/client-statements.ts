@@ -90,6 +90,7 @@ export class ClientStatements {
 
   /** Returns the unchecked statement that a message of this batch may find under the name. */
   findUnchecked(name: string, batch: number): Statement | undefined {
+    if (this.#unchecked.size === 0) return undefined
     const statement = this.#unchecked.get(name)
     const replaces = (one: Awaited): boolean =>
       !one.isOurs && one.batch === batch && one.name === name

@@ -34,11 +34,6 @@ const INSPECTED: ReadonlySet<number> = new Set([
   BackendMessage.parameterStatus,
   BackendMessage.ready,
 ])
-const DESCRIPTIONS: ReadonlySet<number> = new Set([
-  BackendMessage.parameterDescription,
-  BackendMessage.rowDescription,
-  BackendMessage.noData,
-])
 /** Size limit of inspected messages, since users can raise errors and notices of any size. */
 const INSPECTED_BYTES_MAX = 64 << 10
 
@@ -110,7 +105,7 @@ export class Responses {
 
   /** Whether an incomplete message passes in pieces. Answers to the relay itself never do. */
   #mayStream(type: number, bytes: number): boolean {
-    if (this.#session.checks.isDescribing && DESCRIPTIONS.has(type)) return false
+    if (this.#session.checks.isDescribing && isDescription(type)) return false
     return (
       this.#session.batches.hidden === null && (bytes > INSPECTED_BYTES_MAX || !INSPECTED.has(type))
     )
@@ -146,7 +141,7 @@ export class Responses {
     }
     if (type === BackendMessage.error) return this.#handleError(chunk, at)
     if (type === BackendMessage.notice && this.#deps.errors.announcesEnd(chunk, at)) return false
-    if (DESCRIPTIONS.has(type)) return this.#session.checks.handleDescription(chunk, at)
+    if (isDescription(type)) return this.#session.checks.handleDescription(chunk, at)
     if (hidden !== null) {
       if (type === BackendMessage.dataRow) hidden.value = valueAt(chunk, at)
       return false
@@ -203,4 +198,12 @@ export class Responses {
       this.#session.runs.handleError(report['C'] ?? '')
     return passes
   }
+}
+
+function isDescription(type: number): boolean {
+  return (
+    type === BackendMessage.rowDescription ||
+    type === BackendMessage.parameterDescription ||
+    type === BackendMessage.noData
+  )
 }

@@ -88,7 +88,8 @@ export class Restores {
   /** `sql` is the text of the statement, or null if it resets nothing. */
   handleBind(portal: string, sql: string | null): void {
     if (this.#portals.size > 0) this.#portals.delete(portal)
-    const [reset] = sql === null ? [] : this.#resetsIn(sql)
+    if (sql === null) return
+    const [reset] = this.#resetsIn(sql)
     if (reset !== undefined && this.#portals.size < PORTALS_MAX)
       this.#portals.set(portal, reset.sets)
   }
