@@ -48,11 +48,12 @@ export function configureDoctor(command: Command, context: CliContext): void {
 }
 
 async function examine(node: LocalNode, flags: Flags, context: CliContext): Promise<Finding[]> {
-  const [host, folder, network, access] = await Promise.all([
+  const [host, folder, network, access, sockets] = await Promise.all([
     import('./host-checks.ts'),
     import('./folder-checks.ts'),
     import('./network-checks.ts'),
     import('./access-checks.ts'),
+    import('./socket-checks.ts'),
   ])
   const { env, cwd } = context
   const isNamed = flags.config !== undefined || env[CONFIG_ENV] !== undefined
@@ -104,6 +105,7 @@ async function examine(node: LocalNode, flags: Flags, context: CliContext): Prom
           state.isAnswering ? node.at(dataDir) : null,
         )),
     ...(options === null ? [] : await access.readerRoleFindings({ ...options, dataDir })),
+    ...sockets.socketFindings(options?.databases ?? []),
     host.yearFinding(context.wallMs()),
     state.exists ? await host.diskFinding(dataDir) : null,
     await host.filesFinding(state.isAnswering ? (state.runtime?.pid ?? null) : null),
