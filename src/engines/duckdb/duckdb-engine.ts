@@ -6,6 +6,7 @@ import duckdb from '@duckdb/node-bindings'
 import { anySignal } from '../../base/any-signal.ts'
 import { MeshError } from '../../base/errors.ts'
 import { background } from '../../base/background.ts'
+import { LruMap } from '../../base/core/lru-map.ts'
 import type { Log } from '../../base/log.ts'
 import {
   type Access,
@@ -88,6 +89,7 @@ interface TransactionTables {
 
 /** A running statement has taken its snapshot after this time, so its tables can be released. */
 const SNAPSHOT_MS = 200
+const RELATIONS_MAX = 1_024
 const TRANSACTIONS_MAX_DEFAULT = 32
 const NO_STATEMENT: NamedSql = { sql: '', written: '', aliases: [] }
 
@@ -109,6 +111,8 @@ export class Engine implements DuckDbEngine {
   readonly #log: Log
   /** Such an engine serves one of many states, so that its end is no news. */
   readonly #isFollowed: boolean
+  /** The digests of columns by relation, where the schema never changes. */
+  readonly #columnDigests: LruMap<string> | undefined
   readonly #closing = new AbortController()
   readonly #running = new Map<EngineConnection, NamedRequest>()
   #isClosed = false
@@ -139,6 +143,7 @@ export class Engine implements DuckDbEngine {
     this.#writeRefusal = writeRefusal
     this.#log = options.log
     this.#isFollowed = options.isFollowed === true
+    if (this.#isFollowed && tables === null) this.#columnDigests = new LruMap(RELATIONS_MAX)
   }
 
   isReady(): boolean {
@@ -232,7 +237,11 @@ export class Engine implements DuckDbEngine {
       if (isDescription) return await this.#describe(run, request)
       if (access === 'write') writer = await run.beginWrite(this.writers, seniority)
       else if (this.#writeRefusal === null) await run.begin()
-      await checkColumnMarks(request.sql, (sql) => this.#prepare(run, { sql }, request))
+      await checkColumnMarks(
+        request.sql,
+        (sql) => this.#prepare(run, { sql }, request),
+        this.#columnDigests,
+      )
       const encoder =
         writer === null
           ? new ResultEncoder((await this.#open(run, request, isWhole, onBegun)).result, run)

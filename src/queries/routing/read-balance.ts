@@ -77,9 +77,7 @@ export class ReadBalance {
   isSharing(database: string): boolean {
     const { clock, localView } = this.#deps
     if (this.#hasQueue(database)) this.#queuedAtMs.set(database, clock.nowMs())
-    const queuedAtMs = this.#queuedAtMs.get(database)
-    if (queuedAtMs === undefined) return false
-    const sinceMs = clock.nowMs() - queuedAtMs
+    const sinceMs = this.#sinceQueueMs(database)
     if (sinceMs < READING_LATE_MS) return true
     return sinceMs < SHARING_MS && localView(database).cpuPercent >= CALM_CPU_PERCENT
   }
@@ -124,6 +122,11 @@ export class ReadBalance {
     }
   }
 
+  #sinceQueueMs(database: string): number {
+    const queuedAtMs = this.#queuedAtMs.get(database)
+    return queuedAtMs === undefined ? Infinity : this.#deps.clock.nowMs() - queuedAtMs
+  }
+
   #hasQueue(database: string): boolean {
     const { selfPeerId, coresFor, localView, peerViews } = this.#deps
     const { count, recentMs } = this.at(selfPeerId)
@@ -131,14 +134,15 @@ export class ReadBalance {
     const cores = coresFor(database)
     if (count < cores) return false
     const { role, cpuPercent } = localView(database)
-    // At a calm CPU, a few statements more than cores wait for a lock or the disk.
-    const isShort = cpuPercent >= CALM_CPU_PERCENT || count >= cores + CROWDED
+    // At a calm CPU, a few statements wait for a lock or the disk, unless sharing has calmed it.
+    const isCalm = cpuPercent < CALM_CPU_PERCENT && this.#sinceQueueMs(database) >= SHARING_MS
+    const isShort = !isCalm || count >= cores + CROWDED
     return role !== null && isShort && peerViews(database).some(({ ready }) => ready)
   }
 
   #isBusy(peerId: string): boolean {
     const { count, recentMs } = this.at(peerId)
-    return recentMs >= WORTH_MOVING_MS && (count > 1 || peerId === this.#deps.selfPeerId)
+    return recentMs >= WORTH_MOVING_MS && (count > 0 || peerId === this.#deps.selfPeerId)
   }
 
   #lessBusy(
@@ -157,7 +161,12 @@ export class ReadBalance {
     }
     const better = lessBusy(from, figures, input)
     if (better === null || hasPrices(local, peers())) return null
-    const isPressed = local.cpuPercent >= CALM_CPU_PERCENT && this.at(peerId).count > 0
+    // Alone, the local copy would have the statements of all copies.
+    const all = peers().reduce(
+      (sum, peer) => sum + this.at(peer.peerId).count,
+      this.at(peerId).count,
+    )
+    const isPressed = (local.overloaded && all > 0) || all >= this.#deps.coresFor(request.database)
     if (peerId === local.peerId && isPressed)
       this.#queuedAtMs.set(request.database, this.#deps.clock.nowMs())
     return better

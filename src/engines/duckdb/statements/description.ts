@@ -1,6 +1,7 @@
 /** Describes a statement without running it: see query-protocol/description.ts. */
 import duckdb from '@duckdb/node-bindings'
 import { DuckDBLogicalType } from '@duckdb/node-api'
+import type { LruMap } from '../../../base/core/lru-map.ts'
 import { MeshError } from '../../../base/errors.ts'
 import type { EngineResult } from '../../../query-protocol/results/encoded-result.ts'
 import {
@@ -60,14 +61,20 @@ export async function describeStatement(sql: string, prepare: Prepare): Promise<
 }
 
 /** Refuses a statement whose translation has assumed other columns. @throws MeshError ERR_SQL */
-export async function checkColumnMarks(sql: string, prepare: Prepare): Promise<void> {
+export async function checkColumnMarks(
+  sql: string,
+  prepare: Prepare,
+  confirmed?: LruMap<string>,
+): Promise<void> {
   for (const { relation, digest } of readColumnMarks(sql)) {
+    if (confirmed?.get(relation) === digest) continue
     const columns = await inspect(`SELECT * FROM ${relation}`, prepare, columnsOf)
     if (columnsDigest(columns) !== digest)
       throw new MeshError('ERR_SQL', `the columns of ${relation} have just changed`, {
         details: { kind: COLUMNS_CHANGED, started: 'no' },
         nextStep: 'Send the statement again.',
       })
+    confirmed?.set(relation, digest)
   }
 }
 

@@ -8,20 +8,19 @@
  * A query, or a session that needs a new connection, takes the copy with the fewest statements.
  *
  * All statements pass through the entry node, so a queue at its own copy delays those at the peers,
- * too. While it shares its load, that copy therefore counts as two to four times as busy.
+ * too. While it shares its load, that copy therefore counts as three times as busy.
  *
  * An overloaded copy takes such reads only from one that is overloaded, crowded or more loaded.
  * Otherwise the last copy below its threshold would get the whole load.
  */
 import { eligibilityOf, tiers } from './candidates.ts'
-import { forwardedRatio } from './load-sharing.ts'
 import { findObstacle } from './local-obstacle.ts'
 import type { RoutingOptions } from './options.ts'
 import type { LocalView, PeerView, RouteRequest } from './types.ts'
 
 /** From this many statements on, sessions wait for a connection of a default pool. */
 export const CROWDED = 8
-const LOCAL_WEIGHT_MAX = 4
+const LOCAL_WEIGHT = 3
 /** After a read at the primary, the next one at a replica must ask the primary for its position. */
 const PRIMARY_WEIGHT = 1.5
 
@@ -67,13 +66,13 @@ export function lessBusy(
   if (source === undefined) return null
   const statementsAt = ({ peerId, role }: LocalView | PeerView): number => {
     const peerWeight = role === 'primary' ? PRIMARY_WEIGHT : 1
-    const ownWeight = isShared ? localWeight(local, options) : 1
+    const ownWeight = isShared ? LOCAL_WEIGHT : 1
     return (
       (figures.statementsAt(peerId) + 1) * (peerId === local.peerId ? ownWeight : peerWeight) - 1
     )
   }
   const statements = statementsAt(source)
-  if (statements <= 1) return null
+  if (statements <= (isShared ? 0 : 1)) return null
   const isPressed = source.overloaded || figures.statementsAt(from.peerId) >= CROWDED
   const takesRead = ({ cpuPercent, memoryPercent }: LocalView | PeerView): boolean =>
     isPressed || Math.max(cpuPercent ?? 100, memoryPercent ?? 100) < (source.cpuPercent ?? 0)
@@ -94,9 +93,4 @@ export function lessBusy(
     if (best === null || statementsAt(copy) < statementsAt(best)) best = copy
   const ratio = from.isConnected ? options.reliefRatio : 1
   return best !== null && ratio * (statementsAt(best) + 1) <= statements ? best : null
-}
-
-/** The weight rises with the share of reads that should leave the local copy. */
-function localWeight({ excessRatio }: LocalView, options: RoutingOptions): number {
-  return Math.min(LOCAL_WEIGHT_MAX, 1 / (1 - forwardedRatio(excessRatio, options)))
 }

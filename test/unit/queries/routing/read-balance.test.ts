@@ -139,20 +139,17 @@ describe('the reads of sessions', () => {
     expect(open({ counts: [4, 0], recentMs: 1 }).leaves('a')).toBe(false)
   })
 
-  it('leave an overloaded local copy sooner, the higher its load is', () => {
-    const leaves = (excessRatio: number, counts: Setup['counts']): boolean =>
-      open({ counts, local: { ...calm, ...hot, excessRatio } }).leaves('self')
-    expect([leaves(0, [0, 0, 0]), leaves(0, [0, 0, 1]), leaves(0, [2, 2, 1])]).toEqual([
-      false,
-      true,
-      false,
-    ])
-    expect([leaves(1, [0, 0, 0]), leaves(1, [2, 2, 1])]).toEqual([true, true])
+  it('count the local copy as three times as busy while it shares', () => {
+    const leaves = (counts: Setup['counts']): boolean =>
+      open({ counts, local: { ...calm, ...hot } }).leaves('self')
+    expect([leaves([0, 0, 0]), leaves([1, 1, 0])]).toEqual([true, false])
+    expect([leaves([1, 1, 1]), leaves([2, 2, 1])]).toEqual([true, false])
   })
 
   it('stay shared after the overload, while reads queue and the CPU is not calm', () => {
     const { balance, leaves, local, clock } = open({
-      counts: [0, 0, 3],
+      counts: [1, 0, 3],
+      cores: 4,
       local: { ...calm, ...hot },
     })
     expect([balance.isSharing('db'), leaves('self')]).toEqual([false, true])
