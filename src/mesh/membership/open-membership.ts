@@ -395,7 +395,7 @@ function watchMembers(
     handleEvent: (event) => {
       nameWatch.handleEvent(event)
       if (hasJoined && (event.type === 'member-joined' || event.type === 'member-left'))
-        snapshots.handleUrgentChange()
+        snapshots.handleUrgentChange(members.aliveCount)
       else snapshots.handleChange()
       const partition = partitions.handleEvent(event)
       const record = addresses.reached(event.record)

@@ -27,6 +27,8 @@ const charactersMax = 256
 const writeIntervalMs = 10_000
 /** Time to wait for more changes, which come in bursts. */
 const settleMs = 1_000
+/** Time that news gets to reach one more member, which may share this host's cores. */
+const newsMsPerMember = 10
 /** Time after which the file is written without a change, to update its times. */
 const refreshIntervalMs = 3_600_000
 
@@ -123,9 +125,13 @@ export class SnapshotWriter {
     this.#arm(Math.max(this.#deps.clock.nowMs() + settleMs, this.#lastCheckMs + writeIntervalMs))
   }
 
-  /** Schedules a write within a second, for a change that a power cut must not undo. */
-  handleUrgentChange(): void {
-    this.#arm(Math.max(this.#deps.clock.nowMs(), this.#lastCheckMs + settleMs))
+  /**
+   * Schedules a write within a second, for a change that a power cut must not undo. The write costs
+   * more than the news of the change, so it first lets the news reach the other `members`.
+   */
+  handleUrgentChange(members = 0): void {
+    const newsMs = Math.min(settleMs / 2, members * newsMsPerMember)
+    this.#arm(Math.max(this.#deps.clock.nowMs() + newsMs, this.#lastCheckMs + settleMs))
   }
 
   /** Writes a change now, and waits for the disk. */

@@ -164,6 +164,20 @@ describe('the writer', () => {
     ])
   })
 
+  it.each([
+    [2, 20],
+    [29, 290],
+    [1000, 500],
+  ])('gives the news of an urgent change to %i members %i ms', async (others, waitMs) => {
+    const writer = writerOf()
+    writer.handleUrgentChange(others)
+    await pass(waitMs - 1)
+    expect(saved).toHaveLength(0)
+    writer.handleUrgentChange(others)
+    await pass(1)
+    expect(saved).toHaveLength(1)
+  })
+
   it('writes changed times only once an hour', async () => {
     const writer = writerOf()
     for (let at = 0; at < 2 * 3_600_000; at += 60_000) {
