@@ -126,12 +126,15 @@ describe('crash', () => {
   // Some victims lose most of their observers, and piggyback is too crowded to carry a verdict.
   scenario('all know within 3 s that a third of 100 has crashed', [1, 2], (seed) => {
     const mesh = joined({ seed, nodes: 100, gossipsub: GOSSIPSUB, crashWitnesses: 64 })
+    const packetsBefore = mesh.totals.packets
     for (const victim of mesh.choose(33)) mesh.crash(victim)
     const tookMs = mesh.runUntil(() => mesh.isConverged(), {
       withinMs: 60_000,
       what: 'agreement of the survivors',
     })
     expect(tookMs).toBeLessThan(3000)
+    // Without batches it takes about 13,000.
+    expect(mesh.totals.packets - packetsBefore).toBeLessThan(11_000)
   })
 
   scenario('a third crashes at once: all survivors agree, no survivor is failed', [14], (seed) => {

@@ -54,13 +54,14 @@ function count(events: readonly SimulatedEvent[], type: MemberEventType): number
   return events.filter(({ event }) => event.type === type).length
 }
 
-/** When each survivor learned of the failures. */
+/** When each survivor learned of the failures, and what was sent until then. */
 function lose(
   { mesh, events }: Joined,
   victimCount: number,
   how: 'crash' | 'cut' | 'hang',
 ): Figures {
   const startMs = mesh.nowMs
+  const before = { ...mesh.totals }
   const victims = mesh.choose(victimCount)
   for (const victim of victims) {
     if (how === 'crash') mesh.crash(victim)
@@ -72,6 +73,8 @@ function lose(
     () => survivors.every((of) => victims.every((about) => mesh.stateOf(of, about) === 'failed')),
     { withinMs: 300_000, everyMs: 50, what: 'failed everywhere' },
   )
+  const datagrams = mesh.totals.packets - before.packets
+  const datagramBytes = mesh.totals.bytes - before.bytes
   mesh.runFor(SETTLED_MS)
   const about = (peerId: string): boolean => victims.includes(mesh.indexOf(peerId))
   const told = events.filter(
@@ -85,6 +88,8 @@ function lose(
     firstFailedMs: rounded(Math.min(...times), 0),
     medianFailedMs: rounded(medianOf(times), 0),
     lastFailedMs: rounded(Math.max(...times), 0),
+    datagrams,
+    datagramBytes,
     falseFailures: told.filter(({ event }) => !about(event.record.peerId)).length,
   }
 }

@@ -1,14 +1,13 @@
 /** Dispatches incoming packets, updates and sync entries to the machine's components. */
 import type { Coordinate } from '../../latency/core/coordinate.ts'
 import type { Components } from './components.ts'
+import { REPORTS_MAX } from './gossip/batches.ts'
 import type { Packet, Probe, Report, SyncEntry, Update } from './types.ts'
 
 /** Updates taken from one packet; a datagram of 1,400 bytes holds fewer. */
 export const PACKET_UPDATES_MAX = 64
 /** Updates taken from one gossipsub message. */
 export const MESSAGE_UPDATES_MAX = 1024
-/** Reports taken from one packet. */
-export const REPORTS_MAX = 16
 
 export class Inbox {
   readonly #components: Components

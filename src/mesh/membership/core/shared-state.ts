@@ -24,6 +24,7 @@ export type Phase = 'created' | 'joining' | 'alive' | 'left' | 'stopped'
 export type DeadlineName =
   | 'period'
   | 'gossip'
+  | 'batch'
   | 'reconnect'
   | 'appeal'
   | `probe:${number}`

@@ -65,6 +65,9 @@ export class Timeouts {
       case 'gossip':
         this.#gossip(nowMs)
         break
+      case 'batch':
+        this.#components.outbox.batches.flush(nowMs)
+        break
       case 'reconnect':
         deadlines.set('reconnect', nowMs + options.reconnectIntervalMs)
         this.#reconnect()

@@ -170,6 +170,6 @@ export class Findings {
     this.#deps.shared.counters.failuresDeclared++
     this.#deps.lifecycle.fail(nowMs, entry, update)
     this.#deps.outbox.enqueue(update)
-    if (announces) this.#deps.outbox.announceUrgently(update)
+    if (announces) this.#deps.outbox.announceVerdict(nowMs, update)
   }
 }

@@ -29,7 +29,7 @@
  * because a dying process closes its connections before its port.
  *
  * Bounds: WATCHES_MAX at once, the others wait; WATCH_PINGS_MAX pings a watch; reports go to the
- * other observers only, one datagram each.
+ * other observers only, at most one datagram each.
  */
 import type { Coordinate } from '../../../latency/core/coordinate.ts'
 import type { Outbox } from '../gossip/outbox.ts'
@@ -116,6 +116,8 @@ export class Watches {
   /** Notes that a member's connection has broken. Its next datagram ends the doubt. */
   doubt(nowMs: number, member: MemberEntry): void {
     member.doubtedUntilMs = nowMs + DOUBT_PERIODS * this.#shared.options.probeIntervalMs
+    if (this.#outbox.reachesAllAtOnce)
+      this.#outbox.batches.handleBroken(nowMs, member.doubtedUntilMs)
   }
 
   /** Whether this node is among the first observers that have found the member dead. */
@@ -201,7 +203,8 @@ export class Watches {
     // Only a fault can complete a verdict. Judging a `well` as well would let the observers that
     // find the subject well report that to one another for ever.
     if (verdict === 'well') return
-    if (watch.verdict(this.#context(nowMs, watch)) === 'well') this.#send(from, watch, 'well')
+    if (watch.verdict(this.#context(nowMs, watch)) === 'well')
+      this.#send(nowMs, from, watch, 'well')
     this.#judge(nowMs, watch)
   }
 
@@ -302,7 +305,8 @@ export class Watches {
     if (!observers.includes(this.#shared.selfId)) return
     const added = observers.filter((peerId) => !watch.observers.includes(peerId))
     watch.observers = observers
-    if (watch.reported === 'dead') for (const peerId of added) this.#send(peerId, watch, 'dead')
+    if (watch.reported === 'dead')
+      for (const peerId of added) this.#send(nowMs, peerId, watch, 'dead')
   }
 
   /**
@@ -315,7 +319,7 @@ export class Watches {
     const isDue = nowMs >= repeatedMs + this.#shared.options.probeIntervalMs
     if (this.#watches.size >= MANY_WATCHES && !isDue) return
     watch.repeatedMs = nowMs
-    this.#report(watch, reported)
+    this.#report(nowMs, watch, reported)
   }
 
   #check(nowMs: number, watch: Watch): void {
@@ -400,11 +404,11 @@ export class Watches {
       if (watch.connect === 'open' && watch.lostInARow >= SILENT_PINGS_MIN)
         this.#judgeHung(nowMs, watch, context)
     } else if (watch.reported !== null) {
-      if (watch.reported !== 'well') this.#report(watch, 'well')
+      if (watch.reported !== 'well') this.#report(nowMs, watch, 'well')
     } else {
       // This node has reported no fault, so only observers that found a fault need to know.
       for (const [observer, theirs] of watch.reports)
-        if (theirs !== 'well') this.#send(observer, watch, 'well')
+        if (theirs !== 'well') this.#send(nowMs, observer, watch, 'well')
     }
   }
 
@@ -440,7 +444,7 @@ export class Watches {
     })
     if (fault === 'dead') this.#listener.onFound(nowMs, findingOf(live))
     if (this.#watches.get(watch.subject.peerId) !== watch) return
-    if (watch.reported !== fault) this.#report(watch, fault)
+    if (watch.reported !== fault) this.#report(nowMs, watch, fault)
     const agreeing = watch.agreeing(fault, live, selfId)
     if (agreeing === null) return
     counters.earlyVerdicts++
@@ -448,15 +452,15 @@ export class Watches {
     this.#listener.onAgreed(nowMs, findingOf(agreeing), confirmedBy)
   }
 
-  #report(watch: Watch, verdict: Report['verdict']): void {
+  #report(nowMs: number, watch: Watch, verdict: Report['verdict']): void {
     watch.reported = verdict
     for (const observer of this.#live(watch))
-      if (observer !== this.#shared.selfId) this.#send(observer, watch, verdict)
+      if (observer !== this.#shared.selfId) this.#send(nowMs, observer, watch, verdict)
   }
 
-  #send(observer: string, watch: Watch, verdict: Report['verdict']): void {
+  #send(nowMs: number, observer: string, watch: Watch, verdict: Report['verdict']): void {
     this.#shared.counters.reportsSent++
-    this.#outbox.send(observer, null, [watch.report(verdict)])
+    this.#outbox.report(nowMs, observer, watch.report(verdict))
   }
 }
 

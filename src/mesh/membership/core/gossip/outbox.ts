@@ -17,7 +17,8 @@
 import type { Coordinate } from '../../../latency/core/coordinate.ts'
 import type { MemberEntry } from '../members/member-table.ts'
 import type { SharedState } from '../shared-state.ts'
-import type { LoadDigest, Probe, Report, Update } from '../types.ts'
+import type { FailedUpdate, LoadDigest, Probe, Report, Update } from '../types.ts'
+import { Batches } from './batches.ts'
 import {
   BroadcastQueue,
   COORDINATE_BYTES,
@@ -42,6 +43,7 @@ const FOLLOW_UPS_MAX = 8
 
 export class Outbox {
   readonly queue = new BroadcastQueue()
+  readonly batches: Batches
   load: LoadDigest | null = null
   coordinate: Coordinate | null = null
   readonly #shared: SharedState
@@ -53,6 +55,7 @@ export class Outbox {
   constructor(shared: SharedState, packetBudgetBytes: number) {
     this.#shared = shared
     this.#roomBytes = packetBudgetBytes - PACKET_OVERHEAD_BYTES
+    this.batches = new Batches(shared, this.#roomBytes)
   }
 
   /** True if the mesh is so small that urgent news goes to all members by datagram. */
@@ -99,6 +102,17 @@ export class Outbox {
     for (const { peerId } of recipients) this.#shared.emit({ kind: 'send', to: peerId, packet })
   }
 
+  /** Announces a verdict urgently, or in a mass failure with the next batch. */
+  announceVerdict(nowMs: number, verdict: FailedUpdate): void {
+    if (this.batches.holdVerdict(nowMs, verdict)) this.announceSoon(verdict)
+    else this.announceUrgently(verdict)
+  }
+
+  /** Sends a report at once, or in a mass failure with the next batch. */
+  report(nowMs: number, to: string, report: Report): void {
+    if (!this.batches.holdReport(nowMs, to, report)) this.send(to, null, [report])
+  }
+
   /** Publishes the news that waits for a gossip tick. */
   announceFollowUps(): void {
     const updates = [...this.#followUps.values()]
@@ -110,6 +124,7 @@ export class Outbox {
   /** Drops all news that waits. */
   clear(): void {
     this.queue.clear()
+    this.batches.clear()
     this.#followUps.clear()
   }
 

@@ -176,7 +176,7 @@ export class Beliefs {
     const announces = this.#deps.watches.isAnnouncer(entry.peerId)
     this.#deps.lifecycle.fail(nowMs, entry, update)
     this.#accepted(update)
-    if (announces) this.#deps.outbox.announceUrgently(update)
+    if (announces) this.#deps.outbox.announceVerdict(nowMs, update)
   }
 
   applyRemoved(nowMs: number, claim: Omit<RemovedUpdate, 'kind'>): void {
