@@ -162,12 +162,14 @@ export class ClientPool {
       await this.#prepare(connection, use, signal)
       connection.releaseSlot = releaseSlot
       connection.isUsed ||= session === null
-      return connection
     } catch (error) {
       if (connection !== undefined) this.#end(connection)
       releaseSlot?.()
       throw session?.role !== undefined && isFull(error) ? verdictOf(error) : error
     }
+    if (session === null || !signal.aborted) return connection
+    this.release(connection, 'clean')
+    throw cancelledError()
   }
 
   /** Clients that enter with the same secret wait for one another, since one login checks many. */
@@ -284,7 +286,9 @@ export class ClientPool {
     this.#connecting.add(client)
     try {
       await (role === undefined ? client.connectChecked() : client.connectAs(role))
-      const [row] = await this.ask<[string, string, string]>(client, FIRST_QUERY, signal)
+      // Logins give up on a busy server, which must not then start the same processes again.
+      const limit = use === null ? signal : new AbortController().signal
+      const [row] = await this.ask<[string, string, string]>(client, FIRST_QUERY, limit)
       if (role === undefined) this.serverConnectionsMax = Number(row?.[1] ?? 0)
       if (role === undefined && !hasFormats && row?.[2] === 't') this.#alikeDefaults = defaults
       pid = Number(row?.[0])

@@ -1,7 +1,8 @@
 /**
  * Evens out reads among copies. A queue would grow at one copy for the seconds that load reports
  * take, but the entry node knows at once how many of its statements each copy has. A PostgreSQL
- * session keeps its connection between transactions, and moves only if that halves its wait:
+ * session keeps its connection between transactions, and moves only to an idle copy, or if that
+ * halves its wait:
  *
  *     reliefRatio × (statements there + 1) ≤ statements here
  *
@@ -91,6 +92,7 @@ export function lessBusy(
   let best: LocalView | PeerView | null = null
   for (const copy of copies)
     if (best === null || statementsAt(copy) < statementsAt(best)) best = copy
-  const ratio = from.isConnected ? options.reliefRatio : 1
-  return best !== null && ratio * (statementsAt(best) + 1) <= statements ? best : null
+  if (best === null) return null
+  const ratio = from.isConnected && statementsAt(best) > 0 ? options.reliefRatio : 1
+  return ratio * (statementsAt(best) + 1) <= statements ? best : null
 }
