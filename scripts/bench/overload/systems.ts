@@ -4,6 +4,7 @@
  */
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
+import { setTimeout as delay } from 'node:timers/promises'
 import { DuckDBInstance } from '@duckdb/node-api'
 import { freePort } from '../../../test/support/processes/free-port.ts'
 import { type NodeProcess, TestMesh, until } from '../../../test/support/processes/nodes.ts'
@@ -18,6 +19,8 @@ const POSTGRES_ORDERS = 80_000
 const DUCKDB_ORDERS = 300_000
 /** Nodes start outside their limit, and would otherwise count the cores of the whole machine. */
 const THREADS = 'threads=1'
+/** A node that has started without a limit looks for one this often. */
+const LIMIT_FOUND_MS = 10_000
 
 /** The address that the application connects to. */
 export interface Entrance {
@@ -174,6 +177,7 @@ async function startNodes(
   await mesh.untilAllSee(mesh.nodes)
   for (const node of mesh.nodes)
     await until(`${node.name} to know all copies`, () => isSettled(node, hosts.length), 60_000)
+  await delay(LIMIT_FOUND_MS)
   return ports
 }
 

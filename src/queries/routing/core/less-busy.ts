@@ -74,14 +74,15 @@ export function lessBusy(
   }
   const statements = statementsAt(source)
   if (statements <= (isShared ? 0 : 1)) return null
-  const isPressed = source.overloaded || figures.statementsAt(from.peerId) >= CROWDED
+  const isCrowded = figures.statementsAt(from.peerId) >= CROWDED
+  const isPressed = source.overloaded || isCrowded
   const takesRead = ({ cpuPercent, memoryPercent }: LocalView | PeerView): boolean =>
     isPressed || Math.max(cpuPercent ?? 100, memoryPercent ?? 100) < (source.cpuPercent ?? 0)
   const { fresh, stale, overloaded } = tiers(peers(), eligibilityOf(request, local, options))
   // A longer way must not use up the time that the move saves.
   const withinMs =
     (isLocal ? 0 : (figures.distanceMsTo(from.peerId) ?? 0)) +
-    Math.min(options.tieMsMax, from.statementMs / 2)
+    Math.min(isCrowded ? Infinity : options.tieMsMax, from.statementMs / 2)
   const copies: Array<LocalView | PeerView> = [
     ...fresh,
     ...stale,

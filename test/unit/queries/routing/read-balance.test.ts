@@ -100,6 +100,11 @@ describe('the reads of sessions', () => {
       { counts: [3, 0], a: { cpuPercent: 75 }, b: { ...hot, cpuPercent: 40, memoryPercent: 20 } },
       'b,a',
     ],
+    [
+      'a far copy if the queue takes longer',
+      { counts: [9, 0], recentMs: 500, b: { latencyMs: 40 } },
+      'b,a',
+    ],
     ['no copy that is not ready', { counts: [9, 0], b: { ready: false } }, 'a'],
     ['no copy without a primary', { counts: [9, 0], b: { isOrphaned: true } }, 'a,b'],
     ['no overloaded copy', { counts: [7, 0], b: hot }, 'a,b'],
