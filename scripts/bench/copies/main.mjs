@@ -138,8 +138,17 @@ async function measureFile(database, tenth) {
   }
 
   const { p50Ms, p99Ms } = await measure.commitToRow(source, follower, plan.commits)
-  report(`${name}: commit to row, p50`, ms(p50Ms), '', '≤ 250 ms', p50Ms <= 250)
-  report(`${name}: commit to row, p99`, ms(p99Ms), '', '≤ 1000 ms', p99Ms <= 1000)
+  report(`${name}: commit to row, p50`, ms(p50Ms), '', '≤ 50 ms', p50Ms <= 50)
+  report(`${name}: commit to row, p99`, ms(p99Ms), '', '≤ 250 ms', p99Ms <= 250)
+  // A hundred commits include one checkpoint.
+  const { commitMs, readMs } = await measure.followerCpu(source, follower, plan.commits / 2)
+  report(
+    `${name}: follower's CPU a commit`,
+    ms(commitMs),
+    `its read ${ms(readMs)}`,
+    '≤ 15 ms',
+    commitMs <= 15,
+  )
 
   if (database.change !== undefined) {
     const { rsync, ...own } = await measure.changedRows(database, source, follower)

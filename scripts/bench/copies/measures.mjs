@@ -137,6 +137,24 @@ export async function commitToRow(source, follower, commits) {
   return { p50Ms: median(delays), p99Ms: quantile(delays, 0.99) }
 }
 
+/**
+ * CPU time of a follower and its engine for a commit whose row is then read there. The same reads
+ * without commits are taken off.
+ */
+export async function followerCpu(source, follower, commits) {
+  const spend = async (rounds, commit) => {
+    const beforeMs = cpuMs(follower.node.pid)
+    for (let round = 0; round < rounds; round++) {
+      await Promise.all([commit?.(), sleep(COMMIT_EVERY_MS)])
+      await follower.untilAt(source.mark)
+    }
+    return (cpuMs(follower.node.pid) - beforeMs) / rounds
+  }
+  const allMs = await spend(commits, () => source.commit())
+  const readMs = await spend(Math.ceil(commits / 4))
+  return { commitMs: allMs - readMs, readMs }
+}
+
 /** Counts the log and the checkpoint. rsync's time begins only when the checkpoint has ended. */
 export async function changedRows({ path, change }, source, follower) {
   const checkpoint = async () => {

@@ -25,6 +25,7 @@ export async function writeFileAtomically(
   { mode, permissions, owner }: AtomicWriteOptions,
 ): Promise<void> {
   const temporary = `${path}.${randomBytes(6).toString('hex')}.tmp`
+  let isRenamed = false
   try {
     const file = await open(temporary, 'wx', 0o600)
     try {
@@ -44,6 +45,7 @@ export async function writeFileAtomically(
     if (mode === 'replace') await rename(temporary, path)
     // Unlike `rename`, `link` fails when the file exists.
     else await link(temporary, path)
+    isRenamed = mode === 'replace'
     await syncFolder(dirname(path))
   } catch (error) {
     throw new MeshError(
@@ -52,7 +54,7 @@ export async function writeFileAtomically(
       { cause: error, details: { path } },
     )
   } finally {
-    await unlink(temporary).catch(ignoreMissing)
+    if (!isRenamed) await unlink(temporary).catch(ignoreMissing)
   }
 }
 

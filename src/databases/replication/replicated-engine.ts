@@ -122,7 +122,7 @@ export class ReplicatedEngine implements QueryEngine {
   async #execute(request: EngineRequest): Promise<EngineResult> {
     const { gate } = this.replica
     const endedBefore = gate.ended
-    await this.replica.follower?.guard.vet()
+    await this.replica.follower?.prepareRead()
     const { lease } = this.replica
     const engine = this.#serving()
     const result = await (lease === null
@@ -133,7 +133,7 @@ export class ReplicatedEngine implements QueryEngine {
   }
 
   async begin(options: BeginOptions): Promise<EngineTransaction> {
-    await this.replica.follower?.guard.vet()
+    await this.replica.follower?.prepareRead()
     const { lease, gate } = this.replica
     const engine = this.#serving()
     const transaction = await (lease === null

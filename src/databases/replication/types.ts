@@ -45,6 +45,8 @@ export interface StateQuestion {
   readonly holdMs: number
   /** Blocks of the last answer that the asker could not get. */
   readonly missed: readonly BlockPlace[]
+  /** The answer may carry the bytes by which the log has grown since `held`. */
+  readonly wantsLogEnd?: boolean | undefined
   /** The PeerId of the asker, at the side that answers. */
   readonly asker?: string
 }

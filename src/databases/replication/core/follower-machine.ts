@@ -1,6 +1,6 @@
 /**
  * Keeps a follower at the newest state of its source. It asks for the next state, has it built,
- * rests for a moment, and asks again. One step runs at a time, and the driver reports its end.
+ * and asks again. One step runs at a time, and the driver reports its end.
  *
  * The source holds a question until it has something new, or for `HOLD_MS`. So an idle follower
  * learns each second that it is still fresh, and a busy one skips the states that it is too slow
@@ -11,8 +11,15 @@ import type { Relation } from './lineage.ts'
 import type { StateVersion } from './state.ts'
 
 export const HOLD_MS = 900
-/** Each switch empties the engine's cache, so states follow no faster unless a read waits. */
+/**
+ * The source pays for each state, so they follow no faster unless a read waits. A DuckDB file that
+ * is being read skips this rest, except while its source commits back to back.
+ */
 export const PACE_MS = 200
+/** A copy counts as being read for this long after a query. */
+const READ_WITHIN_MS = 2_000
+/** A source commits back to back if it has this many states in a row so soon after the question. */
+const BACK_TO_BACK = { states: 2, withinMs: 20 } as const
 /** A follower that may miss writes this old gets reads only when no better copy can take them. */
 export const ORPHANED_AFTER_MS = 5_000
 const ANSWER_LATE_MS = 500
@@ -65,6 +72,8 @@ export class FollowerMachine {
   #orphanedAtMs: number
   #refusal: Refusal | null = null
   #failures = 0
+  #promptStates = 0
+  #readAtMs = -Infinity
   #isUrged = false
   #isReset = false
   /** The epoch of the last takeover, and whether the held state has commits that it has lost. */
@@ -164,6 +173,7 @@ export class FollowerMachine {
       return this.#rest(nowMs)
     }
     this.#step = { kind: 'building', state: { stamp, digest, isEmpty }, sinceMs: nowMs, freshAtMs }
+    this.#promptStates = answer.freshMs < BACK_TO_BACK.withinMs ? this.#promptStates + 1 : 0
     const isPlain = this.#isWhole && this.#failures === 0 && !this.#isReset
     return { kind: 'build', mayAppend: isPlain && answer.relation === 'follows' }
   }
@@ -177,11 +187,18 @@ export class FollowerMachine {
     this.#held = state
     this.#isWhole = isWhole
     this.#confirm(nowMs, freshAtMs)
-    return this.#rest(this.#isUrged ? nowMs : sinceMs + PACE_MS)
+    const isWanted = state.stamp.mark !== null && nowMs - this.#readAtMs < READ_WITHIN_MS
+    const isPaced = !isWanted || this.#promptStates >= BACK_TO_BACK.states
+    if (isPaced) this.#promptStates = 0
+    return this.#rest(isPaced && !this.#isUrged ? sinceMs + PACE_MS : nowMs)
   }
 
   handleFailed(nowMs: number): FollowerEffect | null {
     return this.#rest(nowMs + Math.min(RETRY_MS_MAX, RETRY_MS_MIN * 2 ** this.#failures++))
+  }
+
+  handleRead(nowMs: number): void {
+    this.#readAtMs = nowMs
   }
 
   /** A read waits for a newer state. */

@@ -64,6 +64,13 @@ export function logNameOf({ root }: Pick<Description, 'root'>): string {
   return `${root}.wal`
 }
 
+/** How far the log has grown between two states. Null unless they share a checkpoint. */
+export function addedLogBytes(before: StateVersion | null, after: StateVersion): number | null {
+  if (before?.run !== after.run || before.mark === null) return null
+  if (before.mark.checkpoints !== after.mark?.checkpoints) return null
+  return after.mark.logBytes - before.mark.logBytes
+}
+
 export function bytesOf(files: Files): number {
   let bytes = 0
   for (const { size } of files.values()) bytes += size

@@ -244,6 +244,12 @@ export class Follower implements Publisher {
     return await this.#changes.until(holds, withinMs, signal)
   }
 
+  /** Call it before each query and transaction. See `Guard.vet`. */
+  prepareRead(): Promise<void> {
+    this.#machine.handleRead(this.#deps.clock.nowMs())
+    return this.guard.vet()
+  }
+
   handleNewSource(): void {
     // A question to a primary that is cut off would stay open for long.
     this.#connected?.fetcher.abandonUnless(this.#connected.peers.sourceInUse())

@@ -16,7 +16,7 @@ import {
   isSameEntry,
   logNameOf,
 } from '../core/state.ts'
-import { hashFile, hashOf, readBlock, withFile } from '../hashes.ts'
+import { hashFile, hashOf, readBlock, readRecent, withFile, withOpen } from '../hashes.ts'
 import type { FetchBlock, WantedBlock } from '../transfer/fetcher.ts'
 import { foldersOf, statAt, statText, statsIn } from './file-stats.ts'
 
@@ -140,7 +140,12 @@ export class Slot {
   async read({ file, index }: BlockPlace, hash: string): Promise<Buffer | null> {
     const entry = this.#files.get(file)
     if (entry?.hashes[index] !== hash) return null
-    return await readBlock(this.pathOf(file), blockRange(this.layout, file, entry.size, index))
+    const path = this.pathOf(file)
+    const range = blockRange(this.layout, file, entry.size, index)
+    if (file !== logNameOf(this.layout)) return await readBlock(path, range)
+    // Each commit reads the log's last block.
+    const bytes = await withOpen(path, (log) => readRecent(log, range)).catch(ignoreMissing)
+    return bytes?.length === range.length ? bytes : null
   }
 
   /** Makes the files of a DuckDB database survive a power failure. */

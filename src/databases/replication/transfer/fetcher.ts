@@ -50,6 +50,8 @@ export class Fetcher {
   readonly #requests = new Semaphore({ slots: REQUESTS_MAX - 1, waitingMax: Infinity })
   readonly #turns = new Semaphore({ slots: 1, waitingMax: Infinity })
   #source: string | null = null
+  /** The bytes that came with the last state. */
+  #logEnd: Uint8Array = new Uint8Array(0)
 
   constructor(deps: FetcherDeps) {
     this.#deps = deps
@@ -61,7 +63,12 @@ export class Fetcher {
   /** @throws MeshError */
   async askState(source: PeerCopy, question: StateQuestion): Promise<StateAnswer> {
     this.#source = source.peerId
-    return await (await this.#link(source)).askState(question)
+    // Only the requests for blocks keep to a limit of the bandwidth.
+    const wantsLogEnd = this.#deps.bandwidthBytes === null
+    const link = await this.#link(source)
+    const { logEnd, ...answer } = await link.askState({ ...question, wantsLogEnd })
+    this.#logEnd = logEnd
+    return answer
   }
 
   /** Asks the last source. Returns null if it cannot tell, or has no link. @throws MeshError */
@@ -98,6 +105,8 @@ export class Fetcher {
       return (block.start === null ? null : await ask(block.start)) ?? (await ask(null))
     }
     return async (block) => {
+      const pushed = completed(block, this.#logEnd)
+      if (pushed !== null) return pushed
       if (clock.nowMs() - chosenMs > CHOSEN_MS) choose()
       const isSmall = block.start !== null && block.length - block.start.length < SMALL_BYTES
       for (const asked of isSmall ? order.slice(-1) : order) {
@@ -117,11 +126,12 @@ export class Fetcher {
 
   async #ask(
     peer: PeerCopy,
-    { file, index, hash, length, start }: WantedBlock,
+    block: WantedBlock,
     sequence: number,
     { mayWait }: BlockPeer,
   ): Promise<Uint8Array | null> {
     const { signal, clock } = this.#deps
+    const { file, index, hash, length, start } = block
     const link = await this.#link(peer)
     const from = start?.length ?? 0
     const window = this.#windows.get(link) ?? new RequestWindow()
@@ -149,8 +159,7 @@ export class Fetcher {
       })
       if (fetched === null) return null
       wireBytes = fetched.wireBytes
-      const bytes = start === null ? fetched.bytes : Buffer.concat([start, fetched.bytes])
-      return bytes.length === length && hashOf(bytes) === hash ? bytes : null
+      return completed(block, fetched.bytes)
     } finally {
       this.#pace.handleAnswer(clock.nowMs(), length - from, wireBytes)
       const tookMs = wireBytes === 0 ? null : clock.nowMs() - askedMs
@@ -186,4 +195,11 @@ export class Fetcher {
       opening.then((link) => link.close()).catch(() => undefined)
     }
   }
+}
+
+/** Returns the block if these bytes are its rest; otherwise null. */
+function completed({ start, length, hash }: WantedBlock, rest: Uint8Array): Uint8Array | null {
+  if ((start?.length ?? 0) + rest.length !== length) return null
+  const bytes = start === null ? rest : Buffer.concat([start, rest])
+  return hashOf(bytes) === hash ? bytes : null
 }

@@ -98,9 +98,15 @@ export class Link {
     return this.#stream.reason === null
   }
 
-  /** Ask for one state at a time. @throws MeshError */
-  async askState({ held, holdMs, missed }: StateQuestion): Promise<StateAnswer> {
-    const { message } = await this.#ask({ type: 'state', held, holdMs, missed: [...missed] })
+  /** Ask for one state at a time. `logEnd` is unchecked, and may be empty. @throws MeshError */
+  async askState({
+    held,
+    holdMs,
+    missed,
+    wantsLogEnd,
+  }: StateQuestion): Promise<StateAnswer & { readonly logEnd: Uint8Array }> {
+    const question = { held, holdMs, missed: [...missed], wantsLogEnd }
+    const { message, bytes: logEnd } = await this.#ask({ type: 'state', ...question })
     try {
       if (message.type !== 'state') throw new Error(`it is of the type ${message.type}`)
       const { stamp, digest, relation, freshMs, description = this.#state?.description } = message
@@ -112,7 +118,7 @@ export class Link {
       this.#state = { stamp, description, files, digest }
       this.#changed = new ChangedFiles(files)
       this.#namesTables = message.namesTables === true
-      return { state: this.#state, relation, freshMs, mayTakeOver: message.mayTakeOver }
+      return { state: this.#state, relation, freshMs, mayTakeOver: message.mayTakeOver, logEnd }
     } catch (error) {
       throw this.#refuse(error)
     }

@@ -5,7 +5,7 @@ import { MessageStream } from '../../../base/streams/message-stream.ts'
 import type { ByteStream, StreamRemote } from '../../../base/streams/streams.ts'
 import type { Clock, Timer } from '../../../base/time/clock.ts'
 import { CHANGE_BLOCKS_MAX, changesBetween, type FileChange } from '../core/file-changes.ts'
-import { NO_FILES, type State } from '../core/state.ts'
+import { addedLogBytes, logNameOf, NO_FILES, type State } from '../core/state.ts'
 import type { Publisher, Traffic } from '../types.ts'
 import { type Answer, decodeRequest, encodeHead, type Request } from '../wire/messages.ts'
 import { packBlock } from './compression.ts'
@@ -14,6 +14,8 @@ import { packBlock } from './compression.ts'
 export const REQUESTS_MAX = 64
 const REQUEST_BYTES_MAX = 512 * 1024
 const CHANGES_A_FRAME = 128
+/** More is worth a request, which may be compressed or go to a nearer follower. */
+const PUSHED_BYTES_MAX = 16 * 1024
 const WORKING_MS = 2_000
 const ERROR_CHARACTERS_MAX = 2_000
 
@@ -108,6 +110,7 @@ export class ServedLink {
     try {
       const { state, ...verdict } = await copy.answerState(question, this.signal)
       const { stamp, description, files, digest } = state
+      const logEnd = await this.#logEnd(request, state, copy)
       for (const changes of inFrames(changesBetween(this.#sent?.files ?? NO_FILES, files))) {
         // The last changes and the answer share a send.
         await this.#stream.writer.flushed()
@@ -115,11 +118,26 @@ export class ServedLink {
       }
       const described = description === this.#sent?.description ? {} : { description }
       const answer = { id, type: 'state', stamp, digest, ...verdict, ...described } as const
-      copy.traffic.sentBytes += this.#send(answer)
+      copy.traffic.sentBytes += this.#send(answer, logEnd)
       this.#sent = state
     } finally {
       this.#isAnsweringState = false
     }
+  }
+
+  /** Returns the few bytes by which the log has grown, which saves the asker a request. */
+  async #logEnd(
+    { held, wantsLogEnd }: RequestOf<'state'>,
+    { stamp, description, files }: State,
+    copy: Publisher,
+  ): Promise<Uint8Array | undefined> {
+    const addedBytes = addedLogBytes(held, stamp) ?? 0
+    if (wantsLogEnd !== true || addedBytes <= 0 || addedBytes > PUSHED_BYTES_MAX) return undefined
+    const file = logNameOf(description)
+    const hashes = files.get(file)?.hashes ?? []
+    const last = { file, index: hashes.length - 1, hash: hashes.at(-1) ?? '' }
+    const question = { ...last, sequence: stamp.sequence, mayWait: false }
+    return (await copy.answerBlock(question, this.signal))?.subarray(-addedBytes)
   }
 
   async #answerBlock(
@@ -150,10 +168,11 @@ export class ServedLink {
   }
 
   /** Returns the number of bytes. */
-  #send(answer: Answer): number {
+  #send(answer: Answer, bytes?: Uint8Array): number {
     const head = encodeHead(answer)
-    this.#stream.writer.push(head)
-    return head.length
+    const frame = bytes === undefined ? head : Buffer.concat([head, bytes])
+    this.#stream.writer.push(frame)
+    return frame.length
   }
 }
 

@@ -50,6 +50,7 @@ const requestSchema = z.discriminatedUnion('type', [
     held: versionSchema.nullable(),
     holdMs: count.max(HOLD_MS_MAX),
     missed: z.array(place).max(MISSED_MAX),
+    wantsLogEnd: z.boolean().optional(),
   }),
   z.object({
     ...request,
