@@ -87,7 +87,8 @@ function open({ counts, a, b, hints = {}, recentMs = 30, strategy = 'nearest', .
 
 describe('the reads of sessions', () => {
   it.each<[string, Setup, string]>([
-    ['the nearest copy while it is not busy', { counts: [1, 0] }, 'a,b'],
+    ['the nearest copy while it is not busy', { counts: [1, 0], a: { role: 'replica' } }, 'a,b'],
+    ['an idle replica beside a busy primary', { counts: [1, 0] }, 'b,a'],
     ['the copy with fewer statements', { counts: [3, 2] }, 'b,a'],
     ['no copy that is far away', { counts: [9, 0], b: { latencyMs: 40 } }, 'a,b'],
     [
