@@ -10,7 +10,10 @@ const FORMS = [
   ['6500', '6600', 'ffff'],
 ] as const
 
-/** Returns the name of the table, without its schema; null for an entry in an unknown form. */
+/**
+ * Returns the name of the table, without its schema; null for an entry in an unknown form. It is in
+ * lower case: after a rename that changes only the case, the log keeps the old spelling.
+ */
 export function loggedTable(payload: Buffer): string | null {
   for (const [beforeSchema, beforeTable, end] of FORMS) {
     let at = FIELDS_AT
@@ -27,7 +30,7 @@ export function loggedTable(payload: Buffer): string | null {
     }
     if (!skip(beforeSchema) || readName() === '' || !skip(beforeTable)) continue
     const table = readName()
-    if (skip(end) && at === payload.length) return table
+    if (skip(end) && at === payload.length) return table.toLowerCase()
   }
   return null
 }

@@ -19,6 +19,7 @@ import type { DuckDbEngine, DuckDbOptions } from '../duckdb-options.ts'
 import { spillFolder } from '../instance.ts'
 import { readFailure } from '../sql-error.ts'
 import { FollowedInstance, removeLeftLinks } from './followed-instance.ts'
+import { HiddenReads } from './hidden-reads.ts'
 
 const WAITING_MAX = 4_096
 
@@ -26,6 +27,7 @@ interface OpenState {
   /** The path of the file, without symbolic links. */
   readonly path: string
   readonly instance: FollowedInstance
+  readonly hiddenReads: HiddenReads
 }
 
 export class FollowedFile implements DuckDbEngine {
@@ -152,6 +154,7 @@ export class FollowedFile implements DuckDbEngine {
   }
 
   async #open(): Promise<FollowedInstance> {
+    const previous = this.#current
     this.#retire()
     const parent = await spillFolder(this.#options)
     if (parent !== '' && this.#openings === 0) await removeLeftLinks(parent)
@@ -160,8 +163,10 @@ export class FollowedFile implements DuckDbEngine {
     this.#hasAdvanced = false
     try {
       const path = realpathSync.native(this.#options.path)
-      const instance = await FollowedInstance.open(this.#options, path, spillDir)
-      this.#current = { path, instance }
+      // A change of the schema arrives as a checkpoint, never in the log of an open file.
+      const hiddenReads = previous?.path === path ? previous.hiddenReads : new HiddenReads()
+      const instance = await FollowedInstance.open(this.#options, path, spillDir, hiddenReads)
+      this.#current = { path, instance, hiddenReads }
       this.#latest = instance.engine
       return instance
     } catch (error) {

@@ -23,6 +23,7 @@ import { openDatabase, runStatement, strings } from '../raw-database.ts'
 import { StatementClassifier } from '../statements/classifier.ts'
 import { macroLookup } from '../statements/function-lookup.ts'
 import { FollowedLog } from './followed-log.ts'
+import type { HiddenReads } from './hidden-reads.ts'
 
 const PLANS_MAX = 1_024
 const PLANNED_CHARACTERS_MAX = 2 ** 20
@@ -39,6 +40,7 @@ interface Opened {
   /** The connection that attaches. */
   readonly connection: duckdb.Connection
   readonly catalog: string
+  readonly hiddenReads: HiddenReads
   /** Null if later states need another instance. */
   readonly log: FollowedLog | null
 }
@@ -73,6 +75,7 @@ export class FollowedInstance {
     options: DuckDbOptions,
     path: string,
     spillDir: string,
+    hiddenReads: HiddenReads,
   ): Promise<FollowedInstance> {
     const found = new FollowedLog(logPathOf(path))
     const log = found.readOn() ? found : null
@@ -89,7 +92,7 @@ export class FollowedInstance {
     const lookup = macroLookup(await duckdb.connect(instance))
     const classifier = await StatementClassifier.create(await duckdb.connect(instance), lookup)
     const opened = { options, path, spillDir, instance, classifier, connection, catalog, log }
-    return new FollowedInstance(opened)
+    return new FollowedInstance({ ...opened, hiddenReads })
   }
 
   get tables(): DatabaseTables {
@@ -109,7 +112,9 @@ export class FollowedInstance {
     const known = this.#plans.get(sql)
     if (known !== undefined) return known
     this.#newPlans++
-    const tables = await this.engine.tablesRead(sql)
+    const { hiddenReads, connection } = this.#opened
+    const planned = await this.engine.tablesRead(sql)
+    const tables = planned === null || (await hiddenReads.mayBeIn(sql, connection)) ? null : planned
     this.#plans.set(sql, tables)
     return tables
   }

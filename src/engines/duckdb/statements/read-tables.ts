@@ -15,8 +15,8 @@ const PURE_SOURCES: ReadonlySet<string> = new Set([
 ])
 
 /**
- * Returns the names of the tables without their schemas, as the catalog spells them. Null if there
- * is no plan, or if the answer may depend on anything else but the schema.
+ * Returns the names of the tables without their schemas, in lower case. Null if there is no plan,
+ * or if the answer may depend on anything else but the schema.
  * @param plan the answer of `json_serialize_plan`
  */
 export function tablesInPlan(plan: string): string[] | null {
@@ -32,7 +32,7 @@ export function tablesInPlan(plan: string): string[] | null {
     const source = lastName(node['qname'])
     const scanned = node['function_data']
     const table = isMapping(scanned) ? lastName(scanned['qualified_name']) : ''
-    if (source === 'seq_scan' && table !== '') tables.add(table)
+    if (source === 'seq_scan' && table !== '') tables.add(table.toLowerCase())
     else if (!PURE_SOURCES.has(source)) return null
   }
   return [...tables]

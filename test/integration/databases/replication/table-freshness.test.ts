@@ -6,7 +6,7 @@ import { ChangedTables } from '../../../../src/databases/replication/source/chan
 import { readOrigin } from '../../../../src/databases/replication/source/history-file.ts'
 import type { MeshNode } from '../../../../src/index.ts'
 import { collect } from '../../../support/collect.ts'
-import { ask, CopyMesh, untilLocal } from '../../../support/copies.ts'
+import { ask, askLocal, CopyMesh, untilLocal } from '../../../support/copies.ts'
 import { until } from '../../../support/processes/nodes.ts'
 import { prepareFile } from '../../engines/duckdb/fixtures.ts'
 
@@ -25,7 +25,7 @@ it.each(['v1.0.0', 'latest'])(
       const { head, mark } = await readOrigin(path)
       return { run: 'r', head, logBytes: mark.logBytes }
     }
-    const long = 'Ä.'.repeat(99)
+    const long = 'ä.'.repeat(99)
     try {
       const first = await stateAfter(`CREATE SCHEMA s; CREATE TABLE s."${long}" AS SELECT 1 AS n;
       CREATE TABLE a (n INT); CREATE TABLE b AS SELECT 1 AS n; CHECKPOINT`)
@@ -65,6 +65,7 @@ describe('a follower that is behind', () => {
     await prepareFile(path, [
       'CREATE SEQUENCE ids',
       `CREATE TABLE "Payments" (id INT DEFAULT nextval('ids'), amount DOUBLE)`,
+      `SELECT nextval('ids')`,
       'CREATE TABLE flights AS SELECT 1 AS n',
       'CREATE VIEW paid AS FROM payments',
       'CREATE VIEW flown AS FROM flights',
@@ -101,6 +102,7 @@ describe('a follower that is behind', () => {
     ['SELECT sign(n) FROM flights'],
     ['SELECT count(*) FROM query_table($1)', ['payments']],
     ["SELECT currval('ids')"],
+    ["FROM unnest([currval('ids')])"],
     ['SELECT max(estimated_size) FROM duckdb_tables()'],
   ])('passes on %s', async (sql, parameters) => {
     expect(await answeredBy(sql, parameters)).toBe('source')
@@ -109,5 +111,32 @@ describe('a follower that is behind', () => {
   it('passes on a read as soon as its own table changes', async () => {
     await ask(source, 'shop', 'UPDATE flights SET n = 2')
     expect(await answeredBy('FROM flown')).toBe('source')
+  })
+})
+
+describe('a follower that has a commit', () => {
+  let source: MeshNode
+  let follower: MeshNode
+
+  beforeAll(async () => {
+    const path = mesh.at('lab.duckdb')
+    await prepareFile(path, [
+      'CREATE SEQUENCE ids',
+      'CREATE TABLE runs (n INT)',
+      'CREATE VIEW highest AS SELECT max(n) FROM runs',
+    ])
+    source = await mesh.start('lab-1', { databases: { lab: { path, role: 'primary' } } })
+    follower = await mesh.start('lab-2', { databases: { lab: { follow: true } } })
+  })
+
+  it.each([
+    ['ALTER TABLE runs RENAME TO "RUNS"', 'FROM highest'],
+    ["CREATE VIEW newest AS FROM unnest([currval('ids')])", 'FROM newest'],
+  ])('shows it after %s', async (change, read) => {
+    await ask(source, 'lab', change)
+    for (let commit = 0; commit < 3; commit++) {
+      const id = await ask(source, 'lab', "INSERT INTO runs VALUES (nextval('ids')) RETURNING n")
+      await expect.poll(() => askLocal(follower, 'lab', read), { timeout: 10_000 }).toBe(id)
+    }
   })
 })

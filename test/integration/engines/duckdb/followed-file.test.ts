@@ -11,6 +11,7 @@ const { signal } = new AbortController()
 const SCHEMA = `CREATE SEQUENCE ids; CREATE TABLE a (id INT PRIMARY KEY DEFAULT nextval('ids'), n INT);
   CREATE TABLE child (id INT REFERENCES a); CREATE TABLE b AS FROM range(200000) r(n);
   CREATE MACRO pick(name) AS TABLE FROM query_table(coalesce(name, 'b'));
+  CREATE MACRO either(x) AS TABLE FROM pick(if(x > 1, 'a', 'b'));
   CREATE VIEW v AS FROM a; CREATE MACRO total() AS (SELECT count(*) FROM "my shop".a); CHECKPOINT`
 const INSERT = 'INSERT INTO a (n) VALUES (1)'
 
@@ -90,6 +91,8 @@ it('attaches only for a read that the new commits may change', async () => {
   expect(await ask(engine, 'SELECT $1 + total()', [1])).toBe('3')
   await commit(INSERT)
   expect(await ask(engine, 'SELECT count(*) FROM pick($1::VARCHAR)', ['a'])).toBe('3')
+  await commit(INSERT)
+  expect(await ask(engine, 'SELECT count(*) FROM either($1)', [7.5])).toBe('4')
   await commit('CREATE OR REPLACE MACRO total() AS 7')
   expect(await ask(engine, 'SELECT $1 + total()', [1])).toBe('8')
 })

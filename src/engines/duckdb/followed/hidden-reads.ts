@@ -1,0 +1,40 @@
+/**
+ * Finds the calls that a plan may not show. The binder replaces `currval` in the arguments of a
+ * table function by its value, and `query_table` by the table that its argument names this time.
+ */
+import duckdb from '@duckdb/node-bindings'
+import { strings } from '../raw-database.ts'
+
+const DEFINITIONS_QUERY = `
+  SELECT view_name, sql FROM system.main.duckdb_views() WHERE NOT internal
+  UNION ALL
+  SELECT function_name, macro_definition FROM system.main.duckdb_functions() WHERE NOT internal`
+const COMPUTED_SOURCE = /\bQUERY(?:_TABLE)?\(/
+
+/** Serves one schema. Reading the definitions takes about 0.2 s, so instances share it. */
+export class HiddenReads {
+  #names: readonly string[] | null = null
+
+  /** Compares texts, so a similar name counts too. That only makes a read wait. */
+  async mayBeIn(sql: string, connection: duckdb.Connection): Promise<boolean> {
+    this.#names ??= hidingNames(await strings(await duckdb.query(connection, DEFINITIONS_QUERY)))
+    const text = folded(sql)
+    return this.#names.some((name) => text.includes(name))
+  }
+}
+
+/** Leaves out `query_table` itself: the classifier finds the names that a statement computes. */
+function hidingNames(rows: readonly (readonly string[])[]): string[] {
+  const definitions = rows.map((row) => row.map(folded))
+  const names = new Set(['CURRVAL'])
+  for (const [name = '', text = ''] of definitions) if (COMPUTED_SOURCE.test(text)) names.add(name)
+  // The loop also visits the names that it adds.
+  for (const used of names)
+    for (const [name = '', text = ''] of definitions) if (text.includes(used)) names.add(name)
+  return [...names]
+}
+
+/** Removes the case and the quotes, in which the spellings of one name differ. */
+function folded(text: string): string {
+  return text.toUpperCase().replaceAll(/["']/g, '')
+}
