@@ -6,7 +6,7 @@ import { ChangedTables } from '../../../../src/databases/replication/source/chan
 import { readOrigin } from '../../../../src/databases/replication/source/history-file.ts'
 import type { MeshNode } from '../../../../src/index.ts'
 import { collect } from '../../../support/collect.ts'
-import { ask, askLocal, CopyMesh, untilLocal } from '../../../support/copies.ts'
+import { ask, CopyMesh, untilLocal } from '../../../support/copies.ts'
 import { until } from '../../../support/processes/nodes.ts'
 import { prepareFile } from '../../engines/duckdb/fixtures.ts'
 
@@ -136,7 +136,8 @@ describe('a follower that has a commit', () => {
     await ask(source, 'lab', change)
     for (let commit = 0; commit < 3; commit++) {
       const id = await ask(source, 'lab', "INSERT INTO runs VALUES (nextval('ids')) RETURNING n")
-      await expect.poll(() => askLocal(follower, 'lab', read), { timeout: 10_000 }).toBe(id)
+      await untilLocal(follower, 'lab', read, id)
+      expect(await ask(source, 'lab', read)).toBe(id)
     }
   })
 })
