@@ -114,7 +114,10 @@ export class FollowedInstance {
     this.#newPlans++
     const { hiddenReads, connection } = this.#opened
     const planned = await this.engine.tablesRead(sql)
-    const tables = planned === null || (await hiddenReads.mayBeIn(sql, connection)) ? null : planned
+    const named = this.engine.tablesOf(sql)
+    const isHiding =
+      planned !== null && (await hiddenReads.mayBeIn({ sql, named, planned }, connection))
+    const tables = isHiding ? null : planned
     this.#plans.set(sql, tables)
     return tables
   }

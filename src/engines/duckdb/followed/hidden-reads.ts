@@ -11,12 +11,26 @@ const DEFINITIONS_QUERY = `
   SELECT function_name, macro_definition FROM system.main.duckdb_functions() WHERE NOT internal`
 const COMPUTED_SOURCE = /\bQUERY(?:_TABLE)?\(/
 
+interface PlannedRead {
+  readonly sql: string
+  /** The tables in its text, and the scans in its plan. */
+  readonly named: readonly string[]
+  readonly planned: readonly string[]
+}
+
 /** Serves one schema. Reading the definitions takes about 0.2 s, so instances share it. */
 export class HiddenReads {
   #names: readonly string[] | null = null
 
   /** Compares texts, so a similar name counts too. That only makes a read wait. */
-  async mayBeIn(sql: string, connection: duckdb.Connection): Promise<boolean> {
+  async mayBeIn(
+    { sql, named, planned }: PlannedRead,
+    connection: duckdb.Connection,
+  ): Promise<boolean> {
+    // Either call leaves a scan that the statement does not name.
+    const isAsNamed =
+      planned.length === named.length && named.every((name) => planned.includes(name))
+    if (isAsNamed || planned.length === 0) return false
     this.#names ??= hidingNames(await strings(await duckdb.query(connection, DEFINITIONS_QUERY)))
     const text = folded(sql)
     return this.#names.some((name) => text.includes(name))

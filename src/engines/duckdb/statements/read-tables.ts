@@ -15,14 +15,14 @@ const PURE_SOURCES: ReadonlySet<string> = new Set([
 ])
 
 /**
- * Returns the names of the tables without their schemas, in lower case. Null if there is no plan,
- * or if the answer may depend on anything else but the schema.
+ * Returns a name for each scan: a table in lower case without its schema, or a function as
+ * `range()`. Null if there is no plan, or if the answer may depend on anything else but the schema.
  * @param plan the answer of `json_serialize_plan`
  */
 export function tablesInPlan(plan: string): string[] | null {
   const { plans: nodes } = JSON.parse(plan) as { readonly plans?: unknown[] }
   if (nodes === undefined) return null
-  const tables = new Set<string>()
+  const tables: string[] = []
   for (const node of nodes) {
     if (typeof node !== 'object' || node === null) continue
     for (const child of Object.values(node)) nodes.push(child)
@@ -32,10 +32,11 @@ export function tablesInPlan(plan: string): string[] | null {
     const source = lastName(node['qname'])
     const scanned = node['function_data']
     const table = isMapping(scanned) ? lastName(scanned['qualified_name']) : ''
-    if (source === 'seq_scan' && table !== '') tables.add(table.toLowerCase())
-    else if (!PURE_SOURCES.has(source)) return null
+    if (source === 'seq_scan' && table !== '') tables.push(table.toLowerCase())
+    else if (PURE_SOURCES.has(source)) tables.push(`${source}()`)
+    else return null
   }
-  return [...tables]
+  return tables
 }
 
 function lastName(qualified: unknown): string {
