@@ -15,9 +15,14 @@ export type { CellFormat, DecimalSign } from './cell-format.ts'
 
 /** Whether a cell is blank or one of the marks for a missing value, in SQL. */
 export function isMissing(cell: string, marks: readonly string[] = ['', ...MISSING_MARKS]): string {
+  return isOneOf(unpadded(cell), marks)
+}
+
+/** Removes the spaces around a cell, in SQL. */
+export function unpadded(cell: string): string {
   // Trimming costs more than the rest of a conversion.
   const isPadded = `starts_with(${cell}, ' ') OR ends_with(${cell}, ' ')`
-  return isOneOf(`CASE WHEN ${isPadded} THEN trim(${cell}, ' ') ELSE ${cell} END`, marks)
+  return `CASE WHEN ${isPadded} THEN trim(${cell}, ' ') ELSE ${cell} END`
 }
 
 /** DuckDB plans a long IN list as a join, which is slow when each of many columns has one. */
@@ -63,6 +68,8 @@ export const CELL_FORMATS: readonly CellFormat[] = [
   ...BOOLEANS,
   ...DATE_FORMATS,
 ]
+
+export const VALUE_FORMATS = CELL_FORMATS.filter(({ type }) => type !== 'VARCHAR')
 
 const USUAL_FORMATS = [...CELL_FORMATS, ...TEXTS_LIKE_DATES, ...TEXTS_LIKE_NUMBERS]
 

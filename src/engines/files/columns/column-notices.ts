@@ -6,6 +6,7 @@ import type { TableNotice } from '../../file-tables.ts'
 import type { CellFormat } from './cell-format.ts'
 import type { ColumnFacts } from './column-evidence.ts'
 import type { OpenQuestion } from './column-readings.ts'
+import { strayTexts } from './stray-text.ts'
 import { typeFamily } from './type-cuts.ts'
 
 type Text = Pick<TableNotice, 'kind' | 'message' | 'nextStep' | 'isDoubt'>
@@ -71,7 +72,42 @@ export function assumedNotice(
   return doubt('ambiguous-numbers', `has numbers with two readings: ${assumed}`, SET_DECIMAL)
 }
 
-export function marksNotices(column: string, marks: readonly string[]): TableNotice[] {
+export function bracketsNotice(column: string): TableNotice {
+  return about(column, {
+    kind: 'ambiguous-numbers',
+    message: `Column ${column} stays text: all its numbers are in brackets, and may be negative or labels.`,
+    nextStep: `Set types.${column} of the table to DOUBLE for negative numbers, or to VARCHAR.`,
+    isDoubt: true,
+  })
+}
+
+export function twinsNotices(column: string, twins: readonly string[] | null): TableNotice[] {
+  if (twins === null) return []
+  return [
+    about(column, {
+      kind: 'merged-values',
+      message: `Column ${column} has "${twins.join('" and "')}", which were read as the same number.`,
+      nextStep: `Set types.${column} of the table to VARCHAR for versions or codes, or to DOUBLE.`,
+      isDoubt: true,
+    }),
+  ]
+}
+
+export function strayNotice(column: string, cells: readonly string[]): TableNotice {
+  return about(column, {
+    kind: 'stray-text',
+    message: `Column ${column} is text, and sorts as text, because of cells such as "${cells.join('", "')}".`,
+    nextStep: `Correct these cells, or set types.${column} of the table: VARCHAR keeps the text.`,
+    isDoubt: true,
+  })
+}
+
+/** Several marks are a doubt until a type is set: `-` may mean zero where `?` means unknown. */
+export function marksNotices(
+  column: string,
+  marks: readonly string[],
+  isTypeSet: boolean,
+): TableNotice[] {
   const written = marks.filter((mark) => mark !== '').map((mark) => `"${mark}"`)
   if (written.length === 0) return []
   return [
@@ -79,6 +115,7 @@ export function marksNotices(column: string, marks: readonly string[]): TableNot
       kind: 'missing-marks',
       message: `Column ${column} has null where the file has ${written.join(' or ')}.`,
       nextStep: `To keep the cells as text, set types.${column} of the table to VARCHAR.`,
+      ...(written.length > 1 && !isTypeSet ? { isDoubt: true } : {}),
     }),
   ]
 }
@@ -136,10 +173,11 @@ const REASONS: Readonly<Record<string, { kind: string; reason: string; isDoubt?:
 }
 
 /** Explains why a column is text although at least half of its values look like figures. */
-export function textNotices(
-  column: string,
-  { formats, figures, words, word }: ColumnFacts,
-): TableNotice[] {
+export function textNotices(column: string, facts: ColumnFacts): TableNotice[] {
+  const { formats, figures, words, word } = facts
+  const known = formats?.map((id) => REASONS[id]).find(Boolean)
+  const strays = known?.isDoubt === true ? [] : strayTexts(facts)
+  if (strays.length > 0) return [strayNotice(column, strays)]
   if (figures === 0 || words > figures) return []
   if (word !== null)
     return [
@@ -149,7 +187,7 @@ export function textNotices(
         nextStep: 'Correct these cells if the column should have numbers, dates or times.',
       }),
     ]
-  const { reason, ...kind } = formats?.map((id) => REASONS[id]).find(Boolean) ?? {
+  const { reason, ...kind } = known ?? {
     kind: 'kept-as-text',
     reason: 'no one format of numbers, dates or times fits all its cells',
   }

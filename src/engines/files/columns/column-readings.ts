@@ -20,6 +20,10 @@ export interface ReadingHints {
   /** The decimal sign that other columns reveal, or else the usual one for such files. */
   readonly sign: DecimalSign | null
   readonly hasOpenFile: boolean
+  /** Whether other columns reveal the sign. */
+  readonly isSignRevealed: boolean
+  /** Whether a fraction ends with a zero. */
+  readonly isPadded: boolean
 }
 
 const sure = (format: CellFormat | null): Reading => ({ format, question: null, isGuess: false })
@@ -35,7 +39,7 @@ export function chooseReading(fitting: readonly CellFormat[], hints: ReadingHint
   if (first.decimal === undefined) return sure(first)
   if (has('network address') && hints.settings.decimal !== ',')
     return { format: first, question: 'code', isGuess: true }
-  return readNumbers(first, values, hints)
+  return readNumbers(first, values, hints, has('three decimals'))
 }
 
 function readDates(
@@ -59,21 +63,24 @@ function readDates(
 
 /**
  * Reading 1.250 as 1250, or 1,250 as 1.25, needs proof in each file of the column, or the setting.
- * Reading 1.250 as it stands needs only that the file is one with decimal points.
+ * Reading 1.250 as it stands needs only that the file is one with decimal points. But beside 850
+ * it is a doubt: a writer of three decimals would have written 850.000.
  */
 function readNumbers(
   first: CellFormat,
   fitting: readonly CellFormat[],
-  { settings, sign, hasOpenFile }: ReadingHints,
+  { settings, sign, hasOpenFile, isSignRevealed, isPadded }: ReadingHints,
+  hasFixedDecimals: boolean,
 ): Reading {
   const isProven = !hasTwoReadings(fitting)
   const format = isProven
     ? first
     : fitting.find(({ decimal }) => decimal === (settings.decimal ?? sign))
   if (format === undefined) return { format: first, question: 'decimal sign', isGuess: true }
+  const mayBeThousands = !isProven && !hasFixedDecimals && (isPadded || !isSignRevealed)
   const lacksProof = format.id.startsWith('grouped')
     ? !isProven || hasOpenFile
-    : format.decimal === ',' && hasOpenFile
+    : mayBeThousands || (format.decimal === ',' && hasOpenFile)
   const isAssumed = lacksProof && settings.decimal !== format.decimal
   return isAssumed ? { format, question: 'decimal sign', isGuess: false } : sure(format)
 }

@@ -2,15 +2,17 @@
  * Gathers the evidence of one column, cell by cell. This class alone decides what a cell means; the
  * SQL that it writes only counts the cells from which there is nothing more to learn.
  */
+import { FIRST_CELLS_MAX, FRACTIONS_MAX } from './cell-examples.ts'
 import { type CellFormat, fits, matchesInSql, padded, surelyFits } from './cell-format.ts'
 import { isMissing, isOneOf } from './cell-formats.ts'
 import { type ColumnEvidence, mayBeDecimal } from './column-evidence.ts'
+import { OTHER_MINUS, withPlainMinus } from './minus-signs.ts'
 import { isMissingMark, withoutPadding } from './missing-marks.ts'
 import { GAPS, NOT_FINITE } from './number-formats.ts'
 
 /** Matches all cells of the built-in formats of numbers and dates, and similar ones. */
 const FIGURE = padded(
-  `[-+$€£]{0,2}[.,]?[0-9][-+0-9.,:/eET${GAPS}]*(?:[%Z$€£]|UTC|[AaPp][Mm])?|[0-9]{1,2}[- ][A-Za-z]{3}[- ][-0-9.:T ]+(?:[AaPp][Mm])?|${NOT_FINITE}`,
+  `[-+$€£]{0,2}[.,]?[0-9][-+0-9.,:/eET${GAPS}]*(?:[%Z$€£]|UTC|[AaPp][Mm])?|[0-9]{1,2}[- ][A-Za-z]{3}[- ][-0-9.:T ]+(?:[AaPp][Mm])?|${NOT_FINITE}|${OTHER_MINUS}|[Tt]rue|TRUE|[Ff]alse|FALSE`,
 )
 const IS_FIGURE = new RegExp(`^(?:${FIGURE})$`)
 const WORD_LENGTH_MAX = 80
@@ -25,6 +27,9 @@ export interface CellTotals {
   readonly word: string | null
   readonly whole: number
   readonly scale: number
+  readonly paddedScale: number
+  /** Fewest digits of a fraction; Infinity if no number has one. */
+  readonly leastScale: number
 }
 
 export class ColumnSurvey {
@@ -38,6 +43,14 @@ export class ColumnSurvey {
   readonly #marks = new Set<string>()
   #whole = 0
   #scale = 0
+  #paddedScale = 0
+  #leastScale = Infinity
+  #hasOtherMinus = false
+  #bracketed = 0
+  readonly #first: string[] = []
+  #misfit: string | null = null
+  readonly #fractions = new Set<string>()
+  #twins: readonly string[] | null = null
   #figures = 0
   #words = 0
   #word: string | null = null
@@ -55,10 +68,24 @@ export class ColumnSurvey {
       cuts: this.#cuts.toSorted(),
       whole: this.#mayBeDecimal ? this.#whole : 0,
       scale: this.#mayBeDecimal ? this.#scale : 0,
+      paddedScale: this.#mayBeDecimal ? this.#paddedScale : 0,
+      hasOtherMinus: this.#formats.length > 0 && this.#hasOtherMinus,
+      bracketed: this.#formats.length > 0 ? this.#bracketed : 0,
+      examples: {
+        first: [...this.#first],
+        misfit: this.#misfit,
+        fractions: [...this.#fractions],
+        twins: this.#twins,
+      },
       figures: this.#figures,
       words: this.#words,
       word: this.#word,
     }
+  }
+
+  /** Whether two numbers may differ only in zeros at the end of their fractions. */
+  get mayHaveTwins(): boolean {
+    return this.#mayBeDecimal && this.#paddedScale > this.#leastScale
   }
 
   /** Whether `kindSql` may find words. */
@@ -74,19 +101,28 @@ export class ColumnSurvey {
 
   /** @param times how often the cell counts; 0 for a cell that is counted later */
   add(written: string, times = 1): void {
-    const cell = withoutPadding(written)
-    if (cell === '' || isMissingMark(cell)) {
-      this.#marks.add(cell)
+    const bare = withoutPadding(written)
+    if (bare === '' || isMissingMark(bare)) {
+      this.#marks.add(bare)
       return
     }
-    if (this.#narrowest?.every((format) => fits(format, cell)) !== true)
+    if (this.#first.length < FIRST_CELLS_MAX) this.#first.push(bare.slice(0, WORD_LENGTH_MAX))
+    const cell = withPlainMinus(bare)
+    if (cell !== bare) {
+      this.#hasOtherMinus = true
+      if (bare.startsWith('(')) this.#bracketed += times
+    }
+    if (this.#narrowest?.every((format) => fits(format, cell)) !== true) {
       this.#keep(this.#formats.filter((format) => fits(format, cell)))
+      if (this.#formats.every(({ type }) => type === 'VARCHAR'))
+        this.#misfit ??= bare.slice(0, WORD_LENGTH_MAX)
+    }
     for (const cut of this.#openCuts) {
       if (!fits(cut, cell)) continue
       this.#cuts.push(cut.id)
       this.#openCuts = this.#openCuts.filter((other) => other !== cut)
     }
-    if (this.#mayBeDecimal) this.#measure(written)
+    if (this.#mayBeDecimal) this.#measure(cell)
     if (!this.#mayBeWord || IS_FIGURE.test(cell)) this.#figures += times
     else {
       this.#words += times
@@ -98,14 +134,21 @@ export class ColumnSurvey {
   forgetCounts(): void {
     this.#figures = 0
     this.#words = 0
+    this.#bracketed = 0
   }
 
-  addTotals({ figures, words, word, whole, scale }: CellTotals): void {
+  addTotals({ figures, words, word, whole, scale, paddedScale, leastScale }: CellTotals): void {
     this.#figures += figures
     this.#words += words
     if (word !== null) this.#addWord(word)
     this.#whole = Math.max(this.#whole, whole)
     this.#scale = Math.max(this.#scale, scale)
+    this.#paddedScale = Math.max(this.#paddedScale, paddedScale)
+    this.#leastScale = Math.min(this.#leastScale, leastScale)
+  }
+
+  addTwins(twins: readonly string[]): void {
+    this.#twins = twins
   }
 
   ruleOut(format: CellFormat): void {
@@ -125,30 +168,42 @@ export class ColumnSurvey {
     const misfits = this.#narrowest.map(
       (format) => `WHEN NOT ${surelyFits(format, cell)} THEN ${news}`,
     )
-    // Marks and figures begin with no letter but I and N, so most words need no closer look.
+    const mayBeTruth = `(ascii(${cell}) | 32) IN (102, 116)`
+    // Marks and figures begin with no letter but F, I, N and T, so most words need no closer look.
     const kinds = this.#mayBeWord
-      ? `WHEN ascii(${cell}) BETWEEN 65 AND 122 AND ascii(${cell}) NOT IN (73, 78, 92, 105, 110) THEN ${word}
+      ? `WHEN ascii(${cell}) BETWEEN 65 AND 122 AND ascii(${cell}) NOT IN (73, 78, 92, 105, 110) AND NOT ${mayBeTruth} THEN ${word}
          WHEN ${isMissing(cell)} THEN ${news}
          WHEN ${matchesInSql(cell, FIGURE)} THEN ${figure} ELSE ${word}`
       : `ELSE ${figure}`
     return `CASE ${start} ${misfits.join(' ')} ${kinds} END`
   }
 
-  /** Returns SQL for the digits of a number before and after its decimal sign, as in `#measure`. */
-  digitsSql(cell: string): readonly [whole: string, scale: string] | null {
+  /** Returns SQL for the digits of a number, as in `#measure`. The scales are null for integers. */
+  digitsSql(cell: string): readonly [whole: string, scale: string, paddedScale: string] | null {
     if (!this.#mayBeDecimal) return null
     const minus = `CAST(ascii(${cell}) = 45 AS BIGINT)`
     const signs = this.#formats.filter(({ type }) => type === 'DECIMAL')
-    if (signs.length > 1) return [`strlen(${cell}) - ${minus}`, '0']
+    if (signs.length > 1) return [`strlen(${cell}) - ${minus}`, 'NULL::BIGINT', 'NULL::BIGINT']
     const at = `nullif(instr(${cell}, '${signs[0]?.decimal ?? '.'}'), 0)`
-    return [`coalesce(${at} - 1, strlen(${cell})) - ${minus}`, `strlen(${cell}) - ${at}`]
+    const scale = `strlen(${cell}) - ${at}`
+    return [
+      `coalesce(${at} - 1, strlen(${cell})) - ${minus}`,
+      scale,
+      `CASE WHEN ends_with(${cell}, '0') THEN ${scale} END`,
+    ]
   }
 
   #measure(cell: string): void {
     const at = Math.max(cell.indexOf('.'), cell.indexOf(','))
     const whole = (at === -1 ? cell.length : at) - (cell.startsWith('-') ? 1 : 0)
     if (whole > this.#whole) this.#whole = whole
-    if (at !== -1) this.#scale = Math.max(this.#scale, cell.length - at - 1)
+    if (at === -1) return
+    const scale = cell.length - at - 1
+    this.#scale = Math.max(this.#scale, scale)
+    this.#leastScale = Math.min(this.#leastScale, scale)
+    if (cell.endsWith('0')) this.#paddedScale = Math.max(this.#paddedScale, scale)
+    if (this.#fractions.size < FRACTIONS_MAX && cell.length <= WORD_LENGTH_MAX)
+      this.#fractions.add(cell)
   }
 
   #addWord(word: string): void {

@@ -3,7 +3,7 @@ import duckdb from '@duckdb/node-bindings'
 import { nullableStrings, streamStrings } from '../../duckdb/raw-database.ts'
 import { sqlIdentifier } from '../../../sql/quoting.ts'
 import { type CellFormat, surelyFits } from './cell-format.ts'
-import { cellFormats, isMissing } from './cell-formats.ts'
+import { cellFormats, isMissing, unpadded } from './cell-formats.ts'
 import type { ColumnEvidence } from './column-evidence.ts'
 import { CellKind, ColumnSurvey } from './column-survey.ts'
 
@@ -63,6 +63,7 @@ export async function scanColumns(
       rows = await scanAll(connection, source, columns.slice(at, at + SCAN_COLUMNS_MAX), SCANS_MAX)
   }
   await checkInEngine(connection, source, columns)
+  await findTwins(connection, source, columns)
   return { rows, evidence: columns.map(({ survey }) => survey.evidence) }
 }
 
@@ -117,19 +118,24 @@ async function scanAll(
   scansLeft: number,
 ): Promise<number> {
   const kinds = columns.map(({ cell, survey }) => survey.kindSql(cell))
-  const cells = columns.map(({ cell }, at) => `${cell} AS v${at}, ${kinds[at]} AS "kind ${at}"`)
+  const cells = columns.map(
+    ({ cell }, at) =>
+      `${cell} AS v${at}, ${unpadded(cell)} AS "bare ${at}", ${kinds[at]} AS "kind ${at}"`,
+  )
   const totals = columns.flatMap(({ survey }, at) => {
     // The cost of FILTER clauses grows with the square of the number of columns.
     const of = (kind: number, value = `v${at}`): string =>
       `CASE WHEN "kind ${at}" = ${kind} THEN ${value} END`
-    const digits = survey.digitsSql(`v${at}`)?.map((sql) => `max(${of(CellKind.figure, sql)})`)
+    const digits = survey.digitsSql(`"bare ${at}"`)?.map((sql) => of(CellKind.figure, sql))
     return [
       `CAST(to_json(max(${of(CellKind.news)}, ${NEWS_MAX})) AS VARCHAR)`,
       `count(${of(CellKind.figure, '1')})`,
       ...(survey.mayBeWord
         ? [`count(${of(CellKind.word, '1')})`, `min(${of(CellKind.word)})`]
         : ['0', 'NULL::VARCHAR']),
-      ...(digits ?? ['0', '0']),
+      ...(digits === undefined
+        ? ['0', '0', '0', 'NULL::BIGINT']
+        : [...digits.map((sql) => `max(${sql})`), `min(${digits[1]})`]),
     ]
   })
   const [[rows, ...answers] = []] = await queryTexts(
@@ -141,7 +147,9 @@ async function scanAll(
   const each = totals.length / columns.length
   columns.forEach((column, at) => {
     const { cell, survey } = column
-    const [found, figures, words, word = null, whole, scale] = answers.slice(each * at)
+    const [found, figures, words, word = null, whole, scale, padded, least] = answers.slice(
+      each * at,
+    )
     const news = (JSON.parse(found ?? 'null') as string[] | null) ?? []
     const isAll = news.length < NEWS_MAX
     for (const value of news) survey.add(value, isAll ? 1 : 0)
@@ -152,7 +160,14 @@ async function scanAll(
     }
     if (!isAll) unread.push({ ...column, kind })
     const counts = { figures: Number(figures), words: Number(words) }
-    survey.addTotals({ ...counts, word, whole: Number(whole), scale: Number(scale) })
+    survey.addTotals({
+      ...counts,
+      word,
+      whole: Number(whole),
+      scale: Number(scale),
+      paddedScale: Number(padded),
+      leastScale: Number(least ?? Infinity),
+    })
   })
   if (changed.length > 0) await scanAll(connection, source, changed, scansLeft - 1)
   if (unread.length > 0) await addNews(connection, source, unread)
@@ -172,6 +187,26 @@ async function addNews(
     FROM (SELECT [${news.join(', ')}] AS news FROM ${source}) WHERE list_count(news) > 0`
   for await (const chunk of streamStrings(connection, query))
     for (const [row] of chunk) addRow(columns, row)
+}
+
+/** Looks for numbers such as 1.1 and 1.10, in the few columns whose digits allow them. */
+async function findTwins(
+  connection: duckdb.Connection,
+  source: string,
+  columns: readonly OpenColumn[],
+): Promise<void> {
+  const open = columns.filter(({ survey }) => survey.mayHaveTwins)
+  if (open.length === 0) return
+  const found = await queryTexts(
+    connection,
+    `SELECT place, min(least), arg_min(most, least) FROM (
+       SELECT place, min(v) AS least, max(v) AS most FROM (
+         SELECT unnest(range(${open.length})) AS place,
+           unnest([${open.map(({ cell }) => unpadded(cell)).join(', ')}]) AS v FROM ${source})
+       WHERE regexp_matches(v, '[.,][0-9]') GROUP BY place, rtrim(v, '0)'))
+     WHERE least <> most GROUP BY place`,
+  )
+  for (const [place, ...twins] of found) open[Number(place)]?.survey.addTwins(twins.map(String))
 }
 
 /** Rules out the formats from the settings that some cell does not fit. */

@@ -56,6 +56,9 @@ export async function selectWithPartitions(
 /** Converts text in SQL; null where the type cannot hold it, or would round it to a whole. */
 function exactCast(text: string, type: string): string {
   const cast = `TRY_CAST(${text} AS ${type})`
+  // The cast would read a time without an offset in the zone of the session.
+  if (/^TIMESTAMP.*(?:TZ|ZONE)/.test(type))
+    return `CASE WHEN ${text} ~ '[-0-9]+([ T][0-9:.]+)?' THEN timezone('UTC', TRY_CAST(${text} AS TIMESTAMP)) ELSE ${cast} END`
   return type.includes('INT') ? `CASE WHEN ${text} NOT LIKE '%.%' THEN ${cast} END` : cast
 }
 

@@ -5,14 +5,17 @@ import { cellFormats, isMissing } from './cell-formats.ts'
 import type { ColumnEvidence, ColumnFacts } from './column-evidence.ts'
 import {
   assumedNotice,
+  bracketsNotice,
   marksNotices,
   oneAnswerNotice,
   openNotice,
   roundedNotice,
   textNotices,
+  twinsNotices,
 } from './column-notices.ts'
 import { chooseReading, type ReadingHints, revealedSign } from './column-readings.ts'
 import { INSTANT } from './date-formats.ts'
+import { withPlainMinusSql } from './minus-signs.ts'
 import { DECIMAL_DIGITS_MAX } from './number-formats.ts'
 import { cutsOfType, isFloating, typeFamily } from './type-cuts.ts'
 
@@ -64,7 +67,13 @@ export function typeColumns(
   const signs = new Set(found.flatMap(({ fitting }) => revealedSign(fitting) ?? []))
   const [sign = usual] = signs.size === 1 ? signs : []
   const typings = found.map((column) => {
-    const hints = { settings, sign, hasOpenFile: column.facts?.hasOpenFile === true }
+    const hints = {
+      settings,
+      sign,
+      hasOpenFile: column.facts?.hasOpenFile === true,
+      isSignRevealed: signs.size === 1,
+      isPadded: (column.facts?.paddedScale ?? 0) > 0,
+    }
     const type = configuredType(column.name, settings)
     return type === null ? inferred(column, hints) : configured(column, type, hints, formats)
   })
@@ -91,15 +100,27 @@ function inferred({ name, facts, fitting }: FoundColumn, hints: ReadingHints): T
   const { format, question, isGuess } = chooseReading(fitting, hints)
   if (format === null) return asText(name, textNotices(name, facts))
   if (question !== null && isGuess) return asText(name, [openNotice(name, question)])
+  if (facts.bracketed > 0 && facts.bracketed === facts.figures)
+    return asText(name, [bracketsNotice(name)])
   const type =
     format.type === 'DECIMAL' ? `DECIMAL(${DECIMAL_DIGITS_MAX},${facts.scale})` : format.type
   return {
-    column: converted(name, type, facts.marks, format.value),
+    column: converted(
+      name,
+      type,
+      facts.marks,
+      facts.hasOtherMinus ? signed(format.value) : format.value,
+    ),
     notices: [
       ...(question === null ? [] : [assumedNotice(name, question, format)]),
-      ...marksNotices(name, facts.marks),
+      ...twinsNotices(name, facts.examples.twins),
+      ...marksNotices(name, facts.marks, false),
     ],
   }
+}
+
+function signed(value: TypedColumn['value']): TypedColumn['value'] {
+  return (cell) => value(withPlainMinusSql(cell))
 }
 
 function converted(
@@ -136,6 +157,7 @@ function configured(
     format === null || format === INSTANT
       ? convertEach(formats, type, sign, hints.settings.dateFormat)
       : format.value
+  const isSigned = family === 'number' && (facts.hasOtherMinus || fitting.length === 0)
   const isCut =
     cutsOfType(type).some(
       ({ id, decimal }) =>
@@ -143,13 +165,13 @@ function configured(
     ) ||
     (isFloating(type) && akin.length > 0 && akin.every((other) => other.type !== 'DOUBLE'))
   return {
-    column: converted(name, type, facts.marks, value),
+    column: converted(name, type, facts.marks, isSigned ? signed(value) : value),
     notices: [
       ...(format === null || question === null || question === 'code'
         ? []
         : [assumedNotice(name, question, format)]),
       ...(isCut ? [roundedNotice(name, type)] : []),
-      ...marksNotices(name, facts.marks),
+      ...marksNotices(name, facts.marks, true),
     ],
   }
 }

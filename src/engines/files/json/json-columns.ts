@@ -13,7 +13,7 @@ import { findEvidence } from '../columns/find-evidence.ts'
 import { dependsOnFiles, isOpenFile } from '../columns/open-files.ts'
 import { typeFamily } from '../columns/type-cuts.ts'
 import { configuredType, type TypedColumn, typeColumns } from '../columns/typed-columns.ts'
-import { type LeafKinds, numberConversion, textOf } from './json-numbers.ts'
+import { type LeafKinds, mixtureNotices, numberConversion, textOf } from './json-numbers.ts'
 import {
   columnConversion,
   type ColumnShape,
@@ -73,7 +73,15 @@ export async function settleTypes(context: SettleContext): Promise<SettledTypes>
     const found = { path, column, label, evidence, isNumber: kinds.get(path) === 'numbers' }
     const typed = typeLeaf(found, settings)
     leaves.push(found)
-    notices.push(...typed.notices)
+    const isSilentMixture =
+      leaf.type === 'JSON' &&
+      typed.type === 'VARCHAR' &&
+      configuredType(column, settings) === null &&
+      !typed.notices.some(({ isDoubt }) => isDoubt === true)
+    const mixed = isSilentMixture ? await mixtureNotices(connection, leaf) : []
+    notices.push(
+      ...(mixed.length > 0 ? mixed.map((notice) => aboutLeaf(notice, leaf)) : typed.notices),
+    )
     if (leaf.type !== 'VARCHAR' || typed.type !== 'VARCHAR')
       conversions.set(path, { type: typed.type, value: (cell) => typed.value(textOf(leaf, cell)) })
   }
@@ -107,11 +115,12 @@ export function typeLeaf(
   const { columns, notices } = typeColumns([label], [evidence], own, '.')
   const isQuoted = type === null && evidence?.formats?.includes('any number') === true
   const reason = `Column ${label} stays text: the file has numbers in quotes there.`
+  const quoted = { kind: 'kept-as-text', message: reason, isDoubt: false }
   return {
     ...(columns[0] as TypedColumn),
     notices: notices.map((notice) =>
       aboutLeaf(
-        isQuoted && notice.kind === 'kept-as-text' ? { ...notice, message: reason } : notice,
+        isQuoted && notice.kind.endsWith('-text') ? { ...notice, ...quoted } : notice,
         leaf,
       ),
     ),

@@ -4,7 +4,7 @@ import type { TableNotice } from '../../file-tables.ts'
 import { strings } from '../../duckdb/raw-database.ts'
 import { sqlIdentifier } from '../../../sql/quoting.ts'
 import { isMissing } from '../columns/cell-formats.ts'
-import { longNumbersNotice, marksNotices } from '../columns/column-notices.ts'
+import { longNumbersNotice, marksNotices, strayNotice } from '../columns/column-notices.ts'
 import { DECIMAL_DIGITS_MAX } from '../columns/number-formats.ts'
 import type { Conversion, Leaf } from './json-types.ts'
 
@@ -44,6 +44,32 @@ export async function findKinds(
     )
   }
   return kinds
+}
+
+/**
+ * Reports a mixture that is text although most of its values are numbers or booleans, in quotes or
+ * not. The notice names values of the rarest JSON type.
+ */
+export async function mixtureNotices(
+  connection: duckdb.Connection,
+  leaf: Leaf,
+): Promise<TableNotice[]> {
+  const cell = sqlIdentifier(leaf.name)
+  const text = textOf(leaf, cell)
+  const kinds = await strings(
+    await duckdb.query(
+      connection,
+      `SELECT left(min(${text}), 80), count(*), count(TRY_CAST(${text} AS DOUBLE)) + count(CASE WHEN ${text} IN ('true', 'false') THEN 1 END)
+       FROM ${leaf.source} WHERE NOT ${isMissing(text)}
+       GROUP BY json_type(${cell}) = 'VARCHAR', json_type(${cell}) = 'BOOLEAN' ORDER BY 2, 1`,
+    ),
+  )
+  const sum = (at: number): number => kinds.reduce((total, row) => total + Number(row[at]), 0)
+  if (kinds.length < 2 || sum(2) * 2 < sum(1)) return []
+  const notice = strayNotice(leaf.label, [kinds[0]?.[0] ?? ''])
+  return [
+    { ...notice, message: `${notice.message} Their JSON type differs from that of the others.` },
+  ]
 }
 
 /** Whether a DOUBLE or a mixture may have rounded an integer. */
@@ -88,7 +114,7 @@ export async function numberConversion(
       type,
       value: (cell) => `CASE WHEN NOT ${isMissing(text(cell))} THEN ${text(cell)} END`,
     },
-    notices: marksNotices(leaf.label, await firstColumn(connection, marks)),
+    notices: marksNotices(leaf.label, await firstColumn(connection, marks), false),
   }
 }
 

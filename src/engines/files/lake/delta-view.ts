@@ -5,11 +5,14 @@ import { sqlIdentifier } from '../../../sql/quoting.ts'
 import type { TableColumn } from '../../file-tables.ts'
 import { partitionValue, type PartitionColumn } from '../columns/partition-types.ts'
 import { fileError } from '../file-error.ts'
+import { columnShapes } from '../json/json-types.ts'
 import { checkedPath } from '../tables/table-errors.ts'
 import type { ReadFiles, SourceFile } from '../types.ts'
 import { type DeltaState, replayLog, RESTORE_LOG } from './delta-log.ts'
 import { deltaColumns } from './delta-schema.ts'
+import { zonesOf } from './instants.ts'
 import { createView, parquetScan, readingParquet, surveyParquet } from './parquet-files.ts'
+import { wideDecimalNotices } from './parquet-types.ts'
 
 /**
  * Reader features that need nothing of this reader, or whose use shows in the log: in a file's
@@ -48,14 +51,14 @@ export const viewDelta: ReadFiles = async (log, context) => {
       return { name, type, values }
     })
   return await readingParquet(files.length === 0 ? log : files, async () => {
-    const survey = await surveyParquet(context.connection, files)
+    const nulls = columns.map(({ name, type }) => `CAST(NULL AS ${type}) AS ${sqlIdentifier(name)}`)
+    const declared = await columnShapes(context.connection, `(SELECT ${nulls.join(', ')})`)
+    const survey = await surveyParquet(context.connection, files, zonesOf(declared))
     const scan = parquetScan(files, survey, partitions)
     const values = columns.map(({ name, type }) => {
       const partition = partitions.find((other) => other.name === name)
       const stored = survey.columns.find((other) => other.name.toLowerCase() === name.toLowerCase())
       const cell = sqlIdentifier(name)
-      // Spark stores instants without a zone. A cast would take the zone of the caller.
-      const isUtc = stored?.type === 'TIMESTAMP' && type.endsWith('ZONE')
       const value =
         partition !== undefined && files.length > 0
           ? scan.fileNumber === null
@@ -63,16 +66,14 @@ export const viewDelta: ReadFiles = async (log, context) => {
             : partitionValue(partition, scan.fileNumber)
           : stored === undefined
             ? 'NULL'
-            : isUtc
-              ? `timezone('UTC', ${cell})`
-              : cell
+            : cell
       return `CAST(${value} AS ${type}) AS ${cell}`
     })
     const from = files.length === 0 ? 'WHERE false' : `FROM ${scan.sql}`
     return {
       ...(await createView(context, `SELECT ${values.join(', ')} ${from}`)),
       rows: survey.rows,
-      notices: [],
+      notices: wideDecimalNotices(survey),
       dataBytes: files.reduce((sum, { path }) => sum + statSync(path).size, 0),
     }
   })

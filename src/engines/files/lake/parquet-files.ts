@@ -1,7 +1,7 @@
 /** Finds the columns of Parquet files, and writes the SQL that reads the files in place. */
 import duckdb from '@duckdb/node-bindings'
 import { MeshError } from '../../../base/errors.ts'
-import { sqlString } from '../../../sql/quoting.ts'
+import { sqlIdentifier, sqlString } from '../../../sql/quoting.ts'
 import { runStatement, strings } from '../../duckdb/raw-database.ts'
 import { readFailure } from '../../duckdb/sql-error.ts'
 import type { TableColumn } from '../../file-tables.ts'
@@ -11,22 +11,36 @@ import {
   NULL_PARTITION,
   type PartitionColumn,
 } from '../columns/partition-types.ts'
+import { type ColumnShape, columnShapes } from '../json/json-types.ts'
 import { sqlPath } from '../sql-path.ts'
 import type { ReadContext, ReadTable, SourceFile } from '../types.ts'
+import { withZones, type Zones, zonesOf } from './instants.ts'
+import { storedFields } from './parquet-schema.ts'
+
+/** Files with the same schema. */
+export interface ParquetGroup {
+  readonly files: readonly SourceFile[]
+  readonly shapes: readonly ColumnShape[]
+  readonly zones: Zones
+  /** The columns with decimals that DuckDB reads as DOUBLE. */
+  readonly rounded: readonly string[]
+}
 
 export interface ParquetSurvey {
   /** The columns of all files together, matched by name. */
   readonly columns: readonly TableColumn[]
-  /** The files, grouped by their schema. */
-  readonly groups: ReadonlyArray<readonly SourceFile[]>
+  readonly groups: readonly ParquetGroup[]
+  readonly zones: Zones
   readonly rows: number
 }
 
+/** @param declared the zones of the table's schema; by default an instant in any file decides */
 export async function surveyParquet(
   connection: duckdb.Connection,
   files: readonly SourceFile[],
+  declared?: Zones,
 ): Promise<ParquetSurvey> {
-  if (files.length === 0) return { columns: [], groups: [], rows: 0 }
+  if (files.length === 0) return { columns: [], groups: [], zones: new Map(), rows: 0 }
   const query = async (sql: string): Promise<string[][]> =>
     strings(await duckdb.query(connection, sql))
   const schemas = await query(
@@ -35,12 +49,50 @@ export async function surveyParquet(
      FROM parquet_schema(${pathList(files)}) GROUP BY file_name`,
   )
   const schemaOf = new Map(schemas.map(([path, schema]) => [path, schema]))
-  const groups = [...Map.groupBy(files, ({ path }) => schemaOf.get(path) ?? path).values()]
-  const examples = groups.flatMap((group) => group.slice(0, 1))
+  const groups: ParquetGroup[] = []
+  for (const group of Map.groupBy(files, ({ path }) => schemaOf.get(path) ?? path).values())
+    groups.push(await surveyGroup(connection, group))
+  const zones =
+    declared ??
+    new Map(groups.flatMap((group) => [...group.zones].filter(([, isInstant]) => isInstant)))
+  const examples = groups.map((group) => ({ ...group, files: group.files.slice(0, 1) }))
+  const source =
+    zonedScan(examples, zones, plainScan) ?? plainScan(examples.flatMap((group) => group.files))
   const [[rows] = []] = await query(
     `SELECT sum(num_rows)::VARCHAR FROM parquet_file_metadata(${pathList(files)})`,
   )
-  return { columns: await describe(connection, plainScan(examples)), groups, rows: Number(rows) }
+  return { columns: await describe(connection, source), groups, zones, rows: Number(rows) }
+}
+
+async function surveyGroup(
+  connection: duckdb.Connection,
+  files: readonly SourceFile[],
+): Promise<ParquetGroup> {
+  const [first] = files as [SourceFile]
+  const shapes = await columnShapes(connection, plainScan([first]))
+  const fields = await storedFields(connection, first)
+  return {
+    files,
+    shapes,
+    zones: zonesOf(shapes, (column, field) => fields[column]?.[field]?.isInt96 === true),
+    rounded: shapes
+      .filter((_, at) => fields[at]?.some(({ isWideDecimal }) => isWideDecimal))
+      .map(({ name }) => name),
+  }
+}
+
+/** Converts the times of each group before the groups are joined. Null when none needs that. */
+function zonedScan(
+  groups: readonly ParquetGroup[],
+  zones: Zones,
+  scan: (files: readonly SourceFile[]) => string,
+): string | null {
+  const parts = groups.map(({ files, shapes }) => {
+    const stored = scan(files)
+    return { stored, zoned: withZones(stored, shapes, zones) }
+  })
+  if (parts.every(({ stored, zoned }) => stored === zoned)) return null
+  return `(${parts.map(({ zoned }) => `FROM ${zoned}`).join(' UNION ALL BY NAME ')})`
 }
 
 /** Returns an SQL FROM item with the columns that the files store. */
@@ -61,12 +113,18 @@ export interface ParquetScan {
  */
 export function parquetScan(
   files: readonly SourceFile[],
-  { columns, groups }: ParquetSurvey,
+  { columns, groups, zones }: ParquetSurvey,
   partitions: readonly PartitionColumn[],
 ): ParquetScan {
-  // With union_by_name, each query opens all files before it starts.
-  const scan = (options: string): string =>
-    `read_parquet(${pathList(files)}, union_by_name = ${groups.length > 1}, ${options})`
+  const scan = (options: string, added: readonly string[] = []): string => {
+    // With union_by_name, each query opens all files before it starts.
+    const read = (some: readonly SourceFile[], isMixed = false): string =>
+      `read_parquet(${pathList(some)}, union_by_name = ${isMixed}, ${options})`
+    const zoned = zonedScan(groups, zones, read)
+    if (zoned === null) return read(files, groups.length > 1)
+    const names = [...columns.map(({ name }) => name), ...added]
+    return `(SELECT ${names.map(sqlIdentifier).join(', ')} FROM ${zoned})`
+  }
   if (partitions.length === 0) return { sql: scan('hive_partitioning = false'), fileNumber: null }
   const stored = new Set(columns.map(({ name }) => name.toLowerCase()))
   if (
@@ -74,11 +132,14 @@ export function parquetScan(
     files.every(({ path }, index) => spellsPartitions(path, partitions, index))
   ) {
     const types = partitions.map(({ name, type }) => `${sqlString(name)}: ${sqlString(type)}`)
-    const sql = scan(`hive_partitioning = true, hive_types = {${types.join(', ')}}`)
+    const sql = scan(
+      `hive_partitioning = true, hive_types = {${types.join(', ')}}`,
+      partitions.map(({ name }) => name).sort(),
+    )
     return { sql, fileNumber: null }
   }
   return {
-    sql: scan(`hive_partitioning = false, filename = ${sqlString(FILE_COLUMN)}`),
+    sql: scan(`hive_partitioning = false, filename = ${sqlString(FILE_COLUMN)}`, [FILE_COLUMN]),
     fileNumber: fileNumberOf(files.map(({ path }) => path)),
   }
 }

@@ -6,7 +6,7 @@ import { selectWithPartitions } from '../columns/partition-columns.ts'
 import { partitionColumns } from '../columns/partition-types.ts'
 import type { ReadFiles } from '../types.ts'
 import { createView, parquetScan, readingParquet, surveyParquet } from './parquet-files.ts'
-import { typeNotices } from './parquet-types.ts'
+import { typeNotices, wideDecimalNotices } from './parquet-types.ts'
 
 export const viewParquet: ReadFiles = (files, context) =>
   readingParquet(files, async () => {
@@ -21,6 +21,10 @@ export const viewParquet: ReadFiles = (files, context) =>
     return {
       ...(await createView(context, query)),
       rows: survey.rows,
-      notices: [...notices, ...(await typeNotices(connection, survey))],
+      notices: [
+        ...notices,
+        ...wideDecimalNotices(survey),
+        ...(await typeNotices(connection, survey)),
+      ],
     }
   })

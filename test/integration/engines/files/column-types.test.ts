@@ -45,6 +45,11 @@ const CASES: Case[] = [
   [['1', 'nan'], 'DOUBLE', ['1.0', 'nan']],
   [['0.123456789012345678'], 'DECIMAL(38,18)'],
   [['0x10', '1'], 'VARCHAR'],
+  [['(310.1)', '\u22122', '1e\u221205'], 'DOUBLE', ['-310.1', '-2.0', '1e-05']],
+  [[' (1.234,50) ', '7', '-'], 'DOUBLE', ['-1234.5', '7.0', null]],
+  [['(1)', '(2)'], 'VARCHAR'],
+  [['(1)', '+2'], 'BIGINT', ['-1', '2'], { types: { v: 'BIGINT' } }],
+  [['(030)', '5'], 'VARCHAR'],
   // Marks for missing values.
   [['NA', '9', '\\N', ' - ', ' '], 'BIGINT', [null, '9', null, null, null]],
   [['None', '2024-01-31'], 'DATE', [null, '2024-01-31']],
@@ -153,7 +158,22 @@ const NOTICES: Notices[] = [
   [['2024-01-31 12:00Z', '2024-01-31 12:00'], '', { types: { v: 'VARCHAR' } }],
   [['1', 'NA', 'NA'], 'missing-marks'],
   [['DE', 'NA', '7', 'FR'], ''],
-  [['1', '2', 'x'], 'stray-text'],
+  [['1', '2', 'x'], 'stray-text!'],
+  [['1', '2', 'x'], '', { types: { v: 'VARCHAR' } }],
+  [['5%', '1', '2'], 'stray-text!'],
+  [['$5', '$12.50'], 'stray-text!'],
+  [['1.5', '2.5', '3,5'], 'stray-text!'],
+  [['true', 'false', 'ture'], 'stray-text!'],
+  [['2024-01-31', '2024-02-30'], 'stray-text!'],
+  [['(1)', '(2)'], 'ambiguous-numbers!'],
+  [['2.300', '850'], 'ambiguous-numbers!'],
+  [['2.300', '850'], '', { decimal: ',' }],
+  [['2.300', '850'], '', { decimal: '.' }],
+  [['1.1', '1.10'], 'merged-values!'],
+  [['1.1', '1.10'], '', { types: { v: 'DOUBLE' } }],
+  [['1.1', '1.20'], ''],
+  [['1', '-', '?'], 'missing-marks!'],
+  [['1', '-', '?'], 'missing-marks', { types: { v: 'BIGINT' } }],
   [['1', '007'], 'kept-as-text'],
   [['t', 't'], 'kept-as-text'],
   [['12:00:00.1234567'], 'kept-as-text'],
@@ -214,6 +234,8 @@ describe('types of text columns', () => {
       ['word', '12', 'None'],
       ['2024-01-31 10:00', '2024-01-31 10:00:00.123456789', '2024-01-31 10:00Z'],
       ['02/03/2024', '31/12/2024', '12/31/2024'],
+      ['1.5', '(2.50)', '\u22123'],
+      ['x', 'true', '(2)'],
       ['t', 'f', '\\N'],
     ].flatMap((cells) => [cells, cells])
     const names = columns.map((_, at) => `c${at}`)
@@ -229,8 +251,24 @@ describe('types of text columns', () => {
     const first = await findEvidence(connection, rows(0, 1200), names, formats)
     const second = await findEvidence(connection, rows(1200, 2400), names, formats)
     expect(await findEvidence(connection, rows(0, 2400), names, formats)).toEqual(
-      first.map((evidence, at) => mergeEvidence(evidence, second[at] ?? null)),
+      first.map((evidence, at) => ({
+        ...mergeEvidence(evidence, second[at] ?? null),
+        examples: expect.anything() as unknown,
+      })),
     )
+  })
+
+  it.each([
+    ['1.10', '"1.1" and "1.10"'],
+    ['7.5-', '"7.5-"'],
+    ['7,5', '"7,5"'],
+  ])('names %s after thousands of numbers, and in another file', async (last, named) => {
+    const cells = Array.from({ length: 3000 }, (_, index) => `${index}.1`)
+    const [whole = null] = await findEvidence(connection, listed([...cells, last]), ['v'])
+    const [start = null] = await findEvidence(connection, listed(cells), ['v'])
+    const [end = null] = await findEvidence(connection, listed([last]), ['v'])
+    for (const evidence of [whole, mergeEvidence(start, end)])
+      expect(typeColumns(['v'], [evidence], {}, '.').notices[0]?.message).toContain(named)
   })
 
   it('reads all rows of a wide source, and reports its failure', async () => {

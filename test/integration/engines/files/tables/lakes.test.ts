@@ -1,10 +1,11 @@
-import { mkdir, rm } from 'node:fs/promises'
+import { mkdir, readFile, rm } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import { DuckDBInstance } from '@duckdb/node-api'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import type { DuckDbEngine } from '../../../../../src/engines/duckdb/duckdb-options.ts'
 import type { TableNotice } from '../../../../../src/engines/file-tables.ts'
 import { sqlString } from '../../../../../src/sql/quoting.ts'
+import { collect } from '../../../../contract/query-engine.ts'
 import { openEngine } from '../../duckdb/fixtures.ts'
 import { DataFolder, rows } from './data-folder.ts'
 
@@ -23,10 +24,10 @@ afterAll(async () => {
 })
 
 /** Writes the rows of a query in the format that the name's ending gives. */
-async function write(name: string, select: string): Promise<void> {
+async function write(name: string, select: string, options = ''): Promise<void> {
   await mkdir(dirname(folder.at(name)), { recursive: true })
   const connection = await writer.connect()
-  await connection.run(`COPY (${select}) TO ${sqlString(folder.at(name))}`)
+  await connection.run(`COPY (${select}) TO ${sqlString(folder.at(name))} ${options}`)
   connection.closeSync()
 }
 
@@ -73,6 +74,92 @@ it('doubts Parquet files of different types only where a value changes', async (
     { kind: 'types-differ', column: 'id', file: 'mixed/a.parquet', isDoubt: true },
     { kind: 'types-differ', column: 'n', isDoubt: false },
   ])
+})
+
+it('doubts decimals of more than 38 digits, at any depth', async () => {
+  await write('wide.parquet', 'SELECT 1 AS id, {a: [9007199254740993::DECIMAL(38, 0)]} AS n')
+  // DuckDB writes no such type, so the precision in the footer is changed from 38 to 39.
+  const bytes = (await readFile(folder.at('wide.parquet'), 'latin1')).replaceAll(
+    '\x15\x00\x15L',
+    '\x15\x00\x15N',
+  )
+  await folder.put('wide.parquet', Buffer.from(bytes, 'latin1'))
+  await rows(engine, 'FROM wide')
+  expect(await notices('wide')).toMatchObject([
+    { kind: 'rounded-numbers', column: 'n', isDoubt: true },
+  ])
+})
+
+it('doubts JSON numbers and booleans that a few strings make text', async () => {
+  const lines = [
+    '{"a":1,"b":[true],"c":"x"}',
+    '{"a":2,"b":[false],"c":"y"}',
+    '{"a":"3","b":["no"],"c":4}',
+  ]
+  await folder.put('strays.jsonl', `${lines.join('\n')}\n`)
+  await rows(engine, 'FROM strays')
+  expect(await notices('strays')).toMatchObject([
+    { column: 'a', isDoubt: true, message: expect.stringContaining('"3"') as string },
+    { column: 'b', isDoubt: true, message: expect.stringContaining('"no"') as string },
+  ])
+})
+
+describe('instants in a session in New York', () => {
+  const noon = (type: string, more = ''): string =>
+    `SELECT t, {n: 1, l: [t] ${more}} AS s, MAP {t: [t]} AS m FROM (SELECT '2024-01-01 12:00:00+00'::${type} AS t)`
+  const INT96 = '(WRITE_TIMESTAMP_AS_INT96 true)'
+  async function times(table: string, more = ''): Promise<unknown> {
+    const sql = `SELECT DISTINCT unnest([t, s.l[1], map_keys(m)[1], map_values(m)[1][1] ${more}])::VARCHAR FROM ${table}`
+    const { signal } = new AbortController()
+    return (
+      await collect(
+        await engine.execute({ sql, parameters: [], signal, timeZone: 'America/New_York' }),
+      )
+    ).rows
+  }
+
+  it('stay the same in Parquet files of each kind', async () => {
+    await write('spark/p=1/a.parquet', noon('TIMESTAMP'), INT96)
+    expect(await times('spark')).toEqual([['2024-01-01 07:00:00-05']])
+    await write('spark/p=2/b.parquet', noon('TIMESTAMPTZ', ', added: 2'))
+    expect(await rows(engine, 'SELECT p, s.added FROM spark ORDER BY p')).toEqual([
+      [1n, null],
+      [2n, 2],
+    ])
+    expect((await notices('spark')).filter(({ isDoubt }) => isDoubt)).toEqual([])
+    await write('spark/c.parquet', noon('TIMESTAMP_NS'))
+    expect(await times('spark')).toEqual([['2024-01-01 07:00:00-05']])
+    expect((await notices('spark')).map(({ isDoubt }) => isDoubt)).toEqual([true, true, true])
+  })
+
+  it.each([
+    ['timestamp', '2024-01-01 07:00:00-05'],
+    ['timestamp_ntz', '2024-01-01 12:00:00'],
+  ])('follow the Delta type %s', async (type, expected) => {
+    const table = `d_${type}`
+    const list = { type: 'array', elementType: type }
+    const fields = [
+      { name: 't', type },
+      { name: 'p', type },
+      { name: 's', type: { type: 'struct', fields: [{ name: 'L', type: list }] } },
+      { name: 'm', type: { type: 'map', keyType: type, valueType: list } },
+    ]
+    await write(`${table}/0.parquet`, noon('TIMESTAMP'), INT96)
+    await write(`${table}/1.parquet`, noon('TIMESTAMP_MS'))
+    await write(`${table}/2.parquet`, noon('TIMESTAMPTZ'))
+    const actions = [
+      { protocol: { minReaderVersion: 1 } },
+      { metaData: { schemaString: JSON.stringify({ fields }), partitionColumns: ['p'] } },
+      ...['2024-01-01 12:00:00', '2024-01-01 12:00:00.000000', '2024-01-01T12:00:00Z'].map(
+        (p, at) => ({ add: { path: `${at}.parquet`, partitionValues: { p } } }),
+      ),
+    ]
+    await folder.put(
+      `${table}/_delta_log/${'0'.repeat(20)}.json`,
+      actions.map((action) => JSON.stringify(action)).join('\n'),
+    )
+    expect(await times(table, ', p')).toEqual([[expected]])
+  })
 })
 
 describe('a Delta table', () => {

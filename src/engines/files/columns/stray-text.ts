@@ -1,0 +1,38 @@
+/** Finds the cells because of which a column of numbers, dates or booleans is text. */
+import { fits } from './cell-format.ts'
+import { VALUE_FORMATS } from './cell-formats.ts'
+import type { ColumnFacts } from './column-evidence.ts'
+import { withPlainMinus } from './minus-signs.ts'
+import { GAPS } from './number-formats.ts'
+
+const NAMED_MAX = 3
+/** Postal codes, phone numbers, hashes and other identifiers, which are text on purpose. */
+const CODE =
+  /^(?:0[0-9](?:[0-9][-0-9 ]*)?|(?=.*[a-f])[0-9a-f]{8,}|\+[0-9 ]{7,}|[0-9]+[eE][0-9]+|[0-9]{39,})$/
+const NUMBER = `[-+\u2212(]?[0-9][0-9.,${GAPS}]*[)]?`
+/** A number with a currency, a unit, a sign that is not read, or digits beyond ASCII. */
+const AMOUNT = new RegExp(
+  `^(?:${[
+    `[-+\u2212(]?(?:\\p{Sc}|USD|EUR|GBP|CHF)\\s?${NUMBER}`,
+    `${NUMBER}(?:[-%\\p{Sc}]|°[CF]?|[kmc][gml]|\\s\\p{L}{1,3})`,
+    '[+][0-9]+[.,][0-9]{1,6}',
+    '-?[\uff10-\uff19\u0660-\u0669][\\p{Nd}.,]*',
+  ].join('|')})$`,
+  'u',
+)
+
+/** Returns some of these cells; none if text seems to be what the column is meant to have. */
+export function strayTexts({ figures, words, word, examples }: ColumnFacts): string[] {
+  const { first, misfit } = examples
+  const named = (cells: ReadonlyArray<string | null>): string[] =>
+    [...new Set(cells.filter((cell) => cell !== null))].slice(0, NAMED_MAX)
+  const amounts = first.filter((cell) => AMOUNT.test(cell))
+  if (amounts.length * 2 > first.length) return named(amounts)
+  if (figures === 0 || words > Math.max(1, figures / 2)) return []
+  const others = VALUE_FORMATS.map((format) =>
+    first.filter((cell) => !fits(format, withPlainMinus(cell))),
+  ).reduce((fewest, cells) => (cells.length < fewest.length ? cells : fewest))
+  const cells = others.length > 0 || misfit === null || first.includes(misfit) ? others : [misfit]
+  if ([...cells, word ?? ''].some((cell) => CODE.test(cell))) return []
+  return named(others.length * 2 > first.length ? [word] : [...cells, word])
+}
