@@ -168,10 +168,10 @@ export class ColumnSurvey {
     const misfits = this.#narrowest.map(
       (format) => `WHEN NOT ${surelyFits(format, cell)} THEN ${news}`,
     )
-    const mayBeTruth = `(ascii(${cell}) | 32) IN (102, 116)`
+    const mayBeTruth = `(strlen(${cell}) <= 5 OR ends_with(${cell}, ' ')) AND (ascii(${cell}) | 32) IN (102, 116)`
     // Marks and figures begin with no letter but F, I, N and T, so most words need no closer look.
     const kinds = this.#mayBeWord
-      ? `WHEN ascii(${cell}) BETWEEN 65 AND 122 AND ascii(${cell}) NOT IN (73, 78, 92, 105, 110) AND NOT ${mayBeTruth} THEN ${word}
+      ? `WHEN ascii(${cell}) BETWEEN 65 AND 122 AND ascii(${cell}) NOT IN (73, 78, 92, 105, 110) AND NOT (${mayBeTruth}) THEN ${word}
          WHEN ${isMissing(cell)} THEN ${news}
          WHEN ${matchesInSql(cell, FIGURE)} THEN ${figure} ELSE ${word}`
       : `ELSE ${figure}`

@@ -28,7 +28,7 @@ export function strayTexts({ figures, words, word, examples }: ColumnFacts): str
     [...new Set(cells.filter((cell) => cell !== null))].slice(0, NAMED_MAX)
   const amounts = first.filter((cell) => AMOUNT.test(cell))
   if (amounts.length * 2 > first.length) return named(amounts)
-  if (figures === 0 || words > Math.max(1, figures / 2)) return []
+  if (figures === 0 || words * 2 > figures) return []
   const others = VALUE_FORMATS.map((format) =>
     first.filter((cell) => !fits(format, withPlainMinus(cell))),
   ).reduce((fewest, cells) => (cells.length < fewest.length ? cells : fewest))

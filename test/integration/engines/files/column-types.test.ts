@@ -159,6 +159,7 @@ const NOTICES: Notices[] = [
   [['1', 'NA', 'NA'], 'missing-marks'],
   [['DE', 'NA', '7', 'FR'], ''],
   [['1', '2', 'x'], 'stray-text!'],
+  [['1', 'x'], 'stray-text'],
   [['1', '2', 'x'], '', { types: { v: 'VARCHAR' } }],
   [['5%', '1', '2'], 'stray-text!'],
   [['$5', '$12.50'], 'stray-text!'],
