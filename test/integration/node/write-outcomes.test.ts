@@ -227,6 +227,8 @@ describe('the outcome of a write at a primary with a synchronous follower', () =
     await untilSynchronous()
     const client = await connect({ dataDir: other.dataDir })
     const session = await openPort(primary)
+    // The port asks for the columns first, which would wait for the other write's confirmation.
+    await session.query(`INSERT INTO t VALUES (${++lastKey})`)
     const [killed, drained] = [++lastKey, ++lastKey]
     follower.child.kill('SIGSTOP')
     try {

@@ -12,6 +12,8 @@ import type { CommandResult } from './nodes.ts'
 const root = fileURLToPath(new URL('../../..', import.meta.url))
 
 export interface GuideBlock {
+  /** The second-level heading above it; empty before the first. */
+  readonly section: string
   readonly script: string
   /** What the guide shows of its output; null where it shows nothing. */
   readonly shown: string | null
@@ -29,9 +31,14 @@ export async function guideBlocks(page: string): Promise<GuideBlock[]> {
   )
   return fenced.flatMap(({ kind, content, end }, index) => {
     const next = fenced[index + 1]
+    const section =
+      text
+        .slice(0, end)
+        .match(/(?<=^## ).*/gm)
+        ?.at(-1) ?? ''
     // Under another heading it shows something else.
     const isShown = next?.kind === 'text' && !/^#/m.test(text.slice(end, next.start))
-    return kind === 'sh' ? [{ script: content, shown: isShown ? next.content : null }] : []
+    return kind === 'sh' ? [{ section, script: content, shown: isShown ? next.content : null }] : []
   })
 }
 

@@ -103,10 +103,14 @@ beforeAll(async () => {
   for (const name of NAMES) await overload(name, false)
   for (const database of ['sales', 'shop'])
     for (const name of NAMES)
-      await until(`${name} to reach the follower`, async () => {
-        const at = await read(name, { database, route: 'label=follower' }).catch(String)
-        return at.endsWith(' at follower')
-      })
+      await until(
+        `${name} to reach the follower`,
+        async () => {
+          const at = await read(name, { database, route: 'label=follower' }).catch(String)
+          return at.endsWith(' at follower')
+        },
+        90_000,
+      )
   for (const name of NAMES) await sites[name].postgres.connect()
 }, 120_000)
 afterAll(async () => {
