@@ -159,6 +159,13 @@ describe('docs/guides/loading-data.md', () => {
     expect(await rows("FROM duckdb_tables() WHERE table_name = 'doubtful'")).toEqual([])
   })
 
+  it('an import ends with its notices, also with --strict', async () => {
+    await writeFile(at('marks.csv'), 'name,n\nAnn,NA\nBo,2\n')
+    const { code, stderr } = await rdb(entry, 'rdb db:import shop marks.csv --strict')
+    expect(stderr).toMatch(/^notice: marks: Column n has null where the file has "NA"/)
+    expect(code).toBe(0)
+  })
+
   it('a table that exists and a database of files are refused', async () => {
     const [exists, files] = await Promise.all([
       rdb(entry, 'rdb db:import shop orders.csv'),

@@ -3,6 +3,7 @@
  * times and drop fields without an error, so each cast comes with a test that nothing was lost.
  */
 import type { TableColumn } from '../../engines/file-tables.ts'
+import { NUMBER_TYPE, textTests } from '../../sql/exact-text.ts'
 import { sqlIdentifier } from '../../sql/quoting.ts'
 
 /** A column of the files, and the type that it has in the table. */
@@ -10,8 +11,6 @@ export interface LoadedColumn extends TableColumn {
   readonly targetType: string
 }
 
-const NUMBER = /^(?:U?(?:TINY|SMALL|BIG|HUGE)INT|U?INTEGER|BIGNUM|FLOAT|DOUBLE|DECIMAL\(.*\))$/
-const NESTED = /^(?:STRUCT|MAP|UNION|TUPLE)\b|\]$/
 /** The text of such a value does not say which type the value has. */
 const UNTYPED_TEXT = /\b(?:VARIANT|UNION)\b/
 
@@ -36,7 +35,7 @@ function cast({ name, type, targetType }: LoadedColumn): string {
   const value = sqlIdentifier(name)
   if (type === targetType) return value
   // The shortest digits of a binary fraction are those that the file has: 0.1, not 0.1000000015.
-  const isByDigits = (type === 'FLOAT' || type === 'DOUBLE') && NUMBER.test(targetType)
+  const isByDigits = (type === 'FLOAT' || type === 'DOUBLE') && NUMBER_TYPE.test(targetType)
   return `TRY_CAST(${value}${isByDigits ? '::VARCHAR' : ''} AS ${targetType})`
 }
 
@@ -54,22 +53,4 @@ function exactnessTests(column: LoadedColumn): string[] {
   const keeps =
     type === 'VARCHAR' ? textTests(before, after, targetType) : [`(${back.join(' OR ')})`]
   return [`${after} IS NOT NULL`, ...keeps, ...travels]
-}
-
-/** A text may spell its value in another way than DuckDB does, so it is compared by its parts. */
-function textTests(text: string, value: string, type: string): string[] {
-  const same = (part: (of: string) => string): string =>
-    `${part(text)} = ${part(`${value}::VARCHAR`)}`
-  const sameFraction = same((of) => String.raw`regexp_extract(${of}, '\.(\d*[1-9])', 1)`)
-  if (NESTED.test(type))
-    return [same((of) => String.raw`regexp_replace(${of}, '[\s''"]', '', 'g')`)]
-  if (NUMBER.test(type))
-    return [same((of) => String.raw`trim(regexp_replace(${of}, '[eE].*|\D', '', 'g'), '0')`)]
-  if (type === 'DATE' || type.startsWith('TIMESTAMP'))
-    return [sameFraction, same((of) => `TRY_CAST(${of} AS TIMESTAMPTZ)`)]
-  if (type.startsWith('TIME')) {
-    const zone = type === 'TIME WITH TIME ZONE' ? String.raw`(Z|[+-][\d:]+)?` : ''
-    return [sameFraction, String.raw`regexp_full_match(trim(${text}), '[\d:.]+${zone}')`]
-  }
-  return type === 'INTERVAL' ? [String.raw`NOT regexp_matches(${text}, '\.\d{6}\d*[1-9]')`] : []
 }

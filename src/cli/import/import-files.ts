@@ -10,8 +10,10 @@ import type { QueryWarning } from '../../query-protocol/core/warnings.ts'
 import { TIMEOUT_MS_MAX } from '../../query-protocol/wire/messages.ts'
 import { RowBatch } from '../../sql/row-batch.ts'
 import { type LoadedColumn, selectRows } from './exact-casts.ts'
+import { openForColumns } from './existing-columns.ts'
+import { importNotices } from './import-notices.ts'
 import type { SourceFiles } from './source-files.ts'
-import { openSourceTable, type SourceTable } from './source-table.ts'
+import type { SourceTable } from './source-table.ts'
 import { type Target, TargetTable } from './target-table.ts'
 
 export interface ImportOptions {
@@ -29,6 +31,8 @@ export interface ImportView extends Pick<Target, 'database' | 'table'> {
   /** The columns that got values, with their types in the table. */
   readonly columns: readonly TableColumn[]
   readonly warnings: readonly QueryWarning[]
+  /** Everything else that was changed, left out or passed over, with the accepted doubts. */
+  readonly notices: readonly QueryWarning[]
 }
 
 /** @throws MeshError; only after ERR_QUERY_AMBIGUOUS may the table have changed */
@@ -42,36 +46,21 @@ export async function importFiles(client: Client, options: ImportOptions): Promi
       { signal, timeoutMs: TIMEOUT_MS_MAX },
     )
   // Reading may take long. Find a wrong target before it, and hold no transaction open meanwhile.
-  const existing = await atPrimary((found) => found.inspect())
-  const texts = files.table.format === 'text' ? textColumns(existing ?? [], settings) : {}
-  const types = { ...texts, ...settings.types }
-  const source = await openSourceTable(files, { ...settings, types }, signal)
+  const existing = (await atPrimary((found) => found.inspect())) ?? []
+  const source = await openForColumns(files, settings, existing, signal)
   try {
-    const warnings = source.doubts.filter(
-      ({ kind, column }) => kind !== 'unknown-column' || !Object.hasOwn(texts, column ?? ''),
-    )
+    const warnings = source.doubts
     await onRead({ doubts: warnings, rows: source.rows })
     return await atPrimary(async (into) => {
       const loaded = await into.prepare(source.columns)
       const rows = await load(source, into, loaded, options)
       const columns = loaded.map(({ name, targetType }) => ({ name, type: targetType }))
-      return { database, table, rows, columns, warnings }
+      const notices = importNotices(files, source.notices, loaded, existing)
+      return { database, table, rows, columns, warnings, notices }
     })
   } finally {
     await source.stop()
   }
-}
-
-/** Cells for a text column are read as text, so that `1.50` does not become `1.5` on its way. */
-function textColumns(
-  columns: readonly TableColumn[],
-  { types = {} }: TableSettings,
-): Readonly<Record<string, string>> {
-  const given = new Set(Object.keys(types).map((name) => name.toLowerCase()))
-  const texts = columns.filter(
-    ({ name, type }) => type === 'VARCHAR' && !given.has(name.toLowerCase()),
-  )
-  return Object.fromEntries(texts.map(({ name, type }) => [name, type]))
 }
 
 /** Reads the next batch while the primary stores the last one. Returns the number of rows. */
@@ -113,7 +102,8 @@ async function* rowBatches(
 function misfitError(misfit: string, row: number, columns: readonly LoadedColumn[]): MeshError {
   const colon = misfit.indexOf(':')
   const { name, type, targetType } = columns[Number(misfit.slice(0, colon))] as LoadedColumn
-  const value = misfit.slice(colon + 1)
+  const text = misfit.slice(colon + 1)
+  const value = /^DECIMAL.*\)$/.test(type) && text.includes('.') ? text.replace(/\.?0*$/, '') : text
   return new MeshError(
     'ERR_TABLE_FILE',
     `row ${row}: the value ${JSON.stringify(value)} of column ${name} cannot be loaded as ${targetType} without a change`,

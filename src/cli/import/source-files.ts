@@ -15,6 +15,8 @@ export interface SourceFiles {
   /** The real path of the folder that the names of the files are relative to. */
   readonly root: string
   readonly table: TableFiles
+  /** The visible sheets that `--sheet` passes over. */
+  readonly otherSheets?: readonly string[]
 }
 
 interface Found {
@@ -97,6 +99,7 @@ async function withSheet(
 ): Promise<SourceFiles> {
   const { listSheets } = await import('../../engines/files/workbook/workbook.ts')
   const files = []
+  const others = new Set<string>()
   for (const file of table.files) {
     const sheets = await listSheets({ ...file, path: `${root}${sep}${file.name}` })
     const sheet = sheets.find((name) => name.toLowerCase() === wanted?.toLowerCase())
@@ -106,9 +109,10 @@ async function withSheet(
         `${file.name} has ${wanted === undefined ? 'several sheets' : `no sheet ${wanted}`}`,
         { nextStep: `Name one with --sheet: ${sheets.join(', ')}.` },
       )
+    if (sheet !== undefined) for (const name of sheets) if (name !== sheet) others.add(name)
     files.push(sheet === undefined ? file : { ...file, sheet })
   }
-  return { root, table: { ...table, files } }
+  return { root, table: { ...table, files }, otherSheets: [...others] }
 }
 
 function fileError(message: string, nextStep: string): MeshError {

@@ -28,6 +28,8 @@ export interface SourceTable extends Stoppable {
   readonly columns: readonly TableColumn[]
   readonly rows: number
   readonly doubts: readonly QueryWarning[]
+  /** The notices that are no open doubts. */
+  readonly notices: readonly QueryWarning[]
   query(sql: string): AsyncGenerator<ResultBatch, void, void>
 }
 
@@ -53,7 +55,8 @@ export async function openSourceTable(
         threads: Math.min(THREADS_MAX, availableParallelism()),
         tempDir: join(folder, 'spill'),
         cacheDir: join(folder, 'tables'),
-        concurrentQueriesMax: 1,
+        // The snapshot, and the report of the table.
+        concurrentQueriesMax: 2,
         tables: { [table.table]: settings },
         log: silentLog,
       },
@@ -91,7 +94,17 @@ export async function openSourceTable(
     let rows = 0
     for await (const batch of query(`SELECT count(*) FROM ${name}`))
       rows = Number(batch.value(0, 0))
-    return { name, columns, rows, doubts, query }
+    const found = (await engine.tables()).flatMap(({ notices }) => notices)
+    const reported = (areDoubts: boolean): QueryWarning[] =>
+      found
+        .filter(({ isDoubt = false }) => isDoubt === areDoubts)
+        .map(({ kind, message, nextStep, file, line, column }) =>
+          withFlags({ table: table.table, kind, message, nextStep, file, line, column }),
+        )
+    // A query leaves further warnings to `rdb db:tables`, which knows nothing of an import.
+    const all = reported(true)
+    if (all.length >= doubts.length) doubts = all
+    return { name, columns, rows, doubts, notices: reported(false), query }
   })
 }
 

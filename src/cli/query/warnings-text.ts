@@ -6,13 +6,14 @@ import type { TextOutput } from '../context.ts'
 export function warningsText(
   warnings: readonly QueryWarning[],
   { style }: Pick<TextOutput, 'style'>,
+  label: 'warning:' | 'notice:' = 'warning:',
 ): string {
   return warnings
     .map(describeWarning)
     .map(({ message, nextStep }, index, all) => {
       const hasOwnStep = nextStep !== null && nextStep !== all[index + 1]?.nextStep
       const next = hasOwnStep ? `${style('dim', 'next:')} ${nextStep}\n` : ''
-      return `${style('yellow', 'warning:')} ${message}\n${next}`
+      return `${style('yellow', label)} ${message}\n${next}`
     })
     .join('')
 }

@@ -56,6 +56,8 @@ export function configureImport(command: Command, context: CliContext): void {
           ? jsonText(view)
           : `Imported ${counted(view.rows, 'row')} into ${view.table} of ${database} in ${time}.\n`,
       )
+      if (view.notices.length > 0)
+        await context.stderr.write(warningsText(view.notices, context.stderr, 'notice:'))
     },
   })
 }

@@ -1,4 +1,5 @@
 /** Gives text columns the types of a table, and says how their cells convert. */
+import { isYearFirst } from '../../../sql/exact-text.ts'
 import type { TableColumn, TableNotice, TableSettings } from '../../file-tables.ts'
 import { type CellFormat, type DecimalSign, matchesInSql, surelyFits } from './cell-format.ts'
 import { cellFormats, isMissing } from './cell-formats.ts'
@@ -202,6 +203,10 @@ function convertEach(
       ...dates.map(
         (format) => `WHEN ${surelyFits(format, cell)} THEN CAST(${format.value(cell)} AS VARCHAR)`,
       ),
+      // The brackets make the cast fail, where it would take a day for the year.
+      ...(family === 'date'
+        ? [`WHEN NOT ${isYearFirst(cell, type)} THEN '<' || ${cell} || '>'`]
+        : []),
       ...(hasInstants ? [`WHEN ${zoned} THEN ${inUtc(INSTANT.value(cell))}`] : []),
     ]
     return choices.length === 0 ? cell : `CASE ${choices.join(' ')} ELSE ${cell} END`

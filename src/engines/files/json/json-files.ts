@@ -14,6 +14,7 @@ import { findFault } from './json-check.ts'
 import { type LeafEvidence, type SettledTypes, settleTypes } from './json-columns.ts'
 import { type JsonFacts, JsonSurvey } from './json-facts.ts'
 import { importJson } from './json-import.ts'
+import { quoteValues, reprintedKeys } from './json-as-written.ts'
 import { convertInput, type JsonInput, openJsonInput, rewriteInput } from './json-input.ts'
 import { findKinds, mayRoundIntegers } from './json-numbers.ts'
 import { hasEmptyKey, isOneColumn, nonRecordNotices } from './json-records.ts'
@@ -173,7 +174,13 @@ async function finishImport(imported: ImportedFiles, context: ReadContext): Prom
     if (await isOneColumn(connection, target)) fileSources = await importJson(inputs, context)
     else inputs = named
   }
-  const shapes = await columnShapes(connection, target)
+  let shapes = await columnShapes(connection, target)
+  const keys = reprintedKeys(shapes, settings)
+  if (keys.size > 0 && !(await isOneColumn(connection, target))) {
+    inputs = await copies('texts', (chunks) => quoteValues(chunks, keys))
+    fileSources = await importJson(inputs, context)
+    shapes = await columnShapes(connection, target)
+  }
   const leaves = shapes.flatMap((shape) => leavesOf(shape, target))
   const kinds = await findKinds(connection, leaves)
   const scans = imported.facts.map(({ scan }) => scan)

@@ -1,0 +1,36 @@
+/** The notices that an import adds to those of its files. */
+import type { TableColumn } from '../../engines/file-tables.ts'
+import type { QueryWarning } from '../../query-protocol/core/warnings.ts'
+import type { LoadedColumn } from './exact-casts.ts'
+import type { SourceFiles } from './source-files.ts'
+
+const TEXT_KINDS = new Set(['kept-as-text', 'stray-text', 'stored-as-text'])
+
+/** @param existing the columns that the table had before */
+export function importNotices(
+  { table: { table }, otherSheets = [] }: SourceFiles,
+  ofFiles: readonly QueryWarning[],
+  loaded: readonly LoadedColumn[],
+  existing: readonly TableColumn[],
+): QueryWarning[] {
+  const converted = loaded.filter(({ type, targetType }) => type !== targetType)
+  const notices = ofFiles.filter(
+    ({ kind, column }) => !TEXT_KINDS.has(kind) || converted.every(({ name }) => name !== column),
+  )
+  const add = (kind: string, message: string, column: string | null = null): void => {
+    notices.push({ table, kind, message, nextStep: null, file: null, line: null, column })
+  }
+  for (const { name, type, targetType } of converted) {
+    if (type.endsWith('ZONE') && /^(?:DATE|TIME)/.test(targetType))
+      add('converted', `Column ${name} has its times in UTC, without their offsets.`, name)
+    else if (targetType.endsWith('ZONE') && /^(?:DATE|TIME)/.test(type))
+      add('converted', `Column ${name} has times without an offset, which count as UTC.`, name)
+  }
+  const names = new Set(loaded.map(({ name }) => name.toLowerCase()))
+  const lacking = existing.map(({ name }) => name).filter((name) => !names.has(name.toLowerCase()))
+  if (lacking.length > 0)
+    add('default-values', `Columns that the files lack got their defaults: ${lacking.join(', ')}.`)
+  if (otherSheets.length > 0)
+    add('other-sheets', `Other sheets were not imported: ${otherSheets.join(', ')}.`)
+  return notices
+}
