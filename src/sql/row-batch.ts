@@ -26,6 +26,11 @@ export function batchInsert(
   return `INSERT INTO ${table} (${names.join(', ')}) SELECT ${cells.join(', ')}${ROW_SOURCE}`
 }
 
+/** Selects the first text of a column that meets a condition about `cell`. */
+export function batchSearch(column: number, condition: string): string {
+  return `FROM (SELECT cells[${column + 1}] AS cell${ROW_SOURCE}) WHERE ${condition} LIMIT 1`
+}
+
 export function isBatchInsert(sql: string): boolean {
   return sql.endsWith(ROW_SOURCE) && sql.startsWith('INSERT INTO ')
 }

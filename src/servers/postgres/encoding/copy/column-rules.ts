@@ -20,6 +20,7 @@ export function columnRule(
     const fit = sqlType === UNBOUNDED_NUMERIC ? exactNumeric : roundedNumeric
     return (text) => fit(text, layout.precision - layout.scale, layout.scale)
   }
+  if (/^(?:UBIGINT|U?HUGEINT|BIGNUM)$/.test(sqlType)) return wholeNumber
   if (layout.kind === 'list' || layout.kind === 'fixed-list') return nestedList
   const { name, size } = declared ?? {}
   if (name === 'jsonb') return jsonbText
@@ -28,6 +29,13 @@ export function columnRule(
   if ((name === 'varchar' || name === 'bpchar') && size !== undefined)
     return (text) => withoutSurplusSpaces(text, size)
   return null
+}
+
+/** Clients see the widest integers as numeric, and DuckDB would round a fraction. */
+function wholeNumber(text: string): string {
+  const [, whole] = /^(-?\d+)(?:\.0*)?$/.exec(text) ?? []
+  if (whole !== undefined) return whole
+  throw unsupported('numeric', text, 'The column holds integers. Write a whole number.')
 }
 
 function exactNumeric(text: string, wholeDigits: number, scale: number): string {

@@ -4,22 +4,36 @@ import type { ColumnField, Layout } from '../../../../query-protocol/results/col
 import type { DeclaredType } from '../../dialect/schema/tables.ts'
 import { engineText } from '../engine-text.ts'
 import { flatValue, mapItems } from '../engine-values.ts'
+import { arrayTexts } from '../input/array-reader.ts'
 import { readBytesOf } from '../input/binary-reader.ts'
 import { readTextOf } from '../input/text-reader.ts'
 import { type NamedType, type TypeName, typeOfField } from '../types.ts'
 import type { ZoneOffsets } from '../zone-offsets.ts'
+import { lossTest } from './changed-values.ts'
 import { type ColumnRule, columnRule } from './column-rules.ts'
+import { changesNestedValue } from './nested-values.ts'
 
 const UNIT_DIGITS = { second: 0, millisecond: 3, microsecond: 6, nanosecond: 9 }
+
+/** A value that was rounded or cut. */
+export interface Loss {
+  readonly text: string
+  readonly line: number
+}
 
 export class CopyColumn {
   readonly name: string
   /** DuckDB would read the text of a JSON[] as one document, and print its items anew. */
   readonly cast: string
+  /** An SQL condition for a `cell` that DuckDB would change; null if the node reads all values. */
+  readonly misfitTest: string | null
   readonly #type: NamedType
   readonly #zone: ZoneOffsets
   readonly #rule: ColumnRule | null
   readonly #spelling: RegExp | null
+  readonly #isFloat: boolean
+  readonly #losesPart: ((text: string) => boolean) | null
+  #firstLoss: Loss | null = null
 
   constructor(field: ColumnField, declared: DeclaredType | undefined, zone: ZoneOffsets) {
     const { name, isArray } = typeOfField(field)
@@ -32,22 +46,45 @@ export class CopyColumn {
     this.#type = { name: isNested ? 'text' : name, isArray, secondDigits }
     this.cast = isArray && name === 'json' ? '::VARCHAR[]' : ''
     this.#zone = zone
+    this.misfitTest = isNested ? changesNestedValue(field, 'cell') : null
+    this.#isFloat = layout.kind === 'float'
+    // Only the usual spelling of a timestamp keeps nanoseconds.
+    const read = { ...this.#type, secondDigits: Math.min(secondDigits, 6) }
+    this.#losesPart = lossTest(read, item.sqlType)
     this.#rule = columnRule(item, declared)
     const spelling = isArray ? undefined : commonSpellings(layout, secondDigits)[name]
     this.#spelling = spelling === undefined ? null : new RegExp(`^(?:${spelling})$`)
   }
 
-  /** @throws SessionError */
-  fromText(text: string): string {
-    if (this.#spelling?.test(text) === true) return text
-    return this.#stored(readTextOf(this.#type, text, this.#zone))
+  get firstLoss(): Loss | null {
+    return this.#firstLoss
   }
 
   /** @throws SessionError */
-  fromBytes(bytes: Buffer): string {
+  fromText(text: string, line: number): string {
+    if (this.#spelling?.test(text) === true) {
+      if (this.#isFloat) this.#noteLoss(text, line)
+      return text
+    }
+    const stored = this.#stored(readTextOf(this.#type, text, this.#zone))
+    if (this.#losesPart !== null) this.#noteLoss(this.#type.isArray ? arrayTexts(text) : text, line)
+    return stored
+  }
+
+  /** @throws SessionError */
+  fromBytes(bytes: Buffer, line: number): string {
     const value = readBytesOf(this.#type, bytes)
     if (typeof value === 'string' && this.#spelling?.test(value) === true) return value
-    return this.#stored(value)
+    const stored = this.#stored(value)
+    if (this.#type.name === 'numeric') this.#noteLoss(value, line)
+    return stored
+  }
+
+  #noteLoss(value: PlainValue, line: number): void {
+    if (this.#firstLoss !== null) return
+    if (Array.isArray(value)) for (const item of value as PlainValue[]) this.#noteLoss(item, line)
+    else if (typeof value === 'string' && this.#losesPart?.(value) === true)
+      this.#firstLoss = { text: value, line }
   }
 
   #stored(read: PlainValue): string {

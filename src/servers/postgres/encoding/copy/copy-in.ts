@@ -1,9 +1,12 @@
 /** COPY FROM STDIN: inserts rows a few thousand at a time, so that memory stays bounded. */
 import { sqlIdentifier } from '../../../../sql/quoting.ts'
-import { batchInsert, RowBatch } from '../../../../sql/row-batch.ts'
+import { batchInsert, batchSearch, RowBatch } from '../../../../sql/row-batch.ts'
 import { MeshError } from '../../../../base/errors.ts'
 import { decodeFields } from '../../../../query-protocol/results/decoder.ts'
+import type { QueryWarning } from '../../../../query-protocol/core/warnings.ts'
+import { textRows } from '../../catalog/engine-objects.ts'
 import { SessionError } from '../../engine-session/session-error.ts'
+import { shownValue } from '../input/input-errors.ts'
 import { ZoneOffsets } from '../zone-offsets.ts'
 import { BinaryRecords } from './binary-records.ts'
 import type { CopyFormat } from './copy-format.ts'
@@ -86,6 +89,23 @@ export class CopyIn {
     return this.#rows
   }
 
+  /** Names the first value of each column that was rounded or cut. PostgreSQL does so silently. */
+  get warnings(): QueryWarning[] {
+    return this.#columns.flatMap(({ name, firstLoss }) => {
+      if (firstLoss === null) return []
+      const { text, line } = firstLoss
+      return {
+        table: shownName(this.#table),
+        kind: text.includes(':') ? 'cut-times' : 'rounded-numbers',
+        message: `Column ${name} has values that its type rounds or cuts, such as ${shownValue(text)} in line ${line}.`,
+        nextStep: 'To keep them whole, copy them into a column of another type.',
+        file: null,
+        line,
+        column: name,
+      }
+    })
+  }
+
   async #take(records: Iterable<CopyRecord<TextField | Buffer>>): Promise<void> {
     for (const record of records) {
       if (this.#mustReadHeader) {
@@ -124,7 +144,7 @@ export class CopyIn {
           detail: this.#context(`line ${line}`),
         })
       try {
-        return field === null ? null : this.#cell(column, field)
+        return field === null ? null : this.#cell(column, field, line)
       } catch (error) {
         if (!(error instanceof SessionError)) throw error
         const detail = this.#context(`line ${line}, column ${column.name}`)
@@ -137,15 +157,31 @@ export class CopyIn {
     return `COPY ${shownName(this.#table)}, ${place}`
   }
 
-  #cell(column: CopyColumn, field: TextField | Buffer): string | null {
-    if (Buffer.isBuffer(field)) return column.fromBytes(field)
+  #cell(column: CopyColumn, field: TextField | Buffer, line: number): string | null {
+    if (Buffer.isBuffer(field)) return column.fromBytes(field, line)
     const { name } = column
     const { nullText, forceNull, forceNotNull, kind } = this.#format
     const isNull =
       field.text === nullText &&
       (field.isQuoted ? forceNull.includes(name) : !forceNotNull.includes(name))
     if (isNull) return null
-    return column.fromText(kind === 'text' ? unescapeText(field.text) : field.text)
+    return column.fromText(kind === 'text' ? unescapeText(field.text) : field.text, line)
+  }
+
+  async #checkNested(rows: string, lines: string): Promise<void> {
+    for (const [index, { name, misfitTest }] of this.#columns.entries()) {
+      if (misfitTest === null) continue
+      const [misfit] = await textRows(await this.#run(batchSearch(index, misfitTest), [rows]))
+      if (misfit !== undefined)
+        throw new SessionError(
+          '22P02',
+          `a value in ${shownValue(misfit[0] ?? '')} cannot be stored without a change`,
+          {
+            detail: this.#context(`${lines}, column ${name}`),
+            hint: 'Write dates as in 2024-01-31, and numbers with no more digits than their type keeps.',
+          },
+        )
+    }
   }
 
   async #insert(): Promise<void> {
@@ -154,15 +190,16 @@ export class CopyIn {
     const names = this.#columns.map(({ name }) => name)
     const casts = this.#columns.map(({ cast }) => cast)
     const sql = batchInsert(this.#table, names, casts)
+    const lines =
+      rows === 1 ? `line ${this.#lastLine}` : `lines ${this.#firstLine} to ${this.#lastLine}`
+    const parameter = this.#batch.take()
+    await this.#checkNested(parameter, lines)
     try {
-      const { batches } = await this.#run(sql, [this.#batch.take()])
+      const { batches } = await this.#run(sql, [parameter])
       await readToEnd(batches)
     } catch (error) {
       if (!(error instanceof MeshError)) throw error
-      const context = this.#context(
-        rows === 1 ? `line ${this.#lastLine}` : `lines ${this.#firstLine} to ${this.#lastLine}`,
-      )
-      throw new MeshError(error.code, `${error.message} (${context})`, {
+      throw new MeshError(error.code, `${error.message} (${this.#context(lines)})`, {
         details: error.details,
         nextStep: error.nextStep,
         cause: error,

@@ -66,7 +66,8 @@ function* copyIn(state: SessionState, statement: CopyStatement): Steps<number> {
     }
     if (type === 'c') break
   }
-  const rows = yield* perform({ kind: 'copy-end' })
+  const { rows, warnings } = yield* perform({ kind: 'copy-end' })
+  for (const warning of warnings) state.out.notice(warning)
   if (isOwn) yield* state.block.endImplicit()
   return rows
 }

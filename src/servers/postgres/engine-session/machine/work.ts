@@ -84,8 +84,8 @@ export interface WorkResults {
   readonly 'copy-out': CopyColumns & Pick<Opened, 'warnings'>
   readonly 'copy-in': CopyColumns
   readonly 'copy-push': null
-  /** How many rows were added. */
-  readonly 'copy-end': number
+  /** How many rows were added, and notices of the values that were rounded or cut. */
+  readonly 'copy-end': { readonly rows: number; readonly warnings: readonly ReportFields[] }
   readonly begin: null
   readonly commit: null
   readonly rollback: null

@@ -139,8 +139,10 @@ export class MeshWork {
       case 'copy-push':
         await this.#incoming?.push(work.data)
         return null
-      case 'copy-end':
-        return await this.#incoming?.end()
+      case 'copy-end': {
+        const rows = await this.#incoming?.end()
+        return { rows, warnings: this.#settings.noticesOf(this.#incoming?.warnings) }
+      }
       case 'begin':
         this.#nextSignal()
         await this.#begin(work.access)

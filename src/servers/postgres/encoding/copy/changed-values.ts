@@ -1,0 +1,34 @@
+/** Finds the values that COPY rounds or cuts as PostgreSQL does, so that it can report them. */
+import { fits } from '../../../../engines/files/columns/cell-format.ts'
+import { cutsOfType } from '../../../../engines/files/columns/type-cuts.ts'
+import type { NamedType } from '../types.ts'
+
+const OFFSET = /:[\d.]+\s*(?:[ap]m\s*)?(?:[-+][0:]*[1-9]|(?!utc|gmt)[a-z]{3})/i
+/** The shortest text of a DOUBLE is rarely longer, and the exact test is slow. */
+const DOUBLE_CHARACTERS = 19
+
+/** Returns a test whether a valid text loses digits, its time or its offset; null if none can. */
+export function lossTest(
+  { name, secondDigits = 6 }: NamedType,
+  sqlType: string,
+): ((text: string) => boolean) | null {
+  const hasClock = name.startsWith('time') || name === 'interval'
+  const [cut] = cutsOfType(hasClock ? `TIMESTAMP(${secondDigits})` : sqlType)
+  if (cut === undefined) return null
+  const isCut = (text: string): boolean => fits(cut, text.trim())
+  switch (name) {
+    case 'float4':
+      return (text) => text.length > 6 && isCut(text)
+    case 'float8':
+      return (text) =>
+        /^-?\d{16,}$/.test(text)
+          ? BigInt(text) !== BigInt(Number(text))
+          : text.length > DOUBLE_CHARACTERS && isCut(text)
+    case 'time':
+      return (text) => isCut(text) || OFFSET.test(text) || /^\s*\d{4}-/.test(text)
+    case 'timestamp':
+      return (text) => isCut(text) || OFFSET.test(text)
+    default:
+      return isCut
+  }
+}

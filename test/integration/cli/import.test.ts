@@ -1,0 +1,125 @@
+/** Cells of files on their way into the columns of an existing table. */
+import { writeFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import type { TableSettings } from '../../../src/engines/file-tables.ts'
+import { type LoadingNode, startLoadingNode } from '../../support/processes/loading-node.ts'
+import { postgresBin } from '../../support/processes/postgres.ts'
+import { row, workbook } from '../../support/workbook.ts'
+
+let node: LoadingNode
+beforeAll(async () => {
+  node = await startLoadingNode()
+})
+afterAll(() => node.stop())
+
+const WRITERS = {
+  csv: (cells: string[]) => `id,v\n${cells.map((cell) => `1,"${cell}"\n`).join('')}`,
+  jsonl: (cells: string[]) => cells.map((cell) => `{"id":1,"v":${cell}}\n`).join(''),
+  xlsx: (cells: string[]) =>
+    workbook([
+      {
+        name: 'S',
+        rows: [row(1, ['id', 'v']), ...cells.map((cell, at) => row(at + 2, [1, cell]))],
+      },
+    ]),
+}
+type Case = [
+  ending: keyof typeof WRITERS,
+  cells: string,
+  type: string,
+  expected: string,
+  settings?: TableSettings,
+]
+
+const stored = async (): Promise<string> => (await node.run('SELECT v::VARCHAR FROM t')).join('|')
+
+/** Returns the stored values, and then the kinds of the warnings and notices. */
+async function append([ending, cells, type, , settings]: Case): Promise<string> {
+  const path = join(node.folder, `t.${ending}`)
+  await writeFile(path, WRITERS[ending](cells.split('|')))
+  await node.run(`CREATE OR REPLACE TABLE t (id INTEGER, v ${type})`)
+  const { warnings, notices } = await node.import(path, 't', settings)
+  return [await stored(), ...[...warnings, ...notices].map(({ kind }) => kind)].join('; ')
+}
+
+describe('an import into an existing column', () => {
+  it.each<Case>([
+    ['csv', '01/02/24', 'DATE', '2024-02-01', { dateFormat: '%d/%m/%y' }],
+    ['csv', '20240201', 'DATE', '2024-02-01', { dateFormat: '%Y%m%d' }],
+    ['csv', '007|NA', 'INTEGER', '7|; missing-marks; converted'],
+    ['csv', 'NA|NA', 'DATE', '|; missing-marks'],
+    ['csv', 'yes|yes', 'BOOLEAN', 'true|true'],
+    ['csv', 'yes|no', "ENUM('yes', 'no')", 'yes|no'],
+    ['csv', '1.50|2', 'JSON', '1.50|2'],
+    ['csv', '2024-01-02 10:00:00+02', 'TIMESTAMP', '2024-01-02 08:00:00; converted'],
+    ['jsonl', '"31.12.2024"|"NA"', 'VARCHAR', '31.12.2024|NA'],
+    ['jsonl', '1.50|2|1e3', 'VARCHAR', '1.50|2|1e3'],
+    ['jsonl', '["31.12.2024"]', 'VARCHAR[]', '[31.12.2024]'],
+    ['jsonl', '{"a":"31.12.2024"}|{"v":1.50}', 'JSON', '{"a":"31.12.2024"}|{"v":1.50}'],
+    ['jsonl', '{"a":"31.12.2024","n":1}', 'VARCHAR', '{"a":"31.12.2024","n":1}'],
+    ['xlsx', '31/12/24', 'DATE', '2024-12-31; two-digit-years'],
+    ['xlsx', '1.234,5', 'DECIMAL(9,2)', '1234.50'],
+  ])('%s: %s as %s is %s', async (...given) => {
+    expect(await append(given)).toBe(given[3])
+  })
+
+  it.each<Case>([
+    ['csv', '01/02/24|04/05/24', 'DATE', 'the day or the month first'],
+    ['csv', '01/02/24|2024-05-04', 'DATE', '01/02/24'],
+    ['csv', '01/02/24|2024-05-04', 'DATE', '01/02/24', { types: { v: 'DATE' } }],
+    ['csv', '01/02/24', 'DATE', 'row 1', { types: { v: 'VARCHAR' } }],
+    ['csv', '007|1.5', 'INTEGER', 'row 2: the value "1.5"'],
+    ['csv', '1|x', 'INTEGER', 'INTEGER'],
+    ['jsonl', '"1"|"x"', 'INTEGER', 'INTEGER'],
+    ['jsonl', '"01-02-03 10:00"', 'TIMESTAMP', 'the day or the month first'],
+    ['jsonl', '["01/02/24"]', 'DATE[]', 'row 1'],
+    ['xlsx', '31/12/2024 10:00', 'DATE', 'row 1'],
+  ])('%s: %s as %s is refused: %s', async (...given) => {
+    await expect(append(given)).rejects.toThrow(given[3])
+  })
+
+  it('reports the sheets and columns that it passes over', async () => {
+    const path = join(node.folder, 'book.xlsx')
+    const rows = [row(1, ['id']), row(2, [1])]
+    await writeFile(
+      path,
+      workbook([
+        { name: 'A', rows },
+        { name: 'B', rows },
+        { name: 'C', rows, state: 'hidden' },
+      ]),
+    )
+    await node.run('CREATE OR REPLACE TABLE t (id INTEGER, v DATE)')
+    const { notices } = await node.import(path, 't', {}, 'A')
+    expect(notices.map(({ message }) => message.split(': ')[1])).toEqual(['C.', 'v.', 'B.'])
+  })
+})
+
+describe.skipIf(postgresBin === null)('COPY', () => {
+  it.each([
+    ['01/02/24', 'DATE', 'ERROR', ''],
+    ['1.5', 'HUGEINT', 'ERROR', ''],
+    ['{1.5}', 'UBIGINT[]', 'ERROR', ''],
+    ['2.0', 'UBIGINT', '', '2'],
+    ['1.005', 'DECIMAL(9,2)', 'NOTICE', '1.01'],
+    ['1.500', 'DECIMAL(9,2)', '', '1.50'],
+    ['{1.005}', 'DECIMAL(9,2)[]', 'NOTICE', '[1.01]'],
+    ['9007199254740993', 'DOUBLE', 'NOTICE', '9007199254740992.0'],
+    ['16777217', 'FLOAT', 'NOTICE', '16777216.0'],
+    ['2024-01-02 10:00', 'DATE', 'NOTICE', '2024-01-02'],
+    ['2024-01-02 10:00+02', 'TIMESTAMP', 'NOTICE', '2024-01-02 10:00:00'],
+    ['2024-01-02 10:00:00.6', 'TIMESTAMP_S', 'NOTICE', '2024-01-02 10:00:01'],
+    ['{"a": "01/02/24"}', 'STRUCT(a DATE)', 'ERROR', ''],
+    ['{"a": "2024-01-02", "b": null}', 'STRUCT(a DATE, b INT)', '', "{'a': 2024-01-02, 'b': NULL}"],
+    ['[[1.5]]', 'INTEGER[][]', 'ERROR', ''],
+    ['[[1, NULL], []]', 'INTEGER[][]', '', '[[1, NULL], []]'],
+    ['{a=1.5}', 'MAP(VARCHAR, INTEGER)', 'ERROR', ''],
+    ['{a=1}', 'MAP(VARCHAR, INTEGER)', '', '{a=1}'],
+  ])('of %s as %s says %j and stores %j', async (cell, type, severity, value) => {
+    await node.run(`CREATE OR REPLACE TABLE t (v ${type})`)
+    const said = await node.copy('COPY t FROM STDIN', `${cell}\n`)
+    expect([said.split(':')[0], await stored()], said).toEqual([severity, value])
+    expect(said).toMatch(/^$|line 1/)
+  })
+})
