@@ -1,15 +1,20 @@
-/** Has other programs write seeded tables, reads them as a node does, and judges the outcome. */
+/** Has other programs write seeded tables, serves and loads them, and judges the outcome. */
 import { execFile, spawnSync } from 'node:child_process'
 import { join } from 'node:path'
+import { Readable } from 'node:stream'
 import { promisify } from 'node:util'
 import { MeshError } from '../../src/base/errors.ts'
 import type { DuckDbEngine } from '../../src/engines/duckdb/duckdb-options.ts'
 import { createResultDecoder } from '../../src/query-protocol/results/decoder.ts'
 import { openEngine } from '../integration/engines/duckdb/fixtures.ts'
+import type { LoadingNode } from '../support/processes/loading-node.ts'
+import { type Load, loadEachWay } from './loaded-ways.ts'
 import { type ReadFile, silentDifference, type WrittenFile } from './verdict.ts'
 
 /** Debian's packages install for this one. */
 const PYTHON = '/usr/bin/python3'
+/** A load often waits for the disk or for the node. */
+const CONCURRENT_FILES = 3
 
 export interface Outcome {
   readonly written: WrittenFile
@@ -17,18 +22,23 @@ export interface Outcome {
   readonly fault: string | null
   /** The kinds of its doubts. */
   readonly doubts: readonly string[]
+  readonly loads: readonly Load[]
 }
 
 export function hasWriters(): boolean {
   return spawnSync(PYTHON, ['-c', 'import openpyxl, pandas, psycopg2']).status === 0
 }
 
-/** @param folder empty; it receives the files */
+/**
+ * Files with seeds from `loadedEnd` on are only served.
+ * @param folder empty; it receives the files
+ */
 export async function roundTrip(
   folder: string,
   firstSeed: number,
   count: number,
   postgresPort: number,
+  { node, loadedEnd }: { readonly node: LoadingNode; readonly loadedEnd: number },
 ): Promise<Outcome[]> {
   const script = join(import.meta.dirname, 'writers.py')
   const { stdout } = await promisify(execFile)(
@@ -45,16 +55,26 @@ export async function roundTrip(
     const tables = new Map<WrittenFile, ReadFile['rows'] | MeshError>()
     for (const file of files) tables.set(file, await readRows(engine, `t${file.seed}`))
     const reports = await engine.tables()
-    return Array.from(tables, ([written, rows]) => {
-      if (rows instanceof MeshError) return { written, fault: rows.message, doubts: [] }
+    const judge = async ([written, rows]: [
+      WrittenFile,
+      ReadFile['rows'] | MeshError,
+    ]): Promise<Outcome> => {
+      if (rows instanceof MeshError) return { written, fault: rows.message, doubts: [], loads: [] }
       const { columns = [], notices = [] } =
         reports.find(({ name }) => name === `t${written.seed}`) ?? {}
       return {
         written,
         fault: silentDifference(written, { columns, rows, notices }),
         doubts: [...new Set(notices.filter(({ isDoubt }) => isDoubt).map(({ kind }) => kind))],
+        loads:
+          written.seed >= loadedEnd
+            ? []
+            : await loadEachWay(node, join(folder, written.file), written, notices),
       }
-    })
+    }
+    return (await Readable.from(tables)
+      .map(judge, { concurrency: CONCURRENT_FILES })
+      .toArray()) as Outcome[]
   } finally {
     await engine.close()
   }

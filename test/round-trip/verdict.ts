@@ -11,6 +11,8 @@ export interface WrittenFile {
   readonly names: readonly string[]
   readonly kinds: readonly Kind[]
   readonly rows: readonly Row[]
+  /** The options with which COPY reads the file; null if it has no such format. */
+  readonly copyOptions?: string | null
   /** `row` is the index of the row that the damage has changed, if any. */
   readonly damage: { kind: string; line: number; row: number | null } | null
 }

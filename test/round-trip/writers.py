@@ -91,7 +91,8 @@ def write_text(chance, path, write):
         content = gzip.compress(content[:middle]) + gzip.compress(content[middle:])
         path = path.with_name(path.name + '.gz')
     path.write_bytes(content)
-    return path, table, damage
+    options = 'FORMAT text' if write is copy_text else f"FORMAT csv, DELIMITER '{delimiter}'"
+    return path, table, damage, options
 
 
 def pandas_json(chance, path):
@@ -101,7 +102,7 @@ def pandas_json(chance, path):
     lines = chance.random() < 0.7
     path = path.with_suffix('.jsonl' if lines else '.json')
     data_frame(table).to_json(path, 'records', 'iso', date_unit='us', lines=lines)
-    return path, table, None
+    return path, table, None, None
 
 
 def sheet_value(value):
@@ -143,7 +144,7 @@ def workbook(chance, path):
         damage = {'kind': kind, 'line': line, 'row': None if kind == 'remark' else row}
     path = path.with_suffix('.xlsx')
     book.save(path)
-    return path, table, damage
+    return path, table, damage, None
 
 
 WRITERS = {
@@ -160,7 +161,7 @@ server = psycopg2.connect(host='127.0.0.1', port=port, user='mesh', dbname='post
 for seed in range(first, first + count):
     chance = random.Random(seed)
     [writer] = chance.choices(list(WRITERS), [weight for weight, _ in WRITERS.values()])
-    path, table, damage = WRITERS[writer][1](chance, folder / f't{seed}')
+    path, table, damage, copy_options = WRITERS[writer][1](chance, folder / f't{seed}')
     print(json.dumps({
         'seed': seed,
         'writer': writer,
@@ -168,5 +169,6 @@ for seed in range(first, first + count):
         'names': table.names,
         'kinds': table.kinds,
         'rows': [[None if cell is None else str(cell) for cell in row] for row in table.rows],
+        'copyOptions': copy_options,
         'damage': damage,
     }))
