@@ -36,7 +36,8 @@ export const bootstrap: Experiment = {
       published: 'Rapid: 2–5.8 times faster than memberlist and ZooKeeper',
       baseline: '',
       ours: `${seconds} s`,
-      isMet: seconds < 41,
+      // A smaller mesh can miss the target, but cannot meet it.
+      isMet: nodes < 2000 && seconds < 41 ? null : seconds < 41,
     },
   ],
 }
