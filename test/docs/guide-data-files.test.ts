@@ -1,5 +1,5 @@
 /** Runs the section "Warnings and settings" of docs/guides/data-files.md in an empty folder. */
-import { mkdtemp, readFile, rm } from 'node:fs/promises'
+import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, it, onTestFinished } from 'vitest'
@@ -7,9 +7,7 @@ import { freePort } from '../support/processes/free-port.ts'
 import { guideBlocks, GuideShell, missingLines } from '../support/processes/guide-shell.ts'
 
 const page = 'docs/guides/data-files.md'
-const text = await readFile(new URL(`../../${page}`, import.meta.url), 'utf8')
-const section = text.split(/^## /m).find((part) => part.startsWith('Warnings and settings')) ?? ''
-const blocks = (await guideBlocks(page)).filter(({ script }) => section.includes(script))
+const blocks = (await guideBlocks(page)).filter(({ section }) => section === 'Warnings and settings')
 
 it(`the commands of ${page} show a warning, and settle it`, async () => {
   const folder = await mkdtemp(join(tmpdir(), 'reedbase-data-files-'))
@@ -24,7 +22,7 @@ it(`the commands of ${page} show a warning, and settle it`, async () => {
     ],
   })
   onTestFinished(async () => {
-    await shell.run('rdb db:measure:stop')
+    await shell.run('rdb stop')
     await rm(folder, { recursive: true, force: true })
   })
   const errors: string[] = []

@@ -1,7 +1,4 @@
-/**
- * docs/guides/developer.md: its command runs in this checkout, its test is the one in the suites,
- * its strategy scores as it says.
- */
+/** docs/guides/library.md: its strategy scores as it says, and the paths that it names exist. */
 import { spawnSync } from 'node:child_process'
 import { existsSync } from 'node:fs'
 import { mkdir, mkdtemp, readFile, rm, symlink, writeFile } from 'node:fs/promises'
@@ -12,11 +9,9 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { guideBlocks } from '../support/processes/guide-shell.ts'
 
 const root = fileURLToPath(new URL('../..', import.meta.url))
-const page = 'docs/guides/developer.md'
+const page = 'docs/guides/library.md'
 const guide = await readFile(join(root, page), 'utf8')
-const [exampleTest = '', exampleStrategy = '', ...furtherCode] = [
-  ...guide.matchAll(/^```ts\n(.*?)^```$/gms),
-].map(([, code]) => code ?? '')
+const [exampleStrategy = ''] = /^import \{ createScoringStrategy .*?(?=^```$)/ms.exec(guide) ?? []
 
 /** The beginning of a block of the other standing page, and why it does not run here. */
 const notRun: ReadonlyArray<readonly [string, string]> = [
@@ -30,30 +25,6 @@ beforeAll(async () => {
 afterAll(() => rm(folder, { recursive: true, force: true }))
 
 describe(page, () => {
-  it('its commands run', async () => {
-    const blocks = await guideBlocks(page)
-    expect(blocks.length).toBeGreaterThan(0)
-    for (const { script } of blocks) {
-      // Not a part of the run that this is in.
-      const env = Object.fromEntries(
-        Object.entries(process.env).filter(([name]) => !name.startsWith('VITEST')),
-      )
-      const { status, stdout, stderr } = spawnSync('bash', ['-euc', script], {
-        cwd: root,
-        encoding: 'utf8',
-        env: { ...env, PATH: `${join(root, 'node_modules/.bin')}:${process.env['PATH'] ?? ''}` },
-      })
-      expect([script, status], `${stdout}${stderr}`).toEqual([script, 0])
-    }
-  })
-
-  it('its test is the one that runs among the others', async () => {
-    expect(exampleTest).toBe(
-      await readFile(join(root, 'test/unit/queries/routing/core/decide-example.test.ts'), 'utf8'),
-    )
-    expect(furtherCode).toEqual([])
-  })
-
   it('its strategy prefers clean power', async () => {
     await mkdir(join(folder, 'node_modules'))
     await symlink(root, join(folder, 'node_modules', 'reedbase-mesh'), 'dir')

@@ -1,4 +1,7 @@
-/** Runs docs/guides/loading-data.md. Imports enter at a node whose peer is the primary. */
+/**
+ * Runs the section "Loading data" of docs/guides/data-files.md. Imports enter at a node whose peer
+ * is the primary.
+ */
 import { existsSync } from 'node:fs'
 import { mkdir, readdir, readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -7,6 +10,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { connect } from '../../src/client/connect.ts'
 import type { DatabaseView } from '../../src/databases/views.ts'
 import { collect } from '../support/collect.ts'
+import { guideBlocks } from '../support/processes/guide-shell.ts'
 import {
   type CommandResult,
   type NodeProcess,
@@ -16,10 +20,9 @@ import {
 import { row, workbook } from '../support/workbook.ts'
 import { FakeProcess } from '../unit/cli/fake-context.ts'
 
-const guide = await readFile(new URL('../../docs/guides/loading-data.md', import.meta.url), 'utf8')
-const lines = [...guide.matchAll(/^```sh\n(.*?)^```$/gms)].flatMap(([, block = '']) =>
-  block.trimEnd().split('\n'),
-)
+const lines = (await guideBlocks('docs/guides/data-files.md'))
+  .filter(({ section }) => section === 'Loading data')
+  .flatMap(({ script }) => script.trimEnd().split('\n'))
 
 let mesh: TestMesh
 let primary: NodeProcess
@@ -63,7 +66,7 @@ beforeAll(async () => {
 })
 afterAll(() => mesh.stop())
 
-describe('docs/guides/loading-data.md', () => {
+describe('docs/guides/data-files.md: loading data', () => {
   it('its commands do what they are shown to do', async () => {
     const [create = '', ...others] = lines
     expect(await rdb(primary, create)).toMatchObject({ code: 0 })

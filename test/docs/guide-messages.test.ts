@@ -1,5 +1,5 @@
 /**
- * Runs docs/guides/messages.md: the listeners of its first `sh` block at db2, then every line of
+ * Runs docs/guides/library.md: the listeners of its first `sh` block at db2, then every line of
  * the second one at another node.
  */
 import { readFile } from 'node:fs/promises'
@@ -16,7 +16,7 @@ import {
 } from '../support/processes/nodes.ts'
 
 const guide = await readFile(
-  join(fileURLToPath(new URL('../..', import.meta.url)), 'docs/guides/messages.md'),
+  join(fileURLToPath(new URL('../..', import.meta.url)), 'docs/guides/library.md'),
   'utf8',
 )
 const [listeners = [], senders = []] = [...guide.matchAll(/^```sh\n(.*?)^```$/gms)].map(
@@ -52,7 +52,7 @@ afterAll(async () => {
   await mesh.stop()
 })
 
-describe('docs/guides/messages.md', () => {
+describe('docs/guides/library.md', () => {
   it('its commands do what it says', () => {
     const [free, sent, broadcast] = results
     expect(free).toMatchObject({ code: 0, stdout: expect.stringContaining('Filesystem') as string })

@@ -1,5 +1,5 @@
 /**
- * Runs docs/guides/routing.md and docs/guides/parameters.md: every `sh` line in order, at the first
+ * Runs docs/guides/routing.md: every `sh` line in order, at the first
  * of three nodes whose loads are pinned, so that the machine decides no route.
  */
 import { readFile } from 'node:fs/promises'
@@ -16,8 +16,7 @@ const commandsOf = (text: string): string[] =>
     block.trimEnd().split('\n'),
   )
 const guide = await read('routing')
-const parameterLines = commandsOf(await read('parameters'))
-const lines = [...commandsOf(guide), ...parameterLines]
+const lines = commandsOf(guide)
 const [shownQuiet = '', shownOverloaded = ''] = [...guide.matchAll(/^```text\n(.*?)^```$/gms)].map(
   ([, text = '']) => text,
 )
@@ -98,18 +97,5 @@ describe('docs/guides/routing.md', () => {
 
   it('it speaks of every strategy', () => {
     expect(STRATEGY_NAMES.filter((name) => !guide.includes(`| \`${name}\``))).toEqual([])
-  })
-})
-
-describe('docs/guides/parameters.md', () => {
-  it('its parameters arrive as it says', () => {
-    const outputs = results
-      .filter(({ line }) => parameterLines.includes(line))
-      .map(({ stdout }) => stdout)
-    expect(outputs).toEqual([
-      '{"n":4}\n',
-      '{"price":"12.340","day":"2024-05-06"}\n',
-      '{"n":1}\n{"n":2}\n',
-    ])
   })
 })

@@ -14,7 +14,8 @@ import {
 import { type CommandResult, TestMesh, until } from '../support/processes/nodes.ts'
 
 const page = 'docs/guides/user.md'
-const blocks = await guideBlocks(page)
+// guide-operations.test.ts runs the section that is left out.
+const blocks = (await guideBlocks(page)).filter(({ section }) => section !== 'Interactive commands')
 /** It finds what is wrong with the machine that runs the tests. */
 const isJudgement = ({ script }: GuideBlock): boolean => script.includes('rdb doctor')
 
@@ -45,7 +46,7 @@ afterAll(() => mesh.stop())
 
 describe(page, () => {
   it('its commands end well', () => {
-    expect(ran.length).toBeGreaterThan(12)
+    expect(ran.length).toBeGreaterThan(6)
     for (const {
       block,
       result: { code, stderr },
@@ -59,7 +60,7 @@ describe(page, () => {
 
   it('what it shows comes out', () => {
     const shown = ran.filter(({ block }) => block.shown !== null)
-    expect(shown.length).toBeGreaterThan(6)
+    expect(shown.length).toBeGreaterThan(3)
     for (const { block, result } of shown)
       expect(
         [block.script, missingLines(block.shown ?? '', result, /\bdb[23]\b/g)],
@@ -71,7 +72,7 @@ describe(page, () => {
     const stdout = ran.map(({ result }) => result.stdout).join('')
     expect(stdout).toContain('{"name":"Grace"}\n')
     expect(stdout).toContain('{"people":3}\n')
-    expect(stdout).toMatch(/│ users │ id, name, city +│/)
-    expect(stdout).toMatch(/Routing Decision: Local \(db1\)/)
+    expect(stdout).toContain('{"price":"12.340","day":"2024-05-06"}\n{"n":1}\n{"n":2}\n')
+    expect(stdout).toMatch(/│ users +│ +3 │ users\.csv/)
   })
 })

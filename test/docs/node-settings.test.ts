@@ -113,7 +113,7 @@ describe('the exports of the package', () => {
     ])
     const pages = (
       await Promise.all(
-        ['docs/guides/library.md', 'docs/guides/parameters.md', 'README.md'].map(textOf),
+        ['docs/guides/library.md', 'docs/guides/user.md', 'README.md'].map(textOf),
       )
     ).join('')
     expect(
