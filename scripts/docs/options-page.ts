@@ -33,7 +33,7 @@ ${optionTable(BASIC_OPTIONS)}
 1. the flag, such as \`--ping-interval 10s\`
 2. the environment variable: \`REEDBASE_\` and the key, such as \`REEDBASE_PING_INTERVAL\` for \`pingInterval\` or \`REEDBASE_HTTP_LISTEN\` for \`http.listen\`
 3. the key in the configuration file; a dot stands for a nested mapping, as in \`http: { listen: off }\`
-4. the [settings of the whole mesh](guides/configuration.md#settings-for-all-nodes)
+4. the [settings of the whole mesh](guides/administrator.md#settings-for-all-nodes)
 5. the default
 
 The configuration file is the one that \`--config\` or \`REEDBASE_CONFIG\` names, or else \`reedbase.yaml\` in the data folder, if it exists.

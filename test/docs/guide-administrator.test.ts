@@ -1,6 +1,6 @@
 /**
  * Runs docs/guides/administrator.md in an empty folder: its blocks in order, the nodes that they
- * start and end included. Its ports become free ones.
+ * start and end included. docs/guides/access.md runs at the same nodes. Ports become free ones.
  */
 import { mkdtemp, readdir, readFile, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
@@ -26,18 +26,28 @@ const isRun = ({ script }: GuideBlock): boolean =>
 /** It finds what is wrong with the machine that runs the tests. */
 const isJudgement = ({ script }: GuideBlock): boolean => script.includes('rdb doctor')
 
-const blocks = await guideBlocks(page)
+/** guide-commands.test.ts and guide-operations.test.ts run these sections. */
+const runElsewhere = new Set(['Join nodes', 'Members', 'Settings for all nodes'])
+const own = (await guideBlocks(page)).filter(({ section }) => !runElsewhere.has(section))
+// Users and TLS come before the backup, so that the restore has to bring them back.
+const backupAt = own.findIndex(({ section }) => section === 'Backup and restore')
+const blocks = [
+  ...own.slice(0, backupAt),
+  ...(await guideBlocks('docs/guides/access.md')),
+  ...own.slice(backupAt),
+]
 const ran: Array<{ readonly block: GuideBlock; readonly result: CommandResult }> = []
 let folder: string
 
 beforeAll(async () => {
   folder = await mkdtemp(join(tmpdir(), 'reedbase-administrator-'))
   const ports = [await freePort(), await freePort(), await freePort(), await freePort()]
-  const newKey = `"$(rdb keys:list --json | '${process.execPath}' -p 'JSON.parse(fs.readFileSync(0)).find((key) => !key.inUse).fingerprint')"`
+  const unusedKey = `"$(rdb keys:list --json | '${process.execPath}' -p 'JSON.parse(fs.readFileSync(0)).find((key) => !key.inUse).fingerprint')"`
   const shell = await GuideShell.create({
     folder,
     replacements: [
-      ['<fingerprint>', newKey],
+      ['<fingerprint>', unusedKey],
+      ['<old fingerprint>', unusedKey],
       ...['.1:7400', '.1:7401', '.1:7480', '.1:7481'].map(
         (shown, index) => [shown, `.1:${ports[index]}`] as const,
       ),

@@ -1,7 +1,7 @@
 /**
- * Runs docs/guides/membership.md: every `sh` line in order, at the first of three nodes. Streams
- * are ended with Ctrl-C after their first line, and before a member is taken off, it is killed.
- * Tables and pages in `text` blocks must have the columns and titles of what their command prints.
+ * Runs the sections on members of docs/guides/administrator.md: every `sh` line in order, at the
+ * first of three nodes. Streams are ended with Ctrl-C after their first line, and a member is
+ * killed before it is removed. Tables must have the columns that their command prints.
  */
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -15,12 +15,13 @@ import {
   until,
 } from '../support/processes/nodes.ts'
 
-const guide = await readFile(
-  join(fileURLToPath(new URL('../..', import.meta.url)), 'docs/guides/membership.md'),
+const page = await readFile(
+  join(fileURLToPath(new URL('../..', import.meta.url)), 'docs/guides/administrator.md'),
   'utf8',
 )
+const guide = page.slice(page.indexOf('\n## Join nodes'), page.indexOf('\n## Partitions'))
 const blocks = [...guide.matchAll(/^```(sh|text)\n(.*?)^```$/gms)].map(
-  ([, kind = '', text = '']) => ({ kind, lines: text.trimEnd().split('\n') }),
+  ([, kind = '', text = '']) => ({ kind, lines: text.replaceAll(/ +#.*/g, '').trimEnd().split('\n') }),
 )
 const isStream = (line: string): boolean => line.includes('--watch') || line.includes('monitor')
 
@@ -71,9 +72,9 @@ const columnsOf = (lines: readonly string[]): string[] =>
 /** Commands that succeed may still say what to do next. */
 const withoutNextStep = (stderr: string): string => stderr.replace(/^next: .*\n/gm, '')
 
-describe('docs/guides/membership.md', () => {
+describe('members in docs/guides/administrator.md', () => {
   it('its commands do what they are shown to do', () => {
-    expect(results.size).toBeGreaterThan(12)
+    expect(results.size).toBeGreaterThan(10)
     expect([...results.keys()].filter((line) => !line.startsWith('rdb '))).toEqual([])
     for (const [line, { code, stderr }] of results)
       expect([
@@ -85,7 +86,6 @@ describe('docs/guides/membership.md', () => {
     expect(results.get('rdb members --zone default --database numbers')?.stdout).toContain(
       '3 members\n',
     )
-    expect(results.get('rdb leave')?.stdout).toBe('Stopping db1… stopped.\n')
   })
 
   it('its tables have the columns of the real ones', () => {
@@ -99,7 +99,7 @@ describe('docs/guides/membership.md', () => {
         columnsOf(lines),
       ])
     }
-    expect(tables).toBe(2)
+    expect(tables).toBe(1)
   })
 
   it('its sentences have the form of the real ones', () => {

@@ -1,7 +1,7 @@
 /**
- * Runs the pages for administrators that have no test of their own. First configuration.md, whose
- * commands start a node in the background; then, at that node with a second one beside it, the
- * others side by side. Ports become free ones.
+ * Runs the pages and sections that need only a running mesh. First the shared settings of
+ * administrator.md, at one node; then, with a second node, the others side by side. Ports become
+ * free ones.
  */
 import { spawnSync } from 'node:child_process'
 import { cp, mkdir, readFile, writeFile } from 'node:fs/promises'
@@ -18,24 +18,13 @@ import {
 } from '../support/processes/guide-shell.ts'
 import { type CommandResult, TestMesh, until } from '../support/processes/nodes.ts'
 
-const pages = [
-  'configuration',
-  'monitoring',
-  'http-api',
-  'tables',
-  'sql',
-  'tracing',
-  'command-line',
-  'latency',
-  'key-rotation',
-] as const
+const pages = ['administrator', 'monitoring', 'http-api', 'sql', 'user'] as const
 
-/**
- * latency.md and sql.md show a mesh that is larger, busy, not well, and has run for longer.
- * configuration.md names the operator's account.
- */
-const illustrated =
-  /^(?:│ (?:local1|remote\d|reedbase_\w+) .*|remote\d: .*|│ .* ann at local1 │)\n/gm
+/** Other tests run the rest of these pages. */
+const onlySection: Readonly<Record<string, string>> = {
+  administrator: 'Settings for all nodes',
+  user: 'Interactive commands',
+}
 
 /** The beginning of a block, and why it does not run here. */
 const notRun: ReadonlyArray<readonly [string, string]> = [
@@ -56,7 +45,8 @@ let dataDir: string
 
 async function runPage(page: string, shell: GuideShell): Promise<void> {
   for (const block of (await guideBlocks(`docs/guides/${page}.md`)).filter(isRun))
-    ran.push({ page, block, result: await shell.run(block.script) })
+    if (!(page in onlySection) || block.section === onlySection[page])
+      ran.push({ page, block, result: await shell.run(block.script) })
 }
 
 beforeAll(async () => {
@@ -64,18 +54,15 @@ beforeAll(async () => {
   dataDir = join(mesh.folder, 'local1')
   await mkdir(dataDir, { mode: 0o700 })
   await cp(join(mesh.folder, 'key', 'keyring'), join(dataDir, 'keyring'))
-  for (const name of ['users', 'orders']) {
-    await mkdir(join(mesh.folder, name))
-    await writeFile(join(mesh.folder, name, `${name}.csv`), 'id,name\n1,Ada\n2,Grace\n')
-  }
-  await runPage(
-    'configuration',
-    await GuideShell.create({
-      folder: mesh.folder,
-      dataDir,
-      replacements: [['--seed 10.0.0.1:7400', '--listen 127.0.0.1:0 --http-listen 127.0.0.1:0']],
-    }),
+  await mkdir(join(mesh.folder, 'users'))
+  await writeFile(join(mesh.folder, 'users', 'users.csv'), 'id,name\n1,Ada\n2,Grace\n')
+  const alone = await GuideShell.create({ folder: mesh.folder, dataDir })
+  const started = await alone.run(
+    `rdb db:register users_prod ./users
+    rdb start --background --name local1 --listen 127.0.0.1:0 --http-listen 127.0.0.1:0`,
   )
+  if (started.code !== 0) throw new Error(`local1 did not start: ${started.stderr}`)
+  await runPage('administrator', alone)
   // The load of this machine is nothing to show.
   await callControlOnce(
     { dataDir },
@@ -95,19 +82,14 @@ beforeAll(async () => {
       ({ state, latency }) => state === 'alive' && latency !== null,
     ),
   )
-  const newKey = `"$(rdb keys:list --json | '${process.execPath}' -p 'JSON.parse(fs.readFileSync(0)).find((key) => !key.inUse).fingerprint')"`
   const shell = await GuideShell.create({
     folder: mesh.folder,
     dataDir,
-    replacements: [
-      ['http://127.0.0.1:7480', status.http ?? ''],
-      ['<fingerprint>', newKey],
-      ['<old fingerprint>', newKey],
-    ],
+    replacements: [['http://127.0.0.1:7480', status.http ?? '']],
   })
-  // They only look, but for the last, which changes nothing that the others see.
+  // These pages change nothing that the others see.
   await Promise.all(
-    pages.filter((name) => name !== 'configuration').map((page) => runPage(page, shell)),
+    pages.filter((name) => name !== 'administrator').map((page) => runPage(page, shell)),
   )
 })
 
@@ -135,7 +117,7 @@ describe.each(pages)('docs/guides/%s.md', (page) => {
   it('what it shows comes out', () => {
     for (const { block, result } of own())
       expect(
-        [block.script, missingLines((block.shown ?? '').replaceAll(illustrated, ''), result)],
+        [block.script, missingLines(block.shown ?? '', result)],
         `${result.stdout}${result.stderr}`,
       ).toEqual([block.script, []])
   })

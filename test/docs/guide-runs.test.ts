@@ -20,34 +20,27 @@ const pages = [
 
 const runBy: Readonly<Record<string, string>> = {
   'docs/guides/across-databases.md': 'guide-across-databases',
+  'docs/guides/access.md': 'guide-administrator',
   'docs/guides/administrator.md': 'guide-administrator',
   'docs/guides/caching.md': 'guide-caching',
-  'docs/guides/configuration.md': 'guide-operations',
   'docs/guides/connect.md': 'guide-connect',
   'docs/guides/coordination.md': 'guide-coordination',
   'docs/guides/copies.md': 'guide-copies',
   'docs/guides/data-files.md': 'guide-data-files',
   'docs/guides/hosts.md': 'guide-hosts',
   'docs/guides/http-api.md': 'guide-operations',
-  'docs/guides/key-rotation.md': 'guide-operations',
-  'docs/guides/latency.md': 'guide-operations',
-  'docs/guides/membership.md': 'guide-commands',
   'docs/guides/library.md': 'guide-messages',
   'docs/guides/monitoring.md': 'guide-operations',
   'docs/guides/postgresql.md': 'guide-postgresql',
   'docs/guides/routing.md': 'guide-routing',
   'docs/guides/sql.md': 'guide-operations',
-  'docs/guides/tables.md': 'guide-operations',
   'docs/guides/takeover.md': 'guide-takeover',
-  'docs/guides/tracing.md': 'guide-operations',
   'docs/guides/transactions.md': 'guide-transactions',
   'docs/guides/user.md': 'guide-user',
 }
 
 /** Pages whose blocks do not run, and why. */
 const notRun: Readonly<Record<string, string>> = {
-  'docs/guides/partitions.md':
-    'the network would have to be cut; its one command is run by membership.md, and cuts by test/integration/node/partition.test.ts',
   'docs/deploy/README.md':
     'they need root and a service manager; deploy.test.ts holds what they install to the code',
 }

@@ -31,7 +31,7 @@ export function configureAllow(command: Command, context: CliContext): void {
 export function configureDeny(command: Command, context: CliContext): void {
   changeCommand(command, context, {
     list: 'deny',
-    notes: `The local node closes its connections to the peer and ignores it from then on, also after a restart. Other nodes are not affected: run the command on each of them, or rotate the cluster keys as docs/guides/key-rotation.md describes.`,
+    notes: `The local node closes its connections to the peer and ignores it from then on, also after a restart. Other nodes are not affected: run the command on each of them, or rotate the cluster keys as docs/guides/administrator.md describes.`,
   })
 }
 
