@@ -1,8 +1,7 @@
 /**
  * Transactions across two databases of one PostgreSQL server and a DuckDB database, from a node
- * without data. Runs the commands of docs/guides/across-databases.md as well.
+ * without data. Runs "Across databases" of docs/guides/transactions.md as well.
  */
-import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { connect } from '../../src/client/connect.ts'
@@ -12,6 +11,7 @@ import type { Client, Transaction } from '../../src/client/types.ts'
 import { writeName } from '../../src/queries/two-phase/core/prepared-names.ts'
 import type { TransactionsView } from '../../src/queries/two-phase/views.ts'
 import { collect } from '../support/collect.ts'
+import { guideBlocks } from '../support/processes/guide-shell.ts'
 import { type NodeProcess, TestMesh, until } from '../support/processes/nodes.ts'
 import { postgresBin, TestServer } from '../support/processes/postgres.ts'
 import { prepareFile } from '../integration/engines/duckdb/fixtures.ts'
@@ -85,11 +85,9 @@ describe.skipIf(postgresBin === null)('transactions across databases', () => {
   })
 
   it('runs the commands of the guide, and a transaction in the shell', async () => {
-    const guide = await readFile(
-      new URL('../../docs/guides/across-databases.md', import.meta.url),
-      'utf8',
-    )
-    for (const [, line = ''] of guide.matchAll(/^```sh\nrdb (.*)\n```$/gm)) {
+    for (const { section, script } of await guideBlocks('docs/guides/transactions.md')) {
+      if (section !== 'Across databases') continue
+      const line = script.slice('rdb '.length)
       const args = [...line.matchAll(/"([^"]*)"|(\S+)/g)].map(
         ([, quoted, plain]) => quoted ?? plain ?? '',
       )

@@ -1,8 +1,9 @@
-/** Runs docs/guides/caching.md: a node as its first command starts it, then the others at it. */
+/** Runs "Cache results" of docs/guides/routing.md, at a node as its first command starts it. */
 import { appendFile, mkdir, readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { guideBlocks } from '../support/processes/guide-shell.ts'
 import {
   type CommandResult,
   type NodeProcess,
@@ -11,16 +12,16 @@ import {
 } from '../support/processes/nodes.ts'
 
 const guide = await readFile(
-  join(fileURLToPath(new URL('../..', import.meta.url)), 'docs/guides/caching.md'),
+  join(fileURLToPath(new URL('../..', import.meta.url)), 'docs/guides/routing.md'),
   'utf8',
 )
 const split = (line: string): string[] =>
   [...line.matchAll(/"([^"]*)"|(\S+)/g)].map(([, quoted, plain]) => quoted ?? plain ?? '').slice(1)
-const [start = '', ...commands] = [...guide.matchAll(/^```sh\n(.*?)^```$/gms)].flatMap(
-  ([, text = '']) => text.trimEnd().split('\n'),
-)
+const [start = '', ...commands] = (await guideBlocks('docs/guides/routing.md'))
+  .filter(({ section }) => section === 'Cache results')
+  .flatMap(({ script }) => script.trimEnd().split('\n'))
 
-describe('docs/guides/caching.md', () => {
+describe('caching in docs/guides/routing.md', () => {
   let mesh: TestMesh
   let node: NodeProcess
   let file: string

@@ -1,21 +1,18 @@
 /**
  * Runs docs/guides/postgresql.md: a node as its first command starts it, beside a real server, then
- * every other `sh` line at it.
+ * every other `sh` line at it, and those of docs/guides/consistency.md.
  */
-import { readFile, writeFile } from 'node:fs/promises'
+import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { fileURLToPath } from 'node:url'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { guideBlocks } from '../support/processes/guide-shell.ts'
 import { postgresBin, TestServer } from '../support/processes/postgres.ts'
 import { type CommandResult, type NodeProcess, TestMesh } from '../support/processes/nodes.ts'
 
-const guide = await readFile(
-  join(fileURLToPath(new URL('../..', import.meta.url)), 'docs/guides/postgresql.md'),
-  'utf8',
-)
-const lines = [...guide.matchAll(/^```sh\n(.*?)^```$/gms)].flatMap(([, text = '']) =>
-  text.trimEnd().split('\n'),
-)
+const lines = [
+  ...(await guideBlocks('docs/guides/postgresql.md')),
+  ...(await guideBlocks('docs/guides/consistency.md')),
+].flatMap(({ script }) => script.trimEnd().split('\n'))
 const [start = '', ...commands] = lines
 
 describe.skipIf(postgresBin === null)('docs/guides/postgresql.md', () => {

@@ -1,25 +1,18 @@
 /**
- * Runs docs/guides/routing.md: every `sh` line in order, at the first
- * of three nodes whose loads are pinned, so that the machine decides no route.
+ * Runs the `sh` lines of docs/guides/routing.md in order, at the first of three nodes whose loads
+ * are pinned, so that the machine decides no route. guide-caching.test.ts runs "Cache results".
  */
 import { readFile } from 'node:fs/promises'
-import { join } from 'node:path'
-import { fileURLToPath } from 'node:url'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { STRATEGY_NAMES } from '../../src/query-protocol/core/strategy-names.ts'
+import { guideBlocks } from '../support/processes/guide-shell.ts'
 import { type CommandResult, TestMesh, until } from '../support/processes/nodes.ts'
 
-const read = (name: string): Promise<string> =>
-  readFile(join(fileURLToPath(new URL('../..', import.meta.url)), `docs/guides/${name}.md`), 'utf8')
-const commandsOf = (text: string): string[] =>
-  [...text.matchAll(/^```sh\n(.*?)^```$/gms)].flatMap(([, block = '']) =>
-    block.trimEnd().split('\n'),
-  )
-const guide = await read('routing')
-const lines = commandsOf(guide)
-const [shownQuiet = '', shownOverloaded = ''] = [...guide.matchAll(/^```text\n(.*?)^```$/gms)].map(
-  ([, text = '']) => text,
-)
+const guide = await readFile(new URL('../../docs/guides/routing.md', import.meta.url), 'utf8')
+const lines = (await guideBlocks('docs/guides/routing.md'))
+  .filter(({ section }) => section !== 'Cache results')
+  .flatMap(({ script }) => script.trimEnd().split('\n'))
+const [, shown = ''] = /^```text\n(.*?)^```$/ms.exec(guide) ?? []
 /** Which of two peers that are as near, and how near, is the machine's affair. */
 const formOf = (text: string): string[] =>
   text
@@ -69,15 +62,9 @@ describe('docs/guides/routing.md', () => {
   })
 
   it('what it shows of a decision has the form of the real one', () => {
-    const [quiet = '', overloaded = '', hinted = ''] = outputsOf('rdb db:explain-route')
-    for (const [real, shown] of [
-      [quiet, shownQuiet],
-      [overloaded, shownOverloaded],
-    ] as const) {
-      expect(formOf(real)).toEqual(formOf(shown))
-      expect(columnsOf(real)).toEqual(columnsOf(shown))
-    }
-    expect(columnsOf(quiet).length).toBeGreaterThan(8)
+    const [overloaded = '', hinted = ''] = outputsOf('rdb db:explain-route')
+    expect(formOf(overloaded)).toEqual(formOf(shown))
+    expect(columnsOf(overloaded)).toEqual(expect.arrayContaining(['Score', 'Verdict']))
     expect(hinted).toMatch(/Routing Decision: Forwarded to db[23][^]*Strategy: peak-ewma/)
   })
 

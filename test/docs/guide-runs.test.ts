@@ -19,11 +19,10 @@ const pages = [
 ]
 
 const runBy: Readonly<Record<string, string>> = {
-  'docs/guides/across-databases.md': 'guide-across-databases',
   'docs/guides/access.md': 'guide-administrator',
   'docs/guides/administrator.md': 'guide-administrator',
-  'docs/guides/caching.md': 'guide-caching',
   'docs/guides/connect.md': 'guide-connect',
+  'docs/guides/consistency.md': 'guide-postgresql',
   'docs/guides/coordination.md': 'guide-coordination',
   'docs/guides/copies.md': 'guide-copies',
   'docs/guides/data-files.md': 'guide-data-files',

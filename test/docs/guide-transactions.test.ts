@@ -1,6 +1,6 @@
 /**
- * Runs docs/guides/transactions.md: every `sh` line in order, at a node whose peer has the
- * database; and what its programs do.
+ * Runs the `sh` lines of docs/guides/transactions.md in order, at a node whose peer has the
+ * database, and a program. guide-across-databases.test.ts runs "Across databases".
  */
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -9,6 +9,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { connect } from '../../src/client/connect.ts'
 import { ERRORS } from '../../src/base/errors.ts'
 import { collect } from '../support/collect.ts'
+import { guideBlocks } from '../support/processes/guide-shell.ts'
 import { type CommandResult, type NodeProcess, TestMesh } from '../support/processes/nodes.ts'
 import { prepareFile } from '../integration/engines/duckdb/fixtures.ts'
 
@@ -16,9 +17,9 @@ const guide = await readFile(
   join(fileURLToPath(new URL('../..', import.meta.url)), 'docs/guides/transactions.md'),
   'utf8',
 )
-const lines = [...guide.matchAll(/^```sh\n(.*?)^```$/gms)].flatMap(([, block = '']) =>
-  block.trimEnd().split('\n'),
-)
+const lines = (await guideBlocks('docs/guides/transactions.md'))
+  .filter(({ section }) => section !== 'Across databases')
+  .flatMap(({ script }) => script.trimEnd().split('\n'))
 const [shown = ''] = [...guide.matchAll(/^```text\n(.*?)^```$/gms)].map(([, text = '']) => text)
 
 const results: Array<CommandResult & { readonly line: string }> = []
@@ -74,7 +75,7 @@ describe('docs/guides/transactions.md', () => {
     expect(codes.filter((code) => !Object.hasOwn(ERRORS, code))).toEqual([])
   })
 
-  it('its program moves money, or nothing', async () => {
+  it('a program moves money, or nothing', async () => {
     const connection = await connect({ dataDir: entry.dataDir })
     const move = (amount: number): Promise<void> =>
       connection.transaction('bank', async (tx) => {
