@@ -72,6 +72,7 @@ const long = [
   // The same programs as in test/released.
   'test/docs/examples.test.ts',
   'test/docs/generated-pages.test.ts',
+  'test/docs/readme-commands.test.ts',
   'test/integration/cli/completion-hostile.test.ts',
   'test/integration/cli/lost-node.test.ts',
   'test/integration/cli/terminal.test.ts',

@@ -103,7 +103,7 @@ export const ERRORS = {
   ),
   ERR_NO_NODE: unsettled(
     'No node responds at the address or data folder, or the node ended before the first rows of a query. details.started tells whether the query had started, if that is known.',
-    'Start a node with rdb start, restart the last one with rdb db:measure:restart, or point --data-dir at a running one.',
+    'Start a node with rdb start, restart the last one with rdb restart, or point --data-dir at a running one.',
   ),
   ERR_SEVERAL_NODES: misuse(
     'Several nodes run for this user, and the command or program names none of them.',

@@ -3,7 +3,7 @@
  * program, against the built `dist`. What is changed in them:
  *
  * - `npm` commands are not run, their scripts only have to exist. `npm run package` installs `rdb`.
- * - `psql` gets the free port that the node has taken, and is left out where it is not installed.
+ * - Seeds and `psql` get the ports that the node has taken. `psql` is left out where it is missing.
  * - Each command waits until the nodes know each other's copies, round trips may be long, and a
  *   query that should move is repeated, as the README says for a busy machine.
  */
@@ -88,8 +88,16 @@ async function shellUntil(command: string, expected: RegExp): Promise<CommandRes
 }
 
 async function runLine(line: string): Promise<CommandResult> {
-  if (line.includes('--verbose')) return await shellUntil(line, /Forwarded to two\n/)
-  if (line === 'rdb db:nodes') return await shellUntil(line, /two.*remote.*Healthy/)
+  if (line.includes('--verbose')) return await shellUntil(line, /Forwarded to two\n[^]*TLS/)
+  if (line === 'rdb db:nodes sales') return await shellUntil(line, /two.*remote.*Healthy/)
+  if (line.includes('<process>')) {
+    const [, pid = 'none'] = /process (\d+)/i.exec(ran('start').at(-1)?.stdout ?? '') ?? []
+    return await shell(line.replace('<process>', pid))
+  }
+  if (line.includes('--seed')) {
+    const [, port = 'none'] = /\/tcp\/(\d+)/.exec((await shell('rdb status')).stdout) ?? []
+    return await shell(line.replace('7400', port))
+  }
   if (!line.startsWith('psql ')) return await shell(line)
   const [node] = await runningNodes()
   const port = node?.runtime.postgres?.split(':')[1]
@@ -110,9 +118,9 @@ beforeAll(async () => {
     const result = await runLine(line)
     if (result.code !== 0) throw new Error(`"${line}" ended with ${result.code}: ${result.stderr}`)
     results.push({ line, result })
-    if (line.startsWith('rdb start ')) await untilCopiesAreReady()
+    if (/^rdb (?:start|db:follow) /.test(line)) await untilCopiesAreReady()
   }
-})
+}, 240_000)
 
 afterAll(async () => {
   for (const { dataDir } of await runningNodes()) await shell(`rdb stop --data-dir '${dataDir}'`)
@@ -140,8 +148,16 @@ describe('README.md', () => {
     expect(first.stdout.trimEnd().split('\n')).toEqual(rows)
     expect(first.stderr).toBe('')
     expect(second.stdout.trimEnd().split('\n')).toEqual(rows)
-    expect(blocks('text')).toHaveLength(1)
-    expect(second.stderr).toContain(blocks('text')[0])
+    expect(blocks('text')).toHaveLength(2)
+    for (const line of blocks('text')[1]?.split('\n') ?? []) expect(second.stderr).toContain(line)
+  })
+
+  it('the log shows the join', () => {
+    expect(ran('logs')[0]?.stdout).toContain(blocks('text')[0])
+  })
+
+  it('the rows from before and after the kill are there', () => {
+    expect(ran('db:query').at(-1)?.stdout).toBe('{"name":"milk"}\n{"name":"tea"}\n')
   })
 
   it.skipIf(!hasPsql)('psql gets the same sums', () => {

@@ -294,7 +294,7 @@ function exceptionAt(
           ...at,
           kind: state.kind,
           reason: 'applies the rest at its next start',
-          nextStep: 'Restart the node when it suits you: rdb db:measure:restart',
+          nextStep: 'Restart the node when it suits you: rdb restart',
         },
       ]
     : [{ ...at, ...state }]

@@ -149,7 +149,7 @@ describe('rdb', () => {
       code: 3,
       stdout: '',
       stderr:
-        'error: no node runs on /srv/.reedbase (ERR_NO_NODE)\nnext: Start a node with rdb start, restart the last one with rdb db:measure:restart, or point --data-dir at a running one.\n',
+        'error: no node runs on /srv/.reedbase (ERR_NO_NODE)\nnext: Start a node with rdb start, restart the last one with rdb restart, or point --data-dir at a running one.\n',
     })
   })
 

@@ -198,7 +198,7 @@ function nodeFinding(
   dataDir: string,
   { isLocked, runtime, isAnswering, lastStart }: Omit<FolderState, 'findings'>,
 ): Finding {
-  const command = lastStart === null ? 'rdb start' : 'rdb db:measure:restart'
+  const command = lastStart === null ? 'rdb start' : 'rdb restart'
   const restart = `${command} --data-dir ${shellWord(dataDir)}`
   if (isAnswering && runtime !== null)
     return ok('node', `${runtime.name} is running as process ${runtime.pid}`)

@@ -567,7 +567,7 @@ describe('rdb doctor', () => {
       }).run('doctor', '--data-dir', dataDir)
       expect(code).toBe(0)
       expect(stdout).toMatch(/ok +ports +any free port of 127\.0\.0\.2\n/)
-      expect(stdout).toContain(`→ rdb db:measure:restart --data-dir ${dataDir}\n`)
+      expect(stdout).toContain(`→ rdb restart --data-dir ${dataDir}\n`)
       expect(stdout).toContain('the options of the last start are valid')
     })
 

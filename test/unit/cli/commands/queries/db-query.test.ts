@@ -546,7 +546,7 @@ describe('db:query failures', () => {
     expect(await lost({})).toMatchObject({
       code: 3,
       stderr:
-        'error: no node runs here (ERR_NO_NODE)\nnext: Start a node with rdb start, restart the last one with rdb db:measure:restart, or point --data-dir or --node at a running one.\n',
+        'error: no node runs here (ERR_NO_NODE)\nnext: Start a node with rdb start, restart the last one with rdb restart, or point --data-dir or --node at a running one.\n',
     })
     expect((await lost({ nextStep: 'Wake it.' })).stderr).toContain('next: Wake it.\n')
   })

@@ -14,7 +14,7 @@ export interface Step {
 }
 
 /** Folder of the reference data, next to the repository or next to a clone of it. */
-export const TRANSCRIPTS = join(import.meta.dirname, '../../../../../../shared/consensus/raft')
+export const TRANSCRIPTS = join(import.meta.dirname, '../../../../../../../shared/consensus/raft')
 
 export function filesOf(folder: string): string[] {
   return readdirSync(join(TRANSCRIPTS, folder)).sort()
