@@ -21,7 +21,10 @@ const page = await readFile(
 )
 const guide = page.slice(page.indexOf('\n## Join nodes'), page.indexOf('\n## Partitions'))
 const blocks = [...guide.matchAll(/^```(sh|text)\n(.*?)^```$/gms)].map(
-  ([, kind = '', text = '']) => ({ kind, lines: text.replaceAll(/ +#.*/g, '').trimEnd().split('\n') }),
+  ([, kind = '', text = '']) => ({
+    kind,
+    lines: text.replaceAll(/ +#.*/g, '').trimEnd().split('\n'),
+  }),
 )
 const isStream = (line: string): boolean => line.includes('--watch') || line.includes('monitor')
 

@@ -7,7 +7,9 @@ import { freePort } from '../support/processes/free-port.ts'
 import { guideBlocks, GuideShell, missingLines } from '../support/processes/guide-shell.ts'
 
 const page = 'docs/guides/data-files.md'
-const blocks = (await guideBlocks(page)).filter(({ section }) => section === 'Warnings and settings')
+const blocks = (await guideBlocks(page)).filter(
+  ({ section }) => section === 'Warnings and settings',
+)
 
 it(`the commands of ${page} show a warning, and settle it`, async () => {
   const folder = await mkdtemp(join(tmpdir(), 'reedbase-data-files-'))

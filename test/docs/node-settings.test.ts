@@ -112,9 +112,7 @@ describe('the exports of the package', () => {
       'typed',
     ])
     const pages = (
-      await Promise.all(
-        ['docs/guides/library.md', 'docs/guides/user.md', 'README.md'].map(textOf),
-      )
+      await Promise.all(['docs/guides/library.md', 'docs/guides/user.md', 'README.md'].map(textOf))
     ).join('')
     expect(
       values.filter((name) => name !== 'ERRORS' && !new RegExp(`\\b${name}\\b`).test(pages)),
