@@ -1231,6 +1231,9 @@ components:
         candidates: { type: array, items: { $ref: '#/components/schemas/Candidate' } }
         decisionUs: { type: number }
         price: { $ref: '#/components/schemas/RoutePrice' }
+        transport:
+          enum: [tls, libp2p]
+          description: The stream on which a forwarded query left the node. Only with `explain`.
     RoutePrice:
       type: object
       description: Present if prices took part in the decision.

@@ -21,6 +21,8 @@ export const COMMAND_LINE_QUERY_PROTOCOL = '/reedbase/query/1.0/command-line'
 /** Returning the iterator of `batches` cancels the query down to the engine. */
 export interface QueryResponse extends EngineResult {
   readonly route: RouteReport | null
+  /** The stream on which a peer has answered a request with `explain`. */
+  readonly transport?: RouteReport['transport']
   /** Codec of the compressed batches. Absent or null if none is compressed. */
   readonly compression?: Codec | null
   /** True for a write that may have committed. Only the node's own queries have it. */

@@ -41,7 +41,7 @@ describe('docs/guides/takeover.md', { timeout: 180_000 }, () => {
   it('refuses the settings without voters, hands over at a stop, and takes over by force', async () => {
     expect((await rdb(create)).stderr).toMatch(/failover=auto is refused for sales.*3 voters/s)
     await succeed('rdb coordination:init')
-    expect(await rdb(create)).toMatchObject({ code: 0 })
+    expect((await rdb(create)).stdout).toContain('one serves sales (primary, duckdb')
     await succeed(follow)
     await query('one', 'CREATE OR REPLACE TABLE t AS SELECT 4711 AS n')
     for (const line of others.filter((other) => other !== force)) await succeed(line)

@@ -42,6 +42,12 @@ export const commandGroups: Readonly<Record<string, readonly CommandEntry[]>> = 
       load: async () => (await import('./node/status.ts')).configureStatus,
     },
     {
+      name: 'logs',
+      summary: 'print the log of the local node, also after it has ended',
+      isEveryday: true,
+      load: async () => (await import('./node/logs.ts')).configureLogs,
+    },
+    {
       name: 'doctor',
       summary: 'find problems and show how to fix them',
       isEveryday: true,
@@ -72,6 +78,7 @@ export const commandGroups: Readonly<Record<string, readonly CommandEntry[]>> = 
     {
       name: 'drill',
       summary: 'simulate load on the local node',
+      isEveryday: true,
       load: async () => (await import('./node/drill.ts')).configureDrill,
     },
     {
@@ -156,6 +163,7 @@ export const commandGroups: Readonly<Record<string, readonly CommandEntry[]>> = 
     {
       name: 'db:nodes',
       summary: 'show the nodes that serve a database, with their load and latency',
+      isEveryday: true,
       load: async () => (await import('./databases/nodes.ts')).configureNodes,
     },
     {

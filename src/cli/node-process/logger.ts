@@ -2,6 +2,7 @@
 import { pino } from 'pino'
 import type { NodeOptions } from '../../node/config/options.ts'
 import type { Log } from '../../base/log.ts'
+import { entryText } from '../logs/log-text.ts'
 import { escapeControls } from '../output/terminal-text.ts'
 
 export interface LoggerOptions {
@@ -12,6 +13,8 @@ export interface LoggerOptions {
   readonly color: boolean
   /** File descriptor to write to. Defaults to stdout. */
   readonly fd?: number
+  /** Also gets each line, always as JSON. */
+  readonly copy?: { add(line: string): void } | null
 }
 
 /** Limit of the buffer for lines that cannot be written, for example on a full disk. */
@@ -23,6 +26,7 @@ export async function createLogger({
   isTerminal,
   color,
   fd = 1,
+  copy = null,
 }: LoggerOptions): Promise<Log> {
   const settings = {
     level,
@@ -35,13 +39,21 @@ export async function createLogger({
   destination.on('error', () => {
     // A failing log must not stop the node, and there is nowhere else to report the failure.
   })
-  if (format !== 'pretty' && !(format === 'auto' && isTerminal)) {
+  const isPretty = format === 'pretty' || (format === 'auto' && isTerminal)
+  const prettify = isPretty ? await createPrettifier({ level, color }) : null
+  const write = (line: string): void => {
     // JSON leaves some control characters as they are. Their escapes mean the same in JSON.
-    const write = (line: string): boolean => destination.write(escapeControls(line))
-    // The type leaves out pino's index signature, which a promise cannot carry.
-    const log: Log = pino(settings, { write })
-    return log
+    const json = escapeControls(line)
+    destination.write(prettify?.(line) ?? json)
+    copy?.add(json)
   }
+  // The type leaves out pino's index signature, which a promise cannot carry.
+  const log: Log = pino(settings, { write })
+  return log
+}
+
+/** pino-pretty's own stream is not used: it would close for good after a failed write. */
+async function createPrettifier({ level, color }: Pick<LoggerOptions, 'level' | 'color'>): Promise<(line: string) => string> {
   const { prettyFactory } = await import('pino-pretty')
   const prettify = prettyFactory({
     colorize: color,
@@ -49,14 +61,9 @@ export async function createLogger({
     ignore: 'pid,hostname',
     // Show only the message, except at level debug, where the fields help to find a fault.
     hideObject: level !== 'debug',
-    messageFormat: (fields, key) =>
-      `${String(fields[key])}${typeof fields['nextStep'] === 'string' ? ` Next: ${fields['nextStep']}` : ''}`,
+    messageFormat: entryText,
   })
-  // pino-pretty's own stream would close for good after a failed write.
-  const log: Log = pino(settings, {
-    write: (line: string) => destination.write(prettify(JSON.parse(line, escapeField))),
-  })
-  return log
+  return (line) => prettify(JSON.parse(line, escapeField))
 }
 
 /** Escapes each text before the colours of the line are added. */

@@ -6,6 +6,7 @@ import { CONFIG_ENV, OPTION_TABLE } from '../../node/config/table.ts'
 import { maskPasswords } from '../../base/options/values.ts'
 
 export const nodeLogName = 'node.log'
+export const rotatedLogName = 'node.log.1'
 /** Sent over Node's IPC channel to the process that started the node. */
 export const readyMessage = 'ready'
 /** Options with URLs that may hold a token. They are not saved. */
@@ -86,7 +87,7 @@ export function argsOf(
 }
 
 /** The path of node.log in the data folder, if stdout goes there. */
-function logFileOf(dataDir: string): string | null {
+export function logFileOf(dataDir: string): string | null {
   const path = join(dataDir, nodeLogName)
   try {
     const [own, file] = [fstatSync(1), statSync(path)]

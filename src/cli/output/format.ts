@@ -65,11 +65,15 @@ export function formatClock(wallMs: number): string {
 
 /** Formats a time as local date and time to the minute: `2026-07-14 14:03`. */
 export function formatMoment(wallMs: number): string {
+  return `${formatDay(wallMs)} ${formatClock(wallMs).slice(0, 5)}`
+}
+
+/** Local date: `2026-07-14`. */
+export function formatDay(wallMs: number): string {
   const date = new Date(wallMs)
-  const day = [date.getFullYear(), date.getMonth() + 1, date.getDate()]
+  return [date.getFullYear(), date.getMonth() + 1, date.getDate()]
     .map((value) => String(value).padStart(2, '0'))
     .join('-')
-  return `${day} ${formatClock(wallMs).slice(0, 5)}`
 }
 
 /** `10.0.0.1:7400` for a TCP multiaddr. Other forms are returned unchanged. */

@@ -45,7 +45,7 @@ export function nodesTable(
       { title: 'Memory', align: 'right', priority: 5 },
       { title: 'In flight', align: 'right', priority: 1 },
       { title: 'Latency', align: 'right', priority: 7 },
-      ...(hasLags ? [{ title: 'Lag', align: 'right', priority: 2 } as const] : []),
+      ...(hasLags ? [{ title: 'Lag', align: 'right', priority: 8 } as const] : []),
       { title: 'Last check', priority: 4 },
     ],
     rows,

@@ -1,6 +1,7 @@
 /** Describes where a query ran and why. */
 import type { CandidateExplanation } from '../../query-protocol/core/route-explanation.ts'
 import { candidatePriceText, routePriceText } from '../../query-protocol/core/price-text.ts'
+import { QUERY_PROTOCOL } from '../../query-protocol/types.ts'
 import type { QueryTrailer, RouteReport } from '../../query-protocol/wire/types.ts'
 import type { NodesView } from '../../databases/views.ts'
 import type { TextOutput } from '../context.ts'
@@ -69,7 +70,7 @@ export function routingDecision(route: RouteReport): string {
     `Routing Decision: ${where}${isOverloaded ? ', although overloaded' : ''}`,
     `Reason: ${route.reason}`,
     ...(decision === 'forward'
-      ? [`Latency: ${latencyMs === null ? 'not measured yet' : formatDuration(latencyMs)}`]
+      ? [`Latency: ${latencyMs === null ? 'not measured yet' : formatDuration(latencyMs)}`, protocolLine(route)]
       : []),
     ...(route.price === undefined ? [] : [`Price: ${routePriceText(route.price)}`]),
     `Strategy: ${route.strategy}, decided in ${formatCount(Math.round(route.decisionUs))}µs`,
@@ -79,6 +80,17 @@ export function routingDecision(route: RouteReport): string {
     ...(candidates.length === 0 ? [] : ['Candidates:', ...candidates.map(candidateLine)]),
   ]
   return `${lines.join('\n')}\n`
+}
+
+const transportTexts = {
+  tls: 'a direct TCP connection (TLS 1.3)',
+  libp2p: 'libp2p (TCP, Noise, yamux)',
+} as const
+
+/** Older nodes do not report the transport. */
+function protocolLine({ transport }: RouteReport): string {
+  const over = transport === undefined ? '' : ` over ${transportTexts[transport]}`
+  return `Protocol: ${QUERY_PROTOCOL}${over}`
 }
 
 function candidateLine(candidate: CandidateExplanation): string {

@@ -59,6 +59,7 @@ export const FOLDER_CONTENTS: Readonly<Record<string, FileClass>> = {
   'node.json.spare': 'recreated',
   'restarting.json': 'recreated',
   'node.log': 'recreated',
+  'node.log.1': 'recreated',
   'node.sock': 'recreated',
   'e*.sock': 'recreated',
   'lock.*': 'recreated',

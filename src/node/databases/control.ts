@@ -3,6 +3,7 @@ import { type Fields, flag, invalid, nullable } from '../../base/control/fields.
 import { method } from '../../base/control/methods.ts'
 import { databaseName } from '../../databases/control.ts'
 import { createDatabase, type CreationDeps } from './create-database.ts'
+import { type NewPrimaryDeps, untilPrimary } from './new-primary.ts'
 import type { DatabaseRouting } from './database-routing.ts'
 import type { Following } from './following.ts'
 import type {
@@ -18,7 +19,7 @@ import { isMapping } from '../../base/json-fields.ts'
 const textCharactersMax = 4_096
 const settingsMax = 16
 
-export interface Deps extends CreationDeps {
+export interface Deps extends CreationDeps, NewPrimaryDeps {
   readonly databaseRouting: DatabaseRouting
   readonly following: Following
   readonly meshSettings: { readonly databases: Pick<MeshDatabases, 'checkOwn' | 'takeOver'> }
@@ -48,9 +49,10 @@ export const registryMethods = {
    */
   'database-register': method(
     { name: databaseName, entry: databaseEntry, save },
-    async function* ({ registry }: Deps, request, signal): AsyncGenerator<RegistryProgress> {
-      await registry.untilVoters(request.name, request.entry)
-      yield { kind: 'done', view: await registry.register(request, signal) }
+    async function* (deps: Deps, request, signal): AsyncGenerator<RegistryProgress> {
+      await deps.registry.untilVoters(request.name, request.entry)
+      const view = await deps.registry.register(request, signal)
+      yield { kind: 'done', view: await untilPrimary(deps, view, signal) }
     },
   ),
   /** Makes an empty DuckDB file and registers it as primary. A null `path`: in the data folder. */
@@ -61,7 +63,8 @@ export const registryMethods = {
       settings: nullable(databaseSettings),
     },
     async function* (deps: Deps, request, signal): AsyncGenerator<RegistryProgress> {
-      yield { kind: 'done', view: await createDatabase(deps, request, signal) }
+      const view = await createDatabase(deps, request, signal)
+      yield { kind: 'done', view: await untilPrimary(deps, view, signal) }
     },
   ),
   /** Streams the progress, which ends with `done`. Completes even when the caller disconnects. */

@@ -500,6 +500,7 @@ export class Placement {
       latencyMs: latencyTo(peerId),
       reason: report.reason + hedged + relayed,
       failedAttempts: [...report.failedAttempts, ...failed],
+      ...(response.transport && { transport: response.transport }),
     }
     if (!this.#mayWriteAt(peerId, request)) return { ...response, route }
     // A write commits before its first row or after its last one.

@@ -293,7 +293,8 @@ export class Transactions {
       const response = await sendTo(this.#deps, target, request, lifetime)
       noteCommit()
       const batches = new PassedBatches(response.batches, { explain })
-      return { ...response, route, batches }
+      const { transport } = response
+      return { ...response, route: route && transport ? { ...route, transport } : route, batches }
     } catch (error) {
       const loss = explain(error)
       if (loss instanceof MeshError && loss.code === 'ERR_QUERY_AMBIGUOUS') noteCommit()

@@ -76,6 +76,11 @@ export class ClientConnection implements QueryConnection {
     return this.#closed
   }
 
+  get transport(): QueryConnection['transport'] {
+    if (this.#stream?.remote.kind !== 'peer') return undefined
+    return this.#stream.isAlone ? 'tls' : 'libp2p'
+  }
+
   get inFlight(): number {
     return this.#queries.size + this.#waiting.size
   }

@@ -31,6 +31,7 @@ export interface QueryChannel {
 export interface QueryConnection extends QueryChannel {
   /** Whether the server reports a write as stopped only if nothing was kept. */
   readonly reportsOutcomes: boolean
+  readonly transport: QueryResponse['transport']
   /** Whether the transport has taken the request. If not, the server cannot have seen it. */
   isSent(query: ClientQuery): boolean
 }
@@ -180,6 +181,7 @@ export class ClientQuery {
       header: wire.header,
       warnings: wire.warnings === undefined ? undefined : decodeWarnings(wire.warnings),
       route,
+      transport: this.request.explain ? this.connection?.transport : undefined,
       batches: isReceived ? this.#receiver.receive(iterator, codec) : iterator,
       compression: isReceived ? null : codec,
       trailer: () => (this.#exhausted ? this.#trailer : null),

@@ -63,6 +63,7 @@ export function writeRoute(writer: ProtobufWriter, route: Route): void {
     writer.double(2, route.price.expectedSaving)
     writer.end(price)
   }
+  if (route.transport !== undefined) writer.string(11, route.transport)
   writer.end(nested)
 }
 

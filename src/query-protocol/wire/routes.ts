@@ -37,6 +37,7 @@ export function encodeRoute({ decision, executedBy, latencyMs, ...route }: Route
     strategy: route.strategy,
     decisionUs: route.decisionUs,
     ...(route.price && { price: route.price }),
+    ...(route.transport && { transport: route.transport }),
     decision: decisions.indexOf(decision),
     executedByPeerId: executedBy.peerId,
     executedByName: executedBy.name,
@@ -72,7 +73,7 @@ export function encodeRoute({ decision, executedBy, latencyMs, ...route }: Route
 
 /** Null if the decision or a verdict is unknown. */
 export function decodeRoute(wire: Route): RouteReport | null {
-  const { executedByPeerId, executedByName, latencyMs = null, ...route } = wire
+  const { executedByPeerId, executedByName, latencyMs = null, transport, ...route } = wire
   const decision = decisions[wire.decision]
   if (decision === undefined) return null
   const candidates: CandidateExplanation[] = []
@@ -94,6 +95,7 @@ export function decodeRoute(wire: Route): RouteReport | null {
   }
   return {
     ...route,
+    ...((transport === 'tls' || transport === 'libp2p') && { transport }),
     decision,
     executedBy: { peerId: executedByPeerId, name: cleanShownName(executedByName) },
     latencyMs,

@@ -88,6 +88,11 @@ export interface RouteReport {
   readonly decisionUs: number
   /** Present if prices took part in choosing the node that ran the query. */
   readonly price?: RoutePrice
+  /**
+   * The stream on which a forwarded query left the entry node: a direct TLS connection, or the
+   * shared libp2p connection. Present only with `explain`.
+   */
+  readonly transport?: 'tls' | 'libp2p'
 }
 
 export interface QueryTrailer {

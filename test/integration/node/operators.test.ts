@@ -170,7 +170,7 @@ describe('operators', () => {
 
     const status = await one.rdb(['status'])
     expect(status.stdout).toMatch(
-      /\nHealth: .+\nAlerts: .+\nProbes: .+\nSuspicions: .+\nTopology: .+\nGossip: .+\nDatagrams: .+\n$/,
+      /\nHealth: .+\nAlerts: .+\nPeerId: [^]+\nProbes: .+\nSuspicions: .+\nTopology: .+\nGossip: .+\nDatagrams: .+\n$/,
     )
     // Dashboards and alerts depend on these names: a name may be added, but none may change.
     const { counters, localHealth } = await one.json<NodeStatusView>(['status'])
@@ -355,6 +355,10 @@ describe('operators', () => {
     expect((await one.log()).slice(toldBefore)).toMatch(
       /"msg":"db3 failed: .*; suspected by db[12]/,
     )
+    await until('rdb logs to tell it in a short sentence', async () =>
+      / warn {2}db3 failed: [^;\n]+\n/.test((await one.rdb(['logs'])).stdout),
+    )
+    expect((await three.rdb(['logs'])).stdout).toMatch(/ info {2}db1 joined the mesh\n/)
     const monitored = await until('the monitor to tell it too', () =>
       linesOf<MonitorLine>(monitor).find(
         (line) => line.kind === 'event' && line.event.type === 'member-failed',

@@ -416,6 +416,13 @@ describe('db:nodes', () => {
     ],
   }
 
+  it('keeps the lag at 80 columns', async () => {
+    const nodes = view.nodes.map((node) => ({ ...node, lagMs: 1_500 }))
+    const process = new FakeProcess({ terminal: true, control: () => ({ ...view, nodes }) })
+    const { stdout } = await process.run('db:nodes', 'users')
+    expect(stdout).toMatch(/Lag │[^]*1\.5s │[^]*Too narrow for/)
+  })
+
   it('shows the lag of copies if a node reports one', async () => {
     const nodes = view.nodes.map((node, index) => ({ ...node, lagMs: index === 1 ? 1_500 : null }))
     const lines = (
@@ -574,15 +581,15 @@ describe('status', () => {
     expect((await new FakeProcess({ control: () => status }).run('status')).stdout).toBe(
       [
         'Name:       local1, alive',
-        'PeerId:     12D3KooWlocal1',
-        'Process:    42, version 0.1.0, up 1m 5s',
-        'Listens on: /ip4/127.0.0.1/tcp/7400, udp 127.0.0.1:7400',
+        'Members:    3 alive, 1 failed',
         'Databases:  users (primary, duckdb), orders (replica, duckdb, not ready)',
         'Load:       CPU 85%, memory 40%, 1 in flight, overloaded',
-        'Members:    3 alive, 1 failed',
         'Quorum:     yes, 3 of 4 members here, 3 needed',
         'Health:     good (0 of 8)',
         'Alerts:     none',
+        'PeerId:     12D3KooWlocal1',
+        'Process:    42, version 0.1.0, up 1m 5s',
+        'Listens on: /ip4/127.0.0.1/tcp/7400, udp 127.0.0.1:7400',
         'Probes:     1,204 pings, 1,203 acks, 1 lost; 0 indirect pings, 0 of them helped',
         'Suspicions: 0 raised here, 0 refuted, 0 about this node; 0 failures declared here',
         'Topology:   0 changes, 0 members found flapping, 1 partition suspected',

@@ -42,7 +42,7 @@ export function configureStart(command: Command, context: CliContext): void {
   addStartOptions(command)
   addHelpAll(command)
   addHelp(command, {
-    notes: `Without a name, a data folder or a port, the node chooses them so that several can run on one host. With --background its log goes to node.log in the data folder, and rdb stop ends it.\n\nEvery option can also be set by an environment variable (REEDBASE_LISTEN, …) or in a configuration file: that of --config, or reedbase.yaml in the data folder. Flags override variables, which override the file. docs/OPTIONS.md describes them all. The log goes to stdout, and errors that prevent the start go to stderr.`,
+    notes: `Without a name, a data folder or a port, the node chooses them so that several can run on one host. rdb logs prints its log, and rdb stop ends it.\n\nEvery option can also be set by an environment variable (REEDBASE_LISTEN, …) or in a configuration file: that of --config, or reedbase.yaml in the data folder. Flags override variables, which override the file. docs/OPTIONS.md describes them all. The log goes to node.log in the data folder and, without --background, to stdout. Errors that prevent the start go to stderr.`,
     examples: [
       'rdb start ./data',
       'rdb start ./data --background',
@@ -148,9 +148,10 @@ async function start({ flags, defaultName, notes }: StartPlan, context: CliConte
   const [
     { loadNodeConfiguration },
     { createLogger },
+    { LogCopy },
     { collectBuffersEarly },
     { boundHeapGrowth },
-    { readyMessage, startFileOf },
+    { logFileOf, readyMessage, startFileOf },
     { serviceManager },
     { warnUnlessKept },
     { stopWithSupervisor },
@@ -160,6 +161,7 @@ async function start({ flags, defaultName, notes }: StartPlan, context: CliConte
   ] = await Promise.all([
     import('../../../node/config/options.ts'),
     import('../../node-process/logger.ts'),
+    import('../../logs/log-copy.ts'),
     import('../../../base/process/buffer-collection.ts'),
     import('../../../base/process/heap-growth.ts'),
     import('../../node-process/start-file.ts'),
@@ -173,7 +175,9 @@ async function start({ flags, defaultName, notes }: StartPlan, context: CliConte
   const sources = { flags, env, cwd, defaultName }
   const configuration = loadNodeConfiguration(sources)
   const { options } = configuration
+  const copy = logFileOf(options.dataDir) === null ? new LogCopy(options.dataDir) : null
   const log = await createLogger({
+    copy,
     level: options.logLevel,
     format: options.logFormat,
     isTerminal: stdout.isTerminal,
@@ -209,6 +213,7 @@ async function start({ flags, defaultName, notes }: StartPlan, context: CliConte
     const manager = serviceManager(env, log)
     const watched = manager.whileWorking(starting, serviceLimitsMs.start)
     const node = await unlessStuck(watched, signals.first, { log, context })
+    copy?.start(log)
     reloadOnHangUp(node, log, context)
     await manager.ready(`${options.name} serves ${counted(options.databases.length, 'database')}`)
     await context.notifyParent(readyMessage)
@@ -220,9 +225,12 @@ async function start({ flags, defaultName, notes }: StartPlan, context: CliConte
       await manager.stopping()
       await manager.whileWorking(node.stop(signal), options.drainMs + serviceLimitsMs.close)
     }
+    // A restart replaces the process.
+    await copy?.flush()
     await restarter.finish()
     if (signal === null) throw new Exit(0)
   } finally {
+    await copy?.flush()
     signals.release()
   }
 }

@@ -1,4 +1,4 @@
-/** `rdb status`: the local node, its load, its view of the mesh and its counters. */
+/** `rdb status`: the members and databases, then the local node's health, process and counters. */
 import type { Command } from 'commander'
 import { versionText } from '../../../base/core/version-text.ts'
 import type { NodeStatusView } from '../../../node/status-view.ts'
@@ -56,14 +56,7 @@ function nodeFields(status: NodeStatusView, output: TextOutput): Field[] {
   const overload = load.overloaded ? `, ${output.style('yellow', 'overloaded')}` : ''
   return [
     ['Name', `${name}, ${state}${conflict}`],
-    ['PeerId', status.peerId],
-    [
-      'Process',
-      `${status.pid}, version ${versionText(status.version, status.build)}, up ${formatDuration(status.uptimeMs)}`,
-    ],
-    ['Listens on', [...listen.tcpMultiaddrs, `udp ${listen.udp}`].join(', ')],
-    ...(http === null ? [] : [['HTTP', http] as const]),
-    ...(typeof postgres === 'string' ? [['PostgreSQL', postgres] as const] : []),
+    ['Members', members.join(', ')],
     ['Databases', databases.length === 0 ? 'none' : databases.join(', ') + problems.join('')],
     ...status.databases.flatMap(({ handover }) =>
       handover === undefined ? [] : [['Handover', handover] as const],
@@ -72,7 +65,6 @@ function nodeFields(status: NodeStatusView, output: TextOutput): Field[] {
       'Load',
       `CPU ${formatPercent(load.cpuPercent)}, memory ${formatPercent(load.memoryPercent)}, ${load.inFlight} in flight${drillMark(load.drill)}${overload}`,
     ],
-    ['Members', members.join(', ')],
     ...(restart?.outcome === 'running' ? [['Restart', restartProgress(restart)] as const] : []),
     ['Quorum', quorumText(status, output)],
     ['Health', healthText(status, output)],
@@ -86,6 +78,14 @@ function nodeFields(status: NodeStatusView, output: TextOutput): Field[] {
             `${output.style('red', 'suspected')} since ${formatTime(partition.sinceWallMs)} (${partition.partition}): ${partition.away} of ${partition.lost} lost members are away, ${partition.reachable} are here`,
           ] as const,
         ]),
+    ['PeerId', status.peerId],
+    [
+      'Process',
+      `${status.pid}, version ${versionText(status.version, status.build)}, up ${formatDuration(status.uptimeMs)}`,
+    ],
+    ['Listens on', [...listen.tcpMultiaddrs, `udp ${listen.udp}`].join(', ')],
+    ...(http === null ? [] : [['HTTP', http] as const]),
+    ...(typeof postgres === 'string' ? [['PostgreSQL', postgres] as const] : []),
   ]
 }
 

@@ -335,6 +335,7 @@ describe('db:query and the route', () => {
         'Routing Decision: Forwarded to remote1',
         'Reason: Local CPU 85% exceeds threshold 80%',
         'Latency: 45ms',
+        'Protocol: /reedbase/query/1.0',
         'Strategy: nearest, decided in 1,235µs',
         'Failed attempt: remote2: connection refused (ERR_PEER_UNREACHABLE)',
         'Candidates:',
