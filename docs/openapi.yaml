@@ -1926,6 +1926,9 @@ components:
         rows: { type: integer }
         engineMs: { type: [number, 'null'] }
         outcome: { enum: [ok, error, cancelled] }
+        isDeclined:
+          type: boolean
+          description: The error is a refusal to start the query of a peer, which may try elsewhere.
         code: { type: [string, 'null'] }
         traceId: { type: [string, 'null'] }
         client:

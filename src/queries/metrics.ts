@@ -34,7 +34,7 @@ const definitions = {
   outcomes: tallied(
     'database_queries',
     ['database', 'access', 'outcome'],
-    `Finished queries of clients and peers. ${DATABASE_LABEL} access: read, write or unknown. outcome: ok, error or cancelled.`,
+    `Finished queries of clients and peers. ${DATABASE_LABEL} access: read, write or unknown. outcome: ok, error, cancelled or declined (not started, and returned to the peer that sent it).`,
   ),
   rows: tallied('query_rows', ['database'], `Rows returned by queries. ${DATABASE_LABEL}`),
   localities: tallied(
@@ -94,11 +94,12 @@ export class QueryMetrics {
     decisionUs,
     sentBy,
     executedBy,
+    isDeclined,
   }: QueryRecord): void {
     // Queries about the mesh itself do not count as its use.
     if (name === MESH_DATABASE) return
     const database = this.#databases.label(name, outcome === 'ok')
-    this.#outcomes.add(1, database, access, outcome)
+    this.#outcomes.add(1, database, access, isDeclined ? 'declined' : outcome)
     this.#durations.add(database, durationMs / 1000)
     if (rows > 0) this.#rows.add(rows, database)
     if (decisionUs !== null) this.#decisions.observe(decisionUs / 1e6)

@@ -39,7 +39,7 @@ export function summariseRoutes(records: readonly QueryRecord[]): RouteSummary[]
       decision: last.decision,
       target: last.executedBy,
       queries: group.length,
-      failed: group.filter(({ outcome }) => outcome === 'error').length,
+      failed: group.filter(({ outcome, isDeclined }) => outcome === 'error' && !isDeclined).length,
       share: group.length / (ofDatabase.get(last.database) ?? group.length),
       meanMs: durations.reduce((sum, durationMs) => sum + durationMs, 0) / durations.length,
       p99Ms: durations[Math.ceil(durations.length * 0.99) - 1] as number,

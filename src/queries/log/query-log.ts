@@ -13,6 +13,7 @@ import type {
   QueryWatch,
 } from '../../query-protocol/types.ts'
 import type { QueryRequest, RouteReport } from '../../query-protocol/wire/types.ts'
+import { isDeclined } from '../placement/forwarding.ts'
 import { type Caller, callerOf, recordedAttempts, recordedSql } from './recorded-statement.ts'
 import { RelayedQuery } from './relayed-queries.ts'
 import type { QueryDecision, QueryRecord } from './views.ts'
@@ -40,6 +41,8 @@ export interface QueryLogDeps {
 }
 
 export class QueryLog {
+  /** `failed` counts each query once, however many attempts it took, and no declined one. */
+  readonly counters = { failed: 0 }
   readonly #deps: QueryLogDeps
   readonly #records = new Ring<QueryRecord | RelayedQuery>(QUERY_LOG_SIZE)
   /**
@@ -135,6 +138,7 @@ export class QueryLog {
     for (const query of ended) {
       const record = query.record(this.#nextId++)
       if (mode !== 'off') this.#records.push(record)
+      if (record.outcome === 'error' && !record.isDeclined) this.counters.failed++
       onEnd(record, query.request)
     }
   }
@@ -145,6 +149,7 @@ interface QueryEnd {
   readonly code: string | null
   readonly engineMs: number | null
   readonly durationMs: number
+  readonly wasDeclined: boolean
 }
 
 class WatchedQuery implements QueryWatch {
@@ -267,14 +272,15 @@ class WatchedQuery implements QueryWatch {
     if (this.#end !== null) return
     this.handleAsked()
     const durationMs = this.#deps.clock.nowMs() - this.#startedMs
-    this.#end = { outcome, code, engineMs, durationMs }
+    const wasDeclined = outcome === 'error' && isDeclined(this.request, error)
+    this.#end = { outcome, code, engineMs, durationMs, wasDeclined }
     this.#endSpan(outcome, error)
     this.#onEnd(this)
   }
 
   /** Builds the record. The query must have ended. */
   record(id: number): QueryRecord {
-    const { outcome, code, engineMs, durationMs } = this.#end as QueryEnd
+    const { outcome, code, engineMs, durationMs, wasDeclined } = this.#end as QueryEnd
     const { mode, self, nameOf } = this.#deps
     const { database, sql, visited } = this.request
     const [entry] = visited
@@ -311,6 +317,7 @@ class WatchedQuery implements QueryWatch {
       traceId: this.span?.traceId ?? null,
       isSlow: this.#deps.isSlow(database, { waitedMs: durationMs - this.#pausedMs, rows }),
     }
+    if (wasDeclined) return { ...record, ...this.#caller, isDeclined: true }
     return this.#caller === null ? record : { ...record, ...this.#caller }
   }
 

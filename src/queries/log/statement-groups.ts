@@ -6,7 +6,7 @@ import type { QueryRecord, StatementGroupView } from './views.ts'
 export function statementGroups(records: readonly QueryRecord[]): StatementGroupView[] {
   const shapes = new Map<string, Shape>()
   const groups = new Map<string, StatementGroupView>()
-  for (const { sql, durationMs, decision, outcome, sentBy } of records) {
+  for (const { sql, durationMs, decision, outcome, sentBy, isDeclined } of records) {
     const shape = shapes.get(sql) ?? shapeOf(sql)
     shapes.set(sql, shape)
     const group = groups.get(shape.key)
@@ -16,7 +16,7 @@ export function statementGroups(records: readonly QueryRecord[]): StatementGroup
       count: (group?.count ?? 0) + 1,
       fromPeers: (group?.fromPeers ?? 0) + Number(sentBy !== null),
       forwarded: (group?.forwarded ?? 0) + Number(sentBy === null && decision === 'forward'),
-      failed: (group?.failed ?? 0) + Number(outcome === 'error'),
+      failed: (group?.failed ?? 0) + Number(outcome === 'error' && !isDeclined),
       totalMs: (group?.totalMs ?? 0) + durationMs,
       longestMs: Math.max(group?.longestMs ?? 0, durationMs),
     })

@@ -43,6 +43,11 @@ export interface QueryRecord {
   readonly engineMs: number | null
   /** `cancelled`: the caller left before the end. */
   readonly outcome: 'ok' | 'error' | 'cancelled'
+  /**
+   * The error is a refusal to start a peer's query, as during a handover. That peer may try again or
+   * elsewhere, and only its record says whether the query failed.
+   */
+  readonly isDeclined?: true
   /** Error code, or SQLSTATE of a PostgreSQL server; null without an error. */
   readonly code: string | null
   /** 32 hexadecimal digits; null when the query was not traced. */

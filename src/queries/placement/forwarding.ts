@@ -78,6 +78,14 @@ const movesOn: ReadonlySet<string> = new Set([
   'ERR_INTERNAL',
   'ERR_TRANSACTION_UNSUPPORTED',
 ])
+/** Failures among these that an operator must see, even if another peer answers. */
+const faults: ReadonlySet<string> = new Set(['ERR_FORBIDDEN', 'ERR_PROTOCOL', 'ERR_INTERNAL'])
+
+/** Whether this node has refused a peer's query in a way that lets the peer ask another node. */
+export function isDeclined({ visited, transaction }: QueryRequest, error: unknown): boolean {
+  if (visited.length === 0 || transaction !== undefined || !(error instanceof MeshError)) return false
+  return error.details['started'] === 'no' && movesOn.has(error.code) && !faults.has(error.code)
+}
 
 interface Step {
   readonly peerId: string

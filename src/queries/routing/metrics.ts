@@ -41,6 +41,11 @@ export const routingMetrics: Metrics<RoutingSnapshot> = [
     'queriesRefused',
     'Queries that no node could run: refused by the router or by every node that was asked.',
   ),
+  counted(
+    'query_failures',
+    'queryLogFailed',
+    'Routed queries that ended with an error. Attempts that were repeated, and queries declined to a peer, do not count.',
+  ),
   gauge(
     'query_rate',
     'Routing decisions per second, over the last minute or since the start.',

@@ -1,6 +1,7 @@
 /** Tests the dashboard's charts, queries and query box in the system's Chromium. */
 import { readFile } from 'node:fs/promises'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { REASONS } from '../../../src/mesh/membership/core/members/event-reasons.ts'
 import { chromiumPath, DashboardBrowser } from '../../support/browser/dashboard-page.ts'
 
 describe.skipIf(chromiumPath === null)('the activity on the dashboard', () => {
@@ -56,8 +57,21 @@ describe.skipIf(chromiumPath === null)('the activity on the dashboard', () => {
     send('SELECT nothing', { outcome: 'error', code: 'ERR_SQL' })
     await page.getByRole('button', { name: 'Show 1 newer' }).waitFor()
     await page.getByRole('button', { name: 'Resume' }).click()
+    send('INSERT', { outcome: 'error', code: 'ERR_NOT_PRIMARY', isDeclined: true })
+    await page.getByText('declined (ERR_NOT_PRIMARY)').waitFor()
     await page.getByRole('radio', { name: 'Failed' }).check()
     expect(await page.locator('#queries code').allTextContents()).toEqual(['SELECT nothing'])
+  })
+
+  it('hides protocol events until they are asked for', async () => {
+    const { page, server } = await dashboard.open(3)
+    for (const changes of ['', 'rack a → b'])
+      server.send('mesh', server.mesh.event(Date.now(), 'milan-2', 'member-updated', REASONS.updated(changes)))
+    const events = page.locator('#events')
+    await events.getByText('rack a → b').waitFor()
+    expect(await events.textContent()).not.toContain('incarnation')
+    await page.getByRole('button', { name: 'Show 1 protocol event' }).click()
+    expect(await events.textContent()).toContain('incarnation')
   })
 
   it('saves whole results, and keeps statements for the next visit', async () => {

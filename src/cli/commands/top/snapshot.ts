@@ -99,6 +99,7 @@ function toNode({ record, name, local, state, status, latency, load }: MemberVie
 }
 
 const localCounters = ['queriesLocal', 'queriesLocalOverloaded']
+/** Older nodes have only these, which also count attempts that were repeated. */
 const failureCounters = ['queriesRefused', 'queryServerFailed', 'queryServerTimedOut']
 
 /** Returns the rates between two samples, or null if the node restarted in between. */
@@ -114,7 +115,7 @@ function ratesBetween(before: TopSample, after: TopSample): TopRates | null {
     local: rate(...localCounters),
     forwarded: rate('queriesForwarded'),
     forPeers: rate('queriesServedForPeers'),
-    failed: rate(...failureCounters),
+    failed: 'queryLogFailed' in after.status.counters ? rate('queryLogFailed') : rate(...failureCounters),
     datagrams: rate('datagramsSent', 'datagramsReceived'),
     datagramBytes: rate('datagramsSentBytes', 'datagramsReceivedBytes'),
   }

@@ -1,6 +1,7 @@
 import { describe, expect, it } from 'vitest'
 import { MeshError } from '../../../../src/base/errors.ts'
 import { QueryLog, QUERY_LOG_SIZE } from '../../../../src/queries/log/query-log.ts'
+import { statementGroups } from '../../../../src/queries/log/statement-groups.ts'
 import type { QueryHandler } from '../../../../src/query-protocol/types.ts'
 import type { QueryRecord } from '../../../../src/queries/log/views.ts'
 import { VirtualClock } from '../../../support/clock.ts'
@@ -42,6 +43,21 @@ async function readAll(batches: AsyncIterable<unknown>): Promise<void> {
 }
 
 describe('QueryLog', () => {
+  it.each([
+    [0, 'ERR_NOT_PRIMARY', 'no', { visited: ['peer'] }],
+    [1, 'ERR_NOT_PRIMARY', 'no', { visited: [] }],
+    [1, 'ERR_NOT_PRIMARY', 'unknown', { visited: ['peer'] }],
+    [1, 'ERR_NOT_PRIMARY', 'no', { visited: ['peer'], transaction: { id: 'a', step: 'statement' } }],
+    [1, 'ERR_SQL', 'no', { visited: ['peer'] }],
+    [1, 'ERR_FORBIDDEN', 'no', { visited: ['peer'] }],
+  ] as const)('counts %i failures for %s, started: %s, %j', async (failed, code, started, asked) => {
+    const error = new MeshError(code, 'no', { details: { started } })
+    const { handle, ended, log } = logOf(() => Promise.reject(error))
+    await expect(handle(request(asked), context())).rejects.toBe(error)
+    expect(ended).toMatchObject([{ outcome: 'error', code }])
+    expect([log.counters, ...statementGroups(ended)]).toMatchObject([{ failed }, { failed }])
+  })
+
   it('names the token of the client', async () => {
     const { handle, ended } = logOf(answering)
     const rights = { client: 'grafana', databases: 'all', writes: false } as const

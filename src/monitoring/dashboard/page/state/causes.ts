@@ -5,6 +5,7 @@
 import type { LiveMemberView } from '../../../live-views.ts'
 import type { AlertView } from '../../../alerts/views.ts'
 import { alertKey, type DashboardState } from './dashboard-state.ts'
+import { movedWrites } from './moved-writes.ts'
 import { asSentence } from './sentence.ts'
 
 /** The page of the node or database to look at. */
@@ -13,7 +14,7 @@ export interface SubjectPage {
   readonly name: string
 }
 
-/** Databases that a failed node has left in the same trouble. */
+/** Databases that a failed node has left in the same state. */
 export interface Consequence {
   readonly title: string
   readonly databases: readonly string[]
@@ -27,12 +28,12 @@ export interface Cause {
   /** Follows the name of the node or database; empty when `detail` says it all. */
   readonly title: string
   readonly detail: string
-  /** The worst first; absent for other causes than a failed node. */
+  /** Moved writes, then the worst trouble; absent for alerts and restarts. */
   readonly consequences?: readonly Consequence[]
   readonly sinceWallMs: number | null
   readonly isDrill: boolean
-  /** True if an operator ordered it, so nobody needs to act. */
-  readonly isPlanned?: true
+  /** True if an operator ordered it or it is over, so nobody needs to act. */
+  readonly isHarmless?: true
 }
 
 type CauseSource = Pick<DashboardState, 'live' | 'alerts' | 'events'>
@@ -46,10 +47,12 @@ const consequenceTitles = new Map([
 
 /** A partition is noticed after its first members have failed. */
 const partitionNoticeMs = 60_000
+/** A failover stays this long in the list if its node is up. */
+const failoverShownMs = 300_000
 
 /**
  * Returns the mesh's causes first, then failed nodes, other alerts by severity, and last what needs
- * no action: drills and a restart.
+ * no action: drills, recent failovers and a restart.
  */
 export function causesOf({ live, alerts, events }: CauseSource): Cause[] {
   if (live === null) return []
@@ -65,11 +68,21 @@ export function causesOf({ live, alerts, events }: CauseSource): Cause[] {
   const reasonOf = ({ peerId }: LiveMemberView): string =>
     events.find(({ event }) => event.type === 'member-failed' && event.record.peerId === peerId)
       ?.event.reason ?? ''
+  const failovers = events.flatMap(({ event }) =>
+    event.type === 'failover' && event.atWallMs > live.atWallMs - failoverShownMs ? event : [],
+  )
+  // A server may call itself primary although the mesh sends it no writes.
+  const takesWrites = (database: string): boolean =>
+    !firing.some(({ rule, subject }) => rule === 'noPrimary' && subject === database)
+  const movesOf = (nodes: readonly LiveMemberView[]): Consequence[] =>
+    [...movedWrites(nodes, live.members, failovers)]
+      .map(([to, names]) => ({ title: `Writes now go to ${to}`, databases: names.filter(takesWrites) }))
+      .filter(({ databases }) => databases.length > 0)
   return [
-    ...(mesh === null ? [] : [mesh]),
+    ...(mesh === null ? [] : [{ ...mesh, consequences: movesOf(lost) }]),
     ...failed
       .filter(({ name }) => !lostNames.has(name))
-      .map((member) => failureCause(member, { firing, reason: reasonOf(member) })),
+      .map((member) => failureCause(member, { firing, reason: reasonOf(member), moves: movesOf([member]) })),
     ...firing
       .filter(
         (alert) =>
@@ -77,6 +90,12 @@ export function causesOf({ live, alerts, events }: CauseSource): Cause[] {
           !((mesh !== null && isMeshAlert(alert)) || failedNames.has(nodeOf(alert))),
       )
       .map((alert) => alertCause(alert, live.members)),
+    ...live.members.flatMap((member) => {
+      const failover = failovers.find(({ peerId }) => peerId === member.peerId)
+      if (failover === undefined || member.state === 'failed') return []
+      const moves = movesOf([member])
+      return moves.length === 0 ? [] : failoverCause(member, failover.atWallMs, moves)
+    }),
     ...(live.restart === undefined ? [] : [restartCause(live.restart)]),
   ].sort((one, other) => Number(needsNobody(one)) - Number(needsNobody(other)))
 }
@@ -85,8 +104,23 @@ export function countCauses(causes: readonly Cause[]): number {
   return causes.filter((cause) => !needsNobody(cause)).length
 }
 
-function needsNobody({ isDrill, isPlanned }: Cause): boolean {
-  return isDrill || isPlanned === true
+function needsNobody({ isDrill, isHarmless }: Cause): boolean {
+  return isDrill || isHarmless === true
+}
+
+/** The node has returned, or only its database server has failed. */
+function failoverCause({ peerId, name }: LiveMemberView, sinceWallMs: number, consequences: readonly Consequence[]): Cause {
+  return {
+    key: `failover ${peerId}`,
+    weight: 'plain',
+    subjectPage: { page: 'node', name },
+    title: 'was replaced as primary',
+    detail: '',
+    consequences,
+    sinceWallMs,
+    isDrill: false,
+    isHarmless: true,
+  }
 }
 
 function restartCause({
@@ -103,7 +137,7 @@ function restartCause({
     detail: `${restarted} of ${nodes} nodes are back.`,
     sinceWallMs: startedWallMs,
     isDrill: false,
-    isPlanned: true,
+    isHarmless: true,
   }
 }
 
@@ -154,7 +188,7 @@ function meshCause({
 
 function failureCause(
   { peerId, name, stateSinceWallMs }: LiveMemberView,
-  { firing, reason }: { readonly firing: readonly AlertView[]; readonly reason: string },
+  { firing, reason, moves }: { readonly firing: readonly AlertView[]; readonly reason: string; readonly moves: readonly Consequence[] },
 ): Cause {
   const related = firing.filter((alert) => !alert.isDrill && nodeOf(alert) === name)
   const consequences = [...consequenceTitles].map(([rule, title]) => ({
@@ -170,7 +204,7 @@ function failureCause(
     subjectPage: { page: 'node', name },
     title: 'failed',
     detail: asSentence(reason),
-    consequences: consequences.filter(({ databases }) => databases.length > 0),
+    consequences: [...moves, ...consequences.filter(({ databases }) => databases.length > 0)],
     sinceWallMs: stateSinceWallMs,
     isDrill: false,
   }

@@ -19,7 +19,7 @@ function passes({ query }: ShownQuery, filter: QueryFilter): boolean {
   return {
     all: true,
     slow: query.isSlow,
-    failed: query.outcome === 'error',
+    failed: query.outcome === 'error' && query.isDeclined !== true,
     forwarded: query.decision === 'forward',
   }[filter]
 }

@@ -7,7 +7,7 @@ export interface FeedEntry {
   readonly refresh?: (item: HTMLElement) => void
 }
 
-interface EmptyText {
+export interface EmptyText {
   readonly title: string
   readonly detail: string
 }

@@ -135,14 +135,15 @@ function emptyTextOf(filter: QueryFilter) {
 }
 
 function queryItem(query: QueryRecord, onToggle: (isOpen: boolean) => void): HTMLElement {
-  const { outcome, code, decision, database, durationMs, rows, reason, failedAttempts } = query
+  const { code, decision, database, durationMs, rows, reason, failedAttempts } = query
+  const outcome = query.isDeclined === true ? 'declined' : query.outcome
   const needsLook =
     outcome === 'cancelled' || failedAttempts.length > 0 || decision === 'local-overloaded'
-  const sign = { ok: decision === 'forward' ? '→' : '•', error: '✕', cancelled: '–' }[outcome]
+  const sign = { ok: decision === 'forward' ? '→' : '•', error: '✕', cancelled: '–', declined: '←' }[outcome]
   const failure =
     outcome === 'ok'
       ? ''
-      : `${outcome === 'error' ? 'failed' : 'cancelled'}${code === null ? '' : ` (${code})`}, `
+      : `${outcome === 'error' ? 'failed' : outcome}${code === null ? '' : ` (${code})`}, `
   const figures = `${formatMs(durationMs)} · ${formatCount(rows, 'row')}`
   const body = element(
     'span',
@@ -167,7 +168,7 @@ function queryItem(query: QueryRecord, onToggle: (isOpen: boolean) => void): HTM
     if (details.open && details.childElementCount === 1) details.append(factList(factsOf(query)))
     onToggle(details.open)
   })
-  const weight = outcome === 'error' ? 'bad' : needsLook ? 'warning' : 'good'
+  const weight = outcome === 'error' ? 'bad' : needsLook ? 'warning' : outcome === 'ok' ? 'good' : 'plain'
   return element('li', { class: 'entry', 'data-weight': weight }, details)
 }
 

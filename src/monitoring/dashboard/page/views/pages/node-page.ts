@@ -10,8 +10,7 @@ import { asSentence } from '../../state/sentence.ts'
 import { FactSheet, TextTable } from './changing-parts.ts'
 import { ForecastPart } from './forecast-part.ts'
 import { conditionMark, element, emptyNote, setText } from '../elements.ts'
-import { eventItem } from '../events-view.ts'
-import { FeedList } from '../feed-list.ts'
+import { EventList } from '../events-view.ts'
 import {
   formatMoment,
   formatMs,
@@ -57,7 +56,7 @@ export class NodePage {
   )
   readonly #forecast = new ForecastPart()
   readonly #eventRegion = element('div', { class: 'details-events' })
-  readonly #events = new FeedList(this.#eventRegion, {
+  readonly #events = new EventList(this.#eventRegion, eventsShown, {
     title: 'No events',
     detail: 'Its joins, failures and returns will appear here.',
   })
@@ -74,6 +73,7 @@ export class NodePage {
     this.#exchange,
     element('h3', {}, 'Events'),
     this.#eventRegion,
+    element('p', {}, this.#events.toggle),
   )
   readonly unknown = emptyNote(
     'This node is not a member',
@@ -107,12 +107,7 @@ export class NodePage {
       details?.forecasts.find(({ database }) => member.isLocal && database === null),
     )
     this.#drawQueries(member, queries, live.atWallMs)
-    this.#events.draw(
-      own.slice(0, eventsShown).map(({ key, event }) => ({
-        key: String(key),
-        create: () => eventItem(event),
-      })),
-    )
+    this.#events.draw(own)
     return true
   }
 

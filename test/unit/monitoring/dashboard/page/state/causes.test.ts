@@ -12,6 +12,7 @@ import {
 } from '../../../../../../src/monitoring/dashboard/page/state/dashboard-state.ts'
 import { tabTitle } from '../../../../../../src/monitoring/dashboard/page/views/summaries.ts'
 import type { AlertView } from '../../../../../../src/monitoring/alerts/views.ts'
+import { failoverEvent } from '../../../../../../src/monitoring/failovers/views.ts'
 import { SimulatedMesh } from '../../../../../support/browser/simulated-mesh.ts'
 
 const atWallMs = 1_000_000_000
@@ -70,6 +71,29 @@ describe('the causes of trouble', () => {
       },
       { subjectPage: { page: 'node', name: 'lyon-1' }, detail: 'cpu is wrong.' },
     ])
+  })
+
+  const moves = [{ title: 'Writes now go to lyon-1', databases: ['crm'] }]
+
+  it('say where the writes of a failed node went, once a node takes them', () => {
+    mesh.change('milan-2', failed)
+    expect(causes()).toMatchObject([{ consequences: [] }])
+    mesh.change('lyon-1', { databases: ['crm', 'shop'].map((name) => ({ name, role: 'primary' })) })
+    expect(causes()).toMatchObject([{ consequences: moves }])
+    expect(causes(alert('noPrimary', { subject: 'crm', node: 'milan-2' }))).toMatchObject([
+      { consequences: [{ title: 'No primary' }] },
+    ])
+  })
+
+  it('keep a failover for five minutes if its node is up', () => {
+    mesh.change('milan-2', { databases: [{ name: 'crm', role: 'replica' }] })
+    mesh.change('lyon-1', { databases: [{ name: 'crm', role: 'primary' }] })
+    const parts = [{ kind: 'writes', name: 'crm', to: ['lyon-1'], afterMs: 1, why: null }] as const
+    const account = { peerId: mesh.members[1]?.peerId ?? '', hasFailed: false, parts }
+    const state = eventsCame([failoverEvent(account, { atWallMs, seenBy: '' }, String)])(INITIAL_STATE)
+    const after = (ms: number) => causesOf(liveStateCame(mesh.state(atWallMs + ms))(state))
+    expect(after(1_000)).toMatchObject([{ weight: 'plain', consequences: moves }])
+    expect([countCauses(after(1_000)), after(300_000)]).toEqual([0, []])
   })
 
   it('group the databases of a failed node by their trouble, however many they are', () => {
