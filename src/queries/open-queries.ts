@@ -149,7 +149,11 @@ export async function openQueries(deps: QueriesDeps): Promise<Queries> {
       relayed,
       server,
       ownQueries: new OwnQueries({ handler, clock, log }),
-      counters: () => ({ ...placement.counters(), queryServer: server.counters(), queryLog: queryLog.counters }),
+      counters: () => ({
+        ...placement.counters(),
+        queryServer: server.counters(),
+        queryLog: queryLog.counters,
+      }),
     }
   })
 }

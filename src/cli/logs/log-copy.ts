@@ -54,7 +54,8 @@ export class LogCopy {
           await rename(path, join(this.#dataDir, rotatedLogName))
         this.#hasFailed = false
       } catch (error) {
-        if (!this.#hasFailed) log.warn({ err: error }, `rdb logs misses lines: cannot write ${path}`)
+        if (!this.#hasFailed)
+          log.warn({ err: error }, `rdb logs misses lines: cannot write ${path}`)
         this.#hasFailed = true
       }
     } while (this.#waiting !== '')

@@ -53,7 +53,10 @@ export async function createLogger({
 }
 
 /** pino-pretty's own stream is not used: it would close for good after a failed write. */
-async function createPrettifier({ level, color }: Pick<LoggerOptions, 'level' | 'color'>): Promise<(line: string) => string> {
+async function createPrettifier({
+  level,
+  color,
+}: Pick<LoggerOptions, 'level' | 'color'>): Promise<(line: string) => string> {
   const { prettyFactory } = await import('pino-pretty')
   const prettify = prettyFactory({
     colorize: color,

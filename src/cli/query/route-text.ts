@@ -70,7 +70,10 @@ export function routingDecision(route: RouteReport): string {
     `Routing Decision: ${where}${isOverloaded ? ', although overloaded' : ''}`,
     `Reason: ${route.reason}`,
     ...(decision === 'forward'
-      ? [`Latency: ${latencyMs === null ? 'not measured yet' : formatDuration(latencyMs)}`, protocolLine(route)]
+      ? [
+          `Latency: ${latencyMs === null ? 'not measured yet' : formatDuration(latencyMs)}`,
+          protocolLine(route),
+        ]
       : []),
     ...(route.price === undefined ? [] : [`Price: ${routePriceText(route.price)}`]),
     `Strategy: ${route.strategy}, decided in ${formatCount(Math.round(route.decisionUs))}µs`,

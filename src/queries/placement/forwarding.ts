@@ -83,7 +83,8 @@ const faults: ReadonlySet<string> = new Set(['ERR_FORBIDDEN', 'ERR_PROTOCOL', 'E
 
 /** Whether this node has refused a peer's query in a way that lets the peer ask another node. */
 export function isDeclined({ visited, transaction }: QueryRequest, error: unknown): boolean {
-  if (visited.length === 0 || transaction !== undefined || !(error instanceof MeshError)) return false
+  if (visited.length === 0 || transaction !== undefined || !(error instanceof MeshError))
+    return false
   return error.details['started'] === 'no' && movesOn.has(error.code) && !faults.has(error.code)
 }
 

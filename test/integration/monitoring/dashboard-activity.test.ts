@@ -66,7 +66,10 @@ describe.skipIf(chromiumPath === null)('the activity on the dashboard', () => {
   it('hides protocol events until they are asked for', async () => {
     const { page, server } = await dashboard.open(3)
     for (const changes of ['', 'rack a → b'])
-      server.send('mesh', server.mesh.event(Date.now(), 'milan-2', 'member-updated', REASONS.updated(changes)))
+      server.send(
+        'mesh',
+        server.mesh.event(Date.now(), 'milan-2', 'member-updated', REASONS.updated(changes)),
+      )
     const events = page.locator('#events')
     await events.getByText('rack a → b').waitFor()
     expect(await events.textContent()).not.toContain('incarnation')

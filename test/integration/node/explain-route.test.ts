@@ -130,10 +130,15 @@ describe('db:explain-route', () => {
     })
   })
 
-  it.each([[[]], [['--transaction', '--read-only']]])('names the transport of a forwarded query with --verbose %j', async (flags) => {
-    const { stderr } = await one.rdb(['db:query', 'numbers', sql, '--verbose', ...flags])
-    expect(stderr).toContain('\nProtocol: /reedbase/query/1.0 over a direct TCP connection (TLS 1.3)\n')
-  })
+  it.each([[[]], [['--transaction', '--read-only']]])(
+    'names the transport of a forwarded query with --verbose %j',
+    async (flags) => {
+      const { stderr } = await one.rdb(['db:query', 'numbers', sql, '--verbose', ...flags])
+      expect(stderr).toContain(
+        '\nProtocol: /reedbase/query/1.0 over a direct TCP connection (TLS 1.3)\n',
+      )
+    },
+  )
 
   it('prints a table, and points at an error in the statement', async () => {
     const { code, stdout, stderr } = await one.rdb(['db:explain-route', 'numbers', sql])

@@ -115,7 +115,8 @@ function ratesBetween(before: TopSample, after: TopSample): TopRates | null {
     local: rate(...localCounters),
     forwarded: rate('queriesForwarded'),
     forPeers: rate('queriesServedForPeers'),
-    failed: 'queryLogFailed' in after.status.counters ? rate('queryLogFailed') : rate(...failureCounters),
+    failed:
+      'queryLogFailed' in after.status.counters ? rate('queryLogFailed') : rate(...failureCounters),
     datagrams: rate('datagramsSent', 'datagramsReceived'),
     datagramBytes: rate('datagramsSentBytes', 'datagramsReceivedBytes'),
   }

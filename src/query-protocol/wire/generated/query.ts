@@ -921,6 +921,7 @@ export interface Route {
   candidates: Candidate[]
   decisionUs: number
   price?: RoutePrice
+  transport?: string
 }
 
 export namespace Route {
@@ -985,6 +986,11 @@ export namespace Route {
         if (obj.price != null) {
           w.uint32(82)
           RoutePrice.codec().encode(obj.price, w)
+        }
+
+        if (obj.transport != null) {
+          w.uint32(90)
+          w.string(obj.transport)
         }
 
         if (opts.lengthDelimited !== false) {
@@ -1060,6 +1066,10 @@ export namespace Route {
               obj.price = RoutePrice.codec().decode(reader, reader.uint32(), {
                 limits: opts.limits?.price
               } as object)
+              break
+            }
+            case 11: {
+              obj.transport = reader.string()
               break
             }
             default: {

@@ -47,16 +47,24 @@ describe('QueryLog', () => {
     [0, 'ERR_NOT_PRIMARY', 'no', { visited: ['peer'] }],
     [1, 'ERR_NOT_PRIMARY', 'no', { visited: [] }],
     [1, 'ERR_NOT_PRIMARY', 'unknown', { visited: ['peer'] }],
-    [1, 'ERR_NOT_PRIMARY', 'no', { visited: ['peer'], transaction: { id: 'a', step: 'statement' } }],
+    [
+      1,
+      'ERR_NOT_PRIMARY',
+      'no',
+      { visited: ['peer'], transaction: { id: 'a', step: 'statement' } },
+    ],
     [1, 'ERR_SQL', 'no', { visited: ['peer'] }],
     [1, 'ERR_FORBIDDEN', 'no', { visited: ['peer'] }],
-  ] as const)('counts %i failures for %s, started: %s, %j', async (failed, code, started, asked) => {
-    const error = new MeshError(code, 'no', { details: { started } })
-    const { handle, ended, log } = logOf(() => Promise.reject(error))
-    await expect(handle(request(asked), context())).rejects.toBe(error)
-    expect(ended).toMatchObject([{ outcome: 'error', code }])
-    expect([log.counters, ...statementGroups(ended)]).toMatchObject([{ failed }, { failed }])
-  })
+  ] as const)(
+    'counts %i failures for %s, started: %s, %j',
+    async (failed, code, started, asked) => {
+      const error = new MeshError(code, 'no', { details: { started } })
+      const { handle, ended, log } = logOf(() => Promise.reject(error))
+      await expect(handle(request(asked), context())).rejects.toBe(error)
+      expect(ended).toMatchObject([{ outcome: 'error', code }])
+      expect([log.counters, ...statementGroups(ended)]).toMatchObject([{ failed }, { failed }])
+    },
+  )
 
   it('names the token of the client', async () => {
     const { handle, ended } = logOf(answering)

@@ -76,13 +76,18 @@ export function causesOf({ live, alerts, events }: CauseSource): Cause[] {
     !firing.some(({ rule, subject }) => rule === 'noPrimary' && subject === database)
   const movesOf = (nodes: readonly LiveMemberView[]): Consequence[] =>
     [...movedWrites(nodes, live.members, failovers)]
-      .map(([to, names]) => ({ title: `Writes now go to ${to}`, databases: names.filter(takesWrites) }))
+      .map(([to, names]) => ({
+        title: `Writes now go to ${to}`,
+        databases: names.filter(takesWrites),
+      }))
       .filter(({ databases }) => databases.length > 0)
   return [
     ...(mesh === null ? [] : [{ ...mesh, consequences: movesOf(lost) }]),
     ...failed
       .filter(({ name }) => !lostNames.has(name))
-      .map((member) => failureCause(member, { firing, reason: reasonOf(member), moves: movesOf([member]) })),
+      .map((member) =>
+        failureCause(member, { firing, reason: reasonOf(member), moves: movesOf([member]) }),
+      ),
     ...firing
       .filter(
         (alert) =>
@@ -109,7 +114,11 @@ function needsNobody({ isDrill, isHarmless }: Cause): boolean {
 }
 
 /** The node has returned, or only its database server has failed. */
-function failoverCause({ peerId, name }: LiveMemberView, sinceWallMs: number, consequences: readonly Consequence[]): Cause {
+function failoverCause(
+  { peerId, name }: LiveMemberView,
+  sinceWallMs: number,
+  consequences: readonly Consequence[],
+): Cause {
   return {
     key: `failover ${peerId}`,
     weight: 'plain',
@@ -188,7 +197,15 @@ function meshCause({
 
 function failureCause(
   { peerId, name, stateSinceWallMs }: LiveMemberView,
-  { firing, reason, moves }: { readonly firing: readonly AlertView[]; readonly reason: string; readonly moves: readonly Consequence[] },
+  {
+    firing,
+    reason,
+    moves,
+  }: {
+    readonly firing: readonly AlertView[]
+    readonly reason: string
+    readonly moves: readonly Consequence[]
+  },
 ): Cause {
   const related = firing.filter((alert) => !alert.isDrill && nodeOf(alert) === name)
   const consequences = [...consequenceTitles].map(([rule, title]) => ({

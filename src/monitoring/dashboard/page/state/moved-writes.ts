@@ -22,7 +22,9 @@ export function movedWrites(
   const moves = new Map<string, string[]>()
   for (const database of new Set(held.flatMap(({ name }) => name ?? []).sort())) {
     const to = others
-      .filter(({ databases }) => databases.some(({ name, role }) => name === database && role === 'primary'))
+      .filter(({ databases }) =>
+        databases.some(({ name, role }) => name === database && role === 'primary'),
+      )
       .map(({ name }) => name)
       .join(', ')
     if (to !== '') moves.set(to, [...(moves.get(to) ?? []), database])

@@ -42,10 +42,15 @@ export class EventList {
     this.#events = events
     const notable = events.filter(({ event }) => !isProtocolEvent(event))
     const shown = (this.#showsAll ? events : notable).slice(0, this.#max)
-    this.#list.draw(shown.map(({ key, event }) => ({ key: String(key), create: () => eventItem(event) })))
+    this.#list.draw(
+      shown.map(({ key, event }) => ({ key: String(key), create: () => eventItem(event) })),
+    )
     const count = events.length - notable.length
     this.toggle.hidden = count === 0
-    setText(this.toggle, `${this.#showsAll ? 'Hide' : 'Show'} ${formatCount(count, 'protocol event')}`)
+    setText(
+      this.toggle,
+      `${this.#showsAll ? 'Hide' : 'Show'} ${formatCount(count, 'protocol event')}`,
+    )
   }
 }
 

@@ -139,7 +139,12 @@ function queryItem(query: QueryRecord, onToggle: (isOpen: boolean) => void): HTM
   const outcome = query.isDeclined === true ? 'declined' : query.outcome
   const needsLook =
     outcome === 'cancelled' || failedAttempts.length > 0 || decision === 'local-overloaded'
-  const sign = { ok: decision === 'forward' ? '→' : '•', error: '✕', cancelled: '–', declined: '←' }[outcome]
+  const sign = {
+    ok: decision === 'forward' ? '→' : '•',
+    error: '✕',
+    cancelled: '–',
+    declined: '←',
+  }[outcome]
   const failure =
     outcome === 'ok'
       ? ''
@@ -168,7 +173,8 @@ function queryItem(query: QueryRecord, onToggle: (isOpen: boolean) => void): HTM
     if (details.open && details.childElementCount === 1) details.append(factList(factsOf(query)))
     onToggle(details.open)
   })
-  const weight = outcome === 'error' ? 'bad' : needsLook ? 'warning' : outcome === 'ok' ? 'good' : 'plain'
+  const weight =
+    outcome === 'error' ? 'bad' : needsLook ? 'warning' : outcome === 'ok' ? 'good' : 'plain'
   return element('li', { class: 'entry', 'data-weight': weight }, details)
 }
 

@@ -153,6 +153,12 @@ describe('toSnapshot', () => {
     })
   })
 
+  it('does not count repeated attempts as failures', () => {
+    const counters = { ...status.counters, queriesRefused: 50, queryLogFailed: 2 }
+    const later = sample({ atMs: 12_000, status: { ...status, counters } })
+    expect(toSnapshot(later, sample()).rates?.failed).toBe(1)
+  })
+
   it('has no rates at first and after a restart', () => {
     expect(toSnapshot(sample(), null).rates).toBeNull()
     expect(

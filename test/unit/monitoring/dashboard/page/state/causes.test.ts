@@ -90,7 +90,9 @@ describe('the causes of trouble', () => {
     mesh.change('lyon-1', { databases: [{ name: 'crm', role: 'primary' }] })
     const parts = [{ kind: 'writes', name: 'crm', to: ['lyon-1'], afterMs: 1, why: null }] as const
     const account = { peerId: mesh.members[1]?.peerId ?? '', hasFailed: false, parts }
-    const state = eventsCame([failoverEvent(account, { atWallMs, seenBy: '' }, String)])(INITIAL_STATE)
+    const state = eventsCame([failoverEvent(account, { atWallMs, seenBy: '' }, String)])(
+      INITIAL_STATE,
+    )
     const after = (ms: number) => causesOf(liveStateCame(mesh.state(atWallMs + ms))(state))
     expect(after(1_000)).toMatchObject([{ weight: 'plain', consequences: moves }])
     expect([countCauses(after(1_000)), after(300_000)]).toEqual([0, []])
