@@ -44,8 +44,8 @@ export interface QueryRecord {
   /** `cancelled`: the caller left before the end. */
   readonly outcome: 'ok' | 'error' | 'cancelled'
   /**
-   * The error is a refusal to start a peer's query, as during a handover. That peer may try again or
-   * elsewhere, and only its record says whether the query failed.
+   * The error is a refusal to start a peer's query, as during a handover. That peer may try again
+   * or elsewhere, and only its record says whether the query failed.
    */
   readonly isDeclined?: true
   /** Error code, or SQLSTATE of a PostgreSQL server; null without an error. */

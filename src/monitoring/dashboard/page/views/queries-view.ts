@@ -149,6 +149,10 @@ function queryItem(query: QueryRecord, onToggle: (isOpen: boolean) => void): HTM
     outcome === 'ok'
       ? ''
       : `${outcome === 'error' ? 'failed' : outcome}${code === null ? '' : ` (${code})`}, `
+  const route =
+    outcome === 'declined'
+      ? `${database}: declined, and returned to ${query.sentBy}`
+      : `${failure}${database} ${routePhrase(query)}`
   const figures = `${formatMs(durationMs)} · ${formatCount(rows, 'row')}`
   const body = element(
     'span',
@@ -162,7 +166,7 @@ function queryItem(query: QueryRecord, onToggle: (isOpen: boolean) => void): HTM
     element(
       'span',
       { class: 'entry-detail' },
-      element('span', { class: 'route' }, `${failure}${database} ${routePhrase(query)}`),
+      element('span', { class: 'route' }, route),
       element('span', { class: 'number' }, figures),
     ),
     reason === '' ? null : element('span', { class: 'entry-detail why' }, reason),
@@ -190,6 +194,7 @@ function factsOf(query: QueryRecord): Array<readonly [string, string]> {
     ['Database', `${database} (${access}, ${priority} priority)`],
     ...(by === '' ? [] : [['Client', by] as const]),
     ['Decision', `${decision}${chosenBy}${duration}`],
+    ...(query.isDeclined === true ? [['Declined with', query.code ?? ''] as const] : []),
     ['First response', formatMs(query.firstAnswerMs)],
     ['In the engine', formatMs(query.engineMs)],
     ['Total', formatMs(query.durationMs)],
