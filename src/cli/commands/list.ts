@@ -162,7 +162,7 @@ export const commandGroups: Readonly<Record<string, readonly CommandEntry[]>> = 
     },
     {
       name: 'db:nodes',
-      summary: 'show the nodes that serve a database, with their load and latency',
+      summary: 'show the nodes of a database, with load, latency and lag',
       isEveryday: true,
       load: async () => (await import('./databases/nodes.ts')).configureNodes,
     },

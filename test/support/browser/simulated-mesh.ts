@@ -395,7 +395,8 @@ export class SimulatedMesh {
   event(
     atWallMs: number,
     name: string,
-    type: 'member-joined' | 'member-suspected' | 'member-failed' | 'member-refuted',
+    type:
+      'member-joined' | 'member-suspected' | 'member-failed' | 'member-refuted' | 'member-updated',
     reason: string,
   ): EventView {
     const peerId = this.#members.find(({ view }) => view.name === name)?.view.peerId ?? name

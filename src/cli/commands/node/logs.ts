@@ -23,7 +23,7 @@ interface Flags extends ViewFlags {
 export function configureLogs(command: Command, context: CliContext): void {
   const { stdout } = context
   command
-    .option('-f, --follow', 'print new lines until Ctrl-C, also across restarts')
+    .option('--follow', 'print new lines until Ctrl-C, also across restarts')
     .option(
       '-n, --lines <n>',
       `begin with the last n lines (default: all, or ${linesBeforeFollowing} with --follow)`,
