@@ -3,6 +3,7 @@ import type { Command } from 'commander'
 import {
   INVITATION_MS_MAX,
   INVITATION_MS_MIN,
+  OPEN_INVITATIONS_MAX,
 } from '../../../mesh/membership/joining/core/invitations.ts'
 import { MeshError } from '../../../base/errors.ts'
 import { jsonText, nodeCommand, viewCommand, type ViewFlags } from '../../command.ts'
@@ -15,6 +16,7 @@ import { formatDuration } from '../../../base/duration-text.ts'
 
 interface InviteFlags extends ViewFlags {
   readonly for: string
+  readonly count?: string
   readonly list?: true
   /** The id of an invitation, or true to revoke all. */
   readonly revoke?: string | true
@@ -23,12 +25,19 @@ interface InviteFlags extends ViewFlags {
 export function configureInvite(command: Command, context: CliContext): void {
   command
     .option('--for <duration>', 'how long the invitation is valid, at most 1h', '10m')
+    .option('--count <n>', 'invite this many nodes, with a line for each; with --json, a list')
     .option('--list', 'list the open invitations of the local node')
     .option('--revoke [id]', 'close an open invitation, or all of them')
     .option('--json', 'print JSON')
   nodeCommand(command, context, {
     notes: `Prints the command that starts another node and joins it to this mesh. It works once. The cluster key goes to that node over an encrypted connection, after it has proved the secret of the invitation. Give the line only to those who may join.`,
-    examples: ['rdb invite', 'rdb invite --for 2m', 'rdb invite --list', 'rdb invite --revoke'],
+    examples: [
+      'rdb invite',
+      'rdb invite --count 2',
+      'rdb invite --for 2m',
+      'rdb invite --list',
+      'rdb invite --revoke',
+    ],
     run: async (node, flags: InviteFlags) => {
       if (flags.list === true && flags.revoke !== undefined)
         throw new MeshError('ERR_OPTION_INVALID', '--list and --revoke exclude each other', {
@@ -50,13 +59,27 @@ async function invite(
     minMs: INVITATION_MS_MIN,
     maxMs: INVITATION_MS_MAX,
   })
+  const count = countFlag(flags.count ?? '1')
   const view = await node.ask('invite', { forMs })
-  if (flags.json === true) return await stdout.write(jsonText(view))
-  await stdout.write(`rdb ${(view.command ?? []).join(' ')}\n`)
+  const views = [view]
+  while (views.length < count) views.push(await node.ask('invite', { forMs }))
+  if (flags.json === true)
+    return await stdout.write(jsonText(flags.count === undefined ? view : views))
+  for (const { command } of views) await stdout.write(`rdb ${(command ?? []).join(' ')}\n`)
+  const [line, target] = count === 1 ? ['this line', 'the new node'] : ['each line', 'one new node']
   await stderr.write(
     view.isLocalOnly
-      ? `next: Run this line on this host within ${writeDuration(forMs)}. The node listens on loopback; to invite other hosts, restart it with a cluster key (rdb keys:generate) and --listen 0.0.0.0:7400.\n`
-      : `next: Run this line on the new node within ${writeDuration(forMs)}. It works once, for a host that reaches ${view.addresses.join(' or ')}.\n`,
+      ? `next: Run ${line} on this host within ${writeDuration(forMs)}. The node listens on loopback; to invite other hosts, restart it with a cluster key (rdb keys:generate) and --listen 0.0.0.0:7400.\n`
+      : `next: Run ${line} on ${target} within ${writeDuration(forMs)}. It works once, for a host that reaches ${view.addresses.join(' or ')}.\n`,
+  )
+}
+
+function countFlag(text: string): number {
+  if (/^[1-9]\d*$/.test(text) && Number(text) <= OPEN_INVITATIONS_MAX) return Number(text)
+  throw new MeshError(
+    'ERR_OPTION_INVALID',
+    `--count ${JSON.stringify(text)} is not a whole number from 1 to ${OPEN_INVITATIONS_MAX}`,
+    { nextStep: 'Give the number of new nodes, for example --count 2.' },
   )
 }
 

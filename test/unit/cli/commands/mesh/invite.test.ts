@@ -23,6 +23,23 @@ describe('invite', () => {
     expect(process.requests).toEqual([{ method: 'invite', forMs: 120_000 }])
   })
 
+  it('gives each of several nodes its own invitation', async () => {
+    let issued = 0
+    const process = new FakeProcess({
+      control: () => ({ ...view, command: ['start', '--join', `invite-${++issued}`] }),
+    })
+    const { stdout } = await process.run('invite', '--count', '2')
+    expect(stdout).toBe('rdb start --join invite-1\nrdb start --join invite-2\n')
+  })
+
+  it.each([
+    [[], view],
+    [['--count', '1'], [view]],
+  ])('prints a JSON list only with --count: %j', async (args, expected) => {
+    const process = new FakeProcess({ control: () => view })
+    expect(JSON.parse((await process.run('invite', '--json', ...args)).stdout)).toEqual(expected)
+  })
+
   it('says how a node on loopback can invite other hosts', async () => {
     const process = new FakeProcess({ control: () => ({ ...view, isLocalOnly: true }) })
     expect((await process.run('invite')).stderr).toContain('--listen 0.0.0.0:7400')
@@ -46,6 +63,9 @@ describe('invite', () => {
   it.each([
     ['--for', '2h'],
     ['--for', '10'],
+    ['--count', '0'],
+    ['--count', '1.5'],
+    ['--count', '33'],
     ['--list', '--revoke'],
   ])('refuses %s %s', async (...args) => {
     const process = new FakeProcess({ control: () => view })
