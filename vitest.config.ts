@@ -156,7 +156,7 @@ const root = [
   ...['addresses', 'joining', 'network', 'two-hop'].map(
     (name) => `test/integration/lab/${name}.test.ts`,
   ),
-  'test/docs/guide-hosts.test.ts',
+  'test/docs/guide-production.test.ts',
   'test/integration/monitoring/recording.test.ts',
   'test/integration/node/returning.test.ts',
   'test/released/mixed-versions.test.ts',

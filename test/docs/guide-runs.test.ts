@@ -26,7 +26,7 @@ const runBy: Readonly<Record<string, string>> = {
   'docs/guides/coordination.md': 'guide-coordination',
   'docs/guides/copies.md': 'guide-copies',
   'docs/guides/data-files.md': 'guide-data-files',
-  'docs/guides/hosts.md': 'guide-hosts',
+  'docs/guides/production.md': 'guide-production',
   'docs/guides/http-api.md': 'guide-operations',
   'docs/guides/library.md': 'guide-messages',
   'docs/guides/monitoring.md': 'guide-operations',

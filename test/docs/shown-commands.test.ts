@@ -137,7 +137,8 @@ describe('commands that pages show', () => {
 })
 
 /** Flags of npm's scripts and of other programs. */
-const ofOthers = /`[^`\n]*(?:npm run|curl|etcd )[^`\n]*`|`-- [^`\n]*`|^(?:curl|npx) .*$/gm
+const ofOthers =
+  /`[^`\n]*(?:npm run|curl|etcd )[^`\n]*`|`-- [^`\n]*`|^(?:curl|npx|npm|useradd|systemctl) .*$/gm
 
 describe('flags that guides show', () => {
   it.each(guides)('%s', async (guide) => {
