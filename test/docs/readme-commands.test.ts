@@ -90,6 +90,7 @@ async function shellUntil(command: string, expected: RegExp): Promise<CommandRes
 async function runLine(line: string): Promise<CommandResult> {
   if (line.includes('--verbose')) return await shellUntil(line, /Forwarded to two\n[^]*TLS/)
   if (line === 'rdb db:nodes sales') return await shellUntil(line, /two.*remote.*Healthy/)
+  if (line === 'rdb members') return await shellUntil(line, /three.*failed/)
   if (line.includes('<process>')) {
     const [, pid = 'none'] = /process (\d+)/i.exec(ran('start').at(-1)?.stdout ?? '') ?? []
     return await shell(line.replace('<process>', pid))
