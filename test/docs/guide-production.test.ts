@@ -64,8 +64,13 @@ describe.skipIf(!hasLabHosts(`tests of ${page}`))(page, () => {
       .replace('<process>', /^db1 .*\(process (\d+)/m.exec(printed)?.[1] ?? '')
   }
 
-  /** Repeats only a final `rdb db:nodes`, as the page tells its reader to. */
+  /** Repeats only `rdb members` and a final `rdb db:nodes`, whose output the reader waits for. */
   async function runBlock(host: number, script: string): Promise<string> {
+    if (script.endsWith('\nrdb members\n'))
+      await vi.waitFor(
+        async () => expect(await run(host, script)).toMatch(/db1 .*failed/),
+        PATIENCE,
+      )
     const [commands = '', check] = script.split(/^(?=rdb db:nodes \w+\n(?![^]))/m)
     const output = await run(host, commands)
     if (check === undefined) return output

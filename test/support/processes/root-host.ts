@@ -16,9 +16,10 @@ const checkout = fileURLToPath(new URL('../../..', import.meta.url))
 /** Mounts Node and the checkout first, because later mounts may hide their paths. */
 const BOOT = `
 mkdir system && mount -t tmpfs tmpfs system && cd system
-mkdir -p etc work checkout local/bin && touch local/bin/node
+mkdir -p etc work top checkout local/bin && touch local/bin/node
 mount --bind -o ro "$1" local/bin/node
-mount --bind -o ro "$2" checkout
+# The top layer lets other users enter a checkout that only its owner may.
+mount -t overlay overlay -o "lowerdir=top:$2" checkout
 mount --rbind local /usr/local
 mount -t overlay overlay -o lowerdir=/etc,upperdir=etc,workdir=work /etc
 mkdir -p /etc/systemd/system
