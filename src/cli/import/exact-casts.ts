@@ -19,7 +19,7 @@ const UNTYPED_TEXT = /\b(?:VARIANT|UNION)\b/
  * that would change: the index of its column, a colon, and its text.
  */
 export function selectRows(table: string, columns: readonly LoadedColumn[]): string {
-  const cells = columns.map((column) => `${cast(column)}::VARCHAR`)
+  const cells = columns.map((column) => `${cast(column)}${travelCast(column)}::VARCHAR`)
   const misfits = columns.flatMap((column, index) => {
     const value = sqlIdentifier(column.name)
     const tests = exactnessTests(column)
@@ -29,6 +29,11 @@ export function selectRows(table: string, columns: readonly LoadedColumn[]): str
   })
   const misfit = misfits.length === 0 ? 'NULL::VARCHAR' : `CASE ${misfits.join(' ')} END`
   return `SELECT to_json([${cells.join(', ')}])::VARCHAR, ${misfit} FROM ${table}`
+}
+
+/** DuckDB would read the text of a JSON[] as one document, so its items travel as texts. */
+export function travelCast({ targetType }: LoadedColumn): string {
+  return targetType === 'JSON[]' ? '::VARCHAR[]' : ''
 }
 
 function cast({ name, type, targetType }: LoadedColumn): string {

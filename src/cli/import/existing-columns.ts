@@ -4,6 +4,7 @@
  */
 import { MeshError } from '../../base/errors.ts'
 import type { TableColumn, TableSettings } from '../../engines/file-tables.ts'
+import { isSameName } from '../../engines/files/columns/partition-columns.ts'
 import { typeFamily } from '../../engines/files/columns/type-cuts.ts'
 import { configuredType } from '../../engines/files/columns/typed-columns.ts'
 import type { TableFormat } from '../../engines/files/tables/table-files.ts'
@@ -31,6 +32,9 @@ export async function openForColumns(
   if (format === 'parquet' || format === 'delta')
     return await openSourceTable(files, settings, signal)
   const isUnset = (name: string): boolean => configuredType(name, settings) === null
+  // A column of numbers says that 1.1 and 1.10 are no versions.
+  const isSettled = ({ kind, column }: QueryWarning): boolean =>
+    kind === 'merged-values' && existing.some(({ name }) => isSameName(name, column ?? ''))
   const open = async (columns: readonly TableColumn[]): Promise<SourceTable> => {
     const added = Object.fromEntries(columns.map(({ name, type }) => [name, type]))
     const types = { ...added, ...settings.types }
@@ -38,12 +42,15 @@ export async function openForColumns(
     const notices = source.notices.filter(
       ({ kind, column }) => kind !== 'unknown-column' || !isUnset(column ?? ''),
     )
-    return { ...source, notices }
+    const doubts = source.doubts.filter((doubt) => !isSettled(doubt))
+    const settled = source.doubts.filter(isSettled).map((doubt) => ({ ...doubt, nextStep: null }))
+    return { ...source, doubts, notices: [...notices, ...settled] }
   }
   const targets = existing.filter(({ name }) => isUnset(name))
-  const texts = targets
-    .filter(({ type }) => takesText(type, format))
-    .map(({ name }) => ({ name, type: 'VARCHAR' }))
+  const texts = targets.flatMap(({ name, type }) => {
+    if (type === 'JSON' && format === 'json') return { name, type }
+    return takesText(type, format) ? { name, type: 'VARCHAR' } : []
+  })
   const first = await open(texts)
   const targetTypes = new Map(targets.map(({ name, type }) => [name.toLowerCase(), type]))
   const unread = first.columns.flatMap((column): LoadedColumn[] => {
@@ -76,8 +83,8 @@ function takesText(type: string, format: TableFormat): boolean {
  */
 function typeToRead({ type, targetType }: LoadedColumn, settings: TableSettings): string | null {
   const dates = (of: string): number => of.split(/\b(?:DATE|TIME(?! ZONE))/).length
-  if (NESTED_TYPE.test(type))
-    return targetType === 'JSON' || dates(type) > dates(targetType) ? 'JSON' : null
+  if (NESTED_TYPE.test(type)) return dates(type) > dates(targetType) ? 'JSON' : null
+  if (type === 'TIME' && targetType === 'INTERVAL') return targetType
   const family = typeFamily(targetType)
   // 20240131 is a number, unless the column says otherwise.
   const isDigitDate =

@@ -6,7 +6,7 @@ import type { QueryValue } from '../../query-protocol/core/query-value.ts'
 import type { ResultValue } from '../../query-protocol/results/types.ts'
 import { sqlIdentifier } from '../../sql/quoting.ts'
 import { batchInsert } from '../../sql/row-batch.ts'
-import type { LoadedColumn } from './exact-casts.ts'
+import { type LoadedColumn, travelCast } from './exact-casts.ts'
 
 /** The treatment of a table that exists. A missing one is always created. */
 export type ImportMode = 'create' | 'append' | 'replace'
@@ -97,9 +97,9 @@ export class TargetTable {
   }
 
   /** @param rows the parameter that a `RowBatch` gives */
-  async insert(columns: readonly TableColumn[], rows: string): Promise<void> {
+  async insert(columns: readonly LoadedColumn[], rows: string): Promise<void> {
     const names = columns.map(({ name }) => name)
-    await this.#run(batchInsert(this.#quoted, names), [rows])
+    await this.#run(batchInsert(this.#quoted, names, columns.map(travelCast)), [rows])
   }
 
   /** Returns the first value of the result; null if it has none. */

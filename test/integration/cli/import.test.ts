@@ -13,6 +13,7 @@ beforeAll(async () => {
 })
 afterAll(() => node.stop())
 
+const UUID = 'ABABABAB-ABAB-ABAB-ABAB-ABABABABABAB'
 const WRITERS = {
   csv: (cells: string[]) => `id,v\n${cells.map((cell) => `1,"${cell}"\n`).join('')}`,
   jsonl: (cells: string[]) => cells.map((cell) => `{"id":1,"v":${cell}}\n`).join(''),
@@ -58,6 +59,12 @@ describe('an import into an existing column', () => {
     ['jsonl', '["31.12.2024"]', 'VARCHAR[]', '[31.12.2024]'],
     ['jsonl', '{"a":"31.12.2024"}|{"v":1.50}', 'JSON', '{"a":"31.12.2024"}|{"v":1.50}'],
     ['jsonl', '{"a":"31.12.2024","n":1}', 'VARCHAR', '{"a":"31.12.2024","n":1}'],
+    ['jsonl', '"7"|"31.12.2024"|"[x]"|1.50|"[1]"', 'JSON', '"7"|"31.12.2024"|"[x]"|1.50|[1]'],
+    ['jsonl', `"${UUID}"`, 'VARCHAR', UUID],
+    ['jsonl', '["7",{"a":1},null]', 'JSON[]', '["7", {"a":1}, NULL]'],
+    ['csv', '1:30', 'INTERVAL', '01:30:00'],
+    ['csv', '[1.0, NULL]', 'INT[]', '[1, NULL]', { types: { v: 'INT[]' } }],
+    ['jsonl', '["2024-01-31"]', 'DATE[]', '[2024-01-31]', { types: { v: 'DATE[]' } }],
     ['xlsx', '31/12/24', 'DATE', '2024-12-31; two-digit-years'],
     ['xlsx', '1.234,5', 'DECIMAL(9,2)', '1234.50'],
   ])('%s: %s as %s is %s', async (...given) => {
@@ -70,6 +77,10 @@ describe('an import into an existing column', () => {
     ['csv', '01/02/24|2024-05-04', 'DATE', '01/02/24', { types: { v: 'DATE' } }],
     ['csv', '01/02/24', 'DATE', 'row 1', { types: { v: 'VARCHAR' } }],
     ['csv', '007|1.5', 'INTEGER', 'row 2: the value "1.5"'],
+    ['csv', '+9007199254740993', 'DOUBLE', 'without a change'],
+    ['csv', '[01/02/24]', 'DATE[]', '01/02/24', { types: { v: 'DATE[]' } }],
+    ['jsonl', '[1.5]', 'INT[]', '1.5', { types: { v: 'INT[]' } }],
+    ['jsonl', '5', 'BOOLEAN', '5', { types: { v: 'BOOLEAN' } }],
     ['csv', '1|x', 'INTEGER', 'INTEGER'],
     ['jsonl', '"1"|"x"', 'INTEGER', 'INTEGER'],
     ['jsonl', '"01-02-03 10:00"', 'TIMESTAMP', 'the day or the month first'],
@@ -77,6 +88,14 @@ describe('an import into an existing column', () => {
     ['xlsx', '31/12/2024 10:00', 'DATE', 'row 1'],
   ])('%s: %s as %s is refused: %s', async (...given) => {
     await expect(append(given)).rejects.toThrow(given[3])
+  })
+
+  it('has no doubt about 1.1 and 1.10 in a column of numbers', async () => {
+    await append(['csv', '1.1|1.10', 'DOUBLE', ''])
+    expect(await node.import(join(node.folder, 't.csv'), 't')).toMatchObject({
+      warnings: [],
+      notices: [{ kind: 'merged-values' }],
+    })
   })
 
   it('reports the sheets and columns that it passes over', async () => {
@@ -106,6 +125,8 @@ describe.skipIf(postgresBin === null)('COPY', () => {
     ['1.500', 'DECIMAL(9,2)', '', '1.50'],
     ['{1.005}', 'DECIMAL(9,2)[]', 'NOTICE', '[1.01]'],
     ['9007199254740993', 'DOUBLE', 'NOTICE', '9007199254740992.0'],
+    ['1234567890123456.78', 'DOUBLE', 'NOTICE', '1234567890123456.8'],
+    ['0.30000000000000004', 'DOUBLE', '', '0.30000000000000004'],
     ['16777217', 'FLOAT', 'NOTICE', '16777216.0'],
     ['2024-01-02 10:00', 'DATE', 'NOTICE', '2024-01-02'],
     ['2024-01-02 10:00+02', 'TIMESTAMP', 'NOTICE', '2024-01-02 10:00:00'],

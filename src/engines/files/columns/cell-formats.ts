@@ -7,7 +7,7 @@ import { sqlString } from '../../../sql/quoting.ts'
 import type { TableSettings } from '../../file-tables.ts'
 import { type CellFormat, padded } from './cell-format.ts'
 import { DATE_FORMATS, formatsOfSetting, TEXTS_LIKE_DATES } from './date-formats.ts'
-import { cutsOfType } from './type-cuts.ts'
+import { cutsOfType, OPEN_NUMBER, typeFamily } from './type-cuts.ts'
 import { MISSING_MARKS } from './missing-marks.ts'
 import { NUMBER_FORMATS, TEXTS_LIKE_NUMBERS } from './number-formats.ts'
 
@@ -78,6 +78,8 @@ export function cellFormats({ dateFormat, types = {} }: TableSettings): readonly
   const cuts = new Map(
     Object.values(types).flatMap((type) => cutsOfType(type).map((cut) => [cut.id, cut] as const)),
   )
+  if (Object.values(types).some((type) => typeFamily(type) === 'number'))
+    cuts.set(OPEN_NUMBER.id, OPEN_NUMBER)
   const added = [...formatsOfSetting(dateFormat), ...cuts.values()]
   return added.length === 0 ? USUAL_FORMATS : [...USUAL_FORMATS, ...added]
 }

@@ -3,7 +3,7 @@
  * file grows.
  */
 import type { TableNotice } from '../../file-tables.ts'
-import type { CellFormat } from './cell-format.ts'
+import type { CellFormat, DecimalSign } from './cell-format.ts'
 import type { ColumnFacts } from './column-evidence.ts'
 import type { OpenQuestion } from './column-readings.ts'
 import { strayTexts } from './stray-text.ts'
@@ -70,6 +70,15 @@ export function assumedNotice(
     ? `1${decimal === '.' ? ',' : '.'}250 was read as 1250, but may have three decimals`
     : `1${decimal ?? '.'}250 was read with three decimals, but may be 1250`
   return doubt('ambiguous-numbers', `has numbers with two readings: ${assumed}`, SET_DECIMAL)
+}
+
+export function assumedSignNotice(column: string, sign: DecimalSign): TableNotice {
+  return about(column, {
+    kind: 'ambiguous-numbers',
+    message: `Column ${column} has numbers with two readings, like 1.250 or 1,250: "${sign}" was taken for the decimal sign.`,
+    nextStep: SET_DECIMAL,
+    isDoubt: true,
+  })
 }
 
 export function bracketsNotice(column: string): TableNotice {

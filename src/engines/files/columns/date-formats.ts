@@ -166,7 +166,9 @@ export const TEXTS_LIKE_DATES: readonly CellFormat[] = [
 export function formatsOfSetting(date: string | undefined): readonly CellFormat[] {
   if (date === undefined || LOCAL_FORMATS.some((format) => format.date === date)) return []
   const pattern = date.replaceAll(/%-?.|[^%]/gu, (part) => {
-    if (/^%-?[dmyYHIMSfgnj]$/.test(part)) return '[0-9]+'
+    // DuckDB's %Y would read 24 as the year 24.
+    if (part === '%Y') return '[0-9]{4}'
+    if (/^%-?[dmyHIMSfgnj]$/.test(part)) return '[0-9]+'
     return part.startsWith('%') || !/^[-/:,\w]$/.test(part) ? '.+' : part
   })
   const type = /%[zZ]/.test(date)

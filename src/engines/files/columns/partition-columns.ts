@@ -3,10 +3,12 @@
  * column becomes one column with it if their values agree; otherwise the table has both.
  */
 import duckdb from '@duckdb/node-bindings'
-import { sqlIdentifier } from '../../../sql/quoting.ts'
+import { textTests } from '../../../sql/exact-text.ts'
+import { sqlIdentifier, sqlString } from '../../../sql/quoting.ts'
 import { runStatement, strings } from '../../duckdb/raw-database.ts'
 import type { TableColumn, TableNotice } from '../../file-tables.ts'
-import type { ReadFiles } from '../types.ts'
+import { fileError } from '../file-error.ts'
+import type { ReadFiles, SourceFile } from '../types.ts'
 import {
   FILE_COLUMN,
   type PartitionColumn,
@@ -85,6 +87,29 @@ export function displacedColumn(
   return { name, notice }
 }
 
+/** @throws MeshError ERR_TABLE_FILE if the cast would change a value, as 01-02-24 to the year 1 */
+async function checkSetType(
+  connection: duckdb.Connection,
+  { name, type, values }: PartitionColumn,
+  files: readonly SourceFile[],
+): Promise<void> {
+  const first = async (sql: string): Promise<string | undefined> =>
+    (await strings(await duckdb.query(connection, sql)))[0]?.[0]
+  const fullName = (await first(`SELECT typeof(CAST(NULL AS ${type}))`)) ?? type
+  const tests = textTests('v', `TRY_CAST(v AS ${type})`, fullName)
+  const texts = [...new Set(values)].filter((value) => value !== null).map(sqlString)
+  if (tests.length === 0 || texts.length === 0) return
+  const misfit = await first(
+    `FROM unnest([${texts.join(', ')}]) AS folders(v) WHERE (${tests.join(' AND ')}) IS NOT TRUE LIMIT 1`,
+  )
+  if (misfit === undefined) return
+  throw fileError(
+    { file: files[values.indexOf(misfit)]?.name ?? '', column: name },
+    `the folder ${name}=${misfit} cannot be read as ${type} without a guess or a change.`,
+    `Rename the folder, with dates as in 2024-12-31, or change types.${name} of the table.`,
+  )
+}
+
 /**
  * Adds partitions to a reader. The reader gets one partition instead, `FILE_COLUMN`, with the
  * position of each file, and must make a column of it.
@@ -92,11 +117,13 @@ export function displacedColumn(
 export function withPartitions(read: ReadFiles): ReadFiles {
   return async (files, context) => {
     const { connection, target, settings } = context
-    const partitions = partitionColumns(files).map((partition) => {
+    const partitions: PartitionColumn[] = []
+    for (const partition of partitionColumns(files)) {
       const types = Object.entries(settings.types ?? {})
       const type = types.find(([name]) => isSameName(name, partition.name))?.[1]
-      return { ...partition, type: type ?? partition.type }
-    })
+      if (type !== undefined) await checkSetType(connection, { ...partition, type }, files)
+      partitions.push({ ...partition, type: type ?? partition.type })
+    }
     if (partitions.length === 0) return await read(files, context)
     const numbered = files.map((file, index) => ({
       ...file,

@@ -9,13 +9,20 @@ const NAMED_MAX = 3
 /** Postal codes, phone numbers, hashes and other identifiers, which are text on purpose. */
 const CODE =
   /^(?:0[0-9](?:[0-9][-0-9 ]*)?|(?=.*[a-f])[0-9a-f]{8,}|\+[0-9 ]{7,}|[0-9]+[eE][0-9]+|[0-9]{39,})$/
+const QUANTITY = /^(?:-[0-9]{1,15}|[-+]?[0-9]{1,15}(?:[.,][0-9]{3})?[.,][0-9]{1,6})$/
 const NUMBER = `[-+\u2212(]?[0-9][0-9.,${GAPS}]*[)]?`
 /** A number with a currency, a unit, a sign that is not read, or digits beyond ASCII. */
 const AMOUNT = new RegExp(
   `^(?:${[
-    `[-+\u2212(]?(?:\\p{Sc}|USD|EUR|GBP|CHF)\\s?${NUMBER}`,
-    `${NUMBER}(?:[-%\\p{Sc}]|°[CF]?|[kmc][gml]|\\s\\p{L}{1,3})`,
-    '[+][0-9]+[.,][0-9]{1,6}',
+    `[-+\u2212(]?(?:[A-Z]{0,2}\\p{Sc}|USD|EUR|GBP|CHF|JPY|CNY|INR|CAD|AUD|(?:kr|Rs|Fr)[.]?)\\s?${NUMBER}`,
+    `${NUMBER}(?:[-%‰\\p{Sc}]|\\p{Sc}[)]|%[)]|°[CF]?|[kmc][gml]|\\s\\p{L}{1,3})`,
+    '[+][0-9]{1,3}(?:[.,][0-9]{3})*[.,][0-9]{1,6}|[+][0-9]+[.,][0-9]{1,6}',
+    // Thousands and millions as letters, and in the groups of India.
+    '-?[0-9]+[.,][0-9]+[kKMB]',
+    '-?[0-9]{1,2}(?:,[0-9]{2})+,[0-9]{3}(?:[.][0-9]+)?',
+    // Dashes for the minus sign, and padding that is not trimmed.
+    `(?:[\u2010-\u2014\uff0d]|- |[\t\u00a0\u200b\u200e]+)${NUMBER}`,
+    `${NUMBER}[\t\u00a0\u200b\u200e]`,
     '-?[\uff10-\uff19\u0660-\u0669][\\p{Nd}.,]*',
   ].join('|')})$`,
   'u',
@@ -33,6 +40,13 @@ export function strayTexts({ figures, words, word, examples }: ColumnFacts): str
     first.filter((cell) => !fits(format, withPlainMinus(cell))),
   ).reduce((fewest, cells) => (cells.length < fewest.length ? cells : fewest))
   const cells = others.length > 0 || misfit === null || first.includes(misfit) ? others : [misfit]
+  // Codes have no fractions, are never negative, and differ little in length.
+  const quantities = first.filter((cell) => QUANTITY.test(withPlainMinus(cell)))
+  const lengths = new Set(
+    first.filter((cell) => /^[1-9][0-9]*$/.test(cell)).map(({ length }) => length),
+  )
+  const areCounts = lengths.size > 2 && others.length * 4 <= first.length
+  if (areCounts || quantities.length * 4 >= first.length) return named([...cells, word])
   if ([...cells, word ?? ''].some((cell) => CODE.test(cell))) return []
   return named(others.length * 2 > first.length ? [word] : [...cells, word])
 }

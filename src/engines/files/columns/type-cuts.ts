@@ -11,6 +11,12 @@ const DOUBLES = /^(?:DOUBLE(?: PRECISION)?|FLOAT8)$/
 /** DuckDB's DECIMAL without parameters has so many decimals. */
 const DEFAULT_SCALE = 3
 
+/** Finds a number that may have three decimals or be thousands, also where no format fits all. */
+export const OPEN_NUMBER: CellFormat = {
+  ...cut('open number', ''),
+  pattern: ' *[-+(\u2212]?[1-9][0-9]{0,2}[.,][0-9]{3}[)]? *',
+}
+
 export function typeFamily(type: string): TypeFamily {
   const name = type.toUpperCase()
   if (/^(?:VARCHAR|TEXT|STRING|CHAR|BPCHAR)(?: ?\(.*\))?$/.test(name)) return 'text'
@@ -52,7 +58,8 @@ function numberCut(name: string, sign: DecimalSign): CellFormat {
 function roundedNumbers(name: string, sign: DecimalSign): [string, (number: string) => boolean] {
   const beyond = (digits: number): string => `[1-9](?:[^0-9]?[0-9]){${digits}}|[eE][-+]?[0-9]{2}`
   // The evidence of the column tells whether a DOUBLE keeps numbers of 16 and 17 digits.
-  if (DOUBLES.test(name)) return [beyond(17), (number) => !keepsDigits(number)]
+  if (DOUBLES.test(name))
+    return [`${beyond(17)}|^ *[-+]?[0-9]{16}`, (number) => !keepsDigits(number)]
   if (FLOATS.test(name))
     return [
       beyond(6),
@@ -76,9 +83,10 @@ function decimalsOf(number: string): number {
 function timeCut(name: string): string | null {
   const beyond = (digits: number): string => `:[0-9]{2}[.][0-9]{${digits},}[1-9]`
   if (name === 'DATE') return '[1-9]0?:|:0?[1-9]|:00[.]0*[1-9]'
-  if (!/^(?:TIME|DATETIME)[^[]*$/.test(name)) return null
+  if (!/^(?:TIME|DATETIME|INTERVAL)[^[]*$/.test(name)) return null
   const precision = Number(/\(([0-9])\)/.exec(name)?.[1] ?? 6)
   const digits = { S: 0, MS: 3, NS: 9 }[/_(S|MS|NS)$/.exec(name)?.[1] ?? ''] ?? precision
+  const day = '[0-9][ T]+[0-9]+:'
   const offset = ':[0-9.]+ ?[-+][0:]*[1-9]'
-  return /^TIME(?:_NS)?$/.test(name) ? `${beyond(digits)}|${offset}` : beyond(digits)
+  return /^TIME(?:_NS)?$/.test(name) ? `${beyond(digits)}|${offset}|${day}` : beyond(digits)
 }

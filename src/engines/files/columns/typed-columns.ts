@@ -6,6 +6,7 @@ import { cellFormats, isMissing } from './cell-formats.ts'
 import type { ColumnEvidence, ColumnFacts } from './column-evidence.ts'
 import {
   assumedNotice,
+  assumedSignNotice,
   bracketsNotice,
   marksNotices,
   oneAnswerNotice,
@@ -16,9 +17,10 @@ import {
 } from './column-notices.ts'
 import { chooseReading, type ReadingHints, revealedSign } from './column-readings.ts'
 import { INSTANT } from './date-formats.ts'
+import { exactList } from './exact-lists.ts'
 import { withPlainMinusSql } from './minus-signs.ts'
 import { DECIMAL_DIGITS_MAX } from './number-formats.ts'
-import { cutsOfType, isFloating, typeFamily } from './type-cuts.ts'
+import { cutsOfType, isFloating, OPEN_NUMBER, typeFamily } from './type-cuts.ts'
 
 export { cellFormats } from './cell-formats.ts'
 
@@ -130,7 +132,7 @@ function converted(
   marks: readonly string[],
   value: TypedColumn['value'],
 ): TypedColumn {
-  const cast = (cell: string): string => `CAST(${value(cell)} AS ${type})`
+  const cast = (cell: string): string => `CAST(${exactList(value(cell), type)} AS ${type})`
   return {
     name,
     type,
@@ -159,6 +161,11 @@ function configured(
       ? convertEach(formats, type, sign, hints.settings.dateFormat)
       : format.value
   const isSigned = family === 'number' && (facts.hasOtherMinus || fitting.length === 0)
+  const isSignAssumed =
+    family === 'number' &&
+    format === null &&
+    hints.settings.decimal === undefined &&
+    leavesSignOpen(facts, sign ?? '.')
   const isCut =
     cutsOfType(type).some(
       ({ id, decimal }) =>
@@ -171,10 +178,17 @@ function configured(
       ...(format === null || question === null || question === 'code'
         ? []
         : [assumedNotice(name, question, format)]),
+      ...(isSignAssumed ? [assumedSignNotice(name, sign ?? '.')] : []),
       ...(isCut ? [roundedNotice(name, type)] : []),
       ...marksNotices(name, facts.marks, true),
     ],
   }
+}
+
+/** Whether a number has two readings, and none of the first cells proves the decimal sign. */
+function leavesSignOpen({ cuts, examples }: ColumnFacts, sign: DecimalSign): boolean {
+  const proof = new RegExp(`[${sign}](?![0-9]{3}(?![0-9]))|(?:^[-+]?0|[0-9]{4})[${sign}]`)
+  return cuts.includes(OPEN_NUMBER.id) && !examples.first.some((cell) => proof.test(cell))
 }
 
 /**

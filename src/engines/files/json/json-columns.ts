@@ -7,8 +7,9 @@ import type duckdb from '@duckdb/node-bindings'
 import type { TableNotice, TableSettings } from '../../file-tables.ts'
 import { runStatement } from '../../duckdb/raw-database.ts'
 import { sqlIdentifier } from '../../../sql/quoting.ts'
-import { cellFormats } from '../columns/cell-formats.ts'
+import { type CellFormat, cellFormats } from '../columns/cell-formats.ts'
 import type { ColumnEvidence } from '../columns/column-evidence.ts'
+import { exactList } from '../columns/exact-lists.ts'
 import { findEvidence } from '../columns/find-evidence.ts'
 import { dependsOnFiles, isOpenFile } from '../columns/open-files.ts'
 import { typeFamily } from '../columns/type-cuts.ts'
@@ -22,6 +23,16 @@ import {
   type Leaf,
   leavesOf,
 } from './json-types.ts'
+
+/** UUIDs are read as strings first, so that a column of texts keeps their capitals. */
+const UUID: CellFormat = {
+  id: 'uuid',
+  type: 'UUID',
+  pattern: '[0-9a-fA-F]{8}(?:-[0-9a-fA-F]{4}){3}-[0-9a-fA-F]{12}',
+  value: (cell) => `CAST(trim(${cell}) AS UUID)`,
+  within: [],
+  mayBeWord: true,
+}
 
 /** The evidence of a leaf whose values are typed as text cells are. */
 export interface LeafEvidence extends Pick<Leaf, 'path' | 'column' | 'label'> {
@@ -58,7 +69,9 @@ export async function settleTypes(context: SettleContext): Promise<SettledTypes>
       const isText = leaf.type === 'VARCHAR' || (leaf.type === 'JSON' && kind !== undefined)
       if (type !== null) {
         const isScalar = leaf.label === shape.name
-        const isRead = isText || (kind === 'numbers' && typeFamily(type) === 'number')
+        // As a number, 5 would become true.
+        const isFlag = /^BOOL/i.test(type) && leaf.type !== 'DOUBLE'
+        const isRead = isText || (kind === 'numbers' && (isFlag || typeFamily(type) === 'number'))
         if (isScalar && isRead && type.toUpperCase() !== 'JSON') texts.push(leaf)
       } else if (kind === 'numbers' || kind === 'booleans') {
         const found = await numberConversion(connection, leaf, kind)
@@ -94,7 +107,7 @@ export async function settleTypes(context: SettleContext): Promise<SettledTypes>
     const final = configured ?? type
     await runStatement(
       connection,
-      `ALTER TABLE ${target} ALTER ${name} TYPE ${final} USING CAST(${value(name)} AS ${final})`,
+      `ALTER TABLE ${target} ALTER ${name} TYPE ${final} USING CAST(${exactList(value(name), configured ?? '')} AS ${final})`,
     )
   }
   return { leaves, notices }
@@ -106,6 +119,8 @@ export function typeLeaf(
   settings: TableSettings,
 ): TypedColumn & { readonly notices: readonly TableNotice[] } {
   const { column, label, evidence, isNumber } = leaf
+  if (evidence?.formats?.includes(UUID.id) === true && evidence.marks.length === 0)
+    return { name: label, type: UUID.type, value: UUID.value, notices: [] }
   const type = configuredType(column, settings)
   const own: TableSettings = {
     ...settings,
@@ -156,7 +171,7 @@ async function surveyTexts(
       connection,
       `(SELECT ${cells.join(', ')} FROM ${source})`,
       group.map((_, at) => `c${at}`),
-      configuredType(column, settings) === null ? dates : all,
+      configuredType(column, settings) === null ? [...dates, UUID] : all,
     )
   }
   const hasOpenFile = async ({ path }: Leaf): Promise<boolean> => {

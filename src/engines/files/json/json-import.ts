@@ -85,7 +85,7 @@ async function readSample(inputs: readonly JsonInput[], context: ImportContext):
         await detect(inputs.slice(at, at + DETECTED_FILES_MAX))
       return await detect(inputs)
     })
-    const columns = knownColumns(inputs, detected)
+    const columns = await knownColumns(connection, inputs, detected, more)
     // Without known columns, DuckDB scans the files once more.
     const known = columns === null ? null : { ...DETECT, ...more, columns }
     const source = known === null ? detecting : readerCall(inputs, known)
@@ -126,16 +126,27 @@ function readerCall(inputs: readonly JsonInput[], options: ReaderOptions): strin
 }
 
 /**
- * Returns the names and types of the keys, for `read_json`. Returns null when DuckDB may have
- * renamed a column, for an empty key or for keys that differ in case only.
+ * Returns the names and types of the keys, for `read_json`. Returns null when DuckDB has renamed
+ * a column, for an empty key or for keys that differ in case only.
  */
-function knownColumns(inputs: readonly JsonInput[], shapes: readonly ColumnShape[]): string | null {
+async function knownColumns(
+  connection: duckdb.Connection,
+  inputs: readonly JsonInput[],
+  shapes: readonly ColumnShape[],
+  options: ReaderOptions,
+): Promise<string | null> {
   const partitions = new Set(inputs.flatMap(({ file }) => Object.keys(file.partitions)))
   const columns = shapes.filter(({ name }) => !partitions.has(name))
   const names = new Set(columns.map(({ name }) => name.toLowerCase()))
-  const isRenamed = (name: string): boolean =>
+  const mayBeRenamed = (name: string): boolean =>
     /^c\d+$/i.test(name) || names.has(/^(.*)_\d+$/.exec(name.toLowerCase())?.[1] ?? '')
-  if (columns.length === 0 || columns.some(({ name }) => isRenamed(name))) return null
+  if (columns.length === 0) return null
+  if (columns.some(({ name }) => mayBeRenamed(name))) {
+    const whole = { format: "'auto'", ...options, records: "'false'", columns: "{json: 'JSON'}" }
+    const sql = `SELECT DISTINCT unnest(json_keys(json)) FROM ${readerCall(inputs, whole)}`
+    const keys = new Set((await strings(await duckdb.query(connection, sql))).flat())
+    if (columns.some(({ name }) => !keys.has(name))) return null
+  }
   const pairs = columns.map(
     (shape) =>
       `${sqlIdentifier(shape.name)}: ${sqlString((withTexts(shape) ?? columnConversion(shape, new Map())).type)}`,
@@ -145,10 +156,10 @@ function knownColumns(inputs: readonly JsonInput[], shapes: readonly ColumnShape
 
 /**
  * Turns the types that DuckDB gives to strings and to nulls into VARCHAR: it reads "infinity" as a
- * date, and cuts digits of times. Returns null when the column has none of them.
+ * date, cuts digits of times and respells UUIDs. Returns null for a column without them.
  */
 function withTexts(shape: ColumnShape): ReturnType<typeof columnConversion> | null {
-  const leaves = leavesOf(shape, '').filter(({ type }) => /^(?:DATE|TIME|NULL)/.test(type))
+  const leaves = leavesOf(shape, '').filter(({ type }) => /^(?:DATE|TIME|UUID|NULL)/.test(type))
   if (leaves.length === 0) return null
   return columnConversion(shape, new Map(leaves.map(({ path }) => [path, { type: 'VARCHAR' }])))
 }

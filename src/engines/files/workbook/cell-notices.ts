@@ -5,7 +5,7 @@ import { type Finding, hasValue, type Tally } from './column-tally.ts'
 import type { SheetColumn } from './sheet-survey.ts'
 
 /** A column with a greater share of texts is one of texts, in which numbers are no surprise. */
-const STRAY_SHARE = 0.1
+const STRAY_SHARE = 1 / 3
 const NUMBER_OR_DATE = /^ *-?(?:0|[1-9]\d*)(?:[-.,/]\d+)* *$/
 
 /**
@@ -43,14 +43,15 @@ export function cellNotices(
     'Open the workbook in Excel or LibreOffice, and save it.',
   ])
   if (type === 'BIGINT')
-    report('cut', 'cut-numbers', false, (cells) => [
+    report('cut', 'cut-numbers', !isTypeSet, (cells) => [
       `Excel keeps 15 digits of a number, so that those in ${cells} may have lost some.`,
-      'Format the column as text in Excel, then enter or import the numbers again.',
+      `Format the column as text in Excel and enter the numbers again, or set ${setType} to BIGINT.`,
     ])
   if (isTypeSet) return notices
   if (type !== 'VARCHAR') {
-    report('mark', 'missing-marks', false, (cells, { text }) => [
-      `Marks such as "${text}" are null in column ${name}: ${cells}.`,
+    const marks = [...(tally.get('mark')?.marks ?? [])]
+    report('mark', 'missing-marks', marks.length > 1, (cells, { text }) => [
+      `Marks such as "${marks.join('" and "') || text}" are null in column ${name}: ${cells}.`,
       `To keep them, set ${setType} to VARCHAR.`,
     ])
     return notices

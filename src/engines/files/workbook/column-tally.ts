@@ -12,6 +12,8 @@ export interface Tally {
   /** The first cell. */
   readonly line: number
   readonly text: string
+  /** The different marks, without blank cells. */
+  marks?: Set<string>
 }
 
 export type ColumnTally = Map<Finding, Tally>
@@ -29,6 +31,7 @@ export function countCell(column: ColumnTally, cell: Cell, line: number): void {
     let tally = column.get(finding)
     if (tally === undefined) column.set(finding, (tally = { count: 0, sum: 0, line, text }))
     tally.count++
+    if (finding === 'mark' && text.trim() !== '') (tally.marks ??= new Set()).add(text.trim())
     if (finding === 'integer' || finding === 'number') tally.sum += Number(text)
   }
   count(isMark(cell) ? 'mark' : kind)

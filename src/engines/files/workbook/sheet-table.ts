@@ -3,8 +3,11 @@ import duckdb from '@duckdb/node-bindings'
 import { sqlIdentifier, sqlString } from '../../../sql/quoting.ts'
 import { nullableStrings, runStatement } from '../../duckdb/raw-database.ts'
 import type { TableColumn, TableNotice } from '../../file-tables.ts'
+import { matchesInSql } from '../columns/cell-format.ts'
+import { roundedNotice } from '../columns/column-notices.ts'
 import { findEvidence } from '../columns/find-evidence.ts'
 import { MISSING_MARKS } from '../columns/missing-marks.ts'
+import { cutsOfType, typeFamily } from '../columns/type-cuts.ts'
 import { cellFormats, typeColumns } from '../columns/typed-columns.ts'
 import { fileError } from '../file-error.ts'
 import type { ReadContext, ReadTable, SourceFile } from '../types.ts'
@@ -148,7 +151,7 @@ function valueOf({ type, convert, parts }: PlannedColumn, sheet: StagedSheet): s
 }
 
 /**
- * Reports a number that the type from the settings rounds.
+ * Reports a number that the type from the settings rounds, or a time that it cuts.
  * @throws MeshError ERR_TABLE_FILE for a cell that does not fit it at all
  */
 async function checkSetType(
@@ -173,6 +176,11 @@ async function checkSetType(
       `column ${name} has "${misfit.shown}", which is no ${type}.`,
       `Correct the cell, or change types.${name} of the table.`,
     )
+  const [timeCut] = typeFamily(type) === 'number' ? [] : cutsOfType(type)
+  if (timeCut !== undefined) {
+    const cut = await find(matchesInSql(value, timeCut.pattern))
+    return cut === null ? [] : [{ ...roundedNotice(name, type), file: sheet.name, line: cut.line }]
+  }
   const [before, after] = [value, converted].map((sql) => `TRY_CAST(${sql} AS DOUBLE)`)
   const rounded = await find(`abs(${before} - ${after}) > abs(${before}) * ${ROUNDING_NOISE}`)
   if (rounded === null) return []

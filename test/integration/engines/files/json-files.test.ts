@@ -10,6 +10,9 @@ import type { ReadContext, ReadTable } from '../../../../src/engines/files/types
 import { openDatabase, runStatement, strings } from '../../../../src/engines/duckdb/raw-database.ts'
 import type { TableSettings } from '../../../../src/engines/file-tables.ts'
 
+const HASH = 'ab'.repeat(16)
+const UUID = 'abababab-abab-abab-abab-abababababab'
+
 /** Content, its columns with their types, and its rows as DuckDB prints them. */
 const TABLES: ReadonlyArray<readonly [string | Buffer, string, readonly string[]]> = [
   // Shapes of files.
@@ -70,6 +73,13 @@ const TABLES: ReadonlyArray<readonly [string | Buffer, string, readonly string[]
   ['[{"n":1,"o":{"Id":1,"id":2}}]', 'n BIGINT, o JSON', ['1|{"Id":1,"id":2}']],
   ['[{"":1,"b":"x"}]', 'C0 BIGINT, b VARCHAR', ['1|x']],
   ['[{"A":null,"a":{"b":null}}]', 'A VARCHAR, a_1 STRUCT(b VARCHAR)', ["null|{'b': NULL}"]],
+  // Hashes are no UUIDs.
+  [`[{"a":"${HASH}","b":"${UUID}"}]`, 'a VARCHAR, b UUID', [`${HASH}|${UUID}`]],
+  [
+    `[{"a":["${HASH}"],"a_1":"10:30:00.123456789"}]`,
+    'a VARCHAR[], a_1 VARCHAR',
+    [`['${HASH}']|10:30:00.123456789`],
+  ],
   // Dates in strings.
   ['[{"a":"31/12/2024"},{"a":"N/A"}]', 'a DATE', ['2024-12-31', 'null']],
   ['[{"a":"10:30:00.123456789"}]', 'a VARCHAR', ['10:30:00.123456789']],
@@ -140,7 +150,7 @@ describe('JSON files', () => {
           path,
           name,
           partitions: Object.fromEntries(
-            [...name.matchAll(/(\w+)=(\w+)/g)].map(([, key, value]) => [key, value]),
+            [...name.matchAll(/(\w+)=([^/]+)/g)].map(([, key, value]) => [key, value]),
           ),
         }
       }),
@@ -242,6 +252,15 @@ describe('JSON files', () => {
       code: 'ERR_TABLE_FILE',
       nextStep: 'Correct the value, or change types of the table.',
     })
+  })
+
+  it('refuses a partition that its configured type would change', async () => {
+    const settings = { types: { n: 'int' } }
+    expect((await read({ 'n=07/a.json': '{"a":1}' }, settings)).rows).toEqual(['1|7'])
+    await expect(read({ 'n=1.5/a.json': '{"a":1}' }, settings)).rejects.toThrow('folder n=1.5')
+    await expect(
+      read({ 'n=01-02-24/a.json': '{"a":1}' }, { types: { n: 'DATE' } }),
+    ).rejects.toThrow('folder n=01-02-24')
   })
 
   it('reports texts among numbers', async () => {

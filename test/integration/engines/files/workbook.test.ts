@@ -305,6 +305,17 @@ describe('Excel workbooks', () => {
     expect(found.map(([, value]) => value)).toEqual(values)
   })
 
+  it.each<[string, Cell[], TableSettings]>([
+    ['missing-marks', [1, '-', '?', 2], {}],
+    ['stray-text', [1, 'open', 2, 'open', 3, 4, 5], {}],
+    ['cut-numbers', [1234567890123450000], {}],
+    ['cut-times', [styled(2, 45322.5)], { types: { value: 'DATE' } }],
+  ])('has the doubt %s', async (kind, cells, settings) => {
+    const rows = [row(1, ['key', 'value']), ...cells.map((cell, at) => row(at + 2, [at, cell]))]
+    const { table } = await read(oneSheet(rows), undefined, settings)
+    expect(table.notices).toMatchObject([{ kind, isDoubt: true }])
+  })
+
   it('reads dates of the 1904 system', async () => {
     const rows = [row(1, ['key', 'day']), row(2, ['a', styled(1, 43860)])]
     expect((await read(oneSheet(rows, { is1904: true }))).rows).toEqual([['a', '2024-01-31']])

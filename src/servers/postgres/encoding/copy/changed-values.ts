@@ -1,11 +1,16 @@
 /** Finds the values that COPY rounds or cuts as PostgreSQL does, so that it can report them. */
 import { fits } from '../../../../engines/files/columns/cell-format.ts'
+import { isShortestDouble, keepsDigits } from '../../../../engines/files/columns/number-digits.ts'
 import { cutsOfType } from '../../../../engines/files/columns/type-cuts.ts'
 import type { NamedType } from '../types.ts'
 
 const OFFSET = /:[\d.]+\s*(?:[ap]m\s*)?(?:[-+][0:]*[1-9]|(?!utc|gmt)[a-z]{3})/i
-/** The shortest text of a DOUBLE is rarely longer, and the exact test is slow. */
-const DOUBLE_CHARACTERS = 19
+/** A DOUBLE keeps any number of this length. */
+const DOUBLE_CHARACTERS = 15
+
+function roundsDouble(number: string): boolean {
+  return !isShortestDouble(number) && !keepsDigits(number)
+}
 
 /** Returns a test whether a valid text loses digits, its time or its offset; null if none can. */
 export function lossTest(
@@ -23,7 +28,7 @@ export function lossTest(
       return (text) =>
         /^-?\d{16,}$/.test(text)
           ? BigInt(text) !== BigInt(Number(text))
-          : text.length > DOUBLE_CHARACTERS && isCut(text)
+          : text.length > DOUBLE_CHARACTERS && roundsDouble(text.trim())
     case 'time':
       return (text) => isCut(text) || OFFSET.test(text) || /^\s*\d{4}-/.test(text)
     case 'timestamp':
