@@ -86,5 +86,9 @@ const damaged = outcomes.filter(({ written }) => written.damage !== null).length
 const share = warnedShare(outcomes)
 print(`${outcomes.length} files, ${damaged} of them damaged: ${faults} faults.`)
 print(`${(100 * share).toFixed(2)} % of the undamaged files warn.`)
+const ambiguous = outcomes.filter(
+  ({ written, doubts, hasWarning }) => written.damage === null && hasWarning && doubts.length === 0,
+)
+print(`${ambiguous.length} more warn only about columns that have two readings.`)
 const shareMax = WARNED_SHARE_MAX * (outcomes.length < WHOLE_RUN_FILES ? 2 : 1)
 if (faults > 0 || share >= shareMax) process.exitCode = 1

@@ -20,8 +20,9 @@ export interface Outcome {
   readonly written: WrittenFile
   /** A difference that no warning names, or the error that refused the file. */
   readonly fault: string | null
-  /** The kinds of its doubts. */
+  /** The kinds of its doubts, apart from those about columns with two readings. */
   readonly doubts: readonly string[]
+  readonly hasWarning: boolean
   readonly loads: readonly Load[]
 }
 
@@ -59,13 +60,19 @@ export async function roundTrip(
       WrittenFile,
       ReadFile['rows'] | MeshError,
     ]): Promise<Outcome> => {
-      if (rows instanceof MeshError) return { written, fault: rows.message, doubts: [], loads: [] }
+      if (rows instanceof MeshError)
+        return { written, fault: rows.message, doubts: [], hasWarning: false, loads: [] }
       const { columns = [], notices = [] } =
         reports.find(({ name }) => name === `t${written.seed}`) ?? {}
+      const doubts = notices.filter(({ isDoubt }) => isDoubt)
+      const needless = doubts.filter(
+        ({ column }) => written.ambiguous?.includes(column ?? '') !== true,
+      )
       return {
         written,
+        hasWarning: doubts.length > 0,
         fault: silentDifference(written, { columns, rows, notices }),
-        doubts: [...new Set(notices.filter(({ isDoubt }) => isDoubt).map(({ kind }) => kind))],
+        doubts: [...new Set(needless.map(({ kind }) => kind))],
         loads:
           written.seed >= loadedEnd
             ? []

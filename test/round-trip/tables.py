@@ -66,6 +66,13 @@ class Table:
     names: list
     kinds: list
     rows: list
+    # The entries of COLUMNS that made the columns.
+    makers: list
+
+    def ambiguous_names(self, has_semicolons):
+        """The columns with two common readings. Between semicolons, 36.819 may be thousands."""
+        ambiguous = ['thousands', 'short date'] + (['weight'] if has_semicolons else [])
+        return [name for name, maker in zip(self.names, self.makers) if maker in ambiguous]
 
 
 def make_table(chance, left_out=()):
@@ -78,7 +85,8 @@ def make_table(chance, left_out=()):
         years = sorted(chance.sample(range(1990, 2030), width - 1))
         names = names[:1] + [str(year) for year in years]
     cells = [make_cells(chance, column, height) for column in columns]
-    return Table(names, [column[2] for column in columns], [list(row) for row in zip(*cells)])
+    rows = [list(row) for row in zip(*cells)]
+    return Table(names, [column[2] for column in columns], rows, [column[0] for column in columns])
 
 
 def make_cells(chance, column, height):

@@ -13,6 +13,8 @@ export interface WrittenFile {
   readonly rows: readonly Row[]
   /** The options with which COPY reads the file; null if it has no such format. */
   readonly copyOptions?: string | null
+  /** The columns whose cells have two common readings. */
+  readonly ambiguous?: readonly string[]
   /** `row` is the index of the row that the damage has changed, if any. */
   readonly damage: { kind: string; line: number; row: number | null } | null
 }

@@ -170,5 +170,6 @@ for seed in range(first, first + count):
         'kinds': table.kinds,
         'rows': [[None if cell is None else str(cell) for cell in row] for row in table.rows],
         'copyOptions': copy_options,
+        'ambiguous': table.ambiguous_names(';' in (copy_options or '')),
         'damage': damage,
     }))
