@@ -1,5 +1,6 @@
 /** Writes small Excel workbooks, cell by cell as Excel does. */
 import { crc32, deflateRawSync } from 'node:zlib'
+import { cellReference } from '../../src/engines/files/workbook/cells.ts'
 
 export interface SheetXml {
   readonly name: string
@@ -57,7 +58,7 @@ export function row(
   cells: ReadonlyArray<string | number | boolean | null>,
 ): string {
   const xml = cells.map((cell, column) => {
-    const place = `r="${String.fromCharCode(65 + column)}${number}"`
+    const place = `r="${cellReference(number, column)}"`
     if (cell === null) return ''
     if (typeof cell === 'number') return `<c ${place}><v>${cell}</v></c>`
     if (typeof cell === 'boolean') return `<c ${place} t="b"><v>${Number(cell)}</v></c>`

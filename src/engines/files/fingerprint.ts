@@ -1,5 +1,6 @@
 import { createHash } from 'node:crypto'
 import type { FileHandle } from 'node:fs/promises'
+import { createDecoder } from '../../base/files/text-encoding.ts'
 
 const HASHED_BYTES = 2 ** 12
 
@@ -22,6 +23,6 @@ export async function fingerprint(
   await read(0)
   const last = await read(Math.max(0, bytes - HASHED_BYTES))
   const end = last.subarray(-4)
-  const isWhole = new TextDecoder(encoding).decode(end).endsWith('\n')
+  const isWhole = createDecoder(encoding).decode(end).endsWith('\n')
   return isWhole ? hash.digest('base64') : null
 }

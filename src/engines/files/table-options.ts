@@ -6,6 +6,7 @@ import type { TableSettings } from '../file-tables.ts'
 import { choice, type Form, inRange, onOff, readSettings, text } from '../../base/options/forms.ts'
 import { didYouMean } from '../../base/options/suggestion.ts'
 import { isMapping } from '../../base/json-fields.ts'
+import { createDecoder } from '../../base/files/text-encoding.ts'
 
 type Mapping = Readonly<Record<string, unknown>>
 
@@ -14,7 +15,7 @@ const encoding: Form<string> = {
   allowed: 'the name of an encoding, such as windows-1250 or utf-16le',
   read: (value) => {
     try {
-      return typeof value === 'string' ? new TextDecoder(value).encoding : null
+      return typeof value === 'string' ? createDecoder(value).encoding : null
     } catch {
       return null // Unknown to the platform.
     }

@@ -5,6 +5,7 @@ import { writeFileAtomically } from '../../base/files/atomic-write.ts'
 import { yaml } from '../../base/files/yaml.ts'
 import { readStartFile, writeStartFile } from '../restarts/start-file.ts'
 import type { Manifest } from './archive.ts'
+import { decodeSettings } from '../../base/files/text-encoding.ts'
 
 /** Changes the configuration file and `start.json` in `staging`, whose files go to `dataDir`. */
 export async function movePaths(
@@ -21,7 +22,7 @@ export async function movePaths(
   }
   if (configFile !== null) {
     const path = join(staging, configFile)
-    const document = yaml().parseDocument(await readFile(path, 'utf8'))
+    const document = yaml().parseDocument(decodeSettings(await readFile(path)))
     const scalars: Array<{ value: unknown }> = []
     yaml().visit(document, {
       Scalar: (_key, scalar) => {

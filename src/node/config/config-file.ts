@@ -10,6 +10,8 @@ import type { Document, YAMLMap } from 'yaml'
 import { toError, MeshError } from '../../base/errors.ts'
 import { ignoreMissing, isMissing, writeFileAtomically } from '../../base/files/atomic-write.ts'
 import { yaml } from '../../base/files/yaml.ts'
+import { decodeSettings } from '../../base/files/text-encoding.ts'
+import { parseConfig } from './config-syntax.ts'
 
 export type ConfigValue = string | number | boolean
 
@@ -154,16 +156,7 @@ export class ConfigFile {
   }
 
   #edited(text: string, edit: (tree: ConfigTree) => void): string {
-    const { LineCounter, parseDocument } = yaml()
-    const lines = new LineCounter()
-    const document = parseDocument(text, { lineCounter: lines, prettyErrors: false })
-    const problem = document.errors[0]
-    if (problem !== undefined) {
-      const { line, col } = lines.linePos(problem.pos[0])
-      throw new MeshError('ERR_CONFIG_FILE', `${this.path}:${line}:${col}: ${problem.message}`, {
-        details: { path: this.path, line, column: col },
-      })
-    }
+    const { document } = parseConfig(text, this.path, this.path)
     const unchanged = document.toString({ lineWidth: 0 })
     edit(new ConfigTree(document, this.path))
     const edited = document.toString({ lineWidth: 0 })
@@ -178,7 +171,7 @@ export class ConfigFile {
       const isOthers = uid !== process.getuid?.()
       return {
         path,
-        text: await readFile(path, 'utf8'),
+        text: decodeSettings(await readFile(path)),
         permissions: mode & 0o777,
         owner: isOthers ? { uid, gid } : null,
       }

@@ -12,6 +12,8 @@ import { didYouMean } from '../../base/options/suggestion.ts'
 import { isServiceVariable } from './service-variables.ts'
 import { COMMAND_ENV, CONFIG_ENV, DEBUG_ENV, OPTION_TABLE, type Option } from './table.ts'
 import { isMapping } from '../../base/json-fields.ts'
+import { decodeSettings } from '../../base/files/text-encoding.ts'
+import { parseConfig } from './config-syntax.ts'
 
 export interface SourcedValue {
   readonly value: unknown
@@ -89,21 +91,13 @@ export function fromConfigFile(path: string, cwd: string, text?: string): Source
   const absolutePath = resolve(cwd, path)
   const inCwd = relative(cwd, absolutePath)
   const shown = inCwd.startsWith('..') ? absolutePath : inCwd
-  const { isMap, LineCounter, parseDocument } = yaml()
-  const lines = new LineCounter()
-  const document = parseDocument(text ?? readConfig(absolutePath, shown), {
-    lineCounter: lines,
-    prettyErrors: false,
-  })
-  const problem = document.errors[0] ?? document.warnings[0]
-  if (problem !== undefined) {
-    const { line, col } = lines.linePos(problem.pos[0])
-    throw new MeshError('ERR_CONFIG_FILE', `${shown}:${line}:${col}: ${problem.message}`, {
-      details: { path: absolutePath, line, column: col },
-    })
-  }
+  const { document, lines } = parseConfig(
+    text ?? readConfig(absolutePath, shown),
+    absolutePath,
+    shown,
+  )
   if (document.contents === null) return new Map()
-  if (!isMap(document.contents))
+  if (!yaml().isMap(document.contents))
     throw new MeshError(
       'ERR_CONFIG_FILE',
       `${shown}: the file must be a mapping of option names to values`,
@@ -181,7 +175,7 @@ function readConfig(absolutePath: string, shown: string): string {
     })
   let text: string
   try {
-    text = readFileSync(absolutePath, 'utf8')
+    text = decodeSettings(readFileSync(absolutePath))
   } catch (error) {
     const { code = String(error) } = error as NodeJS.ErrnoException
     const reasons: Readonly<Record<string, string>> = {

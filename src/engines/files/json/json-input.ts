@@ -12,6 +12,7 @@ import { strings } from '../../duckdb/raw-database.ts'
 import { sqlString } from '../../../sql/quoting.ts'
 import { isCompressed, readBytes, SMALL_BYTES } from '../file-bytes.ts'
 import type { SourceFile } from '../types.ts'
+import { createDecoder, encodingOfStart } from '../../../base/files/text-encoding.ts'
 
 export interface JsonInput {
   readonly file: SourceFile
@@ -58,7 +59,7 @@ export async function convertInput(
   copyPath: string,
   encoding: string,
 ): Promise<JsonInput> {
-  const decoder = new TextDecoder(encoding)
+  const decoder = createDecoder(encoding)
   const path = await prepareCopyPath(file, copyPath)
   await pipeline(
     readBytes(file.path),
@@ -106,10 +107,11 @@ async function firstBytes(path: string): Promise<Buffer> {
  * null for UTF-8 without a mark.
  */
 function markedEncoding(head: Buffer): string | null {
-  const [first, second, third] = head
-  if (first === 0xef && second === 0xbb && third === 0xbf) return 'utf-8'
-  if ((first === 0xff && second === 0xfe) || (first !== 0 && second === 0)) return 'utf-16le'
-  if ((first === 0xfe && second === 0xff) || first === 0) return 'utf-16be'
+  const [first, second] = head
+  const found = encodingOfStart(head)
+  if (found !== null) return found
+  if (first !== 0 && second === 0) return 'utf-16le'
+  if (first === 0) return 'utf-16be'
   return null
 }
 

@@ -54,7 +54,9 @@ export async function writeCleanCopy(
   const target = await open(path, 'wx', 0o600)
   try {
     for await (const { text, isLast } of chunks)
-      await target.appendFile(table.take(splitter.push(text, isLast), isLast).map(lineOf).join(''))
+      for (const records of splitter.batches(text, isLast))
+        await target.appendFile(table.take(records, false).map(lineOf).join(''))
+    await target.appendFile(table.take([], true).map(lineOf).join(''))
     const canResume = table.canResume && !splitter.hasOpenQuote
     return { sql: copySource(path, width, longestBytes), names: table.names, lines, canResume }
   } finally {

@@ -8,6 +8,7 @@ import type { LineFinding } from './line-notices.ts'
 import { type Quoting, TabSurvey } from './tab-survey.ts'
 import { hasCertainHeader, usualWidth } from './table-start.ts'
 import { type Dialect, isBlank, LINE_END, RecordSplitter, type TextRecord } from './text-records.ts'
+import { countTextTitles } from '../header/header-evidence.ts'
 
 /** Delimiter of texts with one column: a character that text does not have. */
 const NO_DELIMITER = '\u001f'
@@ -200,7 +201,8 @@ function isTable({ records, width }: Reading): boolean {
   const isEqual = table.length > 2 && table.every(({ cells }) => cells.length === width)
   // Spreadsheets and R quote text whatever the delimiter, which one column cannot explain.
   const hasQuotes = table.some(({ quotes, cells }) => quotes === 'regular' && cells.length > 1)
-  return (isSetOff && isEqual) || hasQuotes || hasCertainHeader(table)
+  const hasTitles = isEqual && (isSetOff || countTextTitles(records) === first)
+  return hasTitles || hasQuotes || hasCertainHeader(table)
 }
 
 function isWholeCell(cell: string): boolean {

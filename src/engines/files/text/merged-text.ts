@@ -12,6 +12,7 @@ import { cellNames } from './csv-reader.ts'
 import { SMALL_BYTES_MAX } from './text-batches.ts'
 import { readTextCells } from './text-cells.ts'
 import { openTextSource, type TextSource } from './text-source.ts'
+import { createDecoder } from '../../../base/files/text-encoding.ts'
 
 /** A source of one file, or of several. Then its first column has the position of a row's file. */
 export interface OpenFiles {
@@ -105,7 +106,7 @@ function decode(path: string, label: string): { text: string; encoding: string }
     const bytes = readFileSync(path)
     const isGzip = bytes[0] === 0x1f && bytes[1] === 0x8b
     const plain = isGzip ? gunzipSync(bytes, { maxOutputLength: UNPACKED_BYTES_MAX }) : bytes
-    const decoder = new TextDecoder(label, { fatal: true })
+    const decoder = createDecoder(label, { fatal: true })
     return { text: decoder.decode(plain), encoding: decoder.encoding }
   } catch {
     return null // Opening the file alone detects its encoding, or reports what is wrong.

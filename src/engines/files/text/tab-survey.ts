@@ -50,7 +50,7 @@ export class TabSurvey {
 
   push(chunk: string, isLast: boolean): void {
     if (chunk.includes('\r')) this.#note('foreign', 0)
-    for (const { cells, line } of withoutEmpty(this.#plain.push(chunk, isLast))) {
+    for (const { cells, line } of withoutEmpty(this.#plain.batches(chunk, isLast))) {
       if (this.#plainWidths.size === 0 && /^"[^"]*"$/.test(cells[0] ?? ''))
         this.#note('first', line)
       for (const cell of cells) {
@@ -60,7 +60,7 @@ export class TabSurvey {
       this.#plainWidths.add(cells.length)
     }
     for (const { cells, quotes, line, lastLine } of withoutEmpty(
-      this.#quoted.push(chunk, isLast),
+      this.#quoted.batches(chunk, isLast),
     )) {
       this.#quotedWidths.add(cells.length)
       this.#hasStrayQuote ||= quotes === 'stray'
@@ -125,6 +125,7 @@ export class TabSurvey {
   }
 }
 
-function withoutEmpty(records: readonly TextRecord[]): TextRecord[] {
-  return records.filter(({ cells }) => cells.length > 1 || cells[0] !== '')
+function* withoutEmpty(batches: Iterable<readonly TextRecord[]>): Generator<TextRecord> {
+  for (const records of batches)
+    yield* records.filter(({ cells }) => cells.length > 1 || cells[0] !== '')
 }

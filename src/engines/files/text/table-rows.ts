@@ -9,7 +9,7 @@ import type { TextLayout } from './layout.ts'
 import type { LineKind, LineNotices } from './line-notices.ts'
 import { isMisfit } from './row-formats.ts'
 import { hasNamesOf, withoutByteOrderMark } from './table-start.ts'
-import { LINE_END, type TextRecord } from './text-records.ts'
+import { COMPARED_LINES_MAX, LINE_END, type TextRecord } from './text-records.ts'
 import { isOnlyTotal, looksLikeTotal } from './total-row.ts'
 
 /** The cells of a row, in the order of the columns. Empty and missing cells are null. */
@@ -208,7 +208,7 @@ export class TableRows {
   #holdsRows({ cells }: TextRecord): boolean {
     const { dialect, width, formats } = this.#layout
     if (width === 1 || this.#settings.quote !== undefined) return false
-    const lines = cells.join(dialect.delimiter).split(LINE_END)
+    const lines = cells.join(dialect.delimiter).split(LINE_END, COMPARED_LINES_MAX)
     if (lines.length === 2 && formats.every((found) => found === null)) return false
     return lines.every((line) => {
       const parts = line.split(dialect.delimiter)
@@ -272,7 +272,7 @@ export class TableRows {
       filled.length > 1 &&
       filled
         .slice(1)
-        .every((cell) => /^[^\p{L}]*\d[^\p{L}]*$/u.test(cell) && !/\d[-:/]\d/.test(cell))
+        .every((cell) => /^[^\p{L}\d]*\d[^\p{L}]*$/u.test(cell) && !/\d[-:/]\d/.test(cell))
     return hasMisfit || isAfterGap || (hasSum && isOnlyTotal(record))
   }
 

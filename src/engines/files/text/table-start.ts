@@ -1,11 +1,12 @@
 /**
- * Finds the header and the first row below the titles and notes of a text. The first record is the
- * header unless something speaks against it, and each other choice is reported.
+ * Finds the header and the first row below the titles and notes of a text. A header without
+ * evidence is reported, and so is each line that is left out.
  */
 import type { TableSettings } from '../../file-tables.ts'
 import type { LineFinding } from './line-notices.ts'
 import { findFormats, hasValue, isMisfit, type RowFormats } from './row-formats.ts'
 import type { TextRecord } from './text-records.ts'
+import { countTextTitles, judgeHeader } from '../header/header-evidence.ts'
 
 export interface TableStart {
   readonly header: TextRecord | null
@@ -35,10 +36,11 @@ export function findTableStart(
     return { header: null, first: 0, findings: [] }
   const isAtTop = settings.skip !== undefined
   if (settings.header === true) return { header: records[0] ?? null, first: 1, findings: [] }
-  const { position, verdict } = isAtTop
+  const { position, verdict: byFormats } = isAtTop
     ? { position: 0, verdict: judge(records, 0) }
     : findFirstOfTable(records)
   const record = records[position] as TextRecord
+  const verdict = withSpelling(byFormats, record, records.slice(position + 1))
   const hasHeader = verdict !== 'row' && verdict !== 'maybe-row'
   const findings = records
     .slice(0, position)
@@ -51,6 +53,24 @@ export function findTableStart(
     return { header: record, first: position + 1, findings }
   findings.push({ kind: 'line-of-units', line: units.line, lastLine: units.lastLine })
   return { header: record, first: position + 2, findings }
+}
+
+/** Checks a header by the spelling of its cells, which also covers codes and texts. */
+function withSpelling(
+  verdict: Verdict,
+  { cells }: TextRecord,
+  rest: readonly TextRecord[],
+): Verdict {
+  if (verdict !== 'text' && verdict !== 'header') return verdict
+  const below = rowsBelow(cells, rest)
+  // R writes no name for its first column.
+  const names = usualWidth(below) === cells.length + 1 ? ['', ...cells] : cells
+  const formats = verdict === 'header' ? findFormats(below, cells.length) : []
+  const misfits = cells.filter((cell, at) => isMisfit(cell, formats[at]))
+  // Years and the numbers of pandas have been judged already.
+  if (verdict === 'header' && misfits.length === 0) return verdict
+  const verdicts = { names: verdict, unsure: 'maybe-header', values: 'maybe-row' } as const
+  return verdicts[judgeHeader(names, below, misfits)]
 }
 
 /** Whether the first record stands out from the numbers or dates below it. */
@@ -91,7 +111,7 @@ function findFirstOfTable(records: readonly TextRecord[]): { position: number; v
     return verdict
   }
   const certain = candidates(records, width).findLast((at) => verdictAt(at) === 'header')
-  let position = certain ?? 0
+  let position = certain ?? (verdictAt(0) === 'text' ? countTextTitles(records) : 0)
   while (position < records.length - 1 && isTitle(records, position, width, verdictAt)) position++
   return { position, verdict: verdictAt(position) }
 }

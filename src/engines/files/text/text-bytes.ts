@@ -1,6 +1,7 @@
 /** The bytes of a text file, and the ways to read them as characters. */
 import type { FileHandle } from 'node:fs/promises'
 import { LINE_END } from './text-records.ts'
+import { createDecoder } from '../../../base/files/text-encoding.ts'
 
 export interface TextBytes {
   readonly size: number
@@ -45,7 +46,7 @@ export async function* readChunks(
   { encoding, start, end, isStrict }: TextRange,
   signal: AbortSignal,
 ): AsyncGenerator<TextChunk> {
-  const decoder = new TextDecoder(encoding, { fatal: isStrict, ignoreBOM: start > 0 })
+  const decoder = createDecoder(encoding, { fatal: isStrict, ignoreBOM: start > 0 })
   for (let position = start, isLast = false; !isLast;) {
     signal.throwIfAborted()
     const bytes = await read(position, Math.min(CHUNK_BYTES, end - position))
@@ -64,10 +65,18 @@ export async function readHead(
   for (let length = HEAD_BYTES; ; length *= 4) {
     const isWhole = length >= end
     const bytes = await read(0, Math.min(length, end))
-    const text = new TextDecoder(encoding).decode(bytes, { stream: !isWhole })
+    const text = createDecoder(encoding).decode(bytes, { stream: !isWhole })
     const hasLines = text.split(LINE_END, HEAD_LINES_MIN + 1).length > HEAD_LINES_MIN
+    // After one long line, a longer head may have millions of short ones.
+    const cut = length > HEAD_BYTES && hasLines ? endOfLines(text) + HEAD_BYTES : Infinity
+    if (cut < text.length) return { text: text.slice(0, cut), isWhole: false }
     if (isWhole || hasLines || length >= HEAD_BYTES_MAX) return { text, isWhole }
   }
+}
+
+/** An offset just beyond the lines that a head must have. */
+function endOfLines(text: string): number {
+  return text.split(LINE_END, HEAD_LINES_MIN).reduce((sum, { length }) => sum + length + 2, 0)
 }
 
 /** Reads the last whole lines of a text in UTF-8 that is longer than its head. */

@@ -31,6 +31,18 @@ export const LINE_END = /\r\n|\n|\r/
 const QUOTED_MAX = 2 ** 26
 /** A longer incomplete record is split again only when its text has doubled. */
 const RETRIED_MAX = 2 ** 16
+/** The characters whose records make one batch. */
+const BATCH_LENGTH = 2 ** 18
+const LINE_LENGTH_MAX = 2 ** 27
+/** The rest of a line with more cells stays undivided, as one further cell. */
+export const CELLS_MAX = 100_000
+/**
+ * A record may have so many more cells of several lines than the table has columns. Without a
+ * bound, lines that close a quote and open another would each be read to the end of the text.
+ */
+const LONG_CELLS_MAX = { extra: 8, ofUnknownWidth: 128 }
+/** So many lines of a quoted cell are compared with rows. */
+export const COMPARED_LINES_MAX = 10_000
 const COPY_ESCAPES: Readonly<Record<string, string>> = {
   b: '\b',
   f: '\f',
@@ -43,6 +55,12 @@ const COPY_ESCAPES: Readonly<Record<string, string>> = {
 
 export function isBlank({ cells }: TextRecord): boolean {
   return cells.every((cell) => cell.trim() === '')
+}
+
+export class LongLineError extends RangeError {
+  constructor(line: number) {
+    super(`line ${line} has no end within ${LINE_LENGTH_MAX / 2 ** 20} million characters.`)
+  }
 }
 
 /** Splits one text that arrives in chunks. */
@@ -71,13 +89,22 @@ export class RecordSplitter {
 
   /** Returns the records that the next chunk completes. */
   push(chunk: string, last: boolean): TextRecord[] {
+    return [...this.batches(chunk, last)].flat()
+  }
+
+  /**
+   * Yields those records some at a time, because an open quote can hold back millions.
+   * @throws LongLineError
+   */
+  *batches(chunk: string, last: boolean): Generator<TextRecord[]> {
     const text = this.#text + chunk
-    const records: TextRecord[] = []
+    let records: TextRecord[] = []
     if (!last && text.length < this.#retryLength) {
       this.#text = text
-      return records
+      return
     }
     let start = 0
+    let batchStart = 0
     let newline = text.indexOf('\n')
     let carriageReturn = text.indexOf('\r')
     while (start < text.length) {
@@ -85,6 +112,7 @@ export class RecordSplitter {
       if (carriageReturn !== -1 && carriageReturn < start)
         carriageReturn = text.indexOf('\r', start)
       const end = earliest(newline, carriageReturn, text.length)
+      if (end - start > LINE_LENGTH_MAX) throw new LongLineError(this.#line)
       // The second half of a Windows line end may be in the next chunk.
       if (!last && end >= text.length - 1) break
       if (this.#line <= this.#skipLines) {
@@ -103,10 +131,16 @@ export class RecordSplitter {
       records.push({ cells, line, lastLine, quotes, endsWithReturn, isUnended })
       this.#line = lastLine + 1
       start = record.end + (isPair ? 2 : 1)
+      if (start - batchStart < BATCH_LENGTH) continue
+      yield records
+      records = []
+      batchStart = start
     }
     this.#text = text.slice(start)
-    this.#retryLength = this.#text.length > RETRIED_MAX ? 2 * this.#text.length : 0
-    return records
+    const { length } = this.#text
+    const bound = length < QUOTED_MAX ? QUOTED_MAX : LINE_LENGTH_MAX
+    this.#retryLength = length > RETRIED_MAX ? Math.min(2 * length, bound) : 0
+    yield records
   }
 
   /** Returns null when the record continues in the next chunk. */
@@ -114,11 +148,15 @@ export class RecordSplitter {
     const line = text.slice(start, end)
     const { delimiter, quote, escape } = this.#dialect
     if (quote === '' || !line.includes(quote)) {
-      const cells = line.split(delimiter)
+      const cells = line.split(delimiter, CELLS_MAX + 1)
+      if (cells.length > CELLS_MAX)
+        cells[CELLS_MAX] = line.slice(cells.with(CELLS_MAX, '').join(delimiter).length)
       const isEscaped = quote === '' && escape !== '' && line.includes(escape)
       return { cells: isEscaped ? cells.map(copyValue) : cells, end, quotes: 'none' }
     }
-    const regular = splitCells(text, start, text.length, this.#dialect, 'refuse')
+    const { extra, ofUnknownWidth } = LONG_CELLS_MAX
+    const longCellsMax = this.#width === 0 ? ofUnknownWidth : this.#width + extra
+    const regular = splitCells(text, { start, end, longCellsMax }, this.#dialect, 'refuse')
     const complete =
       typeof regular === 'object' ? regular.end < text.length - 1 : regular !== 'open'
     if (!complete && !last && text.length - start < QUOTED_MAX) return null
@@ -126,8 +164,8 @@ export class RecordSplitter {
     if (typeof regular === 'object' && !this.#swallowsRows(regular, text.slice(start, regular.end)))
       return { cells: regular.cells, end: regular.end, quotes: 'regular' }
     const readings = [
-      splitCells(text, start, end, this.#dialect, 'literal'),
-      splitCells(text, start, end, this.#dialect, 'inside'),
+      splitCells(text, { start, end, longCellsMax }, this.#dialect, 'literal'),
+      splitCells(text, { start, end, longCellsMax }, this.#dialect, 'inside'),
     ].filter((reading) => typeof reading === 'object')
     const fitting = readings.find(({ cells }) => cells.length === this.#width)
     return { ...(fitting ?? (readings[0] as Cells)), quotes: 'stray' }
@@ -136,9 +174,12 @@ export class RecordSplitter {
   /** Whether a record of several lines is no row, whereas one of its lines would be. */
   #swallowsRows({ cells }: Cells, text: string): boolean {
     if (cells.length === this.#width || this.#width === 0) return false
-    const lines = text.split(LINE_END)
+    const lines = text.split(LINE_END, COMPARED_LINES_MAX)
     const { delimiter } = this.#dialect
-    return lines.length > 1 && lines.some((line) => line.split(delimiter).length === this.#width)
+    return (
+      lines.length > 1 &&
+      lines.some((line) => line.split(delimiter, this.#width + 1).length === this.#width)
+    )
   }
 }
 
@@ -162,24 +203,38 @@ interface Cells {
  */
 type StrayQuotes = 'refuse' | 'literal' | 'inside'
 
+/** The first line of a record, and how many cells may go on in further lines. */
+interface FirstLine {
+  readonly start: number
+  readonly end: number
+  readonly longCellsMax: number
+}
+
 function splitCells(
   text: string,
-  start: number,
-  limit: number,
+  { start, end, longCellsMax }: FirstLine,
   dialect: Dialect,
   stray: StrayQuotes,
 ): Cells | 'open' | 'stray' {
   const { delimiter, quote } = dialect
   const cells: string[] = []
+  const limit = stray === 'refuse' ? text.length : end
+  let longCells = 0
+  let mayClose = true
   for (let at = start; ; at++) {
+    if (cells.length === CELLS_MAX)
+      return at > end ? 'stray' : { cells: [...cells, text.slice(at, end)], end }
     let first = at
     while (text[first] === ' ' && first < limit) first++
-    const quoted =
-      text[first] === quote && first < limit
+    const quoted: ReturnType<typeof quotedCell> | null =
+      mayClose && text[first] === quote && first < limit
         ? quotedCell(text, first + 1, limit, dialect, stray === 'inside')
         : null
     if (typeof quoted === 'string' && stray === 'refuse') return quoted
+    mayClose &&= quoted !== 'open'
     if (quoted !== null && typeof quoted === 'object') {
+      if (quoted.end > end && LINE_END.test(quoted.value) && ++longCells > longCellsMax)
+        return 'stray'
       cells.push(quoted.value)
       at = quoted.end
     } else {
@@ -239,5 +294,8 @@ function earliest(newline: number, carriageReturn: number, end: number): number 
 }
 
 function countLineEnds(text: string, start: number, end: number): number {
-  return text.slice(start, end).match(/\r\n|\n|\r/g)?.length ?? 0
+  let count = 0
+  for (let at = start; at < end; at++)
+    if (text[at] === '\n' || (text[at] === '\r' && text[at + 1] !== '\n')) count++
+  return count
 }

@@ -18,6 +18,8 @@ import { fingerprint } from '../fingerprint.ts'
 import { encodingNotices, surveyText, type TextSurvey } from './text-survey.ts'
 import { cellFormats } from '../columns/typed-columns.ts'
 import type { ReadContext, SourceFile } from '../types.ts'
+import { fileError } from '../file-error.ts'
+import { LongLineError } from './text-records.ts'
 
 export interface TextSource {
   /** An SQL FROM item with the text columns c0, c1, …. */
@@ -73,6 +75,9 @@ export async function openTextSource(
         ...[new LineNotices(layout.findings), lines].flatMap((some) => some.notices(file.name)),
       ],
     }
+  } catch (error) {
+    if (!(error instanceof LongLineError)) throw error
+    throw fileError({ file: file.name }, error.message, 'Repair or delete the line.', error)
   } finally {
     await plain.handle.close()
   }

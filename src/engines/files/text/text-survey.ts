@@ -3,6 +3,7 @@ import { isAscii, isUtf8 } from 'node:buffer'
 import type { TableNotice, TableSettings } from '../../file-tables.ts'
 import { fileError } from '../file-error.ts'
 import type { TextBytes } from './text-bytes.ts'
+import { createDecoder, encodingOfStart } from '../../../base/files/text-encoding.ts'
 
 export interface TextSurvey {
   /** A WHATWG encoding name, such as utf-8. */
@@ -19,7 +20,7 @@ export interface TextSurvey {
 }
 
 const CHUNK_BYTES = 2 ** 20
-/** So many first bytes show whether a file is UTF-16 or binary. */
+/** So many first bytes show whether a file is binary. */
 const START_BYTES = 1024
 const BACKSPACE = 0x08
 const LINE_FEED = 0x0a
@@ -85,24 +86,9 @@ function damageOf(bytes: Buffer): { readonly line: number; readonly isRare: bool
   return { line, isRare: letters > 4 * damaged }
 }
 
-/** Detects the encoding by a byte-order mark or by the zeros of UTF-16. */
-function encodingOfStart(bytes: Uint8Array): string | null {
-  if (bytes[0] === 0xff && bytes[1] === 0xfe) return 'utf-16le'
-  if (bytes[0] === 0xfe && bytes[1] === 0xff) return 'utf-16be'
-  if (bytes[0] === 0xef && bytes[1] === 0xbb && bytes[2] === 0xbf) return 'utf-8'
-  const start = bytes.subarray(0, START_BYTES)
-  const zeros = [0, 0]
-  start.forEach((byte, index) => {
-    if (byte === 0) zeros[index % 2] = (zeros[index % 2] ?? 0) + 1
-  })
-  const [even = 0, odd = 0] = zeros
-  if (odd > start.length / 5 && even === 0) return 'utf-16le'
-  return even > start.length / 5 && odd === 0 ? 'utf-16be' : null
-}
-
 function encodingOfLabel(label: string, file: string): string {
   try {
-    return new TextDecoder(label).encoding
+    return createDecoder(label).encoding
   } catch (error) {
     throw fileError(
       { file },

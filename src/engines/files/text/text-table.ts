@@ -13,6 +13,7 @@ import { typeColumns, type TypedColumns } from '../columns/typed-columns.ts'
 import type { ReadContext, SourceFile } from '../types.ts'
 import { createReadStream } from 'node:fs'
 import { RecordSplitter } from './text-records.ts'
+import { createDecoder } from '../../../base/files/text-encoding.ts'
 
 export interface TablePlan extends TypedColumns {
   /** For each source, the value of each column in SQL. */
@@ -111,13 +112,14 @@ async function findLine(
   column: number,
   cell: string,
 ): Promise<number | null> {
-  const decoder = new TextDecoder(encoding)
+  const decoder = createDecoder(encoding)
   const splitter = new RecordSplitter(layout.dialect, layout.names.length)
-  const find = (text: string, isLast: boolean): number | undefined =>
-    splitter
-      .push(text, isLast)
-      .find(({ cells, line }) => line > (layout.skipLines ?? 0) && cells[column]?.trim() === cell)
-      ?.line
+  const find = (text: string, isLast: boolean): number | undefined => {
+    for (const records of splitter.batches(text, isLast))
+      for (const { cells, line } of records)
+        if (line > (layout.skipLines ?? 0) && cells[column]?.trim() === cell) return line
+    return undefined
+  }
   for await (const bytes of createReadStream(path)) {
     const line = find(decoder.decode(bytes as Buffer, { stream: true }), false)
     if (line !== undefined) return line

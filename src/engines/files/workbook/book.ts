@@ -2,9 +2,10 @@
 import { posix } from 'node:path'
 import { Archive } from './archive.ts'
 import type { SheetRow } from './cells.ts'
-import { meaningOfBuiltIn, meaningOfFormat, type NumberMeaning } from './number-formats.ts'
-import { type SharedParts, SheetReader } from './sheet-reader.ts'
+import { meaningOfBuiltIn, meaningOfFormat } from './number-formats.ts'
+import { type CellStyle, type SharedParts, SheetReader } from './sheet-reader.ts'
 import { findElements, parsePart, readPart, RichText, type XmlElement } from './xml-parts.ts'
+import { paddingOfFormat } from './padded-numbers.ts'
 
 export interface Sheet {
   readonly name: string
@@ -79,7 +80,7 @@ export class Book {
       this.#elements.some(({ attributes }) => /^(?:1|true)$/.test(attributes[attribute] ?? ''))
     return {
       strings: await this.#strings(),
-      meanings: await this.#meanings(),
+      styles: await this.#styles(),
       is1904: isSet('date1904'),
       needsCalculation: isSet('fullCalcOnLoad'),
     }
@@ -98,7 +99,7 @@ export class Book {
     return strings
   }
 
-  async #meanings(): Promise<NumberMeaning[]> {
+  async #styles(): Promise<CellStyle[]> {
     const part = this.#partOf('styles')
     if (part === undefined) return []
     const elements = await findElements(this.#archive, part, ['numFmt', 'xf'])
@@ -107,14 +108,17 @@ export class Book {
         .filter(({ parent }) => parent === 'numFmts')
         .map(({ attributes }) => [
           attributes.numFmtId,
-          meaningOfFormat(attributes.formatCode ?? ''),
+          {
+            meaning: meaningOfFormat(attributes.formatCode ?? ''),
+            padding: paddingOfFormat(attributes.formatCode ?? ''),
+          },
         ]),
     )
     return elements
       .filter(({ parent }) => parent === 'cellXfs')
       .map(
         ({ attributes: { numFmtId } }) =>
-          defined.get(numFmtId) ?? meaningOfBuiltIn(Number(numFmtId)),
+          defined.get(numFmtId) ?? { meaning: meaningOfBuiltIn(Number(numFmtId)), padding: null },
       )
   }
 

@@ -49,6 +49,10 @@ export function cellNotices(
     ])
   if (isTypeSet) return notices
   if (type !== 'VARCHAR') {
+    report('padded', 'leading-zeros', true, (cells, { text }) => [
+      `Column ${name} has numbers without the leading zeros that the workbook shows, such as ${text} in ${cells}.`,
+      `Set ${setType} to VARCHAR to keep the zeros, or to ${type}.`,
+    ])
     const marks = [...(tally.get('mark')?.marks ?? [])]
     report('mark', 'missing-marks', marks.length > 1, (cells, { text }) => [
       `Marks such as "${marks.join('" and "') || text}" are null in column ${name}: ${cells}.`,
@@ -62,19 +66,22 @@ export function cellNotices(
   const [rarest, second] = kinds.sort(([, a], [, b]) => a.count - b.count)
   if (rarest === undefined) return notices
   const [finding, { count, text }] = rarest
+  const texts = tally.get('text')
+  const hasOnlyFigures = texts?.figures === texts?.count
+  const hasMeasures = hasOnlyFigures && (texts?.measures ?? 0) > 0
   if (second !== undefined || finding === 'digits') {
     const isStray = count <= Math.max(1, total * STRAY_SHARE) && kinds.at(-1)?.[0] !== 'text'
     // Numbers that are partly stored as texts would sort and compare as texts.
-    const texts = tally.get('text')
-    const hasNoWords = second !== undefined && NUMBER_OR_DATE.test(texts?.text ?? '0')
+    const hasNoWords =
+      second !== undefined && (hasOnlyFigures || NUMBER_OR_DATE.test(texts?.text ?? ''))
     report(finding, 'stray-text', isStray || hasNoWords, (cells) => [
       `Column ${name} is text, because no other type holds all its cells, such as "${text.slice(0, 80)}" in ${cells}.`,
       `Correct these cells, or set ${setType}.`,
     ])
-  } else if (finding === 'text' && NUMBER_OR_DATE.test(text))
-    report('text', 'stored-as-text', false, () => [
+  } else if (finding === 'text' && (hasMeasures || NUMBER_OR_DATE.test(text)))
+    report('text', 'stored-as-text', hasMeasures, () => [
       `Column ${name} is text, because the workbook stores "${text.slice(0, 80)}" and its other cells so.`,
-      `For numbers or dates, set ${setType}.`,
+      `Set ${setType}: to a type of numbers or dates, or to VARCHAR.`,
     ])
   return notices
 }

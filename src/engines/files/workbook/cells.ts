@@ -24,6 +24,8 @@ export interface Cell {
   readonly kind: CellKind
   /** The value in a form that DuckDB can cast. Empty for errors and formulas. */
   readonly text: string
+  /** A number as it looks in a format with leading zeros. */
+  readonly shown?: string
 }
 
 export type CellValue = Omit<Cell, 'column'>

@@ -2,13 +2,19 @@
 import { isMissingMark } from '../columns/missing-marks.ts'
 import type { Cell, CellKind } from './cells.ts'
 
-/** `mark` is a text such as `n/a`, `cut` an integer that Excel may have cut to 15 digits. */
-export type Finding = CellKind | 'mark' | 'cut'
+/**
+ * `mark` is a text such as `n/a`, `cut` an integer that Excel may have cut to 15 digits, `padded` a
+ * number that is shown with leading zeros.
+ */
+export type Finding = CellKind | 'mark' | 'cut' | 'padded'
 
 export interface Tally {
   count: number
   /** The sum of the cells, if they are numbers; otherwise 0. */
   sum: number
+  /** The texts that are spelled like numbers or dates, and those that are no codes either. */
+  figures: number
+  measures: number
   /** The first cell. */
   readonly line: number
   readonly text: string
@@ -18,6 +24,10 @@ export interface Tally {
 
 export type ColumnTally = Map<Finding, Tally>
 
+const FIGURE = /^[-+−($€£¥\s]{0,4}\d[-\d.,:/'\s]{0,40}(?:[A-Z][a-z]{2}[- ]\d{2,4}|[$€£¥%)]{0,2})$/
+const AMOUNT = /[$€£¥%]|^\D*\d+(?:[.,'\s]\d{3})*[.,]\d+\D*$/
+/** Unlike those in ISO 8601, these dates do not compare as texts with the dates of a query. */
+const LOCAL_DATE = /^(?:\d\d?[-./ ](?:\d\d?|[A-Za-z]{3})[-./ ]\d{4}|\d+\/\d\d?\/\d\d?)\b/
 const CUT_INTEGER = /^-?\d{16,}$/
 
 /** Whether a cell is a text that stands for no value among numbers or dates. */
@@ -26,16 +36,29 @@ export function isMark({ kind, text }: Cell): boolean {
 }
 
 export function countCell(column: ColumnTally, cell: Cell, line: number): void {
-  const { kind, text } = cell
-  const count = (finding: Finding): void => {
+  const { kind, shown } = cell
+  const count = (finding: Finding, text = cell.text): void => {
     let tally = column.get(finding)
-    if (tally === undefined) column.set(finding, (tally = { count: 0, sum: 0, line, text }))
+    if (tally === undefined)
+      column.set(finding, (tally = { count: 0, sum: 0, figures: 0, measures: 0, line, text }))
     tally.count++
     if (finding === 'mark' && text.trim() !== '') (tally.marks ??= new Set()).add(text.trim())
+    if (finding === 'text' && FIGURE.test(text)) {
+      tally.figures++
+      if (AMOUNT.test(text) || LOCAL_DATE.test(text)) tally.measures++
+    }
     if (finding === 'integer' || finding === 'number') tally.sum += Number(text)
   }
   count(isMark(cell) ? 'mark' : kind)
-  if (kind === 'integer' && CUT_INTEGER.test(text)) count('cut')
+  if (kind === 'integer' && CUT_INTEGER.test(cell.text)) count('cut')
+  if (shown !== undefined && /^\D*0\D*\d/.test(shown)) count('padded', shown)
+}
+
+/** The tallies that count each cell of a column once. */
+export function cellTallies(column: ColumnTally | undefined): Tally[] {
+  return [...(column ?? [])].flatMap(([finding, tally]) =>
+    finding === 'cut' || finding === 'padded' ? [] : [tally],
+  )
 }
 
 /** Each type with the kinds that it holds exactly, the narrowest first. */
@@ -48,7 +71,7 @@ const TYPES: ReadonlyArray<readonly [string, readonly Finding[]]> = [
   ['TIME', ['time']],
   ['INTERVAL', ['duration', 'time']],
 ]
-const WITHOUT_VALUE: readonly Finding[] = ['mark', 'cut', 'error', 'formula']
+const WITHOUT_VALUE: readonly Finding[] = ['mark', 'cut', 'padded', 'error', 'formula']
 
 export function hasValue(finding: Finding): boolean {
   return !WITHOUT_VALUE.includes(finding)

@@ -1,7 +1,7 @@
 /** Tells the last rows of a sheet's table from the remarks and totals below it. */
 import { isOnlyTotal, looksLikeTotal } from '../text/total-row.ts'
 import type { Cell, SheetRow } from './cells.ts'
-import { type ColumnTally, hasValue, isMark } from './column-tally.ts'
+import { cellTallies, type ColumnTally, hasValue, isMark } from './column-tally.ts'
 
 /** The rows of a table so far. */
 export interface RowsAbove {
@@ -78,6 +78,5 @@ function isInNoColumn({ column }: Cell, { header, tallies }: RowsAbove): boolean
 }
 
 function isAlwaysFilled(column: number, { tallies, count }: RowsAbove): boolean {
-  const cells = [...(tallies.get(column) ?? [])].filter(([finding]) => finding !== 'cut')
-  return cells.reduce((total, [, tally]) => total + tally.count, 0) === count
+  return cellTallies(tallies.get(column)).reduce((total, tally) => total + tally.count, 0) === count
 }

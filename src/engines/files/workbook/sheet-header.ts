@@ -1,6 +1,12 @@
 /** Finds the header of a sheet below its titles. */
 import type { Cell, CellKind, SheetRow } from './cells.ts'
 import { isMark } from './column-tally.ts'
+import {
+  countTextTitles,
+  judgeHeader,
+  type TextRow,
+  WEIGHED_COLUMNS_MAX,
+} from '../header/header-evidence.ts'
 
 /** The number of rows from which the header is found. */
 export const FIRST_ROWS = 200
@@ -27,14 +33,33 @@ export function findSheetStart(
   isSkipSet: boolean,
 ): SheetStart {
   if (hasHeader !== undefined) return { titles: 0, hasHeader, isCertain: true }
-  const titles = isSkipSet ? 0 : countTitles(rows)
-  const [first, ...below] = rows.slice(titles)
-  const verdict = first === undefined ? 'data' : judgeRow(first, below)
-  return {
-    titles,
-    hasHeader: verdict !== 'data',
-    isCertain: verdict === 'header' || verdict === 'texts',
-  }
+  const titles = isSkipSet ? 0 : countTitles(rows) || countTitlesOfTexts(rows)
+  const [first, ...below] = rows.slice(titles) as [SheetRow, ...SheetRow[]]
+  const verdict = judgeRow(first, below)
+  if (verdict === 'data' || verdict === 'unsure')
+    return { titles, hasHeader: verdict === 'unsure', isCertain: false }
+  // Years and dates as names have been judged by their kinds.
+  if (first.cells.some(({ kind }) => kind !== 'text'))
+    return { titles, hasHeader: true, isCertain: true }
+  const [{ cells }, ...texts] = asTexts([first, ...below]) as [TextRow, ...TextRow[]]
+  const spelling = judgeHeader(cells, texts, verdict === 'header' ? cells : [])
+  return { titles, hasHeader: spelling !== 'values', isCertain: spelling === 'names' }
+}
+
+function countTitlesOfTexts(rows: readonly SheetRow[]): number {
+  const titles = countTextTitles(asTexts(rows))
+  return rows[titles]?.cells.every(({ kind }) => kind === 'text') === true ? titles : 0
+}
+
+/** The texts of the first columns that have cells. */
+function asTexts(rows: readonly SheetRow[]): TextRow[] {
+  const left = Math.min(...rows.map(({ cells }) => cells[0]?.column ?? 0))
+  return rows.map(({ line, cells }) => {
+    const texts: Array<string | undefined> = []
+    for (const { column, text } of cells)
+      if (column - left < WEIGHED_COLUMNS_MAX) texts[column - left] = text
+    return { line, cells: Array.from(texts, (text) => text ?? '') }
+  })
 }
 
 /**
@@ -81,7 +106,7 @@ function couldName(above: SheetRow, row: SheetRow, below: readonly SheetRow[]): 
 
 /**
  * - `header`: a cell differs in kind from those below it.
- * - `texts`: only texts above only texts, which is a header by custom.
+ * - `texts`: only texts above only texts.
  * - `unsure`: ascending years above numbers that could be years, too; or texts, with only marks
  *   such as `n/a` above other kinds.
  */
@@ -110,7 +135,8 @@ function judgeRow(
     values.every(isYear) && new Set(values.map(({ text }) => text)).size === values.length
   if (areYears && (standsOut.length > 0 || values.every((cell) => isUnlike(cell, isYear))))
     return 'header'
-  if (values.every((cell) => standsOut.includes(cell)) || standsOut.length >= cells.length / 2)
+  const unlike = new Set(standsOut)
+  if (values.every((cell) => unlike.has(cell)) || standsOut.length >= cells.length / 2)
     return 'header'
   return areYears && values.length > 1 && isAscending(values) ? 'unsure' : 'data'
 }

@@ -1,13 +1,19 @@
 /** Turns the XML of a sheet into rows of typed cells. */
 import { type Cell, type CellValue, ERROR, isoValue, numberValue, type SheetRow } from './cells.ts'
 import type { NumberMeaning } from './number-formats.ts'
+import type { Padding } from './padded-numbers.ts'
 import { type Attributes, RichText, unescapeText, type XmlReader } from './xml-parts.ts'
+
+export interface CellStyle {
+  readonly meaning: NumberMeaning
+  readonly padding: Padding | null
+}
 
 /** The parts that all sheets of a workbook share. */
 export interface SharedParts {
   readonly strings: readonly string[]
   /** By the index of a cell's style. */
-  readonly meanings: readonly NumberMeaning[]
+  readonly styles: readonly CellStyle[]
   readonly is1904: boolean
   /** Its writer could not compute formulas. Some of those save 0 as every result. */
   readonly needsCalculation: boolean
@@ -73,7 +79,7 @@ export class SheetReader implements XmlReader {
 
   #value(): CellValue | null {
     const { t: type = 'n', s: style = '0' } = this.#attributes
-    const { strings, meanings, is1904, needsCalculation } = this.#shared
+    const { strings, styles, is1904, needsCalculation } = this.#shared
     const inline = this.#inline.take()
     if (type === 'inlineStr' || (type === 'str' && this.#hasValue))
       return textValue(inline || unescapeText(this.#stored))
@@ -91,8 +97,12 @@ export class SheetReader implements XmlReader {
         return { kind: 'boolean', text: String(stored === '1' || stored === 'true') }
       case 'd':
         return isoValue(stored)
-      case 'n':
-        return numberValue(stored, meanings[Number(style)] ?? 'number', is1904)
+      case 'n': {
+        const { meaning = 'number', padding } = styles[Number(style)] ?? {}
+        const value = numberValue(stored, meaning, is1904)
+        const shown = padding?.(value.text) ?? null
+        return shown === null ? value : { ...value, shown }
+      }
       default:
         return ERROR
     }

@@ -2,7 +2,7 @@
 import type { TableNotice, TableSettings } from '../../file-tables.ts'
 import { columnNames } from '../columns/column-names.ts'
 import { cellReference, type SheetRow } from './cells.ts'
-import { type ColumnTally, countCell } from './column-tally.ts'
+import { cellTallies, type ColumnTally, countCell } from './column-tally.ts'
 import { mayBeFootnote, mayBeHeader, mayBeTotal, type RowsAbove } from './sheet-end.ts'
 import { findSheetStart, FIRST_ROWS } from './sheet-header.ts'
 
@@ -170,7 +170,9 @@ export class SheetSurvey {
 
   /** The named columns, and those with cells that no empty column separates from them. */
   #columns(): SheetColumn[] {
-    const names = new Map(this.#header?.cells.map(({ column, text }) => [column, text]))
+    const names = new Map(
+      this.#header?.cells.map(({ column, text, shown }) => [column, shown ?? text]),
+    )
     const filled = [...new Set([...names.keys(), ...this.#tallies.keys()])].sort((a, b) => a - b)
     const named = names.size === 0 ? filled : [...names.keys()]
     let [left = 0] = named
@@ -188,7 +190,7 @@ export class SheetSurvey {
   }
 
   #reportRemarks(column: number, tally: ColumnTally): void {
-    const tallies = [...tally].flatMap(([finding, found]) => (finding === 'cut' ? [] : [found]))
+    const tallies = cellTallies(tally)
     const line = Math.min(...tallies.map(({ line }) => line))
     const others = tallies.reduce((sum, { count }) => sum + count, -1)
     const more = others === 0 ? '' : ` So are ${others} cells below it.`

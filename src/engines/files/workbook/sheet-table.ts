@@ -2,13 +2,13 @@
 import duckdb from '@duckdb/node-bindings'
 import { sqlIdentifier, sqlString } from '../../../sql/quoting.ts'
 import { nullableStrings, runStatement } from '../../duckdb/raw-database.ts'
-import type { TableColumn, TableNotice } from '../../file-tables.ts'
+import type { TableColumn, TableNotice, TableSettings } from '../../file-tables.ts'
 import { matchesInSql } from '../columns/cell-format.ts'
 import { roundedNotice } from '../columns/column-notices.ts'
 import { findEvidence } from '../columns/find-evidence.ts'
 import { MISSING_MARKS } from '../columns/missing-marks.ts'
 import { cutsOfType, typeFamily } from '../columns/type-cuts.ts'
-import { cellFormats, typeColumns } from '../columns/typed-columns.ts'
+import { cellFormats, configuredType, typeColumns } from '../columns/typed-columns.ts'
 import { fileError } from '../file-error.ts'
 import type { ReadContext, ReadTable, SourceFile } from '../types.ts'
 import { cellNotices } from './cell-notices.ts'
@@ -29,6 +29,8 @@ interface PlannedColumn extends JoinedColumn, TableColumn {
   readonly notices: readonly TableNotice[]
 }
 
+type TextReading = Pick<PlannedColumn, 'type' | 'convert' | 'notices'>
+
 /** Excel shows 15 digits, so a smaller change is not one that its user would see. */
 const ROUNDING_NOISE = 1e-14
 
@@ -38,8 +40,9 @@ export async function createSheetTable(
   context: ReadContext,
 ): Promise<Pick<ReadTable, 'columns' | 'rows' | 'notices'>> {
   const { connection, target } = context
-  const planned: PlannedColumn[] = []
-  for (const column of joinColumns(sheets)) planned.push(await planColumn(column, context))
+  const joined = joinColumns(sheets)
+  const texts = await readTexts(joined, sheets, context)
+  const planned = joined.map((column) => planColumn(column, texts.get(column), context.settings))
   if (planned.length === 0)
     throw fileError(
       { file: sheets[0]?.name ?? '' },
@@ -105,17 +108,20 @@ function joinColumns(sheets: readonly StagedSheet[]): JoinedColumn[] {
 }
 
 /** Texts stay texts, unless a setting says how to read them. Then they are read as in CSV. */
-async function planColumn(column: JoinedColumn, context: ReadContext): Promise<PlannedColumn> {
+function planColumn(
+  column: JoinedColumn,
+  texts: TextReading | undefined,
+  settings: TableSettings,
+): PlannedColumn {
   const { name, parts } = column
-  const { types = {}, decimal, dateFormat } = context.settings
+  const { decimal, dateFormat } = settings
   const findings = [...new Set([...parts.values()].flatMap(({ tally }) => [...tally.keys()]))]
-  const isTypeSet = Object.keys(types).some((key) => key.toLowerCase() === name.toLowerCase())
+  const isTypeSet = configuredType(name, settings) !== null
   const settled: Finding[] = [
     ...(decimal === undefined ? [] : (['integer', 'number'] as const)),
     ...(dateFormat === undefined ? [] : (['date', 'timestamp'] as const)),
   ]
-  if (isTypeSet || (settled.length > 0 && findings.includes('text'))) {
-    const texts = await readTexts(column, context)
+  if (texts !== undefined) {
     if (isTypeSet) return { ...column, ...texts, isTypeSet }
     const kind = kindOfType(texts.type)
     const type = typeOf(findings.map((finding) => (finding === 'text' ? kind : finding)))
@@ -128,25 +134,51 @@ async function planColumn(column: JoinedColumn, context: ReadContext): Promise<P
   return { ...column, type, isTypeSet, convert, notices: [] }
 }
 
+/** Reads the texts of all columns that a setting applies to, in one pass over the sheets. */
 async function readTexts(
-  { name, parts }: JoinedColumn,
+  joined: readonly JoinedColumn[],
+  sheets: readonly StagedSheet[],
   { connection, settings }: ReadContext,
-): Promise<Pick<PlannedColumn, 'type' | 'convert' | 'notices'>> {
-  const texts = Array.from(
-    parts,
-    ([{ source }, { column }]) => `SELECT ${stagedCell(column).text} AS text FROM ${source}`,
+): Promise<Map<JoinedColumn, TextReading>> {
+  const hasFormat = (settings.decimal ?? settings.dateFormat) !== undefined
+  const wanted = joined.filter(
+    ({ name, parts }) =>
+      configuredType(name, settings) !== null ||
+      (hasFormat && [...parts.values()].some(({ tally }) => tally.has('text'))),
   )
-  const source = `(${texts.join(' UNION ALL ')})`
-  const evidence = await findEvidence(connection, source, ['text'], cellFormats(settings))
-  const { columns, notices } = typeColumns([name], evidence, settings, null)
-  const { type = 'VARCHAR', value = (text: string): string => text } = columns[0] ?? {}
-  return { type, convert: value, notices }
+  if (wanted.length === 0) return new Map()
+  const names = wanted.map((_, at) => `text${at}`)
+  const queries = sheets.map((sheet) => {
+    const texts = wanted.map(({ parts }) => {
+      const part = parts.get(sheet)
+      return part === undefined ? 'NULL::VARCHAR' : stagedCell(part.column).text
+    })
+    return `SELECT ${texts.map((text, at) => `${text} AS ${names[at]}`).join(', ')} FROM ${sheet.source}`
+  })
+  const source = `(${queries.join(' UNION ALL ')})`
+  const evidence = await findEvidence(connection, source, names, cellFormats(settings))
+  return new Map(
+    wanted.map((column, at) => {
+      const { columns, notices } = typeColumns(
+        [column.name],
+        [evidence[at] ?? null],
+        settings,
+        null,
+      )
+      const { type = 'VARCHAR', value = (text: string): string => text } = columns[0] ?? {}
+      return [column, { type, convert: value, notices }]
+    }),
+  )
 }
 
 function valueOf({ type, convert, parts }: PlannedColumn, sheet: StagedSheet): string {
   const part = parts.get(sheet)
   if (part === undefined) return 'NULL'
-  const { text, value } = stagedCell(part.column)
+  const { text, value, shown } = stagedCell(part.column)
+  const { tally } = part
+  if (typeFamily(type) === 'text')
+    return `coalesce(${tally.has('padded') ? `${shown}, ` : ''}${value}, ${text})`
+  if (!tally.has('text') && !tally.has('mark')) return `CAST(${value} AS ${type})`
   return `coalesce(CAST(${value} AS ${type}), CAST(${convert(text)} AS ${type}))`
 }
 

@@ -12,7 +12,7 @@ const DUCKDB_OBJECT_BYTES = 2 ** 24
 export interface StagedSheet extends SurveyedSheet {
   /** The name of the workbook and the sheet. */
   readonly name: string
-  /** An SQL FROM item with the columns `line` and `cells`. */
+  /** An SQL FROM item with the column `line` and those that `stagedCell` names. */
   readonly source: string
 }
 
@@ -43,24 +43,29 @@ export async function stageSheet(
     await file.close()
   }
   const surveyed = survey.finish()
-  const isInTable = surveyed.columns.map(({ column }) => `cells[${column + 1}]`)
-  const read = `read_json(${sqlPath(path)}, format = 'newline_delimited', hive_partitioning = false, maximum_object_size = ${longest}, columns = {line: 'BIGINT', cells: 'VARCHAR[]'})`
-  const source = `(FROM ${read} WHERE coalesce(${[...isInTable, 'NULL'].join(', ')}) IS NOT NULL)`
+  const keys = surveyed.columns.flatMap(({ column }) => Object.values(stagedCell(column)))
+  const types = ["line: 'BIGINT', filled: 'INTEGER[]'", ...keys.map((key) => `${key}: 'VARCHAR'`)]
+  const [left, right] = [0, -1].map((at) => surveyed.columns.at(at)?.column ?? -1)
+  const read = `read_json(${sqlPath(path)}, format = 'newline_delimited', hive_partitioning = false, maximum_object_size = ${longest}, columns = {${types.join(', ')}})`
+  const source = `(FROM ${read} WHERE len([c FOR c IN filled IF c BETWEEN ${left} AND ${right}]) > 0)`
   return { ...surveyed, name, source }
 }
 
-/** Each cell begins with `t` for a text, `v` for another value, or `n` for none. */
 function stagedLine({ line, cells }: SheetRow): string {
-  const staged: string[] = []
-  for (const { column, kind, text } of cells)
-    staged[column] = (kind === 'text' ? 't' : text === '' ? 'n' : 'v') + text
-  return `${JSON.stringify({ line, cells: staged })}\n`
+  let json = `{"line":${line},"filled":[${cells.map(({ column }) => column).join()}]`
+  for (const { column, kind, text, shown } of cells) {
+    const keys = stagedCell(column)
+    if (text !== '')
+      json += `,"${kind === 'text' ? keys.text : keys.value}":${JSON.stringify(text)}`
+    if (shown !== undefined) json += `,"${keys.shown}":${JSON.stringify(shown)}`
+  }
+  return `${json}}\n`
 }
 
-/** SQL for the cell of a column if it is a text, and if it is another value; otherwise null. */
-export function stagedCell(column: number): { readonly text: string; readonly value: string } {
-  const cell = `cells[${column + 1}]`
-  const ofKind = (letter: string): string =>
-    `CASE WHEN starts_with(${cell}, '${letter}') THEN substr(${cell}, 2) END`
-  return { text: ofKind('t'), value: ofKind('v') }
+/**
+ * Names the SQL columns for a cell that is a text, another value, or shown with leading zeros. They
+ * are separate because a CASE for each column costs DuckDB the square of their number.
+ */
+export function stagedCell(column: number): Readonly<Record<'text' | 'value' | 'shown', string>> {
+  return { text: `t${column}`, value: `v${column}`, shown: `s${column}` }
 }

@@ -4,6 +4,7 @@
  */
 import { readFile, stat } from 'node:fs/promises'
 import { MeshError } from '../../../base/errors.ts'
+import { decodeSettings } from '../../../base/files/text-encoding.ts'
 
 export interface PassFileKey {
   readonly host: string
@@ -32,7 +33,7 @@ export async function readPassFile(path: string, key: PassFileKey): Promise<stri
     const { mode, size } = await stat(path)
     if ((mode & OTHERS_MODE) !== 0) throw refuse('may be read by others')
     if (size > FILE_BYTES_MAX) throw refuse('is larger than 1 MiB')
-    text = await readFile(path, 'utf8')
+    text = decodeSettings(await readFile(path))
   } catch (error) {
     throw error instanceof MeshError
       ? error

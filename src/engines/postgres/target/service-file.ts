@@ -4,6 +4,7 @@ import { homedir } from 'node:os'
 import { join } from 'node:path'
 import { MeshError } from '../../../base/errors.ts'
 import type { ConnectionParameters } from './connection-uri.ts'
+import { decodeSettings } from '../../../base/files/text-encoding.ts'
 
 /** The folder of the system's service file in Debian's libpq, unless PGSYSCONFDIR is set. */
 const SYSTEM_FOLDER = '/etc/postgresql-common'
@@ -39,7 +40,7 @@ export function readService(
 
 function readText(path: string): string {
   try {
-    return readFileSync(path, 'utf8')
+    return decodeSettings(readFileSync(path))
   } catch (error) {
     throw new MeshError(
       'ERR_DATABASE_PATH',

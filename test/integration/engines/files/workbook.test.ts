@@ -112,6 +112,9 @@ const LAYOUTS: ReadonlyArray<
     '',
   ],
   ['a title', [['Report'], ['a', 'b'], [1, 2]], {}, 'a,b 1,2', 'line-above-table 1'],
+  ['names of people only', [['Ann'], ['Bo']], {}, 'Ann Bo', 'assumed-header 1'],
+  ['codes only', [['001'], ['002']], {}, 'column0 001 002', 'assumed-header 1'],
+  ['a title above texts', [['Staff'], [], ['Name'], ['Bo']], {}, 'Name Bo', 'line-above-table 1'],
   ['a title that is skipped', [['Report'], ['a', 'b'], [1, 2]], { skip: 1 }, 'a,b 1,2', ''],
   [
     'years as names',
@@ -240,6 +243,9 @@ const LAYOUTS: ReadonlyArray<
   ],
   ['some numbers as texts', [['a'], [1], ['2'], [3], ['4']], {}, 'a 1 2 3 4', 'stray-text 2'],
   ['a text among numbers', [['a'], [1], [2], ['soon']], {}, 'a 1 2 soon', 'stray-text 4'],
+  ['amounts as texts', [['a'], ['$5'], ['$10']], {}, 'a $5 $10', 'stored-as-text 2'],
+  ['dates as texts', [['a'], ['31.01.2024']], {}, 'a 31.01.2024', 'stored-as-text 2'],
+  ['codes as texts', [['a'], ['10115'], ['01067']], {}, 'a 10115 01067', ''],
   ['decimal commas', [['a'], [1.234], ['1,5']], { decimal: ',' }, 'a 1.234 1.5', ''],
   [
     'a type that rounds',
@@ -315,6 +321,29 @@ describe('Excel workbooks', () => {
     const { table } = await read(oneSheet(rows), undefined, settings)
     expect(table.notices).toMatchObject([{ kind, isDoubt: true }])
   })
+
+  it.each([
+    ['00000', 123, '00123'],
+    ['000\\-00\\-0000', 12345678, '012-34-5678'],
+    ['[&lt;=99999]00000;00000\\-0000', 21341234, '02134-1234'],
+    ['&quot;0&quot;General', 171, '0171'],
+    ['000.0', -1.25, '-001.25'],
+    ['00000', 12345, '12345'],
+    ['#,##0.00', 0.5, '0.5'],
+  ])(
+    'doubts any zeros that %s shows before %d, and keeps them as text',
+    async (code, value, shown) => {
+      const content = oneSheet([row(1, ['zip']), row(2, [styled(1, value)])], { formats: [code] })
+      const { notices } = (await read(content)).table
+      expect(notices).toMatchObject(
+        shown === String(value) ? [] : [{ kind: 'leading-zeros', isDoubt: true }],
+      )
+      expect(await read(content, undefined, { types: { zip: 'VARCHAR' } })).toMatchObject({
+        rows: [[shown]],
+        table: { notices: [] },
+      })
+    },
+  )
 
   it('reads dates of the 1904 system', async () => {
     const rows = [row(1, ['key', 'day']), row(2, ['a', styled(1, 43860)])]

@@ -113,7 +113,7 @@ it('judges each text file of a folder by the others', async () => {
     await rows(engine, 'SHOW TABLES')
     expect(await rows(engine, 'SELECT COLUMNS(*)::VARCHAR FROM empty')).toEqual([['1']])
     const kinds = (await engine.tables()).map(({ notices }) => notices.map(({ kind }) => kind))
-    expect(kinds).toEqual([['columns-differ'], [], ['ambiguous-numbers']])
+    expect(kinds).toEqual([['assumed-header', 'columns-differ'], [], ['ambiguous-numbers']])
   } finally {
     await engine.close()
     await folder.remove()

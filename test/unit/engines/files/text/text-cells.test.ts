@@ -108,6 +108,42 @@ describe('readTextCells', () => {
     expect(read(text)).toEqual({ table, doubts: [doubt] })
   })
 
+  it.each([
+    'Name,City\nAnn,Boston\nBo,Denver\n',
+    'Vorname;Ort\nAnn;Bonn\n',
+    'ship,harbour\nAurora,Oslo\n',
+    'Ship,Berth\nAurora,B-12\nVega,C-7\n',
+    'key,value\nname,Ann\ncity,Oslo\n',
+    '#\n1\n2\n',
+    'Ship,2023,2024\nVega,good,bad\n',
+    'q1,q2\ngood,bad\n',
+  ])('finds evidence for the header of %j', (text) => {
+    expect(read(text)).toEqual(read(text, { header: true }))
+  })
+
+  it.each([
+    ['A-1,Boston,$5.00\nA-2,Denver,$6.00\n', 'assumed-no-header 1'],
+    ['00123,Ann\n00124,Bo\n', 'assumed-no-header 1'],
+    ['00123,Ann\n10124,Bo\n', 'assumed-header 1'],
+    ['Ann,Kansas City\nBo,Denver\nCy,Austin\n', 'assumed-header 1'],
+    ['Ann,ann@a.org\nBo,bo@b.org\n', 'assumed-header 1'],
+    ['A-1,pending\nA-2,5\n', 'assumed-header 1'],
+    ['apple\npear\n', 'assumed-header 1'],
+  ])('doubts the first line of %j', (text, doubt) => {
+    expect(read(text).doubts).toEqual([doubt])
+    expect(read(text, { header: false }).doubts).toEqual([])
+  })
+
+  it.each(['Staff', '"Staff"', 'Staff;', 'Customers;\nMarch;', 'By;Ann\n', 'Staff;March'])(
+    'leaves out the title %j above texts',
+    (title) => {
+      expect(read(`${title}\nName;City\nAnn;Oslo\nBo;Rome\nCy;Bern\n`)).toEqual({
+        table: ['Name|City', 'Ann|Oslo', 'Bo|Rome', 'Cy|Bern'],
+        doubts: ['line-above-table 1'],
+      })
+    },
+  )
+
   it('puts each line into the header, a row or a notice', () => {
     const piece = fc.constantFrom(
       ',',

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import { RecordSplitter } from '../../../../../src/engines/files/text/text-records.ts'
+import { CELLS_MAX, RecordSplitter } from '../../../../../src/engines/files/text/text-records.ts'
 
 const dialect = { delimiter: ',', quote: '"', escape: '"' }
 
@@ -79,6 +79,24 @@ describe('RecordSplitter', () => {
     const records = [...text].flatMap((character) => splitter.push(character, false))
     records.push(...splitter.push('', true))
     expect(records.map(({ line, cells }) => [line, ...cells])).toEqual(expected)
+  })
+
+  it('releases the records behind an open quote in batches', () => {
+    const splitter = new RecordSplitter(dialect, 2)
+    expect(splitter.push(`1,"a\n${`2,${'b'.repeat(100)}\n`.repeat(9999)}`, false)).toEqual([])
+    const batches = [...splitter.batches('', true)]
+    expect(batches.flat()).toHaveLength(10_000)
+    expect(Math.max(...batches.map(({ length }) => length))).toBeLessThan(3000)
+  })
+
+  it('does not wait for the end of lines that each close a quote and open another', () => {
+    const records = new RecordSplitter(dialect, 2).push('a","b\n'.repeat(100), false)
+    expect(records.length).toBeGreaterThan(80)
+  })
+
+  it.each(['a,', '"a",'])('leaves the rest of an endless line of %s undivided', (cell) => {
+    const [record] = new RecordSplitter(dialect, 2).push(`${cell.repeat(CELLS_MAX)}x,y`, true)
+    expect(record?.cells.slice(CELLS_MAX)).toEqual(['x,y'])
   })
 
   it('reads quotes after a backslash', () => {

@@ -1,0 +1,36 @@
+import { describe, expect, it } from 'vitest'
+import {
+  createDecoder,
+  decodeSettings,
+  encodingOfStart,
+} from '../../../../src/base/files/text-encoding.ts'
+
+const TEXT = 'id,név\n1,😀\n'
+
+describe('text encodings', () => {
+  it.each([
+    ['utf-32le', ''],
+    ['utf-32le', '\ufeff'],
+    ['utf-32be', ''],
+    ['utf-32be', '\ufeff'],
+  ])('detects and decodes %s after %j, byte by byte', (encoding, mark) => {
+    const bytes = Buffer.from(
+      Uint32Array.from(mark + TEXT, (letter) => letter.codePointAt(0) ?? 0).buffer,
+    )
+    if (encoding === 'utf-32be') bytes.swap32()
+    expect(encodingOfStart(bytes)).toBe(encoding)
+    const decoder = createDecoder(encoding)
+    const pieces = Array.from(bytes, (byte) => decoder.decode(Buffer.of(byte), { stream: true }))
+    expect(pieces.join('')).toBe(TEXT)
+    expect(() => createDecoder(encoding, { fatal: true }).decode(bytes.subarray(0, -1))).toThrow(
+      encoding,
+    )
+  })
+
+  it.each(['utf8', 'utf16le'] as const)(
+    'decodes settings in %s with carriage returns',
+    (encoding) => {
+      expect(decodeSettings(Buffer.from('\ufeff# a\r\rb: 1\r\n', encoding))).toBe('# a\n\nb: 1\r\n')
+    },
+  )
+})
