@@ -1,6 +1,6 @@
 /**
  * Keeps the build that a node started with. A node loads code and starts engine processes long
- * after its start, when an installation or a rebuild may have replaced the files. So it uses a copy.
+ * after its start, when an installation or a rebuild may have replaced its files. It uses a copy.
  */
 import { existsSync, statSync } from 'node:fs'
 import { dirname, join, relative, resolve } from 'node:path'

@@ -55,6 +55,8 @@ function memberText({ type, name, reason, evidence }: Fields): string | null {
       return `${name} answers again`
     case 'member-failed':
       return `${name} failed: ${why}`
+    case 'member-updated':
+      return reason.startsWith('raised its incarnation') ? `${name} says that it is alive` : null
     default:
       return null
   }

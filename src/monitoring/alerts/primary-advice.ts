@@ -1,8 +1,16 @@
 /** Says how a database that has lost its primary gets one again. */
 import { copyRoleOf } from '../../databases/replication/core/offered-role.ts'
+import type { DatabaseView } from '../../databases/views.ts'
+import type { MemberView } from '../../mesh/membership/views.ts'
+import type { MonitoredStatus } from '../status-view.ts'
 import { AGREEMENT_FIRST, startAdvice } from './advice.ts'
 import { lacksAgreement } from './agreement-signals.ts'
-import type { MeshFacts } from './mesh-signals.ts'
+
+interface Facts {
+  readonly status: Pick<MonitoredStatus, 'databases' | 'coordination' | 'etcd'>
+  readonly members: readonly MemberView[]
+  readonly databases: readonly DatabaseView[]
+}
 
 export interface LostPrimary {
   readonly node: string
@@ -13,7 +21,7 @@ export interface LostPrimary {
 export function primaryAdvice(
   database: string,
   { node, state }: LostPrimary,
-  facts: MeshFacts,
+  facts: Facts,
 ): string {
   if (state === 'up') return `Its node knows why. On ${node}: rdb doctor --node ${node}.`
   const succession = successionAdvice(database, facts)
@@ -22,7 +30,7 @@ export function primaryAdvice(
     : `${startAdvice([node])} If it is gone for good, another copy must take the writes. ${succession}`
 }
 
-function successionAdvice(database: string, { members, databases, status }: MeshFacts): string {
+function successionAdvice(database: string, { members, databases, status }: Facts): string {
   const ready = (databases.find(({ name }) => name === database)?.copies ?? []).filter(
     (copy) => copy.ready,
   )
