@@ -85,7 +85,8 @@ describe('a rolling restart of five nodes', () => {
     // Start the engines, which wait for the first query.
     for (const client of clients)
       for (const [database, sql] of statements) await client.query(sql, { database })
-    const load = new QueryLoad(clients, { statements, queriesPerSecond })
+    // A machine that cannot carry the rate would pile up more queries than a stop waits for.
+    const load = new QueryLoad(clients, { statements, queriesPerSecond, unansweredMax: 20 })
     const before = await startsOf()
     const command = startRdb(['restart', '--all', '--json', '--data-dir', nodes[2]?.dataDir ?? ''])
     const startedMs = performance.now()
@@ -102,7 +103,7 @@ describe('a rolling restart of five nodes', () => {
     for (const [index, atMs] of after.entries())
       expect(atMs - (before[index] ?? atMs)).toBeGreaterThan(1_000)
     expect(load.failures).toEqual([])
-    expect(load.answered).toBeGreaterThan((0.5 * queriesPerSecond * tookMs) / 1_000)
+    expect(load.answered).toBeGreaterThan((0.1 * queriesPerSecond * tookMs) / 1_000)
     // Each process has replaced itself, so its parent still has it as a child.
     expect(nodes.map(({ hasExited }) => hasExited)).not.toContain(true)
   }, 480_000)

@@ -12,6 +12,8 @@ export interface QueryLoadOptions {
   readonly statements: ReadonlyArray<readonly [database: string, sql: string]>
   /** Queries a second of all clients together. */
   readonly queriesPerSecond: number
+  /** A client with this many unanswered queries skips its turns. Default: no limit. */
+  readonly unansweredMax?: number
 }
 
 /** Sends queries at a fixed rate, whether or not earlier ones have been answered. */
@@ -22,18 +24,27 @@ export class QueryLoad {
   readonly #running = new Set<Promise<void>>()
   #sent = 0
 
-  constructor(clients: readonly Client[], { statements, queriesPerSecond }: QueryLoadOptions) {
-    this.#timers = clients.map((client, index) =>
-      setInterval(
+  constructor(
+    clients: readonly Client[],
+    { statements, queriesPerSecond, unansweredMax = Infinity }: QueryLoadOptions,
+  ) {
+    this.#timers = clients.map((client, index) => {
+      let unanswered = 0
+      return setInterval(
         () => {
+          if (unanswered >= unansweredMax) return
+          unanswered++
           const [database, sql] = statements[this.#sent++ % statements.length] as [string, string]
           const running = this.#ask(client, database, sql, `client ${index + 1}`)
           this.#running.add(running)
-          void running.then(() => this.#running.delete(running))
+          void running.then(() => {
+            unanswered--
+            this.#running.delete(running)
+          })
         },
         (1_000 * clients.length) / queriesPerSecond,
-      ),
-    )
+      )
+    })
   }
 
   async #ask(client: Client, database: string, sql: string, at: string): Promise<void> {
