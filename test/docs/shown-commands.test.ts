@@ -70,6 +70,7 @@ const changing = new Set([
   'restore',
   'keys:generate',
   'users:add',
+  'tokens:add',
   'db:routing:config',
   'db:create',
   'db:convert',
