@@ -153,7 +153,7 @@ it('names the members that did not confirm a step, and the next step', async () 
     code: 3,
     stderr: expect.stringContaining('not on two (ERR_KEYS_INCOMPLETE)') as string,
   })
-  // The pause may have made it count as failed, and a step asks only the members that are up.
+  // The pause may have made it count as failed, and only running members must confirm a step.
   await until('the other to take part', async () => {
     const { code } = await one.rdb(['keys:install'])
     return code === 0 && (await keysInFile(two)).length === 2
