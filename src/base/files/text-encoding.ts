@@ -39,7 +39,7 @@ export function encodingOfStart(bytes: Buffer): string | null {
   return even > start.length / 5 && odd === 0 ? 'utf-16be' : null
 }
 
-/** Decodes a file of settings as any editor saves it. A carriage return alone ends a line. */
+/** Decodes a settings file in UTF-8, UTF-16 or UTF-32. A lone carriage return ends a line. */
 export function decodeSettings(bytes: Buffer): string {
   return createDecoder(encodingOfStart(bytes) ?? 'utf-8')
     .decode(bytes)

@@ -13,7 +13,7 @@ export interface LoggerOptions {
   readonly color: boolean
   /** File descriptor to write to. Defaults to stdout. */
   readonly fd?: number
-  /** Also gets each line, always as JSON. */
+  /** A second receiver of the log, which gets each line as JSON. */
   readonly copy?: { add(line: string): void } | null
 }
 

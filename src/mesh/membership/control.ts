@@ -86,7 +86,7 @@ export async function forceLeave(
   return { peerId, name, wasGone: false }
 }
 
-/** Of several members with one name, prefers a present one, then one that is not yet removed. */
+/** Finds a member. If several share the name, prefers a present one, then one not yet removed. */
 function memberToRemove(text: string, members: readonly MemberView[]): NamedMember {
   const all = members.map((view) => ({ ...view, peerId: view.record.peerId }))
   const listed = all.filter(({ removedBy }) => removedBy === null)

@@ -54,7 +54,7 @@ export interface QueryRecord {
   readonly traceId: string | null
   /** Name of the client's token or user; absent for a client without one. */
   readonly client?: string
-  /** What has proved that name; absent for a client that needed no password or token. */
+  /** The kind of credential that proved the client's name; absent if none was needed. */
   readonly credential?: Credential
   /** The client's `application_name`; absent if it set none. */
   readonly application?: string

@@ -26,7 +26,7 @@ const NODES_MAX = 4_096
  */
 const SHARING_MS = 30_000
 const CALM_CPU_PERCENT = 30
-/** A calm reading may be this old. */
+/** The CPU reading lags by up to this long, so sharing ignores it right after a queue. */
 const READING_LATE_MS = 3_000
 
 export interface ReadBalanceDeps extends Pick<SessionFigures, 'distanceMsTo'> {

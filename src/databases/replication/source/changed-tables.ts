@@ -17,7 +17,7 @@ const WAITING_MAX = 1_024
 interface ReadLog {
   readonly since: TablesQuestion
   commits: Commits
-  /** Where the log names each table last. Null stands for an unknown table. */
+  /** The log offset of each table's last mention. The key null stands for an unreadable name. */
   readonly namedAtBytes: Map<string | null, number>
 }
 

@@ -23,7 +23,7 @@ export class FollowedLog {
   readonly #path: string
   /** The entries of each commit, then its end unless the next commit is joined to it. */
   readonly #parts: Buffer[] = []
-  /** Where the log names each table last. */
+  /** The log offset of each table's last mention. */
   readonly #namedAtBytes = new Map<string, number>()
   /** The inserts of the last joined commit; Infinity if nothing may be joined to it. */
   #inserts = Infinity

@@ -27,7 +27,7 @@ export class HiddenReads {
     { sql, named, planned }: PlannedRead,
     connection: duckdb.Connection,
   ): Promise<boolean> {
-    // Either call leaves a scan that the statement does not name.
+    // A hidden `currval` or `query_table` adds a scan that the statement does not name.
     const isAsNamed =
       planned.length === named.length && named.every((name) => planned.includes(name))
     if (isAsNamed || planned.length === 0) return false

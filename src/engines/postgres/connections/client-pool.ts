@@ -286,7 +286,7 @@ export class ClientPool {
     this.#connecting.add(client)
     try {
       await (role === undefined ? client.connectChecked() : client.connectAs(role))
-      // Logins give up on a busy server, which must not then start the same processes again.
+      // Finish connecting even if the session gives up, so that its retry reuses the connection.
       const limit = use === null ? signal : new AbortController().signal
       const [row] = await this.ask<[string, string, string]>(client, FIRST_QUERY, limit)
       if (role === undefined) this.serverConnectionsMax = Number(row?.[1] ?? 0)

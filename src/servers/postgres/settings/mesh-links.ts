@@ -82,7 +82,7 @@ export class MeshLinks implements LinkSource {
     const hints = this.#deps.hints()
     const nowMs = inspection.clock.nowMs()
     const recheckMs = this.#isSplit ? RECHECK_SPLIT_MS : RECHECK_MS
-    // A queue builds up in less time than that.
+    // Sharing must begin at once, because a queue builds up between two regular checks.
     const hasBegun = !this.#isSplit && inspection.postgresServers.isSharing(database)
     if (hasBegun || hints !== this.#hints || nowMs - this.#checkedAtMs > recheckMs) {
       // A session that asks for another place gives up its server.
