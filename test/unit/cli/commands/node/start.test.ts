@@ -1,4 +1,7 @@
-import { describe, expect, it, vi } from 'vitest'
+import { mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { afterAll, describe, expect, it, vi } from 'vitest'
 import type { LazyModules, RunningNode } from '../../../../../src/cli/context.ts'
 import { MeshError } from '../../../../../src/base/errors.ts'
 import type { NodeOptions } from '../../../../../src/node/config/options.ts'
@@ -41,13 +44,17 @@ function fakeNode({ stopHangs = false } = {}): FakeNode {
   }
 }
 
+// The command reads its last start from the real data folder, and writes its log there.
+const cwd = mkdtempSync(join(tmpdir(), 'reedbase-start-'))
+afterAll(() => rmSync(cwd, { recursive: true }))
+
 // The log goes to the real stdout; error level keeps it silent here.
 const quiet = ['--log-level', 'error', '--log-format', 'json']
 
 describe('start', () => {
   it('passes every flag to the node', async () => {
     const node = fakeNode()
-    const process = new FakeProcess({ node: node.part, env: { REEDBASE_RACK: 'r1' } })
+    const process = new FakeProcess({ cwd, node: node.part, env: { REEDBASE_RACK: 'r1' } })
     const outcome = process.run(
       'start',
       ...quiet,
@@ -78,15 +85,15 @@ describe('start', () => {
       pingIntervalMs: 10_000,
       rack: 'r1',
       membershipPreset: 'local',
-      databases: [{ name: 'users', path: '/srv/u', role: 'primary' }],
-      dataDir: '/srv/.reedbase',
+      databases: [{ name: 'users', path: join(cwd, 'u'), role: 'primary' }],
+      dataDir: join(cwd, '.reedbase'),
     })
     expect([node.stops, process.listensForSignals]).toEqual([['SIGTERM'], false])
   })
 
   it('reloads at SIGHUP, and goes on after a failure', async () => {
     const node = fakeNode()
-    const process = new FakeProcess({ node: node.part })
+    const process = new FakeProcess({ cwd, node: node.part })
     const outcome = process.run('start', '--log-level', 'error', '--log-format', 'json')
     await node.started
     await vi.waitFor(() => {
@@ -102,6 +109,7 @@ describe('start', () => {
     const node = fakeNode()
     const all = Promise.withResolvers<void>()
     const process = new FakeProcess({
+      cwd,
       node: async () => {
         const { startOperatedNode } = await node.part()
         return {
@@ -123,6 +131,7 @@ describe('start', () => {
     node.end()
     await outcome
     const failing = new FakeProcess({
+      cwd,
       node: () =>
         Promise.resolve({
           startOperatedNode: () => Promise.reject(new MeshError('ERR_PORT_BUSY', 'taken')),
@@ -133,7 +142,7 @@ describe('start', () => {
 
   it.each(['SIGINT', 'SIGTERM'] as const)('dies at once of a second %s', async (signal) => {
     const node = fakeNode({ stopHangs: true })
-    const process = new FakeProcess({ node: node.part })
+    const process = new FakeProcess({ cwd, node: node.part })
     const outcome = process.run('start', ...quiet)
     await node.started
     process.signal(signal)
@@ -147,6 +156,7 @@ describe('start', () => {
     const node = fakeNode()
     const barrier = Promise.withResolvers<void>()
     const process: FakeProcess = new FakeProcess({
+      cwd,
       node: async () => {
         process.signal('SIGINT')
         await barrier.promise
@@ -163,6 +173,7 @@ describe('start', () => {
     vi.useFakeTimers()
     try {
       const hung = new FakeProcess({
+        cwd,
         node: () =>
           Promise.resolve({ startOperatedNode: () => new Promise<never>(() => undefined) }),
       })
@@ -178,7 +189,7 @@ describe('start', () => {
       expect(await outcome).toMatchObject({ code: 143 })
 
       const node = fakeNode({ stopHangs: true })
-      const slow = new FakeProcess({ node: node.part })
+      const slow = new FakeProcess({ cwd, node: node.part })
       const stopped = slow.run('start', ...quiet)
       await node.started
       await vi.advanceTimersByTimeAsync(0)
@@ -194,6 +205,7 @@ describe('start', () => {
 
   it('reports why the node does not start', async () => {
     const process = new FakeProcess({
+      cwd,
       node: () =>
         Promise.resolve({
           startOperatedNode: () =>
@@ -211,13 +223,15 @@ describe('start', () => {
   })
 
   it('refuses an invalid option before it starts anything', async () => {
-    expect(await new FakeProcess().run('start', '--listen', 'here')).toMatchObject({
+    expect(await new FakeProcess({ cwd }).run('start', '--listen', 'here')).toMatchObject({
       code: 2,
       stderr: expect.stringContaining('--listen is "here"') as string,
     })
-    expect(await new FakeProcess({ env: { REEDBASE_LISTN: 'x' } }).run('start')).toMatchObject({
-      code: 2,
-      stderr: expect.stringContaining('did you mean REEDBASE_LISTEN?') as string,
-    })
+    expect(await new FakeProcess({ cwd, env: { REEDBASE_LISTN: 'x' } }).run('start')).toMatchObject(
+      {
+        code: 2,
+        stderr: expect.stringContaining('did you mean REEDBASE_LISTEN?') as string,
+      },
+    )
   })
 })
