@@ -36,7 +36,7 @@ function isAwaiting({ problem, untilWallMs }: RestartNote): boolean {
 }
 
 /**
- * Resolves when a process other than the one started at `startedWallMs` answers.
+ * Resolves when a process other than the one started at `startedWallMs` serves its clients.
  * @throws MeshError ERR_START_FAILED with the reason, if it is known; the reason of `signal`
  */
 export async function untilRestarted(
@@ -51,7 +51,8 @@ export async function untilRestarted(
         details: { path: dataDir },
       })
     const runtime = await readRuntimeFile(dataDir).catch(ignoreAbsence)
-    if (runtime !== null && runtime.startedWallMs !== startedWallMs) return runtime
+    if (runtime !== null && runtime.startedWallMs !== startedWallMs && runtime.isStarting !== true)
+      return runtime
     await delay(checkMs, undefined, { signal })
   }
 }

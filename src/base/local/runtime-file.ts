@@ -33,6 +33,8 @@ export interface RuntimeFile {
   readonly http?: string
   /** `host:port` for PostgreSQL clients; absent without them. */
   readonly postgres?: string
+  /** Present while the node answers commands, but has yet to open a port for clients. */
+  readonly isStarting?: true
 }
 
 /** @throws MeshError ERR_DATA_DIR_UNUSABLE */

@@ -250,14 +250,17 @@ function noteOf(
 }
 
 function runtimeOf(
-  { membership: { mesh, datagrams }, options: { name }, startedWallMs }: ControlDeps,
+  { membership: { mesh, datagrams }, options, origin, startedWallMs }: ControlDeps,
   { httpUrl, postgres }: Announced,
   socketPath: string,
 ): RuntimeFile {
+  const lacksPort =
+    (httpUrl === null && options.http.listen !== 'off') ||
+    (postgres === null && options.postgres.listen !== 'off')
   return {
     pid: process.pid,
     peerId: mesh.peerId,
-    name,
+    name: options.name,
     startedWallMs,
     version: softwareVersion,
     ...(softwareBuild === null ? {} : { build: softwareBuild }),
@@ -266,6 +269,7 @@ function runtimeOf(
     socketPath,
     ...(httpUrl === null ? {} : { http: httpUrl }),
     ...(postgres === null ? {} : { postgres }),
+    ...(lacksPort && origin !== null && { isStarting: true }),
   }
 }
 

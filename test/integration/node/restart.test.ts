@@ -1,6 +1,7 @@
 /** A node restarts itself while a client goes on; rolling-restart.test.ts has whole meshes. */
 import { setTimeout as delay } from 'node:timers/promises'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { readRuntimeFile } from '../../../src/base/local/runtime-file.ts'
 import { connect } from '../../../src/client/connect.ts'
 import { type NodeProcess, TestMesh } from '../../support/processes/nodes.ts'
 
@@ -46,5 +47,13 @@ describe('rdb restart', () => {
     expect(node.hasExited).toBe(false)
     expect(Date.now() - after.uptimeMs).toBeGreaterThan(startedMs + 100)
     expect(after.listen).toEqual(before.listen)
+  })
+
+  it('returns only when the ports for clients are open', async () => {
+    const ports = ['--postgres-listen', '127.0.0.1:0', '--http-listen', '127.0.0.1:0']
+    expect(await node.rdb(['restart', ...ports])).toMatchObject({ code: 0 })
+    expect(Object.keys(await readRuntimeFile(node.dataDir))).toEqual(
+      expect.arrayContaining(['http', 'postgres']),
+    )
   })
 })
