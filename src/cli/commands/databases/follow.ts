@@ -10,7 +10,7 @@ import {
 } from '../../../node/mesh-settings/database-settings.ts'
 import type { MeshSettingsView } from '../../../node/mesh-settings/views.ts'
 import { viewCommand } from '../../command.ts'
-import { type CliContext, Exit } from '../../context.ts'
+import { type CliContext, Exit, type TextOutput } from '../../context.ts'
 import type { LocalNode } from '../../local-node.ts'
 import { addWhenOption, untilQuietHour, type WhenFlags } from '../../quiet-hour.ts'
 import { changeDatabaseEverywhere, refuseWithEverywhere } from '../settings/everywhere.ts'
@@ -96,7 +96,7 @@ export function configureFollow(command: Command, context: CliContext): void {
     },
     text: (view) =>
       'settings' in view
-        ? `${changedSettingText(view, context.stdout)}${everywhereText(view)}`
+        ? everywhereText(view, context.stdout)
         : `${followedText(view)}${savedText(view, context.stdout)}`,
     exitCode: (view) => ('settings' in view ? changedSettingExitCode(view) : 0),
   })
@@ -179,10 +179,19 @@ async function served(
   return { ...view, database: database && { ...database, ready: true } }
 }
 
-function everywhereText({ settings }: MeshSettingsView): string {
-  const hasFailed = settings[0]?.exceptions.some(({ kind }) => kind === 'failed') === true
+function everywhereText(view: MeshSettingsView, output: TextOutput): string {
+  const exceptions = view.settings[0]?.exceptions ?? []
+  const hasFailed = exceptions.some(({ kind }) => kind === 'failed')
   const advice = hasFailed ? ' A node that cannot read the setting needs an upgrade.' : ''
-  return `The followers fetch it now: rdb db:nodes shows their copies.${advice}\n`
+  // The source has its own path for the database. That is no fault, so it is not shown as one.
+  const own = exceptions.filter(({ kind }) => kind === 'overridden')
+  const others = exceptions.filter((exception) => !own.includes(exception))
+  const settings = view.settings.map((setting) => ({ ...setting, exceptions: others }))
+  return [
+    changedSettingText({ ...view, settings }, output),
+    ...own.map(({ node }) => `${node} keeps its own settings for this database.\n`),
+    `The followers fetch it now: rdb db:nodes shows their copies.${advice}\n`,
+  ].join('')
 }
 
 function followedText({ name, node, database }: RegistryView): string {

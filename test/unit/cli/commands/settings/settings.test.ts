@@ -57,6 +57,22 @@ describe('settings:list', () => {
   })
 })
 
+it('db:follow --everywhere does not report the source as a node that has failed', async () => {
+  const source = {
+    peerId: 'a',
+    node: 'db1',
+    kind: 'overridden',
+    reason: '',
+    nextStep: null,
+  } as const
+  const process = new FakeProcess({
+    control: () => view({ ...setting('databases.shop', 'follow=true', 7), exceptions: [source] }),
+  })
+  const { stdout } = await process.run('db:follow', 'shop', '--everywhere')
+  expect(stdout).toContain('applied on 2 nodes.\n')
+  expect(stdout).toContain('db1 keeps its own settings for this database.\n')
+})
+
 it('settings:list says that no leader has confirmed the settings', async () => {
   const process = new FakeProcess({
     control: () => ({ ...view(setting('cpuThreshold', '85', 4)), isConfirmed: false }),
