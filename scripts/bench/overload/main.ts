@@ -29,13 +29,14 @@ const usage = `npm run bench:overload [-- options]
 Raises the rate of an application until a step misses the bound, then kills a replica. A round
 takes about 15 minutes. Needs root, control groups, PostgreSQL, PgBouncer and Pgpool-II.
 
-  --check       exit with 1 on a stale read of a node, if steps are shortened or left out, or below
+  --check       exit with 1 on a stale read of a node, with easier steps or bound, or below
                 ${TARGETS.map(([name, other, ratio]) => `${name}: ${ratio} × ${other}`).join(`\n${' '.repeat(16)}`)}
   --short       one round with steps of 1 s, to see that the bench runs; too short for figures
   --only NAMES  some of ${NAMES.join(',')}
   --rounds N    how often each system runs; its round with the median rate counts (3)
   --seconds N   length of a step (${STEP.requests} requests, and at least ${STEP.seconds} s)
   --from N      leave out the steps below this multiple of what one server carries
+  --bound MS    the bound of the p99 (${BOUND_MS}), for machines where one server misses the first step
   --json FILE   the figures of every step, for programs`
 const { values: flags } = readFlags(usage, {
   options: {
@@ -45,6 +46,7 @@ const { values: flags } = readFlags(usage, {
     rounds: { type: 'string' },
     seconds: { type: 'string' },
     from: { type: 'string', default: '0' },
+    bound: { type: 'string', default: `${BOUND_MS}` },
     json: { type: 'string' },
   },
 })
@@ -53,10 +55,12 @@ const rounds = Number(flags.rounds ?? (flags.short ? 1 : 3))
 const stepSeconds = Number(flags.seconds ?? (flags.short ? 1 : STEP.seconds))
 const stepRequests = flags.seconds === undefined && !flags.short ? STEP.requests : 0
 const from = Number(flags.from)
-const areNumbers = Number.isInteger(rounds) && rounds > 0 && stepSeconds > 0 && from <= 3
+const boundMs = Number(flags.bound)
+const areNumbers =
+  Number.isInteger(rounds) && rounds > 0 && stepSeconds > 0 && boundMs > 0 && from <= 3
 if (!chosen.every((name) => NAMES.includes(name)) || !areNumbers) {
   process.stderr.write(
-    `error: --only takes names of systems, --rounds and --seconds numbers above 0, --from one up to 3\n${usage}\n`,
+    `error: --only takes names of systems, --rounds, --seconds and --bound numbers above 0, --from one up to 3\n${usage}\n`,
   )
   process.exit(2)
 }
@@ -170,10 +174,12 @@ function judge(results: ReadonlyMap<Name, Summary>): Array<{ what: string; isMet
   const rates = TARGETS.flatMap(([name, other, target]) => {
     const [own, theirs] = [results.get(name)?.ramp, results.get(other)?.ramp]
     if (own === undefined || theirs === undefined) return []
+    if (theirs.perSecond === 0)
+      return [{ what: `${other} misses the first step, so ${name} has no ratio`, isMet: false }]
     // Five steps make exactly 2, except for the rounding of floats.
     const ratio = Number((own.perSecond / theirs.perSecond).toFixed(6))
     const what = `${name} has ${ratio.toFixed(2)} × the rate of ${other} (target: ${target})`
-    return [{ what, isMet: ratio >= target && ratio < Infinity }]
+    return [{ what, isMet: ratio >= target }]
   })
   const fresh = [...results]
     .filter(([name]) => name !== 'pgbouncer' && name !== 'pgpool')
@@ -184,7 +190,12 @@ function judge(results: ReadonlyMap<Name, Summary>): Array<{ what: string; isMet
   const isLong = ({ perSecond }: Step): boolean =>
     stepSeconds >= STEP.seconds && Math.max(stepRequests, perSecond * stepSeconds) >= STEP.requests
   const isWhole = from === 0 && [...results.values()].every(({ ramp }) => ramp.steps.every(isLong))
-  return [...rates, ...fresh, { what: 'all steps have run, at full length', isMet: isWhole }]
+  return [
+    ...rates,
+    ...fresh,
+    { what: 'all steps have run, at full length', isMet: isWhole },
+    { what: `the bound is at most ${BOUND_MS} ms`, isMet: boundMs <= BOUND_MS },
+  ]
 }
 
 const lack = await findLack()
@@ -214,7 +225,7 @@ async function measure(name: Name): Promise<Result> {
   ))
   process.stderr.write(`${system.title}; one server alone carries ${capacity} reads a second\n`)
   const result = await withSystem(system, async (application, hosts) => {
-    const plan = { capacity, stepRequests, stepSeconds, from, hosts, onStep: printStep }
+    const plan = { capacity, stepRequests, stepSeconds, from, boundMs, hosts, onStep: printStep }
     return {
       ramp: await ramp(application, plan),
       kill: hosts.length > 1 ? await kill(application, plan) : null,
@@ -235,7 +246,7 @@ const results = new Map([...measured].map(([name, all]) => [name, summarize(all)
 
 const checks = judge(results)
 process.stdout.write(
-  `The highest rate up to which every step has a p99 of at most ${BOUND_MS} ms:\n`,
+  `The highest rate up to which every step has a p99 of at most ${boundMs} ms:\n`,
 )
 process.stdout.write(drawResults(results))
 process.stdout.write(
@@ -246,7 +257,7 @@ if (flags.json !== undefined) {
   const systems = Object.fromEntries(results)
   const figures = {
     cores: CORES,
-    boundMs: BOUND_MS,
+    boundMs,
     stepRequests,
     stepSeconds,
     capacities,

@@ -55,12 +55,15 @@ export interface Plan {
   readonly stepSeconds: number
   /** Steps below this multiple of `capacity` are left out. */
   readonly from: number
+  /** Default: `BOUND_MS`. */
+  readonly boundMs?: number
   readonly hosts: readonly Host[]
   readonly onStep: (step: Step) => void
 }
 
 export async function ramp(application: Pick<Application, 'offer'>, plan: Plan): Promise<Ramp> {
-  const { capacity, stepRequests, stepSeconds, from, hosts } = plan
+  const { capacity, stepRequests, stepSeconds, from, hosts, boundMs = BOUND_MS } = plan
+  const isWithinBound = ({ p99Ms, errors }: Tally): boolean => p99Ms <= boundMs && errors === 0
   // Connections open, and a node compiles its code.
   await application.offer(capacity * (STEPS[0] as number), WARM_UP_SECONDS)
   const steps: Step[] = []
@@ -87,10 +90,6 @@ export async function ramp(application: Pick<Application, 'offer'>, plan: Plan):
     total: tally(answers.flat()),
     steps,
   }
-}
-
-function isWithinBound({ p99Ms, errors }: Tally): boolean {
-  return p99Ms <= BOUND_MS && errors === 0
 }
 
 /** Kills all processes of the last host, and judges the requests that end after that. */
