@@ -163,7 +163,13 @@ export async function openReplication(
   }
   /** Resolves when the writes that waited here for the handover are on their way again. */
   const lend = async (replica: Replica, takesBack: boolean): Promise<void> => {
-    await (await handovers()).lend(replica, takesBack)
+    // Otherwise one idle session would turn the handover into a takeover.
+    replica.gate.mayEvict = isAutomatic(replica)
+    try {
+      await (await handovers()).lend(replica, takesBack)
+    } finally {
+      replica.gate.mayEvict = false
+    }
     const untilMs = clock.nowMs() + SUCCESSOR_NEWS_MS
     await databases.get(replica.database).untilWritesResume(untilMs)
   }

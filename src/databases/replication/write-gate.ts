@@ -8,15 +8,23 @@ export interface WriteGateDeps {
   readonly onEnded: () => void
 }
 
+/** Ends a transaction or takes a session's locks, and tells its client why. */
+export type Evict = (reason: string) => void
+
+interface Entry {
+  readonly evict: Evict | undefined
+}
+
 export class WriteGate {
   /** A handover keeps out sessions that want their first advisory lock, and then writes as well. */
   closedFor: 'locks' | 'writes' | null = null
   /** Set for good when the node is about to leave, and a follower to take over. */
   isRetired = false
+  /** Set while the node hands over because it stops. Transactions and locks would end with it. */
+  mayEvict = false
   readonly #deps: WriteGateDeps
-  #running = 0
+  readonly #inside = { locks: new Set<Entry>(), writes: new Set<Entry>() }
   #ended = 0
-  #locks = 0
   /** Writes that may have committed, and wait for their follower or lease. */
   unconfirmed = 0
   /**
@@ -30,7 +38,7 @@ export class WriteGate {
   }
 
   get running(): number {
-    return this.#running
+    return this.#inside.writes.size
   }
 
   get ended(): number {
@@ -39,27 +47,34 @@ export class WriteGate {
 
   /** The number of sessions that hold advisory locks, or wait for one. */
   get locks(): number {
-    return this.#locks
+    return this.#inside.locks.size
   }
 
   /** Returns the function to call once, when the session has no lock; null if it must wait. */
-  enterLocks(): (() => void) | null {
+  enterLocks(evict?: Evict): (() => void) | null {
     if (this.closedFor !== null || this.isRetired) return null
-    this.#locks++
+    const entry = { evict }
+    this.#inside.locks.add(entry)
     return () => {
-      this.#locks--
+      this.#inside.locks.delete(entry)
     }
   }
 
   /** Returns the function to call once, when the write has ended. @throws MeshError */
-  readonly enter = (): (() => void) => {
+  readonly enter = (evict?: Evict): (() => void) => {
     const refusal = this.#deps.refusal()
     if (refusal !== null) throw refusal
-    this.#running++
+    const entry = { evict }
+    this.#inside.writes.add(entry)
     return () => {
-      this.#running--
+      this.#inside.writes.delete(entry)
       this.#ended++
       this.#deps.onEnded()
     }
+  }
+
+  /** Single statements and commits go on, since ending them would leave their outcome unknown. */
+  evict(kind: 'locks' | 'writes', reason: string): void {
+    for (const { evict } of this.#inside[kind]) evict?.(reason)
   }
 }

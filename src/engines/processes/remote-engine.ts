@@ -41,9 +41,9 @@ export interface RemoteEngineDeps {
   readonly processes: EngineProcesses
   /**
    * Called before each write and write transaction, which it may refuse by throwing. Returns the
-   * function to call when that has ended.
+   * function to call when that has ended. `evict` rolls a transaction back.
    */
-  readonly enterWrite?: () => () => void
+  readonly enterWrite?: (evict?: (reason: string) => void) => () => void
   /** Above 0 if an earlier engine of the database may still be open. */
   readonly generation?: number
   readonly clock: Clock
@@ -243,7 +243,11 @@ export class RemoteEngine implements QueryEngine {
   }
 
   async begin(options: BeginOptions): Promise<EngineTransaction> {
-    const leave = this.#enterFor(options.access)
+    const leave = this.#enterFor(options.access, (reason) =>
+      options.onLost?.(
+        new MeshError('ERR_TRANSACTION_LOST', `the transaction was rolled back: ${reason}`),
+      ),
+    )
     const { process, release } = await this.#enter(options.signal).catch((error: unknown) => {
       leave()
       throw error
@@ -359,9 +363,9 @@ export class RemoteEngine implements QueryEngine {
   }
 
   /** Returns the function to call when the statement or transaction has ended. */
-  #enterFor(access: Access): () => void {
+  #enterFor(access: Access, evict?: (reason: string) => void): () => void {
     if (access === 'read') return () => undefined
-    const leave = this.#deps.enterWrite?.()
+    const leave = this.#deps.enterWrite?.(evict)
     return () => {
       this.#handleWrite()
       leave?.()

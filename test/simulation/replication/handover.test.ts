@@ -557,6 +557,30 @@ describe('a restart', () => {
     })(),
   )
 
+  it.each([
+    ['auto', {}, 'b', ['locks after 5 s', 'transaction after 6 s']],
+    ['manual', PLAIN, 'a', []],
+  ])('evicts idle sessions only where a takeover would follow: %s', (_, plan, writer, expected) =>
+    script(plan, async (copies) => {
+      const { a, scheduler } = copies
+      const { gate } = copies.node(a).replica
+      const sinceMs = scheduler.nowMs
+      const evicted: string[] = []
+      const note = (what: string) =>
+        evicted.push(`${what} after ${Math.round((scheduler.nowMs - sinceMs) / 1000)} s`)
+      const unlock = gate.enterLocks(() => {
+        note('locks')
+        unlock?.()
+      })
+      const rollBack = gate.enter(() => {
+        note('transaction')
+        scheduler.after(100, rollBack)
+      })
+      await copies.at(a, ({ replication }) => replication.lendWrites(true))
+      expect([copies.writers, evicted, gate.mayEvict]).toEqual([writer, expected, false])
+    })(),
+  )
+
   it(
     'for good gives the writes away with failover=auto',
     script({}, async (copies) => {

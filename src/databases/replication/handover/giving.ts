@@ -23,6 +23,8 @@ import { type Grant, grantOf, readSavedRole } from './saved-role.ts'
 
 /** Running writes and advisory locks must end within this time. */
 const DRAIN_MS = 5_000
+/** Further time after each eviction: for the rollbacks, and for writes that began meanwhile. */
+const EVICTED_MS = 1_000
 const DRAIN_POLL_MS = 5
 /** The slots are deleted when the taker has not asked for this long. */
 const PREPARED_MS = 600_000
@@ -182,22 +184,30 @@ export class Giving {
 
   /** Locks go first, because their holders may have to write before they release them. */
   async #drain(id: string): Promise<void> {
-    const { replica, database, self, clock, signal } = this.#deps
+    const { replica, database, self, clock, signal, log } = this.#deps
     const { gate } = replica
-    const untilMs = clock.nowMs() + DRAIN_MS
+    let untilMs = clock.nowMs() + DRAIN_MS
+    const isPaused = (): boolean => this.#machine.pausedFor === id && !signal.aborted
+    const untilNone = async (count: () => number): Promise<void> => {
+      while (count() > 0 && clock.nowMs() < untilMs && isPaused()) await pause(clock, DRAIN_POLL_MS)
+    }
     for (const [kind, count, what] of [
       ['locks', () => gate.locks, 'sessions still held advisory locks'],
       ['writes', () => gate.running + gate.unconfirmed, 'writes or transactions still ran'],
     ] as const) {
       if (this.#machine.pausedFor === id) gate.closedFor = kind
-      while (count() > 0) {
-        if (clock.nowMs() >= untilMs || signal.aborted || this.#machine.pausedFor !== id)
-          throw handoverError(
-            `${what} on ${database} at ${self.name} after ${DRAIN_MS / 1000} s`,
-            'Let them end, and run the command again.',
-          )
-        await pause(clock, DRAIN_POLL_MS)
+      await untilNone(count)
+      if (count() > 0 && gate.mayEvict && isPaused()) {
+        log.warn({ database }, `Ending what holds up the handover of ${database}: ${what}.`)
+        gate.evict(kind, `${self.name} is stopping, and hands the writes of ${database} over`)
+        untilMs = clock.nowMs() + EVICTED_MS
+        await untilNone(count)
       }
+      if (count() > 0)
+        throw handoverError(
+          `${what} on ${database} at ${self.name} after ${DRAIN_MS / 1000} s`,
+          'Let them end, and run the command again.',
+        )
     }
   }
 

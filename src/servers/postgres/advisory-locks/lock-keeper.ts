@@ -10,9 +10,9 @@ export type LockRefusal = (database: string) => string | null
 
 /**
  * Counts a session that has locks, so that a handover waits for it. Returns the function that ends
- * this; null while the writes move.
+ * this; null while the writes move. `evict` takes all locks of the database from their sessions.
  */
-export type EnterLocks = (database: string) => (() => void) | null
+export type EnterLocks = (database: string, evict: (reason: string) => void) => (() => void) | null
 
 interface Owner {
   readonly session: number
@@ -56,9 +56,17 @@ export class LockKeeper {
 
   /** Takes the locks from sessions that would now be refused, as when a database is removed. */
   recheck(): void {
-    const lost = [...this.#clients].flatMap(({ owners, refusalOf }) =>
+    this.#revoke(({ client, database }) => client.refusalOf(database))
+  }
+
+  #evict(database: string, reason: string): void {
+    this.#revoke((owner) => (owner.database === database ? reason : null))
+  }
+
+  #revoke(reasonFor: (owner: Owner) => string | null): void {
+    const lost = [...this.#clients].flatMap(({ owners }) =>
       [...owners.values()].flatMap((owner) => {
-        const reason = refusalOf(owner.database)
+        const reason = reasonFor(owner)
         return reason === null ? [] : [{ owner, reason }]
       }),
     )
@@ -78,7 +86,7 @@ export class LockKeeper {
       return { outcome: 'done' }
     }
     const database = known?.database ?? request.database
-    const leave = known?.leave ?? this.#enter(database)
+    const leave = known?.leave ?? this.#enter(database, (reason) => this.#evict(database, reason))
     if (leave === null)
       return { outcome: 'refused', reason: `the primary of ${database} is moving`, mayRetry: true }
     const owner = known ?? { session, database, client, leave, waitingId: 0 }

@@ -41,11 +41,11 @@ export async function openAdvisoryLocks(deps: AdvisoryLocksDeps): Promise<Adviso
   const { membership, databases, log } = deps
   const { mesh, self, nameOf, permissions, partitions } = membership
   return await openPlane(log, async (closers) => {
-    const keeper = new LockKeeper((database) => {
+    const keeper = new LockKeeper((database, evict) => {
       const replica = replicaOf(databases.get(database))
       if (replica === null) return () => undefined
       // The session's node may not know yet that this one has handed the writes over.
-      return replica.follower === null ? replica.gate.enterLocks() : null
+      return replica.follower === null ? replica.gate.enterLocks(evict) : null
     })
     const refusalFor =
       (remote: StreamRemote): LockRefusal =>

@@ -1,6 +1,7 @@
 /** Real processes: two copies of a DuckDB file, and a third voter without data. */
 import { readdir, rename, rm } from 'node:fs/promises'
 import { join } from 'node:path'
+import pg from 'pg'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
 import type { GroupView } from '../../../../src/coordination/views.ts'
 import { connect } from '../../../../src/index.ts'
@@ -23,7 +24,8 @@ describe('a primary with failover=auto and sync=1', () => {
       a: ['--db', `sales=${path},role=primary,failover=auto,sync=1`],
       b: ['--follow', 'sales'],
     }[name]
-    nodes[name] = await mesh.start(name, { seeds, databaseArgs: databaseArgs ?? [] })
+    const args = name === 'witness' ? ['--postgres-listen', '127.0.0.1:0'] : []
+    nodes[name] = await mesh.start(name, { seeds, args, databaseArgs: databaseArgs ?? [] })
     return await nodes[name].ready()
   }
   const ask = async (sql: string) => {
@@ -129,6 +131,29 @@ describe('a primary with failover=auto and sync=1', () => {
     await creating
     await client.close()
     expect(await ask('INSERT INTO other VALUES (1)')).toBe('1')
+  })
+
+  it('hands over when it stops, although idle sessions have a transaction and a lock', async () => {
+    const { primary, follower } = await listedPair()
+    const address = (await nodes['witness']?.status())?.postgres ?? ''
+    const errors: Error[] = []
+    const idleAfter = async (sql: string) => {
+      const client = new pg.Client(`postgres://app@${address}/sales`)
+      await client.on('error', (error) => errors.push(error)).connect()
+      onTestFinished(() => client.end())
+      await client.query(sql)
+      return client
+    }
+    await idleAfter('SELECT pg_advisory_lock(1)')
+    const open = await idleAfter('BEGIN; INSERT INTO t VALUES (-40)')
+    nodes[primary]?.child.kill('SIGTERM')
+    await nodes[primary]?.exited
+    const log = await nodes[primary]?.logOfThisLife()
+    await start(primary)
+    expect(log).toContain(`The writes of sales are handed over to ${follower}`)
+    expect(errors).toContainEqual(expect.objectContaining({ code: '08006' }))
+    await expect(open.query('COMMIT')).rejects.toThrow(/rolled back/)
+    expect(await ask('INSERT INTO t VALUES (-40)')).toBe('1')
   })
 
   it('takes other settings from any node, and lets a follower replace a faulty primary', async () => {
