@@ -1,5 +1,11 @@
+import { fileURLToPath } from 'node:url'
 import zlib from 'node:zlib'
 import { defineConfig } from 'vitest/config'
+
+// Tests start hundreds of engines from the sources. Each takes a quarter of the time with a cache.
+process.env['NODE_COMPILE_CACHE'] ??= fileURLToPath(
+  new URL('node_modules/.cache/node', import.meta.url),
+)
 
 /** Tests that measure the heap of their process, and so need one of their own. */
 const heapTests = [

@@ -1,6 +1,6 @@
 /** Builds a released version out of the git history, and starts its nodes beside those of today. */
 import { execFile, execFileSync, spawn } from 'node:child_process'
-import { copyFile, mkdir, mkdtemp, open, rm } from 'node:fs/promises'
+import { copyFile, mkdir, mkdtemp, open, readFile, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
@@ -41,6 +41,7 @@ export class OldVersion {
     // With its own libraries, above all its own DuckDB.
     const flags = ['--ignore-scripts', '--prefer-offline', '--no-audit', '--no-fund']
     await run('npm', ['ci', ...flags], { cwd: folder })
+    await skipTypes(join(folder, 'tsconfig.build.json'))
     await run('npm', ['run', 'build'], { cwd: folder })
     return new OldVersion(folder, await environmentOf(version))
   }
@@ -108,6 +109,13 @@ export class OldVersion {
   get #rdbPath(): string {
     return join(this.#folder, 'bin/rdb.js')
   }
+}
+
+/** Types take most of the time of a build, and do not change the program. */
+async function skipTypes(path: string): Promise<void> {
+  const config = JSON.parse(await readFile(path, 'utf8')) as { compilerOptions: object }
+  Object.assign(config.compilerOptions, { noCheck: true, declaration: false, sourceMap: false })
+  await writeFile(path, JSON.stringify(config))
 }
 
 /** Without the variables that the version does not know. */

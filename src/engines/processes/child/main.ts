@@ -4,6 +4,7 @@
  * even in the middle of a query.
  */
 import { writeFileSync } from 'node:fs'
+import { flushCompileCache } from 'node:module'
 import { listenLocal } from '../../../base/local/listen-local.ts'
 import { collectBuffersEarly } from '../../../base/process/buffer-collection.ts'
 import type { Log } from '../../../base/log.ts'
@@ -83,6 +84,8 @@ async function main(socketPath: string): Promise<void> {
     log,
   })
   sendToNode({ kind: 'ready' })
+  // With NODE_COMPILE_CACHE, Node saves compiled code at a normal exit, which never comes.
+  flushCompileCache()
 }
 
 await main(process.argv[2] ?? '')
