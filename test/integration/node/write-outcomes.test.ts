@@ -51,8 +51,10 @@ describe('the outcome of a write at a primary with a synchronous follower', () =
   let reader: Client
   let lastKey = 0
 
+  /** Leaves out the rows of the large insert, except for its first. */
   const keys = async (): Promise<Set<unknown>> => {
-    const result = await reader.query('SELECT n FROM t', { database })
+    const sql = '/*+ rdb: local-only */ SELECT n FROM t WHERE n <= 1000000'
+    const result = await reader.query(sql, { database })
     return new Set((await collect(result.rows())).map(({ n }) => n))
   }
   const untilSynchronous = () =>
@@ -78,7 +80,11 @@ describe('the outcome of a write at a primary with a synchronous follower', () =
     const seeds = (await other.ready()).tcpMultiaddrs.slice(0, 1)
     // Writes wait for the follower instead of going on alone.
     const served = `${database}=${path},role=primary,sync=1,withoutFollower=block`
-    primary = await mesh.start('a', { seeds, args, databaseArgs: ['--db', served] })
+    primary = await mesh.start('a', {
+      seeds,
+      args: [...args, '--label', 'writer'],
+      databaseArgs: ['--db', served],
+    })
     follower = await mesh.start('b', { seeds, args, databaseArgs: ['--follow', database] })
     await Promise.all([primary.ready(), follower.ready()])
     await mesh.untilAllSee(mesh.nodes)
@@ -224,22 +230,28 @@ describe('the outcome of a write at a primary with a synchronous follower', () =
   })
 
   it('is unknown if a node ends while the write waits for its confirmation', async () => {
-    await untilSynchronous()
     const client = await connect({ dataDir: other.dataDir })
     const session = await openPort(primary)
-    // The port asks for the columns first, which would wait for the other write's confirmation.
-    await session.query(`INSERT INTO t VALUES (${++lastKey})`)
-    const [killed, drained] = [++lastKey, ++lastKey]
-    follower.child.kill('SIGSTOP')
-    try {
+    // A node without a copy would try the nearest one first, which may be the paused follower.
+    const insert = (key: number) => `/*+ rdb: label=writer */ INSERT INTO t VALUES (${key})`
+    const commitUnconfirmed = async () => {
+      follower.child.kill('SIGCONT')
+      await untilSynchronous()
+      const [killed, drained] = [++lastKey, ++lastKey]
+      follower.child.kill('SIGSTOP')
       const outcomes = Promise.all([
-        outcomeOf(client.query(`INSERT INTO t VALUES (${killed})`, { database })),
+        outcomeOf(client.query(insert(killed), { database })),
         outcomeOf(session.query(`INSERT INTO t VALUES (${drained})`)),
       ])
-      await vi.waitFor(async () => {
-        const found = await keys()
-        expect(found.has(killed) && found.has(drained)).toBe(true)
-      }, PATIENT)
+      await vi.waitFor(
+        async () => expect([...(await keys())]).toEqual(expect.arrayContaining([killed, drained])),
+        { timeout: 3_000 },
+      )
+      return { outcomes }
+    }
+    try {
+      // Once the primary misses its follower, it begins no write. A late pair is sent again.
+      const { outcomes } = await vi.waitFor(commitUnconfirmed, PATIENT)
       other.child.kill('SIGKILL')
       primary.child.kill('SIGTERM')
       expect(await outcomes).toEqual(['ERR_QUERY_AMBIGUOUS', '40003'])
