@@ -19,7 +19,7 @@ export async function hasStrayCells(
   if (header === null || typed.length > 0) return typed.some((found) => found?.marks.includes(''))
   const isHeader = header.map((cell, index) =>
     cell === ''
-      ? `c${index} IS NULL`
+      ? `nullif(c${index}, '') IS NULL`
       : `trim(c${index}, chr(65279) || '"') = ${sqlString(cell.replace(/^"+|"+$/g, ''))}`,
   )
   const sql = `SELECT 1 FROM ${source} WHERE ${isHeader.join(' AND ')} LIMIT 1`

@@ -6,7 +6,8 @@ import { interruptible } from '../../duckdb/connections/interruptible.ts'
 import { readFailure } from '../../duckdb/sql-error.ts'
 import { writeCleanCopy } from './clean-copy.ts'
 import { mergeEvidence } from '../columns/column-evidence.ts'
-import { cellNames } from './csv-reader.ts'
+import { cellNames, csvSource } from './csv-reader.ts'
+import { addEmptyCells } from './empty-cells.ts'
 import { findEvidence } from '../columns/find-evidence.ts'
 import { fingerprint } from '../fingerprint.ts'
 import type { TextLayout } from './layout.ts'
@@ -68,7 +69,14 @@ async function append(
   return {
     ...before,
     rows: before.rows + rows,
-    resume: resumeText({ encoding, end, evidence, layout, isLayoutFinal }),
+    resume: resumeText({
+      encoding,
+      end,
+      evidence,
+      emptyCells: added.emptyCells,
+      layout,
+      isLayoutFinal,
+    }),
   }
 }
 
@@ -90,7 +98,7 @@ async function readLines(
   state: TextResume,
   layout: TextLayout,
   context: ReadContext,
-): Promise<Pick<TextSource, 'sql' | 'evidence'> | null> {
+): Promise<Pick<TextSource, 'sql' | 'evidence' | 'emptyCells'> | null> {
   const { connection, settings, signal } = context
   const range = { encoding: state.encoding, start: state.bytes, end: bytes.size, isStrict: true }
   const refused = state.isLayoutFinal ? quotingSigns(layout, settings) : null
@@ -103,10 +111,17 @@ async function readLines(
   }
   try {
     const firstLine = (layout.skipLines ?? 0) + 1
-    const { sql, lines, canResume } = await writeCleanCopy(chunks(), firstLine, layout, context)
-    if (changesQuoting || !canResume || !lines.isEmpty) return null
+    const copy = await writeCleanCopy(chunks(), firstLine, layout, context)
+    const { text, lines, canResume } = copy
+    const emptyCells = addEmptyCells(state.emptyCells, copy.emptyCells)
+    if (changesQuoting || !canResume || !lines.isEmpty || emptyCells === null) return null
+    const sql = csvSource(text, emptyCells)
     const cells = cellNames(layout.width)
-    return { sql, evidence: await findEvidence(connection, sql, cells, cellFormats(settings)) }
+    return {
+      sql,
+      emptyCells,
+      evidence: await findEvidence(connection, sql, cells, cellFormats(settings)),
+    }
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code === 'ERR_ENCODING_INVALID_ENCODED_DATA') return null
     throw error

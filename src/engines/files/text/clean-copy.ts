@@ -6,7 +6,8 @@ import { randomUUID } from 'node:crypto'
 import { open } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { ReadContext } from '../types.ts'
-import { copySource } from './csv-reader.ts'
+import { COPY_CELLS_MIN, copyText, type CsvText } from './csv-reader.ts'
+import type { EmptyCells } from './empty-cells.ts'
 import type { TextLayout } from './layout.ts'
 import { LineNotices } from './line-notices.ts'
 import { type Row, TableRows } from './table-rows.ts'
@@ -17,8 +18,9 @@ import { RecordSplitter } from './text-records.ts'
 const MEASURED_LENGTH_MIN = 2 ** 19
 
 export interface CleanCopy {
-  /** An SQL FROM item with a text column for each name of the layout: c0, c1, …. */
-  readonly sql: string
+  /** The copy, with a column for each name of the layout. */
+  readonly text: CsvText
+  readonly emptyCells: EmptyCells
   /** The names of the layout, and of the columns that later lines have added. */
   readonly names: readonly string[]
   readonly lines: LineNotices
@@ -35,13 +37,14 @@ export async function writeCleanCopy(
 ): Promise<CleanCopy> {
   const path = join(scratchDir, `${randomUUID()}.csv`)
   const width = layout.names.length
+  const cells = Math.max(width, COPY_CELLS_MIN)
   let longestBytes = 0
   const lineOf = (row: Row): string => {
     let line = ''
-    for (let at = 0; at < width; at++) line += (at === 0 ? '' : ',') + written(row[at] ?? '')
+    for (let at = 0; at < cells; at++) line += (at === 0 ? '' : ',') + written(row[at] ?? null)
     if (line.length > MEASURED_LENGTH_MIN)
       longestBytes = Math.max(longestBytes, Buffer.byteLength(line) + 2)
-    return `${line === '' ? '""' : line}\n`
+    return `${line}\n`
   }
   const lines = new LineNotices()
   const table = new TableRows(layout, settings, lines)
@@ -58,13 +61,15 @@ export async function writeCleanCopy(
         await target.appendFile(table.take(records, false).map(lineOf).join(''))
     await target.appendFile(table.take([], true).map(lineOf).join(''))
     const canResume = table.canResume && !splitter.hasOpenQuote
-    return { sql: copySource(path, width, longestBytes), names: table.names, lines, canResume }
+    const { names, emptyCells } = table
+    return { text: copyText(path, width, longestBytes), names, emptyCells, lines, canResume }
   } finally {
     await target.close()
   }
 }
 
 /** DuckDB would drop a byte-order mark at the start of the copy, unless it is in quotes. */
-function written(cell: string): string {
-  return /[",\r\n\ufeff]/.test(cell) ? `"${cell.replaceAll('"', '""')}"` : cell
+function written(cell: string | null): string {
+  if (cell === null) return ''
+  return cell === '' || /[",\r\n\ufeff]/.test(cell) ? `"${cell.replaceAll('"', '""')}"` : cell
 }

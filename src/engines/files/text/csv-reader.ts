@@ -1,6 +1,7 @@
 /** Calls DuckDB's CSV reader with detection off: it reads a text in the given dialect, or fails. */
 import { sqlString } from '../../../sql/quoting.ts'
 import { sqlPath } from '../sql-path.ts'
+import { columnsWithEmptyTexts, type EmptyCells } from './empty-cells.ts'
 import type { Dialect } from './text-records.ts'
 
 export interface CsvText {
@@ -20,14 +21,21 @@ export interface CsvText {
 }
 
 const LINE_BYTES_MIN = 2 ** 21
+/** A copy of one column has an empty second one, because DuckDB may skip a blank line. */
+export const COPY_CELLS_MIN = 2
 /** The dialect of clean copies. */
 const COPY_DIALECT: Dialect = { delimiter: ',', quote: '"', escape: '"' }
 
-/** Returns an SQL FROM item with the text columns c0, c1, …, and null for empty cells. */
-export function csvSource(text: CsvText): string {
+/** Returns an SQL FROM item with the text columns c0, c1, …. */
+export function csvSource(text: CsvText, emptyCells: EmptyCells): string {
   const cells = cellNames(text.width)
+  const isPadded = text.isCopy && text.width < COPY_CELLS_MIN
+  const written = isPadded ? cellNames(COPY_CELLS_MIN) : cells
   const { delimiter, quote, escape } = text.dialect
   const lineBytes = Math.max(LINE_BYTES_MIN, text.lineBytes ?? 0)
+  const emptyTexts = columnsWithEmptyTexts(emptyCells)
+  const quotedNulls = new Set(emptyCells.texts.filter((column) => !emptyTexts.has(column)))
+  const hasEmptyTexts = emptyTexts.size > 0
   const options = [
     sqlPath(text.path),
     "auto_detect = false, compression = 'none', header = false, hive_partitioning = false, strict_mode = true",
@@ -36,19 +44,22 @@ export function csvSource(text: CsvText): string {
     // DuckDB's own buffer is a multiple of the longest line, which can exceed the memory limit.
     ...(lineBytes > LINE_BYTES_MIN ? [`buffer_size = ${lineBytes + LINE_BYTES_MIN}`] : []),
     ...(text.isCopy ? ["new_line = '\\n'"] : []),
-    `columns = {${cells.map((cell) => `${cell}: 'VARCHAR'`).join(', ')}}`,
+    ...(hasEmptyTexts ? ['allow_quoted_nulls = false'] : []),
+    `columns = {${written.map((cell) => `${cell}: 'VARCHAR'`).join(', ')}}`,
   ]
-  const columns = cells.map((cell, index) =>
-    text.isSpaced && index > 0 ? `nullif(ltrim(${cell}, ' '), '') AS ${cell}` : cell,
-  )
-  const selected = text.isSpaced ? columns.join(', ') : '*'
+  const columns = cells.map((cell, index) => {
+    if (text.isSpaced && index > 0) return `nullif(ltrim(${cell}, ' '), '') AS ${cell}`
+    return hasEmptyTexts && quotedNulls.has(index) ? `nullif(${cell}, '') AS ${cell}` : cell
+  })
+  const selected =
+    text.isSpaced || (hasEmptyTexts && quotedNulls.size > 0) || isPadded ? columns.join(', ') : '*'
   return `(SELECT ${selected} FROM read_csv(${options.join(', ')}))`
 }
 
-/** Returns the `csvSource` of a clean copy whose longest line has at most `lineBytes`. */
-export function copySource(path: string, width: number, lineBytes: number): string {
+/** Returns the description of a clean copy whose longest line has at most `lineBytes`. */
+export function copyText(path: string, width: number, lineBytes: number): CsvText {
   const dialect = COPY_DIALECT
-  return csvSource({ path, dialect, width, skipLines: 0, isCopy: true, isSpaced: false, lineBytes })
+  return { path, dialect, width, skipLines: 0, isCopy: true, isSpaced: false, lineBytes }
 }
 
 export function cellNames(width: number): string[] {

@@ -5,7 +5,8 @@
 import duckdb from '@duckdb/node-bindings'
 import { strings } from '../../duckdb/raw-database.ts'
 import type { TableSettings } from '../../file-tables.ts'
-import { csvSource } from './csv-reader.ts'
+import { cellNames, csvSource, type CsvText } from './csv-reader.ts'
+import type { EmptyCells } from './empty-cells.ts'
 import type { TextLayout } from './layout.ts'
 import { LineNotices } from './line-notices.ts'
 import { TableRows } from './table-rows.ts'
@@ -17,14 +18,14 @@ import type { LineCensus, TextSurvey } from './text-survey.ts'
 const DIRECT_BYTES_MIN = 2 ** 19
 const TAIL_STARTS_MAX = 8
 
-/** Returns an SQL FROM item with the text columns c0, c1, …; null if the text needs a copy. */
-export async function directSource(
+/** Returns null if the text needs a copy. */
+export async function directText(
   path: string,
   bytes: TextBytes,
   survey: TextSurvey,
   layout: TextLayout,
   settings: TableSettings,
-): Promise<string | null> {
+): Promise<CsvText | null> {
   const { skipLines, isRegular, isSpaced, isUndivided, width, trailing } = layout
   const { delimiter, quote, escape } = layout.dialect
   const isStandard = escape === quote && trailing === 0
@@ -33,7 +34,28 @@ export async function directSource(
     return null
   // DuckDB then refuses the commas that need a notice.
   const dialect = { delimiter: isUndivided ? ',' : delimiter, quote, escape }
-  return csvSource({ path, dialect, width, skipLines, isCopy: false, isSpaced })
+  return { path, dialect, width, skipLines, isCopy: false, isSpaced }
+}
+
+/** Scans the text once more, unless it can have no empty text. */
+export async function findEmptyCells(
+  connection: duckdb.Connection,
+  text: CsvText,
+  census: LineCensus,
+): Promise<EmptyCells> {
+  const { quote } = text.dialect
+  if (text.isSpaced || quote === '' || (quote === '"' && !census.mayHaveQuotePairs))
+    return { texts: [], nulls: null }
+  const cells = cellNames(text.width)
+  const columns = [...cells.keys()]
+  const source = csvSource(text, { texts: columns, nulls: columns })
+  const tests = cells.map((cell) => `bool_or(${cell} = ''), bool_or(${cell} IS NULL)`)
+  const sql = `SELECT ${tests.join(', ')} FROM ${source}`
+  const [found = []] = await strings(await duckdb.query(connection, sql))
+  return {
+    texts: columns.filter((at) => found[2 * at] === 'true'),
+    nulls: columns.filter((at) => found[2 * at + 1] === 'true'),
+  }
 }
 
 /** Whether the last lines are ordinary rows, when read from a line outside of quotes. */

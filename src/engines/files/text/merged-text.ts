@@ -10,7 +10,7 @@ import { FILE_COLUMN } from '../columns/partition-types.ts'
 import type { ReadContext, SourceFile } from '../types.ts'
 import { cellNames } from './csv-reader.ts'
 import { SMALL_BYTES_MAX } from './text-batches.ts'
-import { readTextCells } from './text-cells.ts'
+import { readTextCells, type TextCells } from './text-cells.ts'
 import { openTextSource, type TextSource } from './text-source.ts'
 import { createDecoder } from '../../../base/files/text-encoding.ts'
 
@@ -22,14 +22,13 @@ export interface OpenFiles {
   readonly merged?: ReadonlyArray<{ readonly names: readonly string[]; readonly rows: number }>
 }
 
-interface RegularFile {
+interface RegularFile extends Pick<TextCells, 'rows' | 'emptyTexts'> {
   readonly file: SourceFile
   readonly encoding: string
   /** Semicolons stay semicolons, because they are a hint at decimal commas. */
   readonly delimiter: ',' | ';'
   /** Null for a column without a name and values. */
   readonly names: ReadonlyArray<string | null>
-  readonly rows: ReadonlyArray<readonly string[]>
 }
 
 const MERGED_SETTINGS: TableSettings = {
@@ -84,7 +83,7 @@ function regularFile(
   if (decoded === null) return null
   const { text, encoding } = decoded
   if (text.includes('\0') || (isGrowing && !text.endsWith('\n'))) return null
-  const { layout, names, rows, lines } = readTextCells(text, file.name, settings)
+  const { layout, names, rows, emptyTexts, lines } = readTextCells(text, file.name, settings)
   if (!lines.isEmpty) return null
   const { dialect, header } = layout
   const isUnused = (index: number): boolean =>
@@ -97,6 +96,7 @@ function regularFile(
     delimiter: dialect.delimiter === ';' ? ';' : ',',
     names: names.map((name, index) => (isUnused(index) ? null : name)),
     rows,
+    emptyTexts,
   }
 }
 
@@ -127,13 +127,14 @@ async function openMerged(
   // Empty files add no column, but a table needs one.
   if (header.length === 1) return null
   const lines = [header.map(quoted).join(delimiter)]
-  run.forEach(({ names, rows }, number) => {
+  run.forEach(({ names, rows, emptyTexts }, number) => {
     const targets = names.map((name) => (name === null ? name : positions.get(name.toLowerCase())))
     for (const cells of rows) {
       const line = header.map((_, position) => (position === 0 ? String(number) : ''))
       cells.forEach((cell, index) => {
         const target = targets[index] ?? null
-        if (target !== null) line[target] = /[",;\r\n]/.test(cell) ? quoted(cell) : cell
+        if (target === null || cell === null || (cell === '' && !emptyTexts.has(index))) return
+        line[target] = /^$|[",;\r\n]/.test(cell) ? quoted(cell) : cell
       })
       lines.push(line.join(delimiter))
     }

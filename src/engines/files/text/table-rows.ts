@@ -5,6 +5,7 @@
  */
 import type { TableSettings } from '../../file-tables.ts'
 import { columnNames } from '../columns/column-names.ts'
+import type { EmptyCells } from './empty-cells.ts'
 import type { TextLayout } from './layout.ts'
 import type { LineKind, LineNotices } from './line-notices.ts'
 import { isMisfit } from './row-formats.ts'
@@ -12,8 +13,8 @@ import { hasNamesOf, withoutByteOrderMark } from './table-start.ts'
 import { COMPARED_LINES_MAX, LINE_END, type TextRecord } from './text-records.ts'
 import { isOnlyTotal, looksLikeTotal } from './total-row.ts'
 
-/** The cells of a row, in the order of the columns. Empty and missing cells are null. */
-export type Row = readonly string[]
+/** The cells of a row, in the order of the columns. Missing cells are null, too. */
+export type Row = ReadonlyArray<string | null>
 
 /** Maximum number of columns that lines without a header of their own may add. */
 const GAINED_MAX = 64
@@ -38,6 +39,7 @@ export class TableRows {
   readonly #names: string[]
   /** Whether each column of the header has had an empty cell beside a value. */
   readonly #hasNulls: boolean[]
+  readonly #emptyCells = { texts: new Set<number>(), nulls: new Set<number>() }
   /** The column of each cell, below a header that differs from the first. */
   #places: number[] | null = null
   /** The last records, which the setting `footer` leaves out. */
@@ -62,6 +64,10 @@ export class TableRows {
   get names(): readonly string[] {
     const { names } = this.#layout
     return this.#names.length > names.length ? columnNames(this.#names, this.#names.length) : names
+  }
+
+  get emptyCells(): EmptyCells {
+    return { texts: [...this.#emptyCells.texts], nulls: [...this.#emptyCells.nulls] }
   }
 
   /** Whether the lines so far would be read in the same way if others followed, and those too. */
@@ -140,8 +146,10 @@ export class TableRows {
     this.#isCut = isComplete && this.#looksCut(record)
     if (this.#isCut) this.#note('cut-line', record)
     this.#count++
+    // Lines without values below the last row may be an editor's, so they are no evidence.
+    if (this.#valueless !== null) for (let at = 0; at < width; at++) this.#emptyCells.nulls.add(at)
     this.#releaseValueless()
-    this.#rows.push(this.#placed(cells))
+    this.#rows.push(this.#placed(record))
     this.#last = { record, isAfterGap: this.#isAfterGap }
   }
 
@@ -216,17 +224,22 @@ export class TableRows {
     })
   }
 
-  #placed(cells: readonly string[]): Row {
+  #placed({ cells, emptyTexts }: TextRecord): Row {
     const { formats, isSpaced, width } = this.#layout
-    const row: string[] = []
+    const row: Array<string | null> = []
+    let passed = 0
     cells.forEach((written, at) => {
+      const isEmptyText = !isSpaced && passed < emptyTexts.length && emptyTexts[passed] === at
+      if (isEmptyText) passed++
       const cell = isSpaced && at > 0 ? written.replace(/^ +/, '') : written
       const places = this.#places
       if (at >= (places?.length ?? width) && cell.trim() === '') return
       const place = places === null ? at : (places[at] ?? this.#unnamedPlace(at - places.length))
       while (this.#names.length <= place) this.#names.push('')
       // Spaces are a value only among text.
-      row[place] = (formats[place] ?? null) !== null && cell.trim() === '' ? '' : cell
+      const isBlank = ((formats[place] ?? null) === null ? cell : cell.trim()) === ''
+      row[place] = isBlank && !isEmptyText ? null : cell
+      if (cell === '') this.#emptyCells[isEmptyText ? 'texts' : 'nulls'].add(place)
       if (cell === '' && place < width) this.#hasNulls[place] = true
     })
     return row

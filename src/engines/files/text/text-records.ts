@@ -15,6 +15,8 @@ export interface Dialect {
 
 export interface TextRecord {
   readonly cells: readonly string[]
+  /** Positions of the cells that are spelled as empty texts; see `EmptyCells`. */
+  readonly emptyTexts: readonly number[]
   /** Line of its first character, from 1. */
   readonly line: number
   readonly lastLine: number
@@ -43,6 +45,7 @@ export const CELLS_MAX = 100_000
 const LONG_CELLS_MAX = { extra: 8, ofUnknownWidth: 128 }
 /** So many lines of a quoted cell are compared with rows. */
 export const COMPARED_LINES_MAX = 10_000
+const NO_CELLS: readonly number[] = []
 const COPY_ESCAPES: Readonly<Record<string, string>> = {
   b: '\b',
   f: '\f',
@@ -126,9 +129,9 @@ export class RecordSplitter {
       const lastLine = line + (record.end === end ? 0 : countLineEnds(text, start, record.end))
       const isPair = text.startsWith('\r\n', record.end)
       const endsWithReturn = !isPair && text[record.end] === '\r'
-      const { cells, quotes } = record
+      const { cells, quotes, emptyTexts = NO_CELLS } = record
       const isUnended = record.end >= text.length
-      records.push({ cells, line, lastLine, quotes, endsWithReturn, isUnended })
+      records.push({ cells, emptyTexts, line, lastLine, quotes, endsWithReturn, isUnended })
       this.#line = lastLine + 1
       start = record.end + (isPair ? 2 : 1)
       if (start - batchStart < BATCH_LENGTH) continue
@@ -151,8 +154,12 @@ export class RecordSplitter {
       const cells = line.split(delimiter, CELLS_MAX + 1)
       if (cells.length > CELLS_MAX)
         cells[CELLS_MAX] = line.slice(cells.with(CELLS_MAX, '').join(delimiter).length)
-      const isEscaped = quote === '' && escape !== '' && line.includes(escape)
-      return { cells: isEscaped ? cells.map(copyValue) : cells, end, quotes: 'none' }
+      if (quote !== '' || escape === '') return { cells, end, quotes: 'none' }
+      const emptyTexts = cells.includes('')
+        ? [...cells.keys()].filter((at) => cells[at] === '')
+        : NO_CELLS
+      const values = line.includes(escape) ? cells.map(copyValue) : cells
+      return { cells: values, emptyTexts, end, quotes: 'none' }
     }
     const { extra, ofUnknownWidth } = LONG_CELLS_MAX
     const longCellsMax = this.#width === 0 ? ofUnknownWidth : this.#width + extra
@@ -162,7 +169,12 @@ export class RecordSplitter {
     if (!complete && !last && text.length - start < QUOTED_MAX) return null
     this.#hasOpenQuote ||= regular === 'open'
     if (typeof regular === 'object' && !this.#swallowsRows(regular, text.slice(start, regular.end)))
-      return { cells: regular.cells, end: regular.end, quotes: 'regular' }
+      return {
+        cells: regular.cells,
+        emptyTexts: regular.emptyTexts,
+        end: regular.end,
+        quotes: 'regular',
+      }
     const readings = [
       splitCells(text, { start, end, longCellsMax }, this.#dialect, 'literal'),
       splitCells(text, { start, end, longCellsMax }, this.#dialect, 'inside'),
@@ -183,7 +195,7 @@ export class RecordSplitter {
   }
 }
 
-/** Undoes the escapes of COPY's text format. An empty cell is null. */
+/** Undoes the escapes of COPY's text format. A null becomes an empty cell. */
 function copyValue(cell: string): string {
   if (cell === '\\N') return ''
   return cell.replaceAll(/\\(.)/g, (written, letter: string) => COPY_ESCAPES[letter] ?? written)
@@ -193,6 +205,7 @@ type Reading = Cells & Pick<TextRecord, 'quotes'>
 
 interface Cells {
   readonly cells: readonly string[]
+  readonly emptyTexts?: readonly number[] | undefined
   /** Offset of the line end after the cells. */
   readonly end: number
 }
@@ -219,6 +232,7 @@ function splitCells(
   const { delimiter, quote } = dialect
   const cells: string[] = []
   const limit = stray === 'refuse' ? text.length : end
+  let emptyTexts: number[] | undefined
   let longCells = 0
   let mayClose = true
   for (let at = start; ; at++) {
@@ -235,6 +249,7 @@ function splitCells(
     if (quoted !== null && typeof quoted === 'object') {
       if (quoted.end > end && LINE_END.test(quoted.value) && ++longCells > longCellsMax)
         return 'stray'
+      if (quoted.value === '') (emptyTexts ??= []).push(cells.length)
       cells.push(quoted.value)
       at = quoted.end
     } else {
@@ -242,7 +257,7 @@ function splitCells(
       while (at < limit && text[at] !== delimiter && text[at] !== '\n' && text[at] !== '\r') at++
       cells.push(withoutOuterQuotes(text.slice(from, at), quote))
     }
-    if (at >= limit || text[at] !== delimiter) return { cells, end: at }
+    if (at >= limit || text[at] !== delimiter) return { cells, emptyTexts, end: at }
   }
 }
 

@@ -2,6 +2,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import type { CellFormat } from '../columns/cell-formats.ts'
 import type { ColumnEvidence } from '../columns/column-evidence.ts'
+import type { EmptyCells } from './empty-cells.ts'
 import type { TextLayout } from './layout.ts'
 import type { TextSource } from './text-source.ts'
 
@@ -19,6 +20,7 @@ export interface TextResume {
   readonly layout: StoredLayout
   readonly isLayoutFinal: boolean
   readonly evidence: readonly ColumnEvidence[]
+  readonly emptyCells: EmptyCells
 }
 
 /** Returns null for a text whose last lines may mean something else once others follow. */
@@ -26,13 +28,22 @@ export function resumeText({
   encoding,
   end,
   evidence,
+  emptyCells,
   layout,
   isLayoutFinal,
-}: Pick<TextSource, 'encoding' | 'end' | 'evidence' | 'layout' | 'isLayoutFinal'>): string | null {
+}: Pick<TextSource, 'encoding' | 'end' | 'evidence' | 'emptyCells' | 'layout' | 'isLayoutFinal'>):
+  string | null {
   if (end === null) return null
   const formats = layout.formats.map((some) => some?.map(({ id }) => id) ?? null)
   const stored = { ...layout, formats }
-  const resume: TextResume = { encoding, ...end, layout: stored, isLayoutFinal, evidence }
+  const resume: TextResume = {
+    encoding,
+    ...end,
+    layout: stored,
+    isLayoutFinal,
+    evidence,
+    emptyCells,
+  }
   return JSON.stringify(resume)
 }
 

@@ -5,8 +5,9 @@ import type { TableNotice } from '../../file-tables.ts'
 import { readFailure } from '../../duckdb/sql-error.ts'
 import { writeCleanCopy } from './clean-copy.ts'
 import type { ColumnEvidence } from '../columns/column-evidence.ts'
-import { cellNames } from './csv-reader.ts'
-import { directSource, hasAllRows, hasDroppedCells } from './direct-read.ts'
+import { cellNames, csvSource, type CsvText } from './csv-reader.ts'
+import { directText, findEmptyCells, hasAllRows, hasDroppedCells } from './direct-read.ts'
+import type { EmptyCells } from './empty-cells.ts'
 import { findEvidence, scanColumns } from '../columns/find-evidence.ts'
 import type { TextLayout } from './layout.ts'
 import { LineNotices } from './line-notices.ts'
@@ -28,6 +29,7 @@ export interface TextSource {
   /** Whether the layout stays the same when the text gets longer. */
   readonly isLayoutFinal: boolean
   readonly evidence: readonly ColumnEvidence[]
+  readonly emptyCells: EmptyCells
   readonly encoding: string
   readonly notices: readonly TableNotice[]
   /** Size of the file when its text was surveyed. */
@@ -51,9 +53,7 @@ export async function openTextSource(
     const found = await surveyText(bytes, file.name, settings.encoding, signal)
     const survey = isGrowing ? { ...found, bytes: await wholeLinesBytes(bytes) } : found
     const { layout, isLayoutFinal } = await readLayout(bytes, file.name, survey, settings, signal)
-    const direct = isGrowing
-      ? null
-      : await directSource(plain.path, bytes, survey, layout, settings)
+    const direct = isGrowing ? null : await directText(plain.path, bytes, survey, layout, settings)
     const { lines, canResume, ...source } =
       (direct === null ? null : await readDirectly(direct, survey, layout, context)) ??
       (await readCopy(bytes, survey, layout, context))
@@ -87,7 +87,7 @@ function scratchPath(folder: string): string {
   return join(folder, `${randomUUID()}.csv`)
 }
 
-interface ReadSource extends Pick<TextSource, 'sql' | 'layout' | 'evidence'> {
+interface ReadSource extends Pick<TextSource, 'sql' | 'layout' | 'evidence' | 'emptyCells'> {
   readonly lines: LineNotices
   /** Whether the lines would be read in the same way if others followed. */
   readonly canResume: boolean
@@ -95,19 +95,21 @@ interface ReadSource extends Pick<TextSource, 'sql' | 'layout' | 'evidence'> {
 
 /** Returns null when DuckDB refuses the text, or finds other rows than a clean copy would have. */
 async function readDirectly(
-  sql: string,
+  text: CsvText,
   { census }: TextSurvey,
   layout: TextLayout,
   { connection, settings }: ReadContext,
 ): Promise<ReadSource | null> {
   const cells = cellNames(layout.names.length)
   try {
+    const emptyCells = await findEmptyCells(connection, text, census)
+    const sql = csvSource(text, emptyCells)
     const { evidence, rows } = await scanColumns(connection, sql, cells, cellFormats(settings))
     if (!hasAllRows(rows, census, layout)) return null
     if (await hasDroppedCells(connection, sql, census, layout)) return null
     if (await hasStrayCells(connection, sql, layout.header, evidence)) return null
     const lines = new LineNotices()
-    return { sql, layout, evidence, lines, canResume: true }
+    return { sql, layout, evidence, emptyCells, lines, canResume: true }
   } catch (error) {
     if (readFailure(error).kind === 'Invalid Input') return null
     throw error
@@ -124,10 +126,16 @@ async function readCopy(
   const { connection, settings, signal } = context
   const range = { encoding: survey.encoding, start: 0, end: survey.bytes, isStrict: false }
   const chunks = readChunks(bytes, range, signal)
-  const { sql, names, lines, canResume } = await writeCleanCopy(chunks, 1, layout, context)
+  const { text, emptyCells, names, lines, canResume } = await writeCleanCopy(
+    chunks,
+    1,
+    layout,
+    context,
+  )
   if (names.length > layout.names.length)
     return readCopy(bytes, survey, { ...layout, names }, context)
+  const sql = csvSource(text, emptyCells)
   const cells = cellNames(names.length)
   const evidence = await findEvidence(connection, sql, cells, cellFormats(settings))
-  return { sql, layout, evidence, lines, canResume }
+  return { sql, layout, evidence, emptyCells, lines, canResume }
 }

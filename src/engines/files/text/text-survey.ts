@@ -159,6 +159,8 @@ export class LineCensus {
   lineEnds = 0
   blankLines = 0
   hasQuotes = false
+  /** False if no two double quotes stand side by side. */
+  mayHaveQuotePairs = false
   hasBackslashes = false
   /** Whether the lines end with carriage returns alone, as on old Macs. */
   hasOnlyReturns = false
@@ -184,6 +186,7 @@ export class LineCensus {
     }
     this.#lineBytes += bytes.length - start
     this.hasQuotes ||= bytes.includes(QUOTE)
+    this.mayHaveQuotePairs ||= this.hasQuotes && (bytes.at(-1) === QUOTE || bytes.includes('""'))
     this.hasBackslashes ||= bytes.includes(BACKSLASH)
     this.hasOnlyReturns = this.lineEnds === 0 && bytes.includes(CARRIAGE_RETURN)
   }

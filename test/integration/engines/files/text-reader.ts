@@ -16,7 +16,7 @@ import { temporaryFolder } from '../duckdb/fixtures.ts'
 export interface FoundTable {
   readonly table: ReadTable
   readonly columns: string
-  /** Cells with | between them; an empty cell is null. */
+  /** Cells with | between them. */
   readonly rows: readonly string[]
 }
 
@@ -26,15 +26,17 @@ type Folder = Awaited<ReturnType<typeof temporaryFolder>>
 export class TextReader {
   readonly #root: Folder
   readonly #connection: duckdb.Connection
+  readonly #nullText: string
 
-  private constructor(root: Folder, connection: duckdb.Connection) {
+  private constructor(root: Folder, connection: duckdb.Connection, nullText: string) {
+    this.#nullText = nullText
     this.#root = root
     this.#connection = connection
   }
 
-  static async open(): Promise<TextReader> {
+  static async open(nullText = ''): Promise<TextReader> {
     const database = await openDatabase(':memory:', { threads: 2 })
-    return new TextReader(await temporaryFolder(), await duckdb.connect(database))
+    return new TextReader(await temporaryFolder(), await duckdb.connect(database), nullText)
   }
 
   async close(): Promise<void> {
@@ -82,7 +84,7 @@ export class TextReader {
     return {
       table,
       columns: table.columns.map(({ name, type }) => `${name} ${type}`).join(', '),
-      rows: rows.map((row) => row.map((cell) => cell ?? '').join('|')),
+      rows: rows.map((row) => row.map((cell) => cell ?? this.#nullText).join('|')),
     }
   }
 }
