@@ -48,7 +48,7 @@ export async function openForColumns(
   }
   const targets = existing.filter(({ name }) => isUnset(name))
   const texts = targets.flatMap(({ name, type }) => {
-    if (type === 'JSON' && format === 'json') return { name, type }
+    if ((type === 'JSON' || type === 'VARCHAR[]') && format === 'json') return { name, type }
     return takesText(type, format) ? { name, type: 'VARCHAR' } : []
   })
   const first = await open(texts)

@@ -1,10 +1,16 @@
 /** The notices that an import adds to those of its files. */
 import type { TableColumn } from '../../engines/file-tables.ts'
 import type { QueryWarning } from '../../query-protocol/core/warnings.ts'
+import { NESTED_TYPE } from '../../sql/exact-text.ts'
 import type { LoadedColumn } from './exact-casts.ts'
 import type { SourceFiles } from './source-files.ts'
 
 const TEXT_KINDS = new Set(['kept-as-text', 'stray-text', 'stored-as-text'])
+/** Kinds of values within the name of a type. */
+const ZONED = /WITH TIME ZONE/
+const LOCAL = /\b(?:DATE|TIME(?:STAMP)?(?:_[MN]?S)?)(?=$|[,)[])/
+const FRACTION = /\b(?:DOUBLE|DECIMAL)\b/
+const TEXT = /(?<!MAP\()\bVARCHAR\b/
 
 /** @param existing the columns that the table had before */
 export function importNotices(
@@ -21,9 +27,13 @@ export function importNotices(
     notices.push({ table, kind, message, nextStep: null, file: null, line: null, column })
   }
   for (const { name, type, targetType } of converted) {
-    if (type.endsWith('ZONE') && /^(?:DATE|TIME)/.test(targetType))
+    const gained = (kind: RegExp): number => targetType.split(kind).length - type.split(kind).length
+    const turns = (from: RegExp, to: RegExp): boolean => gained(from) < 0 && gained(to) > 0
+    if (NESTED_TYPE.test(type) && NESTED_TYPE.test(targetType) && turns(FRACTION, TEXT))
+      add('converted', `Column ${name} has numbers as texts, in which 1.50 may be 1.5.`, name)
+    if (turns(ZONED, LOCAL))
       add('converted', `Column ${name} has its times in UTC, without their offsets.`, name)
-    else if (targetType.endsWith('ZONE') && /^(?:DATE|TIME)/.test(type))
+    else if (turns(LOCAL, ZONED))
       add('converted', `Column ${name} has times without an offset, which count as UTC.`, name)
   }
   const names = new Set(loaded.map(({ name }) => name.toLowerCase()))
