@@ -15,6 +15,11 @@ export function isYearFirst(text: string, type: string): string {
   return String.raw`regexp_full_match(${text}, '(?i)\s*(${day}(${clock})?|-?infinity|epoch)\s*')`
 }
 
+/** The digits of a number's text before the exponent, without zeros at either end. */
+export function significantDigitsSql(text: string): string {
+  return String.raw`trim(regexp_replace(${text}, '[eE].*|\D', '', 'g'), '0')`
+}
+
 /** A text may spell its value in another way than DuckDB does, so it is compared by its parts. */
 export function textTests(text: string, value: string, type: string): string[] {
   const same = (part: (of: string) => string): string =>
@@ -22,8 +27,7 @@ export function textTests(text: string, value: string, type: string): string[] {
   const sameFraction = same((of) => String.raw`regexp_extract(${of}, '\.(\d*[1-9])', 1)`)
   if (NESTED_TYPE.test(type))
     return [same((of) => String.raw`regexp_replace(${of}, '[\s''"]', '', 'g')`)]
-  if (NUMBER_TYPE.test(type))
-    return [same((of) => String.raw`trim(regexp_replace(${of}, '[eE].*|\D', '', 'g'), '0')`)]
+  if (NUMBER_TYPE.test(type)) return [same(significantDigitsSql)]
   if (type === 'DATE' || type.startsWith('TIMESTAMP'))
     return [isYearFirst(text, type), sameFraction, same((of) => `TRY_CAST(${of} AS TIMESTAMPTZ)`)]
   if (type.startsWith('TIME')) {

@@ -108,6 +108,49 @@ describe('COPY', () => {
     expect((await copyOut('COPY odd (id) TO STDOUT')).toString()).toBe('7\n7\n')
   })
 
+  async function losses(type: string, data: Buffer, options = ''): Promise<string> {
+    await duckdb.run(`CREATE OR REPLACE TABLE cut (v ${type})`)
+    const into = await openCopyIn(read(`COPY cut FROM STDIN ${options}`), duckdb.run, {
+      timeZone: 'UTC',
+    })
+    await into.push(data)
+    await into.end()
+    return into.warnings.map(({ kind, line }) => `${kind} ${line}`).join()
+  }
+
+  it.each([
+    [
+      'FLOAT[][]',
+      '[[0.1, 0.100000001, 0e0, NaN, -Infinity, NULL]]',
+      '[[16777217]]',
+      'rounded-numbers',
+    ],
+    [
+      'STRUCT(a DOUBLE)',
+      '{"a": 0.10000000000000001}',
+      '{"a": 9007199254740993}',
+      'rounded-numbers',
+    ],
+    ['MAP(INT, FLOAT)', '{123456789=1.50}', '{1=1e-60}', 'rounded-numbers'],
+    ['INTERVAL', '1.000001 seconds', '0.0000001 seconds', 'cut-times'],
+    ['INTERVAL', 'PT86400.1S', 'PT1.0000005S', 'cut-times'],
+    ['INTERVAL', '1.5 years 0.7 months', '1.1 years', 'cut-times'],
+    ['INTERVAL', '1:2:3.5', '1:2:3.0000001', 'cut-times'],
+    ['INTERVAL[]', '{1.5ms}', '{1.5us}', 'cut-times'],
+  ])('as %s keeps %s, and reports %s', async (type, kept, rounded, kind) => {
+    expect(await losses(type, Buffer.from(`${kept}\n${rounded}\n${kept}\n`))).toBe(`${kind} 2`)
+  })
+
+  it.each([
+    ['TIMESTAMP_S', 'v', 'cut-times 1'],
+    ['TIMESTAMP_MS[]', '[v]', 'cut-times 2'],
+    ['TIMESTAMP', 'v', ''],
+  ])('reports the binary times that %s rounds', async (type, value, expected) => {
+    const times = "unnest(['2024-01-02 10:00:00.5', '2024-01-02 10:00:00.0006']::TIMESTAMP[]) t(v)"
+    const data = await copyOut(`COPY (SELECT ${value} FROM ${times}) TO STDOUT (FORMAT binary)`)
+    expect(await losses(type, data, '(FORMAT binary)')).toBe(expected)
+  })
+
   it('names the line and the column of a wrong value', async () => {
     const copy = copyIn('COPY copies (id, name) FROM STDIN CSV', Buffer.from('1,a\n2,b\nx,c\n'))
     await expect(copy).rejects.toMatchObject({

@@ -2,6 +2,7 @@
 import { fits } from '../../../../engines/files/columns/cell-format.ts'
 import { isShortestDouble, keepsDigits } from '../../../../engines/files/columns/number-digits.ts'
 import { cutsOfType } from '../../../../engines/files/columns/type-cuts.ts'
+import { roundsInterval } from '../input/interval-reader.ts'
 import type { NamedType } from '../types.ts'
 
 const OFFSET = /:[\d.]+\s*(?:[ap]m\s*)?(?:[-+][0:]*[1-9]|(?!utc|gmt)[a-z]{3})/i
@@ -33,6 +34,8 @@ export function lossTest(
       return (text) => isCut(text) || OFFSET.test(text) || /^\s*\d{4}-/.test(text)
     case 'timestamp':
       return (text) => isCut(text) || OFFSET.test(text)
+    case 'interval':
+      return (text) => isCut(text) || roundsInterval(text.trim())
     default:
       return isCut
   }

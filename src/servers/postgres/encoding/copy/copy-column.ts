@@ -11,12 +11,15 @@ import { type NamedType, type TypeName, typeOfField } from '../types.ts'
 import type { ZoneOffsets } from '../zone-offsets.ts'
 import { lossTest } from './changed-values.ts'
 import { type ColumnRule, columnRule } from './column-rules.ts'
-import { changesNestedValue } from './nested-values.ts'
+import { changesNestedValue, roundsNestedFloat } from './nested-values.ts'
 
 const UNIT_DIGITS = { second: 0, millisecond: 3, microsecond: 6, nanosecond: 9 }
+/** Every float keeps a number of up to six digits without an exponent. */
+const LONG_NUMBER = /[\d._]{7}|[\d.]e/i
 
 /** A value that was rounded or cut. */
 export interface Loss {
+  readonly kind: 'cut-times' | 'rounded-numbers'
   readonly text: string
   readonly line: number
 }
@@ -33,6 +36,9 @@ export class CopyColumn {
   readonly #spelling: RegExp | null
   readonly #isFloat: boolean
   readonly #losesPart: ((text: string) => boolean) | null
+  readonly #roundingTest: string | null
+  /** The first line of each text of the current batch in which DuckDB may round a float. */
+  readonly #suspects = new Map<string, number>()
   #firstLoss: Loss | null = null
 
   constructor(field: ColumnField, declared: DeclaredType | undefined, zone: ZoneOffsets) {
@@ -47,6 +53,7 @@ export class CopyColumn {
     this.cast = isArray && name === 'json' ? '::VARCHAR[]' : ''
     this.#zone = zone
     this.misfitTest = isNested ? changesNestedValue(field, 'cell') : null
+    this.#roundingTest = isNested ? roundsNestedFloat(field, 'cell') : null
     this.#isFloat = layout.kind === 'float'
     // Only the usual spelling of a timestamp keeps nanoseconds.
     const read = { ...this.#type, secondDigits: Math.min(secondDigits, 6) }
@@ -66,7 +73,7 @@ export class CopyColumn {
       if (this.#isFloat) this.#noteLoss(text, line)
       return text
     }
-    const stored = this.#stored(readTextOf(this.#type, text, this.#zone))
+    const stored = this.#stored(readTextOf(this.#type, text, this.#zone), line)
     if (this.#losesPart !== null) this.#noteLoss(this.#type.isArray ? arrayTexts(text) : text, line)
     return stored
   }
@@ -74,23 +81,44 @@ export class CopyColumn {
   /** @throws SessionError */
   fromBytes(bytes: Buffer, line: number): string {
     const value = readBytesOf(this.#type, bytes)
+    const { name, secondDigits = 6 } = this.#type
+    if (name.startsWith('time') && secondDigits < 6 && this.#firstLoss === null)
+      this.#noteLoss(readBytesOf({ ...this.#type, secondDigits: 6 }, bytes), line)
     if (typeof value === 'string' && this.#spelling?.test(value) === true) return value
-    const stored = this.#stored(value)
-    if (this.#type.name === 'numeric') this.#noteLoss(value, line)
+    const stored = this.#stored(value, line)
+    if (name === 'numeric') this.#noteLoss(value, line)
     return stored
+  }
+
+  /**
+   * Looks for a rounded float in the nested values of a batch. Call it at the end of each batch.
+   * @param search finds the first `cell` of the batch that meets an SQL condition
+   */
+  async findNestedLoss(search: (condition: string) => Promise<string | undefined>): Promise<void> {
+    if (this.#roundingTest === null || this.#suspects.size === 0) return
+    const text = (await search(this.#roundingTest)) ?? ''
+    const line = this.#suspects.get(text)
+    if (line !== undefined) this.#firstLoss = { kind: 'rounded-numbers', text, line }
+    this.#suspects.clear()
   }
 
   #noteLoss(value: PlainValue, line: number): void {
     if (this.#firstLoss !== null) return
     if (Array.isArray(value)) for (const item of value as PlainValue[]) this.#noteLoss(item, line)
-    else if (typeof value === 'string' && this.#losesPart?.(value) === true)
-      this.#firstLoss = { text: value, line }
+    else if (typeof value === 'string' && this.#losesPart?.(value) === true) {
+      const isTime = value.includes(':') || this.#type.name === 'interval'
+      this.#firstLoss = { kind: isTime ? 'cut-times' : 'rounded-numbers', text: value, line }
+    }
   }
 
-  #stored(read: PlainValue): string {
+  #stored(read: PlainValue, line: number): string {
     const rule = this.#rule
     const value = rule === null ? read : mapItems(read, (item) => rule(item as string))
-    return engineText(this.#type.name, flatValue(value) as NonNullable<PlainValue>)
+    const text = engineText(this.#type.name, flatValue(value) as NonNullable<PlainValue>)
+    const isSuspect =
+      this.#roundingTest !== null && this.#firstLoss === null && LONG_NUMBER.test(text)
+    if (isSuspect && !this.#suspects.has(text)) this.#suspects.set(text, line)
+    return text
   }
 }
 

@@ -93,10 +93,10 @@ export class CopyIn {
   get warnings(): QueryWarning[] {
     return this.#columns.flatMap(({ name, firstLoss }) => {
       if (firstLoss === null) return []
-      const { text, line } = firstLoss
+      const { kind, text, line } = firstLoss
       return {
         table: shownName(this.#table),
-        kind: text.includes(':') ? 'cut-times' : 'rounded-numbers',
+        kind,
         message: `Column ${name} has values that its type rounds or cuts, such as ${shownValue(text)} in line ${line}.`,
         nextStep: 'To keep them whole, copy them into a column of another type.',
         file: null,
@@ -169,13 +169,17 @@ export class CopyIn {
   }
 
   async #checkNested(rows: string, lines: string): Promise<void> {
-    for (const [index, { name, misfitTest }] of this.#columns.entries()) {
+    for (const [index, column] of this.#columns.entries()) {
+      const { name, misfitTest } = column
+      const search = async (condition: string): Promise<string | undefined> =>
+        (await textRows(await this.#run(batchSearch(index, condition), [rows])))[0]?.[0]
+      await column.findNestedLoss(search)
       if (misfitTest === null) continue
-      const [misfit] = await textRows(await this.#run(batchSearch(index, misfitTest), [rows]))
+      const misfit = await search(misfitTest)
       if (misfit !== undefined)
         throw new SessionError(
           '22P02',
-          `a value in ${shownValue(misfit[0] ?? '')} cannot be stored without a change`,
+          `a value in ${shownValue(misfit)} cannot be stored without a change`,
           {
             detail: this.#context(`${lines}, column ${name}`),
             hint: 'Write dates as in 2024-01-31, and numbers with no more digits than their type keeps.',

@@ -48,8 +48,7 @@ const FIELD = new RegExp(
   'gy',
 )
 
-/** @throws SessionError */
-export function readInterval(text: string): Interval {
+function readAmounts(text: string): { readonly amounts: Amount[]; readonly sign: number } {
   const words = text
     .toLowerCase()
     .replaceAll(/[\s,@]+/g, ' ')
@@ -57,7 +56,26 @@ export function readInterval(text: string): Interval {
   if (words.length > CHARACTERS_MAX) throw unknownForm(text)
   const amounts =
     isoAmounts(text) ?? fieldAmounts(words.replace(/(?<=[a-z]|:[\d.]+) ago$/, ''), text)
-  const sign = words.endsWith(' ago') ? -1 : 1
+  return { amounts, sign: words.endsWith(' ago') ? -1 : 1 }
+}
+
+/** Whether `readInterval` rounds a valid text: years to months, or the rest to microseconds. */
+export function roundsInterval(text: string): boolean {
+  if (!text.includes('.')) return false
+  if (/:\d+\.\d{6,}[1-9]/.test(text)) return true
+  return readAmounts(text).amounts.some(([unit, whole, fraction]) => {
+    const [field, size] = UNITS[unit]
+    const days = unit === 'month' ? 30 : size
+    const steps = unit === 'month' || field === 'days' ? days * Number(MICROS_PER_DAY) : size
+    const share = fraction * steps
+    const binaryError = 2 * Number.EPSILON * Math.abs(Number(whole) + fraction) * steps
+    return Math.abs(share - Math.round(share)) > binaryError
+  })
+}
+
+/** @throws SessionError */
+export function readInterval(text: string): Interval {
+  const { amounts, sign } = readAmounts(text)
   const sum = { months: 0n, days: 0n, micros: 0n }
   for (const [unit, whole, fraction] of amounts) {
     const [field, size] = UNITS[unit]
