@@ -16,9 +16,10 @@ import { type JsonFacts, JsonSurvey } from './json-facts.ts'
 import { importJson } from './json-import.ts'
 import { quoteValues, reprintedKeys } from './json-as-written.ts'
 import { convertInput, type JsonInput, openJsonInput, rewriteInput } from './json-input.ts'
-import { findKinds, mayRoundIntegers } from './json-numbers.ts'
+import { countQuotes, findKinds, mayRoundIntegers, quotedNumberNotices } from './json-numbers.ts'
 import { hasEmptyKey, isOneColumn, nonRecordNotices } from './json-records.ts'
-import { nameEmptyKeys, quoteNumbers } from './json-tokens.ts'
+import { nameEmptyKeys, quoteNumbers, renameKeys } from './json-tokens.ts'
+import { twinRenamer } from './json-twin-keys.ts'
 import { columnShapes, leavesOf } from './json-types.ts'
 import type { ReadFiles, ReadContext, SourceFile } from '../types.ts'
 import { placeRows, type RowRange } from '../row-ranges.ts'
@@ -161,12 +162,12 @@ async function finishImport(imported: ImportedFiles, context: ReadContext): Prom
   const { connection, target, settings, scratchDir } = context
   let { fileSources } = imported
   let inputs = imported.facts.map(({ input }) => input)
-  const copies = (name: string, rewrite: typeof quoteNumbers): Promise<JsonInput[]> =>
-    Promise.all(
-      inputs.map((input, at) =>
-        rewriteInput(input, join(scratchDir, `${at}-${name}.json`), rewrite),
-      ),
-    )
+  const copies = async (name: string, rewrite: typeof quoteNumbers): Promise<JsonInput[]> => {
+    const written: JsonInput[] = []
+    for (const [at, input] of inputs.entries())
+      written.push(await rewriteInput(input, join(scratchDir, `${at}-${name}.json`), rewrite))
+    return written
+  }
   if (await hasEmptyKey(connection, target)) {
     const named = await copies('named', nameEmptyKeys)
     fileSources = await importJson(named, context)
@@ -175,6 +176,12 @@ async function finishImport(imported: ImportedFiles, context: ReadContext): Prom
     else inputs = named
   }
   let shapes = await columnShapes(connection, target)
+  const rename = twinRenamer(shapes.map(({ name }) => name))
+  if (rename !== null) {
+    inputs = await copies('twins', (chunks) => renameKeys(chunks, rename))
+    fileSources = await importJson(inputs, context)
+    shapes = await columnShapes(connection, target)
+  }
   const keys = reprintedKeys(shapes, settings)
   if (keys.size > 0 && !(await isOneColumn(connection, target))) {
     inputs = await copies('texts', (chunks) => quoteValues(chunks, keys))
@@ -184,15 +191,20 @@ async function finishImport(imported: ImportedFiles, context: ReadContext): Prom
   const leaves = shapes.flatMap((shape) => leavesOf(shape, target))
   const kinds = await findKinds(connection, leaves)
   const scans = imported.facts.map(({ scan }) => scan)
+  let quoted: TableNotice[] = []
   if (
     scans.some(({ hasLongFraction }) => hasLongFraction) ||
     (scans.some(({ hasLongInteger }) => hasLongInteger) &&
       (await mayRoundIntegers(connection, leaves)))
-  )
+  ) {
+    const documents = leaves.filter(({ type, path }) => type === 'JSON' && !kinds.has(path))
+    const before = await countQuotes(connection, documents)
     fileSources = await importJson(await copies('quoted', quoteNumbers), context)
+    quoted = await quotedNumberNotices(connection, target, before)
+  }
   const nonRecords = await nonRecordNotices(connection, target)
   const settled = await settleTypes({ connection, target, settings, kinds, fileSources })
-  return { ...settled, notices: [...nonRecords, ...settled.notices] }
+  return { ...settled, notices: [...nonRecords, ...quoted, ...settled.notices] }
 }
 
 function fileNotices({ input, scan }: JsonFacts, { encoding }: TableSettings): TableNotice[] {

@@ -6,7 +6,7 @@ import { sqlIdentifier } from '../../../sql/quoting.ts'
 import { isMissing } from '../columns/cell-formats.ts'
 import { longNumbersNotice, marksNotices, strayNotice } from '../columns/column-notices.ts'
 import { DECIMAL_DIGITS_MAX } from '../columns/number-formats.ts'
-import type { Conversion, Leaf } from './json-types.ts'
+import { columnShapes, type Conversion, type Leaf, leavesOf } from './json-types.ts'
 
 /**
  * What the file has at each path, apart from marks for missing values. `scalars` is any other
@@ -85,6 +85,45 @@ export async function mayRoundIntegers(
     if (found.length > 0) return true
   }
   return leaves.some(({ type }) => type === 'JSON')
+}
+
+/** Counts the quotes in leaves of the type JSON, by path. */
+export async function countQuotes(
+  connection: duckdb.Connection,
+  leaves: readonly Leaf[],
+): Promise<ReadonlyMap<string, number>> {
+  const counts = new Map<string, number>()
+  for (const { path, source, name } of leaves) {
+    const text = `CAST(${sqlIdentifier(name)} AS VARCHAR)`
+    const sql = `SELECT coalesce(sum(strlen(${text}) - strlen(replace(${text}, '"', ''))), 0) FROM ${source}`
+    counts.set(path, Number((await firstColumn(connection, sql))[0]))
+  }
+  return counts
+}
+
+/**
+ * Reports the leaves that stay JSON, and in which `quoteNumbers` has made strings of numbers.
+ * @param before their `countQuotes` without that rewriting
+ */
+export async function quotedNumberNotices(
+  connection: duckdb.Connection,
+  target: string,
+  before: ReadonlyMap<string, number>,
+): Promise<TableNotice[]> {
+  const leaves = (await columnShapes(connection, target))
+    .flatMap((shape) => leavesOf(shape, target))
+    .filter(({ path }) => before.has(path))
+  const after = await countQuotes(connection, leaves)
+  return leaves
+    .filter(({ path }) => after.get(path) !== before.get(path))
+    .map(({ column, label }) => ({
+      kind: 'kept-as-text',
+      message: `Column ${label} has its long numbers as JSON strings, which keep all their digits.`,
+      nextStep: `To keep the values as they are written, set types.${column} of the table to JSON.`,
+      file: null,
+      line: null,
+      column,
+    }))
 }
 
 /** Converts a leaf of numbers or booleans. The conversion is null when the leaf has its type. */

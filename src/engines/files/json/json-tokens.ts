@@ -38,14 +38,22 @@ export async function* quoteNumbers(chunks: AsyncIterable<Buffer>): AsyncGenerat
 }
 
 /** Names the empty key of records C0. With an empty key, DuckDB reads records as dictionaries. */
-export async function* nameEmptyKeys(chunks: AsyncIterable<Buffer>): AsyncGenerator<string> {
+export function nameEmptyKeys(chunks: AsyncIterable<Buffer>): AsyncGenerator<string> {
+  return renameKeys(chunks, (token) => (token === '""' ? '"C0"' : token))
+}
+
+/** Replaces the token of each key of the records, but not of the objects inside them. */
+export async function* renameKeys(
+  chunks: AsyncIterable<Buffer>,
+  rename: (token: string) => string,
+): AsyncGenerator<string> {
   const open: string[] = []
   let isKey = false
   for await (const tokens of jsonTokens(chunks))
     yield tokens
       .map((token) => {
         if (token === '\n') return token
-        const named = isKey && token === '""' ? '"C0"' : token
+        const named = isKey && token.startsWith('"') ? rename(token) : token
         if (token === '{' || token === '[') open.push(token)
         else if (token === '}' || token === ']') open.pop()
         isKey = (token === '{' || token === ',') && open.length < 3 && /^\[?\{$/.test(open.join(''))

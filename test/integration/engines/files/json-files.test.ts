@@ -39,6 +39,16 @@ const TABLES: ReadonlyArray<readonly [string | Buffer, string, readonly string[]
   ],
   ['[{"o":{"Id":1,"id":"x"}}]', 'o JSON', ['{"Id":1,"id":"x"}']],
   ['[{"":1,"b":2}]', 'C0 BIGINT, b BIGINT', ['1|2']],
+  [
+    '[{"At":"10:30:00.123456789","at":"2024-01-31 10:30:00.123456789"}]',
+    'At VARCHAR, at_1 TIMESTAMP_NS',
+    ['10:30:00.123456789|2024-01-31 10:30:00.123456789'],
+  ],
+  [
+    '{"Id":1,"id":{"id":2},"id_1":"id"}',
+    'Id BIGINT, id_1 STRUCT(id BIGINT), id_1_1 VARCHAR',
+    ["1|{'id': 2}|id"],
+  ],
   // Mixtures and nulls.
   ['[{"a":1},{"a":"x"},{"a":null},{"a":true}]', 'a VARCHAR', ['1', 'x', 'null', 'true']],
   ['[{"a":"x"},{"a":{"b":1}}]', 'a JSON', ['"x"', '{"b":1}']],
@@ -262,6 +272,21 @@ describe('JSON files', () => {
       read({ 'n=01-02-24/a.json': '{"a":1}' }, { types: { n: 'DATE' } }),
     ).rejects.toThrow('folder n=01-02-24')
   })
+
+  it('reports long numbers that become strings among objects, until the type is JSON', async () => {
+    const files = { 'a.json': '[{"a":{"n":1},"b":{"n":1}},{"a":0.123456789012345678,"b":2}]' }
+    expect((await read(files)).table.notices).toMatchObject([{ kind: 'kept-as-text', column: 'a' }])
+    const { rows, table } = await read(files, { types: { a: 'JSON' } })
+    expect([rows[1], table.notices]).toEqual(['0.123456789012345678|2', []])
+  })
+
+  it.each(['"12"', '"1.50"', '["1.5","2"]', '{"b":"-3"}', '["1,250.5","NA",""]', '"(3.5)"'])(
+    'reports the quoted numbers of %s',
+    async (value) => {
+      const { table } = await read({ 'a.jsonl': `{"a":${value}}\n` })
+      expect(table.notices).toMatchObject([{ kind: 'kept-as-text', column: 'a' }])
+    },
+  )
 
   it('reports texts among numbers', async () => {
     const { table } = await read({ 'a.json': '[{"a":1},{"a":"soon"},{"a":2.5}]' })
