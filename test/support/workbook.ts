@@ -6,6 +6,8 @@ export interface SheetXml {
   readonly name: string
   /** Rows with `<c>` elements. */
   readonly rows: readonly string[]
+  /** The XML that follows the rows. */
+  readonly after?: string
   readonly state?: 'hidden' | 'veryHidden'
   readonly isChart?: boolean
 }
@@ -44,9 +46,9 @@ export function workbook(
     'xl/styles.xml': `<styleSheet xmlns="${SHEET}"><numFmts count="${formats.length}">${formats.map((code, i) => `<numFmt numFmtId="${164 + i}" formatCode="${code}"/>`).join('')}</numFmts><cellXfs count="${formats.length + 1}"><xf numFmtId="0"/>${formats.map((_, i) => `<xf numFmtId="${164 + i}" applyNumberFormat="1"/>`).join('')}</cellXfs></styleSheet>`,
     'xl/sharedStrings.xml': `<sst xmlns="${SHEET}">${sharedStrings.map((text) => `<si><t xml:space="preserve">${text}</t></si>`).join('')}</sst>`,
     ...Object.fromEntries(
-      sheets.map(({ rows }, i) => [
+      sheets.map(({ rows, after = '' }, i) => [
         `xl/worksheets/sheet${i + 1}.xml`,
-        `<worksheet xmlns="${SHEET}"><sheetData>${rows.join('')}</sheetData></worksheet>`,
+        `<worksheet xmlns="${SHEET}"><sheetData>${rows.join('')}</sheetData>${after}</worksheet>`,
       ]),
     ),
   })

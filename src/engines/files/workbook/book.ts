@@ -1,7 +1,7 @@
 /** An open workbook: its sheets, and their rows. */
 import { posix } from 'node:path'
 import { Archive } from './archive.ts'
-import type { SheetRow } from './cells.ts'
+import type { CellRange, SheetRow } from './cells.ts'
 import { meaningOfBuiltIn, meaningOfFormat } from './number-formats.ts'
 import { type CellStyle, type SharedParts, SheetReader } from './sheet-reader.ts'
 import { findElements, parsePart, readPart, RichText, type XmlElement } from './xml-parts.ts'
@@ -64,9 +64,12 @@ export class Book {
     return true
   }
 
-  /** The rows that have cells, some at a time. */
-  async *rows({ part }: Sheet): AsyncGenerator<readonly SheetRow[]> {
-    const reader = new SheetReader(await this.#sharedParts())
+  /** The rows that have cells, some at a time. Merged cells are reported after the last row. */
+  async *rows(
+    { part }: Sheet,
+    onMerged: (range: CellRange) => void,
+  ): AsyncGenerator<readonly SheetRow[]> {
+    const reader = new SheetReader(await this.#sharedParts(), onMerged)
     const pieces = parsePart(this.#archive, part, reader, 'sheetData')
     try {
       while ((await pieces.next()).done !== true) yield reader.take()

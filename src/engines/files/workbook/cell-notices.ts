@@ -42,6 +42,10 @@ export function cellNotices(
     `Formulas whose results were not saved are null in column ${name}: ${cells}.`,
     'Open the workbook in Excel or LibreOffice, and save it.',
   ])
+  report('rounded', 'cut-times', false, (cells) => [
+    `Times are rounded to milliseconds, as Excel shows them, in column ${name}: ${cells}.`,
+    'To keep all digits, store the times as texts.',
+  ])
   if (type === 'BIGINT')
     report('cut', 'cut-numbers', !isTypeSet, (cells) => [
       `Excel keeps 15 digits of a number, so that those in ${cells} may have lost some.`,

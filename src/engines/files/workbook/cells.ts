@@ -26,6 +26,8 @@ export interface Cell {
   readonly text: string
   /** A number as it looks in a format with leading zeros. */
   readonly shown?: string
+  /** Whether a time has lost digits beyond milliseconds. */
+  readonly isRounded?: true
 }
 
 export type CellValue = Omit<Cell, 'column'>
@@ -37,8 +39,12 @@ export interface SheetRow {
   readonly cells: readonly Cell[]
 }
 
+/** A rectangle of cells, counted as `line` and `column` are. */
+export type CellRange = Readonly<Record<'top' | 'bottom' | 'left' | 'right', number>>
+
 export const ERROR: CellValue = { kind: 'error', text: '' }
 
+const TIME_KINDS: readonly CellKind[] = ['date', 'timestamp', 'time', 'duration']
 const DAY_MS = 86_400_000
 const DAY_ZERO_1900 = Date.UTC(1899, 11, 30)
 const DAY_ZERO_1904 = Date.UTC(1904, 0, 1)
@@ -48,12 +54,27 @@ const DATE_MIN = Date.parse('0001-01-01')
 const DATE_END = Date.UTC(10_000, 0, 1)
 /** Nobody counts 27 years in hours: such a number is a date of which only the time is shown. */
 const DURATION_DAYS_MAX = 10_000
+/** Many programs store 15 digits of a date, which moves its time by less than this. */
+const STORED_ERROR_MS = 0.006
 
 /** @param stored the number as the workbook writes it */
 export function numberValue(stored: string, meaning: NumberMeaning, is1904: boolean): CellValue {
   const value = Number(stored)
   if (!Number.isFinite(value)) return ERROR
   if (meaning === 'number') return plainNumber(stored, value)
+  const cell = timeValue(stored, value, meaning, is1904)
+  const ms = value * DAY_MS
+  const isRounded =
+    Math.abs(ms - Math.round(ms)) > STORED_ERROR_MS && TIME_KINDS.includes(cell.kind)
+  return isRounded ? { ...cell, isRounded } : cell
+}
+
+function timeValue(
+  stored: string,
+  value: number,
+  meaning: NumberMeaning,
+  is1904: boolean,
+): CellValue {
   const ms = Math.round(value * DAY_MS)
   const isWithinDay = ms >= 0 && ms < DAY_MS
   if (isWithinDay && (meaning === 'time' || (meaning === 'date' && !is1904)))

@@ -4,9 +4,9 @@ import type { Cell, CellKind } from './cells.ts'
 
 /**
  * `mark` is a text such as `n/a`, `cut` an integer that Excel may have cut to 15 digits, `padded` a
- * number that is shown with leading zeros.
+ * number that is shown with leading zeros, `rounded` a time with digits beyond milliseconds.
  */
-export type Finding = CellKind | 'mark' | 'cut' | 'padded'
+export type Finding = CellKind | 'mark' | 'cut' | 'padded' | 'rounded'
 
 export interface Tally {
   count: number
@@ -51,13 +51,14 @@ export function countCell(column: ColumnTally, cell: Cell, line: number): void {
   }
   count(isMark(cell) ? 'mark' : kind)
   if (kind === 'integer' && CUT_INTEGER.test(cell.text)) count('cut')
+  if (cell.isRounded === true) count('rounded')
   if (shown !== undefined && /^\D*0\D*\d/.test(shown)) count('padded', shown)
 }
 
 /** The tallies that count each cell of a column once. */
 export function cellTallies(column: ColumnTally | undefined): Tally[] {
   return [...(column ?? [])].flatMap(([finding, tally]) =>
-    finding === 'cut' || finding === 'padded' ? [] : [tally],
+    finding === 'cut' || finding === 'padded' || finding === 'rounded' ? [] : [tally],
   )
 }
 
@@ -71,7 +72,7 @@ const TYPES: ReadonlyArray<readonly [string, readonly Finding[]]> = [
   ['TIME', ['time']],
   ['INTERVAL', ['duration', 'time']],
 ]
-const WITHOUT_VALUE: readonly Finding[] = ['mark', 'cut', 'padded', 'error', 'formula']
+const WITHOUT_VALUE: readonly Finding[] = ['mark', 'cut', 'padded', 'rounded', 'error', 'formula']
 
 export function hasValue(finding: Finding): boolean {
   return !WITHOUT_VALUE.includes(finding)

@@ -1,5 +1,13 @@
 /** Turns the XML of a sheet into rows of typed cells. */
-import { type Cell, type CellValue, ERROR, isoValue, numberValue, type SheetRow } from './cells.ts'
+import {
+  type Cell,
+  type CellRange,
+  type CellValue,
+  ERROR,
+  isoValue,
+  numberValue,
+  type SheetRow,
+} from './cells.ts'
 import type { NumberMeaning } from './number-formats.ts'
 import type { Padding } from './padded-numbers.ts'
 import { type Attributes, RichText, unescapeText, type XmlReader } from './xml-parts.ts'
@@ -24,6 +32,7 @@ const WITHOUT_RESULT: CellValue = { kind: 'formula', text: '' }
 
 export class SheetReader implements XmlReader {
   readonly #shared: SharedParts
+  readonly #onMerged: (range: CellRange) => void
   readonly #inline = new RichText()
   #rows: SheetRow[] = []
   #line = 0
@@ -35,7 +44,8 @@ export class SheetReader implements XmlReader {
   #hasValue = false
   #hasFormula = false
 
-  constructor(shared: SharedParts) {
+  constructor(shared: SharedParts, onMerged: (range: CellRange) => void) {
+    this.#onMerged = onMerged
     this.#shared = shared
   }
 
@@ -59,6 +69,18 @@ export class SheetReader implements XmlReader {
       this.#line = Number(attributes.r) || this.#line + 1
       this.#column = -1
     } else this.#inline.open(name)
+  }
+
+  openLater(name: string, { ref = '' }: Attributes): void {
+    const found = name === 'mergeCell' ? /^([A-Z]{1,3})(\d+):([A-Z]{1,3})(\d+)$/.exec(ref) : null
+    if (found === null) return
+    const [, left = '', top, right = '', bottom] = found
+    this.#onMerged({
+      top: Number(top),
+      bottom: Number(bottom),
+      left: columnOf(left),
+      right: columnOf(right),
+    })
   }
 
   text(text: string): void {

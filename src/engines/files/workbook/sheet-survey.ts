@@ -1,7 +1,7 @@
 /** Tells the rows of a sheet's table from what stands around it, and counts their cells. */
 import type { TableNotice, TableSettings } from '../../file-tables.ts'
 import { columnNames } from '../columns/column-names.ts'
-import { cellReference, type SheetRow } from './cells.ts'
+import { type CellRange, cellReference, type SheetRow } from './cells.ts'
 import { cellTallies, type ColumnTally, countCell } from './column-tally.ts'
 import { mayBeFootnote, mayBeHeader, mayBeTotal, type RowsAbove } from './sheet-end.ts'
 import { findSheetStart, FIRST_ROWS } from './sheet-header.ts'
@@ -19,6 +19,8 @@ export interface SurveyedSheet {
 }
 
 const FOOTNOTES_MAX = 10
+/** Only so many ranges of merged cells are compared with the table. */
+const MERGED_MAX = 10_000
 /** Maximum number of rows of each kind that get a notice of their own. */
 const NAMED_ROWS_MAX = 10
 
@@ -30,6 +32,8 @@ export class SheetSurvey {
   #header: SheetRow | null = null
   #last: SheetRow | null = null
   #count = 0
+  #firstLine = Infinity
+  readonly #merged: CellRange[] = []
   /** The last rows so far, which the setting `footer` leaves out. */
   #footer: SheetRow[] = []
   /** Remarks and totals. They are rows only if the table goes on. */
@@ -53,6 +57,10 @@ export class SheetSurvey {
     if (first.length === 0 || (first.length < FIRST_ROWS && !isLast)) return []
     this.#first = null
     return this.#begin(first).flatMap((row) => this.#place(row))
+  }
+
+  addMerged(range: CellRange): void {
+    if (this.#merged.length < MERGED_MAX) this.#merged.push(range)
   }
 
   #withoutFooter(rows: readonly SheetRow[]): readonly SheetRow[] {
@@ -115,6 +123,7 @@ export class SheetSurvey {
         this.#tallies.set(cell.column, tally)
         countCell(tally, cell, line)
       }
+    this.#firstLine = Math.min(this.#firstLine, row.line)
     this.#last = row
     return rows
   }
@@ -165,7 +174,29 @@ export class SheetSurvey {
         `Row ${this.#last.line} may sum up the others, but is a row like them.`,
         `Set footer of the table to ${Math.max(footer, 0) + 1} if it is a total, or to 0 if not.`,
       )
-    return { columns: this.#columns(), notices: this.#notices }
+    const columns = this.#columns()
+    this.#reportMerged(columns)
+    return { columns, notices: this.#notices }
+  }
+
+  /** Reports the first merged range that leaves a cell of the table null. */
+  #reportMerged(columns: readonly SheetColumn[]): void {
+    const lastLine = this.#last?.line ?? 0
+    const range = this.#merged.find(({ top, bottom, left, right }) => {
+      if (bottom < this.#firstLine || top > lastLine) return false
+      const firstNull = Math.min(bottom, lastLine) > top ? left : left + 1
+      return columns.some(({ column }) => firstNull <= column && column <= right)
+    })
+    if (range === undefined) return
+    const { top, bottom, left, right } = range
+    this.#notices.push({
+      kind: 'merged-values',
+      message: `Merged cells such as ${cellReference(top, left)}:${cellReference(bottom, right)} have their value in the first cell, and null in the others.`,
+      nextStep: 'If the value holds for all of them, unmerge the cells in Excel and fill each.',
+      file: this.#file,
+      line: top,
+      column: null,
+    })
   }
 
   /** The named columns, and those with cells that no empty column separates from them. */

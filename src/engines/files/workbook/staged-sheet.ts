@@ -2,7 +2,7 @@
 import { open } from 'node:fs/promises'
 import { sqlPath } from '../sql-path.ts'
 import type { ReadContext } from '../types.ts'
-import type { SheetRow } from './cells.ts'
+import type { CellRange, SheetRow } from './cells.ts'
 import { SheetSurvey, type SurveyedSheet } from './sheet-survey.ts'
 
 /** A few cells that share a long text can make a sheet far larger than its file. */
@@ -17,7 +17,7 @@ export interface StagedSheet extends SurveyedSheet {
 }
 
 export async function stageSheet(
-  rows: AsyncIterable<readonly SheetRow[]>,
+  rows: (onMerged: (range: CellRange) => void) => AsyncIterable<readonly SheetRow[]>,
   name: string,
   path: string,
   { settings, signal }: ReadContext,
@@ -34,7 +34,7 @@ export async function stageSheet(
     await file.appendFile(bytes)
   }
   try {
-    for await (const some of rows) {
+    for await (const some of rows((range) => survey.addMerged(range))) {
       signal.throwIfAborted()
       await write(survey.push(some, false))
     }

@@ -50,7 +50,12 @@ export const readWorkbooks: ReadFiles = async (files, context) => {
         file.sheet === undefined ? await filledSheets(book, file.name) : [namedSheet(book, file)]
       notices.push(...sheetsPassedOver(file.name, sheet, others, book))
       const path = join(context.scratchDir, `${index}-sheet.jsonl`)
-      return await stageSheet(book.rows(sheet), `${file.name}, sheet ${sheet.name}`, path, context)
+      return await stageSheet(
+        (onMerged) => book.rows(sheet, onMerged),
+        `${file.name}, sheet ${sheet.name}`,
+        path,
+        context,
+      )
     })
     sheets.push(staged)
     context.onProgress((PARSING_SHARE * sheets.length) / files.length)

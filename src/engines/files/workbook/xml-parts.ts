@@ -9,6 +9,8 @@ export interface XmlReader {
   open(name: string, attributes: Attributes): void
   text?(text: string): void
   close?(name: string): void
+  /** Receives the elements that follow `last`, as far as they are valid XML. */
+  openLater?(name: string, attributes: Attributes): void
 }
 
 export interface XmlElement {
@@ -19,7 +21,7 @@ export interface XmlElement {
 
 /**
  * Yields after each piece, so that the caller can take what the reader has collected.
- * @param last the element after which nothing is of interest
+ * @param last the element after which invalid XML is no error
  */
 export async function* parsePart(
   archive: Archive,
@@ -28,13 +30,15 @@ export async function* parsePart(
   last?: string,
 ): AsyncGenerator<void> {
   const xml = parser(true, { position: false })
-  const state = { depth: 0, isDone: false }
+  const state = { depth: 0, isDone: false, readsLater: reader.openLater !== undefined }
   xml.onerror = (error) => {
     if (!state.isDone) throw new Error(`its part ${part} is no valid XML`, { cause: error })
+    state.readsLater = false
   }
   xml.onopentag = ({ name, attributes }) => {
     state.depth++
     if (!state.isDone) reader.open(localName(name), attributes)
+    else if (state.readsLater) reader.openLater?.(localName(name), attributes)
   }
   xml.ontext = xml.oncdata = (text) => reader.text?.(text)
   xml.onclosetag = (name) => {
@@ -45,7 +49,7 @@ export async function* parsePart(
   let endsWithReturn = false
   // The rest is still unpacked, for its checksum.
   for await (const text of archive.text(part)) {
-    if (state.isDone) continue
+    if (state.isDone && !state.readsLater) continue
     // XML reads every line end as a line feed.
     const rest = endsWithReturn && text.startsWith('\n') ? text.slice(1) : text
     endsWithReturn = text.endsWith('\r')

@@ -300,6 +300,29 @@ describe('Excel workbooks', () => {
   const oneSheet = (rows: readonly string[], options?: WorkbookOptions): Buffer =>
     workbook([{ name: 'Sales', rows }], { formats: FORMATS, ...options })
 
+  it('reports times that it rounds to milliseconds, but not the error of 15 digits', async () => {
+    const times = [45322.3333333333, 45322.5 + 0.0004 / 86_400]
+    const rows = [row(1, ['at']), ...times.map((time, at) => row(at + 2, [styled(2, time)]))]
+    const { table } = await read(workbook([{ name: 'S', rows }], { formats: FORMATS }))
+    expect(table.columns).toEqual([{ name: 'at', type: 'TIMESTAMP' }])
+    expect(table.notices).toMatchObject([{ kind: 'cut-times', line: 3, isDoubt: false }])
+  })
+
+  it.each([
+    ['A2:A3', [2]],
+    ['A4:B4', [4]],
+    ['B2:C2', []],
+    ['A1:B1', []],
+    ['A7:B8', []],
+    ['"<', []],
+  ])('reports the merged cells %s in the rows %j', async (range, lines) => {
+    const rows = [AB, ['x', 1], [null, 2], ['y'], ['z', 9]].map((cells, at) => row(at + 1, cells))
+    const gap = ' '.repeat(2 ** 17)
+    const after = `${gap}<mergeCells><mergeCell ref="${range}"/></mergeCells>${gap}`
+    const { table } = await read(workbook([{ name: 'S', rows, after }]))
+    expect(table.notices).toMatchObject(lines.map((line) => ({ kind: 'merged-values', line })))
+  })
+
   it.each(COLUMNS)('reads %s', async (_, cells, type, values) => {
     // The first column keeps rows with an empty cell from being empty lines.
     const rows = cells.map((cell, index) => row(index + 2, [`n${index}`, cell]))
