@@ -90,13 +90,26 @@ export function bracketsNotice(column: string): TableNotice {
   })
 }
 
-export function twinsNotices(column: string, twins: readonly string[] | null): TableNotice[] {
-  if (twins === null) return []
+export function twinsNotices(column: string, facts: ColumnFacts): TableNotice[] {
+  const { twins } = facts.examples
+  if (twins === null) return octoberNotices(column, facts)
   return [
     about(column, {
       kind: 'merged-values',
       message: `Column ${column} has "${twins.join('" and "')}", which were read as the same number.`,
       nextStep: `Set types.${column} of the table to VARCHAR for versions or codes, or to DOUBLE.`,
+      isDoubt: true,
+    }),
+  ]
+}
+
+function octoberNotices(column: string, { formats, paddedScale }: ColumnFacts): TableNotice[] {
+  if (paddedScale === 0 || formats?.includes('year and month') !== true) return []
+  return [
+    about(column, {
+      kind: 'merged-values',
+      message: `Column ${column} may have years and months, but was read as numbers: 2024.10 is the same as 2024.1.`,
+      nextStep: `Set types.${column} of the table to VARCHAR for months, or to DOUBLE.`,
       isDoubt: true,
     }),
   ]

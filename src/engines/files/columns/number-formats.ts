@@ -166,6 +166,7 @@ export const TEXTS_LIKE_NUMBERS: readonly CellFormat[] = Object.entries({
   // Phone numbers and postal codes fit the groups of thousands when all groups are full.
   'spaced code': '[0-9]{3}(?: [0-9]{3})+',
   'three decimals': '-?[1-9][0-9]{0,2}[.,][0-9]{3}',
+  'year and month': '(?:19|20)[0-9]{2}[.](?:0?[1-9]|1[0-2])',
   'network address': `${OCTET}(?:[.]${OCTET}){3}`,
   'any number': `[-+]?(?:[0-9]+(?:[.,${GAPS}][0-9]{3})*(?:[.,][0-9]*)?|[.,][0-9]+)(?:[eE][-+]?[0-9]+)?|${NOT_FINITE}`,
 }).map(([id, pattern]) => ({

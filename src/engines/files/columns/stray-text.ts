@@ -20,6 +20,8 @@ const AMOUNT = new RegExp(
     // Thousands and millions as letters, and in the groups of India.
     '-?[0-9]+[.,][0-9]+[kKMB]',
     '-?[0-9]{1,2}(?:,[0-9]{2})+,[0-9]{3}(?:[.][0-9]+)?',
+    // Fortran's exponent.
+    '[-+]?[0-9]*[.][0-9]+[dD][-+]?[0-9]{1,3}',
     // Dashes for the minus sign, and padding that is not trimmed.
     `(?:[\u2010-\u2014\uff0d]|- |[\t\u00a0\u200b\u200e]+)${NUMBER}`,
     `${NUMBER}[\t\u00a0\u200b\u200e]`,

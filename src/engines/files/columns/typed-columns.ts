@@ -116,7 +116,7 @@ function inferred({ name, facts, fitting }: FoundColumn, hints: ReadingHints): T
     ),
     notices: [
       ...(question === null ? [] : [assumedNotice(name, question, format)]),
-      ...twinsNotices(name, facts.examples.twins),
+      ...twinsNotices(name, facts),
       ...marksNotices(name, facts.marks, false),
     ],
   }
