@@ -145,7 +145,7 @@ describe('a primary with failover=auto and sync=1', () => {
       return client
     }
     await idleAfter('SELECT pg_advisory_lock(1)')
-    const open = await idleAfter('BEGIN; INSERT INTO t VALUES (-40)')
+    const open = await idleAfter('BEGIN; INSERT INTO t VALUES (-2)')
     nodes[primary]?.child.kill('SIGTERM')
     await nodes[primary]?.exited
     const log = await nodes[primary]?.logOfThisLife()
@@ -153,7 +153,7 @@ describe('a primary with failover=auto and sync=1', () => {
     expect(log).toContain(`The writes of sales are handed over to ${follower}`)
     expect(errors).toContainEqual(expect.objectContaining({ code: '08006' }))
     await expect(open.query('COMMIT')).rejects.toThrow(/rolled back/)
-    expect(await ask('INSERT INTO t VALUES (-40)')).toBe('1')
+    expect(await ask('INSERT INTO t VALUES (-2)')).toBe('1')
   })
 
   it('takes other settings from any node, and lets a follower replace a faulty primary', async () => {
