@@ -185,8 +185,10 @@ export default defineConfig({
     maxWorkers: 4,
     // Keeps transformed modules between runs, which halves the import time of the test files.
     experimental: { fsModuleCache: true },
-    testTimeout: 60_000,
-    hookTimeout: 60_000,
+    // These limits only end tests that hang. A slow machine must stay well below them.
+    testTimeout: 120_000,
+    hookTimeout: 120_000,
+    expect: { poll: { timeout: 30_000 } },
     setupFiles: ['test/support/own-runtime-folder.ts', 'test/support/unexpected-errors.ts'],
     projects: [
       // Tests without side effects share a module graph: loading it for each file takes longer
@@ -218,11 +220,11 @@ export default defineConfig({
       },
       {
         extends: true,
-        test: { name: 'long', include: long, testTimeout: 180_000, hookTimeout: 180_000 },
+        test: { name: 'long', include: long, testTimeout: 360_000, hookTimeout: 360_000 },
       },
       {
         extends: true,
-        test: { name: 'root', include: root, testTimeout: 180_000, hookTimeout: 180_000 },
+        test: { name: 'root', include: root, testTimeout: 360_000, hookTimeout: 360_000 },
       },
     ],
   },

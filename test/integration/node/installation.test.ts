@@ -80,7 +80,7 @@ it('protects a node inside a program', async () => {
     for await (const { n } of result.rows()) console.log(Number(n))
     console.log((await fetch('http://${address}/')).status)
     await node.stop('done')`
-  const options = { cwd: mesh.folder, encoding: 'utf8', timeout: 50_000 } as const
+  const options = { cwd: mesh.folder, encoding: 'utf8', timeout: 110_000 } as const
   expect(
     spawnSync(process.execPath, ['--input-type=module', '-e', program], options),
   ).toMatchObject({

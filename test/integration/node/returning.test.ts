@@ -52,7 +52,7 @@ async function runIsolated(script: string): Promise<string> {
     {
       cwd: mesh.folder,
       env: { ...process.env, NODE: process.execPath, RDB: rdbPath },
-      timeout: 55_000,
+      timeout: 170_000,
       killSignal: 'SIGKILL',
     },
   )

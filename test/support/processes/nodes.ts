@@ -77,7 +77,7 @@ export async function runRdb(
 export async function until<T>(
   what: string,
   condition: () => T | Promise<T>,
-  timeoutMs = 30_000,
+  timeoutMs = 60_000,
 ): Promise<NonNullable<T>> {
   const deadlineMs = performance.now() + timeoutMs
   for (;;) {

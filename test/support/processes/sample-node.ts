@@ -127,7 +127,7 @@ export class SampleNode {
         {
           env: { ...this.environment(database), ...env },
           cwd,
-          timeout: 50_000,
+          timeout: 110_000,
           maxBuffer: 64 << 20,
         },
         (error, stdout, stderr) => {

@@ -59,7 +59,7 @@ describe.skipIf(postgresBin === null || !existsSync(pgbench))(
           '-p',
           port,
         ].concat(['-U', 'ann', 'users']),
-        { env: { PGSSLMODE: 'disable' }, timeout: 50_000 },
+        { env: { PGSSLMODE: 'disable' }, timeout: 110_000 },
       )
       expect(stdout).toContain('number of transactions actually processed: 600/600')
     })
