@@ -33,6 +33,7 @@ import { isBreak, RemoteTransaction } from './remote-transaction.ts'
 import { SuspectQueries, type SuspectQuery } from './suspect-queries.ts'
 import { Semaphore } from '../../base/semaphore.ts'
 import { refuseDecisionsSchema } from '../../sql/decisions-schema.ts'
+import { firstWord } from '../../sql/statements.ts'
 import { cancelledError } from '../engine-errors.ts'
 import { setWatchdog } from '../../base/process/watchdog.ts'
 import { type Statement, withValues } from '../duckdb/conflicts/statement-plan.ts'
@@ -52,6 +53,8 @@ export interface RemoteEngineDeps {
 const STATEMENTS_MAX = 1_024
 /** Longer statements are classified each time rather than cached. */
 const CACHED_CHARACTERS_MAX = 8_192
+/** Statements that cannot change a macro, and so leave the cache of classifications valid. */
+const ROW_WRITES: ReadonlySet<string> = new Set(['INSERT', 'UPDATE', 'DELETE', 'MERGE'])
 /** Maximum time that new queries wait for the retries after a crash. */
 const RETRY_WAIT_MS = 1_000
 const RETRIES_MAX = 4_096
@@ -117,6 +120,8 @@ export class RemoteEngine implements QueryEngine {
   /** Resolves when no retry is running or queued. */
   #retriesEnded: PromiseWithResolvers<void> | null = null
   #writes = 0
+  /** A classification that began before the latest of these is not cached. */
+  #schemaWrites = 0
   #schema: string | null = null
   #openings = 0
   #nextWarmUpMs = -Infinity
@@ -140,6 +145,8 @@ export class RemoteEngine implements QueryEngine {
       replaces: keyOf(generation - 1),
       options: () => {
         this.#openings++
+        // Other programs may have changed the closed file.
+        if (this.#openings > 1 && !this.isReadOnly) this.#statements.clear()
         return { ...spec.options(), key: this.#key }
       },
       onReopened: (refusal) => {
@@ -171,12 +178,14 @@ export class RemoteEngine implements QueryEngine {
     if (refusal !== null) throw refusal
     const known = this.#statements.get(sql)
     if (known !== undefined) return known.access
+    const schemaWrites = this.#schemaWrites
     // Parsing alone can end the process.
     const found = await this.#runSafely({ sql, parameters: [] }, 'read', signal, async () => {
       const value = await this.#ask('classify', { database: this.#key, sql }, signal)
       return { value, ended: Promise.resolve() }
     })
-    if (sql.length <= CACHED_CHARACTERS_MAX) this.#statements.set(sql, found)
+    if (sql.length <= CACHED_CHARACTERS_MAX && schemaWrites === this.#schemaWrites)
+      this.#statements.set(sql, found)
     return found.access
   }
 
@@ -224,7 +233,7 @@ export class RemoteEngine implements QueryEngine {
     if (request.isOwn !== true && !this.isReadOnly) refuseDecisionsSchema(request.sql)
     const access =
       request.isWrite === true ? 'write' : await this.classify(request.sql, request.signal)
-    const leave = this.#enterFor(access)
+    const leave = this.#enterFor(access, request)
     try {
       return await this.#runSafely(request, access, request.signal, () =>
         this.#run(request, access),
@@ -243,11 +252,11 @@ export class RemoteEngine implements QueryEngine {
   }
 
   async begin(options: BeginOptions): Promise<EngineTransaction> {
-    const leave = this.#enterFor(options.access, (reason) =>
+    const evict = (reason: string): void =>
       options.onLost?.(
         new MeshError('ERR_TRANSACTION_LOST', `the transaction was rolled back: ${reason}`),
-      ),
-    )
+      )
+    const leave = this.#enterFor(options.access, { evict })
     const { process, release } = await this.#enter(options.signal).catch((error: unknown) => {
       leave()
       throw error
@@ -363,11 +372,15 @@ export class RemoteEngine implements QueryEngine {
   }
 
   /** Returns the function to call when the statement or transaction has ended. */
-  #enterFor(access: Access, evict?: (reason: string) => void): () => void {
+  #enterFor(
+    access: Access,
+    { sql = '', evict }: { readonly sql?: string; readonly evict?: (reason: string) => void },
+  ): () => void {
     if (access === 'read') return () => undefined
     const leave = this.#deps.enterWrite?.(evict)
     return () => {
-      this.#handleWrite()
+      if (ROW_WRITES.has(firstWord(sql, 'duckdb'))) this.#writes++
+      else this.#handleWrite()
       leave?.()
     }
   }
@@ -375,6 +388,7 @@ export class RemoteEngine implements QueryEngine {
   /** A write may have changed macros, and so what a statement does. */
   #handleWrite(): void {
     this.#writes++
+    this.#schemaWrites++
     this.#statements.clear()
   }
 

@@ -65,6 +65,21 @@ describeEngineTransactions('DuckDB in an engine process', async () => {
   return { engine, longSql: LONG_SQL, numbersSql: NUMBERS, close: () => engine.close() }
 })
 
+it('classifies a statement again after a change of a macro, but not of rows', async () => {
+  const engine = await open('macros', 'primary', [
+    'CREATE TABLE t (n INTEGER)',
+    'CREATE SEQUENCE ids',
+    'CREATE MACRO pick() AS 1',
+  ])
+  const sql = 'SELECT pick() FROM t'
+  expect(await engine.classify(sql)).toBe('read')
+  await run(engine, 'INSERT INTO t VALUES (1)').then(collect)
+  expect(engine.tablesOf(sql)).toEqual(['t'])
+  await run(engine, "CREATE OR REPLACE MACRO pick() AS nextval('ids')").then(collect)
+  expect(await engine.classify(sql)).toBe('write')
+  await engine.close()
+})
+
 /** Processor time of the engine processes, in hundredths of a second. */
 function ticks(): number {
   return processes.pids
