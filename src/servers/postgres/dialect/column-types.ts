@@ -24,10 +24,13 @@ import { typeOfColumn } from './typed/types.ts'
 
 /** The marks do not cover a table's record, and engines of older versions ignore them. */
 const CACHED_MS = 10_000
+/** From this age on, one statement asks again. Otherwise all would, once the answer has expired. */
+const RENEWED_MS = 9_000
 
 export interface KnownRelation extends Relation {
   readonly digest: string
   readonly atMs: number
+  isBeingRenewed?: true
 }
 
 /** Runs one of the session's own queries where its statement would run. */
@@ -70,8 +73,14 @@ export class ColumnTypes {
     ;(this.#own ?? this.#shared).clear()
   }
 
+  /** Returns undefined if the caller has to `learn` it. */
   known(subject: Subject): KnownRelation | undefined {
-    return this.#own === null ? this.#recent(subject) : this.#own.get(this.#keyOf(subject))
+    if (this.#own !== null) return this.#own.get(this.#keyOf(subject))
+    const found = this.#recent(subject, CACHED_MS)
+    if (found === undefined || found.isBeingRenewed || this.#ageMs(found) <= RENEWED_MS)
+      return found
+    found.isBeingRenewed = true
+    return undefined
   }
 
   /** @throws MeshError */
@@ -82,7 +91,7 @@ export class ColumnTypes {
     const { columns: fields } = decodeDescription(response)
     await readToEnd(response.batches)
     const digest = columnsDigest(fields)
-    let relation = this.#hasChangedTables ? undefined : this.#recent(subject)
+    let relation = this.#hasChangedTables ? undefined : this.#recent(subject, RENEWED_MS)
     if (relation?.digest !== digest) {
       const [table = '', schema = 'main'] = nameParts(name).toReversed()
       const [row] =
@@ -107,9 +116,13 @@ export class ColumnTypes {
     return relation
   }
 
-  #recent(subject: Subject): KnownRelation | undefined {
+  #recent(subject: Subject, ageMsMax: number): KnownRelation | undefined {
     const found = this.#shared.get(this.#keyOf(subject))
-    return found !== undefined && this.#clock.nowMs() - found.atMs <= CACHED_MS ? found : undefined
+    return found !== undefined && this.#ageMs(found) <= ageMsMax ? found : undefined
+  }
+
+  #ageMs({ atMs }: KnownRelation): number {
+    return this.#clock.nowMs() - atMs
   }
 
   #keyOf({ kind, name }: Subject): string {
