@@ -51,7 +51,8 @@ interface StoredTable {
 interface State {
   readonly writes: number
   readonly sinceMs: number
-  readonly tables: Promise<readonly StoredTable[]>
+  /** Listed when first needed, which for digests is only after the writes have paused. */
+  tables: Promise<readonly StoredTable[]> | null
   /** Counts and hashes the rows. Never rejects. */
   reading: Promise<void> | null
   isRead: boolean
@@ -76,7 +77,7 @@ export class DatabaseTables {
 
   async reports(): Promise<TableReport[]> {
     const state = this.#current()
-    const tables = await state.tables
+    const tables = await this.#tablesOf(state)
     const waiting = new AbortController()
     const late = sleep(WAIT_MS_MAX, undefined, { signal: waiting.signal }).catch(() => undefined)
     await Promise.race([this.#read(state), late])
@@ -100,26 +101,31 @@ export class DatabaseTables {
     const state = this.#current()
     if (state.writes === 0 || Date.now() - state.sinceMs >= QUIET_MS) background(this.#read(state))
     if (!state.isRead) return null
-    return (await state.tables).map((table) => ({ name: table.name, digest: digestOf(table) }))
+    return (await this.#tablesOf(state)).map((table) => ({
+      name: table.name,
+      digest: digestOf(table),
+    }))
   }
 
   async close(): Promise<void> {
     this.#closing.abort()
-    await this.#state?.tables.catch(() => undefined)
+    await this.#state?.tables?.catch(() => undefined)
     await this.#readings
   }
 
   #current(): State {
     const writes = this.#deps.writes()
-    if (this.#state?.writes !== writes) {
-      const tables = this.#list()
-      this.#state = { writes, sinceMs: Date.now(), tables, reading: null, isRead: false }
-      // The next call tries again.
-      tables.catch(() => {
-        if (this.#state?.tables === tables) this.#state = null
-      })
-    }
+    if (this.#state?.writes !== writes)
+      this.#state = { writes, sinceMs: Date.now(), tables: null, reading: null, isRead: false }
     return this.#state
+  }
+
+  #tablesOf(state: State): Promise<readonly StoredTable[]> {
+    return (state.tables ??= this.#list().catch((error: unknown) => {
+      // The next call tries again.
+      if (this.#state === state) this.#state = null
+      throw error
+    }))
   }
 
   async #list(): Promise<readonly StoredTable[]> {
@@ -156,7 +162,7 @@ export class DatabaseTables {
 
   async #readRows(state: State): Promise<void> {
     const [[bytes] = []] = await this.#query(SIZE)
-    for (const table of await state.tables) {
+    for (const table of await this.#tablesOf(state)) {
       if (state !== this.#state) return
       if (!table.hasRows) continue
       const [[count] = []] = await this.#query(`SELECT count(*) FROM ${table.source}`)
