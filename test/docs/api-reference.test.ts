@@ -10,7 +10,7 @@ const root = fileURLToPath(new URL('../..', import.meta.url))
 let pages: ReadonlyMap<string, string>
 beforeAll(async () => {
   pages = await apiPages()
-}, 60_000)
+})
 
 describe('docs/api', () => {
   it('is what the docstrings give', async () => {

@@ -114,7 +114,7 @@ describe('hint comments', () => {
       { seed: 21, numRuns: 20_000 },
     )
     expect(scanned).toBeGreaterThan(5_000)
-  }, 60_000)
+  })
 
   it('are never within a literal, and found wherever else they stand', () => {
     const body = fc.array(fc.oneof(literal, filler, code), { maxLength: 12 })

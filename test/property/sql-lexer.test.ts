@@ -100,7 +100,7 @@ describe('the lexer and PostgreSQL', () => {
       { seed: 41, numRuns: 10_000 },
     )
     expect(scanned).toBeGreaterThan(2_000)
-  }, 60_000)
+  })
 })
 
 describe('the lexer and DuckDB', () => {
@@ -207,7 +207,7 @@ describe('the lexer and DuckDB', () => {
       })
     }
     expect(parsed.filter((found) => found !== null).length).toBeGreaterThan(1_500)
-  }, 60_000)
+  })
 
   it('read the same values from strings', async () => {
     const list = fc.array(fc.tuple(gap, string, gap), { minLength: 1, maxLength: 2 })
@@ -230,7 +230,7 @@ describe('the lexer and DuckDB', () => {
       ).toEqual(theirs.strings)
     }
     expect(parsed.filter((found) => found !== null).length).toBeGreaterThan(2_000)
-  }, 60_000)
+  })
 })
 
 describe('the lexer', () => {
@@ -264,6 +264,5 @@ describe('the lexer', () => {
         expect(lexer.end).toBe(sql.length)
       }
     },
-    60_000,
   )
 })

@@ -54,7 +54,7 @@ describe.skipIf(chromiumPath === null)('the dashboard of a real mesh', () => {
     browser = await launchChromium(chromiumPath ?? '')
     page = await browser.newPage()
     await page.goto(await until('the address', async () => (await near.status()).http))
-  }, 90_000)
+  })
   afterAll(async () => {
     await browser.close()
     await mesh.stop()

@@ -438,5 +438,5 @@ describe('a peer that stops', () => {
     stopped.child.kill('SIGCONT')
     running.child.kill('SIGINT')
     expect((await running.ended).code).toBe(130)
-  }, 90_000)
+  })
 })

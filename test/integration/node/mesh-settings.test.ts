@@ -10,7 +10,7 @@ let nodes: NodeProcess[]
 beforeAll(async () => {
   mesh = await TestMesh.create()
   nodes = await mesh.startAll(['a', 'b', 'c'])
-}, 60_000)
+})
 afterAll(async () => {
   await mesh.stop()
 })
@@ -86,4 +86,4 @@ it('reach every node, also one that was away, and survive the loss of the quorum
   const down = voters.filter(({ isUp }) => !isUp)
   expect(down.map(({ name }) => name).sort()).toEqual(['a', 'b'])
   expect(down.every(({ tcpMultiaddrs = [] }) => tcpMultiaddrs.length > 0)).toBe(true)
-}, 90_000)
+})

@@ -272,7 +272,7 @@ describe('operators', () => {
       proxy.close()
       await ownMesh.stop()
     }
-  }, 90_000)
+  })
 
   it('see a removed member again after it restarts', async () => {
     three.child.kill('SIGKILL')

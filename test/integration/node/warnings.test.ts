@@ -95,7 +95,7 @@ beforeAll(async () => {
     const options = { database: 'ledger', route: 'label=far' }
     return (await near.explain('SELECT 1', options)).target?.name === 'far'
   })
-}, 60_000)
+})
 afterAll(async () => {
   await Promise.all([near, far].map((node) => node.stop('the test is over')))
   await rm(folder, { recursive: true, force: true })

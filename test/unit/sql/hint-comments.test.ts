@@ -86,7 +86,7 @@ describe('hint comments', () => {
       ])
         expect(findHintComments(sql).texts.length).toBeLessThan(3)
     }
-  }, 10_000)
+  })
 })
 
 describe('the hints of a query', () => {

@@ -14,7 +14,7 @@ const database = 'notes'
 const NAMES = ['pg1', 'pg2', 'entry'] as const
 type Name = (typeof NAMES)[number]
 
-describe.skipIf(postgresBin === null)('the consistency of reads', { timeout: 60_000 }, () => {
+describe.skipIf(postgresBin === null)('the consistency of reads', () => {
   let folder: string
   let primary: TestServer
   let replica: TestServer

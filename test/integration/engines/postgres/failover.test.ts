@@ -37,7 +37,7 @@ describe.skipIf(postgresBin === null)('PostgreSQL that fails over', () => {
     nodes = [pg1, await start('pg2', replica, seeds), await start('entry', null, seeds)]
     for (const node of nodes) await node.ready()
     await mesh.untilAllSee(nodes)
-  }, 60_000)
+  })
   afterAll(async () => {
     await mesh.stop()
     await replica.remove()
@@ -76,5 +76,5 @@ describe.skipIf(postgresBin === null)('PostgreSQL that fails over', () => {
       'pg1 is a second primary of the database users and gets no writes: the server of pg2 has replaced it',
     )
     expect((await seen(entry, 'pg1'))?.role).toBe('replica')
-  }, 60_000)
+  })
 })

@@ -12,7 +12,7 @@ describe.skipIf(postgresBin === null)('PostgreSQL without a primary', () => {
     await primary.sql('CREATE DATABASE users')
     replica = await TestServer.replicaOf(primary)
     mesh = await TestMesh.create()
-  }, 60_000)
+  })
   afterAll(async () => {
     await mesh.stop()
     await replica.remove()
@@ -46,5 +46,5 @@ describe.skipIf(postgresBin === null)('PostgreSQL without a primary', () => {
     await until('the new primary', async () =>
       (await alerts(pg2)).every((summary) => !summary.includes('no primary')),
     )
-  }, 90_000)
+  })
 })

@@ -26,7 +26,7 @@ describe.skipIf(postgresBin === null)('errors of a PostgreSQL server', () => {
     })
     await entry.ready()
     await mesh.untilAllSee([beside, entry])
-  }, 60_000)
+  })
   afterAll(async () => {
     await mesh.stop()
     await replica.remove()

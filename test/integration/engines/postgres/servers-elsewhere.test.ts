@@ -67,7 +67,7 @@ describe.skipIf(postgresBin === null || !existsSync('/usr/bin/psql'))(
         addresses.push(await until('the listener', async () => (await node.status()).postgres))
       }
       await mesh.untilAllSee(nodes)
-    }, 60_000)
+    })
     afterAll(async () => {
       await mesh.stop()
       await replica.remove()

@@ -67,7 +67,7 @@ describe('advisory locks', () => {
       ports.push(Number(address.split(':')[1]))
     }
     await mesh.untilAllSee(nodes)
-  }, 90_000)
+  })
   afterAll(async () => {
     await Promise.all(clients.map((client) => client.end()))
     await mesh.stop()

@@ -47,7 +47,7 @@ beforeAll(async () => {
     await postgres.connect()
     clients.push({ library, postgres })
   }
-}, 90_000)
+})
 afterAll(async () => {
   await Promise.all(clients.flatMap(({ library, postgres }) => [library.close(), postgres.end()]))
   await mesh.stop()

@@ -377,7 +377,7 @@ describe.skipIf(postgresBin === null).each(['in clear', 'by SCRAM'])('roles=serv
     for (const node of NODES) await untilWritable(node)
     for (const { row } of sessions)
       expect(await row('UPDATE notes SET body = body RETURNING owner')).toEqual({ owner: 'ann' })
-  }, 90_000)
+  })
 
   it("hides a role's statements from a client that only gives its name", async () => {
     await (await logIn('primary', 'ann')).row("SELECT 'of ann', 'password=secret-of-ann'")

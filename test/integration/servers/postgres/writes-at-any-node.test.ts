@@ -125,7 +125,7 @@ beforeAll(async () => {
       (await ask(name, simple(sql))).includes('CommandComplete SELECT 0') ? true : null,
     )
   }
-}, 90_000)
+})
 afterAll(() => mesh.stop())
 
 describe.each(NAMES)('at the %s node', (name) => {

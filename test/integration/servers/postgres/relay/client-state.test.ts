@@ -62,7 +62,7 @@ describe.skipIf(postgresBin === null)('session state', () => {
       ports.set(name, port)
     }
     await until('the databases to be known', () => open('entry').then(Boolean, () => false))
-  }, 60_000)
+  })
   afterAll(async () => {
     await Promise.all(nodes.map((node) => node.stop('the test is over')))
     await server.remove()
@@ -276,7 +276,7 @@ describe.skipIf(postgresBin === null)('session state', () => {
       const expected = listeners.map((client) => (client === leaving ? sent : [...sent, -1]))
       await until('the last', () => heard.every((all, at) => at === 100 || all.at(-1) === -1))
       expect(heard).toEqual(expected)
-    }, 60_000)
+    })
 
     it('gives each client a connection of its own with pool=session', async () => {
       const several = [await open(node, 'own'), await open(node, 'own'), await open(node, 'own')]

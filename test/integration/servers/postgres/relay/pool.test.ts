@@ -20,7 +20,7 @@ describe.skipIf(postgresBin === null)('the pool of sessions', () => {
   beforeAll(async () => {
     server = await TestServer.create(['max_connections = 40', 'max_prepared_transactions = 1'])
     await server.sql('CREATE TABLE counter AS SELECT 0 AS n')
-  }, 60_000)
+  })
   afterEach(async () => {
     vi.restoreAllMocks()
     await Promise.all(clients.map((client) => client.end()))

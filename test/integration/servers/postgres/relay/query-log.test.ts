@@ -40,7 +40,7 @@ describe.skipIf(postgresBin === null || !existsSync('/usr/bin/psql'))(
       })
       await node.ready()
       address = await until('the address', async () => (await node.status()).postgres)
-    }, 60_000)
+    })
     afterAll(async () => {
       await mesh.stop()
       await server.remove()

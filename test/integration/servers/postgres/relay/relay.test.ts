@@ -250,7 +250,7 @@ describe.skipIf(postgresBin === null)('sessions of PostgreSQL clients', () => {
     await enter()
     expect(await first.query('SELECT 1')).toEqual(answer)
     await narrow.close()
-  }, 10_000)
+  })
 
   it('outlive their server', async () => {
     await direct.sql('CREATE TABLE kept (n int)')
@@ -291,5 +291,5 @@ describe.skipIf(postgresBin === null)('sessions of PostgreSQL clients', () => {
     expect(await listening.until('ReadyForQuery')).toEqual(['ErrorResponse 57P01'])
     expect(roomy.events.map(({ type }) => type)).toContain('session-moved')
     await roomy.close()
-  }, 60_000)
+  })
 })

@@ -32,7 +32,7 @@ describe.skipIf(postgresBin === null || !existsSync(pgbench))(
       await entry.ready()
       address = await until('the address', async () => (await entry.status()).postgres)
       await mesh.untilAllSee([beside, entry])
-    }, 60_000)
+    })
     afterAll(async () => {
       await mesh.stop()
       await server.remove()

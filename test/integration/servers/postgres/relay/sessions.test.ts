@@ -77,7 +77,7 @@ describe.skipIf(postgresBin === null)('a session on PostgreSQL', () => {
     await until('the primary to be known', () =>
       nodes[1]?.members.list().some(({ name, state }) => name === 'pg1' && state === 'alive'),
     )
-  }, 60_000)
+  })
   afterAll(async () => {
     await Promise.all(clients.map((client) => client.close()))
     await Promise.all(nodes.map((node) => node.stop('the test is over')))
@@ -185,5 +185,5 @@ describe.skipIf(postgresBin === null)('a session on PostgreSQL', () => {
     expect(
       (await rows(atPrimary, 'SELECT id FROM notes WHERE id = 7', { session: 'lost' })).values,
     ).toEqual([7])
-  }, 60_000)
+  })
 })
