@@ -17,14 +17,20 @@ const UNTYPED_TEXT = /\b(?:VARIANT|UNION)\b/
 /**
  * Selects two columns. The first is the row for a `RowBatch`. The second is null, or for a value
  * that would change: the index of its column, a colon, and its text.
+ * @param isText in a text file, `""` is null for a type that has no empty value
  */
-export function selectRows(table: string, columns: readonly LoadedColumn[]): string {
+export function selectRows(
+  table: string,
+  columns: readonly LoadedColumn[],
+  isText = false,
+): string {
   const cells = columns.map((column) => `${cast(column)}${travelCast(column)}::VARCHAR`)
   const misfits = columns.flatMap((column, index) => {
     const value = sqlIdentifier(column.name)
     const tests = exactnessTests(column)
     if (tests.length === 0) return []
-    const isLost = `${value} IS NOT NULL AND (${tests.join(' AND ')}) IS NOT TRUE`
+    const isGiven = isText && column.type === 'VARCHAR' ? `${value} <> ''` : `${value} IS NOT NULL`
+    const isLost = `${isGiven} AND (${tests.join(' AND ')}) IS NOT TRUE`
     return `WHEN ${isLost} THEN '${index}:' || left(${value}::VARCHAR, 200)`
   })
   const misfit = misfits.length === 0 ? 'NULL::VARCHAR' : `CASE ${misfits.join(' ')} END`

@@ -68,9 +68,9 @@ async function load(
   source: SourceTable,
   into: TargetTable,
   columns: readonly LoadedColumn[],
-  { onLoaded }: ImportOptions,
+  { files, onLoaded }: ImportOptions,
 ): Promise<number> {
-  const batches = rowBatches(source, columns)
+  const batches = rowBatches(source, columns, files.table.format === 'text')
   let rows = 0
   for (let next = await batches.next(); next.done !== true;) {
     const { rowCount, parameter } = next.value
@@ -85,10 +85,11 @@ async function load(
 async function* rowBatches(
   source: SourceTable,
   columns: readonly LoadedColumn[],
+  isText: boolean,
 ): AsyncGenerator<{ readonly rowCount: number; readonly parameter: string }, void, void> {
   const batch = new RowBatch()
   let rows = 0
-  for await (const read of source.query(selectRows(source.name, columns)))
+  for await (const read of source.query(selectRows(source.name, columns, isText)))
     for (let index = 0; index < read.rowCount; index++) {
       rows++
       const misfit = read.value(index, 1)

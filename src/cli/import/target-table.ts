@@ -82,6 +82,7 @@ export class TargetTable {
       await this.#run(`${create} TABLE ${this.#quoted} (${definitions.join(', ')})`)
     }
     const types = new Map((existing ?? columns).map(({ name, type }) => [foldedName(name), type]))
+    refuseTwins(columns, existing ?? columns)
     return columns.map((column) => {
       const targetType = types.get(foldedName(column.name))
       if (targetType !== undefined) return { ...column, targetType }
@@ -109,6 +110,27 @@ export class TargetTable {
     for await (const batch of await this.#transaction.query(sql, options))
       if (batch.rowCount > 0) first ??= batch.value(0, 0)
     return first
+  }
+}
+
+/**
+ * Names that differ only in case become `b` and `B_1`, in the order of their file. In another
+ * file, `B` may so mean either column. @throws MeshError ERR_TABLE_FILE
+ */
+function refuseTwins(columns: readonly TableColumn[], existing: readonly TableColumn[]): void {
+  const spellings = new Map(existing.map(({ name }) => [foldedName(name), name]))
+  const numbered = new Map(existing.map(({ name }) => [name.replace(/_\d+$/, ''), name]))
+  for (const { name } of columns) {
+    const [match = name, twin] = [spellings.get(foldedName(name)), numbered.get(name)]
+    if (match !== name && twin !== undefined)
+      throw new MeshError(
+        'ERR_TABLE_FILE',
+        `the column ${name} of the files may mean ${match} or ${twin}`,
+        {
+          nextStep: 'Name the columns in the files exactly as the table does.',
+          details: { column: name },
+        },
+      )
   }
 }
 

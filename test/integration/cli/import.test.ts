@@ -70,6 +70,7 @@ describe('an import into an existing column', () => {
     ['jsonl', '{"a":1.50,"b":"x"}', 'STRUCT(a FLOAT, b VARCHAR)', "{'a': 1.5, 'b': x}"],
     ['jsonl', '["2024-01-02 10:00:00+02"]', 'TIMESTAMP[]', "['2024-01-02 08:00:00']; converted"],
     ['jsonl', '["2024-01-02 10:00:00"]', 'TIMESTAMPTZ[]', "['2024-01-02 10:00:00+00']; converted"],
+    ['jsonl', '[["a","b c"]]', 'VARCHAR[]', `['["a","b c"]']`],
     ['csv', '1:30', 'INTERVAL', '01:30:00'],
     ['csv', '[1.0, NULL]', 'INT[]', '[1, NULL]', { types: { v: 'INT[]' } }],
     ['jsonl', '["2024-01-31"]', 'DATE[]', '[2024-01-31]', { types: { v: 'DATE[]' } }],
@@ -97,6 +98,25 @@ describe('an import into an existing column', () => {
   ])('%s: %s as %s is refused: %s', async (...given) => {
     await expect(append(given)).rejects.toThrow(given[3])
   })
+
+  it.each([
+    ['t.jsonl', '{"B":200,"b":2}\n'],
+    ['t.csv', 'B,b\n200,2\n'],
+  ])('refuses names of %s that fit two columns', async (name, text) => {
+    await writeFile(join(node.folder, name), text)
+    await node.run('CREATE OR REPLACE TABLE t (b INTEGER, B_1 INTEGER)')
+    await expect(node.import(join(node.folder, name), 't')).rejects.toThrow('may mean b or B_1')
+  })
+
+  it.each(['UUID', 'JSON', 'VARCHAR[]'])(
+    'reads "" beside an empty cell as a null %s',
+    async (type) => {
+      await writeFile(join(node.folder, 't.csv'), 'id,v\n1,""\n2,\n')
+      await node.run(`CREATE OR REPLACE TABLE t (id INTEGER, v ${type})`)
+      await node.import(join(node.folder, 't.csv'), 't')
+      expect((await node.run('SELECT id FROM t WHERE v IS NULL')).join()).toBe('1,2')
+    },
+  )
 
   it('has no doubt about 1.1 and 1.10 in a column of numbers', async () => {
     await append(['csv', '1.1|1.10', 'DOUBLE', ''])

@@ -23,7 +23,7 @@ export function reprintedKeys(
     const isTextList = type.endsWith('[]') && typeFamily(type.slice(0, -2)) === 'text'
     if (type.toUpperCase() === 'JSON') keys.set(shape.name, 'JSON')
     else if (isReprinted && typeFamily(type) === 'text') keys.set(shape.name, 'text')
-    else if (hasFractions && isTextList) keys.set(shape.name, 'list of texts')
+    else if (isReprinted && isTextList) keys.set(shape.name, 'list of texts')
   }
   return keys
 }

@@ -13,6 +13,7 @@ import { type LeafEvidence, typeLeaf } from './json-columns.ts'
 import { readJsonFiles, type JsonResume, resumeJson } from './json-files.ts'
 import { columnShapes, type Leaf, leavesOf } from './json-types.ts'
 import type { AppendFile, ReadContext, ReadTable, SourceFile } from '../types.ts'
+import { twinRenamer } from './json-twin-keys.ts'
 
 /** A temporary table for the added lines. No table of a user has a dot in its name. */
 const ADDED = 'main."added.lines"'
@@ -97,8 +98,12 @@ export async function fitsTable(
 ): Promise<boolean> {
   const leaves = async (table: string): Promise<Leaf[]> =>
     (await columnShapes(connection, table)).flatMap((shape) => leavesOf(shape, table))
-  const types = new Map((await leaves(target)).map(({ path, type }) => [path, type]))
-  for (const { path, type, source, name } of await leaves(added)) {
+  const [old, fresh] = [await leaves(target), await leaves(added)]
+  // The names of keys that differ in case depend on their order in the whole file.
+  if ([old, fresh].some((some) => twinRenamer(some.map(({ column }) => column)) !== null))
+    return false
+  const types = new Map(old.map(({ path, type }) => [path, type]))
+  for (const { path, type, source, name } of fresh) {
     const expected = types.get(path)
     if (expected === undefined) return false
     if (expected === type) continue

@@ -154,9 +154,10 @@ export class TableRows {
   }
 
   /** RFC 4180 allows a last line without a line end, so its last cell must be odd as well. */
-  #looksCut({ cells, isUnended, quotes }: TextRecord): boolean {
+  #looksCut({ cells, emptyTexts, isUnended, quotes }: TextRecord): boolean {
     if (!isUnended) return false
     const at = cells.length - 1
+    if (this.#layout.dialect.quote !== '' && emptyTexts.includes(at)) return false
     const [cell = '', above = ''] = [cells[at], this.#last?.record.cells[at]]
     if (cell === '')
       return above !== '' && this.#count >= FILLED_MIN && this.#hasNulls[at] === false

@@ -14,6 +14,7 @@ describe('empty texts beside nulls', () => {
     ['id,name\n1,""\n,\n3,x\n', '1| NULL|NULL 3|x'],
     ['id,name\n"",""\n,x\n3,x\n', 'NULL|NULL NULL|x 3|x'],
     ['"id","name"\n"1",""\n\n"2","x"\n', '1|NULL 2|x'],
+    ['id,name\n1,a\n2,b\n3,""', '1|a 2|b 3|NULL'],
     ['name\nx\n\n""\ny\n', 'x NULL  y'],
     ['"name"\n""\n"x"\n\n', 'NULL x NULL'],
     ['id\tname\n1\t""\n2\t\n3\tx\n', '1| 2|NULL 3|x'],
