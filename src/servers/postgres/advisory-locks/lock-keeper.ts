@@ -59,11 +59,15 @@ export class LockKeeper {
     this.#revoke(({ client, database }) => client.refusalOf(database))
   }
 
+  /** Sessions that only wait may ask the next keeper. */
   #evict(database: string, reason: string): void {
-    this.#revoke((owner) => (owner.database === database ? reason : null))
+    this.#revoke((owner) => (owner.database === database ? reason : null), { mayRetry: true })
   }
 
-  #revoke(reasonFor: (owner: Owner) => string | null): void {
+  #revoke(
+    reasonFor: (owner: Owner) => string | null,
+    advice: Pick<LockAnswer, 'mayRetry'> = {},
+  ): void {
     const lost = [...this.#clients].flatMap(({ owners }) =>
       [...owners.values()].flatMap((owner) => {
         const reason = reasonFor(owner)
@@ -72,7 +76,7 @@ export class LockKeeper {
     )
     // Tell all of them first, so that no waiter goes on with a lock that another has just lost.
     for (const { owner, reason } of lost)
-      owner.client.answer({ id: 0, session: owner.session, outcome: 'lost', reason })
+      owner.client.answer({ id: 0, session: owner.session, outcome: 'lost', reason, ...advice })
     for (const { owner } of lost) this.#release(owner, null)
   }
 

@@ -145,6 +145,8 @@ describe('a primary with failover=auto and sync=1', () => {
       return client
     }
     await idleAfter('SELECT pg_advisory_lock(1)')
+    const waiter = await idleAfter('SELECT 1')
+    const waited = Promise.allSettled([waiter.query('SELECT pg_advisory_lock(1)')])
     const open = await idleAfter('BEGIN; INSERT INTO t VALUES (-2)')
     nodes[primary]?.child.kill('SIGTERM')
     await nodes[primary]?.exited
@@ -152,6 +154,7 @@ describe('a primary with failover=auto and sync=1', () => {
     await start(primary)
     expect(log).toContain(`The writes of sales are handed over to ${follower}`)
     expect(errors).toContainEqual(expect.objectContaining({ code: '08006' }))
+    expect(await waited).toMatchObject([{ status: 'fulfilled' }])
     await expect(open.query('COMMIT')).rejects.toThrow(/rolled back/)
     expect(await ask('INSERT INTO t VALUES (-2)')).toBe('1')
   })

@@ -45,14 +45,16 @@ export class LockWork {
     try {
       const answer = await this.#within(signal, mayWait, async (limit) => {
         const { clock } = inspection
-        for (const untilMs = clock.nowMs() + MOVING_MS; ;) {
+        const hadLocks = this.hasLocks
+        for (let untilMs: number | undefined; ;) {
           if (this.#keeper === null) {
             const link = await inspection.advisoryLocks.linkFor(database, limit)
             limit.throwIfAborted()
             this.#keeper = link.join((reason) => this.#handleLost(reason))
           }
           const given = await this.#keeper.ask({ ask: mayWait ? 'lock' : 'try', database, lock })
-          if (given.mayRetry !== true || this.hasLocks || clock.nowMs() >= untilMs) return given
+          untilMs ??= clock.nowMs() + MOVING_MS
+          if (given.mayRetry !== true || hadLocks || clock.nowMs() >= untilMs) return given
           this.close()
           await pause(clock, RETRY_MS, limit)
           limit.throwIfAborted()
