@@ -8,6 +8,7 @@
  */
 import { hash } from 'node:crypto'
 import { MeshError } from '../base/errors.ts'
+import { parseTableRecord } from '../sql/table-record.ts'
 import type { ColumnField } from './results/column-field.ts'
 import { encodeColumnsHeader } from './results/columns-format.ts'
 import { decodeFields } from './results/decoder.ts'
@@ -54,6 +55,11 @@ export function cannotDescribe(error: unknown): boolean {
 export function columnsDigest(columns: readonly ColumnField[]): string {
   const texts = columns.map(({ name, sqlType }) => [name, sqlType])
   return hash('sha256', JSON.stringify(texts)).slice(0, 12)
+}
+
+/** Returns a short text that changes with the record in a table's comment. */
+export function recordDigest(comment: string | null): string {
+  return hash('sha256', JSON.stringify(parseTableRecord(comment))).slice(0, 12)
 }
 
 async function* noBatches(): AsyncGenerator<never, void, void> {

@@ -13,10 +13,12 @@ export interface AssumedColumns {
   /** The name of a table or a view, in SQL. */
   readonly relation: string
   readonly digest: string
+  /** The `recordDigest` of the table. Absent in the marks of older versions. */
+  readonly record?: string | undefined
 }
 
-export function columnsMark({ relation, digest }: AssumedColumns): string {
-  return `${START}${encodeURIComponent(relation)} ${digest}*/`
+export function columnsMark({ relation, digest, record }: AssumedColumns): string {
+  return `${START}${encodeURIComponent(relation)} ${digest}${record === undefined ? '' : ` ${record}`}*/`
 }
 
 const NAME = String.raw`(?:\w+|"(?:[^"]|"")+")`
@@ -29,9 +31,9 @@ export function readColumnMarks(sql: string): AssumedColumns[] {
   const lexer = new SqlLexer(sql, 'duckdb')
   while (lexer.nextWithComments() !== null) {
     if (lexer.kind !== 'comment' || !lexer.text.startsWith(START)) continue
-    const [name = '', digest = ''] = lexer.text.slice(START.length, -2).split(' ')
+    const [name = '', digest = '', record] = lexer.text.slice(START.length, -2).split(' ')
     const relation = decoded(name)
-    if (RELATION.test(relation)) marks.push({ relation, digest })
+    if (RELATION.test(relation)) marks.push({ relation, digest, record })
   }
   return marks
 }

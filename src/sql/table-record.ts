@@ -9,6 +9,15 @@ const RECORD_START = '{"postgres":'
 export const TABLE_RECORD_QUERY = `SELECT comment FROM duckdb_tables()
   WHERE database_name = current_database() AND lower(schema_name) = lower($1) AND lower(table_name) = lower($2)`
 
+/** Returns the parameters of `TABLE_RECORD_QUERY` for a table's name in SQL. */
+export function recordParameters(relation: string): [schema: string, table: string] {
+  const parts = Array.from(
+    relation.matchAll(/"((?:[^"]|"")+)"|[^."]+/g),
+    ([plain, quoted]) => quoted?.replaceAll('""', '"') ?? plain,
+  )
+  return [parts.at(-2) ?? 'main', parts.at(-1) ?? '']
+}
+
 export interface RecordedConstraint {
   readonly columns: readonly string[]
   readonly reference?: {

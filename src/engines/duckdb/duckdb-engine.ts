@@ -50,7 +50,12 @@ import {
   type EngineFailure,
 } from './sql-error.ts'
 import { type Inspection, isShort, type StatementClassifier } from './statements/classifier.ts'
-import { checkColumnMarks, describedSql, describeStatement } from './statements/description.ts'
+import {
+  checkColumnMarks,
+  checkRecordMarks,
+  describedSql,
+  describeStatement,
+} from './statements/description.ts'
 import { checkStatementType, leavesConnectionState } from './statements/statement-policy.ts'
 import type { HeldTables } from '../files/tables/held-tables.ts'
 import type { CheckTables, LiveTables } from '../files/tables/live-tables.ts'
@@ -242,6 +247,14 @@ export class Engine implements DuckDbEngine {
         (sql) => this.#prepare(run, { sql }, request),
         this.#columnDigests,
       )
+      if (writer !== null) {
+        const { query, snapshot } = writer
+        await checkRecordMarks(
+          request.sql,
+          (sql) => run.call(() => query(sql)),
+          snapshot.schema.records,
+        )
+      }
       const encoder =
         writer === null
           ? new ResultEncoder((await this.#open(run, request, isWhole, onBegun)).result, run)

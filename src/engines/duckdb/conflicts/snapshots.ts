@@ -21,6 +21,8 @@ export function queryOn({ raw }: EngineConnection): Query {
 export class Schema {
   /** Footprints of statements, by their outlines. */
   readonly plans = new LruMap<Footprint>(PLANS_MAX)
+  /** The digests of the tables' records, by their names in SQL. */
+  readonly records = new LruMap<string>(PLANS_MAX)
   #catalog: Catalog | null = null
 
   /** The query must see this version of the schema. */

@@ -8,6 +8,7 @@ import {
   columnsDigest,
   DESCRIPTION_NAME,
   encodeDescription,
+  recordDigest,
   type StatementDescription,
 } from '../../../query-protocol/description.ts'
 import type { ColumnField } from '../../../query-protocol/results/column-field.ts'
@@ -16,6 +17,8 @@ import { readFailure } from '../sql-error.ts'
 import { COLUMNS_CHANGED, readColumnMarks } from '../../../sql/column-marks.ts'
 import { replaceParameters } from '../../../sql/parameters.ts'
 import { outlineSql, type SqlToken } from '../../../sql/outline.ts'
+import { sqlString } from '../../../sql/quoting.ts'
+import { recordParameters, TABLE_RECORD_QUERY } from '../../../sql/table-record.ts'
 
 /** Number of tokens in front of the statement that ask for a description; 0 for none. */
 export function descriptionPrefix(tokens: readonly SqlToken[]): number {
@@ -69,13 +72,39 @@ export async function checkColumnMarks(
   for (const { relation, digest } of readColumnMarks(sql)) {
     if (confirmed?.get(relation) === digest) continue
     const columns = await inspect(`SELECT * FROM ${relation}`, prepare, columnsOf)
-    if (columnsDigest(columns) !== digest)
-      throw new MeshError('ERR_SQL', `the columns of ${relation} have just changed`, {
-        details: { kind: COLUMNS_CHANGED, started: 'no' },
-        nextStep: 'Send the statement again.',
-      })
+    if (columnsDigest(columns) !== digest) throw columnsChanged(relation)
     confirmed?.set(relation, digest)
   }
+}
+
+/**
+ * Refuses a write whose translation has assumed other declared types, such as `time(0)`.
+ * @param known the digests of the records in the schema that `query` sees
+ * @throws MeshError ERR_SQL
+ */
+export async function checkRecordMarks(
+  sql: string,
+  query: (sql: string) => Promise<ReadonlyArray<readonly string[]>>,
+  known: LruMap<string>,
+): Promise<void> {
+  for (const { relation, record } of readColumnMarks(sql)) {
+    if (record === undefined || known.get(relation) === record) continue
+    const [schema, table] = recordParameters(relation)
+    const [row] = await query(
+      replaceParameters(TABLE_RECORD_QUERY, 'duckdb', (name) =>
+        sqlString(name === '1' ? schema : table),
+      ),
+    )
+    if (recordDigest(row?.[0] ?? null) !== record) throw columnsChanged(relation)
+    known.set(relation, record)
+  }
+}
+
+function columnsChanged(relation: string): MeshError {
+  return new MeshError('ERR_SQL', `the columns of ${relation} have just changed`, {
+    details: { kind: COLUMNS_CHANGED, started: 'no' },
+    nextStep: 'Send the statement again.',
+  })
 }
 
 async function inspect<T>(

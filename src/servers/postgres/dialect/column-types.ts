@@ -10,25 +10,32 @@ import type { QueryValue } from '../../../query-protocol/core/query-value.ts'
 import {
   columnsDigest,
   decodeDescription,
+  recordDigest,
   toDescription,
 } from '../../../query-protocol/description.ts'
 import { readToEnd } from '../../../query-protocol/results/encoded-result.ts'
 import type { QueryResponse } from '../../../query-protocol/types.ts'
-import { parseTableRecord, TABLE_RECORD_QUERY } from '../../../sql/table-record.ts'
+import {
+  parseTableRecord,
+  recordParameters,
+  TABLE_RECORD_QUERY,
+} from '../../../sql/table-record.ts'
 import { textRows } from '../catalog/engine-objects.ts'
 import { changesRows } from './schema/foreign-keys.ts'
 import type { TableRecord } from './schema/tables.ts'
-import { nameParts } from './syntax/statement-text.ts'
 import type { Relation } from './typed/context.ts'
 import { typeOfColumn } from './typed/types.ts'
 
-/** The marks do not cover a table's record, and engines of older versions ignore them. */
+/** Only writes have their table's record checked, and engines of older versions ignore marks. */
 const CACHED_MS = 10_000
 /** From this age on, one statement asks again. Otherwise all would, once the answer has expired. */
 const RENEWED_MS = 9_000
+/** Types whose values depend on the record: `jsonb` is normalized, and `time(0)` rounded. */
+const SET_BY_RECORD = /^(?:JSON|TIME|INTERVAL)/
 
 export interface KnownRelation extends Relation {
   readonly digest: string
+  readonly record: string
   readonly atMs: number
   isBeingRenewed?: true
 }
@@ -92,10 +99,9 @@ export class ColumnTypes {
     await readToEnd(response.batches)
     const digest = columnsDigest(fields)
     let relation = this.#hasChangedTables ? undefined : this.#recent(subject, RENEWED_MS)
-    if (relation?.digest !== digest) {
-      const [table = '', schema = 'main'] = nameParts(name).toReversed()
+    if (relation?.digest !== digest || fields.some(({ sqlType }) => SET_BY_RECORD.test(sqlType))) {
       const [row] =
-        kind === 'type' ? [] : await textRows(await ask(TABLE_RECORD_QUERY, [schema, table]))
+        kind === 'type' ? [] : await textRows(await ask(TABLE_RECORD_QUERY, recordParameters(name)))
       const record = parseTableRecord<TableRecord>(row?.[0] ?? null)
       const declared = new Map(record?.columns.map((each) => [each.name, each.declared]))
       relation = {
@@ -108,6 +114,7 @@ export class ColumnTypes {
           record?.constraints.some(({ reference }) => changesRows(reference?.onDelete ?? 'a')) ??
           false,
         digest,
+        record: recordDigest(row?.[0] ?? null),
         atMs: this.#clock.nowMs(),
       }
       if (!this.#hasChangedTables) this.#shared.set(this.#keyOf(subject), relation)

@@ -277,8 +277,8 @@ export class Planner {
 
   async #marks(relations: ReadonlyMap<string, KnownRelation>): Promise<string> {
     let marks = ''
-    for (const [name, { digest }] of this.types.areShared ? relations : [])
-      marks += `\n${columnsMark({ relation: await this.#qualified(name), digest })}`
+    for (const [name, { digest, record }] of this.types.areShared ? relations : [])
+      marks += `\n${columnsMark({ relation: await this.#qualified(name), digest, record })}`
     return marks
   }
 

@@ -135,6 +135,24 @@ describe.each(NAMES)('at the %s node', (name) => {
     expect([errors, await takeRows()]).toEqual([error ? [`ErrorResponse ${error}`] : [], rows])
   })
 
+  it.each(['', 'BEGIN;'])(
+    '%s INSERT follows a declared type that has just changed',
+    async (begin) => {
+      const table = '"Odd.""times"'
+      const insert = `INSERT INTO ${table} VALUES ('2024-01-01 00:00:00.654321')`
+      await ask('primary', simple(`CREATE TABLE ${table} (v timestamptz(0))`))
+      await ask(name, simple(insert))
+      await ask('primary', simple(`ALTER TABLE ${table} ALTER v TYPE timestamptz(6)`))
+      await ask(name, simple(begin === '' ? insert : `${begin} ${insert}; COMMIT`))
+      const lines = await ask('primary', simple(`SELECT v FROM ${table} ORDER BY v`))
+      await ask(name, simple(`DROP TABLE ${table}`))
+      expect(lines.filter((line) => line.startsWith('DataRow'))).toEqual([
+        'DataRow 2024-01-01 00:00:00.654321+00',
+        'DataRow 2024-01-01 00:00:01+00',
+      ])
+    },
+  )
+
   it.each(['PIVOT', 'PIVOT_WIDER'])('%s takes its columns from the data', async (word) => {
     const sql = `${word} (VALUES ('a', 1), ('b', 2)) v(k, n) ON k USING max(n)`
     expect(await ask(name, simple(sql))).toContain('DataRow 1 | 2')
