@@ -115,7 +115,7 @@ export class TargetTable {
 
 /**
  * Names that differ only in case become `b` and `B_1`, in the order of their file. In another
- * file, `B` may so mean either column. @throws MeshError ERR_TABLE_FILE
+ * file, `B` may therefore mean either column. @throws MeshError ERR_TABLE_FILE
  */
 function refuseTwins(columns: readonly TableColumn[], existing: readonly TableColumn[]): void {
   const spellings = new Map(existing.map(({ name }) => [foldedName(name), name]))

@@ -163,7 +163,7 @@ export async function openReplication(
   }
   /** Resolves when the writes that waited here for the handover are on their way again. */
   const lend = async (replica: Replica, takesBack: boolean): Promise<void> => {
-    // Otherwise one idle session would turn the handover into a takeover.
+    // Without eviction, one idle transaction or lock would fail the handover and force a takeover.
     replica.gate.mayEvict = isAutomatic(replica)
     try {
       await (await handovers()).lend(replica, takesBack)

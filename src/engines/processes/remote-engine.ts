@@ -120,7 +120,7 @@ export class RemoteEngine implements QueryEngine {
   /** Resolves when no retry is running or queued. */
   #retriesEnded: PromiseWithResolvers<void> | null = null
   #writes = 0
-  /** A classification that began before the latest of these is not cached. */
+  /** Counts writes that may change a macro. A classification that overlaps one is not cached. */
   #schemaWrites = 0
   #schema: string | null = null
   #openings = 0

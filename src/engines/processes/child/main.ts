@@ -84,7 +84,7 @@ async function main(socketPath: string): Promise<void> {
     log,
   })
   sendToNode({ kind: 'ready' })
-  // With NODE_COMPILE_CACHE, Node saves compiled code at a normal exit, which never comes.
+  // Save the compile cache now: an engine ends by SIGKILL, so Node cannot save it at exit.
   flushCompileCache()
 }
 

@@ -59,7 +59,7 @@ export class LockKeeper {
     this.#revoke(({ client, database }) => client.refusalOf(database))
   }
 
-  /** Sessions that only wait may ask the next keeper. */
+  /** Takes all locks of a database away. Sessions that only wait retry at the next primary. */
   #evict(database: string, reason: string): void {
     this.#revoke((owner) => (owner.database === database ? reason : null), { mayRetry: true })
   }

@@ -28,7 +28,7 @@ import { typeOfColumn } from './typed/types.ts'
 
 /** Only writes have their table's record checked, and engines of older versions ignore marks. */
 const CACHED_MS = 10_000
-/** From this age on, one statement asks again. Otherwise all would, once the answer has expired. */
+/** One statement refreshes cached columns of this age, so that not all wait when they expire. */
 const RENEWED_MS = 9_000
 /** Types whose values depend on the record: `jsonb` is normalized, and `time(0)` rounded. */
 const SET_BY_RECORD = /^(?:JSON|TIME|INTERVAL)/
@@ -80,7 +80,7 @@ export class ColumnTypes {
     ;(this.#own ?? this.#shared).clear()
   }
 
-  /** Returns undefined if the caller has to `learn` it. */
+  /** Returns the cached columns, or undefined if this caller must fetch them with `learn`. */
   known(subject: Subject): KnownRelation | undefined {
     if (this.#own !== null) return this.#own.get(this.#keyOf(subject))
     const found = this.#recent(subject, CACHED_MS)
