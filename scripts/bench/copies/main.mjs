@@ -1,7 +1,7 @@
 // What following a database costs and how fast it is, with a process for each node, beside one TLS
 // connection and rsync.
 import { writeFileSync } from 'node:fs'
-import { copyFile, mkdir, rm } from 'node:fs/promises'
+import { copyFile, mkdir, open, rm } from 'node:fs/promises'
 import { basename, join } from 'node:path'
 import Table from 'cli-table3'
 import { readFlags } from '../../flags.ts'
@@ -115,6 +115,9 @@ async function measureFile(database, tenth) {
   const plainPath = join(mesh.folder, 'plain', basename(path))
   await mkdir(join(mesh.folder, 'plain'), { recursive: true })
   await copyFile(path, plainPath)
+  // The system would flush this file in the middle of a measurement.
+  const plainFile = await open(plainPath)
+  await plainFile.sync().finally(() => plainFile.close())
   const { source, follower, ...first } = await measureFirstCopy(database)
   const rate = (takenMs) => `${mb((1000 * first.bytes) / takenMs)}/s`
   const share = first.tlsMs / first.ms

@@ -3,7 +3,7 @@
  * that the next state costs only the blocks that differ, also after a break.
  */
 import { constants, existsSync, type Stats } from 'node:fs'
-import { chmod, type FileHandle, link, lstat, mkdir, rm, rmdir, statfs } from 'node:fs/promises'
+import { chmod, link, lstat, mkdir, rm, rmdir, statfs } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { ignoreMissing, syncFolder } from '../../../base/files/atomic-write.ts'
 import { inParallel } from '../../../base/in-parallel.ts'
@@ -18,6 +18,7 @@ import {
 } from '../core/state.ts'
 import { hashFile, hashOf, readBlock, readRecent, withFile, withOpen } from '../hashes.ts'
 import type { FetchBlock, WantedBlock } from '../transfer/fetcher.ts'
+import { BlockWriter } from './block-writer.ts'
 import { foldersOf, statAt, statText, statsIn } from './file-stats.ts'
 
 export interface BuildOptions {
@@ -274,6 +275,7 @@ export class Slot {
     if (old !== undefined) await chmod(path, 0o600)
     await withFile(path, constants.O_WRONLY | constants.O_CREAT, async (handle) => {
       await handle.truncate(entry.size)
+      const writer = new BlockWriter(handle)
       await inParallel(hashes.keys(), BLOCKS_AT_ONCE, async (index) => {
         const { offset, length } = blockRange(this.layout, file, entry.size, index)
         if (hashes[index] === UNKNOWN) {
@@ -286,7 +288,7 @@ export class Slot {
             missed.push({ file, index })
             return
           }
-          await writeAll(handle, bytes, offset)
+          await writer.write(bytes, offset)
           hashes[index] = hash
         }
         onBytes(length)
@@ -354,9 +356,4 @@ async function checkRoom(path: string, size: number): Promise<void> {
   // Some file systems report no size at all.
   if (blocks > 0 && bavail * bsize < addedBytes + leftBytes)
     throw Object.assign(new Error(`${path} needs ${addedBytes} more bytes`), { code: 'ENOSPC' })
-}
-
-async function writeAll(file: FileHandle, bytes: Uint8Array, offset: number): Promise<void> {
-  for (let done = 0; done < bytes.length;)
-    done += (await file.write(bytes, done, bytes.length - done, offset + done)).bytesWritten
 }
