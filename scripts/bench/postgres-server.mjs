@@ -213,6 +213,9 @@ try {
   }
   const names = Object.keys(ports)
   const samples = Object.fromEntries(names.map((name) => [name, []]))
+  // Beside 32 busy clients, V8 takes this long to compile a node's code.
+  for (const port of flags.short ? [] : [ports.mesh, ports.second])
+    await pgbench(port, ['-c', String(TOGETHER), '-T', '10'])
   for (let round = -1; round < rounds; round++) {
     const order = round % 2 === 0 ? names : names.toReversed()
     const sample = Object.fromEntries(names.map((name) => [name, {}]))

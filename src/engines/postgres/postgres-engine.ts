@@ -370,7 +370,7 @@ export class Engine implements PostgresEngine {
       return await (reader?.links ?? this.#links).borrow(
         receiver,
         signal,
-        (use) => this.#timelines.acquire(reader?.pool ?? this.#pool, signal, access, use),
+        (use, limit) => this.#timelines.acquire(reader?.pool ?? this.#pool, limit, access, use),
         role,
       )
     } catch (error) {

@@ -5,6 +5,7 @@
  */
 import { LASTING_FUNCTIONS, namesIn, settingsIn } from './code-text.ts'
 import { isHarmlessFunction, showsEscape } from '../read-only/harmless-code.ts'
+import { patternOf } from '../read-only/harmless-settings.ts'
 import { serverFor } from './statement-kinds.ts'
 import { HARMLESS_VOLATILE } from './statement-policy.ts'
 
@@ -25,11 +26,13 @@ export const Effect = {
   lasts: 128,
   /** Does something that a read-only transaction does not stop. */
   escapes: 256,
+  /** May give another answer on another connection to the same server, with the same settings. */
+  asksConnection: 512,
 } as const
 
 /**
  * A row of `CODE_QUERY`.
- * - `function`, with its body; `volatile`: a volatile function in C.
+ * - `function`, with its body; `volatile`, `stable`: any function that is not immutable.
  * - `read`, `write`: code that runs when a relation is read, or changed.
  * - `opaque`: a foreign table, or a domain with its checks.
  * - `primary`: a sequence or an unlogged table.
@@ -37,7 +40,16 @@ export const Effect = {
  *   name, as behind a symbol, or as the check of a domain within another type.
  */
 export type StoredObject = readonly [
-  kind: 'function' | 'volatile' | 'read' | 'write' | 'opaque' | 'primary' | 'cascade' | 'operator',
+  kind:
+    | 'function'
+    | 'volatile'
+    | 'stable'
+    | 'read'
+    | 'write'
+    | 'opaque'
+    | 'primary'
+    | 'cascade'
+    | 'operator',
   name: string,
   code: string | null,
 ]
@@ -54,6 +66,11 @@ const READ_ANY = ['table', 'schema', 'database'].flatMap((what) => [
   `${what}_to_xml(`,
   `${what}_to_xml_and_xmlschema(`,
 ])
+/** Stable functions that depend only on their arguments, the settings and the time. */
+const BY_SETTINGS = patternOf(`now concat concat_ws format length to_char to_date to_number
+  to_timestamp date time timestamp timestamptz numeric date_part date_trunc extract timezone
+  generate_series array_to_string to_json to_jsonb row_to_json array_to_json json_agg jsonb_agg
+  json_build_object jsonb_build_object json_build_array jsonb_build_array`)
 const PINNING = Effect.runs | Effect.leavesState | Effect.pins
 
 /**
@@ -81,6 +98,9 @@ export class CodeMap {
     for (const [kind, written, code] of objects) {
       const name = written.toLowerCase()
       const key = keyOf(kind, name)
+      if (kind === 'volatile' || (kind === 'stable' && !BY_SETTINGS.test(name)))
+        this.#add(key, Effect.asksConnection)
+      if (kind === 'stable') continue
       if (kind === 'primary') this.#add(key, Effect.needsPrimary)
       else if (kind === 'cascade') this.#add(key, hasTriggers ? Effect.runs : 0)
       else if (kind === 'volatile') this.#add(key, HARMLESS_VOLATILE.has(name) ? 0 : Effect.runs)
@@ -115,6 +135,11 @@ export class CodeMap {
     return this.#volatile.has(name)
   }
 
+  /** Whether a query with these names runs no code, and answers alike on each connection. */
+  runsAnywhere(names: Iterable<string>): boolean {
+    return this.effectsOf(names) === 0
+  }
+
   /** Returns whether that was news. */
   #add(key: string, effects: number): boolean {
     const known = this.#effects.get(key) ?? 0
@@ -132,7 +157,12 @@ export class CodeMap {
   }
 
   #effectsOf(name: string): number {
-    return (this.#effects.get(name) ?? 0) | builtInEffects(name)
+    const isOfSystem = name.startsWith('pg_')
+    return (
+      (this.#effects.get(name) ?? 0) |
+      builtInEffects(name) |
+      (isOfSystem ? Effect.asksConnection : 0)
+    )
   }
 
   /** The effects of a statement with these names. */
@@ -149,7 +179,7 @@ function changeOf(table: string): string {
 }
 
 function keyOf(kind: StoredObject[0], name: string): string {
-  if (kind === 'function' || kind === 'volatile') return `${name}(`
+  if (kind === 'function' || kind === 'volatile' || kind === 'stable') return `${name}(`
   if (kind === 'write' || kind === 'cascade') return changeOf(name)
   return kind === 'operator' ? '' : name
 }

@@ -55,13 +55,18 @@ export class Forwarder {
   }
 
   toServer(messages: Buffer): void {
-    const { machine } = this.#parts
+    const { machine, link, lanes } = this.#parts
+    const isAlone = machine.isIdle && !machine.isWithinMessage
     this.sent.add(messages, machine.isInTransaction)
-    this.#write(machine.toServer(messages))
+    const translated = machine.toServer(messages)
+    if (isAlone && translated === messages && link.current !== null)
+      lanes.sendAlone(messages, link.current)
+    else lanes.send(translated)
     this.settleIfQuiet()
   }
 
-  #write(messages: Buffer): void {
+  /** Writes to the session's own connection. */
+  write(messages: Buffer): void {
     const { link, session, output } = this.#parts
     if (link.current?.write(messages) !== false) return
     session.isLinkFull = true
@@ -99,15 +104,19 @@ export class Forwarder {
 
   #pass(chunk: Buffer): void {
     if (chunk.length === 0) return
-    const { machine, output, link } = this.#parts
+    const { machine, output, link, lanes } = this.#parts
     const messages = machine.toClient(chunk)
     if (messages.length > 0) {
       this.sent.isAnswered = true
-      if (!output.write(messages)) link.current?.pause()
+      if (!output.write(messages)) {
+        // Only the own connection can wait for a client that does not read.
+        lanes.suspend()
+        link.current?.pause()
+      }
     }
     const due = machine.takeDue()
     if (due !== null) {
-      this.#write(due)
+      this.write(due)
       this.wake()
     }
     this.settleIfQuiet()
@@ -124,10 +133,11 @@ export class Forwarder {
 
   /** Decides what comes next if the server has answered everything. */
   settleIfQuiet(): void {
-    const { machine, link, session, output } = this.#parts
+    const { machine, link, lanes, session, output } = this.#parts
     if (link.current === null || !machine.isQuiet) return
     if (!this.sent.isEmpty) this.#handleAnswered()
     if (machine.isTerminated) return output.end()
+    lanes.handleQuiet(link.current)
     const next = machine.next()
     if (next !== null) link.current.write(next)
     if (!machine.isReady) return
@@ -168,6 +178,7 @@ export class Forwarder {
   /** Forgets the connection. Returns the batches that the client still waits for. */
   detach(): LostBatches {
     this.#parts.link.forget()
+    this.#parts.lanes.handleLost()
     this.resumeClient()
     this.sent.clear()
     this.#replicaAnswer.clear()
@@ -183,8 +194,9 @@ export class Forwarder {
 
   /** Closes the client's connection, after the error if there is one. */
   end(report: ReportFields | null): void {
-    const { session, link, runs, output } = this.#parts
+    const { session, link, lanes, runs, output } = this.#parts
     session.close()
+    lanes.handleLost()
     link.stop()
     runs.handleLost(report?.['C'] ?? null)
     output.end(report === null ? undefined : new ServerMessages().error(report).take())

@@ -14,7 +14,7 @@ import { Batches, type LostBatches, type OwnBatch } from './batches.ts'
 import { lostWith } from './failures/lost-work.ts'
 import { ServerErrors } from './failures/server-errors.ts'
 import type { Listening } from './listening/listening.ts'
-import { ClientStatements } from './state/client-statements.ts'
+import { ClientStatements, type Statement } from './state/client-statements.ts'
 import { ReportedSettings } from './state/reported-settings.ts'
 import { type Question, SessionTracker } from './state/session-tracker.ts'
 import { StatementChecks } from './state/statement-checks.ts'
@@ -151,10 +151,20 @@ export class RelayMachine {
     return this.#checks.held.takeDue()
   }
 
+  /** Whether all that the session has left on its connection is known. */
+  get isStateKnown(): boolean {
+    return this.#tracker.isKnown
+  }
+
   /** Makes `next` ask the server for all that is unknown about the session's state. */
+  askForState(): void {
+    this.#tracker.leave()
+  }
+
+  /** Makes `next` do all that must come before the connection is given up. */
   leave(): void {
     this.#isLeaving = true
-    this.#tracker.leave()
+    this.askForState()
   }
 
   /** The channels on which the session listens. */
@@ -307,8 +317,12 @@ export class RelayMachine {
     return this.#batches.handleLost()
   }
 
-  /** Returns the SQL of a statement that the client has prepared. */
+  /** Returns a statement that the client has prepared. */
+  statementOf(name: string): Statement | undefined {
+    return this.#statements.find(name)
+  }
+
   textOf(name: string): string | undefined {
-    return this.#statements.find(name)?.sql
+    return this.statementOf(name)?.sql
   }
 }

@@ -13,6 +13,7 @@ import { endOfSession, lostWith } from './failures/lost-work.ts'
 import { reportOf } from './failures/report.ts'
 import { Forwarder } from './forwarder.ts'
 import { greet } from './greetings.ts'
+import { SessionLanes } from './lanes/session-lanes.ts'
 import type { LinkSource } from './link-source.ts'
 import { Listening } from './listening/listening.ts'
 import { sharedListenerOf } from './listening/shared-listener.ts'
@@ -93,7 +94,17 @@ export class RelaySession implements ClientSession, LinkReceiver {
       machine.errors.forbidden = reportOf(writeForbidden(rights, 'write'))
     const receiver = guardedReceiver(this, this.#fail)
     const link = new SessionLink({ inspection, login, source, machine, listening, receiver })
-    return { output, source, link, session, machine, access, runs, listening, guard }
+    const lanes = new SessionLanes({
+      machine,
+      code: statements.code,
+      clock,
+      write: (messages) => this.#forwarder.write(messages),
+      onAnswer: guarded((answer) => {
+        source.handleSent?.()
+        this.handleData(answer)
+      }, this.#fail),
+    })
+    return { output, source, link, lanes, session, machine, access, runs, listening, guard }
   }
 
   /** The client's `application_name`. */
@@ -138,6 +149,8 @@ export class RelaySession implements ClientSession, LinkReceiver {
   }
 
   handleData(chunk: Buffer): void {
+    // A lane's answer must not get between the parts of a message from the own connection.
+    this.#parts.lanes.recall()
     const refusal = this.#forwarder.toClient(chunk)
     if (refusal === null) return
     if (this.#mover.leaveRefusing(refusal)) this.#takeSteps()
@@ -194,11 +207,11 @@ export class RelaySession implements ClientSession, LinkReceiver {
   }
 
   cancel(): void {
-    const { machine, link, session } = this.#parts
+    const { machine, link, lanes, session } = this.#parts
     const isRunning = !machine.isQuiet && machine.isReady
     link.isCancelled = session.needsLink && (!isRunning || machine.isBatchOpen)
     link.cancelWaits()
-    if (isRunning) link.current?.cancel()
+    if (isRunning && !lanes.cancel()) link.current?.cancel()
   }
 
   async drain(signal: AbortSignal): Promise<void> {
@@ -207,8 +220,9 @@ export class RelaySession implements ClientSession, LinkReceiver {
   }
 
   close(): void {
-    const { session, link, runs, listening, machine } = this.#parts
+    const { session, link, runs, listening, machine, lanes } = this.#parts
     session.close()
+    lanes.handleLost()
     link.stop()
     runs.handleLost(null)
     listening.close()

@@ -16,6 +16,8 @@ export interface TextMarks {
   readonly names: readonly string[]
   /** Whether the text leaves nothing on its connection, provided that its names run no code. */
   readonly isPlain: boolean
+  /** Whether it is plain, and has only queries: no step of a transaction, no SHOW, no row lock. */
+  readonly isQuery: boolean
   /** Whether the text may leave state even if none of its names runs code, as DO may. */
   readonly mayLeaveState: boolean
   /** Whether the text may change rows, which runs triggers and defaults. */
@@ -81,6 +83,7 @@ type Marks = { -readonly [Key in keyof TextMarks]: TextMarks[Key] }
 export const UNKNOWN_TEXT: TextMarks = {
   names: [],
   isPlain: false,
+  isQuery: false,
   mayLeaveState: true,
   writes: false,
   changesState: false,
@@ -106,6 +109,7 @@ export function marksOf(text: string): TextMarks {
     return { ...marks, names, writes: true, changesState: true, mayReset: true }
   }
   marks.isPlain = !MOMENT.test(text)
+  marks.isQuery = true
   const lexer = new SqlLexer(text, 'postgres')
   while (lexer.next() !== null) {
     const { start } = lexer
@@ -127,6 +131,7 @@ export function marksOf(text: string): TextMarks {
   marks.pins ||= marks.hasHiddenSetting || marks.hasLastingState
   marks.changesState ||= marks.pins
   marks.isPlain &&= !marks.mayLeaveState && !marks.writes && !marks.changesState
+  marks.isQuery &&= marks.isPlain && marks.names.length > 0
   return marks
 }
 
@@ -140,6 +145,7 @@ function markStatement(
   if (command === undefined) return
   const runsNoCode = PLAIN_COMMANDS.has(command) || SESSION_COMMANDS.has(command)
   if (!PLAIN_COMMANDS.has(command) && !READS.has(command)) marks.isPlain = false
+  if (!READS.has(command)) marks.isQuery = false
   if (!runsNoCode && !READS.has(command) && !WRITES.has(command)) marks.mayLeaveState = true
   // The body of a new function does not run yet, but may run and be dropped before it is read.
   if (command === 'create' && words.slice(1, 4).some((word) => ROUTINES.has(word))) {
@@ -171,6 +177,7 @@ function markWords(marks: Marks, words: readonly string[]): void {
     // SELECT INTO creates a table, perhaps in pg_temp.
     else if (word === 'into') marks.mayLeaveState ||= !WRITES.has(before)
     else if (LASTING_FUNCTIONS.has(word)) marks.hasLastingState = true
+    else if (word === 'share') marks.isQuery &&= before !== 'for' && before !== 'key'
     else if (word === 'lastval') marks.callsLastval = true
     else if (word === 'hold') marks.pins ||= words[0] === 'declare' && before === 'with'
     else if (TEMPORARY.has(word)) marks.pins ||= isLastingTemporary(words, before)

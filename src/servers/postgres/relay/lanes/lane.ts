@@ -1,0 +1,227 @@
+/**
+ * A lane is a server connection that runs the reads of several sessions in one pipeline, each with
+ * its own Sync. The server then finds its next statement waiting, and need not sleep and wake.
+ *
+ * A lane passes on only whole, small answers that hold nothing but rows. In every other case it
+ * returns its reads, and each session sends its read on its own connection.
+ */
+import { ByteWriter } from '../../../../base/byte-writer.ts'
+import type { Clock, Timer } from '../../../../base/time/clock.ts'
+import type { LinkReceiver, ServerLink } from '../../../../engines/postgres/links/server-link.ts'
+import { textAt } from '../../../../engines/postgres/wire/message-fields.ts'
+import {
+  MESSAGE_HEAD_BYTES,
+  messageEnd,
+} from '../../../../engines/postgres/wire/message-splitter.ts'
+import { BackendMessage } from '../../../../engines/postgres/wire/message-types.ts'
+import { MessageWriter } from '../../../../engines/postgres/wire/message-writer.ts'
+import { NO_BYTES } from '../client-batches.ts'
+import type { LaneStatement } from './lane-statement.ts'
+
+export const TICK_MS = 10
+/** Time for all reads of one write. Counted in ticks, so a pause of the node itself is no stall. */
+const STALLED_TICKS = 3
+/** This long after its last write, a lane is unused, or its server is stuck. */
+const CLOSING_TICKS = 500
+const ANSWER_BYTES_MAX = 32 << 10
+const STATEMENTS_MAX = 256
+const TIMEOUT_MS = 100
+/** A read may run twice, so it must not write. The server ends those that nobody waits for. */
+const LIMITS = `SET default_transaction_read_only = on;
+SELECT pg_catalog.set_config(name, '${TIMEOUT_MS}', false) FROM pg_catalog.pg_settings
+WHERE CASE name WHEN 'statement_timeout' THEN setting::int NOT BETWEEN 1 AND ${TIMEOUT_MS} END`
+/** All lanes share one writer, because writing is synchronous. */
+const out = new ByteWriter(4 << 10, 256 << 10)
+
+export interface LaneRead {
+  readonly statement: LaneStatement
+  readonly messages: Buffer
+  /** It ignores a read that it no longer waits for. */
+  readonly sender: {
+    handleAnswer(read: LaneRead, answer: Buffer): void
+    handleReturned(read: LaneRead): void
+  }
+}
+
+/** A batch that the server has yet to answer. */
+type Awaited =
+  { readonly kind: 'set-up' } | { readonly kind: 'preparation' | 'run'; readonly read: LaneRead }
+
+export interface LaneDeps {
+  readonly clock: Clock
+  /** Called when the lane is no longer moving: it is free, stalled or retired. */
+  readonly onStopped: () => void
+  readonly onClosed: () => void
+}
+
+export class Lane implements LinkReceiver {
+  readonly #deps: LaneDeps
+  readonly #prepared = new Set<string>()
+  #link: ServerLink | null = null
+  #awaited: Awaited[] = []
+  #answered = 0
+  #sentMs = 0
+  /** The start of the next answer. */
+  #partial = NO_BYTES
+  /** Set after anything unexpected. The lane then drops the remaining answers, and closes. */
+  #isRetired = false
+  #isMoving = false
+  /** Ticks since the last write. */
+  #ticks = 0
+  #timer: Timer | null = null
+
+  constructor(deps: LaneDeps) {
+    this.#deps = deps
+  }
+
+  get isFree(): boolean {
+    return this.#link !== null && this.isQuiet()
+  }
+
+  /** Whether the lane is making progress with reads, and so will be free in a moment. */
+  get isMoving(): boolean {
+    return this.#isMoving
+  }
+
+  /** @param settings the SQL that gives a connection the settings of the sessions */
+  open(link: ServerLink, settings: string): void {
+    this.#link = link
+    this.#awaited = [{ kind: 'set-up' }, { kind: 'set-up' }]
+    link.write(new MessageWriter().query('DISCARD ALL').query(`${settings}; ${LIMITS}`).take())
+    this.#setTimer()
+  }
+
+  /** The lane must be free. */
+  send(reads: readonly LaneRead[]): void {
+    for (const read of reads) {
+      const { statement, messages } = read
+      if (!this.#prepared.has(statement.name)) {
+        this.#prepared.add(statement.name)
+        statement.writePreparation(out)
+        this.#awaited.push({ kind: 'preparation', read })
+      }
+      statement.writeRun(out, messages)
+      this.#awaited.push({ kind: 'run', read })
+    }
+    this.#isMoving = true
+    this.#ticks = 0
+    this.#sentMs = this.#deps.clock.nowMs()
+    const link = this.#link as ServerLink
+    link.unpark()
+    link.write(out.take())
+  }
+
+  handleData(chunk: Buffer): void {
+    const bytes = this.#partial.length === 0 ? chunk : Buffer.concat([this.#partial, chunk])
+    let from = 0
+    for (let at = 0; at + MESSAGE_HEAD_BYTES <= bytes.length;) {
+      const end = messageEnd(bytes, at)
+      const awaited = this.#awaited[this.#answered]
+      if (awaited === undefined || end <= at || end - from > ANSWER_BYTES_MAX) {
+        this.#retire()
+        return this.#close('broken')
+      }
+      if (end > bytes.length) break
+      const type = bytes[at] as number
+      if (type === BackendMessage.parameterStatus) this.#handleReport(bytes, at)
+      if (type === BackendMessage.ready) {
+        this.#handleAnswer(awaited, bytes.subarray(from, end))
+        from = end
+      } else if (awaited.kind === 'run' ? !isOfRows(type) : type === BackendMessage.error)
+        this.#retire()
+      at = end
+    }
+    this.#partial = from === bytes.length ? NO_BYTES : Buffer.from(bytes.subarray(from))
+    if (this.#answered === this.#awaited.length) this.#handleAllAnswered()
+  }
+
+  /** The pool's next user of the connection relies on its reported settings. */
+  #handleReport(bytes: Buffer, at: number): void {
+    const body = at + MESSAGE_HEAD_BYTES
+    this.#link?.state.reported.set(textAt(bytes, body), textAt(bytes, bytes.indexOf(0, body) + 1))
+  }
+
+  #handleAnswer(awaited: Awaited, answer: Buffer): void {
+    if (awaited.kind === 'preparation' && !answer.equals(awaited.read.statement.description))
+      this.#retire()
+    this.#answered++
+    if (awaited.kind === 'run' && !this.#isRetired)
+      awaited.read.sender.handleAnswer(awaited.read, answer)
+  }
+
+  #handleAllAnswered(): void {
+    const nowMs = this.#deps.clock.nowMs()
+    const meanMs = (nowMs - this.#sentMs) / this.#awaited.length
+    for (const awaited of this.#awaited)
+      if (awaited.kind === 'run') awaited.read.statement.addDuration(meanMs, nowMs)
+    this.#awaited = []
+    this.#answered = 0
+    this.#isMoving = false
+    if (this.#partial.length > 0) this.#close('broken')
+    else if (this.#isRetired || this.#prepared.size > STATEMENTS_MAX) this.#close('dirty')
+    else this.#link?.park()
+    this.#deps.onStopped()
+  }
+
+  /** Bars the statement that is being answered, and returns all reads. */
+  #retire(): void {
+    const awaited = this.#awaited[this.#answered]
+    if (awaited !== undefined && awaited.kind !== 'set-up')
+      awaited.read.statement.bar(this.#deps.clock.nowMs())
+    this.#isRetired = true
+    this.#returnReads()
+  }
+
+  #returnReads(): void {
+    this.#isMoving = false
+    for (const awaited of this.#awaited.slice(this.#answered))
+      if (awaited.kind === 'run') awaited.read.sender.handleReturned(awaited.read)
+    this.#deps.onStopped()
+  }
+
+  #setTimer(): void {
+    this.#timer = this.#deps.clock.setTimer(TICK_MS, () => {
+      this.#setTimer()
+      if (++this.#ticks === STALLED_TICKS) this.#returnReads()
+      if (this.#ticks === CLOSING_TICKS) this.#close(this.isQuiet() ? 'dirty' : 'broken')
+    })
+  }
+
+  #close(state: 'dirty' | 'broken'): void {
+    const link = this.#link
+    if (link === null) return
+    this.#link = null
+    this.#isRetired = true
+    this.#timer?.cancel()
+    link.release(state)
+    this.#deps.onClosed()
+    this.#returnReads()
+  }
+
+  handleLost(): void {
+    this.#close('broken')
+  }
+
+  /** The pool gets the connection back only after a reset. */
+  letGo(): boolean {
+    this.#close('dirty')
+    return false
+  }
+
+  handleDrained(): void {
+    // A lane writes once, and then waits for all answers.
+  }
+
+  isQuiet(): boolean {
+    return this.#awaited.length === 0
+  }
+}
+
+function isOfRows(type: number): boolean {
+  return (
+    type === BackendMessage.dataRow ||
+    type === BackendMessage.bindComplete ||
+    type === BackendMessage.rowDescription ||
+    type === BackendMessage.commandComplete
+  )
+}
