@@ -241,11 +241,13 @@ export class Engine implements DuckDbEngine {
     try {
       if (isDescription) return await this.#describe(run, request)
       if (access === 'write') writer = await run.beginWrite(this.writers, seniority)
-      else if (this.#writeRefusal === null) await run.begin()
+      const schema =
+        writer?.snapshot.schema ??
+        (this.#writeRefusal === null ? await this.writers.schemaAt(() => run.begin()) : null)
       await checkColumnMarks(
         request.sql,
         (sql) => this.#prepare(run, { sql }, request),
-        this.#columnDigests,
+        schema?.columns ?? this.#columnDigests,
       )
       if (writer !== null) {
         const { query, snapshot } = writer

@@ -21,7 +21,8 @@ export function queryOn({ raw }: EngineConnection): Query {
 export class Schema {
   /** Footprints of statements, by their outlines. */
   readonly plans = new LruMap<Footprint>(PLANS_MAX)
-  /** The digests of the tables' records, by their names in SQL. */
+  /** The digests of the tables' columns and records, by their names in SQL. */
+  readonly columns = new LruMap<string>(PLANS_MAX)
   readonly records = new LruMap<string>(PLANS_MAX)
   #catalog: Catalog | null = null
 
@@ -55,6 +56,8 @@ export class Snapshots {
   /** Resolves when the readers that were dropped have ended their transactions. */
   #releasing = Promise.resolve()
   #current = new Snapshot(new Schema())
+  /** The schema that a new transaction sees; null while a commit may change it. */
+  settledSchema: Schema | null = this.#current.schema
 
   constructor(database: duckdb.Database) {
     this.#database = database
@@ -92,8 +95,10 @@ export class Snapshots {
     left.isLatest = false
     this.#older.add(left)
     this.#current = new Snapshot(footprint.changesSchema ? new Schema() : left.schema)
+    if (footprint.changesSchema) this.settledSchema = null
     // After a failure DuckDB has either undone the commit, or given the database up.
     await commit()
+    this.settledSchema = this.#current.schema
     for (const { since } of this.#older) since.add(footprint)
   }
 

@@ -13,7 +13,7 @@ import type { EngineConnection } from '../connections/engine-connection.ts'
 import { engineThreads } from '../connections/engine-threads.ts'
 import { readFailure } from '../sql-error.ts'
 import { Changes, findConflict } from './find-conflict.ts'
-import { Snapshots } from './snapshots.ts'
+import { type Schema, Snapshots } from './snapshots.ts'
 import { conflictError, Writer, WriterBusyError, type WriterDeps } from './writer.ts'
 
 export class Writers implements WriterDeps {
@@ -40,6 +40,13 @@ export class Writers implements WriterDeps {
   /** Counts the commits that have begun. */
   get commits(): number {
     return this.#commits
+  }
+
+  /** Returns the schema that a reader's transaction sees; null if it changed during `begin`. */
+  async schemaAt(begin: () => Promise<void>): Promise<Schema | null> {
+    const schema = this.#snapshots.settledSchema
+    await begin()
+    return schema === this.#snapshots.settledSchema ? schema : null
   }
 
   nextSeniority(): number {
