@@ -158,6 +158,7 @@ export class ReadBalance {
       statementsAt: (one: string) => this.at(one).count,
       distanceMsTo: this.#deps.distanceMsTo,
       isSharing: !local.overloaded && this.isSharing(request.database),
+      hasQueue: this.#hasQueue(request.database),
     }
     const better = lessBusy(from, figures, input)
     if (better === null || hasPrices(local, peers())) return null

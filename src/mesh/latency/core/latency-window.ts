@@ -38,6 +38,11 @@ const latencyWindowSize = 100
  * the very first is taken while both ends are busy connecting.
  */
 const smoothing = 1 / 8
+/**
+ * A sample counts as at most this much longer than the one before. Otherwise one pause of an
+ * overloaded node would make its peers seem far, just when it needs them.
+ */
+const riseMsMax = 400
 /** The round trip, and the spread, at which a peer loses half of its quality. */
 const qualityScaleMs = 200
 
@@ -74,11 +79,12 @@ export class LatencyWindow {
     this.#record(nowMs, rttMs, source)
     this.#failures[source] = 0
     this.#answers++
+    const countedMs = Math.min(rttMs, this.#currentMs + riseMsMax)
     this.#currentMs = rttMs
     this.#smoothedMs =
       this.#answers === 1
         ? rttMs
-        : this.#smoothedMs + Math.max(smoothing, 1 / this.#answers) * (rttMs - this.#smoothedMs)
+        : this.#smoothedMs + Math.max(smoothing, 1 / this.#answers) * (countedMs - this.#smoothedMs)
   }
 
   handleLost(nowMs: number, source: LatencySource): void {

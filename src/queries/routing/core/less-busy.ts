@@ -11,8 +11,9 @@
  * All statements pass through the entry node, so a queue at its own copy delays those at the peers,
  * too. While it shares its load, that copy therefore counts as three times as busy.
  *
- * An overloaded copy takes such reads only from one that is overloaded, crowded or more loaded.
- * Otherwise the last copy below its threshold would get the whole load.
+ * An overloaded copy takes such reads only from one that is overloaded, crowded or more loaded,
+ * or from a local queue that is at least as long as its own. Otherwise the last copy below its
+ * threshold would get the whole load.
  */
 import { eligibilityOf, tiers } from './candidates.ts'
 import { findObstacle } from './local-obstacle.ts'
@@ -49,6 +50,8 @@ export interface SessionFigures {
   readonly distanceMsTo: (peerId: string) => number | null
   /** Whether the local copy has relieved an overload by sharing its reads, and still needs to. */
   readonly isSharing: boolean
+  /** Whether the next read would wait for a core at the local copy. */
+  readonly hasQueue: boolean
 }
 
 /** Returns the copy that should take the read instead; null if there is none. */
@@ -76,8 +79,11 @@ export function lessBusy(
   if (statements <= (isShared ? 0 : 1)) return null
   const isCrowded = figures.statementsAt(from.peerId) >= CROWDED
   const isPressed = source.overloaded || isCrowded
-  const takesRead = ({ cpuPercent, memoryPercent }: LocalView | PeerView): boolean =>
-    isPressed || Math.max(cpuPercent ?? 100, memoryPercent ?? 100) < (source.cpuPercent ?? 0)
+  const queued = isLocal && figures.hasQueue ? figures.statementsAt(from.peerId) : -1
+  const takesRead = ({ peerId, cpuPercent, memoryPercent }: LocalView | PeerView): boolean =>
+    isPressed ||
+    figures.statementsAt(peerId) <= queued ||
+    Math.max(cpuPercent ?? 100, memoryPercent ?? 100) < (source.cpuPercent ?? 0)
   const { fresh, stale, overloaded } = tiers(peers(), eligibilityOf(request, local, options))
   // A longer way must not use up the time that the move saves.
   const withinMs =

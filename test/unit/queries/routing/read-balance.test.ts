@@ -114,6 +114,16 @@ describe('the reads of sessions', () => {
     ['the choice of another strategy', { counts: [9, 0], strategy: 'locality' }, 'a,b'],
     ['a local copy with a core for each', { counts: [1, 0, 3], cores: 4, local: warm }, 'local'],
     ['a peer once they wait for a core', { counts: [1, 0, 4], cores: 4, local: warm }, 'b'],
+    [
+      'an overloaded peer in place of a local queue',
+      { counts: [3, 0, 2], cores: 2, a: hot, b: hot, local: warm },
+      'b',
+    ],
+    [
+      'no overloaded peer with a longer queue',
+      { counts: [3, 3, 2], cores: 2, a: hot, b: hot, local: warm },
+      'local',
+    ],
     ['a calm local copy where a few wait', { counts: [1, 0, 5], cores: 4, local: calm }, 'local'],
     ['a peer in a burst that no reading shows', { counts: [1, 0, 12], cores: 4, local: calm }, 'b'],
     ['a local copy that is not overloaded', { counts: [0, 0, 30], local: calm }, 'local'],

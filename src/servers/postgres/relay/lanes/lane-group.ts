@@ -34,7 +34,7 @@ export interface LaneGroupDeps {
   readonly idleMs?: () => number
 }
 
-/** Returns the group for a session. New stored code gets a new lane, on which no old one has run. */
+/** Returns a session's group. Each version of the stored code gets a fresh lane. */
 export function laneGroupOf(deps: LaneGroupDeps, codeVersion: string): LaneGroup {
   const { pool, login } = deps.twins
   let ofPool = groups.get(pool)

@@ -88,7 +88,7 @@ describe('latency window', () => {
     for (let i = 0; i < 8; i++) window.handleRtt(0, 8, 'ping')
     expect(window.summary()?.smoothedMs).toBe(8)
     window.handleRtt(0, 808, 'ping')
-    expect(window.summary()?.smoothedMs).toBe(108)
+    expect(window.summary()?.smoothedMs).toBe(58)
     for (let i = 0; i < 8; i++) window.handleRtt(0, 808, 'ping')
     expect(window.summary()?.smoothedMs).toBeGreaterThan(500)
   })
@@ -119,4 +119,12 @@ describe('quality', () => {
   ])('$meanMs ms, p99 $p99Ms ms, loss $lossRatio: $quality', ({ quality, ...figures }) => {
     expect(latencyQuality(figures)).toBeCloseTo(quality, 10)
   })
+})
+
+it('calls a path slow after two very late answers, and not after one', () => {
+  const window = new LatencyWindow()
+  for (const rttMs of [...Array<number>(8).fill(1), 2_000]) window.handleRtt(0, rttMs, 'datagram')
+  expect(window.summary()?.smoothedMs).toBeLessThan(100)
+  window.handleRtt(0, 2_000, 'datagram')
+  expect(window.summary()?.smoothedMs).toBeGreaterThan(100)
 })
