@@ -22,7 +22,8 @@ CREATE TABLE notes AS TABLE items;
 CREATE TABLE visits (id int);
 CREATE VIEW shown AS TABLE items;
 CREATE VIEW ports AS SELECT inet_client_port() AS port;
-CREATE FUNCTION visit(int) RETURNS text LANGUAGE sql AS 'INSERT INTO visits VALUES ($1) RETURNING id';
+CREATE FUNCTION visit(int) RETURNS text LANGUAGE plpgsql
+  AS $$BEGIN INSERT INTO visits VALUES ($1); RAISE NOTICE 'visit'; RETURN $1; END$$;
 CREATE FUNCTION move() RETURNS text STABLE LANGUAGE sql
   AS $$SELECT set_config('search_path', 'other', false)$$`
 const ITEM = 'SELECT name FROM items WHERE id = $1'
@@ -173,7 +174,8 @@ describe.skipIf(postgresBin === null)('lanes', () => {
 
   it('are not used within a snapshot', async () => {
     const clients = await enterLanes(await open())
-    await clients[1]?.query('BEGIN ISOLATION LEVEL REPEATABLE READ; TABLE items')
+    await clients[1]?.query('BEGIN ISOLATION LEVEL REPEATABLE READ')
+    await answers(clients)
     await admin.query("UPDATE items SET name = 'new'")
     expect(await repeat(clients)).toEqual(['new', 'item 1', 'new'])
   })
@@ -212,10 +214,8 @@ describe.skipIf(postgresBin === null)('lanes', () => {
 
   it('write nothing when a view has begun to write', async () => {
     const clients = await enterLanes(await open(ITEM.replace('items', 'shown')))
-    await admin.query(
-      'CREATE OR REPLACE VIEW shown AS SELECT 0 AS id, repeat(visit(1), 99999) AS name',
-    )
-    await answers(clients, [0, 0, 0])
+    await admin.query('CREATE OR REPLACE VIEW shown AS SELECT 0 AS id, visit(1) AS name')
+    expect(await answers(clients, [0, 0, 0])).toEqual(['1', '1', '1'])
     expect(await server.sql('SELECT count(*) FROM visits')).toBe('3')
   })
 
