@@ -69,8 +69,8 @@ async function run(tool, args, port, options = {}) {
   return stdout
 }
 
-async function pgbench(port, args) {
-  const output = await run('pgbench', ['-n', '-S', '-M', 'prepared', ...args], port)
+async function pgbench(port, args, mode = 'prepared') {
+  const output = await run('pgbench', ['-n', '-S', '-M', mode, ...args], port)
   const figure = (pattern) => Number(pattern.exec(output)?.[1])
   return {
     latencyMs: figure(/latency average = ([\d.]+) ms/),
@@ -234,6 +234,11 @@ try {
       sample[name].perSecond = perSecond
       sample[name].cpuUs = ((cpu() - before) / transactions) * 1e6
     }
+    // Statements without a name take no lane.
+    for (const name of order)
+      sample[name].unnamed = (
+        await pgbench(ports[name], ['-c', String(TOGETHER), ...time], 'extended')
+      ).perSecond
     for (const name of order)
       sample[name].connectMs = (await pgbench(ports[name], ['-C', '-t', '200'])).connectMs
     for (const name of order.filter((name) => name === 'postgres' || name === 'mesh'))
@@ -278,17 +283,26 @@ try {
 }
 
 const table = new Table({
-  head: ['through', '1 client', `${TOGETHER} clients`, 'CPU each', 'connect', 'CSV rows'],
-  colAligns: ['left', 'right', 'right', 'right', 'right', 'right'],
+  head: [
+    'through',
+    '1 client',
+    `${TOGETHER} clients`,
+    'CPU each',
+    'unnamed',
+    'connect',
+    'CSV rows',
+  ],
+  colAligns: ['left', 'right', 'right', 'right', 'right', 'right', 'right'],
   style: { head: [], border: [] },
 })
 for (const name of ['postgres', 'pgbouncer', 'mesh', 'second']) {
-  const { latencyMs, perSecond, cpuUs, connectMs, copied } = figures[name]
+  const { latencyMs, perSecond, cpuUs, unnamed, connectMs, copied } = figures[name]
   table.push([
     name,
     `${latencyMs.toFixed(3)} ms`,
     `${Math.round(perSecond).toLocaleString('en')}/s`,
     cpuUs === 0 ? '' : `${Math.round(cpuUs)} µs`,
+    `${Math.round(unnamed).toLocaleString('en')}/s`,
     `${connectMs.toFixed(2)} ms`,
     copied === undefined ? '' : `${Math.round(copied / 1000).toLocaleString('en')},000/s`,
   ])
