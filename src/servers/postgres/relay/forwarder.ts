@@ -137,8 +137,7 @@ export class Forwarder {
     if (link.current === null || !machine.isQuiet) return
     if (!this.sent.isEmpty) this.#handleAnswered()
     if (machine.isTerminated) return output.end()
-    lanes.handleQuiet(link.current)
-    const next = machine.next()
+    const next = lanes.handleQuiet(link.current) ?? machine.next()
     if (next !== null) link.current.write(next)
     if (!machine.isReady) return
     this.wake()

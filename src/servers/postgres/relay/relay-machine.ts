@@ -227,7 +227,7 @@ export class RelayMachine {
     const { listening } = this.#deps
     if (listening?.isMoving === true) return this.#moveListening(listening)
     const question = tracker.ask(link)
-    if (question !== null) return this.#ask(question)
+    if (question !== null) return this.ask(question)
     if (tracker.mustRestore) return this.#setUp(link)
     const mustMove = this.#isLeaving && this.pin === null
     this.#isLeaving = false
@@ -249,10 +249,11 @@ export class RelayMachine {
   #findLostState(): Buffer | null {
     const found = this.#tracker.findLostState()
     if (found === true) this.#setUpError = STATE_LOST
-    return typeof found === 'boolean' ? null : this.#ask(found)
+    return typeof found === 'boolean' ? null : this.ask(found)
   }
 
-  #ask({ sql, finish }: Question): Buffer {
+  /** Returns the query for a question of the relay's own. The server must be quiet. */
+  ask({ sql, finish }: Question): Buffer {
     return this.#query(sql, ({ value, error }) => finish(error === null ? value : null))
   }
 

@@ -10,6 +10,7 @@ import { background, guarded } from '../../../../base/background.ts'
 import { RecentMap } from '../../../../base/core/recent-map.ts'
 import type { Clock } from '../../../../base/time/clock.ts'
 import type { LinkTwins } from '../../../../engines/postgres/links/server-link.ts'
+import type { LaneSetUp } from './lane-set-up.ts'
 import { Lane, type LaneRead } from './lane.ts'
 
 const READS_MIN = 2
@@ -25,10 +26,8 @@ const AFTER_REFUSAL_MS = 10_000
 
 const groups = new WeakMap<object, Map<string, LaneGroup>>()
 
-export interface LaneGroupDeps {
+export interface LaneGroupDeps extends LaneSetUp {
   readonly twins: LinkTwins
-  /** The SQL that gives a connection the settings of the sessions. */
-  readonly settings: string
   readonly clock: Clock
   /** Returns the time for which the event loop has idled so far. */
   readonly idleMs?: () => number
@@ -39,7 +38,7 @@ export function laneGroupOf(deps: LaneGroupDeps, codeVersion: string): LaneGroup
   const { pool, login } = deps.twins
   let ofPool = groups.get(pool)
   if (ofPool === undefined) groups.set(pool, (ofPool = new RecentMap(GROUPS_MAX)))
-  const key = JSON.stringify([login, deps.settings, codeVersion])
+  const key = JSON.stringify([login, deps.identity, deps.settings, codeVersion])
   const group = ofPool.get(key) ?? new LaneGroup(deps)
   ofPool.set(key, group)
   return group
@@ -97,16 +96,20 @@ export class LaneGroup {
   }
 
   async #open(): Promise<void> {
-    const { twins, settings, clock } = this.#deps
+    const { twins, clock } = this.#deps
     const forget = (pauseMs: number): void => {
       this.#lane = null
       this.#nextOpenMs = clock.nowMs() + pauseMs
     }
-    const lane = new Lane({ clock, onStopped: this.#wake, onClosed: () => forget(AFTER_CLOSE_MS) })
+    const lane = new Lane({
+      ...this.#deps,
+      onStopped: this.#wake,
+      onClosed: () => forget(AFTER_CLOSE_MS),
+    })
     this.#lane = lane
     const link = await twins.borrow(lane)
     if (link === null) forget(AFTER_REFUSAL_MS)
-    else lane.open(link, settings)
+    else lane.open(link)
   }
 }
 

@@ -16,7 +16,7 @@ const REQUEST_BYTES_MAX = 4 << 10
 export const BOUND_NAME_AT = MESSAGE_HEAD_BYTES + 1
 const RUN = new MessageWriter().execute().sync().take()
 const DESCRIBE_AND_RUN = new MessageWriter().describePortal('').execute().sync().take()
-const PARSED = new ServerMessages().signal('1').take()
+const CLOSED_AND_PARSED = new ServerMessages().signal('3').signal('1').take()
 const READY = new ServerMessages().readyForQuery('I').take()
 /** A statement that takes longer on average would delay the reads behind it. */
 const QUICK_MS = 1
@@ -33,7 +33,11 @@ export function isSingleRun(messages: Buffer): boolean {
   return messages.length === end + rest.length
 }
 
+let statementsMade = 0
+
+/** Make it after the client's own connection has prepared the statement. */
 export class LaneStatement {
+  readonly serial = ++statementsMade
   /** Equal for the statements of all clients that have the same text, parameters and columns. */
   readonly name: string
   /** The answer that a lane must get to `writePreparation`: what the client was told. */
@@ -46,7 +50,12 @@ export class LaneStatement {
 
   constructor({ message, parameters, columns }: PreparedStatement) {
     const nameEnd = message.indexOf(0, MESSAGE_HEAD_BYTES)
-    this.description = Buffer.concat([PARSED, parameters ?? NO_BYTES, columns ?? NO_BYTES, READY])
+    this.description = Buffer.concat([
+      CLOSED_AND_PARSED,
+      parameters ?? NO_BYTES,
+      columns ?? NO_BYTES,
+      READY,
+    ])
     const digest = hash('sha256', Buffer.concat([message.subarray(nameEnd), this.description]))
     this.name = `reedbase_lane_${digest.slice(0, 32)}`
     this.#parse = message
@@ -54,9 +63,15 @@ export class LaneStatement {
     this.#clientNameBytes = nameEnd - MESSAGE_HEAD_BYTES
   }
 
-  writePreparation(out: ByteWriter): void {
+  /**
+   * Returns the highest `serial` that the preparation serves. A later statement needs its own,
+   * because a name or an enum's label may mean something else by then.
+   */
+  writePreparation(out: ByteWriter): number {
+    out.append(new MessageWriter().closeStatement(this.name).take())
     this.#writeRenamed(out, this.#parse, MESSAGE_HEAD_BYTES)
     out.append(new MessageWriter().describeStatement(this.name).sync().take())
+    return statementsMade
   }
 
   /** @param messages a single run of the client's statement */

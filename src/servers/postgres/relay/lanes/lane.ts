@@ -8,14 +8,14 @@
 import { ByteWriter } from '../../../../base/byte-writer.ts'
 import type { Clock, Timer } from '../../../../base/time/clock.ts'
 import type { LinkReceiver, ServerLink } from '../../../../engines/postgres/links/server-link.ts'
-import { textAt } from '../../../../engines/postgres/wire/message-fields.ts'
+import { textAt, valueAt } from '../../../../engines/postgres/wire/message-fields.ts'
 import {
   MESSAGE_HEAD_BYTES,
   messageEnd,
 } from '../../../../engines/postgres/wire/message-splitter.ts'
 import { BackendMessage } from '../../../../engines/postgres/wire/message-types.ts'
-import { MessageWriter } from '../../../../engines/postgres/wire/message-writer.ts'
 import { NO_BYTES } from '../client-batches.ts'
+import { type LaneSetUp, setUpMessages } from './lane-set-up.ts'
 import type { LaneStatement } from './lane-statement.ts'
 
 export const TICK_MS = 10
@@ -25,11 +25,6 @@ const STALLED_TICKS = 3
 const CLOSING_TICKS = 500
 const ANSWER_BYTES_MAX = 32 << 10
 const STATEMENTS_MAX = 256
-const TIMEOUT_MS = 100
-/** A read may run twice, so it must not write. The server ends those that nobody waits for. */
-const LIMITS = `SET default_transaction_read_only = on;
-SELECT pg_catalog.set_config(name, '${TIMEOUT_MS}', false) FROM pg_catalog.pg_settings
-WHERE CASE name WHEN 'statement_timeout' THEN setting::int NOT BETWEEN 1 AND ${TIMEOUT_MS} END`
 /** All lanes share one writer, because writing is synchronous. */
 const out = new ByteWriter(4 << 10, 256 << 10)
 
@@ -47,7 +42,7 @@ export interface LaneRead {
 type Awaited =
   { readonly kind: 'set-up' } | { readonly kind: 'preparation' | 'run'; readonly read: LaneRead }
 
-export interface LaneDeps {
+export interface LaneDeps extends LaneSetUp {
   readonly clock: Clock
   /** Called when the lane is no longer moving: it is free, stalled or retired. */
   readonly onStopped: () => void
@@ -56,7 +51,9 @@ export interface LaneDeps {
 
 export class Lane implements LinkReceiver {
   readonly #deps: LaneDeps
-  readonly #prepared = new Set<string>()
+  /** For each prepared name, the highest `serial` of a statement that it serves. */
+  readonly #prepared = new Map<string, number>()
+  #identity: string | null = null
   #link: ServerLink | null = null
   #awaited: Awaited[] = []
   #answered = 0
@@ -83,11 +80,10 @@ export class Lane implements LinkReceiver {
     return this.#isMoving
   }
 
-  /** @param settings the SQL that gives a connection the settings of the sessions */
-  open(link: ServerLink, settings: string): void {
+  open(link: ServerLink): void {
     this.#link = link
     this.#awaited = [{ kind: 'set-up' }, { kind: 'set-up' }]
-    link.write(new MessageWriter().query('DISCARD ALL').query(`${settings}; ${LIMITS}`).take())
+    link.write(setUpMessages(this.#deps))
     this.#setTimer()
   }
 
@@ -95,9 +91,8 @@ export class Lane implements LinkReceiver {
   send(reads: readonly LaneRead[]): void {
     for (const read of reads) {
       const { statement, messages } = read
-      if (!this.#prepared.has(statement.name)) {
-        this.#prepared.add(statement.name)
-        statement.writePreparation(out)
+      if ((this.#prepared.get(statement.name) ?? 0) < statement.serial) {
+        this.#prepared.set(statement.name, statement.writePreparation(out))
         this.#awaited.push({ kind: 'preparation', read })
       }
       statement.writeRun(out, messages)
@@ -124,6 +119,8 @@ export class Lane implements LinkReceiver {
       if (end > bytes.length) break
       const type = bytes[at] as number
       if (type === BackendMessage.parameterStatus) this.#handleReport(bytes, at)
+      if (awaited.kind === 'set-up' && type === BackendMessage.dataRow)
+        this.#identity = valueAt(bytes, at)
       if (type === BackendMessage.ready) {
         this.#handleAnswer(awaited, bytes.subarray(from, end))
         from = end
@@ -157,6 +154,7 @@ export class Lane implements LinkReceiver {
     this.#awaited = []
     this.#answered = 0
     this.#isMoving = false
+    this.#isRetired ||= this.#identity !== this.#deps.identity
     if (this.#partial.length > 0) this.#close('broken')
     else if (this.#isRetired || this.#prepared.size > STATEMENTS_MAX) this.#close('dirty')
     else this.#link?.park()

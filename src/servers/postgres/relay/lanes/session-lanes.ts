@@ -14,6 +14,7 @@ import type { RelayMachine } from '../relay-machine.ts'
 import type { Statement } from '../state/client-statements.ts'
 import { TRUSTED_MS } from '../state/session-tracker.ts'
 import { type LaneGroup, laneGroupOf } from './lane-group.ts'
+import { IDENTITY_QUERY } from './lane-set-up.ts'
 import { BOUND_NAME_AT, isSingleRun, LaneStatement } from './lane-statement.ts'
 import { type LaneRead, TICK_MS } from './lane.ts'
 
@@ -24,9 +25,16 @@ const QUICK_READS_MIN = 20
 interface Pass {
   readonly statement: LaneStatement
   readonly group: LaneGroup
-  readonly link: ServerLink
   readonly codeVersion: string
   readonly untilMs: number
+}
+
+/** Passes hold only for the connection on which they were earned. */
+interface OwnConnection {
+  readonly link: ServerLink
+  /** Null until the server has answered, and if the session may have no lane. */
+  identity: string | null
+  readonly passes: WeakMap<Statement, Pass>
 }
 
 export interface SessionLanesDeps {
@@ -40,7 +48,7 @@ export interface SessionLanesDeps {
 
 export class SessionLanes {
   readonly #deps: SessionLanesDeps
-  #passes: WeakMap<Statement, Pass> | null = null
+  #own: OwnConnection | null = null
   /** Whether the session is known to be plain. Each message to its own connection ends that. */
   #isPlain = false
   /** The read that a lane has, or is about to get. */
@@ -63,9 +71,10 @@ export class SessionLanes {
     const { machine, clock, write } = this.#deps
     this.#name = likelyTextAt(messages, BOUND_NAME_AT, this.#name)
     const prepared = machine.statementOf(this.#name)
-    const pass = prepared && this.#passes?.get(prepared)
+    if (this.#own?.link !== link) this.#own = null
+    const pass = prepared && this.#own?.passes.get(prepared)
     this.#sentMs = clock.nowMs()
-    if (pass?.link === link && this.#isValid(pass)) {
+    if (pass !== undefined && this.#isValid(pass)) {
       const read = { statement: pass.statement, messages, sender: this }
       if (pass.group.offer(read)) this.#away = read
       else write(messages)
@@ -120,39 +129,57 @@ export class SessionLanes {
     this.#deps.write(read.messages)
   }
 
-  /** All that the client has sent is answered. */
-  handleQuiet(link: ServerLink): void {
+  /** All that the client has sent is answered. Returns a question for the server, or null. */
+  handleQuiet(link: ServerLink): Buffer | null {
     const prepared = this.#candidate
-    if (prepared === null) return
     this.#candidate = null
-    const { machine, clock } = this.#deps
-    const nowMs = clock.nowMs()
-    if (machine.completed !== 1 || nowMs - this.#sentMs > TICK_MS) return
-    if (nowMs - this.#countedSinceMs > PASS_MS)
-      [this.#countedSinceMs, this.#quickReads] = [nowMs, 0]
-    if (++this.#quickReads >= QUICK_READS_MIN || this.#passes !== null)
-      this.#grantPass(prepared, link, nowMs)
+    if (prepared === null || !this.#countQuickRead(prepared)) return null
+    const { machine, code } = this.#deps
+    // A session asks its server at most once in `PASS_MS`.
+    const mayAsk = this.#quickReads === QUICK_READS_MIN
+    const codeVersion = machine.isStateKnown ? code.versionWithin(TRUSTED_MS) : null
+    if (codeVersion === null && mayAsk) machine.askForState()
+    if (this.#own === null) return mayAsk ? this.#askIdentity(link) : null
+    if (codeVersion !== null) this.#grantPass(prepared, this.#own, codeVersion)
+    return null
   }
 
-  #grantPass(prepared: Statement, link: ServerLink, nowMs: number): void {
+  /** Returns false if the statement that has just ended does not suit a lane. */
+  #countQuickRead({ marks }: Statement): boolean {
     const { machine, code, clock } = this.#deps
-    const { twins, state } = link
-    const { settings } = state
-    if (!prepared.marks.isQuery || twins === undefined || settings === null) return
-    if (code.map?.runsAnywhere(prepared.marks.names) === false) return
-    const codeVersion = code.versionWithin(TRUSTED_MS)
-    if (codeVersion === null || !machine.isStateKnown) {
-      if (this.#quickReads === QUICK_READS_MIN) machine.askForState()
-      return
-    }
+    const nowMs = clock.nowMs()
+    if (machine.completed !== 1 || nowMs - this.#sentMs > TICK_MS) return false
+    if (!marks.isQuery || code.map?.runsAnywhere(marks.names) === false) return false
+    if (nowMs - this.#countedSinceMs > PASS_MS)
+      [this.#countedSinceMs, this.#quickReads] = [nowMs, 0]
+    this.#quickReads++
+    return true
+  }
+
+  #askIdentity(link: ServerLink): Buffer {
+    const own: OwnConnection = { link, identity: null, passes: new WeakMap() }
+    this.#own = own
+    return this.#deps.machine.ask({
+      sql: IDENTITY_QUERY,
+      finish: (value) => (own.identity = value),
+    })
+  }
+
+  #grantPass(
+    prepared: Statement,
+    { link, identity, passes }: OwnConnection,
+    codeVersion: string,
+  ): void {
+    const { machine, clock } = this.#deps
+    const { twins } = link
+    const { settings } = link.state
+    if (twins === undefined || settings === null || identity === null) return
     this.#isPlain = machine.pin === null && machine.channels.length === 0
-    this.#passes ??= new WeakMap()
-    this.#passes.set(prepared, {
-      statement: this.#passes.get(prepared)?.statement ?? new LaneStatement(prepared),
-      group: laneGroupOf({ twins, settings, clock }, codeVersion),
-      link,
+    passes.set(prepared, {
+      statement: passes.get(prepared)?.statement ?? new LaneStatement(prepared),
+      group: laneGroupOf({ twins, identity, settings, clock }, codeVersion),
       codeVersion,
-      untilMs: nowMs + PASS_MS,
+      untilMs: clock.nowMs() + PASS_MS,
     })
   }
 

@@ -55,7 +55,7 @@ describe.skipIf(postgresBin === null)('lanes', () => {
     logStart = log().length
   })
   afterEach(async () => {
-    await admin.query('ROLLBACK; ALTER ROLE mesh RESET ALL')
+    await admin.query('ROLLBACK; ALTER ROLE mesh RESET ALL; ALTER ROLE mesh CONNECTION LIMIT -1')
     admin.close()
     await relay.close()
   })
@@ -170,6 +170,30 @@ describe.skipIf(postgresBin === null)('lanes', () => {
     const clients = await enterLanes(await open())
     await clients[1]?.query(sql)
     expect(await repeat(clients)).toEqual(['item 0', 'other 1', 'item 2'])
+  })
+
+  it('prepare a statement again for a client that has prepared it later', async () => {
+    const sql = 'SELECT upper(name) FROM notes WHERE id = 0'
+    await enterLanes(await open(sql, '-c search_path=other,public'))
+    await admin.query('CREATE TABLE other.notes AS TABLE other.items')
+    const later = await enterLanes(await open(sql, '-c search_path=other,public'))
+    expect(await answers(later)).toEqual(Array(3).fill('OTHER 0'))
+  })
+
+  it('tell a new role from the one that had its name', async () => {
+    const openAsApp = () => open('SELECT current_user', '-c role=app')
+    await admin.query('CREATE ROLE app')
+    const earlier = await enterLanes(await openAsApp())
+    await admin.query('ALTER ROLE app RENAME TO former; CREATE ROLE app')
+    expect(await answers(await enterLanes(await openAsApp()))).toEqual(Array(3).fill('app'))
+    // The lanes close, and the next one of the earlier sessions gets the new role.
+    clock.advance(10_000)
+    expect(await repeat(earlier)).toEqual(Array(3).fill('former'))
+  })
+
+  it('take no connection of a role that has a limit', async () => {
+    await admin.query('ALTER ROLE mesh CONNECTION LIMIT 50')
+    expect([await repeat(await open()), onLanes()]).toEqual([ITEMS, []])
   })
 
   it('are not used within a snapshot', async () => {

@@ -16,6 +16,7 @@ import { client } from '../../../../../support/postgres-messages.ts'
 
 const BIND = client.bind({ statement: 's' })
 const RUN = Buffer.concat([BIND, client.execute(), client.sync()])
+const IDENTITY_ROW = Buffer.from('D\0\0\0\x0b\0\x01\0\0\0\x01i')
 const ANSWER = new ServerMessages()
   .signal('2')
   .commandComplete('SELECT 0')
@@ -36,7 +37,13 @@ async function busyGroup() {
   }
   const borrow = vi.fn((_: LinkReceiver) => Promise.resolve(link as unknown as ServerLink))
   const twins = { pool: {}, login: '', borrow }
-  const group = new LaneGroup({ twins, settings: '', clock, idleMs: () => loop.idleMs })
+  const group = new LaneGroup({
+    twins,
+    settings: '',
+    identity: 'i',
+    clock,
+    idleMs: () => loop.idleMs,
+  })
   const message = client.parse('SELECT', 's')
   const statement = new LaneStatement({ message, parameters: null, columns: null })
   const offer = async (...names: string[]) => {
@@ -55,7 +62,7 @@ async function busyGroup() {
     await nextTurn()
   }
   await offer('x', 'y')
-  await answer(ANSWER, ANSWER)
+  await answer(ANSWER, IDENTITY_ROW, ANSWER)
   await offer('a', 'b')
   await answer(statement.description)
   expect(events.splice(0)).toEqual(['x returned', 'y returned'])
