@@ -8,7 +8,7 @@ import { type Consistency, DEFAULT_CONSISTENCY } from '../base/core/consistency.
 import { type Clock, pause } from '../base/time/clock.ts'
 import { MeshError } from '../base/errors.ts'
 import type { Log } from '../base/log.ts'
-import type { AskedPosition, DatabaseRole, EngineRequest, QueryEngine } from '../engines/engine.ts'
+import type { AskedPosition, DatabaseRole, WaitingRead, QueryEngine } from '../engines/engine.ts'
 import type { PeerStatus } from '../mesh/latency/core/peer-status.ts'
 import type { PeerLoads } from '../mesh/load/core/peer-loads.ts'
 import type { CopyReport } from '../mesh/load/core/types.ts'
@@ -184,7 +184,7 @@ export class Database {
   async untilLocalHas(
     position: string,
     signal: AbortSignal,
-    read?: Pick<EngineRequest, 'sql' | 'parameters'>,
+    read?: WaitingRead,
   ): Promise<string | undefined> {
     if (this.#local === null) return undefined
     return await awaitWrite(this.#local.engine, position, this.#deps.self.peerId, signal, read)
@@ -382,6 +382,11 @@ export class Database {
   async needsCoordinator(sql: string): Promise<boolean> {
     const engine = this.isMemberAt(this.#deps.self.peerId) ? this.#local?.engine : undefined
     return (await engine?.needsCoordinator?.(sql)) ?? engine?.isReady() ?? false
+  }
+
+  /** Whether a peer's last load report says so. */
+  isOverloadedAt(peerId: string): boolean {
+    return this.#deps.loads.get(peerId)?.overloaded === true
   }
 
   /** Whether a write would find a primary now, here or at a peer. */

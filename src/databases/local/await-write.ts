@@ -1,5 +1,5 @@
 import { MeshError } from '../../base/errors.ts'
-import type { EngineRequest, QueryEngine } from '../../engines/engine.ts'
+import type { QueryEngine, WaitingRead } from '../../engines/engine.ts'
 import { unlessAborted } from '../../base/unless-aborted.ts'
 
 /**
@@ -12,7 +12,7 @@ export async function awaitWrite(
   after: string,
   peerId: string,
   signal: AbortSignal,
-  read?: Pick<EngineRequest, 'sql' | 'parameters'>,
+  read?: WaitingRead,
 ): Promise<string | undefined> {
   try {
     if (engine.awaitPosition !== undefined) {

@@ -14,9 +14,19 @@ import { switchPointsSince, isBeyond, type WriterRecord } from './takeover/core/
 
 /** After this time, running the read at the primary is faster than waiting for the state. */
 const STATE_WAIT_MS = 250
+/**
+ * The further wait while the primary is overloaded. Each read that goes there delays the next
+ * state, which sends more reads there, until the followers stand idle.
+ */
+const OVERLOAD_WAIT_MS = 1_500
+/** A follower that lags more is not about to catch up. */
+const OVERLOAD_LAG_MS_MAX = 5_000
 
-/** Whether the answer of a read is known not to depend on the rows of these tables. */
-export type IgnoresTables = (tables: readonly string[]) => Promise<boolean>
+export interface PositionRead {
+  readonly timeoutMs: number
+  /** Whether the answer is known not to depend on the rows of these tables. */
+  readonly ignores: (tables: readonly string[]) => Promise<boolean>
+}
 
 export class CopyPositions implements FailoverServer {
   readonly #database: string
@@ -81,7 +91,7 @@ export class CopyPositions implements FailoverServer {
   }
 
   /** @throws MeshError ERR_TOO_STALE, ERR_WRITE_LOST */
-  async untilReached(text: string, signal: AbortSignal, ignores?: IgnoresTables): Promise<string> {
+  async untilReached(text: string, signal: AbortSignal, read?: PositionRead): Promise<string> {
     const role = this.#role()
     const wanted = readPosition(text)
     if (role.kind === 'source' && this.refusal === null) {
@@ -93,7 +103,7 @@ export class CopyPositions implements FailoverServer {
       // A position of a later epoch shows a takeover that this node has not heard of yet.
       if (wanted.timeline <= source.history.epoch) return text
     }
-    if (role.kind === 'follower' && (await reaches(role.follower, wanted, signal, ignores)))
+    if (role.kind === 'follower' && (await reaches(role.follower, wanted, signal, read)))
       return text
     throw new MeshError('ERR_TOO_STALE', `this copy of ${this.#database} lacks a recent write`, {
       details: { database: this.#database, started: 'no', reason: 'position' },
@@ -117,11 +127,11 @@ export class CopyPositions implements FailoverServer {
   }
 }
 
-function reaches(
+async function reaches(
   follower: Follower,
   wanted: Position | null,
   signal: AbortSignal,
-  ignores: IgnoresTables | undefined,
+  read: PositionRead | undefined,
 ): Promise<boolean> {
   const isReached = (): boolean => {
     const served = follower.isAstray ? null : follower.served
@@ -131,21 +141,28 @@ function reaches(
     return served.epoch >= wanted.timeline && served.sequence >= wanted.lsn
   }
   const isEarlier = (follower.served?.epoch ?? 0) > (wanted?.timeline ?? 0)
-  const reaching = follower.until(
-    isReached,
-    follower.isOrphaned || isEarlier ? 0 : STATE_WAIT_MS,
-    signal,
-  )
-  if (isReached() || ignores === undefined) return reaching
-  const sparing = isSpared(follower, wanted, ignores)
-  return Promise.race([reaching, sparing.then((isSo) => isSo || reaching)])
+  const mayWait = !follower.isOrphaned && !isEarlier
+  const sparing = isReached() || read === undefined ? null : isSpared(follower, wanted, read)
+  const within = (ms: number): Promise<boolean> => {
+    const reaching = follower.until(isReached, ms, signal)
+    if (sparing === null) return reaching
+    return Promise.race([reaching, sparing.then((isSo) => isSo || reaching)])
+  }
+  if (await within(mayWait ? STATE_WAIT_MS : 0)) return true
+  if (!mayWait || read === undefined || !shieldsSource(follower)) return false
+  // Most of the read's time stays for the primary.
+  return await within(Math.min(OVERLOAD_WAIT_MS, read.timeoutMs / 4))
+}
+
+function shieldsSource({ isSourceOverloaded, problem, lagMs }: Follower): boolean {
+  return isSourceOverloaded && problem === null && (lagMs ?? Infinity) < OVERLOAD_LAG_MS_MAX
 }
 
 /** Whether all commits that the follower lacks have changed only tables that the read ignores. */
 async function isSpared(
   follower: Follower,
   wanted: Position | null,
-  ignores: IgnoresTables,
+  { ignores }: PositionRead,
 ): Promise<boolean> {
   const isOnTimeline = (): boolean => {
     const { served, isAstray } = follower

@@ -238,6 +238,7 @@ export function peersOf(name: string, { membership, latency, databases }: Replic
     mayTakeWrites: (peerId) => membership.permissions.mayTakeWrites(peerId),
     copies: () => allowed().filter(isDuckDb).map(copyOf),
     sourceInUse: () => databases.get(name).primary?.peerId ?? null,
+    isOverloaded: (peerId) => databases.get(name).isOverloadedAt(peerId),
     unfit: () => {
       const own = allowed().filter((copy) => copyOf(copy).role !== 'follower' || !isDuckDb(copy))
       if (own[0] !== undefined)

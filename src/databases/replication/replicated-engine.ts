@@ -54,7 +54,10 @@ export class ReplicatedEngine implements QueryEngine {
       positions.untilReached(
         position,
         signal,
-        read && ((tables) => this.#ignores(read, tables, signal)),
+        read && {
+          timeoutMs: read.timeoutMs,
+          ignores: (tables) => this.#ignores(read, tables, signal),
+        },
       )
   }
 

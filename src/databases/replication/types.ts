@@ -32,6 +32,7 @@ export interface Peers {
   copies(): readonly PeerCopy[]
   /** The PeerId of the source that the mesh has agreed on. */
   sourceInUse(): string | null
+  isOverloaded(peerId: string): boolean
   /** The error for a database whose only copies cannot be followed; otherwise null. */
   unfit(): MeshError | null
   /** Makes the local source the one in use if no other is there. */

@@ -104,6 +104,7 @@ export class Engine implements DuckDbEngine {
   readonly role: DatabaseRole
   readonly isReadOnly: boolean
   protected readonly writers: Writers
+  protected readonly ownsInstance: boolean = true
   readonly #threads = engineThreads.share()
   readonly #tables: LiveTables | null
   readonly #instance: duckdb.Database
@@ -505,7 +506,7 @@ export class Engine implements DuckDbEngine {
     this.#isClosed = true
     await Promise.all([this.interrupt(), this.#tables?.close()])
     await Promise.all([this.#classifier.close(), this.writers.close()])
-    duckdb.close_sync(this.#instance)
+    if (this.ownsInstance) duckdb.close_sync(this.#instance)
     const { database } = this
     this.#log[this.#isFollowed ? 'debug' : 'info']({ database }, `Database ${database} is closed.`)
   }

@@ -190,6 +190,11 @@ export class Follower implements Publisher {
     return this.#machine.isAstray
   }
 
+  get isSourceOverloaded(): boolean {
+    const source = this.#answered?.source.peerId
+    return source !== undefined && this.#connected?.peers.isOverloaded(source) === true
+  }
+
   get isStuck(): boolean {
     return this.activity === 'stuck' || this.activity === 'refusing'
   }

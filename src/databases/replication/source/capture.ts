@@ -19,10 +19,9 @@ export interface CaptureDeps {
   readonly path: string
   readonly layout: Layout
   /** Null until the copy is served. */
-  readonly engine: () => Pick<
-    RemoteEngine,
-    'writtenBlocks' | 'checkpoint' | 'checkpointIfOpen'
-  > | null
+  readonly engine: () => Pick<RemoteEngine, 'writtenBlocks' | 'checkpoint'> | null
+  /** Makes a checkpoint if the engine is open. Calls do not overlap. */
+  readonly shortenLog: () => Promise<void>
   /** Call it when something other than a client's write may have changed the files. */
   readonly onChange: () => void
   /** Aborts when the source closes. */

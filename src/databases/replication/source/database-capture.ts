@@ -112,6 +112,7 @@ export class DatabaseCapture implements Capture {
   #holdUntilMs = -Infinity
   #nextHoldMs = -Infinity
   #wantsCheckpoint = false
+  /** Infinity while one runs. */
   #nextCheckpointMs = -Infinity
   #watch: Timer | null = null
 
@@ -402,18 +403,18 @@ export class DatabaseCapture implements Capture {
 
   /** Begins a checkpoint if followers would replay too much. The next state has its blocks. */
   async #keepReplayShort({ count, size }: Commits): Promise<void> {
-    const { clock, engine, onChange } = this.#deps
+    const { clock, shortenLog, onChange } = this.#deps
     const isLong = count >= REPLAY.commits || size >= REPLAY.bytes
     const isDue = this.#wantsCheckpoint || (isLong && clock.nowMs() >= this.#nextCheckpointMs)
     this.#wantsCheckpoint = false
-    if (!isDue || size === 0) return
+    if (!isDue || size === 0 || this.#nextCheckpointMs === Infinity) return
     // An engine that was opened since the last list begins its own now.
     await this.#list()
     if (this.#listed === null) return
     this.#nextCheckpointMs = Infinity
     const sinceMs = clock.nowMs()
     background(
-      Promise.resolve(engine()?.checkpointIfOpen()).finally(() => {
+      shortenLog().finally(() => {
         const spacingMs = CHECKPOINT_SPACING * (clock.nowMs() - sinceMs)
         this.#nextCheckpointMs = clock.nowMs() + Math.min(spacingMs, CHECKPOINT_SPACING_MS_MAX)
         onChange()

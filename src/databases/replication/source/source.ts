@@ -108,6 +108,7 @@ export class Source implements Publisher {
     this.#capture = deps.capture({
       ...deps,
       layout: deps.description,
+      shortenLog: () => this.#changedTables.across(async () => deps.engine()?.checkpointIfOpen()),
       onChange: () => this.handleChange(),
       signal: this.#closing.signal,
     })
@@ -252,6 +253,7 @@ export class Source implements Publisher {
   /** Call it after each write, before its client hears of it. */
   handleWrite(): void {
     this.#writtenAt = this.#next
+    this.#changedTables.handleWrite()
     this.handleChange()
   }
 

@@ -4,9 +4,9 @@
  * Where the open instance cannot show a state, a new one does, and running queries end on theirs.
  */
 import { realpathSync } from 'node:fs'
-import { dirname, join } from 'node:path'
+import { dirname } from 'node:path'
 import { background } from '../../../base/background.ts'
-import { notStarted } from '../../../base/errors.ts'
+import { MeshError, notStarted } from '../../../base/errors.ts'
 import { Semaphore } from '../../../base/semaphore.ts'
 import type { EngineResult } from '../../../query-protocol/results/encoded-result.ts'
 import { closedError } from '../../engine-errors.ts'
@@ -16,9 +16,9 @@ import type { Statement } from '../conflicts/statement-plan.ts'
 import { pathError } from '../database-path.ts'
 import type { Engine } from '../duckdb-engine.ts'
 import type { DuckDbEngine, DuckDbOptions } from '../duckdb-options.ts'
-import { spillFolder } from '../instance.ts'
 import { readFailure } from '../sql-error.ts'
-import { FollowedInstance, removeLeftLinks } from './followed-instance.ts'
+import { Attachments } from './attachments.ts'
+import { FollowedInstance } from './followed-instance.ts'
 import { HiddenReads } from './hidden-reads.ts'
 
 const WAITING_MAX = 4_096
@@ -35,6 +35,7 @@ export class FollowedFile implements DuckDbEngine {
   readonly role = 'replica'
   readonly database: string
   readonly #options: DuckDbOptions
+  readonly #attachments: Attachments
   /** Earlier states, each with the end of its last query. */
   readonly #retiring = new Map<OpenState, Promise<void>>()
   /** Nothing is parsed or started while a state is opened. */
@@ -42,12 +43,12 @@ export class FollowedFile implements DuckDbEngine {
   #hasAdvanced = false
   #current: OpenState | null = null
   #latest: Engine | null = null
-  #openings = 0
   #isClosed = false
 
   constructor(options: DuckDbOptions) {
     this.database = options.database
     this.#options = options
+    this.#attachments = new Attachments(options)
   }
 
   isReady(): boolean {
@@ -111,6 +112,7 @@ export class FollowedFile implements DuckDbEngine {
     this.#isClosed = true
     await this.#turns.run(() => Promise.resolve(this.#retire()))
     await Promise.allSettled(Array.from(this.#retiring, (earlier) => endState(...earlier)))
+    await this.#attachments.close()
   }
 
   /** Starts work on an instance that has the commits which the read needs, or all for null. */
@@ -156,16 +158,19 @@ export class FollowedFile implements DuckDbEngine {
   async #open(): Promise<FollowedInstance> {
     const previous = this.#current
     this.#retire()
-    const parent = await spillFolder(this.#options)
-    if (parent !== '' && this.#openings === 0) await removeLeftLinks(parent)
-    // Instances name their spill files alike, so each needs a folder of its own.
-    const spillDir = parent === '' ? '' : join(parent, `state-${++this.#openings}`)
+    const ending = [...this.#retiring].filter(([{ instance }]) => !instance.engine.hasTransactions)
+    await this.#attachments.untilSpare(ending.map(([, retired]) => retired))
     this.#hasAdvanced = false
     try {
       const path = realpathSync.native(this.#options.path)
       // A change of the schema arrives as a checkpoint, never in the log of an open file.
       const hiddenReads = previous?.path === path ? previous.hiddenReads : new HiddenReads()
-      const instance = await FollowedInstance.open(this.#options, path, spillDir, hiddenReads)
+      const instance = await FollowedInstance.open(
+        this.#options,
+        path,
+        this.#attachments,
+        hiddenReads,
+      )
       this.#current = { path, instance, hiddenReads }
       this.#latest = instance.engine
       return instance
@@ -184,6 +189,7 @@ export class FollowedFile implements DuckDbEngine {
   }
 
   #openError(error: unknown): Error {
+    if (error instanceof MeshError) return error
     const { database, path } = this.#options
     return pathError(
       database,

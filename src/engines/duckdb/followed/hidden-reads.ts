@@ -1,6 +1,7 @@
 /**
  * Finds the calls that a plan may not show. The binder replaces `currval` in the arguments of a
  * table function by its value, and `query_table` by the table that its argument names this time.
+ * And a read of `rowid`, which a checkpoint may change, has the same scan as `count(*)`.
  */
 import duckdb from '@duckdb/node-bindings'
 import { strings } from '../raw-database.ts'
@@ -10,6 +11,7 @@ const DEFINITIONS_QUERY = `
   UNION ALL
   SELECT function_name, macro_definition FROM system.main.duckdb_functions() WHERE NOT internal`
 const COMPUTED_SOURCE = /\bQUERY(?:_TABLE)?\(/
+const ROW_ID = /\browid\b/i
 
 interface PlannedRead {
   readonly sql: string
@@ -27,6 +29,7 @@ export class HiddenReads {
     { sql, named, planned }: PlannedRead,
     connection: duckdb.Connection,
   ): Promise<boolean> {
+    if (ROW_ID.test(sql)) return true
     // A hidden `currval` or `query_table` adds a scan that the statement does not name.
     const isAsNamed =
       planned.length === named.length && named.every((name) => planned.includes(name))
@@ -40,7 +43,7 @@ export class HiddenReads {
 /** Leaves out `query_table` itself: the classifier finds the names that a statement computes. */
 function hidingNames(rows: readonly (readonly string[])[]): string[] {
   const definitions = rows.map((row) => row.map(folded))
-  const names = new Set(['CURRVAL'])
+  const names = new Set(['CURRVAL', 'ROWID'])
   for (const [name = '', text = ''] of definitions) if (COMPUTED_SOURCE.test(text)) names.add(name)
   // The loop also visits the names that it adds.
   for (const used of names)

@@ -101,6 +101,7 @@ describe('the capture of a DuckDB file', () => {
       path,
       layout,
       engine: () => port,
+      shortenLog: port.checkpointIfOpen,
       onChange: () => changes++,
       signal: closing.signal,
       clock: systemClock,

@@ -1,7 +1,8 @@
 /** A follower that lacks a commit answers only the reads which that commit cannot change. */
 import { DuckDBInstance } from '@duckdb/node-api'
-import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
 import { callControlOnce } from '../../../../src/base/control/control-client.ts'
+import { systemClock } from '../../../../src/base/time/system-clock.ts'
 import { ChangedTables } from '../../../../src/databases/replication/source/changed-tables.ts'
 import { readOrigin } from '../../../../src/databases/replication/source/history-file.ts'
 import type { MeshNode } from '../../../../src/index.ts'
@@ -19,7 +20,7 @@ it.each(['v1.0.0', 'latest'])(
     const path = mesh.at(`${format}.duckdb`)
     const instance = await DuckDBInstance.create(path, { storage_compatibility_version: format })
     const connection = await instance.connect()
-    const changed = new ChangedTables({ path, isWriting: () => false })
+    const changed = new ChangedTables({ path, isWriting: () => false, clock: systemClock })
     const stateAfter = async (sql: string) => {
       await connection.run(sql)
       const { head, mark } = await readOrigin(path)
@@ -47,6 +48,63 @@ it.each(['v1.0.0', 'latest'])(
     }
   },
 )
+
+describe('the changed tables across a checkpoint', () => {
+  let files = 0
+
+  /** A state that has a commit to `a`, and lacks one to `b` about which nobody has asked. */
+  async function behind() {
+    const path = mesh.at(`across-${++files}.duckdb`)
+    const instance = await DuckDBInstance.create(path)
+    const connection = await instance.connect()
+    onTestFinished(() => {
+      connection.closeSync()
+      instance.closeSync()
+    })
+    const run = async (sql: string) => void (await connection.run(sql))
+    const gate = { isWriting: false }
+    const changed = new ChangedTables({ path, isWriting: () => gate.isWriting, clock: systemClock })
+    await run(`CREATE TABLE a (n INT); CREATE TABLE b (n INT); CREATE TABLE c (n INT); CHECKPOINT;
+      INSERT INTO a VALUES (1)`)
+    const { head, mark } = await readOrigin(path)
+    const state = { run: 'r', head, logBytes: mark.logBytes }
+    expect(await changed.since(state)).toEqual([])
+    await run('INSERT INTO b VALUES (1)')
+    return { run, gate, changed, state }
+  }
+
+  it('are those of both logs, until the next checkpoint', async () => {
+    const { run, changed, state } = await behind()
+    await changed.across(() => run('CHECKPOINT'))
+    expect(await changed.since(state)).toEqual(['b'])
+    await run('INSERT INTO c VALUES (1)')
+    expect(await changed.since(state)).toEqual(['b', 'c'])
+    expect(await changed.since({ ...state, logBytes: 0 })).toBeNull()
+    await run('CHECKPOINT')
+    expect(await changed.since(state)).toBeNull()
+  })
+
+  it.each(['has ended', 'still runs'])('are unknown beside a write that %s', async (write) => {
+    const { run, gate, changed, state } = await behind()
+    await changed.across(async () => {
+      await run('INSERT INTO c VALUES (1); CHECKPOINT')
+      if (write === 'has ended') changed.handleWrite()
+      else gate.isWriting = true
+    })
+    gate.isWriting = false
+    expect(await changed.since(state)).toBeNull()
+  })
+
+  it.each(['CREATE VIEW v AS FROM a', 'CHECKPOINT; INSERT INTO c VALUES (1)'])(
+    'are unknown after %s',
+    async (sql) => {
+      const { run, changed, state } = await behind()
+      await run(sql)
+      await changed.across(() => run('CHECKPOINT'))
+      expect(await changed.since(state)).toBeNull()
+    },
+  )
+})
 
 describe('a follower that is behind', () => {
   let source: MeshNode
@@ -90,6 +148,7 @@ describe('a follower that is behind', () => {
 
   it.each<[string, string[]?]>([
     ['FROM flights'],
+    ['SELECT count(*) FROM flights'],
     ['FROM flown, range(2) ORDER BY ALL'],
     ['SELECT n || $1 AS payments FROM flights', ['x']],
   ])('answers %s', async (sql, parameters) => {

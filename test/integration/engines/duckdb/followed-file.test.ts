@@ -1,6 +1,6 @@
 /** A followed file answers as its writer does, whether a state is attached or opened. */
-import { existsSync, linkSync, mkdirSync, statSync } from 'node:fs'
-import { join } from 'node:path'
+import { existsSync, linkSync, mkdirSync, readdirSync, realpathSync, statSync } from 'node:fs'
+import { dirname, join } from 'node:path'
 import { DuckDBInstance } from '@duckdb/node-api'
 import { expect, it, onTestFinished } from 'vitest'
 import type { EngineRequest, QueryEngine } from '../../../../src/engines/engine.ts'
@@ -95,6 +95,37 @@ it('attaches only for a read that the new commits may change', async () => {
   expect(await ask(engine, 'SELECT count(*) FROM either($1)', [7.5])).toBe('4')
   await commit('CREATE OR REPLACE MACRO total() AS 7')
   expect(await ask(engine, 'SELECT $1 + total()', [1])).toBe('8')
+})
+
+it('takes a read of row ids for one of all tables', async () => {
+  const { engine, commit } = await follow()
+  await commit('CREATE VIEW numbered AS SELECT rowid AS id FROM b')
+  const reads = ['SELECT count(*) FROM b', 'FROM b WHERE "RowId" = 0', 'FROM numbered']
+  const tables = await Promise.all(reads.map(async (sql) => await engine.tablesRead?.(sql)))
+  expect(tables).toEqual([['b'], null, null])
+})
+
+it('closes a released file, and shows the next schema in the same instance', async () => {
+  const { path, engine, commit } = await follow()
+  const { ino, dev } = statSync(path)
+  const handles = () =>
+    readdirSync('/dev/fd')
+      .map((fd) => statSync(`/dev/fd/${fd}`, { throwIfNoEntry: false }))
+      .filter((found) => found?.ino === ino && found.dev === dev).length
+  for (const n of [1, 2, 3]) {
+    await ask(engine, 'SELECT sum(n) + total() FROM b WHERE n > $1', [n])
+    expect(handles()).toBe(2)
+    await engine.untilReleased?.(dirname(realpathSync(path)))
+    expect(handles()).toBe(1)
+    await commit(`UPDATE b SET n = ${n}; CREATE OR REPLACE MACRO total() AS ${n}; CHECKPOINT`)
+    await commit(INSERT)
+    const sql = 'SELECT concat(max(n), total(), (SELECT count(*) FROM v)) FROM b'
+    expect(await ask(engine, sql)).toBe(`${n}${n}${n}`)
+  }
+  expect(await ask(engine, 'SELECT max(path) FROM duckdb_databases()')).toMatch(/state-1\b/)
+  const names = 'SELECT current_database() || count(*) FROM duckdb_databases() WHERE NOT internal'
+  expect(await ask(engine, names)).toBe('my shop1')
+  await expect(ask(engine, `FROM '${path}.csv'`)).rejects.toThrow(/disabled/)
 })
 
 it('leaves a transaction its state and its catalog', async () => {

@@ -147,4 +147,24 @@ describe('a follower', () => {
       .catch(({ code }) => code as string)
     expect([outcome, follower.waitsMs]).toEqual([isReached ? position : 'ERR_TOO_STALE', [waitMs]])
   })
+
+  it.each([
+    [{}, 30_000, [250, 1_500]],
+    [{}, 1_000, [250, 250]],
+    [{ isSourceOverloaded: false }, 30_000, [250]],
+    [{ lagMs: 6_000 }, 30_000, [250]],
+    [{ problem: 'a full disk' }, 30_000, [250]],
+    [{ isOrphaned: true }, 30_000, [0]],
+  ])('keeps a read from an overloaded source: %j, %i ms', async (fields, timeoutMs, waitsMs) => {
+    const changedTables = { ask: () => Promise.resolve(null) }
+    const follower = followerOf({
+      isSourceOverloaded: true,
+      problem: null,
+      changedTables,
+      ...fields,
+    })
+    const read = { timeoutMs, ignores: () => Promise.resolve(true) }
+    await expect(follower.untilReached('7/2/0/A', signal, read)).rejects.toMatchObject(BEHIND)
+    expect(follower.waitsMs).toEqual(waitsMs)
+  })
 })

@@ -77,6 +77,7 @@ it.each([
     self: { peerId: 'f', name: 'f' },
     streams: { openDirect: () => Promise.resolve(near) },
     copies: () => [source],
+    isOverloaded: () => false,
     sourceInUse: () => 's',
     mayTakeWrites: () => true,
     unfit: () => null,

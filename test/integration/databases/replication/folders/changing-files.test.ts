@@ -53,7 +53,12 @@ const clock: Clock = {
 
 function open(layout: Layout, path: string): void {
   const { signal } = closing
-  const quiet = { engine: () => null, onChange: () => undefined, log: silentLog }
+  const quiet = {
+    engine: () => null,
+    shortenLog: () => Promise.resolve(),
+    onChange: () => undefined,
+    log: silentLog,
+  }
   capture = new FolderCapture({ ...quiet, database: 'shop', path, layout, signal, clock })
   slot = new Slot(join(folder, 'copy'), layout)
 }
