@@ -14,8 +14,12 @@
  * An overloaded copy takes such reads only from one that is overloaded, crowded or more loaded,
  * or from a local queue that is at least as long as its own. Otherwise the last copy below its
  * threshold would get the whole load.
+ *
+ * A busy entry node makes its peers look worse than they are: their round trips grow, and their
+ * statements wait for this node. So a peer that only seems far takes reads like an overloaded one,
+ * and a local queue takes none back from a peer that has room.
  */
-import { eligibilityOf, tiers } from './candidates.ts'
+import { eligibilityOf, isSlow, tiers } from './candidates.ts'
 import { findObstacle } from './local-obstacle.ts'
 import type { RoutingOptions } from './options.ts'
 import type { LocalView, PeerView, RouteRequest } from './types.ts'
@@ -84,7 +88,11 @@ export function lessBusy(
     isPressed ||
     figures.statementsAt(peerId) <= queued ||
     Math.max(cpuPercent ?? 100, memoryPercent ?? 100) < (source.cpuPercent ?? 0)
-  const { fresh, stale, overloaded } = tiers(peers(), eligibilityOf(request, local, options))
+  const eligibility = eligibilityOf(request, local, options)
+  const { fresh, stale, degraded, overloaded } = tiers(peers(), eligibility)
+  const seemingFar = figures.hasQueue
+    ? degraded.filter((peer) => !isSlow(peer, eligibility.slowFromMs))
+    : []
   // A longer way must not use up the time that the move saves.
   const withinMs =
     (isLocal ? 0 : (figures.distanceMsTo(from.peerId) ?? 0)) +
@@ -92,10 +100,12 @@ export function lessBusy(
   const copies: Array<LocalView | PeerView> = [
     ...fresh,
     ...stale,
-    ...overloaded.filter((peer) => peer.state === 'alive' && takesRead(peer)),
+    ...[...seemingFar, ...overloaded].filter((peer) => peer.state === 'alive' && takesRead(peer)),
   ].filter(({ peerId }) => (figures.distanceMsTo(peerId) ?? Infinity) <= withinMs)
+  const hasRoom = !source.overloaded || ('isCalm' in source && source.isCalm === true)
+  const mayReturn = takesRead(local) && !preferRemote && !(figures.hasQueue && hasRoom)
   if (obstacle === undefined) copies.unshift(local)
-  else if (obstacle === 'overload' && takesRead(local) && !preferRemote) copies.push(local)
+  else if (obstacle === 'overload' && mayReturn) copies.push(local)
   let best: LocalView | PeerView | null = null
   for (const copy of copies)
     if (best === null || statementsAt(copy) < statementsAt(best)) best = copy

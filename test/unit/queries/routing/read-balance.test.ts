@@ -26,6 +26,7 @@ const gateway: LocalView = {
 const calm = { role: 'primary', ready: true } as const
 const warm = { ...calm, cpuPercent: 50 }
 const hot = { overloaded: true, cpuPercent: 90 }
+const late = { status: 'degraded', latencyMs: 150 } as const
 
 interface Setup {
   /** Statements at `a`, `b` and the local node. */
@@ -123,6 +124,26 @@ describe('the reads of sessions', () => {
       'no overloaded peer with a longer queue',
       { counts: [3, 3, 2], cores: 2, a: hot, b: hot, local: warm },
       'local',
+    ],
+    [
+      'a peer that only seems far, in place of a local queue',
+      { counts: [3, 0, 2], cores: 2, a: late, b: late, distanceMs: 1, local: warm },
+      'b',
+    ],
+    [
+      'no peer that is far',
+      { counts: [3, 0, 2], cores: 2, a: late, b: late, local: warm },
+      'local',
+    ],
+    [
+      'crowded peers that have room, beside an overloaded local queue',
+      { counts: [20, 40, 2], cores: 2, local: { ...calm, ...hot } },
+      'a,b',
+    ],
+    [
+      'a free local core beside crowded peers',
+      { counts: [20, 40, 1], cores: 2, local: { ...calm, ...hot } },
+      'local-overloaded',
     ],
     ['a calm local copy where a few wait', { counts: [1, 0, 5], cores: 4, local: calm }, 'local'],
     ['a peer in a burst that no reading shows', { counts: [1, 0, 12], cores: 4, local: calm }, 'b'],
