@@ -10,6 +10,8 @@ const DEFINITIONS_QUERY = `
   SELECT view_name, sql FROM system.main.duckdb_views() WHERE NOT internal
   UNION ALL
   SELECT function_name, macro_definition FROM system.main.duckdb_functions() WHERE NOT internal`
+const SCHEMAS_QUERY = 'SELECT schema_name FROM system.main.duckdb_schemas() WHERE NOT internal'
+const VIEWS_QUERY = 'SELECT view_name FROM system.main.duckdb_views() WHERE NOT internal'
 const COMPUTED_SOURCE = /\bQUERY(?:_TABLE)?\(/
 const ROW_ID = /\browid\b/i
 
@@ -23,6 +25,7 @@ interface PlannedRead {
 /** Serves one schema. Reading the definitions takes about 0.2 s, so instances share it. */
 export class HiddenReads {
   #names: readonly string[] | null = null
+  #views: readonly string[] | null = null
 
   /** Compares texts, so a similar name counts too. That only makes a read wait. */
   async mayBeIn(
@@ -33,10 +36,20 @@ export class HiddenReads {
     // A hidden `currval` or `query_table` adds a scan that the statement does not name.
     const isAsNamed =
       planned.length === named.length && named.every((name) => planned.includes(name))
-    if (isAsNamed || planned.length === 0) return false
+    if (planned.length === 0) return false
+    if (isAsNamed && !(await this.#mayNameView(named, connection))) return false
     this.#names ??= hidingNames(await strings(await duckdb.query(connection, DEFINITIONS_QUERY)))
     const text = folded(sql)
     return this.#names.some((name) => text.includes(name))
+  }
+
+  /** A view may have the name of a table in another schema. Listing schemas is much cheaper. */
+  async #mayNameView(named: readonly string[], connection: duckdb.Connection): Promise<boolean> {
+    const list = async (sql: string): Promise<string[]> =>
+      (await strings(await duckdb.query(connection, sql))).flat().map(folded)
+    const views = (this.#views ??=
+      (await list(SCHEMAS_QUERY)).length === 0 ? [] : await list(VIEWS_QUERY))
+    return named.some((name) => views.includes(folded(name)))
   }
 }
 

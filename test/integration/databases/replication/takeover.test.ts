@@ -147,7 +147,7 @@ describe('a primary with failover=auto and sync=1', () => {
     await idleAfter('SELECT pg_advisory_lock(1)')
     const waiter = await idleAfter('SELECT 1')
     const waited = Promise.allSettled([waiter.query('SELECT pg_advisory_lock(1)')])
-    const open = await idleAfter('BEGIN; INSERT INTO t VALUES (-2)')
+    const open = await idleAfter('BEGIN; INSERT INTO t VALUES (-3)')
     nodes[primary]?.child.kill('SIGTERM')
     await nodes[primary]?.exited
     const log = await nodes[primary]?.logOfThisLife()
@@ -156,7 +156,7 @@ describe('a primary with failover=auto and sync=1', () => {
     expect(errors).toContainEqual(expect.objectContaining({ code: '08006' }))
     expect(await waited).toMatchObject([{ status: 'fulfilled' }])
     await expect(open.query('COMMIT')).rejects.toThrow(/rolled back/)
-    expect(await ask('INSERT INTO t VALUES (-2)')).toBe('1')
+    expect(await ask('INSERT INTO t VALUES (-3)')).toBe('1')
   })
 
   it('takes other settings from any node, and lets a follower replace a faulty primary', async () => {

@@ -99,10 +99,16 @@ it('attaches only for a read that the new commits may change', async () => {
 
 it('takes a read of row ids for one of all tables', async () => {
   const { engine, commit } = await follow()
-  await commit('CREATE VIEW numbered AS SELECT rowid AS id FROM b')
-  const reads = ['SELECT count(*) FROM b', 'FROM b WHERE "RowId" = 0', 'FROM numbered']
+  await commit(`CREATE VIEW numbered AS SELECT rowid AS id FROM b;
+    CREATE SCHEMA api; CREATE VIEW api.child AS SELECT rowid AS id FROM main.child`)
+  const reads = [
+    'SELECT count(*) FROM b',
+    'FROM b WHERE "RowId" = 0',
+    'FROM numbered',
+    'FROM api.child',
+  ]
   const tables = await Promise.all(reads.map(async (sql) => await engine.tablesRead?.(sql)))
-  expect(tables).toEqual([['b'], null, null])
+  expect(tables).toEqual([['b'], null, null, null])
 })
 
 it('closes a released file, and shows the next schema in the same instance', async () => {

@@ -9,12 +9,20 @@ WHERE CASE name WHEN 'statement_timeout' THEN setting::int NOT BETWEEN 1 AND ${T
 
 /**
  * Identifies a connection's roles and its server, whose names may have passed to others. It has no
- * row for a role with a connection limit, from which a lane must take nothing.
+ * row for a role with a connection limit, from which a lane must take nothing. Nor has it one with
+ * a short `idle_session_timeout`, which would end the own connection of a busy session.
  */
 export const IDENTITY_QUERY = `SELECT pg_catalog.concat_ws(' ', login.oid, acting.oid,
   pg_catalog.date_part('epoch', pg_catalog.pg_postmaster_start_time()))
 FROM pg_catalog.pg_roles login, pg_catalog.pg_roles acting
-WHERE login.rolname = session_user AND acting.rolname = current_user AND login.rolconnlimit < 0`
+WHERE login.rolname = session_user AND acting.rolname = current_user AND login.rolconnlimit < 0
+  AND coalesce(pg_catalog.current_setting('idle_session_timeout', true), '0')::interval
+    NOT BETWEEN '1 ms' AND '10 s'`
+
+/** Asks when the connection has last read the server's configuration. */
+export const LOAD_TIME_QUERY: Buffer = new MessageWriter()
+  .query("SELECT pg_catalog.date_part('epoch', pg_catalog.pg_conf_load_time())")
+  .take()
 
 /** What the sessions of a lane have in common. */
 export interface LaneSetUp {

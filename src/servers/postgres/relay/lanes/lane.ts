@@ -15,7 +15,7 @@ import {
 } from '../../../../engines/postgres/wire/message-splitter.ts'
 import { BackendMessage } from '../../../../engines/postgres/wire/message-types.ts'
 import { NO_BYTES } from '../client-batches.ts'
-import { type LaneSetUp, setUpMessages } from './lane-set-up.ts'
+import { type LaneSetUp, LOAD_TIME_QUERY, setUpMessages } from './lane-set-up.ts'
 import type { LaneStatement } from './lane-statement.ts'
 
 export const TICK_MS = 10
@@ -40,7 +40,8 @@ export interface LaneRead {
 
 /** A batch that the server has yet to answer. */
 type Awaited =
-  { readonly kind: 'set-up' } | { readonly kind: 'preparation' | 'run'; readonly read: LaneRead }
+  | { readonly kind: 'set-up' | 'load-time' }
+  | { readonly kind: 'preparation' | 'run'; readonly read: LaneRead }
 
 export interface LaneDeps extends LaneSetUp {
   readonly clock: Clock
@@ -54,6 +55,8 @@ export class Lane implements LinkReceiver {
   /** For each prepared name, the highest `serial` of a statement that it serves. */
   readonly #prepared = new Map<string, number>()
   #identity: string | null = null
+  /** After a reload of the server, a text may be prepared otherwise than its sessions have it. */
+  #loadTime: string | null = null
   #link: ServerLink | null = null
   #awaited: Awaited[] = []
   #answered = 0
@@ -82,8 +85,8 @@ export class Lane implements LinkReceiver {
 
   open(link: ServerLink): void {
     this.#link = link
-    this.#awaited = [{ kind: 'set-up' }, { kind: 'set-up' }]
-    link.write(setUpMessages(this.#deps))
+    this.#awaited = [{ kind: 'set-up' }, { kind: 'set-up' }, { kind: 'load-time' }]
+    link.write(Buffer.concat([setUpMessages(this.#deps), LOAD_TIME_QUERY]))
     this.#setTimer()
   }
 
@@ -93,7 +96,8 @@ export class Lane implements LinkReceiver {
       const { statement, messages } = read
       if ((this.#prepared.get(statement.name) ?? 0) < statement.serial) {
         this.#prepared.set(statement.name, statement.writePreparation(out))
-        this.#awaited.push({ kind: 'preparation', read })
+        out.append(LOAD_TIME_QUERY)
+        this.#awaited.push({ kind: 'preparation', read }, { kind: 'load-time' })
       }
       statement.writeRun(out, messages)
       this.#awaited.push({ kind: 'run', read })
@@ -119,8 +123,8 @@ export class Lane implements LinkReceiver {
       if (end > bytes.length) break
       const type = bytes[at] as number
       if (type === BackendMessage.parameterStatus) this.#handleReport(bytes, at)
-      if (awaited.kind === 'set-up' && type === BackendMessage.dataRow)
-        this.#identity = valueAt(bytes, at)
+      if (awaited.kind !== 'run' && type === BackendMessage.dataRow)
+        this.#handleValue(awaited, valueAt(bytes, at))
       if (type === BackendMessage.ready) {
         this.#handleAnswer(awaited, bytes.subarray(from, end))
         from = end
@@ -138,6 +142,11 @@ export class Lane implements LinkReceiver {
     this.#link?.state.reported.set(textAt(bytes, body), textAt(bytes, bytes.indexOf(0, body) + 1))
   }
 
+  #handleValue({ kind }: Awaited, value: string | null): void {
+    if (kind === 'set-up') this.#identity = value
+    else if (value !== (this.#loadTime ??= value)) this.#retire()
+  }
+
   #handleAnswer(awaited: Awaited, answer: Buffer): void {
     if (awaited.kind === 'preparation' && !answer.equals(awaited.read.statement.description))
       this.#retire()
@@ -148,7 +157,7 @@ export class Lane implements LinkReceiver {
 
   #handleAllAnswered(): void {
     const nowMs = this.#deps.clock.nowMs()
-    const meanMs = (nowMs - this.#sentMs) / this.#awaited.length
+    const meanMs = (nowMs - this.#sentMs) / this.#awaited.filter((one) => 'read' in one).length
     for (const awaited of this.#awaited)
       if (awaited.kind === 'run') awaited.read.statement.addDuration(meanMs, nowMs)
     this.#awaited = []
@@ -164,7 +173,7 @@ export class Lane implements LinkReceiver {
   /** Bars the statement that is being answered, and returns all reads. */
   #retire(): void {
     const awaited = this.#awaited[this.#answered]
-    if (awaited !== undefined && awaited.kind !== 'set-up')
+    if (awaited !== undefined && 'read' in awaited)
       awaited.read.statement.bar(this.#deps.clock.nowMs())
     this.#isRetired = true
     this.#returnReads()

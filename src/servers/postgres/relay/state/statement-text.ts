@@ -66,6 +66,8 @@ const KEYWORD_SET =
   /^set\s+(?:session\s+)?(?:time\s+zone|characteristics|names|role|authorization|schema|xml\s+option)\b(?!\s*\.)/i
 /** The server reads these literals when it prepares a statement, so sessions cannot share it. */
 const MOMENT = /\b(?:now|today|tomorrow|yesterday)\b(?!\s*\()/i
+/** A literal with escapes, or one that goes on in another line, may hold such a word unseen. */
+const SPELLED_OTHERWISE = /\b(?:e|u&)'|'[ \t\f\v]*[\r\n]\s*'|'\s*--/i
 const ROUTINES = wordsOf('function procedure')
 const TEMPORARY = wordsOf('temp temporary')
 const BEFORE_TEMPORARY = wordsOf('create replace into local global')
@@ -108,7 +110,7 @@ export function marksOf(text: string): TextMarks {
     const names = namesIn([...new Set(text.match(CALL))].join(' '))
     return { ...marks, names, writes: true, changesState: true, mayReset: true }
   }
-  marks.isPlain = !MOMENT.test(text)
+  marks.isPlain = !MOMENT.test(text) && !SPELLED_OTHERWISE.test(text)
   marks.isQuery = true
   const lexer = new SqlLexer(text, 'postgres')
   while (lexer.next() !== null) {

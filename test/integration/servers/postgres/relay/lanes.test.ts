@@ -4,7 +4,16 @@
  */
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest'
+import {
+  afterAll,
+  afterEach,
+  beforeAll,
+  beforeEach,
+  describe,
+  expect,
+  it,
+  onTestFinished,
+} from 'vitest'
 import { VirtualClock } from '../../../../support/clock.ts'
 import { client } from '../../../../support/postgres-messages.ts'
 import { until } from '../../../../support/processes/nodes.ts'
@@ -196,6 +205,31 @@ describe.skipIf(postgresBin === null)('lanes', () => {
     expect([await repeat(await open()), onLanes()]).toEqual([ITEMS, []])
   })
 
+  it('leave a session with a short idle timeout on its connection', async () => {
+    await repeat(await open(ITEM, '-c idle_session_timeout=9s'))
+    expect(onLanes()).toEqual([])
+  })
+
+  it('keep the meaning of open statements after a reload of the server', async () => {
+    const sql = 'SELECT count(*) FROM items WHERE id = $1 AND nullif(id, id) = NULL'
+    const clients = await enterLanes(await open(sql))
+    const { raw: later } = await RawClient.open(relay.port, { user: 'mesh', options: '' })
+    await later.query('SELECT 1')
+    const reload = async (value: string) => {
+      await server.sql(`ALTER SYSTEM SET transform_null_equals = ${value}`)
+      await server.sql('SELECT pg_reload_conf()')
+    }
+    await reload('on')
+    onTestFinished(() => reload('off'))
+    await until('the reload', async () => {
+      later.send(client.query('SELECT NULL::int = NULL'))
+      return (await answerOf(later)) === 't'
+    })
+    later.send(client.parse(sql, 's', [23]), client.sync())
+    await later.until('ReadyForQuery')
+    expect(await repeat([...clients, later])).toEqual(['0', '0', '0', '1'])
+  })
+
   it('are not used within a snapshot', async () => {
     const clients = await enterLanes(await open())
     await clients[1]?.query('BEGIN ISOLATION LEVEL REPEATABLE READ')
@@ -210,6 +244,8 @@ describe.skipIf(postgresBin === null)('lanes', () => {
     "SELECT current_setting('transaction_read_only')",
     'SELECT name FROM pg_prepared_statements',
     "SELECT 'now'::timestamp",
+    "SELECT E'\\tnow'::timestamp",
+    "SELECT 'n'\n'ow'::timestamp",
     'SELECT visit($1)',
     'SHOW statement_timeout',
     `${ITEM} FOR SHARE`,

@@ -62,9 +62,9 @@ async function busyGroup() {
     await nextTurn()
   }
   await offer('x', 'y')
-  await answer(ANSWER, IDENTITY_ROW, ANSWER)
+  await answer(ANSWER, IDENTITY_ROW, ANSWER, ANSWER)
   await offer('a', 'b')
-  await answer(statement.description)
+  await answer(statement.description, ANSWER)
   expect(events.splice(0)).toEqual(['x returned', 'y returned'])
   return { clock, loop, events, link, statement, offer, answer }
 }
