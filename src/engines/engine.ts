@@ -97,9 +97,7 @@ export interface FailoverServer {
 }
 
 /** A statement that waits for a position. */
-export interface WaitingRead extends Pick<EngineRequest, 'sql' | 'parameters'> {
-  readonly timeoutMs: number
-}
+export type WaitingRead = NonNullable<Parameters<NonNullable<QueryEngine['awaitPosition']>>[2]>
 
 export interface QueryEngine {
   /** Absent where `role` is set by the user, or never changes. */
@@ -160,7 +158,12 @@ export interface QueryEngine {
    * write, ERR_WRITE_LOST if none will ever have it
    */
   readonly awaitPosition?:
-    ((position: string, signal: AbortSignal, read?: WaitingRead) => Promise<string>) | undefined
+    | ((
+        position: string,
+        signal: AbortSignal,
+        read?: Pick<EngineRequest, 'sql' | 'parameters'> & { readonly timeoutMs?: number },
+      ) => Promise<string>)
+    | undefined
   /**
    * The position that covers everything that a read here would see now; null if it is unknown.
    * With it and `awaitPosition`, reads that move between copies never go back in time.

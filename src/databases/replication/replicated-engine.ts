@@ -55,7 +55,7 @@ export class ReplicatedEngine implements QueryEngine {
         position,
         signal,
         read && {
-          timeoutMs: read.timeoutMs,
+          timeoutMs: read.timeoutMs ?? Infinity,
           ignores: (tables) => this.#ignores(read, tables, signal),
         },
       )

@@ -31,6 +31,8 @@ interface ColumnInfo {
 const WHOLE_CHARACTERS_MAX = 1 << 14
 const PLANNED_CHARACTERS_MAX = 1 << 20
 const STRING_CHARACTERS_MAX = 256
+/** The binder cannot compute a null from it, as it can from 0 in `nullif(?, 0)`. */
+const UNKNOWN = 'system.main.random()'
 
 /** Returns null if DuckDB gives no plan. @throws the engine's own error */
 export async function planFootprint(query: Query, statement: Statement): Promise<Footprint | null> {
@@ -98,7 +100,7 @@ export function namedFootprint({ tables }: Catalog, sql: string): Footprint {
   return footprint
 }
 
-function namesIn(sql: string): Set<string> {
+export function namesIn(sql: string): Set<string> {
   const names = new Set<string>()
   const lexer = new SqlLexer(sql, 'duckdb')
   while (lexer.next() !== null) {
@@ -140,12 +142,12 @@ export function withValues(sql: string, parameters: readonly QueryValue[]): stri
 function sampleOf(value: QueryValue): string {
   if (typeof value === 'string')
     return sqlString(value.slice(0, STRING_CHARACTERS_MAX).replaceAll('\0', ''))
-  if (typeof value === 'number' && !Number.isSafeInteger(value)) return "'0'::DOUBLE"
+  if (typeof value === 'number' && !Number.isSafeInteger(value)) return UNKNOWN
   if (value === null || typeof value !== 'object') return `(${String(value)})`
-  if (value instanceof Date) return "'epoch'::TIMESTAMPTZ"
-  if (value instanceof Uint8Array) return "''::BLOB"
+  if (value instanceof Date) return `system.main.to_timestamp(${UNKNOWN})`
+  if (value instanceof Uint8Array) return `${UNKNOWN}::VARCHAR::BLOB`
   if (value instanceof TypedValue)
-    return `CAST(${value.value === null ? 'NULL' : 'system.main.random()::VARCHAR'} AS ${value.type})`
+    return `CAST(${value.value === null ? 'NULL' : `${UNKNOWN}::VARCHAR`} AS ${value.type})`
   if (isList(value)) {
     const items = value.filter((item) => item !== null)
     // Each string may name a table.

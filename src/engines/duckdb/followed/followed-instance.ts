@@ -99,13 +99,10 @@ export class FollowedInstance {
     const known = this.#plans.get(sql)
     if (known !== undefined) return known
     this.#newPlans++
-    const { hiddenReads, attachment } = this.#opened
+    const { hiddenReads, attachment, classifier } = this.#opened
     const planned = await this.engine.tablesRead(sql)
-    const named = this.engine.tablesOf(sql)
-    const isHiding =
-      planned !== null &&
-      (await hiddenReads.mayBeIn({ sql, named, planned }, attachment.connection))
-    const tables = isHiding ? null : planned
+    const read = { ...(await classifier.inspect(sql)), sql }
+    const tables = planned && (await hiddenReads.addTo(planned, read, attachment.connection))
     this.#plans.set(sql, tables)
     return tables
   }

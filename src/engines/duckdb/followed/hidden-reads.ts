@@ -1,10 +1,12 @@
 /**
- * Finds the calls that a plan may not show. The binder replaces `currval` in the arguments of a
- * table function by its value, and `query_table` by the table that its argument names this time.
- * And a read of `rowid`, which a checkpoint may change, has the same scan as `count(*)`.
+ * Adds to the scans of a plan what another run of the statement may read. The binder drops a
+ * subquery beside a NULL, and evaluates `currval` and the name for `query_table`, by this run's
+ * parameters, time and zone. And `rowid`, which a checkpoint may change, has the scan of `count`.
  */
 import duckdb from '@duckdb/node-bindings'
+import { namesIn } from '../conflicts/statement-plan.ts'
 import { strings } from '../raw-database.ts'
+import type { Inspection } from '../statements/classifier.ts'
 
 const DEFINITIONS_QUERY = `
   SELECT view_name, sql FROM system.main.duckdb_views() WHERE NOT internal
@@ -12,35 +14,50 @@ const DEFINITIONS_QUERY = `
   SELECT function_name, macro_definition FROM system.main.duckdb_functions() WHERE NOT internal`
 const SCHEMAS_QUERY = 'SELECT schema_name FROM system.main.duckdb_schemas() WHERE NOT internal'
 const VIEWS_QUERY = 'SELECT view_name FROM system.main.duckdb_views() WHERE NOT internal'
-const COMPUTED_SOURCE = /\bQUERY(?:_TABLE)?\(/
-const ROW_ID = /\browid\b/i
+const BEYOND_ROWS = /\b(?:rowid|currval)\b/i
+/** For definitions only: the classifier finds these in a statement. */
+const ANY_TABLE = /\b(?:QUERY(?:_TABLE)?\(|HISTOGRAM(?:_VALUES)?\(|DUCKDB_|PRAGMA_|PG_CLASS\b)/
 
-interface PlannedRead {
-  readonly sql: string
-  /** The tables in its text, and the scans in its plan. */
-  readonly named: readonly string[]
-  readonly planned: readonly string[]
+interface Definitions {
+  /** The views and macros that may read anything, as `folded` spells them. */
+  readonly hiding: readonly string[]
+  /** The names in each view and macro. */
+  readonly uses: ReadonlyMap<string, readonly string[]>
 }
 
 /** Serves one schema. Reading the definitions takes about 0.2 s, so instances share it. */
 export class HiddenReads {
-  #names: readonly string[] | null = null
+  #definitions: Definitions | null = null
   #views: readonly string[] | null = null
 
-  /** Compares texts, so a similar name counts too. That only makes a read wait. */
-  async mayBeIn(
-    { sql, named, planned }: PlannedRead,
+  /**
+   * Returns the names that may be tables of the read, or null for all. It compares texts, so a
+   * similar name counts too. That only makes a read wait.
+   */
+  async addTo(
+    planned: readonly string[],
+    { sql, references, callsMacro, isDescription }: Inspection & { readonly sql: string },
     connection: duckdb.Connection,
-  ): Promise<boolean> {
-    if (ROW_ID.test(sql)) return true
-    // A hidden `currval` or `query_table` adds a scan that the statement does not name.
+  ): Promise<readonly string[] | null> {
+    if (isDescription === true) return planned
+    if (references === null || references.readsCatalog || BEYOND_ROWS.test(sql)) return null
+    const named = references.read
     const isAsNamed =
       planned.length === named.length && named.every((name) => planned.includes(name))
-    if (planned.length === 0) return false
-    if (isAsNamed && !(await this.#mayNameView(named, connection))) return false
-    this.#names ??= hidingNames(await strings(await duckdb.query(connection, DEFINITIONS_QUERY)))
+    if (isAsNamed && callsMacro !== true && !(await this.#mayNameView(named, connection)))
+      return planned
+    this.#definitions ??= readDefinitions(
+      await strings(await duckdb.query(connection, DEFINITIONS_QUERY)),
+    )
+    const { hiding, uses } = this.#definitions
     const text = folded(sql)
-    return this.#names.some((name) => text.includes(name))
+    if (hiding.some((name) => text.includes(name))) return null
+    // A name in a string, as `query_table` takes it, may have its schema.
+    const names = new Set([...planned, ...named.flatMap((name) => [name, ...name.split('.')])])
+    for (const name of wordsIn(sql)) if (uses.has(name)) names.add(name)
+    // The loop also visits the names that it adds.
+    for (const name of names) for (const used of uses.get(name) ?? []) names.add(used)
+    return [...names]
   }
 
   /** A view may have the name of a table in another schema. Listing schemas is much cheaper. */
@@ -53,15 +70,21 @@ export class HiddenReads {
   }
 }
 
-/** Leaves out `query_table` itself: the classifier finds the names that a statement computes. */
-function hidingNames(rows: readonly (readonly string[])[]): string[] {
+function readDefinitions(rows: readonly (readonly string[])[]): Definitions {
+  const uses = new Map<string, readonly string[]>()
+  for (const [name = '', text = ''] of rows)
+    uses.set(name.toLowerCase(), [...(uses.get(name.toLowerCase()) ?? []), ...wordsIn(text)])
   const definitions = rows.map((row) => row.map(folded))
-  const names = new Set(['CURRVAL', 'ROWID'])
-  for (const [name = '', text = ''] of definitions) if (COMPUTED_SOURCE.test(text)) names.add(name)
-  // The loop also visits the names that it adds.
-  for (const used of names)
-    for (const [name = '', text = ''] of definitions) if (text.includes(used)) names.add(name)
-  return [...names]
+  const hiding = new Set<string>()
+  for (const [name = '', text = ''] of definitions)
+    if (ANY_TABLE.test(text) || BEYOND_ROWS.test(text)) hiding.add(name)
+  for (const used of hiding)
+    for (const [name = '', text = ''] of definitions) if (text.includes(used)) hiding.add(name)
+  return { hiding: [...hiding], uses }
+}
+
+function wordsIn(sql: string): string[] {
+  return Array.from(namesIn(sql), (name) => name.toLowerCase())
 }
 
 /** Removes the case and the quotes, in which the spellings of one name differ. */

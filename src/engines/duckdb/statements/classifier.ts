@@ -54,6 +54,8 @@ export interface Inspection {
   readonly isDescription?: boolean
   /** The statement is a PIVOT that takes its columns from the data. */
   readonly isPivot?: boolean
+  /** A read calls a function that is not one of DuckDB's. */
+  readonly callsMacro?: boolean
 }
 
 const OTHER_STATEMENT: Inspection = {
@@ -330,6 +332,7 @@ export class StatementClassifier implements Classifier {
       references,
       yieldsOneRow: yieldsOneRow && !isPivot,
       isPivot,
+      callsMacro: [...functions].some((name) => !this.#own.known.has(name)),
       isLimited: tokens.findLast(({ kind }) => kind === 'word')?.text === 'LIMIT',
     }
   }

@@ -111,6 +111,18 @@ it('takes a read of row ids for one of all tables', async () => {
   expect(tables).toEqual([['b'], null, null, null])
 })
 
+it.each(['(SELECT count(*) FROM v)', 'total()'])(
+  'shows commits to %s where a sampled plan drops it',
+  async (count) => {
+    const { engine, commit } = await follow()
+    for (const expected of ['1', '2']) {
+      await commit(INSERT)
+      expect(await ask(engine, `SELECT ${count} * ($1)[2]`, [[5, 1]])).toBe(expected)
+    }
+    expect(await engine.tablesRead?.(`SELECT ${count} * nullif(0, 0)`)).toContain('a')
+  },
+)
+
 it('closes a released file, and shows the next schema in the same instance', async () => {
   const { path, engine, commit } = await follow()
   const { ino, dev } = statSync(path)

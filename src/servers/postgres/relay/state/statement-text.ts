@@ -65,7 +65,7 @@ const SET_NAME =
 const KEYWORD_SET =
   /^set\s+(?:session\s+)?(?:time\s+zone|characteristics|names|role|authorization|schema|xml\s+option)\b(?!\s*\.)/i
 /** The server reads these literals when it prepares a statement, so sessions cannot share it. */
-const MOMENT = /\b(?:now|today|tomorrow|yesterday)\b(?!\s*\()/i
+const MOMENT = /\b(?:now|today|tomorrow|yesterday)\b/i
 /** A literal with escapes, or one that goes on in another line, may hold such a word unseen. */
 const SPELLED_OTHERWISE = /\b(?:e|u&)'|'[ \t\f\v]*[\r\n]\s*'|'\s*--/i
 const ROUTINES = wordsOf('function procedure')
@@ -110,7 +110,7 @@ export function marksOf(text: string): TextMarks {
     const names = namesIn([...new Set(text.match(CALL))].join(' '))
     return { ...marks, names, writes: true, changesState: true, mayReset: true }
   }
-  marks.isPlain = !MOMENT.test(text) && !SPELLED_OTHERWISE.test(text)
+  marks.isPlain = !mayHoldMoment(text)
   marks.isQuery = true
   const lexer = new SqlLexer(text, 'postgres')
   while (lexer.next() !== null) {
@@ -232,4 +232,14 @@ export function isStateTag(tag: string, isPinned: boolean): boolean {
 /** Whether the command may have defined a function, a view or a trigger. */
 export function isDefinitionTag(tag: string): boolean {
   return DEFINITION_TAG.test(tag)
+}
+
+function mayHoldMoment(text: string): boolean {
+  if (SPELLED_OTHERWISE.test(text)) return true
+  // Arrays, ranges and rows may escape or quote any letter.
+  const hasMoment = (part: string): boolean => MOMENT.test(part.replaceAll(/[\\"]/g, ''))
+  if (!hasMoment(text)) return false
+  const lexer = new SqlLexer(text, 'postgres')
+  while (lexer.next() !== null) if (lexer.kind !== 'word' && hasMoment(lexer.text)) return true
+  return false
 }
