@@ -384,7 +384,7 @@ export class Database {
     return (await engine?.needsCoordinator?.(sql)) ?? engine?.isReady() ?? false
   }
 
-  /** Whether a peer's last load report says so. */
+  /** Whether a peer's last load report says that it is overloaded. */
   isOverloadedAt(peerId: string): boolean {
     return this.#deps.loads.get(peerId)?.overloaded === true
   }

@@ -13,7 +13,7 @@ import { type Commits, NO_COMMITS, readCommits } from './committed-log.ts'
 const HEAD = { offset: 0, length: DUCKDB_HEAD_BYTES } as const
 /** Each follower has one question open at most. */
 const WAITING_MAX = 1_024
-/** A follower asks again after twice this time. */
+/** The longest wait of a question for a checkpoint: half of the follower's timeout. */
 const CHECKPOINT_WAIT_MS = 1_000
 
 export interface ChangedTablesDeps {

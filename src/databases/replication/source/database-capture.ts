@@ -112,7 +112,7 @@ export class DatabaseCapture implements Capture {
   #holdUntilMs = -Infinity
   #nextHoldMs = -Infinity
   #wantsCheckpoint = false
-  /** Infinity while one runs. */
+  /** The earliest time of the next checkpoint; Infinity while a checkpoint runs. */
   #nextCheckpointMs = -Infinity
   #watch: Timer | null = null
 

@@ -31,7 +31,7 @@ interface ColumnInfo {
 const WHOLE_CHARACTERS_MAX = 1 << 14
 const PLANNED_CHARACTERS_MAX = 1 << 20
 const STRING_CHARACTERS_MAX = 256
-/** The binder cannot compute a null from it, as it can from 0 in `nullif(?, 0)`. */
+/** A sample value that the binder cannot fold to null, as it folds `nullif(0, 0)`. */
 const UNKNOWN = 'system.main.random()'
 
 /** Returns null if DuckDB gives no plan. @throws the engine's own error */

@@ -19,7 +19,7 @@ export class Attachments {
     this.#options = options
   }
 
-  /** Waits for one that is about to be given back, but no longer than a new one would take. */
+  /** Waits for an instance to be given back, but no longer than opening a new one takes. */
   async untilSpare(givenBack: readonly Promise<void>[]): Promise<void> {
     if (this.#spare !== null || givenBack.length === 0) return
     const first = Promise.allSettled([Promise.race(givenBack)])

@@ -71,7 +71,7 @@ const BY_SETTINGS = patternOf(`now concat concat_ws format length to_char to_dat
   to_timestamp date time timestamp timestamptz numeric date_part date_trunc extract timezone
   generate_series array_to_string to_json to_jsonb row_to_json array_to_json json_agg jsonb_agg
   json_build_object jsonb_build_object json_build_array jsonb_build_array`)
-/** Those with one argument that use the connection, since `value.name` calls them, too. */
+/** Functions that depend on the connection, and that `value.name` calls without parentheses. */
 const AS_ATTRIBUTE = patternOf('current_setting current_schemas currval setseed')
 const PINNING = Effect.runs | Effect.leavesState | Effect.pins
 

@@ -24,7 +24,7 @@ export const LOAD_TIME_QUERY: Buffer = new MessageWriter()
   .query("SELECT pg_catalog.date_part('epoch', pg_catalog.pg_conf_load_time())")
   .take()
 
-/** What the sessions of a lane have in common. */
+/** The settings and identity that all sessions of a lane share. */
 export interface LaneSetUp {
   /** The SQL that gives a connection their settings. */
   readonly settings: string
