@@ -234,7 +234,6 @@ try {
       sample[name].perSecond = perSecond
       sample[name].cpuUs = ((cpu() - before) / transactions) * 1e6
     }
-    // Statements without a name take no lane.
     for (const name of order)
       sample[name].unnamed = (
         await pgbench(ports[name], ['-c', String(TOGETHER), ...time], 'extended')

@@ -370,7 +370,7 @@ export class Engine implements PostgresEngine {
       return await (reader?.links ?? this.#links).borrow(
         receiver,
         signal,
-        (use, limit) => this.#timelines.acquire(reader?.pool ?? this.#pool, limit, access, use),
+        (use) => this.#timelines.acquire(reader?.pool ?? this.#pool, signal, access, use),
         role,
       )
     } catch (error) {

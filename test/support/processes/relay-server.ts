@@ -1,11 +1,8 @@
 /** PostgreSQL's protocol in front of one engine without a node, and a client that speaks it raw. */
 import { once } from 'node:events'
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net'
-import type { Clock } from '../../../src/base/time/clock.ts'
-import { systemClock } from '../../../src/base/time/system-clock.ts'
 import { openPostgres } from '../../../src/engines/postgres/open-postgres.ts'
 import type { PostgresEngine } from '../../../src/engines/postgres/engine-options.ts'
-import { StoredCode } from '../../../src/engines/postgres/statements/stored-code.ts'
 import type { PostgresInspection } from '../../../src/servers/postgres/inspection.ts'
 import type { LinkSource } from '../../../src/servers/postgres/relay/link-source.ts'
 import { RelaySession } from '../../../src/servers/postgres/relay/relay-session.ts'
@@ -25,42 +22,33 @@ export interface RelayServer {
   readonly port: number
   readonly engine: PostgresEngine
   readonly events: EventView[]
-  /** In the order of their logins. */
-  readonly sessions: RelaySession[]
   close(): Promise<void>
 }
 
 /** Starts a relay that needs no password. The database is called `test`. */
-export async function startRelayServer(
-  url: string,
-  clock: Clock = systemClock,
-): Promise<RelayServer> {
+export async function startRelayServer(url: string): Promise<RelayServer> {
   const engine = await openPostgres({ database: 'test', url, log: silentLog, pollIntervalMs: 100 })
   const events: EventView[] = []
   const inspection = {
     log: silentLog,
-    clock,
+    clock: { nowMs: () => performance.now(), wallMs: () => Date.now() },
     publish: (event: EventView) => events.push(event),
   } as unknown as PostgresInspection
   const source: LinkSource = {
     isSplit: () => engine.role !== 'primary',
     take: ({ access, receiver, signal }) => engine.borrow(receiver, signal, access),
-    statements: Object.assign(new StatementAccess((sql) => engine.kindsOf(sql)), {
-      code: new StoredCode(() => clock.nowMs()),
-    }),
+    statements: new StatementAccess((sql) => engine.kindsOf(sql)),
   }
-  const sessions: RelaySession[] = []
   const sockets = new Set<Socket>()
   const server = createServer({ noDelay: true }, (socket) => {
     sockets.add(socket)
-    serve(socket, source, inspection, sessions)
+    serve(socket, source, inspection)
   }).listen(0, '127.0.0.1')
   await once(server, 'listening')
   return {
     port: (server.address() as AddressInfo).port,
     engine,
     events,
-    sessions,
     close: async () => {
       for (const socket of sockets) socket.destroy()
       server.close()
@@ -69,12 +57,7 @@ export async function startRelayServer(
   }
 }
 
-function serve(
-  socket: Socket,
-  source: LinkSource,
-  inspection: PostgresInspection,
-  sessions: RelaySession[],
-): void {
+function serve(socket: Socket, source: LinkSource, inspection: PostgresInspection): void {
   const messages = new ClientMessages(1 << 20)
   let session: RelaySession | null = null
   const output: ClientOutput = {
@@ -87,7 +70,6 @@ function serve(
     const login = { user: 'mesh', database: 'test', settings: parameters }
     const deps = { login, output, inspection, rights: null, processId: 1 }
     session = new RelaySession(deps, source)
-    sessions.push(session)
     const reply = new ServerMessages().authentication(0)
     for (const [name, value] of Object.entries(await session.begin()))
       reply.parameterStatus(name, value)

@@ -128,19 +128,8 @@ export class ReplaceableReceiver implements LinkReceiver {
   }
 }
 
-/** Further connections that begin as a session's own one has begun. */
-export interface LinkTwins {
-  readonly pool: object
-  /** Identifies the role, and the defaults that its login has got. */
-  readonly login: string
-  /** Returns null unless the pool can spare such a connection. Never rejects. */
-  borrow(receiver: LinkReceiver): Promise<ServerLink | null>
-}
-
 export interface ServerLink {
   readonly state: LinkState
-  /** Absent behind a pooler or a tunnel, with `pool=session`, and with login triggers. */
-  readonly twins?: LinkTwins | undefined
   /** The database has `pool=session`: the session is to keep a connection for its whole life. */
   readonly isForSession: boolean
   /** The connection must not pass to another session, because a login trigger has prepared it. */

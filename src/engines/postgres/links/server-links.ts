@@ -23,7 +23,6 @@ import {
   IN_HOT_STANDBY,
   type LinkLoss,
   type LinkReceiver,
-  type LinkTwins,
   type ServerLink,
 } from './server-link.ts'
 import type { Release } from '../../../base/semaphore.ts'
@@ -45,10 +44,6 @@ const KEPT_OUT_MS = 20_000
 const IDLE_MS = 60_000
 /** Sessions end once the watch has not reached their server for this long. */
 const SILENT_MS = 3_000
-/** Time for a twin's connection. */
-const TWIN_MS = 1_000
-
-type Acquire = (use: SessionUse, signal: AbortSignal) => Promise<PooledConnection>
 
 export interface ServerLinksDeps {
   readonly server: ServerLife
@@ -113,7 +108,7 @@ export class ServerLinks {
   async borrow(
     receiver: LinkReceiver,
     signal: AbortSignal,
-    acquire: Acquire,
+    acquire: (use: SessionUse) => Promise<PooledConnection>,
     role?: RoleLogin,
   ): Promise<ServerLink> {
     const askedMs = performance.now()
@@ -131,18 +126,13 @@ export class ServerLinks {
     let on: PooledConnection
     try {
       const defaults = this.#defaults
-      on = await acquire(
-        { login, role, askedMs, defaults, needsUnused, takesSlot, makeRoom },
-        signal,
-      )
+      on = await acquire({ login, role, askedMs, defaults, needsUnused, takesSlot, makeRoom })
     } catch (error) {
       releaseSlot()
       throw error
     }
     const link = this.#linkTo(on, receiver)
     link.isSingleUse = needsUnused
-    if (on.isDirect && !needsUnused && !link.isForSession)
-      link.twins = this.#twinsOf(on, acquire, role)
     this.#open.set(link, releaseSlot)
     // The first connection shows how far the pool may grow.
     this.#queue.serve()
@@ -150,24 +140,6 @@ export class ServerLinks {
     // Callers that already wait have not asked for this connection yet.
     if (this.isWanted) link.askBack()
     return link
-  }
-
-  #twinsOf({ login, defaults }: PooledConnection, acquire: Acquire, role?: RoleLogin): LinkTwins {
-    const borrow = async (receiver: LinkReceiver): Promise<ServerLink | null> => {
-      // The last free connection is left to a session.
-      if (this.#queue.free < 2 || this.isWanted || defaults !== this.#defaults) return null
-      const twin = await this.borrow(
-        receiver,
-        AbortSignal.timeout(TWIN_MS),
-        (use, signal) => acquire({ ...use, makeRoom: () => undefined }, signal),
-        role,
-      ).catch(() => null) // The sessions report a fault of the server on their own connections.
-      if (twin?.twins?.login === twins.login) return twin
-      twin?.release('clean')
-      return null
-    }
-    const twins = { pool: this, login: JSON.stringify([login, defaults]), borrow }
-    return twins
   }
 
   #handleFacts(facts: ServerFacts): void {
@@ -347,7 +319,6 @@ class Link implements ServerLink {
   readonly state: ServerLink['state']
   readonly isForSession: boolean
   isSingleUse = false
-  twins: LinkTwins | undefined
   parkedMs = NOT_PARKED
   #isUsed = false
   #isPinned = false

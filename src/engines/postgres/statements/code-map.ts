@@ -5,7 +5,6 @@
  */
 import { LASTING_FUNCTIONS, namesIn, settingsIn } from './code-text.ts'
 import { isHarmlessFunction, showsEscape } from '../read-only/harmless-code.ts'
-import { patternOf } from '../read-only/harmless-settings.ts'
 import { serverFor } from './statement-kinds.ts'
 import { HARMLESS_VOLATILE } from './statement-policy.ts'
 
@@ -26,13 +25,11 @@ export const Effect = {
   lasts: 128,
   /** Does something that a read-only transaction does not stop. */
   escapes: 256,
-  /** May give another answer on another connection to the same server, with the same settings. */
-  asksConnection: 512,
 } as const
 
 /**
  * A row of `CODE_QUERY`.
- * - `function`, with its body; `volatile`, `stable`: any function that is not immutable.
+ * - `function`, with its body; `volatile`: a volatile function in C.
  * - `read`, `write`: code that runs when a relation is read, or changed.
  * - `opaque`: a foreign table, or a domain with its checks.
  * - `primary`: a sequence or an unlogged table.
@@ -40,16 +37,7 @@ export const Effect = {
  *   name, as behind a symbol, or as the check of a domain within another type.
  */
 export type StoredObject = readonly [
-  kind:
-    | 'function'
-    | 'volatile'
-    | 'stable'
-    | 'read'
-    | 'write'
-    | 'opaque'
-    | 'primary'
-    | 'cascade'
-    | 'operator',
+  kind: 'function' | 'volatile' | 'read' | 'write' | 'opaque' | 'primary' | 'cascade' | 'operator',
   name: string,
   code: string | null,
 ]
@@ -66,13 +54,6 @@ const READ_ANY = ['table', 'schema', 'database'].flatMap((what) => [
   `${what}_to_xml(`,
   `${what}_to_xml_and_xmlschema(`,
 ])
-/** Stable functions that depend only on their arguments, the settings and the time. */
-const BY_SETTINGS = patternOf(`now concat concat_ws format length to_char to_date to_number
-  to_timestamp date time timestamp timestamptz numeric date_part date_trunc extract timezone
-  generate_series array_to_string to_json to_jsonb row_to_json array_to_json json_agg jsonb_agg
-  json_build_object jsonb_build_object json_build_array jsonb_build_array`)
-/** Functions that depend on the connection, and that `value.name` calls without parentheses. */
-const AS_ATTRIBUTE = patternOf('current_setting current_schemas currval setseed')
 const PINNING = Effect.runs | Effect.leavesState | Effect.pins
 
 /**
@@ -100,10 +81,6 @@ export class CodeMap {
     for (const [kind, written, code] of objects) {
       const name = written.toLowerCase()
       const key = keyOf(kind, name)
-      if (kind === 'volatile' || (kind === 'stable' && !BY_SETTINGS.test(name)))
-        this.#add(key, Effect.asksConnection)
-      if (AS_ATTRIBUTE.test(name)) this.#add(name, Effect.asksConnection)
-      if (kind === 'stable') continue
       if (kind === 'primary') this.#add(key, Effect.needsPrimary)
       else if (kind === 'cascade') this.#add(key, hasTriggers ? Effect.runs : 0)
       else if (kind === 'volatile') this.#add(key, HARMLESS_VOLATILE.has(name) ? 0 : Effect.runs)
@@ -138,11 +115,6 @@ export class CodeMap {
     return this.#volatile.has(name)
   }
 
-  /** Whether a query with these names runs no code, and answers alike on each connection. */
-  runsAnywhere(names: Iterable<string>): boolean {
-    return this.effectsOf(names) === 0
-  }
-
   /** Returns whether that was news. */
   #add(key: string, effects: number): boolean {
     const known = this.#effects.get(key) ?? 0
@@ -160,12 +132,7 @@ export class CodeMap {
   }
 
   #effectsOf(name: string): number {
-    const isOfSystem = name.startsWith('pg_')
-    return (
-      (this.#effects.get(name) ?? 0) |
-      builtInEffects(name) |
-      (isOfSystem ? Effect.asksConnection : 0)
-    )
+    return (this.#effects.get(name) ?? 0) | builtInEffects(name)
   }
 
   /** The effects of a statement with these names. */
@@ -182,7 +149,7 @@ function changeOf(table: string): string {
 }
 
 function keyOf(kind: StoredObject[0], name: string): string {
-  if (kind === 'function' || kind === 'volatile' || kind === 'stable') return `${name}(`
+  if (kind === 'function' || kind === 'volatile') return `${name}(`
   if (kind === 'write' || kind === 'cascade') return changeOf(name)
   return kind === 'operator' ? '' : name
 }

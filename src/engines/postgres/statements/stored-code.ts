@@ -2,7 +2,6 @@
  * Keeps the map of a database's stored code up to date. Reading all code is slow, so the server is
  * usually asked only for a version: a sum that changes with each definition.
  */
-import { performance } from 'node:perf_hooks'
 import { CodeMap, type StoredObject } from './code-map.ts'
 
 /** Objects with a lower OID belong to PostgreSQL itself. */
@@ -62,7 +61,6 @@ WITH stored AS (
   UNION ALL SELECT 'function', proname, pg_get_expr(proargdefaults, 0) FROM pg_proc
     WHERE oid IN (SELECT oid FROM stored) AND proargdefaults::text LIKE '%:funcid %'
   UNION ALL SELECT DISTINCT 'volatile', proname, NULL FROM pg_proc WHERE provolatile = 'v'
-  UNION ALL SELECT DISTINCT 'stable', proname, NULL FROM pg_proc WHERE provolatile = 's'
   UNION ALL SELECT kind, relname, (
     SELECT string_agg(DISTINCT CASE used[1]
       WHEN 'relid' THEN (SELECT quote_ident(relname) FROM pg_class WHERE oid = used[2]::oid)
@@ -112,14 +110,9 @@ export class StoredCode {
     return this.#version === null
   }
 
-  /** Returns the map's version, or null unless the server has confirmed it within that time. */
-  versionWithin(ms: number): string | null {
-    return this.#nowMs() - this.#confirmedMs < ms ? this.#version : null
-  }
-
   /** Whether the map held within that time. A new name may be that of a new object. */
   isConfirmed(names: Iterable<string>, withinMs: number): boolean {
-    if (this.versionWithin(withinMs) === null) return false
+    if (this.mustLoad || this.#nowMs() - this.#confirmedMs >= withinMs) return false
     for (const name of names) if (!this.#confirmed.has(name)) return false
     return true
   }

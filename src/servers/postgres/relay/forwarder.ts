@@ -55,18 +55,13 @@ export class Forwarder {
   }
 
   toServer(messages: Buffer): void {
-    const { machine, link, lanes } = this.#parts
-    const isAlone = machine.isIdle && !machine.isWithinMessage
+    const { machine } = this.#parts
     this.sent.add(messages, machine.isInTransaction)
-    const translated = machine.toServer(messages)
-    if (isAlone && translated === messages && link.current !== null)
-      lanes.sendAlone(messages, link.current)
-    else lanes.send(translated)
+    this.#write(machine.toServer(messages))
     this.settleIfQuiet()
   }
 
-  /** Writes to the session's own connection. */
-  write(messages: Buffer): void {
+  #write(messages: Buffer): void {
     const { link, session, output } = this.#parts
     if (link.current?.write(messages) !== false) return
     session.isLinkFull = true
@@ -104,19 +99,15 @@ export class Forwarder {
 
   #pass(chunk: Buffer): void {
     if (chunk.length === 0) return
-    const { machine, output, link, lanes } = this.#parts
+    const { machine, output, link } = this.#parts
     const messages = machine.toClient(chunk)
     if (messages.length > 0) {
       this.sent.isAnswered = true
-      if (!output.write(messages)) {
-        // Only the own connection can wait for a client that does not read.
-        lanes.suspend()
-        link.current?.pause()
-      }
+      if (!output.write(messages)) link.current?.pause()
     }
     const due = machine.takeDue()
     if (due !== null) {
-      this.write(due)
+      this.#write(due)
       this.wake()
     }
     this.settleIfQuiet()
@@ -133,11 +124,11 @@ export class Forwarder {
 
   /** Decides what comes next if the server has answered everything. */
   settleIfQuiet(): void {
-    const { machine, link, lanes, session, output } = this.#parts
+    const { machine, link, session, output } = this.#parts
     if (link.current === null || !machine.isQuiet) return
     if (!this.sent.isEmpty) this.#handleAnswered()
     if (machine.isTerminated) return output.end()
-    const next = lanes.handleQuiet(link.current) ?? machine.next()
+    const next = machine.next()
     if (next !== null) link.current.write(next)
     if (!machine.isReady) return
     this.wake()
@@ -177,7 +168,6 @@ export class Forwarder {
   /** Forgets the connection. Returns the batches that the client still waits for. */
   detach(): LostBatches {
     this.#parts.link.forget()
-    this.#parts.lanes.handleLost()
     this.resumeClient()
     this.sent.clear()
     this.#replicaAnswer.clear()
@@ -193,9 +183,8 @@ export class Forwarder {
 
   /** Closes the client's connection, after the error if there is one. */
   end(report: ReportFields | null): void {
-    const { session, link, lanes, runs, output } = this.#parts
+    const { session, link, runs, output } = this.#parts
     session.close()
-    lanes.handleLost()
     link.stop()
     runs.handleLost(report?.['C'] ?? null)
     output.end(report === null ? undefined : new ServerMessages().error(report).take())

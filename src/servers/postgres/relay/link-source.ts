@@ -43,8 +43,6 @@ export interface LinkSource {
     /** Checks the same as `confirm`, but waits longer for the replica. */
     catchUp(limits: { readonly withinMs?: number; readonly signal: AbortSignal }): Promise<boolean>
   }
-  /** Messages of the session have gone to its server on another connection than its own. */
-  handleSent?(): void
   /** Takes the session's settings, as its server has reported them. */
   handleSettings?(settings: ReadonlyMap<string, string>): void
   /** Classifies statements. All sessions of the database share it. */

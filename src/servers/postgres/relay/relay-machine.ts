@@ -14,7 +14,7 @@ import { Batches, type LostBatches, type OwnBatch } from './batches.ts'
 import { lostWith } from './failures/lost-work.ts'
 import { ServerErrors } from './failures/server-errors.ts'
 import type { Listening } from './listening/listening.ts'
-import { ClientStatements, type Statement } from './state/client-statements.ts'
+import { ClientStatements } from './state/client-statements.ts'
 import { ReportedSettings } from './state/reported-settings.ts'
 import { type Question, SessionTracker } from './state/session-tracker.ts'
 import { StatementChecks } from './state/statement-checks.ts'
@@ -151,20 +151,10 @@ export class RelayMachine {
     return this.#checks.held.takeDue()
   }
 
-  /** Whether all that the session has left on its connection is known. */
-  get isStateKnown(): boolean {
-    return this.#tracker.isKnown
-  }
-
   /** Makes `next` ask the server for all that is unknown about the session's state. */
-  askForState(): void {
-    this.#tracker.leave()
-  }
-
-  /** Makes `next` do all that must come before the connection is given up. */
   leave(): void {
     this.#isLeaving = true
-    this.askForState()
+    this.#tracker.leave()
   }
 
   /** The channels on which the session listens. */
@@ -227,7 +217,7 @@ export class RelayMachine {
     const { listening } = this.#deps
     if (listening?.isMoving === true) return this.#moveListening(listening)
     const question = tracker.ask(link)
-    if (question !== null) return this.ask(question)
+    if (question !== null) return this.#ask(question)
     if (tracker.mustRestore) return this.#setUp(link)
     const mustMove = this.#isLeaving && this.pin === null
     this.#isLeaving = false
@@ -249,11 +239,10 @@ export class RelayMachine {
   #findLostState(): Buffer | null {
     const found = this.#tracker.findLostState()
     if (found === true) this.#setUpError = STATE_LOST
-    return typeof found === 'boolean' ? null : this.ask(found)
+    return typeof found === 'boolean' ? null : this.#ask(found)
   }
 
-  /** Returns the query for a question of the relay's own. The server must be quiet. */
-  ask({ sql, finish }: Question): Buffer {
+  #ask({ sql, finish }: Question): Buffer {
     return this.#query(sql, ({ value, error }) => finish(error === null ? value : null))
   }
 
@@ -318,12 +307,8 @@ export class RelayMachine {
     return this.#batches.handleLost()
   }
 
-  /** Returns a statement that the client has prepared. */
-  statementOf(name: string): Statement | undefined {
-    return this.#statements.find(name)
-  }
-
+  /** Returns the SQL of a statement that the client has prepared. */
   textOf(name: string): string | undefined {
-    return this.statementOf(name)?.sql
+    return this.#statements.find(name)?.sql
   }
 }

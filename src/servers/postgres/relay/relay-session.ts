@@ -13,7 +13,6 @@ import { endOfSession, lostWith } from './failures/lost-work.ts'
 import { reportOf } from './failures/report.ts'
 import { Forwarder } from './forwarder.ts'
 import { greet } from './greetings.ts'
-import { SessionLanes } from './lanes/session-lanes.ts'
 import type { LinkSource } from './link-source.ts'
 import { Listening } from './listening/listening.ts'
 import { sharedListenerOf } from './listening/shared-listener.ts'
@@ -94,17 +93,7 @@ export class RelaySession implements ClientSession, LinkReceiver {
       machine.errors.forbidden = reportOf(writeForbidden(rights, 'write'))
     const receiver = guardedReceiver(this, this.#fail)
     const link = new SessionLink({ inspection, login, source, machine, listening, receiver })
-    const lanes = new SessionLanes({
-      machine,
-      code: statements.code,
-      clock,
-      write: (messages) => this.#forwarder.write(messages),
-      onAnswer: guarded((answer) => {
-        source.handleSent?.()
-        this.handleData(answer)
-      }, this.#fail),
-    })
-    return { output, source, link, lanes, session, machine, access, runs, listening, guard }
+    return { output, source, link, session, machine, access, runs, listening, guard }
   }
 
   /** The client's `application_name`. */
@@ -149,8 +138,6 @@ export class RelaySession implements ClientSession, LinkReceiver {
   }
 
   handleData(chunk: Buffer): void {
-    // A lane's answer must not get between the parts of a message from the own connection.
-    this.#parts.lanes.recall()
     const refusal = this.#forwarder.toClient(chunk)
     if (refusal === null) return
     if (this.#mover.leaveRefusing(refusal)) this.#takeSteps()
@@ -207,11 +194,11 @@ export class RelaySession implements ClientSession, LinkReceiver {
   }
 
   cancel(): void {
-    const { machine, link, lanes, session } = this.#parts
+    const { machine, link, session } = this.#parts
     const isRunning = !machine.isQuiet && machine.isReady
     link.isCancelled = session.needsLink && (!isRunning || machine.isBatchOpen)
     link.cancelWaits()
-    if (isRunning && !lanes.cancel()) link.current?.cancel()
+    if (isRunning) link.current?.cancel()
   }
 
   async drain(signal: AbortSignal): Promise<void> {
@@ -220,9 +207,8 @@ export class RelaySession implements ClientSession, LinkReceiver {
   }
 
   close(): void {
-    const { session, link, runs, listening, machine, lanes } = this.#parts
+    const { session, link, runs, listening, machine } = this.#parts
     session.close()
-    lanes.handleLost()
     link.stop()
     runs.handleLost(null)
     listening.close()

@@ -1,5 +1,4 @@
 import type { ClientOutput } from '../session.ts'
-import type { SessionLanes } from './lanes/session-lanes.ts'
 import type { LinkSource } from './link-source.ts'
 import type { Listening } from './listening/listening.ts'
 import type { ReadOnlyGuard } from './read-only-guard.ts'
@@ -14,7 +13,6 @@ export interface SessionParts {
   readonly output: ClientOutput
   readonly source: LinkSource
   readonly link: SessionLink
-  readonly lanes: SessionLanes
   readonly session: SessionMachine
   readonly machine: RelayMachine
   readonly access: SessionAccess

@@ -246,7 +246,6 @@ class RoutedLink implements ServerLink {
   readonly #fits: () => boolean
   readonly state: ServerLink['state']
   readonly isForSession: boolean
-  readonly twins: ServerLink['twins']
 
   constructor(link: ServerLink, links: MeshLinks, fits: () => boolean) {
     this.#links = links
@@ -254,7 +253,6 @@ class RoutedLink implements ServerLink {
     this.#fits = fits
     this.isForSession = link.isForSession
     this.state = link.state
-    this.twins = link.twins
   }
 
   fits(): boolean {

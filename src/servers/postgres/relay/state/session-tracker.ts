@@ -33,7 +33,7 @@ const NAMES_MAX = 4_000
  * A query that calls nothing new and reads no new relation is trusted for this long without any
  * question. All other statements are checked against the present version of the stored code.
  */
-export const TRUSTED_MS = 5_000
+const TRUSTED_MS = 5_000
 /** Limit for the settings that are tracked by name for a session. */
 const SETTING_NAMES_MAX = 512
 const UNREPORTED = 'state that the server does not report'

@@ -16,8 +16,6 @@ export interface TextMarks {
   readonly names: readonly string[]
   /** Whether the text leaves nothing on its connection, provided that its names run no code. */
   readonly isPlain: boolean
-  /** Whether it is plain, and has only queries: no step of a transaction, no SHOW, no row lock. */
-  readonly isQuery: boolean
   /** Whether the text may leave state even if none of its names runs code, as DO may. */
   readonly mayLeaveState: boolean
   /** Whether the text may change rows, which runs triggers and defaults. */
@@ -85,7 +83,6 @@ type Marks = { -readonly [Key in keyof TextMarks]: TextMarks[Key] }
 export const UNKNOWN_TEXT: TextMarks = {
   names: [],
   isPlain: false,
-  isQuery: false,
   mayLeaveState: true,
   writes: false,
   changesState: false,
@@ -111,7 +108,6 @@ export function marksOf(text: string): TextMarks {
     return { ...marks, names, writes: true, changesState: true, mayReset: true }
   }
   marks.isPlain = !mayHoldMoment(text)
-  marks.isQuery = true
   const lexer = new SqlLexer(text, 'postgres')
   while (lexer.next() !== null) {
     const { start } = lexer
@@ -133,7 +129,6 @@ export function marksOf(text: string): TextMarks {
   marks.pins ||= marks.hasHiddenSetting || marks.hasLastingState
   marks.changesState ||= marks.pins
   marks.isPlain &&= !marks.mayLeaveState && !marks.writes && !marks.changesState
-  marks.isQuery &&= marks.isPlain && marks.names.length > 0
   return marks
 }
 
@@ -147,7 +142,6 @@ function markStatement(
   if (command === undefined) return
   const runsNoCode = PLAIN_COMMANDS.has(command) || SESSION_COMMANDS.has(command)
   if (!PLAIN_COMMANDS.has(command) && !READS.has(command)) marks.isPlain = false
-  if (!READS.has(command)) marks.isQuery = false
   if (!runsNoCode && !READS.has(command) && !WRITES.has(command)) marks.mayLeaveState = true
   // The body of a new function does not run yet, but may run and be dropped before it is read.
   if (command === 'create' && words.slice(1, 4).some((word) => ROUTINES.has(word))) {
@@ -179,7 +173,6 @@ function markWords(marks: Marks, words: readonly string[]): void {
     // SELECT INTO creates a table, perhaps in pg_temp.
     else if (word === 'into') marks.mayLeaveState ||= !WRITES.has(before)
     else if (LASTING_FUNCTIONS.has(word)) marks.hasLastingState = true
-    else if (word === 'share') marks.isQuery &&= before !== 'for' && before !== 'key'
     else if (word === 'lastval') marks.callsLastval = true
     else if (word === 'hold') marks.pins ||= words[0] === 'declare' && before === 'with'
     else if (TEMPORARY.has(word)) marks.pins ||= isLastingTemporary(words, before)

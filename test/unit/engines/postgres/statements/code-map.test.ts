@@ -23,16 +23,16 @@ const map = new CodeMap([
 ])
 
 it.each([
-  ['SELECT random() FROM order_view', 'asksConnection'],
-  ["SELECT nextval('s')", 'runs escapes asksConnection'],
+  ['SELECT random() FROM order_view', ''],
+  ["SELECT nextval('s')", 'runs escapes'],
   ['SELECT t.add FROM t', 'runs'],
   ['SELECT local_tenant(1, 2), rename(1)', 'runs escapes'],
   ['SELECT tenant(1)', 'runs leavesState'],
   ['SELECT enter (1)', 'runs leavesState pins hidesSetting'],
-  ['INSERT INTO orders', 'runs leavesState pins asksConnection'],
-  ['SELECT "order"()', 'runs leavesState pins asksConnection'],
-  ['TABLE locker', 'locks asksConnection'],
-  ['TABLE standbys', 'asksOwnServer asksConnection'],
+  ['INSERT INTO orders', 'runs leavesState pins'],
+  ['SELECT "order"()', 'runs leavesState pins'],
+  ['TABLE locker', 'locks'],
+  ['TABLE standbys', 'asksOwnServer'],
   ['TABLE cached_again', 'needsPrimary'],
 ])('%s has the effects "%s"', (sql, expected) => {
   const effects = map.effectsOf(namesIn(sql), sql.startsWith('INSERT'))
