@@ -6,8 +6,9 @@ import { findMember } from '../mesh/membership/member-lookup.ts'
 import type { MembershipPlane } from '../mesh/membership/open-membership.ts'
 import { tableReports } from './copies/table-reports.ts'
 import type { DatabaseViews } from './database-views.ts'
+import type { Database } from './database.ts'
 import type { Databases } from './databases.ts'
-import { type Replication, replicaOf } from './replication/open-replication.ts'
+import { replicaOf, type Replication } from './replication/open-replication.ts'
 import type { ChangePolicy } from './replication/takeover/open-policy-changes.ts'
 import type { Takeover } from './replication/takeover/open-takeover.ts'
 import type { CopyWatch } from './replication/watch/open-watch.ts'
@@ -106,6 +107,17 @@ function isForcedHandover({ databases, takeover }: Deps, name: string): boolean 
     .some(({ offer, state }) => offer.role === 'primary' && state === 'alive')
 }
 
+function promoteListed(database: Database, to: string | null): PromotionView {
+  const { name, listed } = database
+  if (to === null || database.listedAt(to) === undefined)
+    throw invalid(
+      `this node lists these servers of ${name}: ${listed.map(({ address }) => address).join(', ')}`,
+      'Name one of them with --to.',
+    )
+  database.promoteLocal(to)
+  return { database: name, node: to }
+}
+
 async function promote(
   { databases, replication, membership: { self, members, nameOf: peerName } }: Deps,
   name: string,
@@ -113,6 +125,7 @@ async function promote(
   isRepeat: boolean,
 ): Promise<PromotionView> {
   const database = databases.get(name)
+  if (database.listed.length > 0) return promoteListed(database, to)
   const known = members.members().map(({ state, signed: { record } }) => {
     return { peerId: record.peerId, name: peerName(record.peerId), state }
   })

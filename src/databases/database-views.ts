@@ -1,6 +1,6 @@
 /** Shows operators what the owners of the databases know. */
 import { isCitus } from '../base/core/clusters.ts'
-import { type Clock, wallOf } from '../base/time/clock.ts'
+import { wallOf, type Clock } from '../base/time/clock.ts'
 import type { QueryEngine } from '../engines/engine.ts'
 import type { LatencyPlane } from '../mesh/latency/open-latency.ts'
 import type { Assessment } from '../mesh/latency/peer-health.ts'
@@ -9,12 +9,13 @@ import type { MemberViews } from '../mesh/member-views.ts'
 import type { DatabaseOffer } from '../mesh/membership/core/types.ts'
 import type { MembershipPlane } from '../mesh/membership/open-membership.ts'
 import { differenceView } from './copies/difference-views.ts'
-import type { Database, RemoteCopy } from './database.ts'
+import type { RemoteCopy } from './copies/remote-copies.ts'
+import type { Database } from './database.ts'
 import type { Databases } from './databases.ts'
 import { isWaitingPrimary, copyRoleOf } from './replication/core/offered-role.ts'
-import type { CopyWatch } from './replication/watch/open-watch.ts'
-import { ABOUT_VOTERS, refusalOf } from './replication/takeover/options.ts'
 import { replicaOf } from './replication/open-replication.ts'
+import { ABOUT_VOTERS, refusalOf } from './replication/takeover/options.ts'
+import type { CopyWatch } from './replication/watch/open-watch.ts'
 import type {
   CopyProblemView,
   LocalCopyView,

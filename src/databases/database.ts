@@ -4,95 +4,35 @@
  * placement and the views for operators all ask it.
  */
 import { COORDINATOR_GROUP, isCitus } from '../base/core/clusters.ts'
-import { type Consistency, DEFAULT_CONSISTENCY } from '../base/core/consistency.ts'
-import { type Clock, pause } from '../base/time/clock.ts'
+import { DEFAULT_CONSISTENCY, type Consistency } from '../base/core/consistency.ts'
 import { MeshError } from '../base/errors.ts'
-import type { Log } from '../base/log.ts'
-import type { AskedPosition, DatabaseRole, WaitingRead, QueryEngine } from '../engines/engine.ts'
-import type { PeerStatus } from '../mesh/latency/core/peer-status.ts'
-import type { PeerLoads } from '../mesh/load/core/peer-loads.ts'
+import type { AskedPosition, WaitingRead, QueryEngine } from '../engines/engine.ts'
+import { ServerList } from '../engines/postgres/server-list.ts'
 import type { CopyReport } from '../mesh/load/core/types.ts'
-import type { Membership } from '../mesh/membership/core/membership.ts'
-import type {
-  DatabaseOffer,
-  Member,
-  MemberRecord,
-  MemberState,
-  PrimaryInUse,
-} from '../mesh/membership/core/types.ts'
+import { isActive } from '../mesh/membership/core/members/member-table.ts'
+import type { DatabaseOffer, MemberRecord, PrimaryInUse } from '../mesh/membership/core/types.ts'
+import type { RouteHints } from '../sql/hints.ts'
 import type { TableDifference } from './copies/core/copy-comparison.ts'
 import { ExpectedReturn } from './copies/core/expected-return.ts'
-import { ReadPositions } from './copies/read-positions.ts'
-import type { RouteHints } from '../sql/hints.ts'
+import { FreshReads } from './copies/fresh-reads.ts'
+import type { ReadLevel } from './copies/read-positions.ts'
+import { findRemoteCopies, offerIn, type RemoteCopy } from './copies/remote-copies.ts'
 import { TableComparison } from './copies/table-comparison.ts'
+import type { DatabaseDeps } from './database-deps.ts'
+import { ListedServer } from './listed/listed-server.ts'
 import { awaitWrite } from './local/await-write.ts'
 import { LocalCopy } from './local/local-copy.ts'
 import { copyRoleOf } from './replication/core/offered-role.ts'
 import type { PrimaryMemory } from './writer/core/primary-choice.ts'
 import type { RefusedPrimary } from './writer/refused-primary.ts'
 import { WaitingWrites } from './writer/waiting-writes.ts'
-import { Writer, type WriterDeps } from './writer/writer.ts'
-import { isActive } from '../mesh/membership/core/members/member-table.ts'
+import { Writer } from './writer/writer.ts'
 
 /** A database that is down may be asked for by thousands of queries a second. */
 const UNREADY_REASONS_CACHED_MS = 1_000
 const UNREADY_COPIES_ASKED_MAX = 3
-/** Longest wait of a read that cannot leave its replica, and the pause between two checks. */
-const CATCH_UP_MS = 10_000
-const CATCH_UP_POLL_MS = 50
 /** Writes wait this long for a new primary that asks coordination whether its name is free. */
 const NAME_CHECK_MS = 10_000
-const NEVER = new AbortController().signal
-
-/** Dependencies that all databases of a node share. */
-export interface DatabaseDeps {
-  readonly self: { readonly peerId: string; readonly name: string }
-  readonly members: Pick<Membership, 'members' | 'member' | 'selfState'>
-  /** False for a member that the peer lists of this node deny. */
-  readonly isAllowed: (peerId: string) => boolean
-  readonly loads: Pick<PeerLoads, 'get'>
-  /** The health of a member for queries on a database, over the route that they take. */
-  readonly statusOf: (member: Pick<Member, 'state' | 'signed'>, database: string) => PeerStatus
-  /** Asks a peer's primary for its position. Never rejects. */
-  readonly askPosition: (
-    primary: PrimaryInUse,
-    database: string,
-    mayBeShared?: boolean,
-  ) => Promise<AskedPosition | null>
-  /** Asks a peer for the position of its primary's last commit. Never rejects. */
-  readonly askCommitted: (peerId: string, database: string) => Promise<string | null>
-  /** Asks a peer whether its copy has a position, or gets it within a moment. Never rejects. */
-  readonly askReached: (peerId: string, database: string, position: string) => Promise<boolean>
-  /** Time between two load reports. */
-  readonly reportIntervalMs: number
-  /** End of the start-up phase, in which this node measures the members that it has met. */
-  readonly startingUntilMs: number
-  readonly total: { waitingWrites: number }
-  /** Called when the local copy or the choice of the primary has changed by itself. */
-  readonly onChange: () => void
-  readonly onReplaced?: WriterDeps['onReplaced']
-  readonly clock: Clock
-  readonly log: Log
-}
-
-/** The copy at a peer, at one moment. */
-export interface RemoteCopy {
-  readonly peerId: string
-  readonly member: Member
-  /** The copy as the peer's record announces it. */
-  readonly offer: DatabaseOffer
-  /** A member on probation counts as suspect: it answers again, and may be the only primary. */
-  readonly state: MemberState
-  /** A refused primary counts as a replica: its node may not know of the failover yet. */
-  readonly role: DatabaseRole
-  readonly ready: boolean
-  /** Lag behind the primary; null if unknown. */
-  readonly lagMs: number | null
-  /** The copy no longer follows the primary, so that it misses what was written since. */
-  readonly isOrphaned: boolean
-  /** Whether the copy knows which writes it has. */
-  readonly hasPositions: boolean
-}
 
 export class Database {
   readonly name: string
@@ -104,13 +44,13 @@ export class Database {
   readonly #holders = new Set<string>()
   /** The members with a copy that left in order to restart. */
   readonly #returning = new Map<string, ExpectedReturn>()
-  readonly #reads: ReadPositions
-  /** The last position that each peer was asked to confirm, unless it could not. */
-  readonly #reached = new Map<string, { position: string; answer: Promise<boolean> }>()
+  readonly reads: FreshReads
   #local: LocalCopy | null = null
+  #list: ServerList | null = null
+  #listed: readonly ListedServer[] = []
   #localSinceMs = -Infinity
-  /** The consistency of reads that ask for none, from the settings of the local copy. */
-  #consistency = DEFAULT_CONSISTENCY
+  /** The consistency of reads that ask for none, if this node's settings name one. */
+  #consistency: Consistency | undefined
   #unsubscribe: (() => void) | undefined
   #unready: { readonly atMs: number; readonly reasons: Promise<readonly string[]> } | null = null
 
@@ -120,11 +60,16 @@ export class Database {
     const shared = { ...deps, database: name }
     this.#writer = new Writer({ ...shared, memory, isReady: (peerId) => this.isReadyAt(peerId) })
     this.#waitingWrites = new WaitingWrites({ ...shared, hasWriter: () => this.hasWriter() })
-    this.#reads = new ReadPositions({
+    this.reads = new FreshReads({
       ...deps,
+      copies: this,
       local: () => this.#local,
       primary: () => this.primary,
-      askCommitted: (peerId) => deps.askCommitted(peerId, name),
+      isPrimaryUp: () => this.#answeringPrimary() !== undefined,
+      hasPositionsAt: (peerId) =>
+        this.#ownAt(peerId) !== null || this.#offerAt(peerId)?.server !== undefined,
+      askCommitted: () => this.#askCommitted(),
+      askReached: (peerId, position) => deps.askReached(peerId, name, position),
     })
     this.#tables = new TableComparison({
       ...shared,
@@ -144,31 +89,56 @@ export class Database {
     return this.#local
   }
 
-  /** The copies at all members, also at those that have left or are denied. */
-  remoteCopies(): RemoteCopy[] {
-    return this.#copies(false)
+  /** The servers to which this node connects itself. It then has no local copy. */
+  get listed(): readonly ListedServer[] {
+    return this.#listed
   }
 
-  /** The copies that routing considers. Runs for every routed query. */
+  listedAt(address: string): ListedServer | undefined {
+    return this.#listed.find((server) => server.address === address)
+  }
+
+  /** Whether a peer has or had a copy, or this node lists servers. */
+  get hasOtherCopies(): boolean {
+    return this.#holders.size + this.#listed.length > 0
+  }
+
+  /** The engine that knows the catalog: the local copy's, or a listed server's. */
+  get catalogEngine(): QueryEngine | undefined {
+    return this.#local?.engine ?? this.#list?.foremost
+  }
+
+  /** The copies at all members, also at those that have left or are denied. */
+  remoteCopies(): RemoteCopy[] {
+    return findRemoteCopies(this.name, this.#deps, this.#writer, false)
+  }
+
+  /** The copies at peers that routing considers. Runs for every routed query. */
   candidates(): RemoteCopy[] {
-    return this.#copies(true)
+    return findRemoteCopies(this.name, this.#deps, this.#writer, true)
   }
 
   /** A peer that has not reported which databases are ready counts as ready for all it offers. */
   isReadyAt(peerId: string): boolean {
     const { self, loads } = this.#deps
-    if (peerId === self.peerId) return this.#local?.ready ?? false
+    const own = this.#ownAt(peerId)
+    if (own !== null || peerId === self.peerId) return own?.ready ?? false
     return loads.get(peerId)?.readyDatabases?.includes(this.name) ?? true
+  }
+
+  lagMsAt(peerId: string): number | null {
+    return this.#ownAt(peerId)?.lagMs ?? this.#deps.loads.get(peerId)?.lagsMs[this.name] ?? null
   }
 
   /** The kind of the engine at a node; null if it has no copy. */
   engineKindAt(peerId: string): string | null {
     if (peerId === this.#deps.self.peerId) return this.#local?.engine.kind ?? null
-    return this.#offerAt(peerId)?.engine ?? null
+    return this.listedAt(peerId)?.engine.kind ?? this.#offerAt(peerId)?.engine ?? null
   }
 
   /** Kinds of the engines that may run a query at another node. */
   remoteEngineKinds(): Set<string> {
+    if (this.#list !== null) return new Set([this.#list.kind])
     return new Set(
       this.candidates()
         .filter(({ member, ready }) => ready && isActive(member))
@@ -211,7 +181,7 @@ export class Database {
         this.#returning.delete(peerId)
         continue
       }
-      const offer = this.#offerIn(record)
+      const offer = offerIn(record, this.name)
       if (offer !== null && (!isWrite || offer.role === 'primary')) return true
     }
     return false
@@ -229,7 +199,11 @@ export class Database {
         .slice(0, UNREADY_COPIES_ASKED_MAX)
         .map(({ peerId }) => ask(peerId))
       const reasons = Promise.all(asked).then((all) => all.filter((reason) => reason !== null))
-      this.#unready = { atMs: nowMs, reasons }
+      const ofListed = this.#listed.flatMap(({ address, engine }) => {
+        const refusal = engine.refusal?.() ?? null
+        return refusal === null ? [] : [`${address}: ${refusal.message}`]
+      })
+      this.#unready = { atMs: nowMs, reasons: reasons.then((ofPeers) => [...ofListed, ...ofPeers]) }
     }
     return this.#unready.reasons
   }
@@ -243,25 +217,28 @@ export class Database {
   }
 
   /** A limit on staleness replaces the database's consistency, but not that of the hints. */
-  consistencyOf({ consistency, maxStalenessMs }: Partial<RouteHints>): Consistency {
+  consistencyOf({ consistency, maxStalenessMs }: Partial<RouteHints>): ReadLevel {
     return consistency ?? (typeof maxStalenessMs === 'number' ? 'eventual' : this.#ownConsistency)
   }
 
-  /** A node without a copy has no setting of its own, and is as strict as the primary's node. */
-  get #ownConsistency(): Consistency {
-    const primary = this.#local === null ? this.primary : null
+  /** A node without a copy or a setting is at least as strict as the primary's node. */
+  get #ownConsistency(): ReadLevel {
+    if (this.#consistency !== undefined) return this.#consistency
+    if (this.#local !== null) return DEFAULT_CONSISTENCY
+    const { primary } = this
     const isStrong = primary !== null && this.#offerAt(primary.peerId)?.hasStrongReads === true
-    return isStrong ? 'strong' : this.#consistency
+    return isStrong ? 'strong' : 'latest'
   }
 
   /** Call it when a write may have been committed, before its client hears of it. */
   handleWritten(): void {
-    if (this.isReplicated) this.#reads.handleWritten()
+    if (this.isReplicated) this.reads.positions.handleWritten()
   }
 
   /** Whether the copy at a node is the primary. */
   isPrimaryAt(peerId: string): boolean {
-    if (peerId === this.#deps.self.peerId) return this.#local?.role === 'primary'
+    const own = this.#ownAt(peerId)
+    if (own !== null || peerId === this.#deps.self.peerId) return own?.role === 'primary'
     return this.#offerAt(peerId)?.role === 'primary' && !this.#writer.isRefused(peerId)
   }
 
@@ -269,86 +246,6 @@ export class Database {
   isSourceAt(peerId: string): boolean {
     const offer = peerId === this.#deps.self.peerId ? this.offer : this.#offerAt(peerId)
     return offer !== null && copyRoleOf(offer) === 'source' && this.isPrimaryAt(peerId)
-  }
-
-  /** Returns the position that a read at a node requires; null if a server must be asked. */
-  knownRequiredAt(peerId: string, consistency: Consistency): string | null {
-    if (!this.isReplicated || this.isPrimaryAt(peerId)) return ''
-    const position = this.#reads.known(peerId, consistency)
-    return position === '' || this.#hasPositionsAt(peerId) ? position : null
-  }
-
-  /**
-   * The position that the copy at a node must have for a read that has arrived by now. Empty if the
-   * copy may answer as it is; null if it may not answer. Never rejects.
-   */
-  async requiredAt(peerId: string, consistency: Consistency): Promise<string | null> {
-    const known = this.knownRequiredAt(peerId, consistency)
-    if (known !== null || !this.#hasPositionsAt(peerId)) return known
-    return await this.#reads.required(peerId, consistency)
-  }
-
-  /** Returns the position that covers all writes through this node; null if it is unknown. */
-  writtenPosition(earlier: string | null): Promise<string | null> {
-    return this.#reads.written(earlier)
-  }
-
-  /** The position of the last commit if the local copy is the primary, otherwise null. */
-  committedHere(): Promise<string | null> {
-    return this.#reads.committedHere()
-  }
-
-  /** Whether the local copy has a position, or gets it within a moment. */
-  async localReaches(position: string): Promise<boolean> {
-    try {
-      await this.untilLocalHas(position, NEVER)
-      return this.#local !== null
-    } catch (error) {
-      if (error instanceof MeshError) return false
-      throw error
-    }
-  }
-
-  /** Whether the copy at a node has a position, or gets it within a moment. */
-  async reaches(peerId: string, position: string): Promise<boolean> {
-    const { self, askReached } = this.#deps
-    if (position === '' || this.isPrimaryAt(peerId)) return true
-    if (peerId === self.peerId) return await this.localReaches(position)
-    let asked = this.#reached.get(peerId)
-    if (asked?.position !== position) {
-      asked = { position, answer: askReached(peerId, this.name, position) }
-      this.#reached.set(peerId, asked)
-    }
-    if (await asked.answer) return true
-    if (this.#reached.get(peerId) === asked) this.#reached.delete(peerId)
-    return false
-  }
-
-  /**
-   * Waits until the copy at a node may answer a read that has arrived by now and cannot move, as in
-   * a transaction. Returns false if that takes longer than `withinMs`, or the signal aborts.
-   */
-  async untilReadableAt(
-    peerId: string,
-    consistency: Consistency,
-    {
-      withinMs = CATCH_UP_MS,
-      signal,
-    }: { readonly withinMs?: number; readonly signal: AbortSignal },
-  ): Promise<boolean> {
-    const { clock } = this.#deps
-    const untilMs = clock.nowMs() + Math.min(withinMs, CATCH_UP_MS)
-    let position: string | null = null
-    while (!signal.aborted) {
-      if (position === null || this.#reads.isSuperseded(position))
-        position = await this.requiredAt(peerId, consistency)
-      if (position !== null && (await this.reaches(peerId, position))) return true
-      // The copy may have been promoted meanwhile.
-      if (this.isPrimaryAt(peerId)) return true
-      if (clock.nowMs() + CATCH_UP_POLL_MS >= untilMs) break
-      await pause(clock, CATCH_UP_POLL_MS, signal)
-    }
-    return false
   }
 
   // The writer
@@ -389,9 +286,20 @@ export class Database {
     return this.#deps.loads.get(peerId)?.overloaded === true
   }
 
+  /** Whether the primary's node reports an overload because of a drill. */
+  get isPrimaryInDrill(): boolean {
+    const { loads, isInDrill } = this.#deps
+    if (this.#local?.role === 'primary') return isInDrill?.() === true
+    return this.candidates().some(
+      ({ peerId, role }) =>
+        role === 'primary' && loads.get(peerId)?.drill === true && this.isOverloadedAt(peerId),
+    )
+  }
+
   /** Whether a write would find a primary now, here or at a peer. */
   hasWriter(): boolean {
     if (this.#local?.role === 'primary' && this.#local.ready) return true
+    if (this.#listed.some(({ role, ready }) => role === 'primary' && ready)) return true
     return this.candidates().some(
       (copy) =>
         copy.role === 'primary' &&
@@ -425,25 +333,27 @@ export class Database {
   }
 
   /**
-   * Makes the local server the primary in use, on an operator's command.
+   * Makes the local server, or the listed one at `address`, the primary in use, on an operator's
+   * command.
    * @throws MeshError ERR_DATABASE_UNKNOWN, ERR_NOT_PRIMARY
    */
-  promoteLocal(): void {
+  promoteLocal(address?: string): void {
     const { self, onChange, log } = this.#deps
     const { name: database } = this
-    if (this.#local?.engine.failover === undefined)
+    if (this.#ownAt(address ?? self.peerId)?.engine.failover === undefined)
       throw new MeshError(
         'ERR_DATABASE_UNKNOWN',
         `${self.name} does not serve ${database} from a PostgreSQL server`,
         { nextStep: 'Run the command on the node beside the server: rdb db:nodes shows them.' },
       )
-    if (!this.#writer.chooseLocal())
+    const place = address === undefined ? `beside ${self.name}` : `at ${address}`
+    if (!this.#writer.chooseLocal(address))
       throw new MeshError(
         'ERR_NOT_PRIMARY',
-        `the server of ${database} beside ${self.name} is a replica, or does not answer`,
+        `the server of ${database} ${place} is a replica, or does not answer`,
         { nextStep: 'Promote the server first: SELECT pg_promote()' },
       )
-    log.warn({ database }, `an operator made ${self.name} the primary of ${database}`)
+    log.warn({ database }, `an operator made ${address ?? self.name} the primary of ${database}`)
     onChange()
   }
 
@@ -460,8 +370,40 @@ export class Database {
     const { self, askPosition } = this.#deps
     const primary = this.#writer.inUse
     if (primary === null || primary.peerId === self.peerId) return null
-    if (peerId !== undefined) return await askPosition({ ...primary, peerId }, this.name, false)
-    return await askPosition(primary, this.name)
+    const named = peerId ?? primary.peerId
+    const asked = named === primary.peerId ? (this.#answeringPrimary() ?? named) : named
+    if (asked === self.peerId) return null
+    const listed = this.listedAt(asked)
+    if (listed !== undefined) return await listed.askPosition(this.#deps.clock)
+    return await askPosition({ ...primary, peerId: asked }, this.name, peerId === undefined)
+  }
+
+  async #askCommitted(): Promise<string | null> {
+    const { self, askCommitted } = this.#deps
+    const peerId = this.#answeringPrimary() ?? this.primary?.peerId ?? self.peerId
+    if (peerId === self.peerId) return null
+    const listed = this.listedAt(peerId)
+    if (listed === undefined) return await askCommitted(peerId, this.name)
+    return listed.isSource ? ((await listed.engine.currentPosition?.()) ?? null) : null
+  }
+
+  /**
+   * Finds a way to the primary, or to the source of data files. Several nodes may stand in front of
+   * one server, and the one that first announced it may have left.
+   */
+  #answeringPrimary(): string | undefined {
+    if (this.cluster !== null) return undefined
+    if (this.#local?.ready === true && this.#local.isSource) return this.#deps.self.peerId
+    const listed = this.#listed.find(({ ready, role }) => ready && role === 'primary')
+    if (listed !== undefined) return listed.address
+    const up = this.candidates().filter(({ ready, member }) => ready && member.state === 'alive')
+    const chosen = up.find(
+      ({ peerId, offer }) =>
+        peerId === this.primary?.peerId && offer.server?.report?.state === 'primary',
+    )
+    return (
+      chosen ?? up.find(({ role, offer }) => role === 'primary' && offer.engine === 'postgres')
+    )?.peerId
   }
 
   // The state that `Databases` announces and saves
@@ -483,24 +425,32 @@ export class Database {
 
   /** True when no node has a copy and nothing needs to be remembered. */
   get isUnused(): boolean {
-    return this.#local === null && this.#holders.size === 0 && this.primary === null
+    return this.catalogEngine === undefined && this.#holders.size === 0 && this.primary === null
   }
 
   // The inputs, from `Databases`
 
-  /** Sets the local engine, or removes it. Call `settle` afterwards. */
-  setEngine(engine: QueryEngine | null, consistency = DEFAULT_CONSISTENCY): void {
+  /** Sets the local engine or the list of servers, or removes it. Call `settle` afterwards. */
+  setEngine(engine: QueryEngine | null, consistency?: Consistency): void {
+    const { clock, onChange } = this.#deps
     this.#consistency = consistency
     this.#unsubscribe?.()
-    this.#local = engine === null ? null : new LocalCopy(engine)
-    this.#localSinceMs = this.#deps.clock.nowMs()
-    this.#unsubscribe = engine?.onChange?.(this.#deps.onChange)
-    engine?.failover?.followPosition((peerId) => this.askPrimaryPosition(peerId))
+    for (const { address } of this.#listed) this.handleGone(address)
+    this.#list = engine instanceof ServerList ? engine : null
+    this.#listed = [...(this.#list?.engines ?? [])].map((entry) => new ListedServer(...entry))
+    this.#local = engine === null || this.#list !== null ? null : new LocalCopy(engine)
+    this.#localSinceMs = clock.nowMs()
+    this.#unsubscribe = engine?.onChange?.(onChange)
+    for (const copy of [this.#local, ...this.#listed])
+      copy?.engine.failover?.followPosition((peerId) => this.askPrimaryPosition(peerId))
   }
 
   /** Reads the state of the local copy, and tells its server whether it may write. */
   settle(): void {
     const { self } = this.#deps
+    for (const id of [self.peerId, ...this.#listed.map(({ address }) => address)])
+      this.reads.progress.forget(id)
+    this.#writer.handleListed(this.#listed)
     this.#writer.handleOffer(self, this.offer)
     this.#writer.settle(this.#local?.engine.failover)
     this.#writer.checkRivals(self, this.offer)
@@ -508,8 +458,7 @@ export class Database {
 
   /** Takes a member's copy from its record, or null. Returns whether `settle` must follow. */
   handleOffer(record: MemberRecord, offer: DatabaseOffer | null): boolean {
-    // A server that has restarted may have to replay its log again.
-    this.#reached.delete(record.peerId)
+    this.reads.progress.forget(record.peerId)
     if (offer === null) return this.#holders.delete(record.peerId) && this.handleGone(record.peerId)
     this.#holders.add(record.peerId)
     // A follower reports no tables, so those of a copy that it has replaced would stay.
@@ -531,7 +480,7 @@ export class Database {
   handleForgotten(peerId: string): void {
     this.#holders.delete(peerId)
     this.#returning.delete(peerId)
-    this.#reached.delete(peerId)
+    this.reads.progress.forget(peerId)
   }
 
   /** The member with this record restarts, and should be back within `withinMs`. */
@@ -559,46 +508,16 @@ export class Database {
     this.#unsubscribe?.()
     this.#writer.stop()
     this.#waitingWrites.stop()
-    this.#reads.stop()
+    this.reads.positions.stop()
   }
 
-  /** A peer without positions would ignore the one that a read carries. */
-  #hasPositionsAt(peerId: string): boolean {
-    return peerId === this.#deps.self.peerId || this.#offerAt(peerId)?.server !== undefined
+  /** Returns the local copy or a listed server: those that this node watches itself. */
+  #ownAt(peerId: string): LocalCopy | null {
+    return peerId === this.#deps.self.peerId ? this.#local : (this.listedAt(peerId) ?? null)
   }
 
   #offerAt(peerId: string): DatabaseOffer | null {
     const record = this.#deps.members.member(peerId)?.signed.record
-    return record === undefined ? null : this.#offerIn(record)
-  }
-
-  #offerIn({ databases }: MemberRecord): DatabaseOffer | null {
-    return databases.find(({ name }) => name === this.name) ?? null
-  }
-
-  #copies(isForRouting: boolean): RemoteCopy[] {
-    const { members, isAllowed, loads } = this.#deps
-    const copies: RemoteCopy[] = []
-    for (const member of members.members()) {
-      const { record } = member.signed
-      const { peerId } = record
-      const offer = member.removedBy === null ? this.#offerIn(record) : null
-      if (offer === null || (isForRouting && (member.state === 'left' || !isAllowed(peerId))))
-        continue
-      const load = loads.get(peerId)
-      const isReplaced = offer.server !== undefined && this.#writer.isRefused(peerId)
-      copies.push({
-        peerId,
-        member,
-        offer,
-        state: member.probationUntilMs === null ? member.state : 'suspect',
-        role: isReplaced ? 'replica' : offer.role,
-        ready: load?.readyDatabases?.includes(this.name) ?? true,
-        lagMs: load?.lagsMs[this.name] ?? null,
-        isOrphaned: isReplaced || offer.server?.isOrphaned === true,
-        hasPositions: offer.server !== undefined,
-      })
-    }
-    return copies
+    return record === undefined ? null : offerIn(record, this.name)
   }
 }

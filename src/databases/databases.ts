@@ -3,14 +3,17 @@
  * to them, and announces the readiness, role and lag of each local copy.
  */
 import type { Consistency } from '../base/core/consistency.ts'
-import type { Timer } from '../base/time/clock.ts'
 import { Listeners } from '../base/listeners.ts'
+import type { Timer } from '../base/time/clock.ts'
 import type { QueryEngine } from '../engines/engine.ts'
 import type { LoadMonitor } from '../mesh/load/core/load-monitor.ts'
 import type { CopyReport } from '../mesh/load/core/types.ts'
 import type { Membership } from '../mesh/membership/core/membership.ts'
 import type { DatabaseOffer, MemberRecord } from '../mesh/membership/core/types.ts'
-import { Database, type DatabaseDeps } from './database.ts'
+import type { DatabaseDeps } from './database-deps.ts'
+import { Database } from './database.ts'
+import type { ListedServer } from './listed/listed-server.ts'
+import { isListed } from './writer/core/primary-choice.ts'
 import type { PrimaryMemories } from './writer/primaries-file.ts'
 
 /** Time after the start within which this node measures the members that it has met. */
@@ -48,7 +51,7 @@ export class Databases {
   readonly #shared: DatabaseDeps
   /** Only local engines, the records of members and `memories` add to it, never clients. */
   readonly #byName = new Map<string, Database>()
-  /** The databases with a local copy, in the order in which their engines opened. */
+  /** The databases with a local copy or listed servers, in the order in which they opened. */
   readonly #served = new Set<Database>()
   #hasJoined = false
   #isStopped = false
@@ -104,7 +107,15 @@ export class Databases {
     const offers = [members.self, ...living.map(({ signed }) => signed)].flatMap(
       ({ record }) => record.databases,
     )
-    return [...new Set(offers.map(({ name }) => name))].sort()
+    const listing = [...this.#served].filter(({ listed }) => listed.length > 0)
+    return [...new Set([...offers, ...listing].map(({ name }) => name))].sort()
+  }
+
+  /** Finds a listed server of any database, for questions that concern only its host. */
+  listedAt(address: string): ListedServer | undefined {
+    if (!isListed(address)) return undefined
+    const servers = [...this.#served].flatMap((database) => database.listedAt(address) ?? [])
+    return servers.find(({ ready }) => ready) ?? servers[0]
   }
 
   /** The tables of the local copies, for the load report. */

@@ -16,10 +16,10 @@ import {
   COMMITTED,
   decodePositionRequest,
   NO_POSITION,
-  type PositionRequest,
   POSITION_BYTES_MAX,
   POSITION_PROTOCOL,
   POSITION_TYPE,
+  type PositionRequest,
 } from './writer/wire/position.ts'
 
 const WITH_NEW_RECORD: ReadonlySet<MemberEvent['type']> = new Set([
@@ -55,6 +55,7 @@ export async function openDatabases(deps: OpenDatabasesDeps): Promise<Databases>
     consistencies: new Map(options.databases.map(({ name, consistency }) => [name, consistency])),
     monitor: load.monitor,
     loads: load.peers,
+    isInDrill: () => load.monitor.drill,
     reportIntervalMs: options.loadIntervalMs,
     statusOf: (member, database) => {
       const route = latency.twoHop.routeTo(member.signed.record.peerId)
@@ -108,6 +109,6 @@ async function answer(databases: Databases, request: PositionRequest): Promise<s
   const { about } = request
   const database = databases.get(request.database)
   if (about === null) return (await database.local?.engine.failover?.position()) ?? ''
-  if (about === COMMITTED) return (await database.committedHere()) ?? NO_POSITION
-  return (await database.localReaches(about)) ? about : NO_POSITION
+  if (about === COMMITTED) return (await database.reads.positions.committedHere()) ?? NO_POSITION
+  return (await database.reads.localReaches(about)) ? about : NO_POSITION
 }

@@ -1,30 +1,30 @@
 /**
  * Databases as options: `users=./users,threads=2` in a flag, a mapping in the configuration file.
  */
-import { isUrl, parseConnectionTarget } from '../engines/postgres/connections/connection-target.ts'
-import { LOAD_OPTIONS, parseLoadOptions } from '../mesh/load/core/options.ts'
-import type { LoadThresholds } from '../mesh/load/core/types.ts'
-import { STRATEGY_NAMES, type StrategyName } from '../query-protocol/core/strategy-names.ts'
 import { CONSISTENCIES, type Consistency } from '../base/core/consistency.ts'
 import { MeshError } from '../base/errors.ts'
+import { isMapping } from '../base/json-fields.ts'
 import { databaseNameForm, MESH_DATABASE } from '../base/name-forms.ts'
-import { choice, type Form, inRange, onOff, path, readSettings } from '../base/options/forms.ts'
+import { writeDuration } from '../base/options/core/quantity.ts'
+import { choice, inRange, onOff, path, readSettings, type Form } from '../base/options/forms.ts'
 import {
-  type Fields,
   fieldsOf,
+  type Fields,
   type MappingContext,
   type OptionSpecs,
   type ValuesByKey,
 } from '../base/options/specs.ts'
-import type { TableSettings } from '../engines/file-tables.ts'
-import { writeDuration } from '../base/options/core/quantity.ts'
 import { didYouMean } from '../base/options/suggestion.ts'
-import { tables, unknownTableSettings } from '../engines/files/table-options.ts'
 import { maskPasswords, writeSize } from '../base/options/values.ts'
-import type { FollowSettings } from './replication/types.ts'
+import type { TableSettings } from '../engines/file-tables.ts'
+import { tables, unknownTableSettings } from '../engines/files/table-options.ts'
+import { isUrl, parseConnectionTarget } from '../engines/postgres/connections/connection-target.ts'
+import { LOAD_OPTIONS, parseLoadOptions } from '../mesh/load/core/options.ts'
+import type { LoadThresholds } from '../mesh/load/core/types.ts'
+import { STRATEGY_NAMES, type StrategyName } from '../query-protocol/core/strategy-names.ts'
 import type { Policy } from './replication/takeover/core/record.ts'
 import { policyOf, TAKEOVER_FORMS, takeoverProblem } from './replication/takeover/options.ts'
-import { isMapping } from '../base/json-fields.ts'
+import type { FollowSettings } from './replication/types.ts'
 
 export interface DatabaseOptions {
   readonly name: string
@@ -135,7 +135,7 @@ export const DATABASES_OPTION_SPECS = {
     listMax: 256,
     fromText: databaseOfText,
     fromMapping: databasesOfMapping,
-    help: 'Database to serve, as name=path: a .duckdb file, a folder of data files (CSV, JSON, Excel, Parquet), one such file, or a postgres:// URL. Repeat it for each database. Settings follow after commas, such as role=primary to accept writes, writers=all for PostgreSQL servers that all take writes, threads=2 or memory=1GB; cpuThreshold and strategy replace those of the node.',
+    help: 'Database to serve, as name=path: a .duckdb file, a folder of data files (CSV, JSON, Excel, Parquet), one such file, or a postgres:// URL, which with ?servers=all lists a primary and its replicas. Repeat it for each database. Settings follow after commas, such as role=primary to accept writes, writers=all for PostgreSQL servers that all take writes, threads=2 or memory=1GB; cpuThreshold and strategy replace those of the node.',
   },
   follow: {
     form: { ...database, placeholder: 'name', allowed: followLine },
@@ -395,12 +395,17 @@ export function checkDatabases(
   }
   if (databases.length > 256) refuse('names more than 256 databases', 'Leave some out.')
   const names = new Set<string>()
-  for (const { name, path: location, thresholds } of databases) {
+  for (const { name, path: location, thresholds, writers } of databases) {
     if (name === MESH_DATABASE)
       refuse(`names a database ${name}, which every node has already`, 'Give it another name.')
     if (names.has(name)) refuse(`names the database ${name} twice`, 'Rename one of them.')
     names.add(name)
-    if (isUrl(location)) parseConnectionTarget(name, location)
+    const target = isUrl(location) ? parseConnectionTarget(name, location) : null
+    if (target?.servers === 'all' && writers === 'all')
+      refuse(
+        `gives ${name} both servers=all and writers=all`,
+        'List only a primary and its replicas. Several writers need a node beside each server.',
+      )
     try {
       parseLoadOptions({ ...nodeThresholds, ...thresholds })
     } catch (error) {

@@ -2,25 +2,25 @@
  * Checks whether a node would start, with the same functions that the start calls. Opens no port
  * and changes nothing, so it can run while the node is running.
  */
-import { loadIdentity } from '../mesh/identity.ts'
-import { loadKeyring } from '../mesh/membership/keys/keyring-file.ts'
-import { loadMemberSnapshot } from '../mesh/membership/snapshot/member-snapshot.ts'
-import { loadPeerLists } from '../mesh/membership/access/peer-lists-file.ts'
-import { loadPrimaryMemories } from '../databases/writer/primaries-file.ts'
-import { isUrl } from '../engines/postgres/connections/connection-target.ts'
-import { inspectDatabasePath } from '../engines/duckdb/database-path.ts'
 import { MeshError } from '../base/errors.ts'
+import type { Log } from '../base/log.ts'
 import { checkFileOwners } from '../databases/local/configured-files.ts'
 import type { DatabaseOptions } from '../databases/options.ts'
-import { checkComplete } from './backup/folder-check.ts'
-import type { NodeOptions } from './config/options.ts'
+import { loadPrimaryMemories } from '../databases/writer/primaries-file.ts'
+import { inspectDatabasePath } from '../engines/duckdb/database-path.ts'
+import { isUrl } from '../engines/postgres/connections/connection-target.ts'
+import { loadIdentity } from '../mesh/identity.ts'
+import { loadPeerLists } from '../mesh/membership/access/peer-lists-file.ts'
 import { LOCAL_TARGET } from '../mesh/membership/joining/options.ts'
 import { checkInvitation } from '../mesh/membership/joining/target.ts'
-import { checkExposure, reachableUdp } from '../mesh/transport/sockets.ts'
-import type { Log } from '../base/log.ts'
 import { isInvitation } from '../mesh/membership/joining/wire/invitation.ts'
+import { loadKeyring } from '../mesh/membership/keys/keyring-file.ts'
+import { loadMemberSnapshot } from '../mesh/membership/snapshot/member-snapshot.ts'
+import { checkExposure, reachableUdp } from '../mesh/transport/sockets.ts'
 import { loadProtection } from '../servers/http/protection/protection.ts'
 import { loadPostgresTls } from '../servers/postgres/protection.ts'
+import { checkComplete } from './backup/folder-check.ts'
+import type { NodeOptions } from './config/options.ts'
 
 export interface StartProblem {
   readonly area: 'http' | 'postgres' | 'databases' | 'data folder' | 'ports' | 'reachability'
@@ -96,8 +96,8 @@ async function checkDatabase(
     return
   }
   if (!connects) return
-  const { openPostgres } = await import('../engines/postgres/open-postgres.ts')
-  const engine = await openPostgres({ database: name, url: path, log })
+  const { openUrl } = await import('../engines/postgres/open-postgres.ts')
+  const engine = await openUrl({ database: name, url: path, log })
   try {
     const refusal = engine.refusal?.() ?? null
     if (refusal !== null) throw refusal

@@ -1,24 +1,25 @@
 /** Gives monitoring and the servers their view of a running node. */
-import { toRequest } from '../client/request.ts'
-import type { ClientServices } from '../servers/postgres/open-client-services.ts'
-import { MESH_DATABASE } from '../base/name-forms.ts'
 import type { Closers } from '../base/closers.ts'
-import type { Control } from './control/open-control.ts'
-import { servedNodes } from '../queries/routing/served-nodes.ts'
-import type { MessagesPlane } from '../mesh/messages/open-messages.ts'
-import type { ServerLinksPlane } from '../servers/postgres/links/open-server-links.ts'
-import type { StatusDeps } from './status.ts'
-import type { NodeInspection } from '../monitoring/inspection.ts'
-import type { CostPlane } from '../monitoring/cost/open-cost.ts'
+import { MESH_DATABASE } from '../base/name-forms.ts'
 import type { Configured } from '../base/options/reload.ts'
-import type { LatencySummary } from '../mesh/latency/core/latency-window.ts'
+import { toRequest } from '../client/request.ts'
 import type { Coordination } from '../coordination/coordination.ts'
+import { unlessList } from '../engines/postgres/server-list.ts'
+import type { LatencySummary } from '../mesh/latency/core/latency-window.ts'
+import type { MessagesPlane } from '../mesh/messages/open-messages.ts'
 import type { AlertView } from '../monitoring/alerts/views.ts'
+import type { CostPlane } from '../monitoring/cost/open-cost.ts'
+import type { NodeInspection } from '../monitoring/inspection.ts'
+import { servedNodes } from '../queries/routing/served-nodes.ts'
 import type { UserDirectory } from '../servers/access/users/user-directory.ts'
 import type { HttpInspection } from '../servers/http/inspection.ts'
 import type { PostgresInspection } from '../servers/postgres/inspection.ts'
+import type { ServerLinksPlane } from '../servers/postgres/links/open-server-links.ts'
+import type { ClientServices } from '../servers/postgres/open-client-services.ts'
 import type { NodeOptions } from './config/options.ts'
+import type { Control } from './control/open-control.ts'
 import type { NodeStatusView } from './status-view.ts'
+import type { StatusDeps } from './status.ts'
 
 export interface NodePlanes extends StatusDeps {
   readonly control: Control
@@ -123,7 +124,7 @@ function inspectMesh({
     leases: async () => await leases.list().catch(() => []),
     engineProcesses,
     users,
-    engineOf: (database) => engines.get(database),
+    engineOf: (database) => unlessList(engines.get(database)),
     postgresServers: serverLinks.targets,
     postgresClients,
     advisoryLocks,

@@ -1,39 +1,44 @@
 /** Opens the query plane of a node: routing, the query server and the program's own queries. */
-import { ResultCache } from './cache/core/result-cache.ts'
-import { Hedging } from './routing/core/hedging.ts'
-import { RetryBudget } from './routing/core/retry-budget.ts'
-import { MeshError, notStarted } from '../base/errors.ts'
-import { LOCAL_CLIENTS_MAX, STREAMS_PER_CONNECTION_MAX } from '../query-protocol/limits.ts'
-import { withOnlyDatabase } from './only-database.ts'
-import { QueryServer } from '../query-protocol/server/server.ts'
-import { QueryCoalescer } from './cache/coalescing.ts'
-import { QUERY_PROTOCOL } from '../query-protocol/types.ts'
-import { type Closers, openPlane, type Stoppable } from '../base/closers.ts'
-import { DatabaseStrategies } from './routing/database-strategies.ts'
-import { HotspotDriver } from './routing/hotspots.ts'
-import { ReadBalance } from './routing/read-balance.ts'
-import { PriceRouting } from './routing/price-routing.ts'
-import { admissionCounters } from './admission/admission-driver.ts'
-import { QueryLog, type QueryLogDeps } from './log/query-log.ts'
-import type { QueryRecord, SlowQueryView } from './log/views.ts'
-import { type QuerySum, RelayedQueries } from './log/relayed-queries.ts'
-import { SlowQueries, type SlowQueriesDeps } from './log/slow-queries.ts'
-import type { RoutingDeps, RoutingPlane } from './routing/open-routing.ts'
-import { OwnQueries } from './own-queries.ts'
-import { canRelieve } from './placement/placement.ts'
-import { Waits } from './placement/waits.ts'
 import { background } from '../base/background.ts'
+import { openPlane, type Closers, type Stoppable } from '../base/closers.ts'
+import { MeshError, notStarted } from '../base/errors.ts'
 import { withDeadline } from '../base/time/with-deadline.ts'
 import type { Tracing } from '../base/tracing.ts'
 import type { Engines } from '../databases/local/open-engines.ts'
 import type { DatabasesOptions } from '../databases/options.ts'
-import type { QueriesOptions } from './options.ts'
-import type { StrategyFactory } from './routing/core/strategies/registry.ts'
-import { QueryService, type QueryServiceDeps } from './query-service.ts'
-import { Sessions } from './placement/sessions.ts'
+import { isListed } from '../databases/writer/core/primary-choice.ts'
+import { LOCAL_CLIENTS_MAX, STREAMS_PER_CONNECTION_MAX } from '../query-protocol/limits.ts'
+import { QueryServer } from '../query-protocol/server/server.ts'
+import { QUERY_PROTOCOL } from '../query-protocol/types.ts'
+import { admissionCounters, AdmissionDriver } from './admission/admission-driver.ts'
+import { Admission } from './admission/core/admission.ts'
+import { QueryCoalescer } from './cache/coalescing.ts'
+import { ResultCache } from './cache/core/result-cache.ts'
 import { SharedReads } from './cache/shared-reads.ts'
+import { ListedQueries } from './listed-queries.ts'
+import { QueryLog, type QueryLogDeps } from './log/query-log.ts'
+import { RelayedQueries, type QuerySum } from './log/relayed-queries.ts'
+import { SlowQueries, type SlowQueriesDeps } from './log/slow-queries.ts'
 import { StatementPlans } from './log/statement-plans.ts'
+import type { QueryRecord, SlowQueryView } from './log/views.ts'
+import { withOnlyDatabase } from './only-database.ts'
+import type { QueriesOptions } from './options.ts'
+import { OwnQueries } from './own-queries.ts'
+import { Sessions } from './placement/sessions.ts'
 import { UnservedClassifier } from './placement/unserved-classifier.ts'
+import { Waits } from './placement/waits.ts'
+import { QueryService, type QueryServiceDeps } from './query-service.ts'
+import { Hedging } from './routing/core/hedging.ts'
+import { canRelieve } from './routing/core/load-sharing.ts'
+import { RetryBudget } from './routing/core/retry-budget.ts'
+import type { StrategyFactory } from './routing/core/strategies/registry.ts'
+import { DatabaseStrategies } from './routing/database-strategies.ts'
+import { HotspotDriver } from './routing/hotspots.ts'
+import type { RoutingDeps, RoutingPlane } from './routing/open-routing.ts'
+import { PriceRouting } from './routing/price-routing.ts'
+import { ReadBalance } from './routing/read-balance.ts'
+import { ReadShares } from './routing/read-shares.ts'
+import { ServiceWatch } from './routing/service-times.ts'
 
 const REPLACED_PING_MS = 250
 
@@ -70,6 +75,7 @@ export interface Queries extends Stoppable {
   /** Statements that PostgreSQL clients send to servers. */
   readonly relayed: RelayedQueries
   readonly balance: ReadBalance
+  readonly readShares: ReadShares
   /** Queries of the program that runs the node. */
   readonly ownQueries: OwnQueries
   /** Queries of clients and peers. */
@@ -94,7 +100,7 @@ export async function openQueries(deps: QueriesDeps): Promise<Queries> {
   } = deps
   return await openPlane(log, async (closers) => {
     const placement = openPlacement(deps, closers)
-    const { service, balance } = placement
+    const { service, balance, readShares } = placement
     membership.listeners.add({
       handleUnreachable: (peerId) => {
         service.handlePeerDown(peerId)
@@ -122,6 +128,11 @@ export async function openQueries(deps: QueriesDeps): Promise<Queries> {
     const relayed = new RelayedQueries({
       ...logDeps,
       statementsAt: (peerId) => balance.at(peerId),
+      onStatement: (statement, decision, stay) => {
+        routing.readTimes.handleEnd(statement)
+        service.placement.countRelayed(decision)
+        if (statement.isRead) readShares.count(statement.database, statement.peerId, stay)
+      },
       keep: (query) => queryLog.keep(query),
       onSum: onQuerySum,
       inFlightChanged: (inFlight) => load.monitor.setRelayed(inFlight),
@@ -218,7 +229,7 @@ function openPlacement(
   closers: Closers,
 ): Pick<
   Queries,
-  'service' | 'waits' | 'strategies' | 'pricing' | 'balance' | 'forget' | 'counters'
+  'service' | 'waits' | 'strategies' | 'pricing' | 'balance' | 'readShares' | 'forget' | 'counters'
 > {
   const { options, databases, clock } = deps
   const { engines } = deps.engines
@@ -251,10 +262,21 @@ function openPlacement(
   const local = localDeps(deps)
   const { retryBudget } = local
   const waits = new Waits({ databases, retryBudget, clock })
+  const readShares = new ReadShares()
+  const listed = new ListedQueries({
+    ...local,
+    databases,
+    refusalOf: (access) => deps.membership.partitions.refusalOf(access),
+    createAdmission: () =>
+      new AdmissionDriver(new Admission(options.routing.gate), clock, new ServiceWatch(clock)),
+  })
+  closers.add('queries of listed servers', () => listed.stop())
   const service = new QueryService({
+    readShares,
+    readTimes: deps.routing.readTimes,
     databases,
     waits,
-    ...peerDeps(deps),
+    ...peerDeps(deps, listed),
     ...local,
     classifyUnserved: unserved.classify,
     hotspots,
@@ -271,6 +293,7 @@ function openPlacement(
     waits,
     strategies,
     pricing,
+    readShares,
     balance,
     forget: (database) => {
       sharedReads.handleWrite(database)
@@ -288,7 +311,7 @@ function openPlacement(
 }
 
 function openBalance(
-  { membership, latency, load, routing, options, clock }: QueriesDeps,
+  { membership, latency, load, databases, routing, options, clock }: QueriesDeps,
   strategies: DatabaseStrategies,
 ): ReadBalance {
   return new ReadBalance({
@@ -296,7 +319,9 @@ function openBalance(
     // Sessions take no detour, so a peer that queries reach by one is not near for them.
     distanceMsTo: (peerId) =>
       latency.twoHop.routeTo(peerId) === null
-        ? (latency.peers.summary(peerId)?.minMs ?? null)
+        ? (databases.listedAt(peerId)?.engine.roundTripMs ??
+          latency.peers.summary(peerId)?.minMs ??
+          null)
         : null,
     coresFor: (database) => load.monitor.coresFor(database),
     clock,
@@ -375,8 +400,11 @@ function localDeps({ options, clock, random, ...deps }: QueriesDeps) {
   } satisfies Partial<QueryServiceDeps>
 }
 
-/** Collects the query service's dependencies for reaching peers. */
-function peerDeps({ membership, latency, routing, clock }: QueriesDeps) {
+/** Collects the query service's dependencies for reaching peers and listed servers. */
+function peerDeps(
+  { membership, latency, databases, routing, clock }: QueriesDeps,
+  listed: ListedQueries,
+) {
   const { connections, directory, experience, refusals } = routing
   const { services } = routing.admission
   const { twoHop, health } = latency
@@ -385,13 +413,16 @@ function peerDeps({ membership, latency, routing, clock }: QueriesDeps) {
     permissions: membership.permissions,
     refusalOf: (access) => membership.partitions.refusalOf(access),
     localView: (database, isForwarded) => directory.localView(database, isForwarded),
-    peerViews: (database) => directory.peerViews(database),
+    peerViews: (database, needsNode) => directory.peerViews(database, needsNode),
     peerName: membership.nameOf,
-    latencyTo: (peerId) => health.latencyTo(peerId),
-    ping: (peerId) => membership.mesh.ping(peerId),
+    latencyTo: (peerId) =>
+      databases.listedAt(peerId)?.engine.roundTripMs ?? health.latencyTo(peerId),
+    ping: (peerId) => databases.listedAt(peerId)?.ping() ?? membership.mesh.ping(peerId),
     routeTo: (peerId) => twoHop.routeTo(peerId),
-    isReachable: (peerId) => twoHop.isReachable(peerId),
+    // A peer must not reach a listed server by naming it as the end of a two-hop route.
+    isReachable: (peerId) => !isListed(peerId) && twoHop.isReachable(peerId),
     forward: async (peerId, request, forwardOptions) => {
+      if (isListed(peerId)) return await listed.run(peerId, request, forwardOptions.signal)
       try {
         return await connections.query(peerId, request, forwardOptions)
       } catch (error) {
@@ -423,7 +454,7 @@ function peerDeps({ membership, latency, routing, clock }: QueriesDeps) {
       services.handleOutcome(attempt)
     },
     onDelivered: (peerId, traffic) => {
-      latency.service.handleQuery(clock.nowMs(), peerId, traffic)
+      if (!isListed(peerId)) latency.service.handleQuery(clock.nowMs(), peerId, traffic)
     },
   } satisfies Partial<QueryServiceDeps>
 }

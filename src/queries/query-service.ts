@@ -3,18 +3,17 @@
  * the transactions, or classifies and places it. Relayed results are passed on undecoded.
  */
 import { ALL_WRITERS } from '../base/core/clusters.ts'
+import { MeshError, notStarted } from '../base/errors.ts'
+import { shownLevel } from '../databases/copies/read-positions.ts'
+import type { EngineUses } from '../databases/local/uses.ts'
+import { readOnlyError, type QueryEngine } from '../engines/engine.ts'
 import { relayDecision } from '../mesh/latency/core/relay-decision.ts'
 import {
   checkAccess,
   checkDatabase,
   type ClientRights,
 } from '../query-protocol/core/client-rights.ts'
-import type { TransactionOptions } from './transactions/core/transaction-table.ts'
-import { MeshError, notStarted } from '../base/errors.ts'
-import { type QueryEngine, readOnlyError } from '../engines/engine.ts'
 import type { EngineResult } from '../query-protocol/results/encoded-result.ts'
-import { readHints } from '../sql/hint-comments.ts'
-import { onlyDatabase } from './only-database.ts'
 import type {
   ExplainRequest,
   QueryContext,
@@ -23,19 +22,21 @@ import type {
 } from '../query-protocol/types.ts'
 import type { QueryRequest, RouteReport, TransactionStep } from '../query-protocol/wire/types.ts'
 import { mayCommit } from '../query-protocol/write-outcome.ts'
-import type { ExplainView } from './routing/views.ts'
+import { readHints } from '../sql/hint-comments.ts'
 import type { AdmissionDriver } from './admission/admission-driver.ts'
 import { executeAdmitted } from './admission/admitted-run.ts'
-import type { EngineUses } from '../databases/local/uses.ts'
+import { onlyDatabase } from './only-database.ts'
+import { runLocally, type LocalRunDeps } from './placement/local-run.ts'
 import { isAfterWrite } from './placement/own-writes.ts'
-import type { HotspotDriver } from './routing/hotspots.ts'
-import { type LocalRunDeps, runLocally } from './placement/local-run.ts'
 import { Placement } from './placement/placement.ts'
 import type { PlacedRequest, PlacementDeps } from './placement/types.ts'
+import type { HotspotDriver } from './routing/hotspots.ts'
 import { explainRoute } from './routing/route-explainer.ts'
-import type { AcrossDatabases } from './transactions/across-databases.ts'
-import { Transactions } from './transactions/transactions.ts'
+import type { ExplainView } from './routing/views.ts'
 import { refuseDoubts, withStrictTables } from './strict.ts'
+import type { AcrossDatabases } from './transactions/across-databases.ts'
+import type { TransactionOptions } from './transactions/core/transaction-table.ts'
+import { Transactions } from './transactions/transactions.ts'
 
 export interface QueryServiceDeps extends PlacementDeps, LocalRunDeps {
   /** The open engines, on which transactions begin. */
@@ -131,7 +132,9 @@ export class QueryService {
       priority: hints.priority ?? request.priority,
       hints,
       consistency:
-        access !== 'write' && owner.isReplicated ? owner.consistencyOf(hints) : undefined,
+        access !== 'write' && owner.isReplicated
+          ? shownLevel(owner.consistencyOf(hints))
+          : undefined,
       local: this.#deps.localView(database),
     })
   }
@@ -306,6 +309,9 @@ export class QueryService {
     signal: AbortSignal,
   ): Promise<QueryRequest['access']> {
     const { uses, classifyUnserved } = this.#deps
+    const { catalogEngine } = this.#deps.databases.get(database)
+    if (engine === undefined && catalogEngine !== undefined && visited.length === 0)
+      return await catalogEngine.classify(sql, signal)
     if (engine === undefined) {
       // A forwarded query is refused here anyway: its sender is wrong about what this node serves.
       return visited.length > 0 || access === 'write'

@@ -27,6 +27,11 @@ export class SharedQuestion<Answer> {
     this.#deps = deps
   }
 
+  /** Whether a question has passed its timeout, and is still unanswered. */
+  get isOverdue(): boolean {
+    return this.#state === 'overdue'
+  }
+
   /**
    * The answer at some moment after this call; null if it is unknown or late. Never rejects. A
    * question is skipped if the signals of all its callers have aborted before its turn.

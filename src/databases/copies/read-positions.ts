@@ -8,7 +8,7 @@
  */
 import { background } from '../../base/background.ts'
 import type { Consistency } from '../../base/core/consistency.ts'
-import type { Clock, Timer } from '../../base/time/clock.ts'
+import { pause, type Clock, type Timer } from '../../base/time/clock.ts'
 import { SharedQuestion } from '../../base/time/shared-question.ts'
 import type { PrimaryInUse } from '../../mesh/membership/core/types.ts'
 import { laterPosition, readPosition } from '../../query-protocol/core/position.ts'
@@ -26,12 +26,26 @@ export const ASK_AFTER_WRITE_MS = 100
 /** One write is reported several times while its answer passes. One question covers them all. */
 const ASK_PROMPTLY_MS = 2
 
+/** A primary that hangs is found to be down within this time. */
+const SILENT_PRIMARY_MS = 6_000
+const ASK_AGAIN_MS = 50
+
+/** `latest` is the default of a node without a copy: `strong` while the primary is up, else `node`. */
+export type ReadLevel = Consistency | 'latest'
+
+/** Returns the name that users know a level by. */
+export function shownLevel(level: ReadLevel): Consistency {
+  return level === 'latest' ? 'strong' : level
+}
+
 export interface ReadPositionsDeps {
   readonly self: { readonly peerId: string }
   readonly local: () => LocalCopy | null
   readonly primary: () => PrimaryInUse | null
-  /** Asks a peer for the position of its primary's last commit. Never rejects. */
-  readonly askCommitted: (peerId: string) => Promise<string | null>
+  /** Whether the primary, or the source of data files, is known to answer. */
+  readonly isPrimaryUp: () => boolean
+  /** Asks a primary that is not the local copy for its last commit's position. Never rejects. */
+  readonly askCommitted: () => Promise<string | null>
   readonly clock: Clock
 }
 
@@ -39,6 +53,8 @@ export class ReadPositions {
   readonly #deps: ReadPositionsDeps
   readonly #ofLocal: SharedQuestion<string>
   readonly #ofPrimary: SharedQuestion<string>
+  /** The primary's latest answer; empty before the first. */
+  lastOfPrimary = ''
   #writes = 0
   /** The position that covers the first `writes` writes; empty before the first one. */
   #covered = { writes: 0, position: '' }
@@ -70,9 +86,9 @@ export class ReadPositions {
   }
 
   /** Returns the position that a read requires; null if a server must be asked for it. */
-  known(peerId: string, consistency: Consistency): string | null {
+  known(peerId: string, consistency: ReadLevel): string | null {
     if (consistency === 'eventual') return ''
-    const mustAsk = consistency === 'strong' || this.#leavesLocal(peerId) || this.#isOutdated()
+    const mustAsk = consistency !== 'node' || this.#leavesLocal(peerId) || this.#isOutdated()
     return mustAsk ? null : this.#covered.position
   }
 
@@ -80,8 +96,9 @@ export class ReadPositions {
    * The position that the replica at a node must have for a read that has arrived by now. Empty if
    * any will do; null if it is unknown, so that only the primary may answer. Never rejects.
    */
-  async required(peerId: string, consistency: Consistency): Promise<string | null> {
+  async required(peerId: string, consistency: ReadLevel): Promise<string | null> {
     if (consistency === 'eventual') return ''
+    if (consistency === 'latest') return await this.#latest(peerId)
     const leavesLocal = this.#leavesLocal(peerId)
     if (consistency === 'strong' || (leavesLocal && this.#deps.local()?.isSource === true))
       return await this.#ofPrimary.ask()
@@ -122,6 +139,21 @@ export class ReadPositions {
     this.#timer?.cancel()
   }
 
+  /** A primary that is silent may be busy or gone. The read waits to see which. */
+  async #latest(peerId: string): Promise<string | null> {
+    const { clock, isPrimaryUp } = this.#deps
+    const untilMs = clock.nowMs() + SILENT_PRIMARY_MS
+    for (;;) {
+      const askedMs = clock.nowMs()
+      const position = await this.#ofPrimary.ask()
+      if (position !== null) return position
+      if (!isPrimaryUp()) return await this.required(peerId, 'node')
+      const isSilent = this.#ofPrimary.isOverdue || clock.nowMs() - askedMs > ASK_AGAIN_MS
+      if (!isSilent || clock.nowMs() >= untilMs) return null
+      await pause(clock, ASK_AGAIN_MS)
+    }
+  }
+
   #nextDelayMs(): number {
     const nowMs = this.#deps.clock.nowMs()
     if (nowMs >= this.#second.untilMs) this.#second = { untilMs: nowMs + 1_000, questions: 0 }
@@ -138,10 +170,11 @@ export class ReadPositions {
   }
 
   async #askPrimary(): Promise<string | null> {
-    const { self, primary, askCommitted } = this.#deps
+    const { local, askCommitted } = this.#deps
     const writes = this.#writes
-    const peerId = primary()?.peerId ?? self.peerId
-    const position = await (peerId === self.peerId ? this.committedHere() : askCommitted(peerId))
+    const isHere = local()?.isSource === true && local()?.ready === true
+    const position = await (isHere ? this.#ofLocal.ask() : askCommitted())
+    this.lastOfPrimary = position ?? this.lastOfPrimary
     if (position !== null && this.#isOutdated()) this.#covered = { writes, position }
     return position
   }

@@ -2,10 +2,10 @@
 import type { DatabaseRole, QueryEngine } from '../../engines/engine.ts'
 import type { DatabaseOffer, PrimaryInUse } from '../../mesh/membership/core/types.ts'
 
-export class LocalCopy {
-  readonly engine: QueryEngine
+export class LocalCopy<Engine extends QueryEngine = QueryEngine> {
+  readonly engine: Engine
 
-  constructor(engine: QueryEngine) {
+  constructor(engine: Engine) {
     this.engine = engine
   }
 

@@ -4,13 +4,17 @@
  */
 import { availableParallelism } from 'node:os'
 import { join } from 'node:path'
+import { openPlane, type Closers, type Stoppable } from '../../base/closers.ts'
 import { socketPathFor } from '../../base/local/runtime-file.ts'
-import { isUrl } from '../../engines/postgres/connections/connection-target.ts'
-import type { QueryEngine } from '../../engines/engine.ts'
-import { type Closers, openPlane, type Stoppable } from '../../base/closers.ts'
 import type { Log } from '../../base/log.ts'
-import { grantedMemoryBytes } from '../../base/process/granted-memory.ts'
 import type { PlaneDeps } from '../../base/plane.ts'
+import { grantedMemoryBytes } from '../../base/process/granted-memory.ts'
+import { waitAtMost } from '../../base/time/clock.ts'
+import type { QueryEngine } from '../../engines/engine.ts'
+import { isUrl } from '../../engines/postgres/connections/connection-target.ts'
+import { unlessList } from '../../engines/postgres/server-list.ts'
+import { EngineProcesses } from '../../engines/processes/engine-processes.ts'
+import { RemoteEngine } from '../../engines/processes/remote-engine.ts'
 import type { DatabaseOffer } from '../../mesh/membership/core/types.ts'
 import type { DatabaseOptions, DatabasesOptions } from '../options.ts'
 import { copyFolderOf } from '../replication/paths.ts'
@@ -18,11 +22,8 @@ import { Replica, type ReplicaDeps, type ServedFiles } from '../replication/repl
 import { ReplicatedEngine } from '../replication/replicated-engine.ts'
 import { LocalCopy } from './local-copy.ts'
 import { openInTime, START_OPEN_TIMEOUT_MS } from './opening.ts'
-import { EngineProcesses } from '../../engines/processes/engine-processes.ts'
-import { RemoteEngine } from '../../engines/processes/remote-engine.ts'
-import { EngineUses } from './uses.ts'
 import { strictTables } from './strict-tables.ts'
-import { waitAtMost } from '../../base/time/clock.ts'
+import { EngineUses } from './uses.ts'
 
 /** An engine's default share of the cgroup's or host's memory. The application needs the rest. */
 const memoryShareDefault = 0.25
@@ -67,7 +68,9 @@ export async function openEngines(deps: EnginesDeps): Promise<Engines> {
     const engines = await openConfigured(deps, processes, closers)
     return {
       engines,
-      offers: [...engines.values()].flatMap((engine) => new LocalCopy(engine).offer(null) ?? []),
+      offers: [...engines.values()]
+        .filter(unlessList)
+        .flatMap((engine) => new LocalCopy(engine).offer(null) ?? []),
       uses: new EngineUses(),
       processes,
       open: (database) => openDatabase(database, deps, processes),
@@ -118,8 +121,8 @@ async function openDatabase(
   const { dataDir, log, clock } = deps
   if (isUrl(path)) {
     // The library is large, so load it only when a database needs it.
-    const { openPostgres } = await import('../../engines/postgres/open-postgres.ts')
-    return await openPostgres({ database: name, url: path, writers: database.writers, log })
+    const { openUrl } = await import('../../engines/postgres/open-postgres.ts')
+    return await openUrl({ database: name, url: path, writers: database.writers, log })
   }
   const replicaDeps: ReplicaDeps = {
     database: name,

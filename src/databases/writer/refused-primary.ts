@@ -1,6 +1,6 @@
 /** Explains why a server that calls itself a primary gets no writes, and what to do. */
-import type { Refusal } from './core/primary-choice.ts'
 import type { PrimaryInUse } from '../../mesh/membership/core/types.ts'
+import type { Refusal } from './core/primary-choice.ts'
 
 export interface RefusedPrimary {
   readonly refusal: Refusal
@@ -31,12 +31,18 @@ export function describeUnusedSource(
   return { refusal, isSource: true, reason: reasons[refusal], nextStep }
 }
 
+/** `address` is present for a listed server. */
 export function describeRefusal(
   refusal: Refusal,
-  { database, inUse }: { readonly database: string; readonly inUse: PrimaryInUse | null },
+  {
+    database,
+    inUse,
+    address,
+  }: { readonly database: string; readonly inUse: PrimaryInUse | null; readonly address?: string },
 ): RefusedPrimary {
   const name = inUse?.name ?? 'another node'
-  const choose = `If its data are the right ones, run rdb db:promote ${database} beside it.`
+  const where = address === undefined ? 'beside it' : `--to ${address} at each node that lists it`
+  const choose = `If its data are the right ones, run rdb db:promote ${database} ${where}.`
   const follow = `Make it a replica of the server of ${name}, or stop it.`
   switch (refusal) {
     case 'starting':

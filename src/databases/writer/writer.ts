@@ -4,19 +4,21 @@
  * to the local engine. Other copies have the role that the user gave them. Where several servers
  * take writes (core/equal-writers.ts), the choice covers only the local server and its standbys.
  */
-import type { Clock, Timer } from '../../base/time/clock.ts'
 import type { Log } from '../../base/log.ts'
-import type { FailoverServer } from '../../engines/engine.ts'
+import type { Clock, Timer } from '../../base/time/clock.ts'
+import type { FailoverServer, PrimaryState } from '../../engines/engine.ts'
 import type { DatabaseOffer, PrimaryInUse } from '../../mesh/membership/core/types.ts'
+import type { ListedServer } from '../listed/listed-server.ts'
 import {
-  type AnnouncedServer,
   bearsOn,
   clusterInUse,
   isClaimOf,
   isMember,
   isReplaced,
+  type AnnouncedServer,
 } from './core/equal-writers.ts'
 import {
+  isListed,
   PrimaryChoice,
   type PrimaryMemory,
   type Refusal,
@@ -54,6 +56,7 @@ export class Writer {
   /** Names the servers that `#choice` covers; empty if it covers all. */
   #scope = ''
   #hasJoined = false
+  #listed: readonly ListedServer[] = []
   /** The nodes whose copy is a server, each with the refusal that was last logged for it. */
   readonly #servers = new Map<string, { loggedReason: string | null; engine: string }>()
   /** The nodes whose copy was a ready primary at their last announcement. */
@@ -135,7 +138,14 @@ export class Writer {
     this.#servers.set(peerId, { loggedReason, engine: offer.engine })
     const inUse = peerId === this.#deps.self.peerId ? null : offer.server.inUse
     const server = offer.server.report
-    const copy = { peerId, name, server, inUse, isTimelineGranted: offer.engine === 'duckdb' }
+    const copy = {
+      peerId,
+      name,
+      server,
+      inUse,
+      isTimelineGranted: offer.engine === 'duckdb',
+      takesWrites: offer.engine === 'postgres' && offer.role === 'primary',
+    }
     // A server that does not answer keeps its last report and its cluster.
     const known =
       server === null ? { ...last, ...offer.server, report: last?.report ?? null } : offer.server
@@ -143,6 +153,21 @@ export class Writer {
     this.#regroup()
     this.#hear(peerId)
     return true
+  }
+
+  /** Takes the present state of the listed servers. Call `settle` afterwards. */
+  handleListed(listed: readonly ListedServer[]): void {
+    this.#listed = listed
+    const chosen = this.inUse?.peerId ?? ''
+    // The operator has taken the chosen server off the list.
+    if (isListed(chosen) && !listed.some(({ address }) => address === chosen)) {
+      this.#choice = new PrimaryChoice(this.#deps.self.peerId)
+      for (const peerId of this.#announced.keys()) this.#hear(peerId)
+      if (this.#hasJoined) this.handleJoined()
+    }
+    for (const server of listed)
+      this.handleOffer({ peerId: server.address, name: server.address }, server.offer(null))
+    if (listed.length > 0) this.#choice.chooseAmongListed(this.#wallMs)
   }
 
   /** The local server, if it belongs to the cluster. */
@@ -233,9 +258,9 @@ export class Writer {
     })
   }
 
-  /** Makes the local server the primary in use. False if it is a replica, or does not answer. */
-  chooseLocal(): boolean {
-    return this.#choice.choose(this.#wallMs, this.#deps.self.peerId)
+  /** Makes the local or a listed server the primary in use. False unless it answers as a primary. */
+  chooseLocal(peerId = this.#deps.self.peerId): boolean {
+    return this.#choice.choose(this.#wallMs, peerId)
   }
 
   /** Passes the choice to the local server, and logs each refused primary once. */
@@ -248,13 +273,15 @@ export class Writer {
     if (isFiles && before !== undefined && before !== inUse?.peerId)
       this.#deps.onReplaced?.(database, before)
     const twins = [...this.#servers.keys()].filter((peerId) => this.#refusalOf(peerId) === 'twin')
-    local?.handlePrimary({
-      refusal: this.#describe(self.peerId)?.reason ?? null,
+    const stateOf = (peerId: string): PrimaryState => ({
+      refusal: this.#describe(peerId)?.reason ?? null,
       inUse,
       ...(inUse !== null && { writers: [inUse.peerId, ...twins] }),
       isUp: inUse === null || this.#choice.isPrimaryUp,
       ...(this.#cluster !== null && { hasEquals: true }),
     })
+    local?.handlePrimary(stateOf(self.peerId))
+    for (const { address, engine } of this.#listed) engine.failover.handlePrimary(stateOf(address))
     for (const [peerId, server] of this.#servers) {
       const refused = this.refused(peerId)
       if (refused === null || refused.refusal === 'starting') server.loggedReason = null
@@ -289,6 +316,10 @@ export class Writer {
     const isCovered = this.#cluster === null || peerId === this.#deps.self.peerId
     return refusal === null
       ? null
-      : describe(refusal, { database: this.#deps.database, inUse: isCovered ? this.inUse : null })
+      : describe(refusal, {
+          database: this.#deps.database,
+          inUse: isCovered ? this.inUse : null,
+          ...(isListed(peerId) && { address: peerId }),
+        })
   }
 }

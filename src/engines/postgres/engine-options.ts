@@ -1,10 +1,10 @@
 /** Options and public interface of the engine for PostgreSQL servers. */
-import type { WorkerStatements } from './statements/worker-statements.ts'
 import type { Log } from '../../base/log.ts'
+import type { Access, FailoverServer, QueryEngine } from '../engine.ts'
 import type { RoleLogin } from './connections/role-login.ts'
 import type { LinkReceiver, ServerLink } from './links/server-link.ts'
 import type { StatementKind } from './statements/statement-kinds.ts'
-import type { Access, FailoverServer, QueryEngine } from '../engine.ts'
+import type { WorkerStatements } from './statements/worker-statements.ts'
 
 export interface PostgresOptions {
   readonly database: string
@@ -30,6 +30,10 @@ export interface PostgresEngine extends QueryEngine {
   onChange(listener: () => void): () => void
   readonly failover: FailoverServer
   lagMs(): number | null
+  /** The shortest recent round trip to the server; null before its first answer. */
+  readonly roundTripMs: number | null
+  /** Whether the server answers a query. */
+  ping(): Promise<boolean>
   dataVersion(): Promise<string | null>
   tablesOf(sql: string): readonly string[]
   /** The kind of each statement of a text. @throws MeshError when it does not parse */

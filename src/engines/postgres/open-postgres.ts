@@ -1,7 +1,12 @@
 /** Opens a database of a PostgreSQL server. */
-import { parseConnectionTarget } from './connections/connection-target.ts'
-import { Engine } from './postgres-engine.ts'
+import {
+  parseConnectionTarget,
+  splitTarget,
+  type ConnectionTarget,
+} from './connections/connection-target.ts'
 import type { PostgresEngine, PostgresOptions } from './engine-options.ts'
+import { Engine } from './postgres-engine.ts'
+import { ServerList } from './server-list.ts'
 
 /**
  * Opens the engine even when the server does not answer yet: it is then not ready, and goes on
@@ -9,6 +14,24 @@ import type { PostgresEngine, PostgresOptions } from './engine-options.ts'
  * @throws MeshError ERR_OPTION_INVALID
  */
 export async function openPostgres(options: PostgresOptions): Promise<PostgresEngine> {
+  return await openEngine(options, targetOf(options))
+}
+
+/** Opens one engine as `openPostgres` does, or with `servers=all` one for each host. */
+export async function openUrl(options: PostgresOptions): Promise<PostgresEngine | ServerList> {
+  const target = targetOf(options)
+  if (target.servers === undefined) return await openEngine(options, target)
+  const opened = [...splitTarget(target)].map(async ([address, one]) => {
+    const engine = await openEngine(options, one)
+    // The first query on a connection is slow, and would make the server seem far away.
+    await engine.ping()
+    return [address, engine] as const
+  })
+  return new ServerList(options.database, new Map(await Promise.all(opened)))
+}
+
+/** Parses the URL, and warns of parameters that do less than they seem to. */
+function targetOf(options: PostgresOptions): ConnectionTarget {
   const target = parseConnectionTarget(options.database, options.url)
   for (const name of target.unknown)
     options.log.warn(
@@ -26,6 +49,13 @@ export async function openPostgres(options: PostgresOptions): Promise<PostgresEn
       { database: options.database },
       `The URL of ${options.database} has sslrootcert, which counts only with sslmode=require or stronger. Add sslmode=verify-full.`,
     )
+  return target
+}
+
+async function openEngine(
+  options: PostgresOptions,
+  target: ConnectionTarget,
+): Promise<PostgresEngine> {
   const engine = new Engine(options, target)
   await engine.start()
   options.log.info(

@@ -1,9 +1,11 @@
 /** The engine for a database of a PostgreSQL server. The server stores and replicates the data. */
 import { anySignal } from '../../base/any-signal.ts'
+import { background } from '../../base/background.ts'
 import { ALL_WRITERS, type ClusterMembership } from '../../base/core/clusters.ts'
 import { MeshError } from '../../base/errors.ts'
-import { background } from '../../base/background.ts'
 import type { Log } from '../../base/log.ts'
+import type { EngineResult } from '../../query-protocol/results/encoded-result.ts'
+import { replicaError } from '../engine-errors.ts'
 import type {
   Access,
   BeginOptions,
@@ -11,40 +13,38 @@ import type {
   EngineRequest,
   EngineTransaction,
 } from '../engine.ts'
-import type { EngineResult } from '../../query-protocol/results/encoded-result.ts'
+import { streamResult } from '../result-stream.ts'
 import { CitusMember } from './citus.ts'
-import { ClientPool, type PooledConnection } from './connections/client-pool.ts'
-import { type ConnectionTarget, readerTarget } from './connections/connection-target.ts'
-import { clientConfig, MeshClient } from './connections/mesh-client.ts'
-import { type RoleLogin, rolesMismatch } from './connections/role-login.ts'
-import { RoleVerifiers } from './connections/role-verifiers.ts'
-import type { LinkReceiver, ServerLink } from './links/server-link.ts'
-import { ServerLife } from './links/server-life.ts'
-import { ServerLinks, type ServerLinksDeps } from './links/server-links.ts'
-import { TimelineCheck } from './connections/timeline-check.ts'
 import { cancelByKey } from './connections/cancel-request.ts'
+import { ClientPool, type PooledConnection } from './connections/client-pool.ts'
+import { readerTarget, type ConnectionTarget } from './connections/connection-target.ts'
+import { clientConfig, MeshClient } from './connections/mesh-client.ts'
 import { QueryRun, type StatementRun } from './connections/query-run.ts'
+import { rolesMismatch, type RoleLogin } from './connections/role-login.ts'
+import { RoleVerifiers } from './connections/role-verifiers.ts'
 import { ServerSearch } from './connections/server-search.ts'
+import { TimelineCheck } from './connections/timeline-check.ts'
 import type { PostgresEngine, PostgresOptions, ServerRole } from './engine-options.ts'
+import { codeOf } from './error-fields.ts'
 import { PostgresFailover } from './failover.ts'
+import { ServerLife } from './links/server-life.ts'
+import type { LinkReceiver, ServerLink } from './links/server-link.ts'
+import { ServerLinks, type ServerLinksDeps } from './links/server-links.ts'
 import { parameterTypes, parameterValues } from './parameters.ts'
 import { PostgresPrepared } from './prepared-transactions.ts'
-import { type FailedRead, Reads, type ReadsDeps } from './reads.ts'
-import { streamResult } from '../result-stream.ts'
-import { startStatement } from './results/statement-start.ts'
+import { ReaderRole } from './read-only/reader-role.ts'
+import { Reads, type FailedRead, type ReadsDeps } from './reads.ts'
 import { ServerRowsHeaders } from './results/server-rows-result.ts'
+import { startStatement } from './results/statement-start.ts'
 import { TypeCatalog } from './results/type-catalog.ts'
 import { isConnectionLost, isMisjudged, meshErrorOf, unreachableError } from './server-error.ts'
-import { replicaError } from '../engine-errors.ts'
-import { codeOf } from './error-fields.ts'
 import { ServerPositions } from './server-positions.ts'
 import { ServerWatch } from './server-watch.ts'
-import { CODE_QUERY } from './statements/stored-code.ts'
 import { StatementClassifier, type Inspection } from './statements/classifier.ts'
 import type { StatementKind } from './statements/statement-kinds.ts'
 import { isDoneByFirstRow } from './statements/statement-policy.ts'
+import { CODE_QUERY } from './statements/stored-code.ts'
 import { WorkerStatements } from './statements/worker-statements.ts'
-import { ReaderRole } from './read-only/reader-role.ts'
 import { Transactions, type TransactionsDeps } from './transactions.ts'
 
 const POLL_INTERVAL_MS = 1_000
@@ -123,6 +123,7 @@ export class Engine implements PostgresEngine {
     this.transactionsMax = Math.max(1, Math.floor(TRANSACTIONS_RATIO * target.connectionsMax))
     this.#watch = new ServerWatch({
       database,
+      ...(target.servers && { server: target.shown }),
       pollIntervalMs,
       log,
       citus: this.#citus,
@@ -225,6 +226,14 @@ export class Engine implements PostgresEngine {
 
   lagMs(): number | null {
     return this.failover.lagMs
+  }
+
+  get roundTripMs(): number | null {
+    return this.#watch.roundTripMs
+  }
+
+  async ping(): Promise<boolean> {
+    return (await this.#watch.query('SELECT 1', [])) !== null
   }
 
   /** The reason why the server is unreachable; null while it responds. */

@@ -3,21 +3,21 @@
  * noticed, and reconnects with a growing delay. Cancel requests and catalog queries use this
  * connection, too, since the pool may be full of the queries to cancel.
  */
-import { CITUS_QUERY, type CitusMember } from './citus.ts'
-import { MeshError } from '../../base/errors.ts'
 import { background } from '../../base/background.ts'
+import { MeshError } from '../../base/errors.ts'
 import type { Log } from '../../base/log.ts'
-import { Freshness } from './core/freshness.ts'
 import type { ServerReport } from '../../mesh/membership/core/types.ts'
 import { readPosition } from '../../query-protocol/core/position.ts'
 import type { AskedPosition, DatabaseRole } from '../engine.ts'
-import { isConnectionLost, textOf } from './server-error.ts'
+import { CITUS_QUERY, type CitusMember } from './citus.ts'
+import { Freshness } from './core/freshness.ts'
 import { codeOf } from './error-fields.ts'
+import { isConnectionLost, textOf } from './server-error.ts'
 import {
-  type PrimaryReading,
   READING_QUERIES,
   readServer,
   receivesOlderTimeline,
+  type PrimaryReading,
   type ServerReading,
 } from './server-reading.ts'
 
@@ -35,6 +35,8 @@ export interface WatchClient {
 
 export interface ServerWatchDeps {
   readonly database: string
+  /** Names the server in the log, where the node has several for the database. */
+  readonly server?: string
   /** A client for `login` goes to the server that the watch has found, and searches no other. */
   readonly createClient: (purpose: 'watch' | 'login') => WatchClient
   /** Maximum age of role and lag. Higher: a promotion is noticed later. Lower: more queries. */
@@ -75,6 +77,8 @@ const REFUSED_RETRY_MS = 5_000
 const REPLICA_POLL_MS = 500
 /** The primary's position is awaited this long before the replica is asked for its own. */
 const POSITION_WAIT_MS = 100
+/** The shortest round trip counts for one to two of these periods. */
+const ROUND_TRIP_PERIOD_MS = 15_000
 
 /** Classes of SQLSTATE for a failure that passes: a conflict, scarce resources, a cancellation. */
 const PASSING = /^(?:40|53|57)/
@@ -114,6 +118,8 @@ export class ServerWatch {
   #failure: string | null = null
   #cause: unknown = null
   #closed = false
+  /** The shortest round trips of this period and of the last one. */
+  #roundTrips = { currentMs: Infinity, lastMs: Infinity, untilMs: 0 }
   /** Counts connections. Each may lead to another server, such as one restored from a backup. */
   #connects = 0
   /** The reading queries that the connected server has not refused, the fullest first. */
@@ -125,6 +131,31 @@ export class ServerWatch {
 
   get state(): ServerState {
     return this.#state
+  }
+
+  get #name(): string {
+    const { database, server } = this.#deps
+    return server === undefined
+      ? `The server of ${database}`
+      : `The server ${server} of ${database}`
+  }
+
+  /** The shortest recent time of a query; null before the first answer. */
+  get roundTripMs(): number | null {
+    const shortestMs = Math.min(this.#roundTrips.currentMs, this.#roundTrips.lastMs)
+    return shortestMs === Infinity ? null : shortestMs
+  }
+
+  #noteRoundTrip(sentMs: number): void {
+    const nowMs = performance.now()
+    const { currentMs, untilMs } = this.#roundTrips
+    if (nowMs < untilMs) this.#roundTrips.currentMs = Math.min(currentMs, nowMs - sentMs)
+    else
+      this.#roundTrips = {
+        currentMs: nowMs - sentMs,
+        lastMs: currentMs,
+        untilMs: nowMs + ROUND_TRIP_PERIOD_MS,
+      }
   }
 
   /** Returns the replication lag: 0 on a primary, null while unknown. */
@@ -287,7 +318,7 @@ export class ServerWatch {
       this.#queries = lesser
       this.#deps.log.info(
         { database: this.#deps.database },
-        `The server of ${this.#deps.database} does not report its ${lesser.length > 1 ? 'timeline' : 'WAL positions or lag'}: ${textOf(error)}`,
+        `${this.#name} does not report its ${lesser.length > 1 ? 'timeline' : 'WAL positions or lag'}: ${textOf(error)}`,
       )
       return await this.#askServer(client)
     }
@@ -322,7 +353,7 @@ export class ServerWatch {
       this.#deps.log.debug({ err: failure }, 'A lost connection could not be ended.')
     })
     const failure = textOf(error)
-    const message = `The server of ${this.#deps.database} ${this.#state.ready ? 'is lost' : 'does not answer'}: ${failure}`
+    const message = `${this.#name} ${this.#state.ready ? 'is lost' : 'does not answer'}: ${failure}`
     // Warn once for each reason, since the retries never end.
     if (this.#state.ready || failure !== this.#failure)
       this.#deps.log.warn({ database: this.#deps.database, err: error }, message)
@@ -350,7 +381,7 @@ export class ServerWatch {
     if (state.ready && !isSame)
       this.#deps.log.info(
         { database: this.#deps.database, role: state.role },
-        `The server of ${this.#deps.database} answers as ${state.role}.`,
+        `${this.#name} answers as ${state.role}.`,
       )
     this.#deps.onChange()
   }
@@ -392,12 +423,12 @@ export class ServerWatch {
     text: string,
     values: readonly unknown[],
   ): Promise<Array<Array<string | null>>> {
-    const answer = this.#asking.then(
-      async () =>
-        (await client.query({ text, values: [...values], rowMode: 'array' })).rows as Array<
-          Array<string | null>
-        >,
-    )
+    const answer = this.#asking.then(async () => {
+      const sentMs = performance.now()
+      const { rows } = await client.query({ text, values: [...values], rowMode: 'array' })
+      this.#noteRoundTrip(sentMs)
+      return rows as Array<Array<string | null>>
+    })
     this.#asking = answer.catch(() => undefined)
     return answer
   }

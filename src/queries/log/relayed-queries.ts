@@ -2,13 +2,15 @@
  * Statements that PostgreSQL clients send to a server through this node, as the query log has them.
  * There may be tens of thousands a second: their records are made when somebody reads them.
  */
+import type { Clock } from '../../base/time/clock.ts'
 import { toRequest } from '../../client/request.ts'
 import type { ClientRights } from '../../query-protocol/core/client-rights.ts'
-import type { Clock } from '../../base/time/clock.ts'
 import type { QueryRequest, RouteReport } from '../../query-protocol/wire/types.ts'
+import type { StayReason } from '../routing/core/stay-reasons.ts'
 import { addDuration, type NodeStatements } from '../routing/read-balance.ts'
-import type { QueryRecord } from './views.ts'
+import type { TimedStatement } from '../routing/read-times.ts'
 import { LOGGED_SQL_CHARS_MAX, recordedSql } from './recorded-statement.ts'
+import type { QueryRecord } from './views.ts'
 
 /** Listeners get a record for this many statements a second, and sums for the rest. */
 export const REPORTED_PER_SECOND = 100
@@ -33,6 +35,8 @@ export interface RelayedSession {
   readonly rights: ClientRights | null
   /** Route of the session's current transaction. */
   readonly route: RouteReport | null
+  /** Why the current transaction's reads have not moved; null if they have. */
+  readonly stayReason?: StayReason | null
   /** Current `application_name` of the client. */
   readonly application: string
 }
@@ -62,6 +66,14 @@ export interface RelayedQueriesDeps {
   readonly inFlightChanged: (inFlight: number) => void
   /** Returns the figures by which routing compares a node with the others. */
   readonly statementsAt: (peerId: string) => NodeStatements
+  /** Called for each statement, for routing to learn from it. */
+  readonly onStatement?:
+    | ((
+        statement: TimedStatement,
+        decision: RouteReport['decision'],
+        stay: StayReason | null,
+      ) => void)
+    | undefined
 }
 
 interface OpenSum extends QuerySum {
@@ -87,6 +99,7 @@ export class RelayedQueries {
       },
       isHere: ({ executedBy }) => executedBy.peerId === this.#deps.self.peerId,
       statementsAt: this.#deps.statementsAt,
+      onStatement: this.#deps.onStatement,
       handleEnd: (query) => this.#handleEnd(query),
     })
   }
@@ -137,7 +150,7 @@ export class RelayedQueries {
   }
 }
 
-interface FollowedDeps extends Pick<RelayedQueriesDeps, 'statementsAt'> {
+interface FollowedDeps extends Pick<RelayedQueriesDeps, 'statementsAt' | 'onStatement'> {
   readonly countRunning: (change: 1 | -1) => void
   readonly isHere: (route: RouteReport) => boolean
   readonly handleEnd: (query: RelayedQuery) => void
@@ -149,6 +162,8 @@ export class FollowedSession {
   readonly #deps: FollowedDeps
   /** The node where the session's statements run; null while it has none. */
   #busyAt: NodeStatements | null = null
+  /** The statements at that node when this session's began, including its own. */
+  #runningAtStart = 1
   #isCounted = false
 
   constructor(session: RelayedSession, deps: FollowedDeps) {
@@ -161,7 +176,7 @@ export class FollowedSession {
     const { route } = this.#session
     if (this.#busyAt !== null || route === null) return
     this.#busyAt = this.#deps.statementsAt(route.executedBy.peerId)
-    this.#busyAt.count++
+    this.#runningAtStart = ++this.#busyAt.count
     if (!this.#deps.isHere(route)) return
     this.#isCounted = true
     this.#deps.countRunning(1)
@@ -176,7 +191,15 @@ export class FollowedSession {
   }
 
   handleEnd(run: StatementRun): void {
-    if (this.#busyAt !== null) addDuration(this.#busyAt, run.durationMs)
+    const { database, route, stayReason = null } = this.#session
+    if (this.#busyAt !== null && route !== null) {
+      const { sql, access, durationMs } = run
+      const { peerId } = route.executedBy
+      const running = Math.max(this.#runningAtStart, this.#busyAt.count)
+      addDuration(this.#busyAt, durationMs)
+      const statement = { database, peerId, sql, isRead: access === 'read', durationMs, running }
+      this.#deps.onStatement?.(statement, route.decision, stayReason)
+    }
     this.#deps.handleEnd(new RelayedQuery(this.#session, run))
   }
 }

@@ -3,9 +3,9 @@
  * the read carries it to the copy as `after`, like the position of a session's own write. A copy
  * that is behind refuses the read, and own-writes.ts passes it on.
  */
-import type { Consistency } from '../../base/core/consistency.ts'
 import { MeshError } from '../../base/errors.ts'
 import { unlessAborted } from '../../base/unless-aborted.ts'
+import type { ReadLevel } from '../../databases/copies/read-positions.ts'
 import type { Database } from '../../databases/database.ts'
 import { isSameTimeline, laterPosition } from '../../query-protocol/core/position.ts'
 import type { QueryResponse } from '../../query-protocol/types.ts'
@@ -20,7 +20,9 @@ const KEEPS_SNAPSHOT = /^SET TRANSACTION ISOLATION LEVEL (?:REPEATABLE READ|SERI
 export interface ReadAtCopy {
   readonly database: Database
   readonly peerId: string
-  readonly consistency: Consistency
+  readonly consistency: ReadLevel
+  /** Whether another copy may answer instead, so that the read need not wait for one that lags. */
+  readonly mayLeave?: boolean
 }
 
 /**
@@ -87,7 +89,10 @@ export class TransactionReads {
 
   async #wait(withinMs: number, signal: AbortSignal): Promise<void> {
     const { database, peerId, consistency } = this.#read
-    const isReadable = await database.untilReadableAt(peerId, consistency, { withinMs, signal })
+    const isReadable = await database.reads.untilReadableAt(peerId, consistency, {
+      withinMs,
+      signal,
+    })
     signal.throwIfAborted()
     if (!isReadable) throw behindError(database.name, peerId, consistency)
     this.#handleAdmitted()
@@ -100,25 +105,28 @@ export class TransactionReads {
 
 /** Whether the copy may answer as it is. */
 function needsNothing({ database, peerId, consistency }: ReadAtCopy): boolean {
-  return database.knownRequiredAt(peerId, consistency) === ''
+  return database.reads.knownRequiredAt(peerId, consistency) === ''
 }
 
 async function runAfter<T>(
-  { database, peerId, consistency }: ReadAtCopy,
+  { database, peerId, consistency, mayLeave }: ReadAtCopy,
   request: QueryRequest,
   signal: AbortSignal,
   run: (request: QueryRequest) => Promise<T>,
 ): Promise<T> {
-  const required = await unlessAborted(database.requiredAt(peerId, consistency), signal)
+  const required = await unlessAborted(database.reads.requiredAt(peerId, consistency), signal)
   const own = request.after
   if (required === '') return await run(request)
   // Only the primary can tell whether a session's write on another timeline has survived.
   if (required === null || (isAfterWrite(own) && !isSameTimeline(own, required)))
     throw behindError(database.name, peerId, consistency)
+  if (mayLeave === true && database.reads.isTooFarBehind(peerId, required))
+    throw behindError(database.name, peerId, consistency)
   const after = laterPosition(required, own ?? '')
   try {
     return await run({ ...request, after })
   } catch (error) {
+    if (copyBehind(error) === peerId) database.reads.progress.handleMissed(peerId)
     // A failover may have lost other clients' commits. That is no error of this read.
     const isLost = error instanceof MeshError && error.code === 'ERR_WRITE_LOST'
     const isBehind = after !== own && (isLost || copyBehind(error) !== null)

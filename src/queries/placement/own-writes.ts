@@ -5,17 +5,17 @@
  *
  * A read that must see other commits, because of its consistency, is passed on in the same way.
  */
-import { laterPosition } from '../../query-protocol/core/position.ts'
-import type { PeerView } from '../routing/core/types.ts'
-import type { RouteHints } from '../../sql/hints.ts'
-import type { Consistency } from '../../base/core/consistency.ts'
 import { MeshError } from '../../base/errors.ts'
-import { type Clock, pause } from '../../base/time/clock.ts'
+import { pause, type Clock } from '../../base/time/clock.ts'
+import { shownLevel, type ReadLevel } from '../../databases/copies/read-positions.ts'
+import { laterPosition } from '../../query-protocol/core/position.ts'
 import { PassedBatches } from '../../query-protocol/passed-batches.ts'
 import type { QueryResponse } from '../../query-protocol/types.ts'
 import type { QueryRequest } from '../../query-protocol/wire/types.ts'
-import { ANSWER_MS, PRIMARY_WAIT_MS } from './waits.ts'
+import type { RouteHints } from '../../sql/hints.ts'
+import type { PeerView } from '../routing/core/types.ts'
 import type { Sessions } from './sessions.ts'
+import { ANSWER_MS, PRIMARY_WAIT_MS } from './waits.ts'
 
 export interface OwnWritesDeps {
   readonly sessions: Pick<Sessions, 'positionOf' | 'handlePosition'>
@@ -189,7 +189,8 @@ export function copiesWith(
 }
 
 /** The refusal of a copy that lacks commits which a read must see because of its consistency. */
-export function behindError(database: string, copy: string, consistency: Consistency): MeshError {
+export function behindError(database: string, copy: string, level: ReadLevel): MeshError {
+  const consistency = shownLevel(level)
   return new MeshError(
     'ERR_TOO_STALE',
     `no copy of ${database} that could take the read is known to have the commits that consistency=${consistency} requires`,

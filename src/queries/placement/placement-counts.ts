@@ -1,5 +1,5 @@
 /** Counts where queries were placed. Transactions have counters of their own. */
-import type { QueryRequest } from '../../query-protocol/wire/types.ts'
+import type { QueryRequest, RouteReport } from '../../query-protocol/wire/types.ts'
 
 export interface PlacementCounters {
   /** Decisions about queries that entered the mesh at this node. */
@@ -34,6 +34,13 @@ export class PlacementCounts {
   ): void {
     this.count(request, decision)
     if (request.visited.length === 0) this.count(request, 'ofClients')
+  }
+
+  countRelayed(decision: RouteReport['decision']): void {
+    this.counters.ofClients++
+    if (decision === 'forward') this.counters.forwarded++
+    else if (decision === 'local') this.counters.local++
+    else this.counters.localOverloaded++
   }
 
   /** A query on a private engine had no choice, and counts only if the node is overloaded. */

@@ -9,34 +9,34 @@
  * 4. If no node takes it, it waits for a primary or a returning copy (waits.ts), or is refused.
  */
 import { anySignal } from '../../base/any-signal.ts'
-import { ALL_WRITERS } from '../../base/core/clusters.ts'
-import { decide } from '../routing/core/decide.ts'
-import type { Decision, LocalView, PeerView } from '../routing/core/types.ts'
-import { NO_HINTS, type RouteHints } from '../../sql/hints.ts'
+import { DEFAULT_CONSISTENCY } from '../../base/core/consistency.ts'
 import { MeshError } from '../../base/errors.ts'
-import { findObstacle } from '../routing/core/local-obstacle.ts'
-import { forPeer } from '../routing/forwarded-hints.ts'
-import { hasPrices, withoutPrice } from '../routing/price-routing.ts'
+import { shownLevel } from '../../databases/copies/read-positions.ts'
+import { PassedBatches } from '../../query-protocol/passed-batches.ts'
 import type { QueryResponse } from '../../query-protocol/types.ts'
 import type { QueryRequest, RouteReport } from '../../query-protocol/wire/types.ts'
+import { namesPlace, NO_HINTS, type RouteHints } from '../../sql/hints.ts'
+import type { Decision, LocalView } from '../routing/core/types.ts'
+import { forPeer } from '../routing/forwarded-hints.ts'
+import { withoutPrice } from '../routing/price-routing.ts'
 import { atPrimary, withPosition } from './consistent-reads.ts'
-import { PassedBatches } from '../../query-protocol/passed-batches.ts'
-import { DEFAULT_CONSISTENCY } from '../../base/core/consistency.ts'
+import { decideRound } from './decide-round.ts'
 import { exhaustedError } from './exhausted-error.ts'
-import { type Forwarded, Forwarding } from './forwarding.ts'
-import { behindError, copiesWith, isAfterWrite, OwnWrites } from './own-writes.ts'
+import { Forwarding, type Forwarded } from './forwarding.ts'
+import { OpenSessions, beginOf } from './open-sessions.ts'
+import { behindError, isAfterWrite, OwnWrites } from './own-writes.ts'
 import { askPeer } from './peer-attempt.ts'
+import { PlacementCounts, type PlacementCounters } from './placement-counts.ts'
+import { refusalError, withoutTransactions } from './refusal-error.ts'
 import { withTarget } from './sessions.ts'
+import type { Connected, ConnectRequest, PlacedRequest, PlacementDeps, Round } from './types.ts'
 import {
-  type Narrowed,
   WriterChoice,
+  type Narrowed,
   type WriterRequest,
   type WriterWishes,
 } from './writer-choice.ts'
 import { Homes } from './writer-wishes.ts'
-import { type PlacementCounters, PlacementCounts } from './placement-counts.ts'
-import { refusalError, withoutTransactions } from './refusal-error.ts'
-import type { Connected, ConnectRequest, PlacedRequest, PlacementDeps, Round } from './types.ts'
 
 /** Stands for the answer of a target that has given a connection. */
 const CONNECTED: Omit<QueryResponse, 'route'> = {
@@ -56,11 +56,13 @@ export class Placement {
   readonly #ownWrites: OwnWrites
   readonly #homes = new Homes()
   readonly #counts = new PlacementCounts()
+  readonly openSessions: OpenSessions
 
   constructor(deps: PlacementDeps) {
     this.#deps = deps
     this.#forwarding = new Forwarding(deps)
     this.#ownWrites = new OwnWrites(deps)
+    this.openSessions = new OpenSessions(deps)
   }
 
   get counters(): Readonly<PlacementCounters & Forwarding['counters'] & OwnWrites['counters']> {
@@ -77,14 +79,48 @@ export class Placement {
    * @throws MeshError the refusal, and whatever the node that runs the request answers
    */
   place(placed: PlacedRequest): Promise<QueryResponse> {
-    const { balance, databases, clock } = this.#deps
-    const { access, visited, transaction, database } = placed.request
-    const isOwnRead = access === 'read' && visited.length === 0 && transaction === undefined
-    if (balance === undefined || !isOwnRead || !databases.get(database).isReplicated)
-      return this.#place(placed)
-    const { revise, end } = balance.claim()
+    const { access, visited, transaction } = placed.request
+    const mayBeOwnRead = access !== 'write' && visited.length === 0 && transaction === undefined
+    return mayBeOwnRead && !this.#isPrivate(placed.request)
+      ? this.#placeRead(placed)
+      : this.#place(placed)
+  }
+
+  /** Places a read of this node's client by the balance of reads, and learns from its answer. */
+  async #placeRead(placed: PlacedRequest): Promise<QueryResponse> {
+    const { balance, readTimes, readShares, databases, clock } = this.#deps
+    const { database, access, sql } = placed.request
+    const owner = databases.get(database)
+    const claim = access === 'read' && owner.isReplicated ? balance?.claim() : undefined
+    const isCheap = readTimes?.areCheap(database, () => [sql]) === true
     const startedMs = clock.nowMs()
-    return this.#place({ ...placed, revise }).finally(() => end(clock.nowMs() - startedMs))
+    try {
+      const response = await this.#place({ ...placed, revise: claim?.revise, isCheap })
+      if (response.route === null) return response
+      const {
+        executedBy: { peerId },
+        failedAttempts,
+      } = response.route
+      const durationMs = clock.nowMs() - startedMs
+      const running = Math.max(1, balance?.at(peerId).count ?? 1)
+      if (failedAttempts.length === 0)
+        readTimes?.handleEnd({ database, peerId, sql, isRead: true, durationMs, running })
+      // A statement that no parser here knew may have written at the primary.
+      if (access === 'read' || !owner.isPrimaryAt(peerId))
+        readShares?.count(
+          database,
+          peerId,
+          this.openSessions.whyStays(database, peerId, placed.hints, isCheap),
+        )
+      return response
+    } finally {
+      claim?.end(clock.nowMs() - startedMs)
+    }
+  }
+
+  /** Counts a statement that a session has sent on its connection. */
+  countRelayed(decision: RouteReport['decision']): void {
+    this.#counts.countRelayed(decision)
   }
 
   #place(placed: PlacedRequest): Promise<QueryResponse> {
@@ -118,11 +154,13 @@ export class Placement {
       remote: null,
       writers: asked.writers ?? ANY_WRITER,
       revise: asked.revise,
+      isCheap: asked.isCheap,
+      random: asked.random,
       reportedHints: asked.reportedHints,
       signal,
       deadlineMs: this.#deps.clock.nowMs() + asked.timeoutMs,
       ask: async ({ peerId }, { after = '' }, { controller }) => {
-        if (!(await database.reaches(peerId, after)))
+        if (!(await database.reads.reaches(peerId, after)))
           throw behindError(database.name, peerId, database.consistencyOf(asked.hints))
         // The peer may have been given up during the question. That reason lets the next one try.
         controller.signal.throwIfAborted()
@@ -148,39 +186,6 @@ export class Placement {
     if (connection === undefined || route === null)
       throw new Error('a placed session has no connection')
     return { connection, route, isDetour }
-  }
-
-  /**
-   * Whether reads and writes with these hints may need different copies. Otherwise the local one
-   * takes everything, and a session need not classify its statements.
-   */
-  isSplit(database: string, hints: Partial<RouteHints>): boolean {
-    const local = this.#deps.localView(database)
-    const owner = this.#deps.databases.get(database)
-    // A session stays with one server, which takes its reads and writes.
-    if (owner.cluster === ALL_WRITERS) return hints.localOnly === true && local.role !== 'primary'
-    if (owner.isWorker || (owner.cluster !== null && !local.ready)) return true
-    if (local.role !== 'primary') return true
-    const read = {
-      database,
-      access: 'read',
-      priority: 'normal',
-      forwarded: false,
-      lastResort: false,
-      hints: { ...NO_HINTS, ...hints },
-    } as const
-    const obstacle = findObstacle(read, local)
-    const { pricing, peerViews } = this.#deps
-    if (pricing?.wantsCheapest(database, hints) && hasPrices(local, peerViews(database)))
-      return true
-    if (obstacle === null) return false
-    const isLoad = ['overload', 'slow', 'forecast'].includes(obstacle.kind)
-    if (!isLoad) return true
-    // Overloaded copies share the reads of sessions among themselves (routing/core/less-busy.ts).
-    const isShared = obstacle.kind === 'overload' && owner.cluster === null
-    return peerViews(database).some(
-      (peer) => canRelieve(peer) || (isShared && peer.ready && peer.state === 'alive'),
-    )
   }
 
   /** Returns the router's input for a query where several servers take writes. @throws MeshError */
@@ -263,7 +268,7 @@ export class Placement {
     const { clock, self } = this.#deps
     const { request, watch } = round
     const startedMs = clock.nowMs()
-    const decision = this.#decide(round, local, startedMs)
+    const decision = decideRound(this.#deps, round, local, startedMs)
     const { lastResort, explanation } = decision
     const decisionUs = Math.round((clock.nowMs() - startedMs) * 1000)
     if (lastResort !== null)
@@ -360,7 +365,12 @@ export class Placement {
       peerId === self.peerId &&
       database.local?.engine.kind === 'duckdb'
     if (!isEntry && !isUnchecked) return run(request)
-    const read = { database, peerId, consistency: database.consistencyOf(hints) }
+    const read = {
+      database,
+      peerId,
+      consistency: database.consistencyOf(hints),
+      mayLeave: !namesPlace(hints),
+    }
     if (read.consistency === 'strong' && database.isSourceAt(peerId))
       return peerId === self.peerId
         ? atPrimary(read, request, signal, run)
@@ -380,54 +390,14 @@ export class Placement {
     if (request.access === 'write') return reason
     const database = this.#deps.databases.get(request.database)
     const consistency = database.consistencyOf(reportedHints ?? hints)
-    const isUsual = consistency === DEFAULT_CONSISTENCY || !database.isReplicated
+    const isUsual =
+      consistency === DEFAULT_CONSISTENCY || consistency === 'latest' || !database.isReplicated
     const suffix = isUsual ? '' : `; consistency=${consistency}`
     if (lacking.size === 0) return reason + suffix
     const names = [...lacking].map((peerId) => this.#deps.peerName(peerId)).join(', ')
     return isAfterWrite(request.after)
       ? `The last write of the session is not at ${names} yet${suffix}`
-      : `The commits that consistency=${consistency} requires are not known to be at ${names} yet`
-  }
-
-  #decide(
-    { request, hints, lacking, tables, among, revise }: Round,
-    local: LocalView,
-    nowMs: number,
-  ): Decision {
-    const { database, priority, lastResort, visited, explain } = request
-    const { access } = among ?? request
-    const { random, routing, sessions, peerViews, requestProbes } = this.#deps
-    const forwarded = visited.length > 0
-    const strategies = this.#deps.strategies(database)
-    let candidates: readonly PeerView[] = []
-    const input = {
-      nowMs,
-      request: { database, access, priority, forwarded, lastResort, hints },
-      local,
-      peers: () => {
-        if (!forwarded && candidates.length === 0)
-          candidates = sessions.warmed(
-            among?.peers ?? copiesWith(peerViews(database), request.after, lacking),
-            database,
-            tables,
-          )
-        return candidates
-      },
-      random,
-      options: routing,
-      strategy: strategies.standard,
-      strategies: strategies.byName,
-      explain,
-    }
-    const usual = decide(input)
-    const priced = this.#deps.pricing?.revise(usual, input, request) ?? usual
-    const decision = among === undefined ? (revise?.(priced, input) ?? priced) : priced
-    if (
-      candidates.length > 0 &&
-      strategies.byName.get(decision.explanation.strategy).usesProbes === true
-    )
-      requestProbes(candidates)
-    return decision
+      : `The commits that consistency=${shownLevel(consistency)} requires are not known to be at ${names} yet`
   }
 
   /** @throws MeshError when this node is in a minority partition that must not run the request */
@@ -543,33 +513,4 @@ function mayMoveOn(
 
 function isWrite({ access, transaction }: QueryRequest): boolean {
   return access === 'write' && transaction === undefined
-}
-
-/** Whether a peer could take reads from an overloaded node. */
-export function canRelieve({ role, ready, status, overloaded }: PeerView): boolean {
-  return role !== null && ready && status === 'healthy' && !overloaded
-}
-
-function beginOf({
-  database,
-  access,
-  hints,
-  after,
-  timeoutMs,
-}: ConnectRequest<unknown>): QueryRequest {
-  return {
-    database,
-    sql: '',
-    parameters: [],
-    access,
-    priority: hints.priority ?? 'normal',
-    timeoutMs,
-    visited: [],
-    explain: false,
-    lastResort: false,
-    finalPeerId: '',
-    hints,
-    after,
-    transaction: { id: '', step: 'begin' },
-  }
 }

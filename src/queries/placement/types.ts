@@ -1,22 +1,24 @@
 /** The dependencies of the placement, and the requests that it places. */
+import type { Random } from '../../base/core/random.ts'
+import type { MeshError } from '../../base/errors.ts'
+import type { StreamRemote } from '../../base/streams/streams.ts'
+import type { Databases } from '../../databases/databases.ts'
+import type { Access } from '../../engines/engine.ts'
+import type { PeerPermissions } from '../../mesh/membership/access/peer-permissions.ts'
+import type { QueryResponse, QueryWatch } from '../../query-protocol/types.ts'
+import type { QueryRequest, RouteReport } from '../../query-protocol/wire/types.ts'
+import type { RouteHints } from '../../sql/hints.ts'
+import type { SharedReads } from '../cache/shared-reads.ts'
 import type { RoutingOptions } from '../routing/core/options.ts'
 import type { StrategySet } from '../routing/core/strategies/registry.ts'
 import type { RoutingStrategy } from '../routing/core/strategies/strategy.ts'
 import type { LocalView, PeerView } from '../routing/core/types.ts'
-import type { RouteHints } from '../../sql/hints.ts'
-import type { Random } from '../../base/core/random.ts'
-import type { MeshError } from '../../base/errors.ts'
-import type { StreamRemote } from '../../base/streams/streams.ts'
-import type { PeerPermissions } from '../../mesh/membership/access/peer-permissions.ts'
-import type { Access } from '../../engines/engine.ts'
 import type { PriceRouting } from '../routing/price-routing.ts'
 import type { ReadBalance, ReadClaim } from '../routing/read-balance.ts'
-import type { QueryResponse, QueryWatch } from '../../query-protocol/types.ts'
-import type { QueryRequest, RouteReport } from '../../query-protocol/wire/types.ts'
+import type { ReadShares } from '../routing/read-shares.ts'
+import type { ReadTimes } from '../routing/read-times.ts'
 import type { ForwardingDeps, ForwardInput } from './forwarding.ts'
-import type { Databases } from '../../databases/databases.ts'
 import type { Sessions } from './sessions.ts'
-import type { SharedReads } from '../cache/shared-reads.ts'
 import type { Waits } from './waits.ts'
 import type { Narrowed, WriterChoice, WriterWishes } from './writer-choice.ts'
 
@@ -26,7 +28,8 @@ export interface PlacementDeps extends ForwardingDeps {
   readonly permissions?: Pick<PeerPermissions, 'check' | 'isReadOnly'>
   readonly databases: Pick<Databases, 'get' | 'names'>
   readonly localView: (database: string, isForwarded?: boolean) => LocalView
-  readonly peerViews: (database: string) => PeerView[]
+  /** With `needsNode`, a listed server does not replace the peer beside it. */
+  readonly peerViews: (database: string, needsNode?: boolean) => PeerView[]
   /** Why a node in a minority partition must refuse such a query; null when it may run it. */
   readonly refusalOf: (access: QueryRequest['access']) => MeshError | null
   readonly routing: RoutingOptions
@@ -41,7 +44,9 @@ export interface PlacementDeps extends ForwardingDeps {
   /** Without it, prices play no part. */
   readonly pricing?: PriceRouting
   /** Without it, only the router's decision counts. */
-  readonly balance?: Pick<ReadBalance, 'claim'>
+  readonly balance?: Pick<ReadBalance, 'claim' | 'at' | 'isMuchBusier'>
+  readonly readTimes?: ReadTimes
+  readonly readShares?: Pick<ReadShares, 'count'>
   /** Without waits, a request that finds no primary, or no copy, fails at once. */
   readonly waits?: Waits
   /** Without shared reads, every read runs on its own. */
@@ -61,6 +66,10 @@ export interface PlacedRequest extends Pick<ForwardInput, 'signal' | 'deadlineMs
   /** The needs of a connection where several servers take writes. */
   readonly writers?: WriterWishes
   readonly revise?: ReadClaim['revise'] | undefined
+  /** The read costs this host more to forward than to run, so that CPU load does not move it. */
+  readonly isCheap?: boolean | undefined
+  /** Replaces the node's chance, for a session that must get the same answer when it asks again. */
+  readonly random?: Random | undefined
   /** If set, the reported route names the consistency of these hints instead of `hints`. */
   readonly reportedHints?: Partial<RouteHints> | undefined
   /** `position` is the session's position for the caller, if it has changed. */
@@ -72,7 +81,10 @@ export interface PlacedRequest extends Pick<ForwardInput, 'signal' | 'deadlineMs
 }
 
 /** The session of a client that speaks the database's own protocol, and needs a connection. */
-export interface ConnectRequest<Connection> extends Pick<PlacedRequest, 'reportedHints'> {
+export interface ConnectRequest<Connection> extends Pick<
+  PlacedRequest,
+  'reportedHints' | 'isCheap' | 'random'
+> {
   readonly database: string
   /** `write`: the next transaction may write. */
   readonly access: Access

@@ -3,17 +3,20 @@
  * knows it, the route to it, the load, and the experience from earlier queries.
  */
 import type { Clock } from '../../base/time/clock.ts'
-import type { RemoteCopy } from '../../databases/database.ts'
+import type { RemoteCopy } from '../../databases/copies/remote-copies.ts'
+import type { Database } from '../../databases/database.ts'
 import type { Databases } from '../../databases/databases.ts'
+import type { ListedServer } from '../../databases/listed/listed-server.ts'
 import type { TwoHopRoute } from '../../mesh/latency/core/two-hop.ts'
 import type { PeerHealth } from '../../mesh/latency/peer-health.ts'
 import type { LoadMonitor } from '../../mesh/load/core/load-monitor.ts'
-import { type PeerLoads, serviceMsOf } from '../../mesh/load/core/peer-loads.ts'
+import { serviceMsOf, type PeerLoads } from '../../mesh/load/core/peer-loads.ts'
 import type { MembershipPlane } from '../../mesh/membership/open-membership.ts'
 import type { AdmissionDriver } from '../admission/admission-driver.ts'
 import type { ElsewhereInput } from './core/comparison.ts'
 import { excessRatio } from './core/load-sharing.ts'
-import type { LocalView, PeerFeedback, PeerView } from './core/types.ts'
+import type { Comparison, LocalView, PeerFeedback, PeerView } from './core/types.ts'
+import type { ReadTimes } from './read-times.ts'
 import type { PeerRefusals } from './refusals.ts'
 
 export interface PeerDirectoryDeps {
@@ -32,8 +35,20 @@ export interface PeerDirectoryDeps {
   /** Null when queries go directly. */
   readonly routeTo: (peerId: string) => TwoHopRoute | null
   readonly refusals: Pick<PeerRefusals, 'of'>
+  readonly slownessOf?: ReadTimes['slownessOf']
   readonly clock: Clock
 }
+
+/** The host of a listed server without a peer beside it. No report is due, so none is late. */
+const UNKNOWN_HOST = {
+  site: { datacenter: '', rack: '' },
+  capacity: 1,
+  overloaded: false,
+  cpuPercent: null,
+  memoryPercent: null,
+  inFlightThere: 0,
+  loadAgeMs: 0,
+} as const satisfies Partial<PeerView>
 
 export class PeerDirectory {
   /** True with the option `forecast=on`. */
@@ -51,7 +66,8 @@ export class PeerDirectory {
     const { selfState, self } = membership.members
     const { peerId, datacenter, rack, labels, prices } = self.record
     const isQueueing = waitingTotal > (isForwarded ? limit : 0)
-    const { local } = databases.get(database)
+    const owner = databases.get(database)
+    const { local } = owner
     const load = monitor.loadFor(database)
     return {
       peerId,
@@ -87,11 +103,21 @@ export class PeerDirectory {
       ...(isForwarded
         ? {}
         : {
-            comparison: admission.services.compare(database, admission.queueRatio, () =>
-              this.#elsewhere(database),
-            ),
+            comparison:
+              this.#slowHere(owner, peerId) ??
+              admission.services.compare(database, admission.queueRatio, () =>
+                this.#elsewhere(database),
+              ),
           }),
     }
+  }
+
+  #slowHere(database: Database, peerId: string): Comparison | null {
+    const slowness = this.#deps.slownessOf?.(database, peerId) ?? null
+    if (slowness === null) return null
+    const { hereMs, elsewhereMs, elsewhere } = slowness
+    const elsewhereName = elsewhere === null ? null : this.#deps.membership.nameOf(elsewhere)
+    return { hereMs, elsewhereMs, elsewhereName, forwardedRatio: 1 }
   }
 
   /** How long a query takes at each healthy copy that reports it, round trip included. */
@@ -103,9 +129,43 @@ export class PeerDirectory {
     )
   }
 
-  peerViews(database: string): PeerView[] {
-    const copies = this.#deps.databases.get(database).candidates()
-    return copies.map((copy) => this.#peerView(copy, database))
+  /** A listed server replaces the peers beside it, unless the request `needsNode`. */
+  peerViews(database: string, needsNode = false): PeerView[] {
+    const owner = this.#deps.databases.get(database)
+    const copies = owner.candidates()
+    const listed = needsNode && copies.some(({ role }) => role === 'primary') ? [] : owner.listed
+    const views = listed.map((server) => this.#listedView(server, copies, database))
+    for (const copy of copies)
+      if (!listed.some((server) => server.isSameAs(copy)))
+        views.push(this.#peerView(copy, database))
+    return views.map((view) =>
+      this.#deps.slownessOf?.(owner, view.peerId) ? { ...view, isSlowed: true } : view,
+    )
+  }
+
+  /** The server itself says whether it is up. The peer beside it adds its host's load and place. */
+  #listedView(server: ListedServer, copies: readonly RemoteCopy[], database: string): PeerView {
+    const { health, feedback } = this.#deps
+    const { address, role, ready, lagMs, isOrphaned, engine } = server
+    const peer = server.peerAmong(copies)
+    const host = peer === undefined ? UNKNOWN_HOST : this.#peerView(peer, database)
+    const isFar = (engine.roundTripMs ?? 0) > health.thresholds(database).latencyMs
+    const { running, waiting } = engine.counts()
+    return {
+      ...host,
+      peerId: address,
+      name: address,
+      role,
+      ready,
+      lagMs,
+      isOrphaned,
+      state: 'alive',
+      status: isFar || host.overloaded || peer?.member.state === 'suspect' ? 'degraded' : 'healthy',
+      latencyMs: engine.roundTripMs,
+      feedback: feedback(address),
+      refusal: null,
+      inFlightFromHere: running + waiting,
+    }
   }
 
   #peerView(copy: RemoteCopy, database: string): PeerView {

@@ -17,6 +17,7 @@ import type { QueriesOptions } from '../options.ts'
 import { PeerDirectory } from './directory.ts'
 import { PeerExperience } from './experience.ts'
 import { overloadConsequence } from './overload-consequence.ts'
+import { ReadTimes } from './read-times.ts'
 import { PeerRefusals } from './refusals.ts'
 import { ServiceWatch } from './service-times.ts'
 import type { RoutingEventView } from './views.ts'
@@ -33,6 +34,7 @@ export interface RoutingDeps extends PlaneDeps {
 
 export interface RoutingPlane extends Stoppable {
   readonly directory: PeerDirectory
+  readonly readTimes: ReadTimes
   readonly admission: AdmissionDriver
   readonly experience: PeerExperience
   readonly connections: QueryConnections
@@ -65,7 +67,17 @@ export async function openRouting(deps: RoutingDeps): Promise<RoutingPlane> {
     connections.onPeerLoad(load.handleDigest)
     const experience = closers.keep('experience', openExperience(deps))
     const refusals = new PeerRefusals(clock)
-    const directory = new PeerDirectory({
+    const readTimes = new ReadTimes({
+      selfPeerId: membership.self.peerId,
+      databases,
+      monitor: load.monitor,
+      localView: (database) => directory.localView(database),
+      peerViews: (database) => directory.peerViews(database),
+      options: options.routing.decision,
+      clock,
+    })
+    const directory: PeerDirectory = new PeerDirectory({
+      slownessOf: (database, peerId) => readTimes.slownessOf(database, peerId),
       membership,
       databases,
       health: latency.health,
@@ -81,6 +93,7 @@ export async function openRouting(deps: RoutingDeps): Promise<RoutingPlane> {
     directory.usesForecasts = options.forecast === 'on'
     return {
       directory,
+      readTimes,
       admission,
       experience,
       connections,
@@ -101,7 +114,7 @@ function openExperience(deps: RoutingDeps): PeerExperience {
     log,
     inFlightAt: (peerId) => load.peers.get(peerId)?.inFlight ?? null,
     roundTripMs: (peerId) => latency.health.latencyTo(peerId),
-    ping: (peerId) => membership.mesh.ping(peerId),
+    ping: (peerId) => deps.databases.listedAt(peerId)?.ping() ?? membership.mesh.ping(peerId),
     options: options.routing,
   })
   load.listeners.add({

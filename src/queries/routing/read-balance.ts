@@ -100,7 +100,13 @@ export class ReadBalance {
     return this.#lessBusy(peerId, true, input) !== null
   }
 
-  claim(): ReadClaim {
+  /** Whether a session would wait much less at one node than at its present one. */
+  isMuchBusier(peerId: string, than: string): boolean {
+    return this.at(peerId).count >= this.#deps.options.reliefRatio * (this.at(than).count + 1)
+  }
+
+  /** A session stays for many statements, so even short ones are worth the least busy copy. */
+  claim(isSession = false): ReadClaim {
     let claimed: NodeStatements | null = null
     const end = (durationMs?: number): void => {
       if (claimed === null) return
@@ -114,7 +120,10 @@ export class ReadBalance {
         end()
         if (usual.kind === 'refuse') return usual
         const chosen = usual.kind === 'forward' ? (usual.chain[0] as string) : input.local.peerId
-        const better = this.#isBusy(chosen) ? this.#lessBusy(chosen, false, input) : null
+        const better =
+          this.#isBusy(chosen) || (isSession && usual.kind === 'forward')
+            ? this.#lessBusy(chosen, false, input)
+            : null
         claimed = this.at(better?.peerId ?? chosen)
         claimed.count++
         return better === null ? usual : moveTo(better, usual)

@@ -3,25 +3,25 @@
  * side effects. Where chance decides, it shows a query that leaves this node, and the best of
  * nearly equal peers.
  */
-import { decide } from './core/decide.ts'
-import type { Decision, LocalView, PeerView, Site } from './core/types.ts'
+import { formatDuration } from '../../base/duration-text.ts'
+import type { MeshError } from '../../base/errors.ts'
+import { didYouMean } from '../../base/options/suggestion.ts'
+import type { Clock } from '../../base/time/clock.ts'
+import type { Databases } from '../../databases/databases.ts'
+import type { QueryValue } from '../../query-protocol/core/query-value.ts'
 import type { CandidateExplanation } from '../../query-protocol/core/route-explanation.ts'
 import type { RouteHints } from '../../sql/hints.ts'
+import type { AdmissionDriver } from '../admission/admission-driver.ts'
+import type { SharedReads } from '../cache/shared-reads.ts'
+import { withTarget, type Sessions } from '../placement/sessions.ts'
+import type { PlacementDeps } from '../placement/types.ts'
+import type { Narrowed } from '../placement/writer-choice.ts'
+import { decide } from './core/decide.ts'
 import { lowest } from './core/strategies/choices.ts'
 import type { RankContext, Ranking, RoutingStrategy } from './core/strategies/strategy.ts'
-import type { MeshError } from '../../base/errors.ts'
-import type { Clock } from '../../base/time/clock.ts'
-import type { QueryValue } from '../../query-protocol/core/query-value.ts'
-import type { ExplainCandidateView, ExplainView } from './views.ts'
-import { didYouMean } from '../../base/options/suggestion.ts'
-import { formatDuration } from '../../base/duration-text.ts'
-import type { Databases } from '../../databases/databases.ts'
+import type { Decision, LocalView, PeerView, Site } from './core/types.ts'
 import type { HotspotDriver } from './hotspots.ts'
-import type { AdmissionDriver } from '../admission/admission-driver.ts'
-import type { PlacementDeps } from '../placement/types.ts'
-import { type Sessions, withTarget } from '../placement/sessions.ts'
-import type { Narrowed } from '../placement/writer-choice.ts'
-import type { SharedReads } from '../cache/shared-reads.ts'
+import type { ExplainCandidateView, ExplainView } from './views.ts'
 
 export interface RouteExplainerDeps extends Pick<
   PlacementDeps,
@@ -123,7 +123,7 @@ export function explainRoute(deps: RouteExplainerDeps, input: ExplainInput): Exp
 }
 
 /** The same strategy without side effects: uses `rank` if it has none, otherwise the score. */
-function withoutTurns(strategy: RoutingStrategy): RoutingStrategy {
+export function withoutTurns(strategy: RoutingStrategy): RoutingStrategy {
   const rank = (candidates: readonly PeerView[], context: RankContext): Ranking => {
     // Rank all candidates: a random sample could miss the best.
     if (strategy.isStateless === true)

@@ -2,24 +2,24 @@
 import { createHmac, randomBytes } from 'node:crypto'
 import type { Socket } from 'node:net'
 import type { ClientRights } from '../../query-protocol/core/client-rights.ts'
-import type { PostgresInspection } from './inspection.ts'
-import type { ReportFields } from './wire/server-messages.ts'
 import { isLoopback, sourceOf } from '../listening/client-address.ts'
 import { Guesses } from '../listening/guesses.ts'
 import type { TlsFiles } from '../listening/tls-files.ts'
 import { WarningDigest } from '../listening/warning-digest.ts'
 import { ClientConnection, type ConnectionDeps } from './client-connection.ts'
 import type { CloseReason, ConnectionMetrics } from './connection-metrics.ts'
-import { MessageMemory } from './limits/message-memory.ts'
-import { ConnectionSlots } from './limits/connection-slots.ts'
-import type { LoginRules } from './login/login-machine.ts'
-import { RoleLinks } from './links/role-links.ts'
-import { databaseRefusal, type PostgresUsers, rightsOf } from './login/users.ts'
-import type { Login, ClientSession, SessionDeps } from './session.ts'
-import { TlsUpgrade } from './tls-upgrade.ts'
-import { SessionError } from './engine-session/session-error.ts'
 import { EngineSession } from './engine-session/engine-session.ts'
+import { SessionError } from './engine-session/session-error.ts'
+import type { PostgresInspection } from './inspection.ts'
+import { ConnectionSlots } from './limits/connection-slots.ts'
+import { MessageMemory } from './limits/message-memory.ts'
+import { RoleLinks } from './links/role-links.ts'
+import type { LoginRules } from './login/login-machine.ts'
+import { databaseRefusal, rightsOf, type PostgresUsers } from './login/users.ts'
+import type { Login, ClientSession, SessionDeps } from './session.ts'
 import { RoutedSession } from './settings/routed-session.ts'
+import { TlsUpgrade } from './tls-upgrade.ts'
+import type { ReportFields } from './wire/server-messages.ts'
 
 const NONCE_BYTES = 18
 
@@ -177,7 +177,7 @@ export class Clients {
         if (!inspection.postgresServers.hasServerRoles(database)) return null
         // A server that asks for no password trusts the node. That extends only to the clients
         // whom the node beside it would admit without a password itself.
-        const isBeside = inspection.engineOf(database) !== undefined
+        const isBeside = inspection.postgresServers.ownerOf(database).catalogEngine !== undefined
         return isLocal && users.isEmpty && isBeside ? 'trust' : 'password'
       },
       // Loopback is not throttled: a proxy there may stand for all clients, and one guesser would

@@ -11,9 +11,9 @@ import { checkServed, type DatabaseCheckDeps } from './login/database-check.ts'
 import { challengeAt, checkProofAt } from './login/role-scram.ts'
 import { RoleWarnings } from './login/role-warnings.ts'
 import {
-  type AskPeer,
   CLIENT_REQUESTS,
   NO_ANSWER,
+  type AskPeer,
   type PeerAnswer,
   type PeerQuestion,
 } from './wire/peer-questions.ts'
@@ -63,7 +63,7 @@ export async function openClientServices(deps: ClientServicesDeps): Promise<Clie
     }
   }
   const localRoleOf = async (database: string, name: string): Promise<ServerRole | null> => {
-    const engine = databases.get(database).local?.engine
+    const engine = databases.get(database).catalogEngine
     return engine?.kind === 'postgres' ? await (engine as PostgresEngine).roleOf(name) : null
   }
   const roleOf = async (database: string, name: string): Promise<ServerRole | null> => {
@@ -77,7 +77,7 @@ export async function openClientServices(deps: ClientServicesDeps): Promise<Clie
     return role
   }
   const answerScram = async (question: ScramQuestion): Promise<PeerAnswer> => {
-    const local = databases.get(question.database).local?.engine
+    const local = databases.get(question.database).catalogEngine
     if (local?.kind !== 'postgres') return NO_ANSWER
     const engine = local as PostgresEngine
     return question.ask === 'challenge'
@@ -88,13 +88,13 @@ export async function openClientServices(deps: ClientServicesDeps): Promise<Clie
   const scramSlots = new Semaphore({ slots: SCRAM_QUESTIONS_MAX, waitingMax: Infinity })
   const askScram = async (question: ScramQuestion, signal: AbortSignal): Promise<PeerAnswer> => {
     const database = databases.get(question.database)
-    const { local } = database
+    const own = database.catalogEngine
     const copies = database
       .candidates()
       .filter((copy) => copy.offer.hasServerRoles && copy.ready && isActive(copy))
-    const isHere = local?.ready === true && local.engine.hasServerRoles === true
+    const isHere = own?.isReady() === true && own.hasServerRoles === true
     const primary = copies.find(({ peerId }) => database.isPrimaryAt(peerId))
-    const copy = isHere ? (local.role === 'primary' ? undefined : primary) : (primary ?? copies[0])
+    const copy = isHere ? (own.role === 'primary' ? undefined : primary) : (primary ?? copies[0])
     if (copy === undefined) return await answerScram(question)
     return await scramSlots.run(async () =>
       signal.aborted ? NO_ANSWER : await ask(copy.peerId, question),
@@ -108,6 +108,8 @@ export async function openClientServices(deps: ClientServicesDeps): Promise<Clie
       return { ...NO_ANSWER, isCancelled: cancels.keys.cancel({ ...question, key }) }
     }
     if (question === null || !permissions.allows('queries', [from])) return NO_ANSWER
+    // Listed servers are not offered to peers.
+    if (databases.get(question.database).local === null) return NO_ANSWER
     if (question.ask !== 'role') return await answerScram(question)
     return { ...NO_ANSWER, role: await localRoleOf(question.database, question.name) }
   })

@@ -14,10 +14,10 @@ import type { Replica } from '../replica.ts'
 import { Fetcher } from '../transfer/fetcher.ts'
 import type { Peers } from '../types.ts'
 import { MISSED_MAX } from '../wire/messages.ts'
-import { type NextState, type WriteOptions, writeCopy, writeState } from './write-state.ts'
+import { writeCopy, writeState, type NextState, type WriteOptions } from './write-state.ts'
 
 export interface ExportDeps {
-  readonly owner: Pick<Database, 'untilReadableAt'>
+  readonly owner: Pick<Database, 'reads'>
   readonly replica: Replica | null
   readonly peers: Peers
   /** Reads the local copy, even if another is fitter. */
@@ -103,7 +103,7 @@ async function chooseCopy(
     const { peerId } = follower ?? peers.self
     const limits = { withinMs: CATCH_UP_MS, signal }
     const isCurrent =
-      source !== undefined && (await owner.untilReadableAt(peerId, 'strong', limits))
+      source !== undefined && (await owner.reads.untilReadableAt(peerId, 'strong', limits))
     if (isCurrent || source === undefined) return { peer: follower, isCurrent }
   }
   if (source !== undefined) return { peer: source, isCurrent: true }

@@ -15,6 +15,8 @@
  * not write to its own server before it has heard the others, or waited for them for
  * `START_HOLD_MS`: its server may have been replaced meanwhile.
  *
+ * A node that lists servers watches them itself, and chooses among them by the same rules.
+ *
  * Times are wall-clock times, because members compare them.
  */
 import type { ServerReport, PrimaryInUse } from '../../../mesh/membership/core/types.ts'
@@ -28,6 +30,8 @@ export interface RoleReport {
   readonly inUse: PrimaryInUse | null
   /** Only the primary before can have given the server its timeline, as in a handover. */
   readonly isTimelineGranted?: boolean
+  /** The member takes its own PostgreSQL server for the one that `inUse` names. */
+  readonly takesWrites?: boolean
 }
 
 export type Refusal =
@@ -62,6 +66,11 @@ export interface PrimaryMemory {
 }
 
 export const START_HOLD_MS = 5_000
+
+/** Whether a copy's identifier is the `host:port` of a listed server. No PeerId has a colon. */
+export function isListed(peerId: string): boolean {
+  return peerId.includes(':')
+}
 
 interface Copy {
   readonly peerId: string
@@ -115,12 +124,12 @@ export class PrimaryChoice {
     const copy = this.#copies.get(peerId)
     const server = copy?.server ?? null
     if (copy === undefined || server?.state !== 'primary') return null
-    if (peerId === this.#selfPeerId && this.#heldUntilMs !== null) return 'starting'
+    if (this.#isOwn(peerId) && this.#heldUntilMs !== null) return 'starting'
     const inUse = this.#inUse
-    if (inUse === null) return null
+    if (inUse === null) return isListed(peerId) ? 'replaced' : null
     if (server.system !== inUse.system) return 'other-system'
     if (server.timeline < inUse.timeline) return 'replaced'
-    if (this.#isInUse(copy)) return null
+    if (this.#isInUse(copy) || this.#standsIn(copy)) return null
     return server.timeline === inUse.timeline ? 'twin' : 'stranger'
   }
 
@@ -139,7 +148,7 @@ export class PrimaryChoice {
   }
 
   /** Takes the state of a local or remote copy, and the primary that its member knows. */
-  handleCopy(nowMs: number, { server, inUse, ...copy }: RoleReport): void {
+  handleCopy(nowMs: number, { server, inUse, takesWrites, ...copy }: RoleReport): void {
     const { peerId } = copy
     const known = this.#copies.get(peerId)?.server ?? null
     const isUp = server !== null
@@ -147,7 +156,17 @@ export class PrimaryChoice {
     if (peerId !== this.#selfPeerId && inUse !== null) {
       this.#hasHeardOthers = true
       if (this.#heldUntilMs !== Infinity) this.#heldUntilMs = null
-      if (this.#inUse === null || isNewer(inUse, this.#inUse)) this.#replace(inUse)
+      const own = this.#inUse
+      if (own === null || isNewer(inUse, own) || outdatesListed(inUse, own)) this.#replace(inUse)
+      // The node that the claim names may have left before this one could compare the servers.
+      const isSameClaim = inUse.peerId === this.#inUse?.peerId && !isNewer(this.#inUse, inUse)
+      if (
+        isSameClaim &&
+        takesWrites === true &&
+        server?.timeline === inUse.timeline &&
+        !this.#copies.has(inUse.peerId)
+      )
+        this.#companions.add(peerId)
     }
     this.#settle(nowMs)
   }
@@ -163,7 +182,7 @@ export class PrimaryChoice {
   /** This node has joined the mesh, or found nobody. */
   handleJoined(nowMs: number): void {
     if (this.#heldUntilMs !== Infinity) return
-    const hasOthers = [...this.#replicas.keys()].some((peerId) => peerId !== this.#selfPeerId)
+    const hasOthers = [...this.#replicas.keys()].some((peerId) => !this.#isOwn(peerId))
     this.#heldUntilMs = hasOthers && !this.#hasHeardOthers ? nowMs + START_HOLD_MS : null
     this.#settle(nowMs)
   }
@@ -179,6 +198,34 @@ export class PrimaryChoice {
     this.#take(nowMs, copy, copy.server, true)
     this.#settle(nowMs)
     return true
+  }
+
+  /**
+   * Makes the first choice among listed servers, unless a member has announced one. Of several
+   * primaries it takes the one that most replicas follow, and never one that they have left behind.
+   */
+  chooseAmongListed(nowMs: number): void {
+    if (this.#inUse !== null || this.#heldUntilMs !== null) return
+    const listed = [...this.#copies.values()].flatMap(({ server, ...copy }) =>
+      copy.isUp && server !== null && isListed(copy.peerId) ? [{ ...copy, server }] : [],
+    )
+    const replicasOf = ({ system }: ServerReport): ServerReport[] =>
+      listed
+        .map(({ server }) => server)
+        .filter((one) => one.state === 'standby' && one.system === system)
+    const followers = (server: ServerReport): number =>
+      replicasOf(server).filter(({ timeline }) => timeline === server.timeline).length
+    const [best] = listed
+      .filter(isPrimary)
+      .filter(({ server }) =>
+        replicasOf(server).every(({ timeline }) => timeline <= server.timeline),
+      )
+      .sort(
+        ({ server: a }, { server: b }) => followers(b) - followers(a) || b.timeline - a.timeline,
+      )
+    if (best === undefined) return
+    this.#take(nowMs, best, best.server)
+    this.#settle(nowMs)
   }
 
   nextDeadlineMs(): number | null {
@@ -228,6 +275,24 @@ export class PrimaryChoice {
       else if (!isInUse && this.#replicas.has(peerId) && this.#hasStoodDown(inUse))
         this.#take(nowMs, copy, server)
     }
+  }
+
+  #isOwn(peerId: string): boolean {
+    return peerId === this.#selfPeerId || isListed(peerId)
+  }
+
+  /** Whether a listed server is the only one that fits a claim whose node this one has never met. */
+  #standsIn({ peerId, server }: Copy): boolean {
+    const inUse = this.#inUse as PrimaryInUse
+    if (!isListed(peerId) || this.#copies.has(inUse.peerId) || server?.timeline !== inUse.timeline)
+      return false
+    return ![...this.#copies.values()].some(
+      (other) =>
+        other.isUp &&
+        isPrimary(other) &&
+        other.server?.timeline === server.timeline &&
+        other.server.startedUs !== server.startedUs,
+    )
   }
 
   /** Whether the copy's server is the primary in use, possibly behind another node. */
@@ -295,6 +360,16 @@ export class PrimaryChoice {
 
 function isPrimary({ server }: Copy): boolean {
   return server?.state === 'primary'
+}
+
+/** A choice among listed servers is not announced, so it yields to a failover that members saw. */
+function outdatesListed(claim: PrimaryInUse, own: PrimaryInUse): boolean {
+  return (
+    isListed(own.peerId) &&
+    claim.system === own.system &&
+    claim.timeline > own.timeline &&
+    claim.sinceMs > own.foundedMs
+  )
 }
 
 /** Orders two claims about the primary, in the same way on every node. */

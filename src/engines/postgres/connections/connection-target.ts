@@ -3,10 +3,10 @@
  * a database import it, too.
  */
 import { MeshError } from '../../../base/errors.ts'
-import { type ConnectionParameters, parseConnectionUri } from '../target/connection-uri.ts'
-import { checkParameters, normalized } from '../target/connection-parameters.ts'
+import { checkParameters, normalized, parametersOf } from '../target/connection-parameters.ts'
+import { parseConnectionUri, type ConnectionParameters } from '../target/connection-uri.ts'
 import { isKnown } from '../target/parameter-names.ts'
-import type { ServerEndpoint } from '../target/server-addresses.ts'
+import { addressOf, hostsOf, type ServerEndpoint } from '../target/server-addresses.ts'
 
 export interface ConnectionTarget {
   /** For messages and logs: `user@host:port/database`. */
@@ -21,6 +21,8 @@ export interface ConnectionTarget {
   readonly pool: 'transaction' | 'session'
   /** Present if PostgreSQL clients log in to the server as their own roles. */
   readonly roles?: 'server'
+  /** Present if the node uses all hosts of the URL, instead of the first that answers. */
+  readonly servers?: 'all'
   /** The role of read-only users, tokens and peers. Absent: they run as the node's role. */
   readonly reader?: string
   /** Path of the password file; null: PGPASSFILE, `~/.pgpass` or PGPASSWORD. */
@@ -43,6 +45,7 @@ export interface FoundServer {
 
 const CONNECTIONS_MAX_DEFAULT = 10
 const CONNECTIONS_MAX = 1000
+const SERVERS_MAX = 64
 const FORM =
   'Write postgres://user@host:port/database, with ?connections=10 for the size of the pool and ?passfile=/path for the password.'
 const PASSWORD_STEP =
@@ -73,7 +76,15 @@ export function parseConnectionTarget(database: string, url: string): Connection
     throw refuse((error as RangeError).message)
   }
   if ('password' in given || 'sslpassword' in given) throw refuse('holds a password', PASSWORD_STEP)
-  const { connections, pool = 'transaction', roles = 'node', reader, passfile, ...others } = given
+  const {
+    connections,
+    pool = 'transaction',
+    roles = 'node',
+    servers = 'first',
+    reader,
+    passfile,
+    ...others
+  } = given
   const parameters = normalized(others)
   checkParameters(parameters, refuse)
   if (parameters['dbname'] === undefined && parameters['service'] === undefined)
@@ -94,6 +105,13 @@ export function parseConnectionTarget(database: string, url: string): Connection
     throw refuse('has an unknown pool', 'Use pool=session, or leave it out.')
   if (roles !== 'node' && roles !== 'server')
     throw refuse('has an unknown value of roles', 'Use roles=server, or leave it out.')
+  if (servers !== 'first' && servers !== 'all')
+    throw refuse('has an unknown value of servers', 'Use servers=all, or leave it out.')
+  if (servers === 'all' && (parameters['target_session_attrs'] ?? 'any') !== 'any')
+    throw refuse(
+      'has both servers=all and target_session_attrs',
+      'Leave out target_session_attrs: the node finds the primary itself.',
+    )
   if (reader === '') throw refuse('has an empty reader', 'Name a role, or leave it out.')
   if (passfile === '') throw refuse('has an empty passfile')
   return {
@@ -103,6 +121,7 @@ export function parseConnectionTarget(database: string, url: string): Connection
     ...(connections === undefined && { grows: true }),
     pool: pool === 'session' ? pool : 'transaction',
     ...(roles === 'server' && { roles }),
+    ...(servers === 'all' && { servers }),
     ...(reader !== undefined && { reader }),
     passFile: passfile ?? null,
     unknown: [
@@ -111,6 +130,30 @@ export function parseConnectionTarget(database: string, url: string): Connection
     ],
     choice: { found: null },
   }
+}
+
+/**
+ * Returns a target for each host, by its `host:port`.
+ * @throws MeshError ERR_OPTION_INVALID
+ */
+export function splitTarget(target: ConnectionTarget): Map<string, ConnectionTarget> {
+  const hosts = hostsOf(parametersOf(target))
+  if (hosts.length > SERVERS_MAX)
+    throw new MeshError(
+      'ERR_OPTION_INVALID',
+      `the URL of a database lists ${hosts.length} servers`,
+      { nextStep: `List at most ${SERVERS_MAX}.` },
+    )
+  return new Map(
+    hosts.map((one) => {
+      const { host, address, port } = one
+      const parameters = { ...target.parameters, host, hostaddr: address ?? '', port: String(port) }
+      return [
+        addressOf(one),
+        { ...target, parameters, shown: shownOf(parameters), choice: { found: null } },
+      ]
+    }),
+  )
 }
 
 /** Returns the target of the role for read-only clients; null without one. */

@@ -5,20 +5,23 @@
  */
 import pg from 'pg'
 import type { Log } from '../../../base/log.ts'
+import { codeOf } from '../error-fields.ts'
+import { textOf } from '../server-error.ts'
+import type { WatchClient } from '../server-watch.ts'
 import { parametersOf } from '../target/connection-parameters.ts'
 import { serverRefusal } from '../target/login-rules.ts'
 import type { SessionAttributes } from '../target/parameter-names.ts'
 import { addressOf, endpointsOf, type ServerEndpoint } from '../target/server-addresses.ts'
-import { textOf } from '../server-error.ts'
-import { codeOf } from '../error-fields.ts'
-import type { WatchClient } from '../server-watch.ts'
 import type { ConnectionTarget, FoundServer } from './connection-target.ts'
 import { clientConfig, MeshClient } from './mesh-client.ts'
 import { checkRole, checkSettings } from './session-check.ts'
 
 type Listener = (error?: Error) => void
 
-const DATE_STYLE_QUERY = `SELECT pg_catalog.current_setting('DateStyle')`
+const SESSION_QUERY = `SELECT pg_catalog.current_setting('DateStyle'), pg_catalog.pg_backend_pid()`
+const PREPARED_MAX = 32
+/** A text that a prepared statement can hold, because it is a single query. */
+const ONE_QUERY = /^SELECT\s[^;]*$/
 /**
  * Classes of SQLSTATE that never refuse startup options: the login, the database, and a server that
  * is full or starting. Proxies use all sorts of others, such as 0A000 and 08P01.
@@ -39,6 +42,8 @@ export class ServerSearch implements WatchClient {
   readonly #deps: ServerSearchDeps
   readonly #listeners: Array<readonly ['error' | 'end', Listener]> = []
   #client: pg.Client | null = null
+  /** Names of prepared statements by their texts; null behind a pooler, which may lose them. */
+  #prepared: Map<string, string> | null = null
 
   constructor(deps: ServerSearchDeps) {
     this.#deps = deps
@@ -90,10 +95,12 @@ export class ServerSearch implements WatchClient {
           { server: target.shown },
           `The startup options do not reach ${target.shown}, where ${differences.join(', and ')}. Set the values for the node's role with ALTER ROLE.`,
         )
-      const dateStyle = (await client.ask(DATE_STYLE_QUERY))[0]?.[0] ?? ''
+      const [dateStyle, pid] = (await client.ask(SESSION_QUERY))[0] ?? []
+      // A pooler reports a process ID of its own.
+      this.#prepared = Number(pid) === client.processID ? new Map() : null
       target.choice.found = {
         ...opened.found,
-        dateOrder: /(?:MDY|DMY|YMD)/.exec(dateStyle)?.[0] ?? null,
+        dateOrder: /(?:MDY|DMY|YMD)/.exec(dateStyle ?? '')?.[0] ?? null,
         onUnfit: (error) => opened.client.emit('error', error),
       }
       this.#client = client
@@ -144,9 +151,17 @@ export class ServerSearch implements WatchClient {
   }
 
   query(query: Parameters<WatchClient['query']>[0]): ReturnType<WatchClient['query']> {
-    return this.#client === null
-      ? Promise.reject(new Error('not connected'))
-      : this.#client.query(query)
+    if (this.#client === null) return Promise.reject(new Error('not connected'))
+    const name = this.#nameOf(query.text)
+    return this.#client.query(name === undefined ? query : { ...query, name })
+  }
+
+  /** The watch repeats a few queries, some for each read. Planning is most of their cost. */
+  #nameOf(text: string): string | undefined {
+    const prepared = this.#prepared
+    if (prepared?.has(text) === false && prepared.size < PREPARED_MAX && ONE_QUERY.test(text))
+      prepared.set(text, `reedbase_watch_${prepared.size}`)
+    return prepared?.get(text)
   }
 
   async end(): Promise<void> {

@@ -67,6 +67,10 @@ export type LinkLoss = 'failed' | 'stopped' | 'taken' | 'idle'
 /** The reported setting that is `on` while the server is a standby, and so cannot write. */
 export const IN_HOT_STANDBY = 'in_hot_standby'
 
+export function isStandby({ reported }: LinkState): boolean {
+  return reported.get(IN_HOT_STANDBY) === 'on'
+}
+
 export interface LinkReceiver {
   /** The bytes stay valid until the call returns. */
   handleData(chunk: Buffer): void
@@ -146,6 +150,8 @@ export interface ServerLink {
   unpark(): boolean
   /** Whether the next transaction may run here. Absent: always. */
   fits?(): boolean
+  /** The session goes to another server, and may come back. Absent: it releases the connection. */
+  setAside?(): void
   /** Whether the limit allows a statement that pins the connection. */
   mayPin(): boolean
   /**

@@ -73,12 +73,21 @@ export class CodeCatalog {
   async place(written: StatementKind): Promise<StatementKind> {
     const effects = await this.effectsOf(written)
     const escapes = this.#isUnknown(written) || this.#escapes(written.harmless?.names ?? [])
-    const kind = escapes ? { ...written, harmless: undefined } : written
+    const tie = this.#tieOf(written, effects)
+    const kind = { ...written, ...(escapes && { harmless: undefined }), ...(tie && { tie }) }
     if ((effects & (Effect.locks | Effect.pins)) !== 0)
       return { ...kind, server: 'primary', isGrantedByReplica: true }
     if ((effects & Effect.needsPrimary) !== 0) return { ...kind, server: 'primary' }
     const asksOwn = (effects & Effect.asksOwnServer) !== 0 && kind.server === 'any'
     return asksOwn ? { ...kind, server: 'own' } : kind
+  }
+
+  #tieOf(written: StatementKind, effects: number): StatementKind['tie'] {
+    if ((effects & Effect.readsNow) !== 0) return 'now'
+    if ((effects & Effect.readsClock) !== 0) return written.tie ?? 'clock'
+    const isUnchecked = this.#failedMs !== -Infinity && namesOf(written).length > 0
+    const leavesState = (effects & (Effect.tiesTransaction | Effect.leavesState)) !== 0
+    return written.tie ?? (leavesState || isUnchecked ? 'state' : undefined)
   }
 
   #check(names: readonly string[]): Promise<void> {

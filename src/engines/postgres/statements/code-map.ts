@@ -3,8 +3,8 @@
  * Each name has the effects of all that its code names in turn. Schemas and overloads are not told
  * apart, so the map errs towards an effect.
  */
-import { LASTING_FUNCTIONS, namesIn, settingsIn } from './code-text.ts'
 import { isHarmlessFunction, showsEscape } from '../read-only/harmless-code.ts'
+import { LASTING_FUNCTIONS, namesIn, settingsIn } from './code-text.ts'
 import { serverFor } from './statement-kinds.ts'
 import { HARMLESS_VOLATILE } from './statement-policy.ts'
 
@@ -25,6 +25,12 @@ export const Effect = {
   lasts: 128,
   /** Does something that a read-only transaction does not stop. */
   escapes: 256,
+  /** Reads the time at which the transaction began. */
+  readsNow: 512,
+  /** May read that time, or reads one that a client may compare with it. */
+  readsClock: 1024,
+  /** May leave something for the rest of the transaction: a setting, a cursor, a foreign snapshot. */
+  tiesTransaction: 2048,
 } as const
 
 /**
@@ -54,6 +60,12 @@ const READ_ANY = ['table', 'schema', 'database'].flatMap((what) => [
   `${what}_to_xml(`,
   `${what}_to_xml_and_xmlschema(`,
 ])
+const NOW = /^(?:now\(|transaction_timestamp\(|current_time(?:stamp)?|localtime(?:stamp)?)$/
+const CLOCK =
+  /^(?:now|today|tomorrow|yesterday|current_date|(?:age|timeofday|(?:statement|clock)_timestamp)\()$/
+/** Computed SQL may do anything. */
+const TRANSACTION_STATE = /\b(?:set_config|set\s+local|execute|refcursor|open\s+\S+\s+for)\b/i
+const TIES = Effect.readsNow | Effect.readsClock | Effect.tiesTransaction
 const PINNING = Effect.runs | Effect.leavesState | Effect.pins
 
 /**
@@ -92,6 +104,8 @@ export class CodeMap {
       const isOpaque = kind === 'volatile' && !withBody.has(written)
       if (isOpaque ? !isHarmlessFunction(name) : showsEscape(code ?? ''))
         this.#add(key, Effect.escapes)
+      if (code === null ? kind === 'opaque' : TRANSACTION_STATE.test(code))
+        this.#add(key, Effect.tiesTransaction)
       if (code === null) continue
       const settings = settingsIn(code)
       for (const setting of settings.names) settingNames.add(setting.toLowerCase())
@@ -105,7 +119,8 @@ export class CodeMap {
       if (kind === 'read' || kind === 'opaque')
         for (const one of READ_ANY) uses(one, name.toLowerCase())
     this.#spread(users)
-    this.#unnamed = (this.#effects.get('') ?? 0) & Effect.runs
+    const unnamed = this.#effects.get('') ?? 0
+    this.#unnamed = (unnamed & Effect.runs) | ((unnamed & TIES) === 0 ? 0 : Effect.tiesTransaction)
     this.all = [...this.#effects.values()].reduce((all, effects) => all | effects, 0)
     this.settingNames = [...settingNames]
   }
@@ -155,6 +170,8 @@ function keyOf(kind: StoredObject[0], name: string): string {
 }
 
 function builtInEffects(name: string): number {
+  if (NOW.test(name)) return Effect.readsNow
+  if (CLOCK.test(name)) return Effect.readsClock
   if (name.endsWith('(') && LASTING_FUNCTIONS.has(name.slice(0, -1))) return PINNING | Effect.lasts
   if (!name.startsWith('pg_')) return READ_ANY.includes(name) ? Effect.runs : 0
   if (SESSION_LOCK.test(name)) return PINNING | Effect.locks

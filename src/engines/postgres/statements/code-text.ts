@@ -21,6 +21,9 @@ export const LASTING_FUNCTIONS: ReadonlySet<string> = new Set([
   'dblink_connect_u',
 ])
 
+/** Words that the server reads as a time, by the clock of the transaction. */
+export const MOMENT = /\b(?:now|today|tomorrow|yesterday)\b/i
+
 /** A name before a comment counts as a call, since the parenthesis may follow. */
 const WORD = /(?<![\p{L}\p{N}_$])([\p{L}_][\p{L}\p{N}_$]*)(\s*(?:\(|--|\/\*))?/gu
 const QUOTED = /"((?:[^"]|""){1,63})"(\s*(?:\(|--|\/\*))?/g

@@ -17,6 +17,8 @@ export interface StatementFacts {
   readonly isLocal: boolean
   /** Present if `tables` may be incomplete: the statement has INTO, or a WITH hides a table. */
   readonly hidesTables?: true
+  /** Present if it has a keyword such as CURRENT_TIMESTAMP (`now`), or only CURRENT_DATE. */
+  readonly clock?: 'now' | 'date'
   /** The types of its casts, `schema.name` where written so. Absent without any. */
   readonly types?: readonly string[]
   /** Called functions, `schema.name` where written so; lower case unless quoted. */
@@ -27,6 +29,7 @@ export interface StatementFacts {
   readonly tables: readonly string[]
 }
 
+const TIME_KEYWORD = /^SVFOP_(?:CURRENT_|LOCAL)TIME/
 const CHANGES = new Set(['InsertStmt', 'UpdateStmt', 'DeleteStmt', 'MergeStmt'])
 /** A statement with more functions or tables than this counts as a write. */
 const NAMES_MAX = 1024
@@ -48,6 +51,7 @@ export function readFacts(parsed: unknown): StatementFacts {
   let writes = false
   let isTemporary = false
   let hidesTables = false
+  let clock: StatementFacts['clock']
   let isLocal = tree?.['is_local'] === true || tree?.['name'] === 'TRANSACTION'
   // Use an explicit stack: a tree can be as deep as its statement is long.
   const open: unknown[] = [tree]
@@ -63,6 +67,8 @@ export function readFacts(parsed: unknown): StatementFacts {
       if (CHANGES.has(key) || key === 'intoClause' || key === 'lockingClause') writes = true
       if (key === 'intoClause') hidesTables = true
       if (key === 'typeName') types.add(dotted((value as Tree)['names'] ?? []))
+      if (key === 'op' && TIME_KEYWORD.test(String(value))) clock = 'now'
+      if (value === 'SVFOP_CURRENT_DATE') clock ??= 'date'
       if (value === 'ONCOMMIT_DROP') isLocal = true
       if (key === 'FuncCall') functions.add(dotted((value as Tree)['funcname']))
       if (key === 'CommonTableExpr') {
@@ -94,6 +100,7 @@ export function readFacts(parsed: unknown): StatementFacts {
     isTemporary,
     isLocal,
     ...(hidesTables && { hidesTables }),
+    ...(clock && { clock }),
     ...(types.size > 0 && { types: [...types].slice(0, NAMES_MAX) }),
     functions: [...functions].slice(0, NAMES_MAX),
     tables: [...tables].filter((name) => !withNames.has(name)).slice(0, NAMES_MAX),
@@ -121,7 +128,7 @@ function isRelation(value: unknown): value is {
   )
 }
 
-function dotted(names: unknown): string {
+export function dotted(names: unknown): string {
   return (names as readonly Tree[])
     .map((name) => String((name['String'] as Tree | undefined)?.['sval']))
     .join('.')

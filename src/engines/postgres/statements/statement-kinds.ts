@@ -1,6 +1,7 @@
 /** Reads from a parse tree what each statement of a PostgreSQL client's text does, and where. */
-import { type Harmless, screen } from '../read-only/harmless-statements.ts'
-import { readFacts, type StatementFacts, type Tree, unwrap } from './statement-facts.ts'
+import { screen, type Harmless } from '../read-only/harmless-statements.ts'
+import { onlySetsLocalConfig } from './local-config.ts'
+import { readFacts, unwrap, type StatementFacts, type Tree } from './statement-facts.ts'
 import { hasFormOfRead, KNOWN_READS } from './statement-policy.ts'
 
 export interface StatementKind {
@@ -20,7 +21,16 @@ export interface StatementKind {
   readonly server: 'any' | 'own' | 'primary'
   /** A replica would not refuse it, but grant a lock of its own, or tie the session to itself. */
   readonly isGrantedByReplica?: true
-  /** The statement sets `search_path`, so later names may mean other tables. */
+  /** A BEGIN whose block may write, but can read at a replica until it does. */
+  readonly isPlainBegin?: true
+  /** The query only calls `set_config(…, true)`, and may have parameters (local-config.ts). */
+  readonly setsConfig?: true
+  /**
+   * Why a transaction could not go on unchanged at another server after the statement. `now`: it
+   * reads the transaction's time. `clock`: it may. `state`: it may leave what is not repeated there.
+   */
+  readonly tie?: 'now' | 'clock' | 'state'
+  /** The statement may set `search_path`, so later names may mean other tables. */
   readonly setsPath?: true
   /** `takes`: reads tables as they are now. `keeps`: the block has only one snapshot. */
   readonly snapshot?: 'takes' | 'keeps'
@@ -64,12 +74,15 @@ const CATALOG_TABLE = /^(?:pg_|information_schema\.)/
 export function readKinds(parsed: unknown): StatementKind[] {
   const statements = ((parsed as Tree)['stmts'] ?? []) as readonly Tree[]
   return statements.map(({ stmt }) => {
-    const kind = kindOf(stmt)
-    return kind.effect === 'write' ? kind : { ...kind, harmless: screen(stmt) }
+    const kind = kindOf(stmt, true)
+    return kind.effect === 'write' || kind.setsConfig === true
+      ? kind
+      : { ...kind, harmless: screen(stmt) }
   })
 }
 
-function kindOf(node: unknown): StatementKind {
+/** `isWhole` is false for the query within another statement. */
+function kindOf(node: unknown, isWhole = false): StatementKind {
   const [name, tree = {}] = unwrap(node)
   switch (name) {
     case 'TransactionStmt':
@@ -123,6 +136,14 @@ function kindOf(node: unknown): StatementKind {
       const facts = readFacts({ stmts: [{ stmt: node }] })
       const { tables, functions, types = [], writes } = facts
       const kind = kindOfQuery(node, facts)
+      if (isWhole && kind.effect !== 'write' && onlySetsLocalConfig(node, facts))
+        return {
+          ...SESSION,
+          effect: 'setting',
+          snapshot: 'takes',
+          setsConfig: true,
+          setsPath: true,
+        }
       if (!ROW_STATEMENT.test(facts.kind) || facts.hidesTables === true) return kind
       return {
         ...kind,
@@ -166,6 +187,7 @@ function kindOfQuery(node: unknown, facts: StatementFacts): StatementKind {
     effect: isDataless ? 'setting' : 'read',
     server,
     ...(isDataless ? {} : { snapshot: 'takes' }),
+    ...(facts.clock && { tie: facts.clock === 'now' ? 'now' : 'clock' }),
     functions,
     tables,
   }
@@ -178,7 +200,13 @@ function kindOfStep(tree: Tree): StatementKind {
     case 'TRANS_STMT_START': {
       const kind = kindOfSetting('', tree['options'])
       const isReadOnly = modesOf(tree['options']).has('transaction_read_only')
-      return { ...kind, step: 'begin', server: isReadOnly ? kind.server : 'primary' }
+      if (isReadOnly) return { ...kind, step: 'begin' }
+      return {
+        ...kind,
+        step: 'begin',
+        server: 'primary',
+        ...(kind.server === 'any' && { isPlainBegin: true }),
+      }
     }
     case 'TRANS_STMT_COMMIT':
       return { ...SESSION, step: 'commit', isChained }

@@ -8,6 +8,10 @@ import { CodeMap, type StoredObject } from './code-map.ts'
 const FIRST_USER_OID = 16_384
 const SET_CONFIG_OID = 2078
 const NAMES_MAX = 10_000
+/** Patterns in stored trees: CURRENT_TIMESTAMP and its kin, CURRENT_DATE, `'now'::text::date`. */
+const TIME_KEYWORD = 'SQLVALUEFUNCTION :op [1-8] '
+const DATE_KEYWORD = 'SQLVALUEFUNCTION :op 0 '
+const TEXT_TO_TIME = ':resulttype (1082|1083|1114|1184|1266) :resultcollid 0 :coerceformat'
 
 const USES_OF_FUNCTIONS = `pg_catalog.pg_depend
   WHERE refclassid = 'pg_catalog.pg_proc'::pg_catalog.regclass AND refobjid >= ${FIRST_USER_OID}`
@@ -59,7 +63,7 @@ WITH stored AS (
     WHEN prokind = 'a' THEN (SELECT aggtransfn || '(' || aggfinalfn || '(' FROM pg_aggregate WHERE aggfnoid = oid)
     WHEN prosrc = '' THEN pg_get_functiondef(oid) ELSE prosrc END FROM stored
   UNION ALL SELECT 'function', proname, pg_get_expr(proargdefaults, 0) FROM pg_proc
-    WHERE oid IN (SELECT oid FROM stored) AND proargdefaults::text LIKE '%:funcid %'
+    WHERE oid IN (SELECT oid FROM stored) AND proargdefaults::text ~ ':funcid |SQLVALUEFUNCTION'
   UNION ALL SELECT DISTINCT 'volatile', proname, NULL FROM pg_proc WHERE provolatile = 'v'
   UNION ALL SELECT kind, relname, (
     SELECT string_agg(DISTINCT CASE used[1]
@@ -67,6 +71,8 @@ WITH stored AS (
       ELSE (SELECT quote_ident(proname) || '(' FROM pg_proc WHERE oid = used[2]::oid AND oid <> ${SET_CONFIG_OID})
     END, ' ') FROM regexp_matches(tree, '(funcid|fnoid|relid) ([0-9]+)', 'g') AS used
   ) FROM trees JOIN pg_class ON oid = relation
+  UNION ALL SELECT kind, relname, CASE WHEN tree ~ '${TIME_KEYWORD}' THEN 'now(' ELSE 'current_date' END
+    FROM trees JOIN pg_class ON oid = relation WHERE tree ~ '${TIME_KEYWORD}|${DATE_KEYWORD}|${TEXT_TO_TIME}'
   UNION ALL SELECT 'read', relname, pg_get_ruledef(rule.oid)
     FROM pg_rewrite rule JOIN pg_class ON pg_class.oid = ev_class
     WHERE rule.oid >= ${FIRST_USER_OID} AND ev_action::text LIKE '%:funcid ${SET_CONFIG_OID} %'
@@ -74,7 +80,7 @@ WITH stored AS (
   UNION ALL SELECT 'opaque', relname, 'set_config(unknown, unknown, unknown)' FROM pg_policy JOIN pg_class ON pg_class.oid = polrelid
     WHERE concat(polqual, polwithcheck) LIKE '%:funcid ${SET_CONFIG_OID} %'
   UNION ALL SELECT 'opaque', typname, (
-    SELECT string_agg(pg_get_constraintdef(oid), ' ') FROM pg_constraint WHERE contypid = pg_type.oid
+    SELECT concat(string_agg(pg_get_constraintdef(oid), ' ')) FROM pg_constraint WHERE contypid = pg_type.oid
   ) FROM pg_type WHERE typtype = 'd' AND oid >= ${FIRST_USER_OID}
   UNION ALL SELECT 'primary', relname, NULL FROM ${ONLY_AT_PRIMARY}
   UNION ALL SELECT 'cascade', relname, (

@@ -9,7 +9,7 @@ import { join } from 'node:path'
 import type { ConnectionOptions } from 'node:tls'
 import { MeshError } from '../../../base/errors.ts'
 import type { ConnectionParameters } from './connection-uri.ts'
-import { type SslMode, TLS_VERSIONS } from './parameter-names.ts'
+import { TLS_VERSIONS, type SslMode } from './parameter-names.ts'
 
 export interface ServerEndpoint {
   /** A name, an address, or the folder of a Unix socket. */
@@ -20,8 +20,10 @@ export interface ServerEndpoint {
   readonly tls: ConnectionOptions | null
 }
 
+type ServerHost = Omit<ServerEndpoint, 'tls'>
+
 /** Host and port, which tell one server from another. */
-export function addressOf({ host, address, port }: ServerEndpoint): string {
+export function addressOf({ host, address, port }: ServerHost): string {
   return `${address ?? host}:${port}`
 }
 
@@ -40,8 +42,8 @@ const ORDER: Readonly<Record<SslMode, ReadonlyArray<'tls' | null>>> = {
   'verify-full': ['tls'],
 }
 
-/** Takes checked parameters. @throws MeshError ERR_OPTION_INVALID, ERR_DATABASE_PATH */
-export function endpointsOf(parameters: ConnectionParameters): ServerEndpoint[] {
+/** Takes checked parameters. @throws MeshError ERR_OPTION_INVALID */
+export function hostsOf(parameters: ConnectionParameters): ServerHost[] {
   const hosts = (parameters['host'] ?? '').split(',')
   const addresses = (parameters['hostaddr'] ?? '').split(',')
   const ports = (parameters['port'] ?? '').split(',')
@@ -52,15 +54,21 @@ export function endpointsOf(parameters: ConnectionParameters): ServerEndpoint[] 
       `the URL of a database has ${ports.length} ports for ${count} hosts`,
       { nextStep: 'Give one port for all hosts, or one for each.' },
     )
-  const mode = (parameters['sslmode'] ?? 'prefer') as SslMode
   return Array.from({ length: count }, (_, index) => {
     const address = addresses[index] ?? ''
     const host = hosts[index] ?? ''
-    const endpoint = {
+    return {
       host: host === '' ? (address === '' ? 'localhost' : address) : host,
       address: address === '' ? null : address,
       port: Number((ports.length === 1 ? ports[0] : ports[index]) ?? '') || PORT,
     }
+  })
+}
+
+/** Takes checked parameters. @throws MeshError ERR_OPTION_INVALID, ERR_DATABASE_PATH */
+export function endpointsOf(parameters: ConnectionParameters): ServerEndpoint[] {
+  const mode = (parameters['sslmode'] ?? 'prefer') as SslMode
+  return hostsOf(parameters).flatMap((endpoint): ServerEndpoint[] => {
     // A Unix socket has no TLS.
     if ((endpoint.address ?? endpoint.host).startsWith('/')) {
       if ((parameters['requirepeer'] ?? '') === '') return [{ ...endpoint, tls: null }]
@@ -76,7 +84,7 @@ export function endpointsOf(parameters: ConnectionParameters): ServerEndpoint[] 
       ...endpoint,
       tls: kind === null ? null : tlsOptions(parameters, mode, endpoint.host),
     }))
-  }).flat()
+  })
 }
 
 function tlsOptions(

@@ -16,7 +16,7 @@
 import { Deadlines } from '../../../base/core/deadlines.ts'
 import type { LoadDigest } from '../../membership/core/types.ts'
 import { LoadJudge, type PinnedLoad } from './load-judge.ts'
-import { type LoadOptions, parseLoadOptions } from './options.ts'
+import { parseLoadOptions, type LoadOptions } from './options.ts'
 import type {
   ExpectedLoad,
   LoadReading,
@@ -140,6 +140,11 @@ export class LoadMonitor {
 
   get overloaded(): boolean {
     return this.#overloaded
+  }
+
+  /** The cores that this node may use; a fraction under a quota. */
+  get cores(): number {
+    return this.#cores
   }
 
   get drill(): boolean {

@@ -3,11 +3,11 @@
  * earlier tiers.
  */
 import { hasLabels, type WantedLabel } from '../../../base/core/labels.ts'
-import { isInZone, wantedLabels } from './hints.ts'
 import { isTooStale } from '../../../databases/copies/core/staleness.ts'
+import type { PassedOver } from '../../../query-protocol/core/route-explanation.ts'
+import { isInZone, wantedLabels } from './hints.ts'
 import type { RoutingOptions } from './options.ts'
 import type { LastResort, LocalView, PeerView, RouteRequest } from './types.ts'
-import type { PassedOver } from '../../../query-protocol/core/route-explanation.ts'
 
 export interface Tiers {
   /** Healthy, with a recent load report. */
@@ -20,7 +20,7 @@ export interface Tiers {
   readonly ejected: PeerView[]
   /** Used only if the query cannot run here at all. */
   readonly overloaded: PeerView[]
-  /** Old data, because the replica has lost its primary: better than no answer. */
+  /** Old data, because the replica has lost its primary or lags: better than no answer. */
   readonly orphaned: PeerView[]
 }
 
@@ -88,7 +88,7 @@ const standing = {
 
 const standingNames = Object.keys(standing) as ReadonlyArray<keyof typeof standing>
 
-function standingNumber(peer: PeerView, eligibility: Eligibility): number {
+export function standingNumber(peer: PeerView, eligibility: Eligibility): number {
   const { isWrite, pinnedTo, zone, labels, maxStalenessMs } = eligibility
   if (peer.role === null) return standing['does-not-serve']
   if (pinnedTo !== null && pinnedTo !== peer.peerId) return standing['pinned-elsewhere']
@@ -102,7 +102,7 @@ function standingNumber(peer: PeerView, eligibility: Eligibility): number {
   if (maxStalenessMs !== null && isTooStale(peer, maxStalenessMs)) return standing['too-stale']
   if (peer.inFlightFromHere >= eligibility.inFlightFromHereMax)
     return standing['too-many-in-flight']
-  if (peer.isOrphaned === true) return standing['orphaned']
+  if (peer.isOrphaned === true || peer.isLagging === true) return standing['orphaned']
   // A report of overload expires with its age and then excludes the peer no longer.
   const isFresh = peer.loadAgeMs !== null && peer.loadAgeMs <= eligibility.staleAfterMs
   if (peer.overloaded && isFresh) return standing['overloaded']
@@ -158,6 +158,7 @@ function isForbidden({ refusal }: PeerView, isWrite: boolean): boolean {
 
 /** A peer that reports no service time is not slow. */
 export function isSlow(peer: PeerView, slowFromMs: number): boolean {
+  if (peer.isSlowed === true) return true
   // Most decisions compare nothing, and reading two fields of a thousand peers takes time.
   if (slowFromMs === Infinity) return false
   const { serviceMs, latencyMs } = peer

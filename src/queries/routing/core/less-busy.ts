@@ -35,6 +35,8 @@ export interface LessBusyInput {
   readonly local: LocalView
   readonly peers: () => readonly PeerView[]
   readonly options: RoutingOptions
+  /** The read is too cheap to leave the local copy. */
+  readonly isCheap?: boolean
 }
 
 /** The copy where the read would run. */
@@ -62,14 +64,14 @@ export interface SessionFigures {
 export function lessBusy(
   from: BusyCopy,
   figures: SessionFigures,
-  { request, local, peers, options }: LessBusyInput,
+  { request, local, peers, options, isCheap }: LessBusyInput,
 ): LocalView | PeerView | null {
   const { localOnly, preferRemote, pinnedTo, stickTo } = request.hints
   if (request.access !== 'read' || localOnly || (pinnedTo ?? stickTo) !== null) return null
   const obstacle = findObstacle(request, local)?.kind
   const isShared = obstacle === 'overload' || (obstacle === undefined && figures.isSharing)
   const isLocal = from.peerId === local.peerId
-  if (isLocal && !isShared) return null
+  if (isLocal && (!isShared || isCheap === true)) return null
   const source = isLocal ? local : peers().find(({ peerId }) => peerId === from.peerId)
   if (source === undefined) return null
   const statementsAt = ({ peerId, role }: LocalView | PeerView): number => {
@@ -96,7 +98,7 @@ export function lessBusy(
   // A longer way must not use up the time that the move saves.
   const withinMs =
     (isLocal ? 0 : (figures.distanceMsTo(from.peerId) ?? 0)) +
-    Math.min(isCrowded ? Infinity : options.tieMsMax, from.statementMs / 2)
+    Math.max(options.tieMs, Math.min(isCrowded ? Infinity : options.tieMsMax, from.statementMs / 2))
   const copies: Array<LocalView | PeerView> = [
     ...fresh,
     ...stale,

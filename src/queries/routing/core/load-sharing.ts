@@ -68,3 +68,8 @@ export function isRelief(
   const thereMs = serviceMs + (latencyMs ?? 0)
   return thereMs <= hereMs && (reliefRatio * thereMs <= hereMs || reliefRatio * there <= inFlight)
 }
+
+/** Whether a peer could take reads from an overloaded node. */
+export function canRelieve({ role, ready, status, overloaded }: PeerView): boolean {
+  return role !== null && ready && status === 'healthy' && !overloaded
+}

@@ -1,15 +1,15 @@
 /** The input of the router, its view of the mesh, and its decisions. */
-import type { PeerStatus } from '../../../mesh/latency/core/peer-status.ts'
 import type { Labels } from '../../../base/core/labels.ts'
+import type { Priority } from '../../../base/core/priority.ts'
+import type { PeerStatus } from '../../../mesh/latency/core/peer-status.ts'
 import type { ExpectedLoad, ReportedForecast } from '../../../mesh/load/core/types.ts'
 import type { MemberState } from '../../../mesh/membership/core/types.ts'
-import type { Priority } from '../../../base/core/priority.ts'
-import type { RouteHints } from '../../../sql/hints.ts'
 import type {
   CandidateExplanation,
   CandidatePrice,
   RoutePrice,
 } from '../../../query-protocol/core/route-explanation.ts'
+import type { RouteHints } from '../../../sql/hints.ts'
 import type { Prices } from './prices.ts'
 
 export interface RouteRequest {
@@ -105,6 +105,10 @@ export interface PeerView {
   readonly lagMs: number | null
   /** The copy no longer follows the primary, so that it misses what was written since. */
   readonly isOrphaned?: boolean
+  /** The replica is known to lack commits that this read must see. */
+  readonly isLagging?: boolean
+  /** This node's reads take much longer there than at other copies (slow-servers.ts). */
+  readonly isSlowed?: boolean
   /**
    * False for a copy that cannot tell which writes it has, as at a node of version 0.2. Absent: it
    * can, or nobody asks.

@@ -1,5 +1,4 @@
 /** Opens the plane that joins PostgreSQL clients' sessions with servers, here and at peers. */
-import { MULTIPLEXED_TUNNELS_PROTOCOL, TUNNEL_PROTOCOL } from '../wire/tunnel-frames.ts'
 import { openPlane, type Stoppable } from '../../../base/closers.ts'
 import type { PlaneDeps } from '../../../base/plane.ts'
 import type { Databases } from '../../../databases/databases.ts'
@@ -8,6 +7,7 @@ import { StatementClassifier } from '../../../engines/postgres/statements/classi
 import type { MembershipPlane } from '../../../mesh/membership/open-membership.ts'
 import type { Queries } from '../../../queries/open-queries.ts'
 import type { RoutingPlane } from '../../../queries/routing/open-routing.ts'
+import { MULTIPLEXED_TUNNELS_PROTOCOL, TUNNEL_PROTOCOL } from '../wire/tunnel-frames.ts'
 import { SERVED_PER_PEER_MAX, ServedTunnels } from './served-tunnels.ts'
 import { ServerTargets } from './server-targets.ts'
 import { Tunnels } from './tunnels.ts'
@@ -51,6 +51,7 @@ export async function openServerLinks(deps: ServerLinksDeps): Promise<ServerLink
       databases,
       placement: queries.service.placement,
       balance: queries.balance,
+      readTimes: routing.readTimes,
       classifier,
       tunnels,
       nameOf,

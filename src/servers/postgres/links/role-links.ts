@@ -1,7 +1,7 @@
 /** Takes the server connections of one session that runs as its own role (`roles=server`). */
 import {
-  type RoleLogin,
   TOO_MANY_CONNECTIONS,
+  type RoleLogin,
 } from '../../../engines/postgres/connections/role-login.ts'
 import { NO_RECEIVER } from '../../../engines/postgres/links/server-link.ts'
 import { ServerRefusal } from '../relay/failures/report.ts'
@@ -76,7 +76,7 @@ export class RoleLinks {
         role: this.#role,
         connect: (target) => {
           tried.isPrimary = target.isPrimary
-          return target.open(asked.receiver, access)
+          return asked.connect?.(target) ?? target.open(asked.receiver, access)
         },
       })
     } catch (error) {

@@ -1,12 +1,13 @@
 /** Lets sessions at peers borrow connections to the local PostgreSQL servers, if permitted. */
-import type { PostgresEngine } from '../../../engines/postgres/engine-options.ts'
 import { MeshError, notStarted, toMeshError } from '../../../base/errors.ts'
-import type { Clock } from '../../../base/time/clock.ts'
 import { Multiplexer } from '../../../base/streams/multiplexer/multiplexer.ts'
 import type { ByteStream } from '../../../base/streams/streams.ts'
+import type { Clock } from '../../../base/time/clock.ts'
 import type { QueryEngine } from '../../../engines/engine.ts'
-import type { TakeBody } from '../wire/tunnel-frames.ts'
+import type { PostgresEngine } from '../../../engines/postgres/engine-options.ts'
+import { unlessList } from '../../../engines/postgres/server-list.ts'
 import type { PeerPermissions } from '../../../mesh/membership/access/peer-permissions.ts'
+import type { TakeBody } from '../wire/tunnel-frames.ts'
 import { ServedTunnel } from './served-tunnel.ts'
 import { TUNNELS_MAX } from './tunnels.ts'
 
@@ -96,7 +97,7 @@ export class ServedTunnels {
     const { engines, permissions, refusalOf, selfName } = this.#deps
     const sender = { remote, visited: [] }
     permissions.check('queries', sender)
-    const engine = engines.get(database)
+    const engine = unlessList(engines.get(database))
     if (engine?.kind !== 'postgres')
       throw notStarted('ERR_NOT_SERVING', `${selfName} has no PostgreSQL server for ${database}`)
     // A session on a primary can write whatever access it asked for, so it needs the permission.

@@ -1,42 +1,44 @@
 /**
  * Connects a PostgreSQL client's session with the server that the placement chooses: a connection
- * from the pool of the local engine, or a tunnel to a peer.
+ * from the pool of the local or a listed server, or a tunnel to a peer.
  */
-import type { Clock } from '../../../base/time/clock.ts'
 import { MeshError, notStarted } from '../../../base/errors.ts'
+import type { Clock } from '../../../base/time/clock.ts'
 import type { Database } from '../../../databases/database.ts'
 import type { Databases } from '../../../databases/databases.ts'
-import type { PostgresEngine } from '../../../engines/postgres/engine-options.ts'
 import type { Access } from '../../../engines/engine.ts'
 import {
   isRoleRefusal,
   passwordOf,
-  type RoleLogin,
   rolesMismatch,
   TOO_MANY_CONNECTIONS,
+  type RoleLogin,
 } from '../../../engines/postgres/connections/role-login.ts'
+import type { PostgresEngine } from '../../../engines/postgres/engine-options.ts'
 import {
-  type LinkReceiver,
   NO_RECEIVER,
   ReplaceableReceiver,
+  type LinkReceiver,
   type ServerLink,
 } from '../../../engines/postgres/links/server-link.ts'
-import { CodeCatalog } from '../../../engines/postgres/statements/code-catalog.ts'
 import type { StatementClassifier } from '../../../engines/postgres/statements/classifier.ts'
+import { CodeCatalog } from '../../../engines/postgres/statements/code-catalog.ts'
 import { WorkerStatements } from '../../../engines/postgres/statements/worker-statements.ts'
 import type { PartitionDriver } from '../../../mesh/membership/partitions/partitions.ts'
+import type { OpenSession, OpenSessions } from '../../../queries/placement/open-sessions.ts'
 import type { Placement } from '../../../queries/placement/placement.ts'
 import type { WriterWishes } from '../../../queries/placement/writer-choice.ts'
 import type { ReadBalance } from '../../../queries/routing/read-balance.ts'
+import type { ReadTimes } from '../../../queries/routing/read-times.ts'
 import type { RouteReport } from '../../../query-protocol/wire/types.ts'
 import type { RouteHints } from '../../../sql/hints.ts'
-import type { LinkRequest } from '../relay/link-source.ts'
 import { ServerRefusal } from '../relay/failures/report.ts'
+import type { LinkRequest } from '../relay/link-source.ts'
 import { discardAll, isFresh } from './discard.ts'
 import { queryOn } from './link-query.ts'
 import type { Tunnels } from './tunnels.ts'
 
-export interface TakeRequest extends LinkRequest {
+export interface TakeRequest extends LinkRequest, Pick<OpenSession, 'isCheap' | 'random'> {
   readonly database: string
   readonly hints: Partial<RouteHints>
   /** The hints to report in the route, where `hints` were relaxed for a step that reads no data. */
@@ -55,6 +57,9 @@ export interface TakeRequest extends LinkRequest {
   readonly connect?: (target: Target) => Promise<ServerLink>
 }
 
+/** Takes connections as the role of a client. */
+export type SessionRole = Pick<ServerTargets, 'take'>
+
 /** The server that the placement has chosen. */
 export interface Target {
   /** Null for the local server. */
@@ -65,7 +70,8 @@ export interface Target {
 
 export interface ServerTargetsDeps {
   readonly databases: Pick<Databases, 'get'>
-  readonly placement: Pick<Placement, 'connect' | 'isSplit'>
+  readonly placement: Pick<Placement, 'connect' | 'openSessions'>
+  readonly readTimes: Pick<ReadTimes, 'areCheap' | 'slownessOf'>
   readonly balance: Pick<ReadBalance, 'claim' | 'shouldLeave' | 'isSharing'>
   /** Classifies statements for databases without a local server. */
   readonly classifier: Pick<StatementClassifier, 'kindsOf'>
@@ -102,7 +108,7 @@ export class ServerTargets {
   /** Whether clients log in as their own roles. One copy with `roles=server` is enough for that. */
   hasServerRoles(name: string): boolean {
     const database = this.#deps.databases.get(name)
-    const engine = database.local?.engine
+    const engine = database.catalogEngine
     if (engine !== undefined && engine.kind !== 'postgres') return false
     return (
       engine?.hasServerRoles === true ||
@@ -116,11 +122,20 @@ export class ServerTargets {
   }
 
   /** Whether reads and writes may need different servers. */
-  isSplit(database: string, hints: Partial<RouteHints>): boolean {
-    const { partitions, placement } = this.#deps
+  isSplit(database: string, hints: Partial<RouteHints>, isCheap = false): boolean {
     return (
-      !partitions.allows('write') || placement.isSplit(database, hints) || this.isSharing(database)
+      !this.partitions.allows('write') ||
+      this.openSessions.isSplit(database, hints, isCheap) ||
+      (!isCheap && hints.localOnly !== true && this.isSharing(database))
     )
+  }
+
+  get openSessions(): OpenSessions {
+    return this.#deps.placement.openSessions
+  }
+
+  get readTimes(): ServerTargetsDeps['readTimes'] {
+    return this.#deps.readTimes
   }
 
   /** Whether reads leave the local server because they queue there. Runs for each statement. */
@@ -163,20 +178,23 @@ export class ServerTargets {
     const abort = (): void => limit.abort(asked.signal.reason)
     if (asked.signal.aborted) abort()
     asked.signal.addEventListener('abort', abort)
-    // A role would have to log in at each server that it moves to.
-    const claim = role === undefined ? balance.claim() : null
+    const claim = balance.claim(true)
+    const connectTo = (
+      peerId: string | null,
+      engine: PostgresEngine,
+      until: AbortSignal,
+    ): Promise<ServerLink> =>
+      connect({
+        peerId,
+        isPrimary: engine.role === 'primary',
+        open: (receiver, access) => engine.borrow(receiver, until, access, role, isReadOnly),
+      })
+    const connectHere = (): Promise<ServerLink> => connectTo(null, this.#engine(database), signal)
     try {
       const route = asked.localRoute ?? null
       if (route !== null)
         try {
-          const link = await this.#engine(database).borrow(
-            receiver,
-            signal,
-            access,
-            undefined,
-            isReadOnly,
-          )
-          return { link, route, isDetour: false }
+          return { link: await connectHere(), route, isDetour: false }
         } catch (error) {
           // The placement finds another server, or waits for one.
           if (signal.aborted || !(error instanceof MeshError)) throw error
@@ -188,46 +206,54 @@ export class ServerTargets {
         reportedHints: asked.reportedHints,
         after,
         writers: asked.writers,
-        revise: claim?.revise,
+        revise: claim.revise,
+        isCheap: asked.isCheap,
+        random: asked.random,
         signal,
         timeoutMs,
-        connectHere: () => {
-          const engine = this.#engine(database)
+        connectHere,
+        connectAt: (peerId, attempt) => {
+          const listed = this.ownerOf(database).listedAt(peerId)
+          if (listed !== undefined) return connectTo(peerId, listed.engine, attempt)
           return connect({
-            peerId: null,
-            isPrimary: engine.role === 'primary',
-            open: (receiver, access) => engine.borrow(receiver, signal, access, role, isReadOnly),
-          })
-        },
-        connectAt: (peerId, attempt) =>
-          connect({
             peerId,
             isPrimary: this.ownerOf(database).isPrimaryAt(peerId),
             open: (receiver, access) =>
               this.#takeAt(peerId, { ...asked, receiver, access }, attempt),
-          }),
+          })
+        },
       })
       return { link, ...placed }
     } catch (error) {
       if (signal.aborted && !asked.signal.aborted) throw signal.reason
       throw isRoleRefusal(error) ? refusedLogin(error) : error
     } finally {
-      claim?.end()
+      claim.end()
       timer.cancel()
       asked.signal.removeEventListener('abort', abort)
     }
   }
 
   /**
-   * Returns a classifier for a database without a local server. It reads the catalog through a
-   * peer. With `roles=server` it has no login there, and goes by the parser alone.
+   * Returns a classifier for a database without a local server. It reads the catalog at a listed
+   * server or through a peer, with `roles=server` as the role of a session.
    */
-  classifierOf(database: string): Pick<StatementClassifier, 'kindsOf'> {
+  classifierOf(
+    database: string,
+    role: () => SessionRole | undefined = () => undefined,
+  ): Pick<StatementClassifier, 'kindsOf'> {
     const code = new CodeCatalog(
-      async (sql) => (this.hasServerRoles(database) ? null : await this.#askCatalog(database, sql)),
+      (sql) => this.ask(database, sql, { role: role() }),
       () => !this.hasServerRoles(database) && this.ownerOf(database).local === null,
     )
-    return { kindsOf: (sql) => this.#deps.classifier.kindsOf(sql, code) }
+    return {
+      kindsOf: (sql) => {
+        const primary = this.ownerOf(database).listed.find(
+          (one) => one.ready && one.role === 'primary',
+        )
+        return primary?.engine.kindsOf(sql) ?? this.#deps.classifier.kindsOf(sql, code)
+      },
+    }
   }
 
   /** Returns the judge of what a worker of a Citus cluster may run. It may ask through a peer. */
@@ -237,21 +263,27 @@ export class ServerTargets {
     if (engine?.kind === 'postgres' && engine.cluster?.id === database.cluster && engine.isReady())
       return (engine as PostgresEngine).workerStatements
     const known =
-      this.#workerStatements.get(database) ??
-      new WorkerStatements(async (sql) =>
-        this.hasServerRoles(name) ? null : await this.#askCatalog(name, sql),
-      )
+      this.#workerStatements.get(database) ?? new WorkerStatements((sql) => this.ask(name, sql))
     this.#workerStatements.set(database, known)
     return known
   }
 
-  async #askCatalog(database: string, sql: string): Promise<string | null> {
+  /** Returns the value of the node's own query at a current server; null if none answers. */
+  async ask(
+    database: string,
+    sql: string,
+    {
+      role,
+      access = 'read',
+    }: { readonly role?: SessionRole | undefined; readonly access?: Access } = {},
+  ): Promise<string | null> {
+    if (role === undefined && this.hasServerRoles(database)) return null
     const receiver = new ReplaceableReceiver(NO_RECEIVER)
     let link: ServerLink | null = null
     try {
-      ;({ link } = await this.take({
+      ;({ link } = await (role ?? this).take({
         database,
-        access: 'read',
+        access,
         hints: { consistency: this.ownerOf(database).hasWriter() ? 'strong' : 'eventual' },
         receiver,
         signal: new AbortController().signal,

@@ -1,5 +1,5 @@
 /** A session's use of a tunnel: a connection at the peer, which it keeps between transactions. */
-import { background, type Ending, guarded } from '../../../base/background.ts'
+import { background, guarded, type Ending } from '../../../base/background.ts'
 import type { Clock, Timer } from '../../../base/time/clock.ts'
 import type {
   LinkLoss,
@@ -7,7 +7,7 @@ import type {
   LinkState,
   ServerLink,
 } from '../../../engines/postgres/links/server-link.ts'
-import { type TakenBody, tunnelFrame, TunnelKind } from '../wire/tunnel-frames.ts'
+import { tunnelFrame, TunnelKind, type TakenBody } from '../wire/tunnel-frames.ts'
 import type { TunnelSlot } from './tunnel-slots.ts'
 import type { TunnelStream } from './tunnel-streams.ts'
 
@@ -15,8 +15,6 @@ import type { TunnelStream } from './tunnel-streams.ts'
 const PARKED_MS = 1_000
 /** The same for a session that has written: `currval()` works only on the same connection. */
 const PARKED_WRITER_MS = 10_000
-/** After this time a session that only reads is placed anew, so that it follows the load. */
-const REROUTE_MS = 5_000
 
 interface TunnelLinkDeps extends TunnelStream {
   readonly receiver: LinkReceiver
@@ -45,7 +43,6 @@ export class TunnelLink implements ServerLink {
   /** The connection has left the peer's pool, and returns to it only by a release. */
   wasPinned = false
   readonly isForSession: boolean
-  readonly #takenMs: number
   /** The connection goes back as soon as the session has asked the server for its state. */
   #isDue = false
   /** When the parked connection goes back, unless the session returns; null while it is in use. */
@@ -59,7 +56,6 @@ export class TunnelLink implements ServerLink {
     this.isForSession = deps.taken.isForSession === true
     this.receiver = deps.receiver
     this.isWanted = deps.isWanted
-    this.#takenMs = deps.clock.nowMs()
   }
 
   write(messages: Buffer): boolean {
@@ -120,10 +116,6 @@ export class TunnelLink implements ServerLink {
   unpark(): boolean {
     this.#parkedUntilMs = null
     return !this.#isOver
-  }
-
-  fits(): boolean {
-    return this.state.mayHaveTraces || this.#deps.clock.nowMs() - this.#takenMs <= REROUTE_MS
   }
 
   mayPin(): boolean {

@@ -1,8 +1,9 @@
 /** Moves messages between a client and the server connection that its session has at the moment. */
-import { type ReportFields, ServerMessages } from '../wire/server-messages.ts'
+import { ServerMessages, type ReportFields } from '../wire/server-messages.ts'
 import type { LostBatches } from './batches.ts'
-import { type MessageTexts, NO_BYTES, opensPortal, textsIn } from './client-batches.ts'
-import { MovableBlock } from './failures/client-block.ts'
+import { boundCalls } from './blocks/bound-calls.ts'
+import { MovableBlock } from './blocks/movable-block.ts'
+import { NO_BYTES, opensPortal, textsIn, type MessageTexts } from './client-batches.ts'
 import { lostWith } from './failures/lost-work.ts'
 import { ReplicaAnswer } from './failures/replica-answer.ts'
 import { SentMessages } from './failures/sent-messages.ts'
@@ -13,6 +14,11 @@ export class Forwarder {
   readonly sent = new SentMessages()
   readonly replicaBlock = new MovableBlock()
   readonly #replicaAnswer = new ReplicaAnswer()
+  /** The SQL of the messages that were last looked at, as it was before they were sent. */
+  #read: { readonly messages: Buffer; readonly texts: MessageTexts } | null = null
+  /** When the replica got its batch, and that batch's calls of `set_config`. */
+  #sentMs = 0
+  #calls: ReturnType<typeof boundCalls> | undefined
   /** Called when the link is ready for the client's messages, or lost. */
   #wake: (() => void) | null = null
   #whenIdle: (() => void) | null = null
@@ -55,7 +61,14 @@ export class Forwarder {
   }
 
   toServer(messages: Buffer): void {
-    const { machine } = this.#parts
+    const { machine, link, access, clock } = this.#parts
+    if (link.isOnReplica) {
+      this.textsOf(messages)
+      this.#sentMs = clock.nowMs()
+      this.#calls = access.setsConfig
+        ? boundCalls(messages, (name) => machine.parseOf(name))
+        : undefined
+    }
     this.sent.add(messages, machine.isInTransaction)
     this.#write(machine.toServer(messages))
     this.settleIfQuiet()
@@ -140,23 +153,43 @@ export class Forwarder {
   }
 
   #handleAnswered(): void {
-    const { machine, link, session, source } = this.#parts
-    const { isFailed, isInTransaction, completed } = machine
-    session.delivery.handleAnswered(isFailed)
-    if (link.isOnReplica && isInTransaction)
-      this.replicaBlock.add({
-        texts: this.sentTexts(),
-        kindsOf: (sql) => source.statements.known([sql]),
-        completed,
-        opensPortal: opensPortal(this.sent.messages ?? NO_BYTES),
-        isFailed,
-      })
-    else if (link.isOnReplica) this.replicaBlock.clear()
+    const { machine, link, session, access } = this.#parts
+    session.delivery.handleAnswered(machine.isFailed)
+    if (link.isOnReplica && machine.isInTransaction) this.#recordBatch()
+    else if (link.isOnReplica) {
+      if (access.mayWrite && this.replicaBlock.reads > 0) access.habit.handleEndedAtReplica()
+      this.replicaBlock.clear()
+    }
     this.sent.clear()
+    this.#read = null
+  }
+
+  #recordBatch(): void {
+    const { machine, link, access, clock } = this.#parts
+    const { messages, wasInBlock } = this.sent
+    const texts = messages === null ? null : this.textsOf(messages)
+    const fetchesMore = access.mayWrite && texts?.named?.length === 0
+    // A server that was promoted before the BEGIN lets a function write, which a move would undo.
+    const mayHaveWritten =
+      access.mayWrite && !wasInBlock && machine.completed > 1 && !link.isOnStandby
+    this.replicaBlock.add({
+      texts: mayHaveWritten ? null : fetchesMore ? [] : (texts?.run ?? null),
+      kindsOf: (sql) => access.judged([sql]),
+      calls: this.#calls,
+      durationMs: clock.nowMs() - this.#sentMs,
+      completed: machine.completed,
+      opensPortal: opensPortal(messages ?? NO_BYTES),
+      isFailed: machine.isFailed,
+    })
   }
 
   textsOf(messages: Buffer): MessageTexts {
-    return textsIn(messages, (name) => this.#parts.machine.textOf(name))
+    if (this.#read?.messages !== messages)
+      this.#read = {
+        messages,
+        texts: textsIn(messages, (name) => this.#parts.machine.textOf(name)),
+      }
+    return this.#read.texts
   }
 
   /** The SQL that the server has got since it was last quiet; null if it is not known. */

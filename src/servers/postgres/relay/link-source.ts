@@ -1,9 +1,11 @@
 /** Source of the connections of a session on PostgreSQL servers. */
-import type { LinkReceiver, ServerLink } from '../../../engines/postgres/links/server-link.ts'
-import type { PostgresEngine } from '../../../engines/postgres/engine-options.ts'
-import type { WorkerStatements } from '../../../engines/postgres/statements/worker-statements.ts'
 import type { MeshError } from '../../../base/errors.ts'
 import type { Access } from '../../../engines/engine.ts'
+import type { PostgresEngine } from '../../../engines/postgres/engine-options.ts'
+import type { LinkReceiver, ServerLink } from '../../../engines/postgres/links/server-link.ts'
+import type { WorkerStatements } from '../../../engines/postgres/statements/worker-statements.ts'
+import type { StayReason } from '../../../queries/routing/core/stay-reasons.ts'
+import type { PrimaryIsolation } from './blocks/default-isolation.ts'
 import { StatementAccess } from './statement-access.ts'
 
 export interface LinkRequest {
@@ -23,6 +25,19 @@ export interface LinkRequest {
 export interface LinkSource {
   /** Whether reads and writes need different servers. If not, statements are not classified. */
   isSplit(): boolean
+  /** Announces the SQL with which the next transaction begins, whose cost may decide its place. */
+  handleNext?(texts: () => readonly string[] | null): void
+  /** Absent: a plain BEGIN always goes to the primary. */
+  readonly blocks?: {
+    /** Why a block that may write cannot begin at a replica now; null if it can. */
+    obstacle(): StayReason | null
+    readonly isolation: Pick<PrimaryIsolation, 'known' | 'find'>
+    isInDrill(): boolean
+    /** Whether the last connection leads to the primary, and may write there. */
+    isWritable(): boolean
+  }
+  /** The session has ended. */
+  close?(): void
   /** Whether the session expects the primary's answers about the server itself. Absent: no. */
   expectsPrimary?(): boolean
   /** Judges what the workers of a Citus cluster may run. Absent or null: there are none. */
@@ -37,6 +52,10 @@ export interface LinkSource {
   readonly servedBy?: string | undefined
   /** Checks that the server of the last connection has what a read must see. Absent: it has. */
   readonly consistency?: {
+    /** Set during a transaction that may write, whose reads must see every commit. */
+    isStrict: boolean
+    /** Whether the server is known to lag, so that waiting for it is in vain. */
+    isLagging(): boolean
     /** The answer of `confirm` if it is known without waiting; otherwise false. */
     isConfirmed(): boolean
     confirm(): Promise<boolean>

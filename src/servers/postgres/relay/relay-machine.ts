@@ -11,12 +11,13 @@ import { StoredCode } from '../../../engines/postgres/statements/stored-code.ts'
 import { MessageWriter } from '../../../engines/postgres/wire/message-writer.ts'
 import type { ReportFields } from '../wire/server-messages.ts'
 import { Batches, type LostBatches, type OwnBatch } from './batches.ts'
+import type { ReopenedBlock } from './failures/client-block.ts'
 import { lostWith } from './failures/lost-work.ts'
 import { ServerErrors } from './failures/server-errors.ts'
 import type { Listening } from './listening/listening.ts'
 import { ClientStatements } from './state/client-statements.ts'
 import { ReportedSettings } from './state/reported-settings.ts'
-import { type Question, SessionTracker } from './state/session-tracker.ts'
+import { SessionTracker, type Question } from './state/session-tracker.ts'
 import { StatementChecks } from './state/statement-checks.ts'
 import { StatementRuns } from './statement-runs.ts'
 import { Requests } from './translation/requests.ts'
@@ -206,6 +207,11 @@ export class RelayMachine {
     return this.#setUp(link) ?? this.next()
   }
 
+  /** Returns the query for a question of the relay's own. The server must be quiet. */
+  ask({ sql, finish }: Question): Buffer {
+    return this.#query(sql, ({ value, error }) => finish(error === null ? value : null))
+  }
+
   /** Returns the next batch of the machine's own when the server is quiet, or null. */
   next(): Buffer | null {
     const link = this.#link as LinkState
@@ -217,7 +223,7 @@ export class RelayMachine {
     const { listening } = this.#deps
     if (listening?.isMoving === true) return this.#moveListening(listening)
     const question = tracker.ask(link)
-    if (question !== null) return this.#ask(question)
+    if (question !== null) return this.ask(question)
     if (tracker.mustRestore) return this.#setUp(link)
     const mustMove = this.#isLeaving && this.pin === null
     this.#isLeaving = false
@@ -239,17 +245,23 @@ export class RelayMachine {
   #findLostState(): Buffer | null {
     const found = this.#tracker.findLostState()
     if (found === true) this.#setUpError = STATE_LOST
-    return typeof found === 'boolean' ? null : this.#ask(found)
+    return typeof found === 'boolean' ? null : this.ask(found)
   }
 
-  #ask({ sql, finish }: Question): Buffer {
-    return this.#query(sql, ({ value, error }) => finish(error === null ? value : null))
-  }
-
-  /** Returns the query that opens the client's block again. `finish` takes its error. */
-  reopenBlock(sql: string, finish: (error: ReportFields | null) => void): Buffer {
-    this.#tracker.handleRepeated(this.#link as LinkState)
-    return this.#query(this.#restores.inText(sql), ({ error }) => finish(error))
+  /** Returns the messages that open the client's block again. `finish` takes each step's error. */
+  reopenBlock(
+    { steps, hasSettings }: ReopenedBlock,
+    finish: (error: ReportFields | null) => void,
+  ): Buffer {
+    if (hasSettings) this.#tracker.handleRepeated(this.#link as LinkState)
+    const finishStep: OwnBatch['finish'] = ({ error }) => finish(error)
+    return Buffer.concat(
+      steps.map((step) => {
+        if (typeof step === 'string') return this.#query(this.#restores.inText(step), finishStep)
+        this.#batches.addOwn(true, finishStep)
+        return step
+      }),
+    )
   }
 
   /** Returns a Sync that ends the client's batch, which has only prepared a statement. */
@@ -310,5 +322,10 @@ export class RelayMachine {
   /** Returns the SQL of a statement that the client has prepared. */
   textOf(name: string): string | undefined {
     return this.#statements.find(name)?.sql
+  }
+
+  /** Returns the Parse message of a statement that the client has prepared. */
+  parseOf(name: string): Buffer | undefined {
+    return this.#statements.find(name)?.message
   }
 }

@@ -5,11 +5,13 @@
  */
 import { background, guarded } from '../../../base/background.ts'
 import type { LinkLoss, LinkReceiver } from '../../../engines/postgres/links/server-link.ts'
+import type { StayReason } from '../../../queries/routing/core/stay-reasons.ts'
 import { writeForbidden } from '../../../query-protocol/core/client-rights.ts'
 import type { ClientSession, SessionDeps } from '../session.ts'
 import { guardedReceiver, UNEXPECTED } from '../unexpected.ts'
 import { firstBatch, NO_BYTES } from './client-batches.ts'
 import { endOfSession, lostWith } from './failures/lost-work.ts'
+import { CONFLICT_CODES } from './failures/replica-answer.ts'
 import { reportOf } from './failures/report.ts'
 import { Forwarder } from './forwarder.ts'
 import { greet } from './greetings.ts'
@@ -21,11 +23,11 @@ import { ReadOnlyGuard } from './read-only-guard.ts'
 import { RelayMachine } from './relay-machine.ts'
 import { SessionAccess } from './session-access.ts'
 import { SessionLink } from './session-link.ts'
-import { type Hints, SessionMachine } from './session-machine.ts'
+import { SessionMachine, type Hints } from './session-machine.ts'
 import { SessionMover } from './session-mover.ts'
 import type { SessionParts } from './session-parts.ts'
 import { startSettingsOf } from './state/start-settings.ts'
-import { type StatementObserver, StatementRuns } from './statement-runs.ts'
+import { StatementRuns, type StatementObserver } from './statement-runs.ts'
 
 export class RelaySession implements ClientSession, LinkReceiver {
   readonly #deps: SessionDeps
@@ -56,6 +58,9 @@ export class RelaySession implements ClientSession, LinkReceiver {
       source,
       rights,
       textsOf: (messages) => this.#forwarder.textsOf(messages),
+      clock,
+      replica: () => (link.isOnReplica ? (link.current?.state ?? null) : null),
+      isBlockFull: () => this.#forwarder.replicaBlock.isFull,
     })
     access.handleSettings(settings)
     const textOf = (name: string): string | undefined => machine.textOf(name)
@@ -92,8 +97,15 @@ export class RelaySession implements ClientSession, LinkReceiver {
     if (rights?.writes === false)
       machine.errors.forbidden = reportOf(writeForbidden(rights, 'write'))
     const receiver = guardedReceiver(this, this.#fail)
-    const link = new SessionLink({ inspection, login, source, machine, listening, receiver })
-    return { output, source, link, session, machine, access, runs, listening, guard }
+    const link: SessionLink = new SessionLink({
+      inspection,
+      login,
+      source,
+      machine,
+      listening,
+      receiver,
+    })
+    return { output, clock, source, link, session, machine, access, runs, listening, guard }
   }
 
   /** The client's `application_name`. */
@@ -104,6 +116,13 @@ export class RelaySession implements ClientSession, LinkReceiver {
   /** The hints that came with the messages of the current transaction. */
   get hints(): Hints {
     return this.#parts.session.hints
+  }
+
+  /** Why the current transaction cannot run on just any server; null if it can. */
+  get stayReason(): StayReason | null {
+    const { link, machine, access } = this.#parts
+    const isPinned = !link.isOnReplica && (link.isPinned || machine.channels.length > 0)
+    return isPinned ? 'pinned' : access.current === 'read' ? null : access.reason
   }
 
   async begin(): Promise<Readonly<Record<string, string>>> {
@@ -124,6 +143,7 @@ export class RelaySession implements ClientSession, LinkReceiver {
     const messages = session.takeDue(received, this.#isSplit)
     if (messages.length === 0) return
     const isAdmitted = session.admit(hints, machine.isIdle)
+    if (isAdmitted && machine.isIdle) access.announce(messages)
     const isReady = link.unpark(machine.isIdle) && isAdmitted && !this.#forwarder.isBusy()
     const isWhole = !link.isOnReplica || firstBatch(messages).length === messages.length
     if (isReady && isWhole && access.fits(messages, machine.isIdle))
@@ -167,6 +187,9 @@ export class RelaySession implements ClientSession, LinkReceiver {
     const isAnswered = !isEmpty && forwarder.sent.isAnswered
     const lostState = isStateUnknown && (isAnswered || isEmpty) ? 'its last settings' : null
     const end = endOfSession(loss, errors.fatal, pin ?? lostState)
+    // A replica also ends an idle transaction that holds up its recovery.
+    const mayGoOn = end === null || (pin === null && CONFLICT_CODES.has(end['C']))
+    if (mayGoOn && !isAnswered && !isWithinMessage && this.#mover.leaveLost()) return
     const lost = {
       messages,
       texts: forwarder.sentTexts(),
@@ -214,6 +237,7 @@ export class RelaySession implements ClientSession, LinkReceiver {
     listening.close()
     const isClean = !link.isPinned && machine.leavesNothing
     link.release(machine.isIdle ? (isClean ? 'clean' : 'dirty') : 'broken')
+    this.#parts.source.close?.()
     this.#forwarder.wake()
   }
 }

@@ -3,11 +3,17 @@
  * server is then chosen by queries/placement. Where one server serves all, and the user may write,
  * no statement is classified.
  */
-import type { ClientRights } from '../../../query-protocol/core/client-rights.ts'
+import type { Clock } from '../../../base/time/clock.ts'
 import type { Access } from '../../../engines/engine.ts'
+import { isStandby, type LinkState } from '../../../engines/postgres/links/server-link.ts'
 import type { StatementKind } from '../../../engines/postgres/statements/statement-kinds.ts'
-import type { LinkRequest, LinkSource } from './link-source.ts'
+import type { StayReason } from '../../../queries/routing/core/stay-reasons.ts'
+import type { ClientRights } from '../../../query-protocol/core/client-rights.ts'
+import { isReadCommittedOn, ISOLATION_SETTING } from './blocks/default-isolation.ts'
+import { whyBlockMoves, whyAtPrimary } from './blocks/writable-block.ts'
+import { WriteHabit } from './blocks/write-habit.ts'
 import { leavesBatchOpen, type MessageTexts } from './client-batches.ts'
+import type { LinkRequest, LinkSource } from './link-source.ts'
 import type { Kinds } from './statement-access.ts'
 
 /** With Citus, `write` is the coordinator, and `read` and `member` are any of its servers. */
@@ -23,10 +29,17 @@ export interface SessionAccessDeps {
     | 'workers'
     | 'isAtWorker'
     | 'refusalOf'
+    | 'blocks'
+    | 'handleNext'
   >
   readonly rights: ClientRights | null
   /** Returns the SQL that the messages run; a simple query may have several statements. */
   readonly textsOf: (messages: Buffer) => MessageTexts
+  /** Returns the session's connection if it leads to a replica. */
+  readonly replica: () => LinkState | null
+  /** Whether the block on the replica has so many settings that it must move now. */
+  readonly isBlockFull: () => boolean
+  readonly clock: Pick<Clock, 'nowMs'>
 }
 
 export class SessionAccess {
@@ -37,10 +50,65 @@ export class SessionAccess {
   /** Set once replicas have proved unable to serve this session's transactions. */
   staysAtPrimary = false
   #hasOwnPath = false
+  /** Why the last messages that were judged need a particular server. */
+  reason: StayReason = 'needs-server'
+  /** Whether those messages call `set_config(…, true)`. */
+  setsConfig = false
+  /** The kinds of their statements, which the shared cache may drop while they run. */
+  readonly #judged = new Map<string, Kinds>()
+  #mayWrite = false
+  /** Set while a read-only block goes on at the primary after it has read `now()` on a replica. */
+  hasOldNow = false
+  /** Set once a replica has shown that the session's default is not READ COMMITTED. */
+  hasOtherIsolation = false
+  #isolationSetting: string | undefined
+  readonly habit = new WriteHabit(() => this.#deps.source.blocks?.isInDrill() === true)
 
   constructor(deps: SessionAccessDeps) {
     this.#deps = deps
     this.#isLimited = deps.rights?.writes === false
+  }
+
+  /** Whether the current block may write, although it was placed like a read. */
+  get mayWrite(): boolean {
+    return this.#mayWrite
+  }
+
+  #setMayWrite(mayWrite: boolean): void {
+    const { consistency } = this.#deps.source
+    this.#mayWrite = mayWrite
+    if (consistency !== undefined) consistency.isStrict = mayWrite
+  }
+
+  /** Call it with the first messages of a transaction, before any question about them. */
+  announce(messages: Buffer): void {
+    this.#setMayWrite(false)
+    this.hasOldNow = false
+    this.#deps.source.handleNext?.(() => this.#deps.textsOf(messages).named)
+  }
+
+  /** Returns the statements of texts in the messages that were last judged. */
+  judged(texts: readonly string[] | null): Kinds {
+    const all = texts?.map(
+      (sql) => this.#judged.get(sql) ?? this.#deps.source.statements.known([sql]),
+    )
+    return all?.every((kinds) => kinds !== null) === true ? all.flat() : null
+  }
+
+  /** Whether the messages only begin or end a block, so that no lag can show in their answer. */
+  areSteps(messages: Buffer): boolean {
+    const kinds = this.judged(this.#deps.textsOf(messages).named)
+    return (
+      kinds?.every(({ step }) => step !== null) === true && (this.#mayWrite || kinds.length > 0)
+    )
+  }
+
+  /** Whether a block that may write can begin on the current connection, as far as is known. */
+  get mayBeginHere(): boolean {
+    const replica = this.#deps.replica()
+    return replica === null
+      ? this.#deps.source.blocks?.isWritable() === true
+      : isReadCommittedOn(replica)
   }
 
   /**
@@ -48,22 +116,58 @@ export class SessionAccess {
    * `isIdle` means that they begin a transaction.
    */
   fits(messages: Buffer, isIdle: boolean): boolean {
-    if (this.#isLimited) return false
-    const { source } = this.#deps
-    // A worker refuses nothing, so its statements are judged even after a split has ended.
-    const takesAll = !source.isSplit() && source.isAtWorker !== true
-    if (takesAll || (!isIdle && this.current === 'write')) return true
-    if (source.consistency?.isConfirmed() === false) return false
-    const kinds = source.statements.valid(this.#deps.textsOf(messages).named)
+    if (this.#isLimited || this.hasOldNow) return false
+    const { source, replica } = this.#deps
+    // A transaction on a replica or a worker is judged even after a split has ended.
+    const takesAll = !source.isSplit() && source.isAtWorker !== true && replica() === null
+    if (takesAll || (!isIdle && this.#isAtPrimary)) return true
+    return (
+      this.#suits(messages, isIdle) &&
+      (source.consistency?.isConfirmed() !== false || this.areSteps(messages))
+    )
+  }
+
+  /** Whether the open transaction has a connection that takes anything. */
+  get #isAtPrimary(): boolean {
+    return this.current === 'write' || (this.#mayWrite && this.#deps.replica() === null)
+  }
+
+  #suits(messages: Buffer, isIdle: boolean): boolean {
+    const { source, textsOf } = this.#deps
+    const kinds = this.#remember(messages, source.statements.valid(textsOf(messages).named))
     const workers = source.workers?.() ?? null
     if (workers !== null) {
       if (!isIdle && source.isAtWorker !== true) return true
       const fit = kinds === null ? null : workers.known(kinds)
       return fit === true && this.#needInCluster(messages, true, isIdle) === this.current
     }
+    if (kinds === null) return false
+    if (!isIdle) return this.#needInBlock(messages, kinds) === this.current
+    if (this.#mustAskIsolation(kinds)) return false
+    return this.#needOf(messages, kinds) === this.current && (!this.#mayWrite || this.mayBeginHere)
+  }
+
+  /** Returns `kinds`, or null if the cache has already dropped some of them. */
+  #remember(messages: Buffer, kinds: Kinds): Kinds {
+    const { source, textsOf } = this.#deps
+    const texts = textsOf(messages).named ?? []
+    this.setsConfig = kinds?.some(({ setsConfig }) => setsConfig) === true
+    this.#judged.clear()
+    for (const sql of texts) {
+      const known = texts.length === 1 ? kinds : source.statements.known([sql])
+      if (known === null) return null
+      this.#judged.set(sql, known)
+    }
+    return kinds
+  }
+
+  #mustAskIsolation(kinds: Kinds): boolean {
+    const { blocks } = this.#deps.source
     return (
-      kinds !== null &&
-      (isIdle ? this.#needOf(messages, kinds) : this.#needInBlock(messages, kinds)) === this.current
+      !this.#isLimited &&
+      kinds?.[0]?.isPlainBegin === true &&
+      blocks?.obstacle() === null &&
+      blocks.isolation.known() === null
     )
   }
 
@@ -75,13 +179,17 @@ export class SessionAccess {
   /** Takes the settings of the startup packet, and those that a server reports later. */
   handleSettings(settings: ReadonlyMap<string, string>): void {
     for (const name of settings.keys()) this.#hasOwnPath ||= name.toLowerCase() === 'search_path'
+    const isolation = settings.get(ISOLATION_SETTING)
+    if (isolation !== this.#isolationSetting) this.hasOtherIsolation = false
+    this.#isolationSetting = isolation
   }
 
   /** `isRefused` means that a replica has refused the messages. */
   async find(messages: Buffer, isIdle: boolean, isRefused = false): Promise<Need> {
     const { source, textsOf } = this.#deps
     if (isRefused) return 'write'
-    if (!isIdle && this.current === 'write') return 'write'
+    if (isIdle) this.announce(messages)
+    else if (this.#isAtPrimary) return this.current
     const workers = source.workers?.() ?? null
     if (workers !== null) {
       if (!isIdle && source.isAtWorker !== true) return this.current
@@ -92,7 +200,12 @@ export class SessionAccess {
     }
     if (isIdle && !source.isSplit()) return this.#isLimited ? 'read' : 'write'
     // The statements of a block on a replica decide whether it can move to the primary.
-    const kinds = await source.statements.find(textsOf(messages).named)
+    const { named } = textsOf(messages)
+    const kinds = this.#remember(
+      messages,
+      source.statements.valid(named) ?? (await source.statements.find(named)),
+    )
+    if (isIdle && this.#mustAskIsolation(kinds)) await source.blocks?.isolation.find()
     return isIdle ? this.#needOf(messages, kinds) : this.#needInBlock(messages, kinds)
   }
 
@@ -109,6 +222,14 @@ export class SessionAccess {
    * that may write stays: most volatile functions only read, and a replica refuses the others.
    */
   #needInBlock(messages: Buffer, kinds: Kinds): Need {
+    if (this.#mayWrite) {
+      const { replica, isBlockFull, textsOf } = this.#deps
+      const link = replica()
+      const mustLeave = link === null || !isStandby(link) || isBlockFull()
+      return this.#needFor(
+        mustLeave ? 'needs-server' : whyBlockMoves(messages, textsOf(messages), kinds),
+      )
+    }
     const expectsPrimary = this.#deps.source.expectsPrimary?.() === true
     const differs = ({ server, effect, isGrantedByReplica }: StatementKind): boolean =>
       isGrantedByReplica === true ||
@@ -119,7 +240,35 @@ export class SessionAccess {
     return needsPrimary ? 'write' : this.current
   }
 
+  #needFor(reason: StayReason | null): Need {
+    if (reason === null) return 'read'
+    this.reason = reason
+    return 'write'
+  }
+
+  /** Returns why a plain BEGIN goes to the primary whatever follows it; null if it need not. */
+  #whyBeginsAtPrimary(): StayReason | null {
+    const {
+      source: { blocks },
+      clock,
+    } = this.#deps
+    if (blocks === undefined || this.staysAtPrimary) return 'needs-server'
+    const obstacle = blocks.obstacle()
+    if (obstacle !== null) return obstacle
+    if (this.hasOtherIsolation || blocks.isolation.known() !== true) return 'transaction-mode'
+    if (!this.habit.beginsAtPrimary(clock.nowMs())) return null
+    this.habit.handleBegunAtPrimary()
+    return 'writing-session'
+  }
+
   #needOf(messages: Buffer, kinds: Kinds): Need {
+    if (!this.#isLimited && kinds?.[0]?.isPlainBegin === true) {
+      const reason =
+        this.#whyBeginsAtPrimary() ??
+        whyBlockMoves(messages, this.#deps.textsOf(messages), kinds.slice(1))
+      this.#setMayWrite(reason === null)
+      return this.#needFor(reason)
+    }
     // A read-only user writes nothing, whatever the kind of transaction or the error in the text.
     const relevant = this.#isLimited ? (kinds ?? []).filter(({ step }) => step === null) : kinds
     const needsPrimary =
@@ -127,9 +276,14 @@ export class SessionAccess {
       relevant.some(({ server }) => server === 'primary') ||
       this.staysAtPrimary ||
       (!this.#isLimited && leavesBatchOpen(messages))
+    const particular = relevant?.find(({ server }) => server !== 'any')
+    if (particular !== undefined) this.reason = whyAtPrimary(particular)
+    else this.reason = needsPrimary && !this.staysAtPrimary ? 'not-understood' : 'needs-server'
     if (needsPrimary) return 'write'
     if (!relevant.some(({ server }) => server === 'own')) return 'read'
-    return relevant.every(({ step, effect }) => step === null && effect === 'setting')
+    return relevant.every(
+      ({ step, effect, snapshot }) => step === null && effect === 'setting' && snapshot !== 'takes',
+    )
       ? 'server'
       : 'server-and-data'
   }

@@ -5,17 +5,17 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { cancelledError } from '../../../engines/engine-errors.ts'
 import {
-  IN_HOT_STANDBY,
-  type LinkReceiver,
+  isStandby,
   ReplaceableReceiver,
+  type LinkReceiver,
   type ServerLink,
 } from '../../../engines/postgres/links/server-link.ts'
 import type { SessionDeps } from '../session.ts'
+import { ServerRefusal } from './failures/report.ts'
+import { TOO_MANY_PINS } from './failures/server-errors.ts'
 import type { LinkSource } from './link-source.ts'
 import type { Listening } from './listening/listening.ts'
 import type { RelayMachine } from './relay-machine.ts'
-import { ServerRefusal } from './failures/report.ts'
-import { TOO_MANY_PINS } from './failures/server-errors.ts'
 import type { Need } from './session-access.ts'
 
 /** After a server has failed, a session waits this long for another one. */
@@ -52,6 +52,11 @@ export class SessionLink {
   constructor(deps: SessionLinkDeps) {
     this.#deps = deps
     this.#receiver = new ReplaceableReceiver(deps.receiver)
+  }
+
+  /** Whether the server still refuses all writes. A replica reports its promotion. */
+  get isOnStandby(): boolean {
+    return this.current !== null && isStandby(this.current.state)
   }
 
   get isPinned(): boolean {
@@ -101,8 +106,7 @@ export class SessionLink {
     this.current = link
     this.updatePin()
     this.isOnWorker = this.#deps.source.isAtWorker === true
-    this.isOnReplica =
-      this.isOnWorker || (need !== 'write' && link.state.reported.get(IN_HOT_STANDBY) === 'on')
+    this.isOnReplica = this.isOnWorker || (need !== 'write' && isStandby(link.state))
     const first = machine.attach(link.state)
     if (first !== null) link.write(first)
     if (this.#failure !== null) this.#report('session-moved', this.#failure.peerId)
@@ -208,6 +212,13 @@ export class SessionLink {
 
   release(state: Parameters<ServerLink['release']>[0]): void {
     this.current?.release(state)
+    this.forget()
+  }
+
+  /** Leaves the connection for another server. All that the session has left there is known. */
+  setAside(): void {
+    if (this.current?.setAside === undefined) this.current?.release('clean')
+    else this.current.setAside()
     this.forget()
   }
 

@@ -2,15 +2,19 @@
 import { cancelledError } from '../../../engines/engine-errors.ts'
 import { IN_HOT_STANDBY } from '../../../engines/postgres/links/server-link.ts'
 import type { StatementKind } from '../../../engines/postgres/statements/statement-kinds.ts'
-import { type ReportFields, ServerMessages } from '../wire/server-messages.ts'
+import { ServerMessages, type ReportFields } from '../wire/server-messages.ts'
+import { isolationQuestion } from './blocks/default-isolation.ts'
+import { endsBlock } from './blocks/movable-block.ts'
 import { firstBatch } from './client-batches.ts'
 import {
   BEGUN_ON_WORKER,
   FAILED_ON_PURPOSE,
-  type ReopenedBlock,
   REPLICA_BEHIND,
   SNAPSHOT_ON_REPLICA,
+  TIME_ON_REPLICA,
+  type ReopenedBlock,
 } from './failures/client-block.ts'
+import { FATE_REPORTS } from './failures/lost-work.ts'
 import { CONFLICT_CODES, isReplicaRefusal } from './failures/replica-answer.ts'
 import { asFatal, ServerRefusal } from './failures/report.ts'
 import type { Forwarder } from './forwarder.ts'
@@ -42,22 +46,55 @@ export class SessionMover {
     const { machine, link, access, session } = this.#parts
     const { delivery } = session
     const isIdle = machine.isIdle && (delivery.block === null || delivery.isBlockLost)
-    if (link.isOnReplica && (!isIdle || link.isPinned)) await this.#catchUp(messages)
     const need = await access.find(messages, isIdle, delivery.refusal !== null)
     if (this.#hasLoss) return
     if (need === 'write' && link.isOnReplica && machine.isInTransaction && machine.isQuiet)
-      this.#takeBlockToPrimary(messages)
+      await this.#takeBlockToPrimary(messages)
+    if (link.isOnReplica && (!isIdle || link.isPinned)) await this.#catchUp(messages)
+    if (this.#hasLoss) return
     await this.connect(need)
+    if (isIdle && access.mayWrite && !access.mayBeginHere) await this.#checkIsolation()
     if (!this.#hasLoss && delivery.block !== null && machine.isIdle)
       await this.#reopen(delivery.block)
+    if (access.hasOldNow) await this.#refuseNewNow(messages)
+  }
+
+  /** Takes a plain BEGIN to the primary, unless it means READ COMMITTED at the replica. */
+  async #checkIsolation(): Promise<void> {
+    const { machine, link, access } = this.#parts
+    const { current } = link
+    if (this.#hasLoss || current === null) return
+    if (link.isOnReplica) {
+      current.write(machine.ask(isolationQuestion(current.state)))
+      await this.#forwarder.untilReady()
+      if (link.current === current && access.mayBeginHere) return
+      access.hasOtherIsolation = link.current === current
+    }
+    access.reason = 'transaction-mode'
+    await this.connect('write')
+  }
+
+  /** @throws ServerRefusal if the messages read `now()` before the end of the block */
+  async #refuseNewNow(messages: Buffer): Promise<void> {
+    const { access, source } = this.#parts
+    const kinds = await source.statements.find(this.#forwarder.textsOf(messages).run)
+    const first = kinds?.find((kind) => endsBlock(kind) || kind.tie === 'now')
+    if (first === undefined) return
+    access.hasOldNow = false
+    if (endsBlock(first)) return
+    access.staysAtPrimary = true
+    throw new ServerRefusal(TIME_ON_REPLICA)
   }
 
   /** @throws ServerRefusal if the block cannot move, and the messages must not run where it is */
-  #takeBlockToPrimary(messages: Buffer): void {
-    const { machine, link, access, source } = this.#parts
-    const kinds = source.statements.known(this.#forwarder.textsOf(firstBatch(messages)).run)
+  async #takeBlockToPrimary(messages: Buffer): Promise<void> {
+    const { machine, link, access, clock } = this.#parts
+    const kinds = access.judged(this.#forwarder.textsOf(firstBatch(messages)).run)
     const refusal = link.isOnWorker ? BEGUN_ON_WORKER : SNAPSHOT_ON_REPLICA
-    if (this.#mayMoveBlock(kinds)) return this.#moveBlock(refusal, kinds)
+    if (access.mayWrite) access.habit.handleMoved(clock.nowMs(), this.#forwarder.replicaBlock)
+    if (this.#mayMoveBlock(kinds)) return await this.#moveBlock(refusal, kinds)
+    // The server was promoted, and has not passed the checks for writes on this connection.
+    if (access.mayWrite && !link.isOnStandby) throw new ServerRefusal(FATE_REPORTS.undone)
     // A failed block refuses a single statement, but runs what follows a ROLLBACK.
     const mustNotRun = machine.isFailed
       ? link.isOnWorker && (kinds?.length ?? 0) > 1
@@ -75,16 +112,40 @@ export class SessionMover {
     if (link.isOnWorker) return false
     // The session's default isolation level is no property of its statements.
     if (report['R'] === 'GetSerializableTransactionSnapshot') access.staysAtPrimary = true
-    else if (messages !== null && !wasInBlock && !CONFLICT_CODES.has(report['C']))
+    else if (
+      messages !== null &&
+      (!wasInBlock || access.mayWrite) &&
+      !CONFLICT_CODES.has(report['C'])
+    )
       for (const sql of forwarder.textsOf(messages).named ?? [])
         source.statements.handleRefused(sql)
     const texts = forwarder.sentTexts()
-    const kinds = source.statements.known(texts)
+    const kinds = access.judged(texts)
     const canMove = wasInBlock ? texts !== null && this.#mayMoveBlock(kinds) : this.#mayLeave()
     if (!canMove || messages === null) return false
-    const block = wasInBlock ? forwarder.replicaBlock.reopen(report, kinds) : null
+    const block = wasInBlock ? this.#blockToReopen(report, kinds) : null
     session.delivery.handleRefused(report, messages, block)
     forwarder.abandon()
+    runs.handleLost(undefined)
+    return true
+  }
+
+  /**
+   * Takes a block that may write from a replica that is lost to the primary, where its client
+   * believes it to be. Returns false if there is no such block.
+   */
+  leaveLost(): boolean {
+    const { machine, link, access, session, runs } = this.#parts
+    const forwarder = this.#forwarder
+    const { messages, isEmpty, wasInBlock } = forwarder.sent
+    const isInBlock = isEmpty ? machine.isInTransaction : wasInBlock
+    if (!access.mayWrite || !isInBlock || !this.#mayMoveBlock(null)) return false
+    if (messages === null || forwarder.sentTexts() === null) return false
+    const block = this.#blockToReopen(FATE_REPORTS.undone, null)
+    if (isEmpty) session.delivery.handleMoved(block, FATE_REPORTS.undone)
+    else session.delivery.handleRefused(FATE_REPORTS.undone, messages, block)
+    forwarder.detach()
+    link.handleFailed(false)
     runs.handleLost(undefined)
     return true
   }
@@ -98,21 +159,37 @@ export class SessionMover {
     return this.#mayLeave() && this.#forwarder.replicaBlock.canMove(next)
   }
 
-  #moveBlock(refusal: ReportFields, next: Kinds, cause: ReportFields | null = null): void {
-    const block = this.#forwarder.replicaBlock.reopen(refusal, next)
-    this.#parts.session.delivery.handleMoved(block, cause)
-    this.#forwarder.abandon()
+  #blockToReopen(refusal: ReportFields, next: Kinds): ReopenedBlock {
+    const { replicaBlock } = this.#forwarder
+    this.#parts.access.hasOldNow = replicaBlock.hasReadNow
+    return replicaBlock.reopen(refusal, next)
+  }
+
+  /** Ends the block at the replica, whose connection the session's next one is likely to use. */
+  async #moveBlock(
+    refusal: ReportFields,
+    next: Kinds,
+    cause: ReportFields | null = null,
+  ): Promise<void> {
+    const { machine, link, session } = this.#parts
+    session.delivery.handleMoved(this.#blockToReopen(refusal, next), cause)
+    link.current?.write(machine.ask({ sql: 'ROLLBACK', finish: () => undefined }))
+    await this.#forwarder.untilReady()
+    if (machine.isIdle) await this.#leave()
+    if (link.current !== null) this.#forwarder.abandon()
   }
 
   /** Opens the client's block on the new connection. @throws MeshError if it cannot continue */
-  async #reopen({ sql, refusal }: ReopenedBlock): Promise<void> {
+  async #reopen(block: ReopenedBlock): Promise<void> {
+    const { refusal } = block
     const { machine, link, access } = this.#parts
     const outcome = { isRefused: false }
-    const query = machine.reopenBlock(sql, (error) => {
-      outcome.isRefused = error !== null && error['C'] !== FAILED_ON_PURPOSE
+    const query = machine.reopenBlock(block, (error) => {
+      outcome.isRefused ||= error !== null && error['C'] !== FAILED_ON_PURPOSE
     })
     link.current?.write(query)
     await this.#forwarder.untilReady()
+    if (link.current !== null) this.#reportSettings()
     if (refusal === null || !outcome.isRefused) return
     access.staysAtPrimary = true
     throw new ServerRefusal(refusal)
@@ -123,18 +200,29 @@ export class SessionMover {
    * long, the session's block continues at the primary where it can. @throws MeshError
    */
   async #catchUp(messages: Buffer): Promise<void> {
-    const { machine, link, source } = this.#parts
+    const { machine, link, source, access } = this.#parts
     const { consistency, statements } = source
-    const { current, signal } = link
+    const { replicaBlock } = this.#forwarder
+    const { current } = link
     if (current === null || consistency?.isConfirmed() !== false) return
-    const kinds = await statements.find(this.#forwarder.textsOf(firstBatch(messages)).run)
-    if (!this.#forwarder.replicaBlock.takesSnapshot(kinds)) return
+    const batch = firstBatch(messages)
+    const { run } = this.#forwarder.textsOf(batch)
+    const kinds = access.judged(run) ?? (await statements.find(run))
+    if (access.mayWrite ? access.areSteps(batch) : !replicaBlock.takesSnapshot(kinds)) return
     const canMove = machine.isInTransaction && machine.isQuiet && this.#mayMoveBlock(kinds)
-    const limits = canMove ? { signal, withinMs: MOVE_BLOCK_AFTER_MS } : { signal }
-    if ((await consistency.catchUp(limits)) || link.current !== current) return
-    if (signal.aborted) throw cancelledError()
+    const isFree = canMove && !replicaBlock.hasReadNow
+    const isFresh =
+      isFree && (access.mayWrite || consistency.isLagging())
+        ? await consistency.confirm()
+        : await consistency.catchUp({
+            signal: link.signal,
+            ...(isFree && { withinMs: MOVE_BLOCK_AFTER_MS }),
+          })
+    if (isFresh || link.current !== current) return
+    if (link.signal.aborted) throw cancelledError()
     if (!canMove) throw new ServerRefusal(REPLICA_BEHIND)
-    this.#moveBlock(REPLICA_BEHIND, kinds, REPLICA_BEHIND)
+    access.reason = 'replica-behind'
+    await this.#moveBlock(REPLICA_BEHIND, kinds, REPLICA_BEHIND)
   }
 
   /** Makes a connection ready for the next messages. @throws MeshError */
@@ -144,7 +232,9 @@ export class SessionMover {
     // Only the primary has notifications. The server may reveal a LISTEN, or a search path, as the
     // session leaves.
     const need = (): Need =>
-      machine.channels.length > 0 || access.needsCoordinator ? 'write' : asked
+      machine.channels.length > 0 || access.needsCoordinator || session.delivery.isBlockMoving
+        ? 'write'
+        : asked
     if (link.current !== null && machine.isIdle && !link.updatePin()) {
       const isUnfit = need() !== access.current || link.current.fits?.() === false
       if (isUnfit || (await source.consistency?.confirm()) === false) await this.#leave()
@@ -163,7 +253,8 @@ export class SessionMover {
       }
     }
     if (machine.setUpError !== null) await this.#handleSetUpError(machine.setUpError)
-    else if (session.state === 'queueing' && machine.isIdle) this.#reportSettings()
+    else if (session.state === 'queueing' && machine.isIdle && !session.delivery.isBlockMoving)
+      this.#reportSettings()
   }
 
   /** @throws ServerRefusal unless the primary takes the settings that a replica has refused */
@@ -177,13 +268,13 @@ export class SessionMover {
     await this.connect('write')
   }
 
-  /** Releases the connection, unless the server shows state there that cannot move. */
+  /** Sets the connection aside, unless the server shows state there that cannot move. */
   async #leave(): Promise<void> {
     const { link } = this.#parts
     await this.#forwarder.untilReady()
     if (link.current !== null && link.askBeforeLeaving()) await this.#forwarder.untilReady()
     if (link.updatePin()) return
-    link.release('clean')
+    link.setAside()
     this.#forwarder.resumeClient()
   }
 

@@ -1,3 +1,4 @@
+import type { Clock } from '../../../base/time/clock.ts'
 import type { ClientOutput } from '../session.ts'
 import type { LinkSource } from './link-source.ts'
 import type { Listening } from './listening/listening.ts'
@@ -11,6 +12,7 @@ import type { StatementRuns } from './statement-runs.ts'
 /** The machines of one session, and its two ends. The drivers of the session share them. */
 export interface SessionParts {
   readonly output: ClientOutput
+  readonly clock: Clock
   readonly source: LinkSource
   readonly link: SessionLink
   readonly session: SessionMachine

@@ -5,7 +5,8 @@
 import { background } from '../../../base/background.ts'
 import { LruMap } from '../../../base/core/lru-map.ts'
 import { MeshError } from '../../../base/errors.ts'
-import type { StatementKind } from '../../../engines/postgres/statements/statement-kinds.ts'
+import { MOMENT } from '../../../engines/postgres/statements/code-text.ts'
+import { WRITE, type StatementKind } from '../../../engines/postgres/statements/statement-kinds.ts'
 import { StoredCode } from '../../../engines/postgres/statements/stored-code.ts'
 import { dependsOnStringSetting } from '../../../sql/lexer.ts'
 import { marksOf } from './state/statement-text.ts'
@@ -15,6 +16,10 @@ const VALID_MS = 5_000
 const ENTRIES_MAX = 1024
 const CACHED_CHARACTERS_MAX = 8 << 20
 const WARM_UP_SQL = 'SELECT count(*) FROM pg_catalog.pg_class WHERE oid BETWEEN $1 AND $2'
+
+/** A setting that may not be repeatable: its text is not UTF-8, or it changes how texts are read. */
+const UNREPEATABLE =
+  /\ufffd|\b(?:client_encoding|names|standard_conforming_strings|temp_buffers|seed)\b/i
 
 /** The statements of a text, in order. Null if they are unknown, and so may do anything. */
 export type Kinds = readonly StatementKind[] | null
@@ -80,10 +85,7 @@ export class StatementAccess {
     // The parser does not know the session's setting that decides where such statements end.
     if (dependsOnStringSetting(sql) && /;\s*\S/.test(sql)) return null
     try {
-      const kinds = (await this.#parse(sql)).map((kind): StatementKind => {
-        const pins = kind.effect === 'write' && kind.functions.length > 0 && marksOf(sql).pins
-        return pins ? { ...kind, isGrantedByReplica: true } : kind
-      })
+      const kinds = (await this.#parse(sql)).map((kind) => withMarks(kind, sql))
       this.#known.set(sql, { kinds, validUntilMs: performance.now() + VALID_MS })
       return kinds
     } catch (error) {
@@ -99,4 +101,17 @@ export class StatementAccess {
     })
     if (kinds !== undefined) this.#known.set(sql, { kinds, validUntilMs: Infinity })
   }
+}
+
+/** Adds to a statement's kind what only its text shows. */
+function withMarks(kind: StatementKind, sql: string): StatementKind {
+  const { effect, functions, tie } = kind
+  if (effect === 'write')
+    return functions.length > 0 && marksOf(sql).pins ? { ...kind, isGrantedByReplica: true } : kind
+  // The relay would pin the session, which must not happen at a replica.
+  if (kind.setsConfig === true && marksOf(sql).pins) return { ...WRITE, isGrantedByReplica: true }
+  if (tie !== undefined) return kind
+  if (MOMENT.test(sql)) return { ...kind, tie: 'clock' }
+  const isUnrepeatable = effect === 'setting' && (UNREPEATABLE.test(sql) || marksOf(sql).pins)
+  return isUnrepeatable ? { ...kind, tie: 'state' } : kind
 }

@@ -2,29 +2,27 @@
  * Takes connections for one session from the PostgreSQL server that its settings and the load of
  * the mesh allow. A connection held between transactions is released when it no longer fits.
  */
+import { isCitus } from '../../../base/core/clusters.ts'
+import { createRandom, type Random } from '../../../base/core/random.ts'
+import { MeshError } from '../../../base/errors.ts'
+import type { Database } from '../../../databases/database.ts'
+import type { Access } from '../../../engines/engine.ts'
 import type { PostgresEngine } from '../../../engines/postgres/engine-options.ts'
 import type { ServerLink } from '../../../engines/postgres/links/server-link.ts'
-import type { Access } from '../../../engines/engine.ts'
-import { namesPlace, type RouteHints } from '../../../sql/hints.ts'
-import { MeshError } from '../../../base/errors.ts'
-import { isCitus } from '../../../base/core/clusters.ts'
-import type { StatementClassifier } from '../../../engines/postgres/statements/classifier.ts'
 import type { WorkerStatements } from '../../../engines/postgres/statements/worker-statements.ts'
-import { type Home, refuseStrongReads } from '../../../queries/placement/writer-choice.ts'
-import type { RoleLinks } from '../links/role-links.ts'
-import type { ServerTargets, TakeRequest } from '../links/server-targets.ts'
-import { RecentMap } from '../../../base/core/recent-map.ts'
-import type { PostgresInspection } from '../inspection.ts'
+import { refuseStrongReads, type Home } from '../../../queries/placement/writer-choice.ts'
+import type { StayReason } from '../../../queries/routing/core/stay-reasons.ts'
 import type { RouteReport } from '../../../query-protocol/wire/types.ts'
-import { type LinkRequest, type LinkSource, localLinks } from '../relay/link-source.ts'
-import { StatementAccess } from '../relay/statement-access.ts'
+import { namesPlace, type RouteHints } from '../../../sql/hints.ts'
+import { KeptLinks, type SessionConnection } from '../links/kept-links.ts'
+import type { ServerTargets, TakeRequest } from '../links/server-targets.ts'
+import { localLinks, type LinkRequest, type LinkSource } from '../relay/link-source.ts'
+import type { StatementAccess } from '../relay/statement-access.ts'
+import { RoutedLink } from './routed-link.ts'
 import { SessionConsistency } from './session-consistency.ts'
+import { sharedFactsOf, type SessionLogin } from './shared-facts.ts'
 
-export interface MeshLinksDeps {
-  readonly inspection: PostgresInspection
-  readonly database: string
-  /** The connections of the client's own role; absent if the session runs as the node's. */
-  readonly role?: RoleLinks | undefined
+export interface MeshLinksDeps extends SessionLogin {
   /** Present if the client may only read. */
   readonly isReadOnly?: true | undefined
   /** Returns the route hints. The object stays the same until they change. */
@@ -38,24 +36,29 @@ export interface MeshLinksDeps {
 /** Intervals for rechecking the load. A split session waits longer, so that it does not flap. */
 const RECHECK_MS = 250
 const RECHECK_SPLIT_MS = 3_000
-/**
- * A session that has written stays at a busy server for this long, for `currval()`. Without a
- * limit, all sessions of a pool would end up at the primary.
- */
-const WRITER_STAYS_MS = 1_000
+/** A session that has run code stays at a busy server for this long, since leaving costs a query. */
+const TRACES_STAY_MS = 1_000
+/** After this time a session draws its chances anew, and follows small differences between copies. */
+const SETTLED_MS = 5_000
 /** A session that avoided a lagging replica tries it again after this time. */
 const DETOUR_MS = 1_000
-/** Classifiers by database and role, for a local engine or else for the node. */
-const sharedStatements = new WeakMap<object, Map<string, StatementAccess>>()
-const SHARED_MAX = 1_000
-
 export class MeshLinks implements LinkSource {
   servedBy: string | undefined
   isAtWorker = false
   readonly #home: Home = { peerId: null }
   readonly #deps: MeshLinksDeps
   readonly statements: StatementAccess
-  readonly readerStatements = (): StatementAccess => readerStatementsFor(this.#deps)
+  readonly readerStatements: () => StatementAccess
+  readonly blocks: NonNullable<LinkSource['blocks']>
+  /** Why reads that may move run at the present server; null if they have moved. */
+  stayReason: StayReason | null = null
+  readonly #kept = new KeptLinks()
+  #isWritable = false
+  /** Whether the current transaction costs this host more to forward than to run. */
+  #isCheap = false
+  #isSplitIfCheap = true
+  #whyUnsplit: StayReason | null = null
+  #chance = { seed: 0, untilMs: -Infinity }
   readonly consistency: SessionConsistency
   /** Whether the client has got its greeting. Until then, a connection reads no data. */
   hasGreeted = false
@@ -67,14 +70,47 @@ export class MeshLinks implements LinkSource {
 
   constructor(deps: MeshLinksDeps) {
     this.#deps = deps
-    this.statements = statementsFor(deps)
-    this.consistency = new SessionConsistency(() =>
-      deps.inspection.postgresServers.ownerOf(deps.database),
-    )
-    const engine = deps.inspection.engineOf(deps.database)
-    const peers = deps.inspection.postgresServers.ownerOf(deps.database).candidates()
-    if (engine?.kind === 'postgres' && peers.length > 0)
+    const { statements, readerStatements, isolation } = sharedFactsOf(deps)
+    this.statements = statements
+    this.readerStatements = () => readerStatements
+    this.consistency = new SessionConsistency(() => this.#owner)
+    this.blocks = {
+      isolation,
+      obstacle: () => this.#blockObstacle(),
+      isInDrill: () => this.#owner.isPrimaryInDrill,
+      isWritable: () => this.#isWritable,
+    }
+    const engine = this.#owner.catalogEngine
+    if (engine?.kind === 'postgres' && this.#owner.hasOtherCopies)
       localLinks(engine as PostgresEngine).statements.warmUp()
+  }
+
+  get #owner(): Database {
+    return this.#deps.inspection.postgresServers.ownerOf(this.#deps.database)
+  }
+
+  #blockObstacle(): StayReason | null {
+    // Such hints do not bind writes, and may rule the primary out.
+    if (namesPlace({ ...this.#deps.hints(), preferRemote: false })) return 'hint'
+    const owner = this.#owner
+    const isUsual = owner.cluster === null && this.refusalOf('write') === null && owner.hasWriter()
+    return isUsual ? null : 'no-other-copy'
+  }
+
+  handleNext(texts: () => readonly string[] | null): void {
+    const { inspection, database } = this.#deps
+    this.#isCheap = false
+    this.#isCheap = this.isSplit() && inspection.postgresServers.readTimes.areCheap(database, texts)
+  }
+
+  /** Why reads run at the local primary while statements are not classified; otherwise null. */
+  get unsplitReason(): StayReason | null {
+    if (!this.#isSplit) return this.#whyUnsplit
+    return this.#isCheap && !this.#isSplitIfCheap ? 'cheap' : null
+  }
+
+  close(): void {
+    this.#kept.close()
   }
 
   isSplit(): boolean {
@@ -83,7 +119,8 @@ export class MeshLinks implements LinkSource {
     const nowMs = inspection.clock.nowMs()
     const recheckMs = this.#isSplit ? RECHECK_SPLIT_MS : RECHECK_MS
     // Sharing must begin at once, because a queue builds up between two regular checks.
-    const hasBegun = !this.#isSplit && inspection.postgresServers.isSharing(database)
+    const hasBegun =
+      !this.#isSplit && hints.localOnly !== true && inspection.postgresServers.isSharing(database)
     if (hasBegun || hints !== this.#hints || nowMs - this.#checkedAtMs > recheckMs) {
       // A session that asks for another place gives up its server.
       if (hints !== this.#hints && namesPlace(hints) && placeOf(hints) !== placeOf(this.#hints))
@@ -91,9 +128,12 @@ export class MeshLinks implements LinkSource {
       this.#hints = hints
       this.#checkedAtMs = nowMs
       this.#localRoute = null
-      this.#isSplit = inspection.postgresServers.isSplit(database, hints)
+      const servers = inspection.postgresServers
+      this.#isSplit = servers.isSplit(database, hints)
+      this.#isSplitIfCheap = this.#isSplit && servers.isSplit(database, hints, true)
+      this.#whyUnsplit = servers.openSessions.whyStays(database, inspection.peerId, hints, false)
     }
-    return this.#isSplit
+    return this.#isCheap ? this.#isSplitIfCheap : this.#isSplit
   }
 
   workers(): WorkerStatements | null {
@@ -137,12 +177,20 @@ export class MeshLinks implements LinkSource {
       : access === 'read' && !isDataless
         ? await consistency.forRead(hints)
         : { hints: placed }
+    const opened = new Map<ServerLink, SessionConnection>()
     const request: TakeRequest = {
+      isCheap: this.#isCheap,
+      random: this.#random(),
+      connect: async (target) => {
+        const connection = await this.#kept.open(target, receiver, access)
+        opened.set(connection.link, connection)
+        return connection.link
+      },
       isReadOnly: this.#deps.isReadOnly,
       hints: wishes.hints,
-      reportedHints: !this.hasGreeted || isDataless ? hints : undefined,
+      reportedHints: !this.hasGreeted || isDataless || consistency.isStrict ? hints : undefined,
       after: wishes.after,
-      localRoute: role === undefined && !isExplaining() ? this.#localRoute : null,
+      localRoute: role === undefined && !isExplaining() && !isSplit ? this.#localRoute : null,
       writers: {
         home: this.#home,
         isSession: true,
@@ -164,20 +212,85 @@ export class MeshLinks implements LinkSource {
     consistency.handleTaken(
       access === 'read' ? { peerId: route.executedBy.peerId, hints: placed } : null,
     )
-    const takenMs = inspection.clock.nowMs()
-    const isBalanced = access === 'read' && !asksOwn && role === undefined && cluster === null
     const { peerId } = route.executedBy
-    return new RoutedLink(link, this, () => {
-      // The replica that was behind may have caught up.
-      if (isDetour && inspection.clock.nowMs() - takenMs > DETOUR_MS) return false
+    const connection = opened.get(link) as SessionConnection
+    const wasPrimary = owner.isPrimaryAt(peerId)
+    this.#isWritable = connection.isWritable
+    this.#explainStay(peerId)
+    if (isDetour && this.stayReason !== null) this.stayReason = 'replica-behind'
+    const isMovable = access === 'read' && !asksOwn && cluster === null
+    const isOutdone = isMovable ? this.#reviewer(peerId, link, isDetour) : null
+    const takenMs = inspection.clock.nowMs()
+    return new RoutedLink(connection, this, () => {
       if (isExplaining() || hints !== this.#deps.hints() || cluster !== owner.cluster) return false
       if (!inspection.postgresServers.partitions.allows(access)) return false
-      if (isBalanced && inspection.postgresServers.shouldLeave(peerId, database, hints))
-        if (!link.state.mayHaveTraces || inspection.clock.nowMs() - takenMs > WRITER_STAYS_MS)
-          return false
       // Once the split ends, statements are not classified, so writes would reach this server.
-      return !isSplit || this.isSplit()
+      if ((isSplit && !this.isSplit()) || wasPrimary !== owner.isPrimaryAt(peerId)) return false
+      if (isOutdone !== null) return !isOutdone()
+      // Another writer, or a shorter way to this one, may have come.
+      const mayRemain = route.decision !== 'forward' || link.state.mayHaveTraces
+      return mayRemain || inspection.clock.nowMs() - takenMs <= SETTLED_MS
     })
+  }
+
+  /** Returns the check before each transaction whether another copy should have the reads. */
+  #reviewer(peerId: string, link: ServerLink, isDetour: boolean): () => boolean {
+    const {
+      database,
+      inspection: { clock, postgresServers: servers },
+    } = this.#deps
+    const hints = this.#deps.hints()
+    const takenMs = clock.nowMs()
+    let dueMs = takenMs + (isDetour ? DETOUR_MS : RECHECK_MS)
+    let wasCheap = this.#isCheap
+    let chance = this.#chance
+    let isOutdone = false
+    return () => {
+      const nowMs = clock.nowMs()
+      const isCheap = this.#isCheap
+      const mayLeave = !isCheap && (!link.state.mayHaveTraces || nowMs - takenMs > TRACES_STAY_MS)
+      isOutdone ||= mayLeave && servers.shouldLeave(peerId, database, hints)
+      const isDue =
+        nowMs >= dueMs ||
+        isCheap !== wasCheap ||
+        servers.readTimes.slownessOf(this.#owner, peerId) !== null
+      if (isOutdone || !isDue) return isOutdone
+      // The spread keeps the sessions of a pool from moving all at once.
+      dueMs = nowMs + RECHECK_MS * (1 + Math.random())
+      wasCheap = isCheap
+      const random = this.#random()
+      const isSettled = chance !== this.#chance
+      chance = this.#chance
+      this.#kept.renew()
+      this.#explainStay(peerId)
+      isOutdone = servers.openSessions.hasBetterCopy({
+        database,
+        hints,
+        peerId,
+        isCheap,
+        random,
+        isSettled,
+      })
+      return isOutdone
+    }
+  }
+
+  /** Returns the same chances for some seconds, so that only a change of the mesh moves the session. */
+  #random(): Random {
+    const nowMs = this.#deps.inspection.clock.nowMs()
+    if (nowMs >= this.#chance.untilMs || this.#deps.isExplaining())
+      this.#chance = { seed: Math.random() * 2 ** 32, untilMs: nowMs + SETTLED_MS }
+    return createRandom(this.#chance.seed)
+  }
+
+  #explainStay(peerId: string): void {
+    const { inspection, database, hints } = this.#deps
+    this.stayReason = inspection.postgresServers.openSessions.whyStays(
+      database,
+      peerId,
+      hints(),
+      this.#isCheap,
+    )
   }
 
   get #servers(): Pick<ServerTargets, 'take'> {
@@ -201,106 +314,4 @@ export class MeshLinks implements LinkSource {
 function placeOf(hints: Partial<RouteHints> | null): string {
   const { localOnly = false, preferRemote = false, zone = null, labels = null } = hints ?? {}
   return JSON.stringify([localOnly, preferRemote, zone, labels])
-}
-
-function statementsFor({ inspection, database, role }: MeshLinksDeps): StatementAccess {
-  const engine = inspection.engineOf(database)
-  const local = engine?.kind === 'postgres' ? (engine as PostgresEngine) : null
-  if (local !== null && role === undefined) return localLinks(local).statements
-  // Sessions with the same object share greetings, a listener and facts of the catalog. Those of
-  // different roles must share none of these.
-  return shared(local ?? inspection, JSON.stringify([database, role?.user]), () => {
-    const classifier = local ?? inspection.postgresServers.classifierOf(database)
-    return (sql) => classifier.kindsOf(sql)
-  })
-}
-
-/** A statement may run on the primary, and use code there that the local replica lacks. */
-function readerStatementsFor(deps: MeshLinksDeps): StatementAccess {
-  const { inspection, database, role } = deps
-  const engine = inspection.engineOf(database)
-  if (engine?.kind !== 'postgres' || role !== undefined) return statementsFor(deps)
-  const local = engine as PostgresEngine
-  return shared(local, 'readers', () => {
-    const latest = inspection.postgresServers.classifierOf(database)
-    return (sql) => (local.role === 'replica' ? latest : local).kindsOf(sql)
-  })
-}
-
-function shared(
-  owner: object,
-  key: string,
-  create: () => StatementClassifier['kindsOf'],
-): StatementAccess {
-  let known = sharedStatements.get(owner)
-  if (known === undefined) sharedStatements.set(owner, (known = new RecentMap(SHARED_MAX)))
-  const statements = known.get(key) ?? new StatementAccess(create())
-  known.set(key, statements)
-  return statements
-}
-
-/** Wraps a link, and tells the session whether its target still fits. */
-class RoutedLink implements ServerLink {
-  readonly #link: ServerLink
-  readonly #links: MeshLinks
-  readonly #fits: () => boolean
-  readonly state: ServerLink['state']
-  readonly isForSession: boolean
-
-  constructor(link: ServerLink, links: MeshLinks, fits: () => boolean) {
-    this.#links = links
-    this.#link = link
-    this.#fits = fits
-    this.isForSession = link.isForSession
-    this.state = link.state
-  }
-
-  fits(): boolean {
-    return this.#link.fits?.() !== false && this.#fits()
-  }
-
-  write(messages: Buffer): boolean {
-    this.#links.handleSent()
-    return this.#link.write(messages)
-  }
-
-  pause(): void {
-    this.#link.pause()
-  }
-
-  resume(): void {
-    this.#link.resume()
-  }
-
-  cancel(): void {
-    this.#link.cancel()
-  }
-
-  park(): void {
-    this.#links.consistency.handleIdle()
-    this.#link.park()
-  }
-
-  unpark(): boolean {
-    return this.#link.unpark()
-  }
-
-  mayPin(): boolean {
-    return this.#link.mayPin()
-  }
-
-  pin(): void {
-    this.#link.pin()
-  }
-
-  unpin(): void {
-    this.#link.unpin()
-  }
-
-  release(state: 'clean' | 'dirty' | 'broken'): void {
-    // A statement that is cut off may still commit.
-    if (state === 'broken') this.#links.consistency.handleAnswer()
-    this.#links.consistency.handleIdle()
-    this.#link.release(state)
-  }
 }

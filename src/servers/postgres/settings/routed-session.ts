@@ -2,14 +2,16 @@
  * A session on PostgreSQL servers of the mesh. It handles the `reedbase.…` settings and hints in
  * comments; the relay does the rest.
  */
-import type { RouteHints } from '../../../sql/hints.ts'
+import { BackendMessage } from '../../../engines/postgres/wire/message-types.ts'
 import type { RelayedSession } from '../../../queries/log/relayed-queries.ts'
-import { findHintComments } from '../../../sql/hint-comments.ts'
+import type { StayReason } from '../../../queries/routing/core/stay-reasons.ts'
 import type { RouteReport } from '../../../query-protocol/wire/types.ts'
-import { ServerMessages } from '../wire/server-messages.ts'
+import { findHintComments } from '../../../sql/hint-comments.ts'
+import type { RouteHints } from '../../../sql/hints.ts'
 import { carriesSql, endsBatch, firstBatch, lastTypeIn } from '../relay/client-batches.ts'
 import { RelaySession } from '../relay/relay-session.ts'
 import type { ClientOutput, ClientSession, SessionDeps } from '../session.ts'
+import { ServerMessages } from '../wire/server-messages.ts'
 import { MeshLinks } from './mesh-links.ts'
 import { MESH_PREFIX } from './mesh-settings.ts'
 import {
@@ -23,7 +25,6 @@ import {
 import { SessionSettings } from './session-settings.ts'
 import { SettingError } from './setting-error.ts'
 import { startSettings } from './start-settings.ts'
-import { BackendMessage } from '../../../engines/postgres/wire/message-types.ts'
 
 const HINT = Buffer.from('/*+')
 const READY_BYTES = 6
@@ -83,6 +84,10 @@ export class RoutedSession implements ClientSession, RelayedSession {
   /** The route of the current transaction. */
   get route(): RouteReport | null {
     return this.#route
+  }
+
+  get stayReason(): StayReason | null {
+    return this.#links.unsplitReason ?? this.#relay.stayReason ?? this.#links.stayReason
   }
 
   async begin(): Promise<Readonly<Record<string, string>>> {

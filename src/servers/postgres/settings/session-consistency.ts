@@ -4,31 +4,22 @@
  * and reports the session's writes to the owner of the database.
  */
 import { DEFAULT_CONSISTENCY } from '../../../base/core/consistency.ts'
+import type { ReadLevel } from '../../../databases/copies/read-positions.ts'
 import type { Database } from '../../../databases/database.ts'
 import type { RouteHints } from '../../../sql/hints.ts'
 import type { TakeRequest } from '../links/server-targets.ts'
 
-type Owner = Pick<
-  Database,
-  | 'consistencyOf'
-  | 'handleWritten'
-  | 'isPrimaryAt'
-  | 'knownRequiredAt'
-  | 'requiredAt'
-  | 'reaches'
-  | 'untilReadableAt'
-  | 'writtenPosition'
->
+type Owner = Pick<Database, 'consistencyOf' | 'handleWritten' | 'isPrimaryAt' | 'reads'>
 
 /** The server of a connection that was taken for reads. */
 interface ReadServer {
   readonly peerId: string
   readonly hints: Partial<RouteHints>
-  /** The last position that the server was found to have. */
-  reached: string
 }
 
 export class SessionConsistency {
+  /** Set during a transaction that may write, whose reads must see every commit. */
+  isStrict = false
   readonly #owner: () => Owner
   #server: ReadServer | null = null
   /** Whether the server has been sent statements that may commit something. */
@@ -43,16 +34,17 @@ export class SessionConsistency {
   /** What the placement of a read must know. A session that accepts old data still sees its own. */
   async forRead(hints: Partial<RouteHints>): Promise<Pick<TakeRequest, 'hints' | 'after'>> {
     const owner = this.#owner()
+    if (this.isStrict) return { hints: { ...hints, consistency: 'strong' } }
     if (this.#ownPosition === '' || owner.consistencyOf(hints) !== 'eventual') return { hints }
-    this.#ownPosition = await owner.writtenPosition(this.#ownPosition)
+    this.#ownPosition = await owner.reads.positions.written(this.#ownPosition)
     return this.#ownPosition === null
       ? { hints: { ...hints, consistency: DEFAULT_CONSISTENCY } }
       : { hints, after: this.#ownPosition }
   }
 
   /** The session has a new connection: for reads at this server, or else for writes. */
-  handleTaken(server: Omit<ReadServer, 'reached'> | null): void {
-    this.#server = server === null ? null : { ...server, reached: '' }
+  handleTaken(server: ReadServer | null): void {
+    this.#server = server
     this.#isWriting = false
   }
 
@@ -61,7 +53,7 @@ export class SessionConsistency {
     const server = this.#server
     // At the primary, what looks like a read may write through a function.
     this.#isWriting = server === null || this.#owner().isPrimaryAt(server.peerId)
-    if (server === null && isClassified) this.#ownPosition = null
+    if (server === null ? isClassified : this.#isWriting && this.isStrict) this.#ownPosition = null
   }
 
   /** Call it before anything is sent to the client, since any answer may report a commit. */
@@ -78,28 +70,35 @@ export class SessionConsistency {
   isConfirmed(): boolean {
     const server = this.#server
     if (server === null) return true
-    const owner = this.#owner()
-    const position = owner.knownRequiredAt(server.peerId, owner.consistencyOf(server.hints))
-    return position === '' || position === server.reached
+    const { reads } = this.#owner()
+    const position = reads.knownRequiredAt(server.peerId, this.#levelAt(server))
+    return position !== null && reads.progress.hasReached(server.peerId, position)
+  }
+
+  isLagging(): boolean {
+    return this.#server !== null && this.#owner().reads.isLagging(this.#server.peerId)
+  }
+
+  #levelAt({ hints }: ReadServer): ReadLevel {
+    return this.isStrict ? 'strong' : this.#owner().consistencyOf(hints)
   }
 
   /** Whether the server has what a read must see now, or gets it within a moment. */
   async confirm(): Promise<boolean> {
     const server = this.#server
     if (server === null) return true
-    const owner = this.#owner()
-    const position = await owner.requiredAt(server.peerId, owner.consistencyOf(server.hints))
-    if (position === null) return false
-    if (position !== server.reached && !(await owner.reaches(server.peerId, position))) return false
-    server.reached = position
-    return true
+    const { reads } = this.#owner()
+    const { peerId } = server
+    const position = await reads.requiredAt(peerId, this.#levelAt(server))
+    if (position === null || reads.isTooFarBehind(peerId, position)) return false
+    return reads.progress.hasReached(peerId, position) || (await reads.reaches(peerId, position))
   }
 
   /** As `confirm`, with a longer wait, for a session that cannot simply leave its server. */
-  async catchUp(limits: Parameters<Owner['untilReadableAt']>[2]): Promise<boolean> {
+  async catchUp(limits: Parameters<Owner['reads']['untilReadableAt']>[2]): Promise<boolean> {
     const server = this.#server
     if (server === null) return true
     const owner = this.#owner()
-    return await owner.untilReadableAt(server.peerId, owner.consistencyOf(server.hints), limits)
+    return await owner.reads.untilReadableAt(server.peerId, this.#levelAt(server), limits)
   }
 }

@@ -88,6 +88,11 @@ export class DeliveryMachine {
     return this.#block === FAILED_BLOCK
   }
 
+  /** Whether the block has left a replica, and is to go on at the primary. */
+  get isBlockMoving(): boolean {
+    return this.#block !== null && !this.isBlockLost
+  }
+
   /** The error with which a replica has refused the next messages. */
   get refusal(): ReportFields | null {
     return this.#refusal

@@ -5,7 +5,7 @@
 import { isPreparation, typesIn } from '../client-batches.ts'
 
 /** Size limit of the record. Larger input, usually COPY data, is never resent. */
-const RECORDED_BYTES_MAX = 256 << 10
+export const RECORDED_BYTES_MAX = 256 << 10
 
 export class SentMessages {
   #messages: Buffer[] = []
@@ -21,7 +21,10 @@ export class SentMessages {
 
   /** The recorded messages; null if they exceeded the limit. */
   get messages(): Buffer | null {
-    return this.#bytes <= RECORDED_BYTES_MAX ? Buffer.concat(this.#messages) : null
+    if (this.#bytes > RECORDED_BYTES_MAX) return null
+    return this.#messages.length === 1
+      ? (this.#messages[0] as Buffer)
+      : Buffer.concat(this.#messages)
   }
 
   /** Records messages without copying them; the caller must not change them. */

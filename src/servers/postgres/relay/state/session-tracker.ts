@@ -4,7 +4,11 @@
  * nothing, so the server is also asked before the connection is given up, unless its catalog proves
  * that the statements ran no such code.
  */
-import { handleDiscarded, type LinkState } from '../../../../engines/postgres/links/server-link.ts'
+import {
+  handleDiscarded,
+  isStandby,
+  type LinkState,
+} from '../../../../engines/postgres/links/server-link.ts'
 import { Effect } from '../../../../engines/postgres/statements/code-map.ts'
 import { CODE_QUERY, type StoredCode } from '../../../../engines/postgres/statements/stored-code.ts'
 import type { ClientStatements } from './client-statements.ts'
@@ -15,9 +19,9 @@ import {
   readState,
   RESET_QUERY,
   settingsQuery,
-  type SessionState,
   stateQuery,
   UNREADABLE_VALUE,
+  type SessionState,
 } from './session-state.ts'
 import { isDefinitionTag, isStateTag, type TextMarks } from './statement-text.ts'
 
@@ -166,7 +170,7 @@ export class SessionTracker {
   #handleTraces(link: LinkState): void {
     link.isPlain = false
     link.mayHaveTraces = true
-    this.#sequencesOn = link
+    if (!isStandby(link)) this.#sequencesOn = link
   }
 
   /** Returns a query to run in place of one that only asks for an earlier `lastval()`, or null. */
@@ -190,7 +194,8 @@ export class SessionTracker {
   handleTag(tag: string, isOutsideBlock: boolean): void {
     if (isDefinitionTag(tag)) this.#code.doubt()
     if (!isStateTag(tag, this.#pin !== null)) return
-    if (tag === 'DISCARD ALL' || tag === 'DISCARD SEQUENCES') this.#lastValue = null
+    if (tag === 'DISCARD ALL' || tag === 'DISCARD SEQUENCES')
+      this.#lastValue = this.#sequencesOn = null
     // Within a block, a rollback would bring the hidden settings back.
     if ((tag === 'DISCARD ALL' || tag === 'RESET') && isOutsideBlock && this.#isHiddenSettingReset)
       this.#hasHiddenSetting = false
@@ -365,7 +370,7 @@ export class SessionTracker {
     const isOwn = link.user === this
     const hasOwnSequences = isOwn && link === this.#sequencesOn
     const mustReset = isOwn
-      ? link.mayHaveTraces && !hasOwnSequences
+      ? link.mayHaveTraces && !hasOwnSequences && !isStandby(link)
       : !link.isPlain || (link.user !== null && link.settings !== this.#settings)
     const mustSet = mustReset || link.settings !== this.#settings
     // The last user's timeouts must not end the reset.

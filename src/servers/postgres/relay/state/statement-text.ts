@@ -4,6 +4,7 @@
  */
 import {
   LASTING_FUNCTIONS,
+  MOMENT,
   namesIn,
   settingsIn,
 } from '../../../../engines/postgres/statements/code-text.ts'
@@ -62,8 +63,6 @@ const SET_NAME =
 /** The forms of SET that have keywords in place of a name. */
 const KEYWORD_SET =
   /^set\s+(?:session\s+)?(?:time\s+zone|characteristics|names|role|authorization|schema|xml\s+option)\b(?!\s*\.)/i
-/** The server reads these literals when it prepares a statement, so sessions cannot share it. */
-const MOMENT = /\b(?:now|today|tomorrow|yesterday)\b/i
 /** A literal with escapes, or one that goes on in another line, may hold such a word unseen. */
 const SPELLED_OTHERWISE = /\b(?:e|u&)'|'[ \t\f\v]*[\r\n]\s*'|'\s*--/i
 const ROUTINES = wordsOf('function procedure')
@@ -227,6 +226,7 @@ export function isDefinitionTag(tag: string): boolean {
   return DEFINITION_TAG.test(tag)
 }
 
+/** The server reads a literal such as 'now' when it prepares a statement. */
 function mayHoldMoment(text: string): boolean {
   if (SPELLED_OTHERWISE.test(text)) return true
   // Arrays, ranges and rows may escape or quote any letter.

@@ -1,0 +1,83 @@
+/**
+ * Remembers how far the replicas of a database have got. A replica that has let a read wait in vain
+ * counts as lagging. No read waits for it then; questions in the background show when it is back.
+ */
+import { background } from '../../base/background.ts'
+import type { Clock } from '../../base/time/clock.ts'
+
+/** A replica counts as lagging for this long after it last missed a position. */
+const LAGGING_MS = 2_000
+const PROBE_EVERY_MS = 100
+
+export interface ReplicaProgressDeps {
+  /** Whether a copy has a position, or gets it within a moment. Never rejects. */
+  readonly ask: (peerId: string, position: string) => Promise<boolean>
+  readonly clock: Pick<Clock, 'nowMs'>
+}
+
+interface Progress {
+  /** The last position that the replica has confirmed. */
+  reached: string
+  /** The latest question, until it is answered. */
+  asked: { readonly position: string; readonly answer: Promise<boolean> } | null
+  laggingUntilMs: number
+  nextProbeMs: number
+}
+
+export class ReplicaProgress {
+  readonly #deps: ReplicaProgressDeps
+  readonly #replicas = new Map<string, Progress>()
+
+  constructor(deps: ReplicaProgressDeps) {
+    this.#deps = deps
+  }
+
+  hasReached(peerId: string, position: string): boolean {
+    return position === '' || this.#replicas.get(peerId)?.reached === position
+  }
+
+  isLagging(peerId: string): boolean {
+    return this.#deps.clock.nowMs() < (this.#replicas.get(peerId)?.laggingUntilMs ?? -Infinity)
+  }
+
+  /** Whether a replica has a position, or gets it within a moment. Callers share the question. */
+  async reaches(peerId: string, position: string): Promise<boolean> {
+    const replica = this.#of(peerId)
+    if (replica.reached === position) return true
+    if (replica.asked?.position === position) return await replica.asked.answer
+    const asked = (replica.asked = { position, answer: this.#deps.ask(peerId, position) })
+    const hasReached = await asked.answer
+    if (replica.asked === asked) replica.asked = null
+    if (hasReached) replica.reached = position
+    else this.handleMissed(peerId)
+    return hasReached
+  }
+
+  /** Asks a lagging replica for a position, without waiting for the answer. */
+  probe(peerId: string, position: string): void {
+    const replica = this.#of(peerId)
+    const nowMs = this.#deps.clock.nowMs()
+    if (replica.asked !== null || nowMs < replica.nextProbeMs) return
+    replica.nextProbeMs = nowMs + PROBE_EVERY_MS
+    background(this.reaches(peerId, position))
+  }
+
+  /** A replica did not get the position of a read in time. */
+  handleMissed(peerId: string): void {
+    this.#of(peerId).laggingUntilMs = this.#deps.clock.nowMs() + LAGGING_MS
+  }
+
+  /** Call it when a server may have restarted, since it then replays a part of its log again. */
+  forget(peerId: string): void {
+    this.#replicas.delete(peerId)
+  }
+
+  #of(peerId: string): Progress {
+    let replica = this.#replicas.get(peerId)
+    if (replica === undefined) {
+      replica = { reached: '', asked: null, laggingUntilMs: -Infinity, nextProbeMs: -Infinity }
+      this.#replicas.set(peerId, replica)
+    }
+    return replica
+  }
+}

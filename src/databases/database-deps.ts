@@ -1,0 +1,41 @@
+import type { Log } from '../base/log.ts'
+import type { Clock } from '../base/time/clock.ts'
+import type { AskedPosition } from '../engines/engine.ts'
+import type { PeerStatus } from '../mesh/latency/core/peer-status.ts'
+import type { PeerLoads } from '../mesh/load/core/peer-loads.ts'
+import type { Membership } from '../mesh/membership/core/membership.ts'
+import type { Member, PrimaryInUse } from '../mesh/membership/core/types.ts'
+import type { WriterDeps } from './writer/writer.ts'
+
+/** Dependencies that all databases of a node share. */
+export interface DatabaseDeps {
+  readonly self: { readonly peerId: string; readonly name: string }
+  readonly members: Pick<Membership, 'members' | 'member' | 'selfState'>
+  /** False for a member that the peer lists of this node deny. */
+  readonly isAllowed: (peerId: string) => boolean
+  readonly loads: Pick<PeerLoads, 'get'>
+  /** Whether a drill pins the load of this node. */
+  readonly isInDrill?: () => boolean
+  /** The health of a member for queries on a database, over the route that they take. */
+  readonly statusOf: (member: Pick<Member, 'state' | 'signed'>, database: string) => PeerStatus
+  /** Asks a peer's primary for its position. Never rejects. */
+  readonly askPosition: (
+    primary: PrimaryInUse,
+    database: string,
+    mayBeShared?: boolean,
+  ) => Promise<AskedPosition | null>
+  /** Asks a peer for the position of its primary's last commit. Never rejects. */
+  readonly askCommitted: (peerId: string, database: string) => Promise<string | null>
+  /** Asks a peer whether its copy has a position, or gets it within a moment. Never rejects. */
+  readonly askReached: (peerId: string, database: string, position: string) => Promise<boolean>
+  /** Time between two load reports. */
+  readonly reportIntervalMs: number
+  /** End of the start-up phase, in which this node measures the members that it has met. */
+  readonly startingUntilMs: number
+  readonly total: { waitingWrites: number }
+  /** Called when the local copy or the choice of the primary has changed by itself. */
+  readonly onChange: () => void
+  readonly onReplaced?: WriterDeps['onReplaced']
+  readonly clock: Clock
+  readonly log: Log
+}

@@ -1,0 +1,47 @@
+/**
+ * A PostgreSQL server to which this node connects itself, because a URL with `servers=all` lists
+ * it. Routing treats it like the copy at a peer, with its address in place of a PeerId. It is not
+ * announced, and no address is ever learned from a peer.
+ */
+import { notStarted } from '../../base/errors.ts'
+import type { Clock } from '../../base/time/clock.ts'
+import type { AskedPosition } from '../../engines/engine.ts'
+import type { PostgresEngine } from '../../engines/postgres/engine-options.ts'
+import { isActive } from '../../mesh/membership/core/members/member-table.ts'
+import type { RemoteCopy } from '../copies/remote-copies.ts'
+import { LocalCopy } from '../local/local-copy.ts'
+
+export class ListedServer extends LocalCopy<PostgresEngine> {
+  /** `host:port`, as the operator wrote it. */
+  readonly address: string
+
+  constructor(address: string, engine: PostgresEngine) {
+    super(engine)
+    this.address = address
+  }
+
+  /** Returns the round trip, once the server has answered. @throws MeshError ERR_NOT_SERVING */
+  async ping(): Promise<number> {
+    if (await this.engine.ping()) return this.engine.roundTripMs ?? 0
+    throw notStarted('ERR_NOT_SERVING', `the server ${this.address} does not answer`)
+  }
+
+  /** Asks how far the server has written its log. Null unless it answers as a primary. */
+  async askPosition(clock: Clock): Promise<AskedPosition | null> {
+    const askedMs = clock.nowMs()
+    const position = await this.engine.failover.position()
+    return position === null ? null : { position, ageMs: clock.nowMs() - askedMs }
+  }
+
+  /** Whether a peer's copy is this very server. No two servers start in the same microsecond. */
+  isSameAs({ offer }: RemoteCopy): boolean {
+    const own = this.engine.failover.report()
+    const other = offer.server?.report
+    return own !== null && own.system === other?.system && own.startedUs === other.startedUs
+  }
+
+  /** Finds the living peer beside this server, whose gossip has the load of the server's host. */
+  peerAmong(copies: readonly RemoteCopy[]): RemoteCopy | undefined {
+    return copies.find((copy) => isActive(copy) && this.isSameAs(copy))
+  }
+}

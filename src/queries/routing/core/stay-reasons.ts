@@ -1,0 +1,60 @@
+/** Why a read ran at the primary or at the local copy, and what would let it move. */
+export const STAY_REASONS = {
+  'has-room': {
+    reason: 'the server had room, or it was its turn',
+    nextStep: 'Nothing is wrong: reads move when that helps.',
+  },
+  'no-other-copy': {
+    reason: 'no other copy was healthy and had room',
+    nextStep: 'Add a replica, or mend those that rdb db:nodes shows as unhealthy.',
+  },
+  'replica-behind': {
+    reason: 'a replica lacked commits that the read had to see',
+    nextStep:
+      'Reduce the lag of the replicas, or accept older data outside transactions with max-staleness.',
+  },
+  cheap: {
+    reason: 'forwarding would have cost this host more than the read',
+    nextStep: "Connect to a node at the application's host, with servers=all.",
+  },
+  hint: {
+    reason: 'a hint named the place',
+    nextStep: 'Leave out local-only, zone and labels where they are not needed.',
+  },
+  'after-write': {
+    reason: 'the statement or its transaction wrote or locked',
+    nextStep: 'Read before the first write, or outside the transaction.',
+  },
+  'writing-session': {
+    reason: "the session's last transactions wrote before their reads had paid for a move",
+    nextStep: 'Begin transactions that only read with BEGIN READ ONLY.',
+  },
+  'transaction-mode': {
+    reason: 'the transaction was REPEATABLE READ, SERIALIZABLE or declared READ WRITE',
+    nextStep: 'Use a plain BEGIN under READ COMMITTED where that is enough.',
+  },
+  clock: {
+    reason: 'the transaction read now(), which must keep its value',
+    nextStep: 'Pass the time as a parameter, or use BEGIN READ ONLY.',
+  },
+  'volatile-function': {
+    reason: 'the statement or its transaction called a volatile function',
+    nextStep: 'Declare functions that only read as STABLE.',
+  },
+  'needs-server': {
+    reason:
+      'it needed what only this server has: a cursor, a sequence, an unlogged table or statistics',
+    nextStep: 'Keep such statements out of transactions with other reads.',
+  },
+  pinned: {
+    reason: 'the session had state that cannot move',
+    nextStep:
+      'Use a connection of its own for LISTEN, temporary tables and advisory locks, and leave out pool=session.',
+  },
+  'not-understood': {
+    reason: 'the statement could not be parsed, or its pipeline had not ended',
+    nextStep: 'Send a Sync before waiting for results.',
+  },
+} as const
+
+export type StayReason = keyof typeof STAY_REASONS

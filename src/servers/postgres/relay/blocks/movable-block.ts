@@ -1,0 +1,156 @@
+/**
+ * A transaction block on a replica can continue at the primary if nothing but settings, savepoints
+ * and reads at READ COMMITTED have run in it: each such read has a snapshot of its own.
+ */
+import type { StatementKind } from '../../../../engines/postgres/statements/statement-kinds.ts'
+import { splitAtSemicolons, fromFirstToken } from '../../../../sql/statements.ts'
+import type { ReportFields } from '../../wire/server-messages.ts'
+import { FAIL, type ReopenedBlock } from '../failures/client-block.ts'
+import type { Kinds } from '../statement-access.ts'
+
+const FAIL_UNLESS_READ_COMMITTED = `SELECT 1 / (pg_catalog.current_setting('transaction_isolation') = 'read committed')::pg_catalog.int4`
+/** A block that may write leaves its replica at the first limit, so it never reaches the second. */
+const FULL_BYTES = 16 << 10
+const RECORDED_BYTES_MAX = 4 << 20
+
+export interface AnsweredBatch {
+  /** The SQL that it was to run; null if that is not known. */
+  readonly texts: readonly string[] | null
+  readonly kindsOf: (sql: string) => Kinds
+  /** Batches that repeat the texts with their parameters, if one of them calls `set_config`. */
+  readonly calls?: ReadonlyArray<Buffer | null> | undefined
+  readonly durationMs?: number
+  readonly completed: number
+  readonly opensPortal: boolean
+  readonly isFailed: boolean
+}
+
+/** Records the block that is open on a replica. */
+export class MovableBlock {
+  /** The statements that opened the block and set it up; null if they are not known. */
+  #settings: Array<string | Buffer> | null = []
+  #bytes = 0
+  /** The reads that the replica has run for the block, and their time. */
+  reads = 0
+  readMs = 0
+  hasReadNow = false
+  #hasRead = false
+  #hasSet = false
+  #hasCursor = false
+  #isFailed = false
+  /** `next`: the next snapshot serves the rest of the block. */
+  #snapshots: 'each' | 'next' | 'none' = 'each'
+
+  /** Whether the statements would see commits that have reached the replica since the last ones. */
+  takesSnapshot(kinds: Kinds): boolean {
+    const end = this.#snapshots === 'none' ? kinds?.findIndex(endsBlock) : 0
+    return end !== -1 && kinds?.slice(end).some(({ snapshot }) => snapshot === 'takes') === true
+  }
+
+  get isFull(): boolean {
+    return this.#bytes > FULL_BYTES
+  }
+
+  /** Whether the block can go on at another server with these statements. */
+  canMove(next: Kinds): boolean {
+    return this.#settings !== null && (!this.#hasCursor || endsBlock(next?.[0]))
+  }
+
+  /** Records a batch of which `completed` statements have succeeded. */
+  add({
+    texts,
+    kindsOf,
+    calls,
+    durationMs = 0,
+    completed,
+    opensPortal,
+    isFailed,
+  }: AnsweredBatch): void {
+    if (texts === null) this.#settings = null
+    const readsBefore = this.reads
+    let left = completed
+    for (const [at, sql] of texts?.entries() ?? []) {
+      const kinds = kindsOf(sql) ?? []
+      const parts = kinds.length === 1 ? [sql] : statementsIn(sql)
+      if (left > 0 && kinds.length !== parts.length) this.#settings = null
+      for (const [index, kind] of kinds.entries()) {
+        const call = kind.setsConfig === true ? calls?.[at] : null
+        if (index < left) this.#addStatement(call ?? parts[index] ?? '', kind)
+      }
+      left -= Math.max(1, kinds.length)
+    }
+    if (this.reads > readsBefore) this.readMs += durationMs
+    this.#hasCursor ||= opensPortal
+    // The statement that failed may have taken a snapshot.
+    this.#hasRead ||= isFailed
+    this.#isFailed = isFailed
+  }
+
+  #addStatement(sql: string | Buffer, kind: StatementKind): void {
+    const { snapshot, step, effect, isChained, tie } = kind
+    this.hasReadNow = !endsBlock(kind) && (this.hasReadNow || tie === 'now')
+    if (snapshot === 'keeps') this.#snapshots = 'next'
+    else if (snapshot === 'takes' && this.#snapshots === 'next') this.#snapshots = 'none'
+    if (endsBlock(kind)) {
+      // Settings may outlast their block, and a chained block takes over its modes.
+      if (this.#hasSet || isChained)
+        this.#record(this.#isFailed ? `ROLLBACK AND ${isChained ? '' : 'NO '}CHAIN` : sql)
+      else if (this.#settings !== null) this.#settings = []
+      this.#snapshots = isChained && this.#snapshots !== 'each' ? 'next' : 'each'
+      this.#hasRead = false
+      this.#hasCursor = false
+    } else if (effect === 'setting') {
+      this.#hasSet ||= step === null
+      this.#record(sql)
+    } else if (effect === 'write') this.#settings = null
+    else {
+      this.#hasRead = true
+      this.reads++
+      this.#hasCursor ||= effect === 'session'
+    }
+    this.#isFailed = false
+  }
+
+  #record(sql: string | Buffer): void {
+    this.#settings?.push(sql)
+    this.#bytes += sql.length
+    if (this.#bytes > RECORDED_BYTES_MAX) this.#settings = null
+  }
+
+  /** `refusal` is the client's error if the block turns out to have one snapshot for all reads. */
+  reopen(refusal: ReportFields, next: Kinds): ReopenedBlock {
+    const statements = [...(this.#settings ?? [])]
+    if (this.#hasRead && !endsBlock(next?.[0])) statements.push(FAIL_UNLESS_READ_COMMITTED)
+    if (this.#isFailed) statements.push(FAIL)
+    const steps: Array<string | Buffer> = []
+    for (const statement of statements) {
+      const last = steps.at(-1)
+      // The line break ends a comment.
+      if (typeof last === 'string' && typeof statement === 'string')
+        steps[steps.length - 1] = `${last}\n;${statement}`
+      else steps.push(statement)
+    }
+    return { steps, hasSettings: this.#hasSet, refusal }
+  }
+
+  clear(): void {
+    this.#bytes = this.reads = this.readMs = 0
+    this.hasReadNow = false
+    this.#settings = []
+    this.#hasRead = false
+    this.#hasSet = false
+    this.#hasCursor = false
+    this.#isFailed = false
+    this.#snapshots = 'each'
+  }
+}
+
+function statementsIn(sql: string): string[] {
+  return splitAtSemicolons(sql, 'postgres').filter(
+    (part) => fromFirstToken(part, 'postgres') !== '',
+  )
+}
+
+export function endsBlock(kind: StatementKind | undefined): boolean {
+  return kind?.step === 'commit' || kind?.step === 'rollback'
+}
