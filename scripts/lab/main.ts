@@ -43,6 +43,7 @@ const OTHER_LABS = new Map<string, () => Promise<(args: string[]) => Promise<num
   ['postgres', async () => (await import('./postgres/main.ts')).runPostgresLab],
   ['patroni', async () => (await import('./patroni/main.ts')).runPatroniLab],
   ['writers', async () => (await import('./writers/main.ts')).runWritersLab],
+  ['applications', async () => (await import('./applications/main.ts')).runApplicationsLab],
   ['kills', async () => (await import('./kills/main.ts')).runKillsLab],
   ['copies', async () => (await import('./copies/main.ts')).runCopiesLab],
   ['takeover', async () => (await import('./takeover/main.ts')).runTakeoverLab],
@@ -76,7 +77,7 @@ Runs real processes in network namespaces: this project's and serf's. Needs root
 
 deployed kills and stalls nodes that run docs/deploy/reedbase.yaml. report runs all that the project promises; smoke is a short form of kill and join that is skipped where namespaces are not allowed.
 
-npm run lab -- postgres breaks PostgreSQL servers, npm run lab -- patroni primaries under Patroni, npm run lab -- writers servers that all take writes, npm run lab -- kills a DuckDB primary, npm run lab -- transfers transactions across databases, npm run lab -- copies a primary and its followers, npm run lab -- takeover a primary that a follower replaces, npm run lab -- counters a primary with concurrent writers, and npm run lab -- elect leaders of the coordination group. npm run lab -- hosts reboots and upgrades hosts, npm run lab -- cost checks the bytes that rdb cost counts, and npm run lab -- large runs 100 nodes. They have flags of their own, which --help shows.`
+npm run lab -- postgres breaks PostgreSQL servers, npm run lab -- patroni primaries under Patroni, npm run lab -- writers servers that all take writes, npm run lab -- kills a DuckDB primary, npm run lab -- transfers transactions across databases, npm run lab -- copies a primary and its followers, npm run lab -- takeover a primary that a follower replaces, npm run lab -- counters a primary with concurrent writers, and npm run lab -- elect leaders of the coordination group. npm run lab -- applications runs real applications on replicas, npm run lab -- hosts reboots and upgrades hosts, npm run lab -- cost checks the bytes that rdb cost counts, and npm run lab -- large runs 100 nodes. They have flags of their own, which --help shows.`
 
 function readArguments() {
   return readFlags(usage, {
