@@ -1,21 +1,27 @@
 /**
  * A primary, a lagging replica and a node beside each, started once for all seeds. The nodes serve
  * `shop`, the same with `pool=session` as `own_shop`, and `ledger`, whose primary they reach
- * through a proxy. `direct` is a twin of `shop` that no node knows.
+ * through a proxy. `direct` is a twin of `shop` that no node knows. A third node stands beside
+ * no server, and connects to both itself. Transactions that begin at the replica have databases of
+ * their own.
  */
 import { freePort } from '../support/processes/free-port.ts'
 import { type NodeProcess, TestMesh, until } from '../support/processes/nodes.ts'
 import { TestServer } from '../support/processes/postgres.ts'
 import { SHOP_SCHEMA } from './answers/features.ts'
-import { Connection } from './connection.ts'
+import { Connection, eventually } from './connection.ts'
 import { FaultProxy } from './faults/proxy.ts'
 import { LEDGER_SCHEMA } from './faults/scripts.ts'
+import { type Desk, DESK_SCHEMA, DESKS } from './transactions/schema.ts'
 
 /** A server, or the node beside it. */
 export type Side = 'primary' | 'replica'
-type Database = 'direct' | 'shop' | 'ledger'
+/** A node where clients enter. The application's node has `servers=all`. */
+export type Entry = Side | 'application'
+type Database = 'direct' | 'shop' | 'ledger' | Desk
 
 const SIDES = ['primary', 'replica'] as const
+export const ENTRIES = [...SIDES, 'application'] as const
 const LAG_MS = 20
 /** Sessions may use three of these connections. */
 const POOL = 'connections=4'
@@ -23,13 +29,13 @@ const POOL = 'connections=4'
 export class Cluster {
   readonly proxy: FaultProxy
   /** The test's own connections to the servers, past the nodes. */
-  readonly observers: Readonly<Record<Database | 'replica', Connection>>
+  readonly observers: Record<Database | 'replica', Connection>
   readonly serverPort: number
-  readonly nodePorts: Record<Side, number> = { primary: 0, replica: 0 }
+  readonly nodePorts: Record<Entry, number> = { primary: 0, replica: 0, application: 0 }
 
   readonly #servers: Readonly<Record<Side, TestServer>>
   readonly #checkout: string | undefined
-  readonly #nodes = new Map<Side, NodeProcess>()
+  readonly #nodes = new Map<Entry, NodeProcess>()
   #mesh: TestMesh | null = null
 
   private constructor(
@@ -58,6 +64,12 @@ export class Cluster {
     const direct = await create('direct', SHOP_SCHEMA)
     const shop = await create('shop', SHOP_SCHEMA)
     const ledger = await create('ledger', LEDGER_SCHEMA)
+    const createDesk = (name: Desk): Promise<Connection> => create(name, DESK_SCHEMA + DESKS[name])
+    const desks = {
+      desk: await createDesk('desk'),
+      database_default: await createDesk('database_default'),
+      role_default: await createDesk('role_default'),
+    }
     const replica = await TestServer.replicaOf(primary, [
       ...settings,
       `recovery_min_apply_delay = ${LAG_MS}`,
@@ -66,7 +78,7 @@ export class Cluster {
     ])
     const cluster = new Cluster(
       { primary, replica },
-      { direct, shop, ledger, replica: await Connection.open(replica.port, 'shop') },
+      { direct, shop, ledger, ...desks, replica: await Connection.open(replica.port, 'shop') },
       await FaultProxy.start(primary.port),
       checkout,
     )
@@ -83,49 +95,61 @@ export class Cluster {
     await this.#mesh?.stop()
     const mesh = (this.#mesh = await TestMesh.create())
     const seeds: string[] = []
-    for (const side of SIDES) {
-      const { port } = this.#servers[side]
-      const ledgerPort = side === 'primary' ? this.proxy.port : port
-      const urls = {
-        shop: `${port}/shop?`,
-        own_shop: `${port}/shop?pool=session&`,
-        ledger: `${ledgerPort}/ledger?`,
-      }
-      this.nodePorts[side] = await freePort()
-      const node = await mesh.start(side, {
+    for (const entry of ENTRIES) {
+      const port = (this.nodePorts[entry] = await freePort())
+      const node = await mesh.start(entry, {
         seeds,
         checkout: this.#checkout,
-        args: ['--postgres-listen', `127.0.0.1:${this.nodePorts[side]}`, '--overload-dwell', '0ms'],
-        databaseArgs: Object.entries(urls).flatMap(([name, url]) => [
-          '--db',
-          `${name}=postgres://mesh@127.0.0.1:${url}sslmode=disable&${POOL}`,
-        ]),
+        args: ['--postgres-listen', `127.0.0.1:${port}`, '--overload-dwell', '0ms'],
+        databaseArgs: this.#databaseArgs(entry),
       })
       seeds.push(...(await node.ready()).tcpMultiaddrs.slice(0, 1))
-      this.#nodes.set(side, node)
+      this.#nodes.set(entry, node)
       await node.drill(10, 10)
     }
     await mesh.untilAllSee(mesh.nodes)
-    for (const name of ['shop', 'own_shop', 'ledger']) await this.untilWritable(name)
+    for (const name of ['shop', 'own_shop', 'ledger', ...Object.keys(DESKS)])
+      await this.untilWritable(name)
     await this.setOverload(true)
-    // Equal answers prove little unless reads really move.
-    await until('reads to move from the overloaded node to the replica', async () => {
-      const lines = await this.#ask('primary', 'shop', 'SELECT served_by()')
-      return lines.includes(`DataRow ${this.#servers.replica.port}`)
-    })
+    await this.#untilReadsMove()
   }
 
-  async #ask(side: Side, database: string, sql: string): Promise<string[]> {
-    const connection = await Connection.open(this.nodePorts[side], database)
+  #databaseArgs(entry: Entry): string[] {
+    // The replica comes first, so that the order of the hosts does not give the primary away.
+    const sides = entry === 'application' ? SIDES.toReversed() : [entry]
+    const ports = sides.map((side) => this.#servers[side].port)
+    const url = (database: string, at = ports): string => {
+      const hosts = at.map((port) => `127.0.0.1:${port}`).join()
+      const servers = at.length > 1 ? '&servers=all' : ''
+      return `postgres://mesh@${hosts}/${database}?sslmode=disable&${POOL}${servers}`
+    }
+    const databases = ['shop', ...Object.keys(DESKS)].map((name) => `${name}=${url(name)}`)
+    databases.push(`own_shop=${url('shop')}&pool=session`)
+    if (entry !== 'application')
+      databases.push(`ledger=${url('ledger', entry === 'primary' ? [this.proxy.port] : ports)}`)
+    return databases.flatMap((database) => ['--db', database])
+  }
+
+  /** Equal answers prove little unless reads really move. */
+  async #untilReadsMove(): Promise<void> {
+    for (const entry of ENTRIES)
+      await until(`reads at the ${entry}'s node to run at the replica`, async () => {
+        const lines = await this.#ask(entry, 'shop', 'SELECT served_by()')
+        return lines.includes(`DataRow ${this.#servers.replica.port}`)
+      })
+  }
+
+  async #ask(entry: Entry, database: string, sql: string): Promise<string[]> {
+    const connection = await Connection.open(this.nodePorts[entry], database)
     const lines = await connection.query(sql)
     connection.close()
     return lines
   }
 
   async untilWritable(database: string): Promise<void> {
-    for (const side of SIDES)
-      await until(`the ${side}'s node to take writes for ${database}`, async () => {
-        const lines = await this.#ask(side, database, 'BEGIN; SELECT txid_current(); COMMIT')
+    for (const entry of ENTRIES)
+      await until(`the ${entry}'s node to take writes for ${database}`, async () => {
+        const lines = await this.#ask(entry, database, 'BEGIN; SELECT txid_current(); COMMIT')
         return lines.includes('CommandComplete COMMIT')
       })
   }
@@ -137,6 +161,28 @@ export class Cluster {
 
   async setReplay(isRunning: boolean): Promise<void> {
     await this.observers.replica.rows(`SELECT pg_wal_replay_${isRunning ? 'resume' : 'pause'}()`)
+  }
+
+  /** Waits until the replica has every commit so far. */
+  async untilReplayed(): Promise<void> {
+    const { shop, replica } = this.observers
+    const [position] = await shop.rows('SELECT pg_current_wal_flush_lsn()')
+    const question = `SELECT WHERE pg_last_wal_replay_lsn() >= '${position}'`
+    if (!(await eventually(async () => (await replica.rows(question)).length > 0)))
+      throw new Error('the replica does not catch up with the primary')
+  }
+
+  async stopReplica(mode: 'fast' | 'immediate'): Promise<void> {
+    this.observers.replica.close()
+    await this.#servers.replica.stop(mode)
+  }
+
+  /** Resumes the replica's replay, or starts it again if it was stopped. */
+  async restoreReplica(): Promise<void> {
+    if (!this.observers.replica.isClosed) return await this.setReplay(true)
+    await this.#servers.replica.start()
+    this.observers.replica = await Connection.open(this.#servers.replica.port, 'shop')
+    if (![...this.#nodes.values()].some(({ hasExited }) => hasExited)) await this.#untilReadsMove()
   }
 
   /** If a node has ended, starts new nodes and returns a report with the end of its log. */

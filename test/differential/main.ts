@@ -11,7 +11,7 @@ const usage = `npm run differential -- [flags]
   --seeds N          number of seeds (default 20)
   --from S           first seed (default 1)
   --seed S           only this seed
-  --form FORM        answers or faults (default both)
+  --form FORM        answers, faults or transactions (default all)
   --without A,B      leave out these features (default: those of known-gaps.ts)
   --checkout FOLDER  run the nodes of another built checkout
   --no-shrink        print failing programs as they were generated

@@ -57,8 +57,9 @@ export class Clients {
 
   #portOf(client: number, atOtherNode = false): number {
     if (this.#database === 'direct') return this.#cluster.serverPort
-    const isAtPrimary = sideOf(this.#entry, client) === 'primary'
-    return this.#cluster.nodePorts[isAtPrimary === atOtherNode ? 'replica' : 'primary']
+    const own = sideOf(this.#entry, client)
+    const other = own === 'primary' ? 'replica' : 'primary'
+    return this.#cluster.nodePorts[atOtherNode ? other : own]
   }
 
   #open(client: number): Promise<Connection> {

@@ -1,6 +1,5 @@
 /** The first form: a program gets the same answers through the nodes as directly. */
 import type { Cluster } from '../cluster.ts'
-import { eventually } from '../connection.ts'
 import type { Finding } from '../finding.ts'
 import { shrink } from '../shrink.ts'
 import { ADVISORY_LOCKS, Clients } from './clients.ts'
@@ -74,7 +73,7 @@ async function findDifference(
   return tables === null ? null : { ...tables, program, kind: 'the tables differ at the end' }
 }
 
-function differ(
+export function differ(
   expected: readonly string[],
   actual: readonly string[],
 ): Omit<Difference, 'program'> | null {
@@ -99,9 +98,6 @@ async function reset(cluster: Cluster): Promise<void> {
     UNION SELECT pid FROM pg_stat_activity WHERE wait_event = 'PgSleep') leftovers`
   for (const observer of [replica, direct, shop]) await observer.rows(endLeftovers)
   for (const observer of [direct, shop]) await observer.rows(RESET_SHOP)
-  const [position] = await shop.rows('SELECT pg_current_wal_flush_lsn()')
   await cluster.setOverload(true)
-  const question = `SELECT WHERE pg_last_wal_replay_lsn() >= '${position}'`
-  if (!(await eventually(async () => (await replica.rows(question)).length > 0)))
-    throw new Error('the replica does not catch up with the primary')
+  await cluster.untilReplayed()
 }

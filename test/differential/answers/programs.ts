@@ -1,6 +1,6 @@
 /** Generates, prints and simplifies programs: steps of several clients in one fixed order. */
 import { Chance } from '../chance.ts'
-import type { Side } from '../cluster.ts'
+import type { Entry, Side } from '../cluster.ts'
 import { describeRequest, type Request, type Statement, withComment } from '../requests.ts'
 import { asSimple, without, withSimpler } from '../shrink.ts'
 import { type AnswerFeature, MANNERS, plainScenes, type SceneFeature, SCENES } from './features.ts'
@@ -23,12 +23,12 @@ export type Step =
 
 export interface Program {
   /** With `both`, even clients enter at the replica's node and ask for strong consistency. */
-  readonly entry: Side | 'both'
+  readonly entry: Entry | 'both'
   readonly features: readonly AnswerFeature[]
   readonly steps: readonly Step[]
 }
 
-export function sideOf(entry: Program['entry'], client: number): Side {
+export function sideOf(entry: Program['entry'], client: number): Entry {
   if (entry !== 'both') return entry
   return client % 2 === 0 ? 'replica' : 'primary'
 }
@@ -47,7 +47,8 @@ export function generateProgram(seed: number, leftOut: ReadonlySet<string>): Pro
     // On a shared connection, currval() fails once another client has had it.
     .filter((name) => !leftOut.has(name) && (name !== 'currval' || has('session-pool')))
   const side = chance.pick<Side>(['primary', 'replica'])
-  const entry = chance.oneIn(2) && has('both-nodes') ? 'both' : side
+  const sides = chance.oneIn(2) && has('both-nodes') ? 'both' : side
+  const entry = seed % 4 === 0 ? 'application' : sides
   let n = 10
 
   const statementsOf = (me: number): Statement[] => {
