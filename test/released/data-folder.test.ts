@@ -33,8 +33,8 @@ class EmptyPlace {
     this.#datagrams = createSocket('udp4')
   }
 
-  static async open(): Promise<EmptyPlace> {
-    const place = new EmptyPlace(await freePort())
+  static async open(port?: number): Promise<EmptyPlace> {
+    const place = new EmptyPlace(port ?? (await freePort()))
     await new Promise<void>((resolve, reject) => {
       place.#server.once('error', reject).listen(place.port, '127.0.0.1', resolve)
     })
@@ -430,5 +430,99 @@ describe('the data folder of 18325b4b, whose node was killed after a takeover', 
 
   it('has every table and column that queries of 18325b4b name', async () => {
     await expectTablesOf('18325b4b', node)
+  })
+})
+
+describe('the data folder of 314d5bda, whose node was killed after its follower', () => {
+  const own = '12D3KooWN4KJgSX3R4drfkXxx75CA3B4aJaq9zcstipaFooKh8P7'
+  const totals = 'SELECT count(*) AS n, sum(amount)::VARCHAR AS sum FROM orders'
+  let node: UnpackedFolder
+  let place: EmptyPlace
+  let status: NodeStatusView
+  let client: pg.Client
+
+  beforeAll(async () => {
+    node = await UnpackedFolder.unpack('314d5bda', '2026-12-29')
+    // The follower's record is signed, so its port cannot be replaced by a free one.
+    place = await EmptyPlace.open(14_710)
+    const freePorts = ['--listen', '--postgres-listen'].flatMap((flag) => [flag, '127.0.0.1:0'])
+    await node.rdb(
+      'start',
+      '--background',
+      '--name',
+      'turin-a',
+      '--http-listen',
+      'off',
+      ...freePorts,
+    )
+    status = (await node.json('status')) as NodeStatusView
+    client = new pg.Client(`postgres://mesh@${status.postgres}/shop`)
+    await client.connect()
+  })
+  afterAll(async () => {
+    try {
+      await client.end()
+    } finally {
+      await Promise.all([node.close(), place.close()])
+    }
+  })
+
+  it('gives the node its identity', () => {
+    expect(status.peerId).toBe(own)
+  })
+
+  it('remembers the failed follower, and dials it', async () => {
+    expect(await node.json('members')).toContainEqual(
+      expect.objectContaining({ name: 'turin-b', state: 'failed' }),
+    )
+    await until('the follower to be dialled', () => place.dials > 0)
+  })
+
+  it('has the primary shop, with the order that was still in its log', async () => {
+    expect((await client.query(totals)).rows).toEqual([{ n: '101', sum: '7000.00' }])
+    expect((await client.query('SELECT id FROM customers')).rowCount).toBe(2)
+  })
+
+  it('keeps the PostgreSQL types of its columns', async () => {
+    const { rows } = await client.query(
+      'SELECT amount, rate, stage, details FROM orders WHERE id >= 100 ORDER BY id',
+    )
+    expect(rows).toEqual([
+      { amount: '125.00', rate: '0.125', stage: 'paid', details: null },
+      { amount: '687.50', rate: '1.000000000001', stage: 'sent', details: { note: 'last' } },
+    ])
+  })
+
+  it.each([
+    ["INSERT INTO customers (name) VALUES ('north')", { constraint: 'name_once' }],
+    ["INSERT INTO customers (name) VALUES ('north-north-west')", { code: '22001' }],
+    ['INSERT INTO orders (customer, amount) VALUES (99, 1)', { constraint: 'order_has_customer' }],
+    ["UPDATE orders SET stage = 'mislaid'", { code: '22P02' }],
+  ])('refuses %s', async (sql, error) => {
+    await expect(client.query(sql)).rejects.toMatchObject(error)
+  })
+
+  it('continues its serial keys, and deletes the orders of a deleted customer', async () => {
+    const insert = async (sql: string): Promise<number> =>
+      Number((await client.query<{ id: unknown }>(`${sql} RETURNING id`)).rows[0]?.id)
+    const customer = await insert("INSERT INTO customers (name) VALUES ('east')")
+    expect(customer).toBeGreaterThan(2)
+    const order = await insert(`INSERT INTO orders (customer, amount) VALUES (${customer}, 1)`)
+    expect(order).toBeGreaterThan(101)
+    await client.query('DELETE FROM customers WHERE id = $1', [customer])
+    expect((await client.query(totals)).rows).toEqual([{ n: '101', sum: '7000.00' }])
+  })
+
+  it('has its history in the tables of the mesh', async () => {
+    expect(
+      await node.rows(
+        'reedbase',
+        `SELECT count, memory_percent FROM load WHERE resolution = '1m' AND timestamp = TIMESTAMPTZ '${node.yesterday} 21:59:00+00'`,
+      ),
+    ).toEqual([{ count: 58n, memory_percent: 20.19 }])
+  })
+
+  it('has every table and column that queries of 314d5bda name', async () => {
+    await expectTablesOf('314d5bda', node)
   })
 })

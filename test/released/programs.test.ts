@@ -27,12 +27,20 @@ async function run(
   return { code, stdout, stderr }
 }
 
-describe.each(RELEASED_VERSIONS)('example programs of %s', { timeout: 150_000 }, (version) => {
-  it.concurrent.each(readdirSync(recordedPath(version, 'programs')))(
-    '%s prints what it promises, and ends',
-    async (name) => {
-      const [, promised = ''] =
-        /\n\/\/ Prints:\n((?:\/\/ .*\n)+)$/.exec(recordedText(version, `programs/${name}`)) ?? []
+/** A program that several releases share runs once, under the first of them. */
+const programs = RELEASED_VERSIONS.flatMap((version) =>
+  readdirSync(recordedPath(version, 'programs')).map((name) => ({
+    version,
+    name,
+    text: recordedText(version, `programs/${name}`),
+  })),
+).filter(({ text }, at, all) => all.findIndex((other) => other.text === text) === at)
+
+describe('example programs', { timeout: 150_000 }, () => {
+  it.concurrent.each(programs)(
+    '$name of $version prints what it promises, and ends',
+    async ({ version, name, text }) => {
+      const [, promised = ''] = /\n\/\/ Prints:\n((?:\/\/ .*\n)+)$/.exec(text) ?? []
       expect(promised).not.toBe('')
       expect(await run(recordedPath(version, `programs/${name}`))).toEqual({
         code: 0,
