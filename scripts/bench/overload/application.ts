@@ -1,6 +1,5 @@
 /**
- * The application: pools of `pg` that know one address and nothing of what is behind it. Requests
- * arrive at random times, whether or not earlier ones have been answered.
+ * The application: pools of `pg` that know one address and nothing of what is behind it.
  */
 import { setTimeout as delay } from 'node:timers/promises'
 import pg from 'pg'
@@ -11,7 +10,9 @@ const CUSTOMERS = 10_000
 const WRITE_RATIO = 0.05
 const CONNECTIONS = 32
 const CHECK_CONNECTIONS = 4
-const TIMEOUT_MS = 15_000
+/** The number of clients in a closed loop. */
+export const CLIENTS = 24
+export const TIMEOUT_MS = 15_000
 const READ = 'SELECT count(*), avg(amount) FROM orders WHERE customer BETWEEN $1 AND $2'
 /** The write and its check, by the table that is written. Reads always scan `orders`. */
 const WRITES = {
@@ -60,6 +61,8 @@ export class Application {
       new pg.Pool({
         connectionString: `postgres://mesh@127.0.0.1:${port}/${DATABASE}`,
         max,
+        // Connections stay open while other setups are measured.
+        idleTimeoutMillis: 0,
         connectionTimeoutMillis: TIMEOUT_MS,
         query_timeout: TIMEOUT_MS,
         // The pool replaces an idle connection that has ended, and no request fails.
@@ -79,7 +82,7 @@ export class Application {
     return (1000 * reads) / (performance.now() - startedMs)
   }
 
-  /** Sends requests at a rate, and returns their answers. */
+  /** Sends requests at random times, whether or not earlier ones have been answered. */
   async offer(perSecond: number, seconds: number): Promise<Answer[]> {
     const startedMs = performance.now()
     // Sorted random times are the arrivals of a Poisson process with exactly this count.
@@ -95,6 +98,17 @@ export class Application {
     }
     await delay(Math.max(0, startedMs + 1000 * seconds - performance.now()))
     return (await Promise.all(requests)).flat()
+  }
+
+  /** Runs a closed loop: each client sends its next request when the last one is answered. */
+  async loop(seconds: number): Promise<Answer[]> {
+    const endMs = performance.now() + 1000 * seconds
+    const answers: Answer[] = []
+    const client = async (): Promise<void> => {
+      while (performance.now() < endMs) answers.push(...(await this.#request(performance.now())))
+    }
+    await Promise.all(Array.from({ length: CLIENTS }, client))
+    return answers
   }
 
   async close(): Promise<void> {

@@ -8,7 +8,7 @@ import { until } from '../../../test/support/processes/nodes.ts'
 import { ownPrefix } from '../../lab/ownership.ts'
 import { signalAll } from '../../lab/postgres/folder.ts'
 
-/** The share of a core that each host has. */
+/** The share of a core that a host has by default. */
 export const CORES = 1 / 3
 /** With the usual 100 ms, a host would run at full speed and then stand still for 67 ms. */
 const PERIOD_US = 20_000
@@ -19,23 +19,30 @@ export class Host {
   /** Version 1 may have separate trees for the quota and for the count of CPU time. */
   readonly #quotaFolder: string
   readonly #usageFolder: string
+  readonly #cores: number
 
   /** @throws Error if this user or system cannot limit the CPU of a group */
-  constructor(name: string) {
-    const quotaUs = Math.round(CORES * PERIOD_US)
+  constructor(name: string, cores = CORES) {
+    this.#cores = cores
     this.#quotaFolder = join(ROOT, isVersion2 ? '' : 'cpu', ownPrefix + name)
     this.#usageFolder = join(ROOT, isVersion2 ? '' : 'cpuacct', ownPrefix + name)
-    const limits = isVersion2
-      ? { 'cpu.max': `${quotaUs} ${PERIOD_US}` }
-      : { 'cpu.cfs_period_us': `${PERIOD_US}`, 'cpu.cfs_quota_us': `${quotaUs}` }
     try {
       for (const folder of this.#folders) if (!existsSync(folder)) mkdirSync(folder)
-      for (const [file, text] of Object.entries(limits))
-        writeFileSync(join(this.#quotaFolder, file), text, { flag: 'r+' })
+      this.limit()
     } catch (error) {
       this.#removeFolders()
       throw error
     }
+  }
+
+  /** Sets the quota, by default to the host's own. */
+  limit(cores = this.#cores): void {
+    const quotaUs = Math.round(cores * PERIOD_US)
+    const limits = isVersion2
+      ? { 'cpu.max': `${quotaUs} ${PERIOD_US}` }
+      : { 'cpu.cfs_period_us': `${PERIOD_US}`, 'cpu.cfs_quota_us': `${quotaUs}` }
+    for (const [file, text] of Object.entries(limits))
+      writeFileSync(join(this.#quotaFolder, file), text, { flag: 'r+' })
   }
 
   /** Moves a process here, with its children. Later children start here. */
@@ -49,8 +56,15 @@ export class Host {
     }
   }
 
+  /** Returns a function that gives the use of the quota since this call, in percent. */
+  meter(): () => number {
+    const [usedMs, startedMs] = [this.#cpuMs(), performance.now()]
+    return () =>
+      Math.round((100 * (this.#cpuMs() - usedMs)) / (performance.now() - startedMs) / this.#cores)
+  }
+
   /** CPU time that the processes of this host have used. */
-  cpuMs(): number {
+  #cpuMs(): number {
     if (!isVersion2) return (numbersIn(join(this.#usageFolder, 'cpuacct.usage'))[0] ?? NaN) / 1e6
     const stat = readFileSync(join(this.#usageFolder, 'cpu.stat'), 'utf8')
     return Number(/usage_usec (\d+)/.exec(stat)?.[1]) / 1e3

@@ -2,7 +2,7 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import { worst } from '../../lab/figures.ts'
 import type { Answer, Application } from './application.ts'
-import { CORES, type Host } from './host.ts'
+import type { Host } from './host.ts'
 
 /** A step is within the bound if 99 % of its requests are answered within this time. */
 export const BOUND_MS = 200
@@ -70,13 +70,9 @@ export async function ramp(application: Pick<Application, 'offer'>, plan: Plan):
   const answers: Answer[][] = []
   for (const multiple of STEPS.filter((one) => one >= from)) {
     const perSecond = capacity * multiple
-    const before = hosts.map((host) => host.cpuMs())
-    const startedMs = performance.now()
+    const meters = hosts.map((host) => host.meter())
     const own = await application.offer(perSecond, Math.max(stepSeconds, stepRequests / perSecond))
-    const quotaMs = (performance.now() - startedMs) * CORES
-    const cpuPercents = hosts.map((host, at) =>
-      Math.round((100 * (host.cpuMs() - (before[at] ?? NaN))) / quotaMs),
-    )
+    const cpuPercents = meters.map((read) => read())
     const step = { perSecond, cpuPercents, ...tally(own) }
     steps.push(step)
     answers.push(own)
@@ -119,7 +115,7 @@ export async function kill(application: Application, plan: Plan): Promise<Kill> 
   }
 }
 
-function tally(answers: readonly Answer[]): Tally {
+export function tally(answers: readonly Answer[]): Tally {
   const timesMs = answers.map(({ dueMs, endedMs }) => endedMs - dueMs).sort((a, b) => a - b)
   const quantile = (share: number): number => timesMs[Math.ceil(share * timesMs.length) - 1] ?? NaN
   const errors = answers.flatMap(({ outcome }) => (outcome instanceof Error ? [outcome] : []))

@@ -4,13 +4,13 @@
  */
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { setTimeout as delay } from 'node:timers/promises'
 import { DuckDBInstance } from '@duckdb/node-api'
 import { freePort } from '../../../test/support/processes/free-port.ts'
 import { type NodeProcess, TestMesh, until } from '../../../test/support/processes/nodes.ts'
 import { TestBouncer } from '../../../test/support/processes/pgbouncer.ts'
 import { TestServer } from '../../../test/support/processes/postgres.ts'
 import { DATABASE, schema, type WrittenTable } from './application.ts'
+import type { Defer } from './cleanup.ts'
 import type { Host } from './host.ts'
 import { startPgpool } from './pgpool.ts'
 
@@ -20,16 +20,13 @@ const DUCKDB_ORDERS = 300_000
 /** Nodes start outside their limit, and would otherwise count the cores of the whole machine. */
 const THREADS = 'threads=1'
 /** A node that has started without a limit looks for one this often. */
-const LIMIT_FOUND_MS = 10_000
+export const LIMIT_FOUND_MS = 10_000
 
 /** The address that the application connects to. */
 export interface Entrance {
   readonly port: number
   readonly stop: () => Promise<void>
 }
-
-/** Takes a step that undoes something. The steps run in reverse order. */
-export type Defer = (undo: () => Promise<void>) => void
 
 export interface System {
   readonly title: string
@@ -98,16 +95,19 @@ export const SYSTEMS = {
   },
 } as const satisfies Record<string, System>
 
+export type SystemName = keyof typeof SYSTEMS
+
 /** Starts a primary on the first host, and a streaming replica on each other one. */
-async function startServers(
+export async function startServers(
   hosts: readonly Host[],
   defer: Defer,
+  fill = (primary: TestServer): Promise<unknown> => primary.sql(schema(POSTGRES_ORDERS), DATABASE),
 ): Promise<[TestServer, ...TestServer[]]> {
-  const settings = ['max_connections = 100']
+  const settings = ['max_connections = 250']
   const primary = await TestServer.create(settings)
   defer(() => primary.remove())
   await primary.sql(`CREATE DATABASE ${DATABASE}`)
-  await primary.sql(schema(POSTGRES_ORDERS), DATABASE)
+  await fill(primary)
   await primary.sql('VACUUM (FREEZE, ANALYZE)', DATABASE)
   const servers: [TestServer, ...TestServer[]] = [primary]
   while (servers.length < hosts.length) {
@@ -120,15 +120,17 @@ async function startServers(
   return servers
 }
 
+/** Returns the arguments of a node on the host of a server. */
+export function besideServer({ folder, port }: TestServer): string[] {
+  return ['--db', `${DATABASE}=postgres://mesh@/${DATABASE}?host=${folder}&port=${port}`]
+}
+
 async function startPostgresMesh(
   hosts: readonly Host[],
   defer: Defer,
   entry: 'application' | 'primary',
 ): Promise<number> {
-  const copies = (await startServers(hosts, defer)).map(({ folder, port }) => [
-    '--db',
-    `${DATABASE}=postgres://mesh@/${DATABASE}?host=${folder}&port=${port}`,
-  ])
+  const copies = (await startServers(hosts, defer)).map(besideServer)
   const mesh = await TestMesh.create()
   defer(() => mesh.stop())
   const ports = await startNodes(mesh, hosts, entry === 'primary' ? copies : [...copies, []])
@@ -157,7 +159,7 @@ async function startDuckdb(hosts: readonly Host[], defer: Defer): Promise<number
  * Starts a node for each list of arguments, inside the host of the same index if there is one.
  * Returns their ports for PostgreSQL clients, once every node knows all copies to be ready.
  */
-async function startNodes(
+export async function startNodes(
   mesh: TestMesh,
   hosts: readonly Host[],
   copies: ReadonlyArray<readonly string[]>,
@@ -177,13 +179,13 @@ async function startNodes(
   await mesh.untilAllSee(mesh.nodes)
   for (const node of mesh.nodes)
     await until(`${node.name} to know all copies`, () => isSettled(node, hosts.length), 60_000)
-  await delay(LIMIT_FOUND_MS)
   return ports
 }
 
 async function isSettled(node: NodeProcess, copies: number): Promise<boolean> {
   // A node that has not heard of any copy yet answers with an error.
   const { nodes } = await node.nodes(DATABASE).catch(() => ({ nodes: [] }))
-  const isWell = nodes.length === copies && nodes.every(({ status }) => status !== 'unhealthy')
+  const isWell =
+    nodes.length >= Math.max(1, copies) && nodes.every(({ status }) => status !== 'unhealthy')
   return isWell && (await node.status()).postgres !== null
 }

@@ -1,0 +1,64 @@
+/** The workloads, and the setups that each one compares. */
+import { type Answer, Application } from './application.ts'
+import { createHosts, defer } from './cleanup.ts'
+import type { Host } from './host.ts'
+import { PAGE_SETUPS, type PageSetupName, startPageSetups } from './page-setups.ts'
+import { loopPages } from './pages.ts'
+import { type System, type SystemName, SYSTEMS } from './systems.ts'
+
+export type Setup = PageSetupName | SystemName
+export type PageWorkload = 'pages' | 'begin'
+export type Workload = keyof typeof WORKLOADS
+
+const pageSetups = Object.keys(PAGE_SETUPS) as PageSetupName[]
+
+export const WORKLOADS = {
+  pages: { title: 'Pages without BEGIN', setups: pageSetups },
+  begin: { title: 'Pages with BEGIN', setups: pageSetups },
+  scans: { title: 'Long scans', setups: ['pgbouncer', 'pgpool', 'mesh', 'mesh-primary'] },
+  duckdb: { title: 'Scans on DuckDB', setups: ['duckdb-one', 'duckdb'] },
+  written: { title: 'Scans of a written table on DuckDB', setups: ['written-one', 'written'] },
+} as const satisfies Record<string, { title: string; setups: readonly Setup[] }>
+
+/** A workload on a running setup. */
+export interface Load {
+  readonly workload: Workload
+  readonly setup: Setup
+  readonly title: string
+  readonly hosts: readonly Host[]
+  /** Runs a closed loop. */
+  readonly run: (seconds: number) => Promise<Answer[]>
+}
+
+export function isPages(workload: Workload): workload is PageWorkload {
+  return workload === 'pages' || workload === 'begin'
+}
+
+export async function startPageLoads(
+  workloads: readonly PageWorkload[],
+  setups: readonly PageSetupName[],
+): Promise<Load[]> {
+  const running = await startPageSetups(setups)
+  return workloads.flatMap((workload) =>
+    running.map(({ urls, ...setup }) => ({
+      ...setup,
+      workload,
+      run: (seconds: number) => loopPages(urls, workload === 'begin', seconds),
+    })),
+  )
+}
+
+export async function startScanLoads(
+  workload: Workload,
+  setups: readonly SystemName[],
+): Promise<Load[]> {
+  const loads: Load[] = []
+  for (const setup of setups) {
+    const { title, hosts: count, start, written }: System = SYSTEMS[setup]
+    const hosts = createHosts(count)
+    const application = new Application(await start(hosts, defer), written)
+    defer(() => application.close())
+    loads.push({ workload, setup, title, hosts, run: (seconds) => application.loop(seconds) })
+  }
+  return loads
+}
