@@ -137,9 +137,15 @@ const long = [
     'reported-errors',
     'versions',
   ].map((name) => `test/integration/engines/postgres/${name}.test.ts`),
-  ...['canary', 'failures', 'query-log', 'replica-node', 'sessions', 'sessions-elsewhere'].map(
-    (name) => `test/integration/servers/postgres/relay/${name}.test.ts`,
-  ),
+  ...[
+    'canary',
+    'failures',
+    'query-log',
+    'relief',
+    'replica-node',
+    'sessions',
+    'sessions-elsewhere',
+  ].map((name) => `test/integration/servers/postgres/relay/${name}.test.ts`),
   ...['first-statements', 'node-clients', 'programs', 'psql', 'users'].map(
     (name) => `test/integration/servers/postgres/clients/${name}.test.ts`,
   ),

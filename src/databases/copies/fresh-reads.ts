@@ -13,6 +13,8 @@ const CATCH_UP_POLL_MS = 50
 const ANSWER_MS = 1_000
 /** The lag is measured twice a second, so only a longer one shows that waiting is in vain. */
 const HOPELESS_LAG_MS = 2_000
+/** Time for a lagging replica to say that it has a position already. */
+const GLANCE_MS = 10
 const NEVER = new AbortController().signal
 
 export interface FreshReadsDeps extends ReadPositionsDeps {
@@ -76,19 +78,21 @@ export class FreshReads {
    * Whether a read should go elsewhere at once, instead of waiting for a replica to reach its
    * position. A follower is never ruled out, since a read there waits only for its own tables.
    */
-  isTooFarBehind(peerId: string, position: string): boolean {
-    if (this.progress.hasReached(peerId, position) || !this.isLagging(peerId)) return false
-    this.progress.probe(peerId, position)
-    return true
+  async isTooFarBehind(peerId: string, position: string): Promise<boolean> {
+    const { progress } = this
+    if (progress.hasReached(peerId, position) || !this.isLagging(peerId)) return false
+    if (!progress.isAsking(peerId))
+      await waitAtMost(this.#deps.clock, GLANCE_MS, progress.reaches(peerId, position))
+    return !progress.hasReached(peerId, position)
   }
 
-  /** As `isTooFarBehind`, by the last position that is known without a question. */
+  /** As `isTooFarBehind`, by what is known without a question. */
   isRuledOut(peerId: string, level: ReadLevel): boolean {
     if (!this.isLagging(peerId)) return false
-    return this.isTooFarBehind(
-      peerId,
-      this.knownRequiredAt(peerId, level) ?? this.positions.lastOfPrimary,
-    )
+    const position = this.knownRequiredAt(peerId, level) ?? this.positions.lastOfPrimary
+    if (this.progress.hasReached(peerId, position)) return false
+    this.progress.probe(peerId, position)
+    return true
   }
 
   /** Whether a PostgreSQL replica is known to lag, while the primary could take its reads. */

@@ -7,7 +7,9 @@ import type { Clock } from '../../base/time/clock.ts'
 
 /** A replica counts as lagging for this long after it last missed a position. */
 const LAGGING_MS = 2_000
-const PROBE_EVERY_MS = 100
+/** It is back sooner if it gets this many positions in a row in time. */
+const RECOVERED_AFTER = 3
+const PROBE_AFTER_MISS_MS = 100
 
 export interface ReplicaProgressDeps {
   /** Whether a copy has a position, or gets it within a moment. Never rejects. */
@@ -20,8 +22,8 @@ interface Progress {
   reached: string
   /** The latest question, until it is answered. */
   asked: { readonly position: string; readonly answer: Promise<boolean> } | null
-  laggingUntilMs: number
-  nextProbeMs: number
+  missedAtMs: number
+  reachedInARow: number
 }
 
 export class ReplicaProgress {
@@ -36,8 +38,14 @@ export class ReplicaProgress {
     return position === '' || this.#replicas.get(peerId)?.reached === position
   }
 
+  isAsking(peerId: string): boolean {
+    return this.#of(peerId).asked !== null
+  }
+
   isLagging(peerId: string): boolean {
-    return this.#deps.clock.nowMs() < (this.#replicas.get(peerId)?.laggingUntilMs ?? -Infinity)
+    const replica = this.#replicas.get(peerId)
+    if (replica === undefined || replica.reachedInARow >= RECOVERED_AFTER) return false
+    return this.#deps.clock.nowMs() - replica.missedAtMs < LAGGING_MS
   }
 
   /** Whether a replica has a position, or gets it within a moment. Callers share the question. */
@@ -48,23 +56,25 @@ export class ReplicaProgress {
     const asked = (replica.asked = { position, answer: this.#deps.ask(peerId, position) })
     const hasReached = await asked.answer
     if (replica.asked === asked) replica.asked = null
-    if (hasReached) replica.reached = position
-    else this.handleMissed(peerId)
+    if (hasReached) {
+      replica.reached = position
+      replica.reachedInARow++
+    } else this.handleMissed(peerId)
     return hasReached
   }
 
   /** Asks a lagging replica for a position, without waiting for the answer. */
   probe(peerId: string, position: string): void {
     const replica = this.#of(peerId)
-    const nowMs = this.#deps.clock.nowMs()
-    if (replica.asked !== null || nowMs < replica.nextProbeMs) return
-    replica.nextProbeMs = nowMs + PROBE_EVERY_MS
-    background(this.reaches(peerId, position))
+    const isDue = this.#deps.clock.nowMs() - replica.missedAtMs >= PROBE_AFTER_MISS_MS
+    if (isDue && replica.asked === null) background(this.reaches(peerId, position))
   }
 
   /** A replica did not get the position of a read in time. */
   handleMissed(peerId: string): void {
-    this.#of(peerId).laggingUntilMs = this.#deps.clock.nowMs() + LAGGING_MS
+    const replica = this.#of(peerId)
+    replica.missedAtMs = this.#deps.clock.nowMs()
+    replica.reachedInARow = 0
   }
 
   /** Call it when a server may have restarted, since it then replays a part of its log again. */
@@ -75,7 +85,7 @@ export class ReplicaProgress {
   #of(peerId: string): Progress {
     let replica = this.#replicas.get(peerId)
     if (replica === undefined) {
-      replica = { reached: '', asked: null, laggingUntilMs: -Infinity, nextProbeMs: -Infinity }
+      replica = { reached: '', asked: null, missedAtMs: -Infinity, reachedInARow: 0 }
       this.#replicas.set(peerId, replica)
     }
     return replica

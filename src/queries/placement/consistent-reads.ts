@@ -120,7 +120,7 @@ async function runAfter<T>(
   // Only the primary can tell whether a session's write on another timeline has survived.
   if (required === null || (isAfterWrite(own) && !isSameTimeline(own, required)))
     throw behindError(database.name, peerId, consistency)
-  if (mayLeave === true && database.reads.isTooFarBehind(peerId, required))
+  if (mayLeave === true && (await database.reads.isTooFarBehind(peerId, required)))
     throw behindError(database.name, peerId, consistency)
   const after = laterPosition(required, own ?? '')
   try {

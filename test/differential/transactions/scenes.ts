@@ -185,7 +185,10 @@ export const SCENES: Readonly<Record<string, Scene>> = {
     Object.entries(MIDDLES).map(([name, middle]) => [name, { lines: afterMovedRead(middle) }]),
   ),
   'a rollback': { lines: afterMovedRead(["SET work_mem = '7MB'", WRITE], 'ROLLBACK') },
-  'a write before any read': { lines: ['BEGIN', WRITE, 'ROLLBACK', ...afterMovedRead([])] },
+  // A rollback reaches the replica only with the next flush of the log, which the commit brings.
+  'a write before any read': {
+    lines: ['BEGIN', WRITE, 'ROLLBACK', SERVER_COMMIT, ...afterMovedRead([])],
+  },
   'a late READ ONLY': { lines: afterMovedRead(['SET TRANSACTION READ ONLY', WRITE]) },
   'a paused replica': {
     lines: afterMovedRead([{ event: 'the replica pauses its replay' }, SERVER_COMMIT, NEWS]),

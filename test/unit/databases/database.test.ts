@@ -124,7 +124,7 @@ describe('a read that cannot leave its replica', () => {
     setMember('old', [serverAt('old', 1)])
     setMember('copy', [{ ...replica, engine: 'postgres', server }])
     const signal = new AbortController().signal
-    const readable = shop().untilReadableAt('copy', 'strong', { withinMs: 500, signal })
+    const readable = shop().reads.untilReadableAt('copy', 'strong', { withinMs: 500, signal })
     for (let step = 0; step < 10; step++) {
       await clock.pass(50)
       if (step === 2) setMember('new', [serverAt('new', 2)])

@@ -197,6 +197,11 @@ function decideAmongPeers(input: Input, found: Obstacle): Decision {
   const [chosen] = chain
   if (chosen === undefined) {
     if (kind === 'orphaned') return stay(', and neither does any other copy')
+    const lagging = usable.orphaned.filter(({ isLagging }) => isLagging).map(({ name }) => name)
+    if (kind !== 'hard' && lagging.length > 0)
+      return stay(
+        `, but the commits that it must see are not known to be at ${lagging.join(', ')} yet`,
+      )
     if (kind !== 'hard') return stay(', but no healthy peer can take the query')
     const refusal = refusalOf(input, obstacle, { peers, eligibility })
     const explanation = explain(input, refusal.reason, { peers, chain, share: null })

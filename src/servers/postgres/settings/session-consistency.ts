@@ -90,8 +90,11 @@ export class SessionConsistency {
     const { reads } = this.#owner()
     const { peerId } = server
     const position = await reads.requiredAt(peerId, this.#levelAt(server))
-    if (position === null || reads.isTooFarBehind(peerId, position)) return false
-    return reads.progress.hasReached(peerId, position) || (await reads.reaches(peerId, position))
+    if (position === null) return false
+    if (reads.progress.hasReached(peerId, position)) return true
+    return (
+      !(await reads.isTooFarBehind(peerId, position)) && (await reads.reaches(peerId, position))
+    )
   }
 
   /** As `confirm`, with a longer wait, for a session that cannot simply leave its server. */

@@ -134,7 +134,7 @@ describe.skipIf(postgresBin === null)('the consistency of reads', () => {
     expect(await read('pg1', count(), 'prefer-remote')).toEqual({
       n: 1,
       at: 'pg1',
-      reason: 'The commits that consistency=node requires are not known to be at pg2 yet',
+      reason: expect.stringMatching(/commits that .* are not known to be at pg2 yet$/) as string,
     })
   })
 

@@ -28,7 +28,11 @@ const lacking = errorOf('ERR_TOO_STALE', { reason: 'position', copy: 'copy' })
 
 function readOf(database: object): ReadAtCopy {
   return {
-    database: { name: 'shop', ...database },
+    database: {
+      name: 'shop',
+      ...database,
+      reads: { progress: { handleMissed: vi.fn() }, ...database },
+    },
     peerId: 'copy',
     consistency: 'strong',
   } as ReadAtCopy

@@ -174,7 +174,8 @@ describe.skipIf(postgresBin === null)("sessions at a replica's node", () => {
 
     it.each([[[]], [[1]]])('leaves a block its savepoints (values %j)', async (values) => {
       const session = await openOnReplica()
-      await session.query('BEGIN READ ONLY; SAVEPOINT a')
+      // A block that has read now() waits even for a replica that is known to lag.
+      await session.query('BEGIN READ ONLY; SELECT now(); SAVEPOINT a')
       await fallBehind()
       const answer = ask(session, `SELECT ${values.length > 0 ? '$1' : 1} FROM notes`, values)
       await sleep(100)

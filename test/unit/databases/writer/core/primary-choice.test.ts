@@ -265,3 +265,52 @@ function permutations<T>(items: readonly T[]): T[][] {
         permutations(items.toSpliced(index, 1)).map((rest) => [item, ...rest]),
       )
 }
+
+describe('a node that lists servers', () => {
+  const claim = {
+    system: 'prod',
+    timeline: 1,
+    peerId: 'gone',
+    name: 'gone',
+    sinceMs: 1,
+    foundedMs: 1,
+    term: 0,
+  }
+  const tell = (choice: PrimaryChoice, reports: ServerReport[]) => {
+    for (const [at, report] of reports.entries())
+      choice.handleCopy(5, { peerId: `db:${at}`, name: `db:${at}`, server: report, inUse: null })
+    choice.handleJoined(5)
+    choice.chooseAmongListed(5)
+    return reports.flatMap((_, at) => (choice.takesWrites(`db:${at}`) ? at : []))
+  }
+
+  it.each([
+    [
+      'an old primary',
+      [server('primary', 1, 1), server('primary', 2, 2), server('standby', 2, 3)],
+      [1],
+    ],
+    [
+      'a restored copy',
+      [server('primary', 2, 1), server('primary', 1, 2), server('standby', 1, 3)],
+      [1],
+    ],
+    ['a primary that its replica has left', [server('primary', 1, 1), server('standby', 2, 3)], []],
+  ])('does not begin with %s', (_, reports, writers) => {
+    expect(tell(new PrimaryChoice('app'), reports)).toEqual(writers)
+  })
+
+  it('follows a promotion, and remembers it', () => {
+    const choice = new PrimaryChoice('app')
+    tell(choice, [server('primary', 1, 1), server('standby', 1, 2)])
+    expect(tell(choice, [server('primary', 1, 1), server('primary', 2, 2)])).toEqual([1])
+    expect(tell(new PrimaryChoice('app', choice.memory), [server('primary', 1, 9)])).toEqual([])
+  })
+
+  it('uses the primary of a node that has left, unless it has a twin', () => {
+    const choice = new PrimaryChoice('app')
+    choice.handleCopy(5, { peerId: 'b', name: 'b', server: server('standby', 1, 7), inUse: claim })
+    expect(tell(choice, [server('primary', 1, 1)])).toEqual([0])
+    expect(tell(choice, [server('primary', 1, 1), server('primary', 1, 2)])).toEqual([])
+  })
+})

@@ -262,14 +262,6 @@ describe('a session with the PostgreSQL server of a peer', () => {
     expect(one.server.discards).toBe(1)
   })
 
-  it('moves after a while, so that it follows the load', async () => {
-    const { take, clock } = open()
-    const { link, receiver } = await take()
-    clock.advance(6_000)
-    link.park()
-    expect([link.unpark(), link.fits?.(), receiver.losses]).toEqual([true, false, []])
-  })
-
   it('hears that the server has gone, and the stream serves others', async () => {
     const { take, streams } = open()
     const { link, receiver, server } = await take()

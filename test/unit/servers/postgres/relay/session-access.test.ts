@@ -19,6 +19,9 @@ function open({ isSplit = true, rights = null as ClientRights | null } = {}): {
   readonly access: SessionAccess
 } {
   const access = new SessionAccess({
+    replica: () => null,
+    isBlockFull: () => false,
+    clock: { nowMs: () => 0 },
     source: { isSplit: () => isSplit, statements: parsedStatements() },
     rights,
     textsOf: (messages) => textsIn(messages, () => undefined),
@@ -148,6 +151,9 @@ describe('a block on a Citus worker', () => {
     const workers = new WorkerStatements(() => Promise.resolve('t'))
     const statements = parsedStatements()
     const access = new SessionAccess({
+      replica: () => null,
+      isBlockFull: () => false,
+      clock: { nowMs: () => 0 },
       source: { isSplit: () => false, isAtWorker: true, workers: () => workers, statements },
       rights: null,
       textsOf: (messages) => textsIn(messages, () => undefined),

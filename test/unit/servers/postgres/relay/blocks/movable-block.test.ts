@@ -1,8 +1,6 @@
 import { describe, expect, it } from 'vitest'
-import {
-  MovableBlock,
-  REPLICA_BEHIND,
-} from '../../../../../../src/servers/postgres/relay/failures/client-block.ts'
+import { MovableBlock } from '../../../../../../src/servers/postgres/relay/blocks/movable-block.ts'
+import { REPLICA_BEHIND } from '../../../../../../src/servers/postgres/relay/failures/client-block.ts'
 import { parsedStatements } from '../../../../../support/statement-kinds.ts'
 
 const statements = parsedStatements()
@@ -26,7 +24,7 @@ async function reopened(block: MovableBlock, next = READ): Promise<string[] | nu
   if (!block.canMove(kinds)) return null
   return block
     .reopen(REPLICA_BEHIND, kinds)
-    .sql.split('\n;')
+    .steps.flatMap((step) => step.toString().split('\n;'))
     .map((sql) => sql.trim())
     .map((sql) => (sql.includes('isolation') ? 'check' : sql.includes('stands in') ? 'fail' : sql))
 }

@@ -1,0 +1,36 @@
+import { expect, it } from 'vitest'
+import { ReadCosts } from '../../../../../src/queries/routing/core/read-costs.ts'
+
+function after(runs: number, durationMs: number, coresEach = 1) {
+  const costs = new ReadCosts()
+  costs.handleOther('BEGIN')
+  for (let run = 0; run < runs; run++) costs.handleLocalRead(0, 'q', durationMs, coresEach)
+  return costs
+}
+
+it('tells waiting for a core from work', () => {
+  expect(after(10, 20, 1 / 50).isCheap('q')).toBe(true)
+  expect(after(10, 20).isCheap('q')).toBe(false)
+  expect(after(1, 500).isCheap('q')).toBe(false)
+})
+
+it('is not misled by one stall', () => {
+  const costs = after(40, 0.2)
+  costs.handleLocalRead(0, 'q', 900, 1)
+  expect(costs.isCheap('q')).toBe(true)
+})
+
+it('judges a BEGIN by the reads that usually follow', () => {
+  expect([after(10, 0.2).isCheap('BEGIN'), after(10, 20).isCheap('BEGIN')]).toEqual([true, false])
+})
+
+it('moves a new statement, and tries it here only if it was quick elsewhere', () => {
+  const costs = new ReadCosts()
+  costs.handleRemoteRead(0, 'report', 300)
+  costs.handleRemoteRead(0, 'look-up', 3)
+  expect(['new', 'report', 'look-up'].map((sql) => costs.isCheap(sql))).toEqual([
+    false,
+    false,
+    true,
+  ])
+})
