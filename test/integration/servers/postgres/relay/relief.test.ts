@@ -139,8 +139,8 @@ describe.skipIf(postgresBin === null)('reads of an application', () => {
       await Promise.all([first.drill(10), second.drill(99)])
       await settlesAt(ask, primary)
       await settlesAt(app.query, primary)
-      expect((await first.counter('queries.servedForPeers')) === 0).toBe(way !== 'tunnels')
-      expect((await app.counter('serverLinks.taken')) === 0).toBe(way !== 'tunnels')
+      expect((await first.counter('queriesServedForPeers')) === 0).toBe(way !== 'tunnels')
+      expect((await app.counter('serverLinksTaken')) === 0).toBe(way !== 'tunnels')
     })
 
     it('see every commit, and do not keep trying a replica that lags', async () => {
@@ -151,7 +151,7 @@ describe.skipIf(postgresBin === null)('reads of an application', () => {
       const all = Number(await primary.sql(count))
       expect(await ask(count)).toBe(all)
       for (let read = 0; read < 20; read++) expect(await app.query(count)).toBe(all)
-      expect(await app.counter('queries.copiesBehind')).toBeLessThan(5)
+      expect(await app.counter('queriesCopiesBehind')).toBeLessThan(5)
       expect(await app.query(`/*+ rdb: consistency=eventual */ ${count}`)).toBe(all - 1)
       await ask("SET reedbase.consistency = 'eventual'")
       expect(await ask(`BEGIN; ${count}`)).toBe(all)
@@ -189,7 +189,7 @@ describe.skipIf(postgresBin === null)('reads of an application', () => {
       overloadLeaveMargin: 0,
       memoryThreshold: 100,
     })
-    await start(replica.url())
+    await (await start(replica.url())).drill(0)
     const ask = await first.session()
     await settlesAt(ask, replica)
     await callControlOnce({ dataDir: first.dataDir }, { method: 'drill-end' })
