@@ -1,10 +1,11 @@
 /**
- * Runs docs/guides/postgresql.md: a node as its first command starts it, beside a real server, then
+ * Runs docs/guides/postgresql.md: two nodes as its first commands start them, at a real server, then
  * every other `sh` line at it, and those of docs/guides/consistency.md.
  */
 import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { freePort } from '../support/processes/free-port.ts'
 import { guideBlocks } from '../support/processes/guide-shell.ts'
 import { postgresBin, TestServer } from '../support/processes/postgres.ts'
 import { type CommandResult, type NodeProcess, TestMesh } from '../support/processes/nodes.ts'
@@ -13,7 +14,7 @@ const lines = [
   ...(await guideBlocks('docs/guides/postgresql.md')),
   ...(await guideBlocks('docs/guides/consistency.md')),
 ].flatMap(({ script }) => script.trimEnd().split('\n'))
-const [start = '', ...commands] = lines
+const [startListing = '', start = '', ...commands] = lines
 
 describe.skipIf(postgresBin === null)('docs/guides/postgresql.md', () => {
   let server: TestServer
@@ -71,6 +72,25 @@ describe.skipIf(postgresBin === null)('docs/guides/postgresql.md', () => {
       '{"name":"Ada"}\n{"name":"Grace"}\n',
     ])
     expect(results.get('rdb db:nodes users')?.stdout).toContain('primary')
+  })
+
+  it('its first command finds the primary among servers that are down', async () => {
+    const hosts = [await freePort(), server.port, await freePort()].map(
+      (port) => `127.0.0.1:${port}`,
+    )
+    const database = (/--db '(\S+)'/.exec(startListing)?.[1] ?? '')
+      .replace('pg1,pg2,pg3', hosts.join())
+      .replace('/etc/reedbase/pgpass', join(mesh.folder, 'pgpass'))
+    const app = await mesh.start('app', { databaseArgs: ['--db', database] })
+    await app.ready()
+    const { stdout } = await app.rdb([
+      'db:query',
+      'users',
+      'DELETE FROM people WHERE id = 1 RETURNING name',
+    ])
+    expect(stdout).toContain('Ada')
+    const shown = (await app.rdb(['db:nodes', 'users'])).stdout
+    for (const host of hosts) expect(shown).toContain(host)
   })
 
   it('the log names the server and no password', async () => {
