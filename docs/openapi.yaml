@@ -1469,6 +1469,10 @@ components:
               { tcpMultiaddrs: { type: array, items: { type: string } }, udp: { type: string } },
           }
         http: { type: [string, 'null'] }
+        listedServers:
+          description: The servers of URLs with `servers=all`.
+          type: array
+          items: { $ref: '#/components/schemas/Nodes/properties/nodes/items' }
         tokenProblem: { type: string, description: Why this node refuses leases. }
         isHttpOpen: { type: boolean, description: HTTP serves clients without a token. }
         postgres:
@@ -1695,7 +1699,14 @@ components:
                 engine: { type: string },
                 ready: { type: boolean },
                 lagMs: { type: number, description: Absent for a primary and if unknown. },
+                isListed: { const: true, description: A server of a URL with `servers=all`. },
+                beside: { $ref: '#/components/schemas/PeerBeside' },
               }
+        peersBesideServers:
+          description:
+            PeerIds of the members that `copies` leaves out, because their server is a listed one.
+          type: array
+          items: { type: string }
         differences:
           description: Tables that are not the same on all nodes, at most 20.
           type: array
@@ -1716,6 +1727,42 @@ components:
                     nodes: { type: array, items: { type: string } }
               sinceWallMs: { type: number }
               summary: { type: string }
+    PeerBeside:
+      description: The peer beside a listed server, which reports the load of its host.
+      type: object
+      required: [name, peerId]
+      properties: { name: { type: string }, peerId: { type: string } }
+    Reads:
+      description:
+        The recent reads of this node's clients; absent without any. Each ratio is a share of
+        `total`, the largest first.
+      type: object
+      required: [windowMs, total, servers, stays]
+      properties:
+        windowMs: { type: number }
+        total: { type: integer }
+        servers:
+          type: array
+          items:
+            type: object
+            required: [name, peerId, reads, ratio]
+            properties:
+              name: { type: string }
+              peerId: { type: string }
+              reads: { type: integer }
+              ratio: { type: number }
+        stays:
+          description: Why reads ran at the primary or at the local copy.
+          type: array
+          items:
+            type: object
+            required: [code, reason, nextStep, reads, ratio]
+            properties:
+              code: { type: string }
+              reason: { type: string }
+              nextStep: { type: string }
+              reads: { type: integer }
+              ratio: { type: number }
     Nodes:
       type: object
       required: [database, pingIntervalMs, thresholds, nodes]
@@ -1723,6 +1770,7 @@ components:
         database: { type: string }
         pingIntervalMs: { type: number }
         thresholds: { type: object, required: [cpuPercent, memoryPercent, latencyMs] }
+        reads: { $ref: '#/components/schemas/Reads' }
         nodes:
           type: array
           items:
@@ -1750,6 +1798,14 @@ components:
               name: { type: string }
               peerId: { type: string }
               type: { enum: [local, remote] }
+              isListed:
+                description:
+                  A server of a URL with `servers=all`. `name` and `peerId` are its `host:port`.
+                const: true
+              beside: { $ref: '#/components/schemas/PeerBeside' }
+              database: { type: string, description: Only for a listed server. }
+              ready: { type: boolean, description: Only for a listed server. }
+              nextStep: { type: [string, 'null'], description: Only for a listed server. }
               state: { $ref: '#/components/schemas/MemberState' }
               status: { $ref: '#/components/schemas/PeerStatus' }
               statusReason: { type: [string, 'null'] }

@@ -133,6 +133,18 @@ groups:
         annotations:
           { summary: 'Memory of {{ $labels.instance }} is {{ $value | humanizePercentage }}' }
       # Only the node knows which queries it forwards by design, such as writes at a follower.
+      - alert: ReedbaseServerDown
+        expr: reedbase_server_up == 0
+        for: 10s
+        labels: { severity: critical, rule: serverDown }
+        annotations:
+          { summary: 'The server of {{ $labels.database }} at {{ $labels.server }} is down' }
+      - alert: ReedbaseServerLagHigh
+        expr: reedbase_server_lag_seconds > 60
+        for: 5m
+        labels: { severity: warning, rule: serverLag }
+        annotations:
+          { summary: 'The replica of {{ $labels.database }} at {{ $labels.server }} lags' }
       - alert: ReedbaseForwardRateHigh
         expr: reedbase_alert_active{rule="forwardRate", drill="false"} == 1
         labels: { severity: critical, rule: forwardRate }

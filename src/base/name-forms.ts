@@ -21,11 +21,14 @@ export function isDatabaseName(value: unknown): value is string {
   return typeof value === 'string' && databaseNameForm.test(value)
 }
 
+/** The name of a listed server: a host, an IPv6 address or a socket folder, and a port. */
+const serverAddressForm = /^[\w/[][\w.:/%\]-]{0,254}:\d{1,5}$/
+
 /**
  * Replaces invalid characters in a name that a peer sent, because the rest of its answer is usable.
  */
 export function cleanShownName(text: string): string {
-  return shownNameForm.test(text)
+  return shownNameForm.test(text) || serverAddressForm.test(text)
     ? text
     : text
         .slice(0, 80)

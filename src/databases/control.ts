@@ -115,7 +115,7 @@ function promoteListed(database: Database, to: string | null): PromotionView {
       'Name one of them with --to.',
     )
   database.promoteLocal(to)
-  return { database: name, node: to }
+  return { database: name, node: to, isListed: true }
 }
 
 async function promote(

@@ -1,7 +1,6 @@
 /** Shows operators what the owners of the databases know. */
 import { isCitus } from '../base/core/clusters.ts'
 import { wallOf, type Clock } from '../base/time/clock.ts'
-import type { QueryEngine } from '../engines/engine.ts'
 import type { LatencyPlane } from '../mesh/latency/open-latency.ts'
 import type { Assessment } from '../mesh/latency/peer-health.ts'
 import type { LoadPlane } from '../mesh/load/open-load.ts'
@@ -10,15 +9,19 @@ import type { DatabaseOffer } from '../mesh/membership/core/types.ts'
 import type { MembershipPlane } from '../mesh/membership/open-membership.ts'
 import { differenceView } from './copies/difference-views.ts'
 import type { RemoteCopy } from './copies/remote-copies.ts'
+import { copyProblem, ORPHANED_REASON, slowProblem, type SlowReads } from './copy-problems.ts'
 import type { Database } from './database.ts'
 import type { Databases } from './databases.ts'
+import { ListedViews } from './listed-views.ts'
 import { isWaitingPrimary, copyRoleOf } from './replication/core/offered-role.ts'
 import { replicaOf } from './replication/open-replication.ts'
 import { ABOUT_VOTERS, refusalOf } from './replication/takeover/options.ts'
 import type { CopyWatch } from './replication/watch/open-watch.ts'
 import type {
   CopyProblemView,
+  ListedServerView,
   LocalCopyView,
+  ReadsView,
   RefusedPrimaryView,
   DatabaseCopyView,
   DatabaseView,
@@ -36,13 +39,12 @@ export interface DatabaseViewsDeps {
     readonly driver: Pick<LoadPlane['driver'], 'lastReadingWallMs'>
   }
   readonly latency: Pick<LatencyPlane, 'peers' | 'health'>
+  readonly readTimes?: SlowReads
+  readonly readShares?: { recent(database: string): ReadsView | null }
   readonly clock: Clock
 }
 
-const orphaned = {
-  status: 'degraded',
-  reason: 'its replica has lost the primary, so that its data are old',
-} as const
+const orphaned = { status: 'degraded', reason: ORPHANED_REASON } as const
 const behind = {
   status: 'degraded',
   reason: 'its copy does not keep up with its source, so that its data may be old',
@@ -55,22 +57,30 @@ const notReady = { status: 'unhealthy', reason: 'its copy is not ready' } as con
 
 export class DatabaseViews {
   readonly #deps: DatabaseViewsDeps
+  readonly #listed: ListedViews
 
   constructor(deps: DatabaseViewsDeps) {
     this.#deps = deps
+    this.#listed = new ListedViews(deps)
   }
 
-  /** Nodes that serve the database, this node first. */
+  /** The copies of the database: the local one or the listed servers, then those at peers. */
   nodesView(name: string): NodesView {
     const { databases, latency } = this.#deps
     const database = databases.get(name)
     const { cpuPercent, memoryPercent, latencyMs } = latency.health.thresholds(name)
-    const remote = database.remoteCopies().map((copy) => this.#remoteNode(database, copy))
+    const { servers, replaced } = this.#listed.of(database)
+    const reads = this.#deps.readShares?.recent(name)
+    const remote = database
+      .remoteCopies()
+      .filter(({ peerId }) => !replaced.has(peerId))
+      .map((copy) => this.#remoteNode(database, copy))
     return {
       database: name,
       pingIntervalMs: latency.peers.options.pingIntervalMs,
-      nodes: [...this.#localNode(database), ...remote],
+      nodes: [...this.#localNode(database), ...servers, ...remote],
       thresholds: { cpuPercent, memoryPercent, latencyMs },
+      ...(reads && { reads }),
     }
   }
 
@@ -93,17 +103,31 @@ export class DatabaseViews {
     const offers = [self, ...serving].flatMap(({ peerId, databases: offered }) =>
       offered.map((offer) => ({ peerId, ...offer })),
     )
-    return [...Map.groupBy(offers, ({ name }) => name)]
+    const groups = Map.groupBy(offers, ({ name }) => name)
+    for (const { name, listed } of databases.all())
+      if (listed.length > 0 && !groups.has(name)) groups.set(name, [])
+    return [...groups]
       .map(([name, group]) => {
         const database = databases.get(name)
+        const { servers, replaced } = this.#listed.of(database)
+        const others = group.filter(({ peerId }) => !replaced.has(peerId))
         return {
           name,
           path: paths.find((known) => known.name === name)?.path ?? null,
-          copies: group.map((offer) => this.#copyView(database, offer)),
+          copies: [
+            ...servers.map(listedCopy),
+            ...others.map((offer) => this.#copyView(database, offer)),
+          ],
+          ...(replaced.size > 0 && { peersBesideServers: [...replaced] }),
           differences: this.#differencesOf(database),
         }
       })
       .sort((a, b) => (a.name < b.name ? -1 : 1))
+  }
+
+  /** The servers to which this node connects itself, of all databases. */
+  listedServers(): ListedServerView[] {
+    return this.#deps.databases.all().flatMap((database) => this.#listed.of(database).servers)
   }
 
   /** The copies that this node announces. */
@@ -138,15 +162,17 @@ export class DatabaseViews {
   /** Servers that answer and call themselves primary, but get no writes. */
   refusedPrimaries(): RefusedPrimaryView[] {
     const { databases, membership } = this.#deps
-    return databases.all().flatMap((database) =>
-      database.refusedPrimaries().map(({ peerId, isSource, reason, nextStep }) => ({
+    return databases.all().flatMap((database) => {
+      const { replaced } = this.#listed.of(database)
+      const refused = database.refusedPrimaries().filter(({ peerId }) => !replaced.has(peerId))
+      return refused.map(({ peerId, isSource, reason, nextStep }) => ({
         database: database.name,
         node: membership.nameOf(peerId),
         ...(isSource === true && { isSource }),
         reason,
         nextStep,
-      })),
-    )
+      }))
+    })
   }
 
   #copyView(
@@ -177,6 +203,11 @@ export class DatabaseViews {
     return differences.map((difference) => differenceView(difference, { clock, nameOf }))
   }
 
+  #slowness(database: Database, peerId: string): Assessment | null {
+    const problem = slowProblem(this.#deps.readTimes, database, peerId)
+    return problem && { status: 'degraded', reason: problem.reason }
+  }
+
   #localNode(database: Database): NodeView[] {
     const { membership, memberViews, load } = this.#deps
     const { local } = database
@@ -185,7 +216,8 @@ export class DatabaseViews {
     const { overloaded, reason } = load.monitor.loadFor(database.name)
     const { reportedForecast } = load.monitor
     const assessed: Assessment = local.ready
-      ? (serverProblem(database, self.peerId, database.offer) ?? {
+      ? (serverProblem(database, self.peerId, database.offer) ??
+        this.#slowness(database, self.peerId) ?? {
           status: overloaded ? 'degraded' : 'healthy',
           reason,
         })
@@ -223,7 +255,7 @@ export class DatabaseViews {
       assessed.status === 'unhealthy'
         ? assessed
         : ready
-          ? (serverProblem(database, peerId, offer) ?? assessed)
+          ? (serverProblem(database, peerId, offer) ?? this.#slowness(database, peerId) ?? assessed)
           : notReady
     return {
       name: membership.nameOf(peerId),
@@ -245,6 +277,27 @@ export class DatabaseViews {
       lastCheckWallMs: lastCheckMs === null ? null : Math.round(wallOf(clock, lastCheckMs)),
       timedOut: hasFailed || (latency !== null && latency.consecutiveFailures > 0),
     }
+  }
+}
+
+function listedCopy({
+  peerId,
+  name,
+  role,
+  ready,
+  lagMs,
+  beside,
+}: ListedServerView): DatabaseCopyView {
+  return {
+    peerId,
+    node: name,
+    isLocal: false,
+    isListed: true,
+    ...(beside && { beside }),
+    role,
+    engine: 'postgres',
+    ready,
+    ...(lagMs !== null && { lagMs }),
   }
 }
 
@@ -278,26 +331,6 @@ function serverProblem(
 function shownLagMs(offer: DatabaseOffer | null, lagMs: number | null): number | null {
   const isFirst = offer !== null && (offer.role === 'primary' || copyRoleOf(offer) === 'source')
   return isFirst || lagMs === null ? null : Math.round(lagMs)
-}
-
-/** Says what is wrong with a copy; null if it is healthy or its engine gives no reason. */
-export function copyProblem(
-  engine: Pick<QueryEngine, 'isReady' | 'refusal' | 'problem' | 'failover'>,
-): CopyProblemView | null {
-  if (!engine.isReady()) {
-    const refusal = engine.refusal?.() ?? null
-    return refusal === null ? null : { reason: refusal.message, nextStep: refusal.nextStep }
-  }
-  if (engine.failover?.isOrphaned() !== true) return null
-  if (engine.problem !== undefined) {
-    const problem = engine.problem()
-    return problem === null ? null : { reason: problem.message, nextStep: problem.nextStep }
-  }
-  return {
-    reason: orphaned.reason,
-    nextStep:
-      'Start the primary, or let the replica follow the new one (primary_conninfo). If the log of its server says that the new timeline forked before its own position, build it anew with pg_basebackup or pg_rewind.',
-  }
 }
 
 /** Says why the settings `failover` and `sync` of the local primary are not in force. */

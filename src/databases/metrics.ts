@@ -8,10 +8,16 @@ import {
   type Series,
 } from '../base/metrics/definition.ts'
 import { DATABASE_LABEL, LABELLED_DATABASES_MAX } from './database-labels.ts'
-import type { LocalCopyView, ReplicationView, TableDifferenceView } from './views.ts'
+import type {
+  ListedServerView,
+  LocalCopyView,
+  ReplicationView,
+  TableDifferenceView,
+} from './views.ts'
 
 interface DatabasesSnapshot extends Counted {
   readonly databases: readonly LocalCopyView[]
+  readonly listedServers?: readonly ListedServerView[]
   readonly differences: readonly TableDifferenceView[]
 }
 
@@ -25,6 +31,20 @@ function ofCopies(
       if (replication === undefined) return []
       const value = read(replication)
       return value === null ? [] : [[{ database: name, ...labelsOf(replication) }, value]]
+    })
+}
+
+const SERVER_LABELS = 'database: its name. server: host:port.'
+const LABELLED_SERVERS_MAX = 256
+
+/** Returns a series for each listed server for which `read` has a value. */
+function ofServers(
+  read: (server: ListedServerView) => number | null,
+): (snapshot: DatabasesSnapshot) => Series[] {
+  return ({ listedServers = [] }) =>
+    listedServers.slice(0, LABELLED_SERVERS_MAX).flatMap((server): Series[] => {
+      const value = read(server)
+      return value === null ? [] : [[{ database: server.database, server: server.name }, value]]
     })
 }
 
@@ -52,6 +72,39 @@ export const databaseMetrics: Metrics<DatabasesSnapshot> = [
         .flatMap(({ name, lagMs }) =>
           lagMs === null ? [] : [[{ database: name }, lagMs / 1000] as const],
         ),
+  ),
+  gaugeBy(
+    'server_up',
+    ['database', 'server'],
+    `1 while a server of a URL with servers=all answers this node. ${SERVER_LABELS}`,
+    ofServers(({ ready }) => Number(ready)),
+    'state',
+  ),
+  gaugeBy(
+    'server_healthy',
+    ['database', 'server'],
+    `1 while rdb db:nodes shows a listed server as healthy. ${SERVER_LABELS}`,
+    ofServers(({ status }) => Number(status === 'healthy')),
+    'state',
+  ),
+  gaugeBy(
+    'server_primary',
+    ['database', 'server'],
+    `1 while a listed server takes the writes. ${SERVER_LABELS}`,
+    ofServers(({ ready, role }) => Number(ready && role === 'primary')),
+    'state',
+  ),
+  gaugeBy(
+    'server_lag_seconds',
+    ['database', 'server'],
+    `Lag of a listed replica behind its primary; absent if unknown. ${SERVER_LABELS}`,
+    ofServers(({ lagMs }) => (lagMs === null ? null : lagMs / 1000)),
+  ),
+  gaugeBy(
+    'server_latency_seconds',
+    ['database', 'server'],
+    `Shortest recent round trip to a listed server; absent while it is down. ${SERVER_LABELS}`,
+    ofServers(({ latencyMs }) => (latencyMs === null ? null : latencyMs / 1000)),
   ),
   gaugeBy(
     'database_differing_tables',

@@ -123,6 +123,8 @@ export interface PromotionView {
   readonly node: string
   /** The database is a DuckDB file, and not on a server. */
   readonly isCopy?: true
+  /** `node` is the address of a listed server. */
+  readonly isListed?: true
   /** The handover still runs. */
   readonly isPending?: true
 }
@@ -143,6 +145,8 @@ export interface DatabaseView {
   /** Path on this node; null when it does not serve the database. */
   readonly path: string | null
   readonly copies: readonly DatabaseCopyView[]
+  /** PeerIds of the members that `copies` leaves out, because their server is a listed one. */
+  readonly peersBesideServers?: readonly string[]
   /** Tables that are not the same on all nodes, at most 20; absent from nodes of version 0.2. */
   readonly differences?: readonly TableDifferenceView[]
 }
@@ -164,7 +168,7 @@ export interface TableDifferenceView {
   readonly summary: string
 }
 
-export interface DatabaseCopyView {
+export interface DatabaseCopyView extends Pick<NodeView, 'isListed' | 'beside'> {
   readonly peerId: string
   readonly node: string
   readonly isLocal: boolean
@@ -184,12 +188,46 @@ export interface NodesView {
     readonly latencyMs: number
   }
   readonly nodes: readonly NodeView[]
+  /** Absent if this node's clients have not read lately. */
+  readonly reads?: ReadsView
+}
+
+/** The recent reads of this node's clients. Each ratio is a share of `total`, the largest first. */
+export interface ReadsView {
+  readonly windowMs: number
+  readonly total: number
+  readonly servers: ReadonlyArray<{
+    readonly name: string
+    readonly peerId: string
+    readonly reads: number
+    readonly ratio: number
+  }>
+  /** Why reads ran at the primary or at the local copy. */
+  readonly stays: ReadonlyArray<{
+    readonly code: string
+    readonly reason: string
+    readonly nextStep: string
+    readonly reads: number
+    readonly ratio: number
+  }>
+}
+
+/** A PostgreSQL server to which this node connects itself. */
+export interface ListedServerView extends NodeView {
+  readonly database: string
+  readonly ready: boolean
+  /** The remedy for `statusReason`; null for a healthy server. */
+  readonly nextStep: string | null
 }
 
 export interface NodeView {
   readonly name: string
   readonly peerId: string
   readonly type: 'local' | 'remote'
+  /** True for a server of a URL with `servers=all`. Its name and `peerId` are its `host:port`. */
+  readonly isListed?: true
+  /** The peer beside a listed server, which reports the load of its host. */
+  readonly beside?: { readonly name: string; readonly peerId: string }
   readonly state: MemberState
   readonly status: PeerStatus
   /** Why the status is not healthy; null when it is. */

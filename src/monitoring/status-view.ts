@@ -4,13 +4,15 @@ import type { MemberState } from '../mesh/membership/core/types.ts'
 import type { PartitionStatusView, QuorumStatusView } from '../mesh/membership/partitions/views.ts'
 import type { LocalHealthView } from '../mesh/membership/views.ts'
 import type { EtcdView, GroupView } from '../coordination/views.ts'
-import type { LocalCopyView, RefusedPrimaryView } from '../databases/views.ts'
+import type { ListedServerView, LocalCopyView, RefusedPrimaryView } from '../databases/views.ts'
 import type { LocalDoubtView } from '../queries/two-phase/views.ts'
 
 export interface MonitoredStatus {
   readonly state: MemberState
   readonly uptimeMs: number
   readonly databases: readonly LocalCopyView[]
+  /** The servers of URLs with `servers=all`. Older nodes omit it. */
+  readonly listedServers?: readonly ListedServerView[]
   /** Servers that call themselves primary and get no writes. Older nodes omit it. */
   readonly refusedPrimaries?: readonly RefusedPrimaryView[]
   /** Prepared transactions that recovery cannot finish, by database. Older nodes omit it. */

@@ -10,6 +10,7 @@ import type { MessagesPlane } from '../mesh/messages/open-messages.ts'
 import type { AlertView } from '../monitoring/alerts/views.ts'
 import type { CostPlane } from '../monitoring/cost/open-cost.ts'
 import type { NodeInspection } from '../monitoring/inspection.ts'
+import type { ReadTotals } from '../queries/routing/read-shares.ts'
 import { servedNodes } from '../queries/routing/served-nodes.ts'
 import type { UserDirectory } from '../servers/access/users/user-directory.ts'
 import type { HttpInspection } from '../servers/http/inspection.ts'
@@ -42,6 +43,7 @@ interface OwnInspection extends Configured<NodeOptions> {
   readonly agreement: Coordination
   status(): NodeStatusView
   latencyTo(peerId: string): LatencySummary | null
+  readTotals(): readonly ReadTotals[]
   readonly ownCosts: CostPlane['own']
   /** Adds alerts to the status. */
   announceAlerts(list: () => readonly AlertView[]): void
@@ -105,6 +107,7 @@ function inspectMesh({
   memberViews,
   databaseViews,
   copyWatch,
+  routing: { readShares },
   cost,
   serverLinks,
   postgresClients,
@@ -144,6 +147,7 @@ function inspectMesh({
     differences: () => databaseViews.differences(),
     copies: () => copyWatch.copies(),
     cost: () => cost.view(),
+    readTotals: () => readShares.totals(),
     ownCosts: () => cost.own(),
     nodes: (database) => copyWatch.describe(servedNodes(databaseViews, database)),
     latency: (database, hours) => latencyService.view(servedNodes(databaseViews, database), hours),

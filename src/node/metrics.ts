@@ -30,6 +30,7 @@ import { admissionMetrics } from '../queries/admission/metrics.ts'
 import { cacheMetrics } from '../queries/cache/metrics.ts'
 import { queryMetrics, QueryMetrics } from '../queries/metrics.ts'
 import { routingMetrics } from '../queries/routing/metrics.ts'
+import type { ReadTotals } from '../queries/routing/read-shares.ts'
 import { transactionMetrics } from '../queries/transactions/metrics.ts'
 import { twoPhaseMetrics } from '../queries/two-phase/metrics.ts'
 import { alertMetrics } from '../monitoring/alerts/metrics.ts'
@@ -68,6 +69,7 @@ interface Snapshot extends NodeStatusView {
   readonly differences: readonly TableDifferenceView[]
   readonly recording: CountedRecording | null
   readonly seriesDropped: number
+  readonly reads: readonly ReadTotals[]
   readonly costs: readonly CostRow[]
 }
 
@@ -141,6 +143,7 @@ interface NodeMetricsDeps {
     | 'members'
     | 'differences'
     | 'ownCosts'
+    | 'readTotals'
     | 'latencyTo'
     | 'traffic'
     | 'reading'
@@ -232,6 +235,7 @@ export class NodeMetrics {
       rates: this.#rates.read(inspection.clock.nowMs(), status.counters),
       alerts: this.alerts?.list() ?? [],
       differences: inspection.differences(),
+      reads: inspection.readTotals(),
       costs: inspection.ownCosts(),
       recording: this.recording,
       seriesDropped: this.application.seriesDropped,

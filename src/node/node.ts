@@ -107,8 +107,15 @@ export async function startNode(given: NodeOptions, deps: StartDeps): Promise<In
     })
     closers.keep('watch of copies', copyWatch)
     closers.keep('failovers', openFailovers({ ...mesh, databases, coordination }))
-    const databaseViews = new DatabaseViews({ ...mesh, databases, copyWatch })
     const routing = closers.keep('routing', await openRouting({ ...mesh, databases }))
+    const { readTimes, readShares } = routing
+    const databaseViews = new DatabaseViews({
+      ...mesh,
+      databases,
+      copyWatch,
+      readTimes,
+      readShares,
+    })
     const routed = { ...mesh, engines, databases, databaseViews, copyWatch, routing }
     const forecast = closers.keep('forecast', openForecast(routed))
     serveDailyLoad(messages, forecast)

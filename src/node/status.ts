@@ -91,6 +91,7 @@ export function nodeStatus(
       udp: writeHostPort(datagrams.local),
     },
     databases: databaseViews.localCopies(),
+    listedServers: databaseViews.listedServers(),
     refusedPrimaries: databaseViews.refusedPrimaries(),
     load: memberViews.localLoad(),
     members: memberViews.countByState(),

@@ -37,7 +37,7 @@ import { HotspotDriver } from './routing/hotspots.ts'
 import type { RoutingDeps, RoutingPlane } from './routing/open-routing.ts'
 import { PriceRouting } from './routing/price-routing.ts'
 import { ReadBalance } from './routing/read-balance.ts'
-import { ReadShares } from './routing/read-shares.ts'
+import type { ReadShares } from './routing/read-shares.ts'
 import { ServiceWatch } from './routing/service-times.ts'
 
 const REPLACED_PING_MS = 250
@@ -262,7 +262,7 @@ function openPlacement(
   const local = localDeps(deps)
   const { retryBudget } = local
   const waits = new Waits({ databases, retryBudget, clock })
-  const readShares = new ReadShares()
+  const { readShares } = deps.routing
   const listed = new ListedQueries({
     ...local,
     databases,

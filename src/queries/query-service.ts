@@ -124,6 +124,8 @@ export class QueryService {
       owner.cluster === null ? undefined : await this.#placement.narrow({ ...asked, access }, hints)
     return explainRoute(this.#deps, {
       among,
+      isRuledOut: (peerId) =>
+        access !== 'write' && owner.reads.isRuledOut(peerId, owner.consistencyOf(hints)),
       database,
       sql,
       parameters,

@@ -124,6 +124,13 @@ export class InspectedNode {
         differences: () => [differingOrders],
         latencyTo: (peerId) => this.latencies.get(peerId) ?? null,
         traffic: () => null,
+        readTotals: () => [
+          {
+            database: 'shop',
+            servers: new Map([['db1:5432', 3]]),
+            stays: new Map([['has-room', 3] as const]),
+          },
+        ],
         ownCosts: () => costView.rows,
         reading: () => this.reading,
         connectedPeers: () => ['b'],

@@ -2,6 +2,7 @@ import type { DatabaseView } from '../../databases/views.ts'
 import type { TextOutput } from '../context.ts'
 import { visible } from './display-width.ts'
 import { counted } from './format.ts'
+import { withPeer } from './servers-text.ts'
 import { drawTable } from './table.ts'
 
 const differencesShown = 3
@@ -10,13 +11,13 @@ const differencesShown = 3
 export function databasesTable(databases: readonly DatabaseView[], output: TextOutput): string {
   if (databases.length === 0) return 'No node of the mesh serves a database.\n'
   const rows = databases.flatMap(({ name, path, copies }) =>
-    copies.map(({ node, isLocal, role, engine, ready }, index) => [
+    copies.map(({ node, isLocal, isListed, beside, role, engine, ready }, index) => [
       index === 0 ? name : '',
-      isLocal ? `${node} (local)` : node,
+      isLocal ? `${node} (local)` : withPeer(node, beside),
       role,
       engine,
       ready ? output.style('green', 'yes') : output.style('yellow', 'no'),
-      isLocal ? (path ?? '–') : '–',
+      isLocal || (isListed === true && index === 0) ? (path ?? '–') : '–',
     ]),
   )
   const table = drawTable(
@@ -31,7 +32,9 @@ export function databasesTable(databases: readonly DatabaseView[], output: TextO
     rows,
     output,
   )
-  const local = databases.filter(({ copies }) => copies.some(({ isLocal }) => isLocal)).length
+  const local = databases.filter(({ copies }) =>
+    copies.some(({ isLocal, isListed }) => isLocal || isListed),
+  ).length
   return `${table}Total: ${counted(databases.length, 'database')}, ${counted(rows.length, 'copy', 'copies')}, ${local} served here\n${differencesText(databases, output)}`
 }
 

@@ -4,7 +4,9 @@ import type { NodesView } from '../../databases/views.ts'
 import type { CliContext } from '../context.ts'
 import { counted, formatAge, formatLatency, formatPercent, formatShare } from './format.ts'
 import { formatDuration } from '../../base/duration-text.ts'
+import { readsText } from './reads-text.ts'
 import { replicationTable } from './replication-text.ts'
+import { withPeer } from './servers-text.ts'
 import { drillMark, statusName, statusText, withRole } from './state-text.ts'
 import { drawTable } from './table.ts'
 
@@ -12,7 +14,7 @@ const statuses: readonly PeerStatus[] = ['healthy', 'degraded', 'unhealthy']
 
 /** The nodes that serve a database, with their load and latency. */
 export function nodesTable(
-  { database, pingIntervalMs, thresholds, nodes }: NodesView,
+  { database, pingIntervalMs, thresholds, nodes, reads }: NodesView,
   { stdout: output, wallMs }: Pick<CliContext, 'stdout' | 'wallMs'>,
 ): string {
   const header = [
@@ -24,8 +26,8 @@ export function nodesTable(
   const hasLags = nodes.some(({ lagMs }) => typeof lagMs === 'number')
   const hasForecasts = nodes.some(({ expected }) => expected !== undefined)
   const rows = nodes.map((node) => [
-    withRole(node),
-    node.type,
+    withPeer(withRole(node), node.beside),
+    node.isListed === true ? 'listed' : node.type,
     `${statusText(node.status, output)}${drillMark(node.drill)}`,
     formatPercent(node.cpuPercent),
     ...(hasForecasts ? [expectedText(node)] : []),
@@ -33,7 +35,7 @@ export function nodesTable(
     node.inFlight === null ? '–' : String(node.inFlight),
     node.type === 'local' ? '–' : latencyText(node, output),
     ...(hasLags ? [formatLatency(node.lagMs)] : []),
-    formatAge(node.lastCheckWallMs, wallMs()),
+    node.isListed === true ? '–' : formatAge(node.lastCheckWallMs, wallMs()),
   ])
   const table = drawTable(
     [
@@ -51,11 +53,12 @@ export function nodesTable(
     rows,
     output,
   )
+  const noun = nodes.some(({ isListed }) => isListed) ? 'server' : 'node'
   const counts = statuses.map((status) => {
     const { length } = nodes.filter((node) => node.status === status)
     return `${statusName(status)}: ${formatShare(length, nodes.length)}`
   })
-  return `${header.join('\n')}\n${table}${statusReasons(nodes)}${replicationTable(nodes, output)}Summary: ${counted(nodes.length, 'node')}. ${counts.join(', ')}\n`
+  return `${header.join('\n')}\n${table}${statusReasons(nodes)}${replicationTable(nodes, output)}${readsText(reads)}Summary: ${counted(nodes.length, noun)}. ${counts.join(', ')}\n`
 }
 
 function expectedText({ expected }: NodesView['nodes'][number]): string {

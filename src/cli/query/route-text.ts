@@ -4,6 +4,7 @@ import { candidatePriceText, routePriceText } from '../../query-protocol/core/pr
 import { QUERY_PROTOCOL } from '../../query-protocol/types.ts'
 import type { QueryTrailer, RouteReport } from '../../query-protocol/wire/types.ts'
 import type { NodesView } from '../../databases/views.ts'
+import { isListed } from '../../databases/writer/core/primary-choice.ts'
 import type { TextOutput } from '../context.ts'
 import { cutToWidth, displayWidth, visible } from '../output/display-width.ts'
 import { counted, formatCount, formatLatency, formatPercent } from '../output/format.ts'
@@ -91,7 +92,8 @@ const transportTexts = {
 } as const
 
 /** Older nodes do not report the transport. */
-function protocolLine({ transport }: RouteReport): string {
+function protocolLine({ transport, executedBy }: RouteReport): string {
+  if (isListed(executedBy.peerId)) return 'Protocol: PostgreSQL, directly to the server'
   const over = transport === undefined ? '' : ` over ${transportTexts[transport]}`
   return `Protocol: ${QUERY_PROTOCOL}${over}`
 }
@@ -137,7 +139,8 @@ export function routingTimes(
   const lines = [
     `Time: ${formatDuration(totalMs)} = ${parts.join(' + ')}; first answer after ${formatDuration(firstAnswerMs)}`,
     `Rows: ${formatCount(rows)}`,
-    ...(load === null
+    // A listed server reports no load.
+    ...(load === null || isListed(executedBy.peerId)
       ? []
       : [
           `Load of ${executedBy.name} afterwards: CPU ${formatPercent(load.cpuPercent)}${besideThreshold(thresholds?.cpuPercent)}, memory ${formatPercent(load.memoryPercent)}${besideThreshold(thresholds?.memoryPercent)}, ${load.inFlight} in flight${load.drill ? ' (drill)' : ''}`,

@@ -23,6 +23,9 @@ interface ServingNode extends Pick<
   'name' | 'peerId' | 'state' | 'status' | 'statusReason' | 'role'
 > {
   readonly type: 'local' | 'remote'
+  readonly isListed?: true
+  readonly beside?: Pick<LatencyNodeView, 'name' | 'peerId'>
+  readonly latencyMs?: number | null
 }
 
 /** Round trips to a peer, stored by an earlier run of the node. */
@@ -112,12 +115,13 @@ export class LatencyService {
       thresholdMs,
       pointMs,
       sinceWallMs: wallOf(clock, Math.max(this.#sinceMs, spanStartMs)),
-      nodes: remote.map((node) => this.#nodeView(node, { spanMs, pointMs })),
+      // A listed server has no history of its own, so the peer beside it stands for its host.
+      nodes: remote.map((node) => this.#nodeView({ ...node, ...node.beside }, { spanMs, pointMs })),
     }
   }
 
   #nodeView(
-    { name, peerId, state, status, statusReason, role }: ServingNode,
+    { name, peerId, state, status, statusReason, role, isListed, latencyMs = null }: ServingNode,
     span: Span,
   ): LatencyNodeView {
     const last = this.#history.last(peerId, 'round-trip')
@@ -129,7 +133,7 @@ export class LatencyService {
       status,
       statusReason,
       role,
-      currentMs: last?.ms ?? null,
+      currentMs: last?.ms ?? (isListed === true ? latencyMs : null),
       currentAtWallMs: last === null ? null : wallOf(this.#deps.clock, last.atMs),
       roundTrips: this.#span(peerId, 'round-trip', span),
       firstBytes: this.#span(peerId, 'first-byte', span),

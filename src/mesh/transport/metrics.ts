@@ -40,7 +40,7 @@ export const transportMetrics: Metrics<TransportSnapshot> = [
       ping: 'meshPings',
       query: 'queriesForwarded',
     },
-    'Messages sent. plane: datagrams, gossip (gossipsub), ping (on streams) or query (forwarded queries that were answered).',
+    'Messages sent. plane: datagrams, gossip (gossipsub), ping (on streams) or query (queries and statements that a peer or a listed server answered).',
   ),
   countedBy(
     'messages_received',

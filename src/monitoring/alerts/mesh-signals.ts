@@ -10,6 +10,7 @@ import type { PartitionStatusView } from '../../mesh/membership/partitions/views
 import type { MonitoredStatus } from '../status-view.ts'
 import { listOfNames, startAdvice, startOrRemoveAdvice } from './advice.ts'
 import { type LostPrimary, primaryAdvice } from './primary-advice.ts'
+import { hasListedServers } from './server-signals.ts'
 import type { MemberView } from '../../mesh/membership/views.ts'
 import type { EventView } from '../events/views.ts'
 import { isWaitingPrimary, copyRoleOf } from '../../databases/replication/core/offered-role.ts'
@@ -55,6 +56,8 @@ function lossSignals(facts: MeshFacts): Signal[] {
     ...facts.databases.map(({ name }) => name),
     ...[...failed, ...stopped].flatMap(({ record }) => record.databases.map(({ name }) => name)),
   ])
+  // Listed servers answer without the peers beside them. `serverSignals` judges their databases.
+  for (const { name } of facts.databases.filter(hasListedServers)) names.delete(name)
   return [
     ...alone.map((member) => failureSignal(member, facts)),
     ...stopped.flatMap((member) => stopSignal(member, facts) ?? []),

@@ -7,6 +7,7 @@ import { AGREEMENT_FIRST } from './advice.ts'
 import { agreementSignals, lacksAgreement } from './agreement-signals.ts'
 import type { Signal } from './core/alert-book.ts'
 import { type MeshFacts, meshSignals } from './mesh-signals.ts'
+import { serverSignals } from './server-signals.ts'
 import { takeoverSignals } from './takeover-signals.ts'
 import { transactionSignals } from './transaction-signals.ts'
 
@@ -18,6 +19,7 @@ export function outageSignals(
   return [
     ...agreementSignals(node, status, members),
     ...meshSignals(facts),
+    ...serverSignals(node, status.listedServers ?? [], facts.databases),
     ...writeSignals(node, status),
     ...transactionSignals(node, status),
     ...takeoverSignals(node, status),

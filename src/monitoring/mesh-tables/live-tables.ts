@@ -260,6 +260,9 @@ export const LIVE_TABLES: readonly LiveTable[] = [
       ['path', 'VARCHAR', ({ path }) => path],
       ['differing_tables', 'VARCHAR[]', ({ differing }) => differing.tables],
       ['differs_from', 'VARCHAR[]', ({ differing }) => differing.nodes],
+      ['is_listed', 'BOOLEAN', ({ isListed }) => isListed === true],
+      ['beside', 'VARCHAR', ({ beside }) => beside?.name ?? null],
+      ['lag_ms', 'DOUBLE', ({ lagMs }) => lagMs ?? null],
     ],
   ),
   liveTable('copies', ({ copies = [] }) => copies, [

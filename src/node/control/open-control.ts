@@ -343,7 +343,10 @@ function openSettings(
     log,
     nodeName,
     nodes: (database) => servedNodes(databaseViews, database),
-    served: () => databases.served().map(({ name }) => name),
+    served: () =>
+      [...databases.served(), ...databases.all().filter(({ listed }) => listed.length > 0)].map(
+        ({ name }) => name,
+      ),
     databaseOf: (name) => registry.get(name),
     uptimeMs: () => clock.wallMs() - deps.startedWallMs,
     logFile: origin?.start().logFile ?? null,

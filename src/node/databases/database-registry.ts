@@ -378,10 +378,15 @@ export class DatabaseRegistry {
   ): RegistryView {
     const { config, nodeName, databases } = this.#deps
     const copies = databases().find((database) => database.name === name)?.copies ?? []
+    const servers = copies
+      .filter(({ isListed }) => isListed)
+      .map(({ node: address, role, ready }) => ({ address, role, ready }))
     return {
       name,
       node: nodeName(),
-      otherNodes: copies.filter(({ isLocal }) => !isLocal).map(({ node }) => node),
+      otherNodes: copies
+        .filter(({ isLocal }) => !isLocal)
+        .flatMap(({ node, isListed, beside }) => (isListed === true ? (beside?.name ?? []) : node)),
       ended,
       file: config?.path ?? null,
       isSaved,
@@ -393,6 +398,7 @@ export class DatabaseRegistry {
               role: engine.role,
               engine: engine.kind,
               ready: engine.isReady(),
+              ...(servers.length > 0 && { servers }),
             },
       notes:
         config === null

@@ -79,6 +79,12 @@ export interface RegistryView {
     readonly role: string
     readonly engine: string
     readonly ready: boolean
+    /** The servers of a URL with `servers=all`; otherwise absent. */
+    readonly servers?: ReadonlyArray<{
+      readonly address: string
+      readonly role: string
+      readonly ready: boolean
+    }>
   } | null
   /** Names of the other nodes that serve it. */
   readonly otherNodes: readonly string[]

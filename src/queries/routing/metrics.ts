@@ -3,12 +3,17 @@ import {
   type Counted,
   counted,
   countedBy,
+  counterBy,
   gauge,
   held,
   type Metrics,
 } from '../../base/metrics/definition.ts'
+import { LABELLED_DATABASES_MAX } from '../../databases/database-labels.ts'
+import { STAY_REASONS } from './core/stay-reasons.ts'
+import type { ReadTotals } from './read-shares.ts'
 
 interface RoutingSnapshot extends Counted {
+  readonly reads: readonly ReadTotals[]
   readonly rates: {
     readonly queriesPerSecond: number
     /** Null without queries. */
@@ -29,12 +34,34 @@ export const routingMetrics: Metrics<RoutingSnapshot> = [
     'queries',
     'decision',
     decisionCounters,
-    'Queries by routing decision. decision: local, forward, local-overloaded (ran here despite overload) or refused.',
+    'Queries and statements of PostgreSQL clients, by routing decision. decision: local, forward (to a peer or a listed server), local-overloaded (ran here despite overload) or refused.',
   ),
   counted(
     'client_queries',
     'queriesOfClients',
-    "Routed queries of this node's own clients: reedbase_queries_total without those from peers.",
+    "Queries and statements of this node's own clients: reedbase_queries_total without those from peers.",
+  ),
+  counterBy(
+    'reads',
+    ['database', 'server'],
+    "Reads of this node's clients, by where they ran. database: its name, for the first 64. server: the name of a node, host:port of a listed server, or other beyond 64.",
+    ({ reads }) =>
+      reads
+        .slice(0, LABELLED_DATABASES_MAX)
+        .flatMap(({ database, servers }) =>
+          [...servers].map(([server, count]) => [{ database, server }, count] as const),
+        ),
+  ),
+  counterBy(
+    'reads_stayed',
+    ['database', 'reason'],
+    `Reads of this node's clients that stayed at the primary or the local copy; rdb db:nodes says what to do. database: its name, for the first 64. reason: ${Object.keys(STAY_REASONS).join(', ')}.`,
+    ({ reads }) =>
+      reads
+        .slice(0, LABELLED_DATABASES_MAX)
+        .flatMap(({ database, stays }) =>
+          [...stays].map(([reason, count]) => [{ database, reason }, count] as const),
+        ),
   ),
   counted(
     'routing_failures',
@@ -54,7 +81,7 @@ export const routingMetrics: Metrics<RoutingSnapshot> = [
   ),
   gauge(
     'forward_ratio',
-    'Share of queries that were forwarded, over the last minute or since the start; absent without queries.',
+    'Share of queries that were forwarded, over the last minute or since the start; absent without queries. Always 1 at a node without a copy.',
     ({ rates }) => rates.forwardRatio,
   ),
   counted('queries_served_for_peers', 'queriesServedForPeers', 'Queries received from peers.'),

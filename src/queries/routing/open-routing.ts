@@ -17,6 +17,7 @@ import type { QueriesOptions } from '../options.ts'
 import { PeerDirectory } from './directory.ts'
 import { PeerExperience } from './experience.ts'
 import { overloadConsequence } from './overload-consequence.ts'
+import { ReadShares } from './read-shares.ts'
 import { ReadTimes } from './read-times.ts'
 import { PeerRefusals } from './refusals.ts'
 import { ServiceWatch } from './service-times.ts'
@@ -35,6 +36,7 @@ export interface RoutingDeps extends PlaneDeps {
 export interface RoutingPlane extends Stoppable {
   readonly directory: PeerDirectory
   readonly readTimes: ReadTimes
+  readonly readShares: ReadShares
   readonly admission: AdmissionDriver
   readonly experience: PeerExperience
   readonly connections: QueryConnections
@@ -94,6 +96,7 @@ export async function openRouting(deps: RoutingDeps): Promise<RoutingPlane> {
     return {
       directory,
       readTimes,
+      readShares: new ReadShares({ clock, nameOf: membership.nameOf }),
       admission,
       experience,
       connections,

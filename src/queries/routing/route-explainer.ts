@@ -8,6 +8,7 @@ import type { MeshError } from '../../base/errors.ts'
 import { didYouMean } from '../../base/options/suggestion.ts'
 import type { Clock } from '../../base/time/clock.ts'
 import type { Databases } from '../../databases/databases.ts'
+import { isListed } from '../../databases/writer/core/primary-choice.ts'
 import type { QueryValue } from '../../query-protocol/core/query-value.ts'
 import type { CandidateExplanation } from '../../query-protocol/core/route-explanation.ts'
 import type { RouteHints } from '../../sql/hints.ts'
@@ -46,12 +47,15 @@ export interface ExplainInput {
   readonly hints: RouteHints
   readonly consistency?: ExplainView['consistency']
   readonly local: LocalView
+  /** Whether a replica is known to lack commits that the read must see. */
+  readonly isRuledOut?: (peerId: string) => boolean
   /** Present where several servers take writes. */
   readonly among?: Narrowed | undefined
 }
 
 /** Bounds the candidates in the answer, which must fit one line of the control protocol. */
 const candidatesMax = 1_000
+const SLOW_TEXT = 'has answered recent reads slowly'
 
 /** @throws MeshError ERR_OPTION_INVALID for a strategy that does not exist */
 export function explainRoute(deps: RouteExplainerDeps, input: ExplainInput): ExplainView {
@@ -61,7 +65,13 @@ export function explainRoute(deps: RouteExplainerDeps, input: ExplainInput): Exp
   const keptTo =
     among !== undefined ? null : deps.sessions.targetOf(database, given.session, tables)
   const hints = among?.hints ?? withTarget(spread, keptTo)
-  const views = among?.peers ?? deps.peerViews(database)
+  const views =
+    among?.peers ??
+    deps
+      .peerViews(database)
+      .map((peer) =>
+        input.isRuledOut?.(peer.peerId) === true ? { ...peer, isLagging: true } : peer,
+      )
   const peers = deps.sessions.warmed?.(views, database, tables) ?? views
   const { standard, byName } = deps.strategies(database)
   const asked = {
@@ -251,10 +261,11 @@ function reasonOf(
         ? `First by ${decision.explanation.price?.expectedSaving ? 'price' : decision.explanation.strategy}`
         : 'It would be the first if this node forwarded the query'
     case 'fallback':
-      return `Number ${(position ?? 0) + 1}, if those before it fail or refuse`
+      return `Number ${(position ?? 0) + 1}, if those before it fail or refuse${drawbackOf(peer)}`
     case 'does-not-serve':
       return `It does not serve ${database}`
     case 'not-ready':
+      if (isListed(peer.peerId)) return 'The server does not answer; rdb db:nodes says why'
       return `Its copy of ${database} is not ready`
     case 'not-primary':
       return 'It is a replica, and writes go to the primary'
@@ -275,6 +286,7 @@ function reasonOf(
         ? `Behind others by its score${score === null ? '' : `, ${Number(score.toPrecision(3))}`}`
         : 'It could take it, but it stays here'
     case 'slow':
+      if (peer.isSlowed === true) return `It ${SLOW_TEXT}`
       return `A query takes ${Math.round(peer.serviceMs ?? 0)} ms there, much longer than elsewhere`
     case 'degraded':
       return peer.state === 'suspect'
@@ -285,6 +297,7 @@ function reasonOf(
     case 'orphaned':
       return 'It has lost its primary, so its data are old'
     case 'too-stale':
+      if (peer.isLagging === true) return `It ${lagText(peer)}`
       return `${peer.lagMs === null ? 'It does not know how far it is behind' : `It is ${formatDuration(peer.lagMs)} behind`}; the query allows ${formatDuration(hints.maxStalenessMs ?? 0)}`
     case 'other-zone':
       return `It is not in zone ${hints.zone ?? ''}`
@@ -295,6 +308,16 @@ function reasonOf(
     case 'pinned-elsewhere':
       return `Its session wrote at ${hints.pinnedTo === null ? 'another node' : deps.peerName(hints.pinnedTo)}`
   }
+}
+
+/** Says why a fallback comes late although its score may be the best. */
+function drawbackOf(peer: PeerView): string {
+  if (peer.isLagging === true) return `; it ${lagText(peer)}`
+  return peer.isSlowed === true ? `; it ${SLOW_TEXT}` : ''
+}
+
+function lagText({ lagMs }: PeerView): string {
+  return `lacks commits that the read must see${lagMs ? `, and is ${formatDuration(lagMs)} behind` : ''}`
 }
 
 function percentText(percent: number | null): string {

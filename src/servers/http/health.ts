@@ -29,7 +29,7 @@ export interface HealthVerdict {
 export interface HealthFacts {
   readonly status: Pick<
     MonitoredStatus,
-    'state' | 'databases' | 'load' | 'localHealth' | 'partition' | 'quorum'
+    'state' | 'databases' | 'listedServers' | 'load' | 'localHealth' | 'partition' | 'quorum'
   >
   readonly isDraining: boolean
   readonly databases: readonly DatabaseView[]
@@ -93,10 +93,14 @@ function quorumReasons({ status: { quorum } }: StateFacts): HealthReason[] {
 }
 
 function databaseReasons(
-  { status: { databases: own }, databases }: Pick<HealthFacts, 'status' | 'databases'>,
+  {
+    status: { databases: own, listedServers = [] },
+    databases,
+  }: Pick<HealthFacts, 'status' | 'databases'>,
   database: string | null,
 ): HealthReason[] {
-  const names = database === null ? own.map(({ name }) => name) : [database]
+  const listed = new Set(listedServers.map((server) => server.database))
+  const names = database === null ? [...own.map(({ name }) => name), ...listed] : [database]
   const isReady = (name: string): boolean =>
     databases.some((view) => view.name === name && view.copies.some(({ ready }) => ready))
   const unready = names.filter((name) => !isReady(name))
@@ -109,6 +113,9 @@ function databaseReasons(
       .map(({ name }) =>
         warn('databases', `the local copy of ${name} is not ready, so its queries go to peers`),
       ),
+    ...listedServers
+      .filter(({ database: name, ready }) => !ready && names.includes(name) && isReady(name))
+      .map((server) => warn('databases', `a listed server of ${server.database} does not answer`)),
   ]
 }
 

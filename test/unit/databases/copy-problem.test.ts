@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest'
 import { MeshError } from '../../../src/base/errors.ts'
-import { copyProblem } from '../../../src/databases/database-views.ts'
+import { copyProblem } from '../../../src/databases/copy-problems.ts'
 import type { FailoverServer } from '../../../src/engines/engine.ts'
 
 describe('problem of a copy', () => {

@@ -9,8 +9,13 @@ export const READER_ROLE_REMEDY =
 /** Prints the note for a new read-only client, unless the local node has only other databases. */
 export async function noteReaderRole(node: LocalNode, { stderr }: CliContext): Promise<void> {
   try {
-    const { databases } = await node.ask('status')
-    if (databases.length > 0 && databases.every(({ engine }) => engine === 'duckdb')) return
+    const { databases, listedServers = [] } = await node.ask('status')
+    if (
+      listedServers.length === 0 &&
+      databases.length > 0 &&
+      databases.every(({ engine }) => engine === 'duckdb')
+    )
+      return
   } catch (error) {
     if (!(error instanceof MeshError && error.code === 'ERR_NO_NODE')) throw error
   }

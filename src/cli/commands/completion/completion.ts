@@ -78,6 +78,7 @@ async function knownValues(
     const node = new LocalNode(context, folder, AbortSignal.timeout(lookupTimeoutMs))
     if (kind === 'settings') return await settingKeys(node)
     if (kind === 'tables') return await tableValues(node, words)
+    if (kind === 'databases') return await databaseValues(node)
     if (kind !== 'fingerprints') return memberValues(kind, await node.ask('members'))
     const { fingerprints } = await node.ask('keys-list', { mesh: false })
     return fingerprints.map((value, index) => ({ value, meaning: index === 0 ? 'in use' : '' }))
@@ -105,6 +106,15 @@ function valueOf(flag: string, words: readonly string[]): string | undefined {
   return at >= 0
     ? words[at + 1]
     : words.find((word) => word.startsWith(`${flag}=`))?.slice(flag.length + 1)
+}
+
+/** Offers the databases that members announce, then those of listed servers. */
+async function databaseValues(node: LocalNode): Promise<Offer[]> {
+  const announced = memberValues('databases', await node.ask('members'))
+  const status = await node.ask('status').catch(() => null)
+  const names = new Set(status?.listedServers?.map(({ database }) => database))
+  for (const { value } of announced) names.delete(value)
+  return [...announced, ...[...names].map((value) => ({ value, meaning: 'on listed servers' }))]
 }
 
 /** Offers the tables of the database that the command names. */

@@ -9,10 +9,13 @@ export function configureNodes(command: Command, context: CliContext): void {
   command.argument('[database]', 'name of the database; not needed if there is only one')
   viewCommand(command, context, {
     canWatch: true,
+    notes:
+      "A server of a URL with servers=all has one row, with the name of the node beside it. Below the table: where the reads of the local node's clients ran in the last five minutes, and why some stayed.",
     examples: [
       'rdb db:nodes users_prod',
       'rdb db:nodes users_prod --watch',
       'rdb db:nodes users_prod --json | jq .nodes[].status',
+      'rdb db:nodes users_prod --json | jq .reads.stays',
     ],
     look: async (node, _flags: ViewFlags, database?: string) =>
       await node.ask('nodes', { database: await node.databaseOf(database) }),

@@ -12,14 +12,18 @@ interface PromoteFlags extends ViewFlags {
 export function configurePromote(command: Command, context: CliContext): void {
   command
     .argument('<database>', 'a followed DuckDB database, or one of a promoted PostgreSQL server')
-    .option('--to <node>', 'the follower that takes the writes (default: the local node)')
+    .option(
+      '--to <node>',
+      'the follower that takes the writes (default: the local node), or host:port of a listed server',
+    )
     .addOption(new Option('--force', 'take over from a primary that is gone').conflicts('to'))
   viewCommand(command, context, {
-    notes: `DuckDB: the running primary hands its writes to a follower, and follows it from then on. Writes wait for a moment, and none fails or is lost. Both nodes keep their new roles across restarts. The handover goes on without this command: Ctrl-C only stops the wait.\nWith --force, the local follower takes over from a primary with failover=auto or sync=1 that is gone. It prints what may be lost, then waits 5 s for the lease, during which Ctrl-C calls it off. It also takes the writes from a running primary whose file is faulty. At a primary whose file is not the known one, it makes that file the database.\nPostgreSQL: after a failover nodes find the new primary by themselves. This is for a server that they refuse, such as one restored from a backup after all others were lost. All other servers of the database get no more writes.`,
+    notes: `DuckDB: the running primary hands its writes to a follower, and follows it from then on. Writes wait for a moment, and none fails or is lost. Both nodes keep their new roles across restarts. The handover goes on without this command: Ctrl-C only stops the wait.\nWith --force, the local follower takes over from a primary with failover=auto or sync=1 that is gone. It prints what may be lost, then waits 5 s for the lease, during which Ctrl-C calls it off. It also takes the writes from a running primary whose file is faulty. At a primary whose file is not the known one, it makes that file the database.\nPostgreSQL: after a failover nodes find the new primary by themselves. This is for a server that they refuse, such as one restored from a backup after all others were lost. All other servers of the database get no more writes. At a node with servers=all, name the server with --to.`,
     examples: [
       'rdb db:promote sales',
       'rdb db:promote sales --to berlin',
       'rdb db:promote sales --force',
+      'rdb db:promote shop --to db2:5432',
     ],
     look: async (node, { to, force }: PromoteFlags, database: string) => {
       if (force === true) {
@@ -36,7 +40,7 @@ export function configurePromote(command: Command, context: CliContext): void {
         if (view.isPending !== true) return view
       }
     },
-    text: ({ database, node, isCopy }) =>
-      `Writes to ${database} go to ${isCopy === true ? '' : 'the server of '}${node} from now on.\n`,
+    text: ({ database, node, isCopy, isListed }) =>
+      `Writes to ${database} go to ${isCopy === true || isListed === true ? '' : 'the server of '}${node} from now on.\n`,
   })
 }

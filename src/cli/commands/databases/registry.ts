@@ -68,7 +68,7 @@ export function configureRegister(command: Command, context: CliContext): void {
     .argument('<database>', 'name of the database, the same on every node that serves a copy')
     .argument(
       '<path>',
-      'a .duckdb file, a folder of data files (CSV, JSON, Excel, Parquet), one such file, or a postgres:// URL without a password',
+      'a .duckdb file, a folder of data files (CSV, JSON, Excel, Parquet), one such file, or a postgres:// URL without a password; with ?servers=all it lists a primary and its replicas',
     )
     .addOption(
       new Option(
@@ -98,6 +98,7 @@ export function configureRegister(command: Command, context: CliContext): void {
       'rdb db:register users_prod ./data/users_prod',
       'rdb db:register users_prod /srv/users.duckdb --role primary',
       'rdb db:register orders postgres://app@db1.example.net/orders',
+      "rdb db:register shop 'postgres://app@db1,db2,db3/shop?servers=all'",
       'rdb db:register scratch ./scratch --no-save',
       'rdb db:register flights /srv/flights --everywhere',
     ],
@@ -245,6 +246,10 @@ function registeredText({ name, node, database, otherNodes }: RegistryView): str
   if (database === null) return `${name} is registered.\n`
   const { role, engine, ready, path } = database
   const others = otherNodes.length === 0 ? '' : `Also served by ${otherNodes.join(', ')}.\n`
+  const servers = database.servers?.map(
+    (server) => `${server.address} (${server.ready ? server.role : 'no answer'})`,
+  )
+  if (servers !== undefined) return `${node} serves ${name} from ${servers.join(', ')}.\n${others}`
   return `${node} serves ${name} (${role}, ${engine}${ready ? '' : ', not ready yet'}) from ${path}.\n${others}`
 }
 

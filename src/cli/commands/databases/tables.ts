@@ -66,9 +66,11 @@ async function readReports(
 ): Promise<readonly TableReport[]> {
   const ask = async (): Promise<readonly TableReport[]> => await node.ask('tables', { database })
   let reports: readonly TableReport[] = []
-  let isServedHere = true
+  let isServedHere: boolean
   try {
     reports = await ask()
+    const { listedServers = [] } = await node.ask('status')
+    isServedHere = !listedServers.some((server) => server.database === database)
   } catch (error) {
     if (!(error instanceof MeshError && error.code === 'ERR_NOT_SERVING')) throw error
     isServedHere = false

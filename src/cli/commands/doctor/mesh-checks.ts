@@ -95,6 +95,7 @@ function nodeFindings(
         )
       : null,
     ...status.databases.map(copyFinding),
+    ...serverFindings(status),
     ...alertFindings(status),
     ...settingFindings(status),
     ...primaryFindings(members),
@@ -115,7 +116,9 @@ function outageFindings({ status, members, databases }: MeshAnswers): Finding[] 
   const facts = { status, members, databases, events: [], partition: null }
   const signals = outageSignals(status.name, { ...facts, monotonicOf: (wallMs) => wallMs })
     // The check of the data folder lists the unmerged files.
-    .filter(({ rule, value }) => value === 1 && rule !== 'unmerged')
+    .filter(
+      ({ rule, value }) => value === 1 && ALERT_RULES[rule].unit === 'state' && rule !== 'unmerged',
+    )
   return [...Map.groupBy(signals, ({ rule }) => rule).values()]
     .flatMap((ofRule) => ofRule.slice(0, listedMax))
     .map((signal) => {
@@ -181,6 +184,20 @@ function copyFinding({
   return problem === null
     ? fail('databases', `${name} is not ready on this node`, 'See why in its log: rdb monitor')
     : fail('databases', problem.reason, problem.nextStep)
+}
+
+/** Leaves out servers that are down and second primaries, which have findings of their own. */
+function serverFindings({ listedServers = [], refusedPrimaries = [] }: NodeStatusView): Finding[] {
+  return listedServers.flatMap(({ database, name, role, ready, lagMs, statusReason, nextStep }) => {
+    if (!ready || refusedPrimaries.some((one) => one.database === database && one.node === name))
+      return []
+    const text = `the ${role} of ${database} at ${name}`
+    const { above, remedy } = ALERT_RULES.serverLag
+    if (nextStep !== null) return warn('databases', `${text}: ${statusReason}`, nextStep)
+    return lagMs === null || lagMs < above
+      ? ok('databases', `${text} answers`)
+      : warn('databases', `${text} is ${formatDuration(lagMs)} behind`, remedy)
+  })
 }
 
 function followerFinding(name: string, follower: ReplicationView): Finding {

@@ -14,6 +14,7 @@ import { lastStart } from '../../node-process/last-start.ts'
 import { argsOf, nodeLogName } from '../../node-process/start-file.ts'
 import { startInBackground } from './measurement.ts'
 import { startFlagsOf } from './start.ts'
+import { serverProblems } from '../../output/servers-text.ts'
 
 interface StoppedFlags {
   readonly upgrade?: true
@@ -107,7 +108,8 @@ export async function startStopped(
   const startedMs = context.nowMs()
   await startInBackground(node, { args: argsOf(flags, { withSecrets: true }), env, cwd }, context)
   const tookMs = Math.round(context.nowMs() - startedMs)
-  for (const { name, problem } of (await node.ask('status')).databases)
+  const { databases, listedServers } = await node.ask('status')
+  for (const { name, problem } of [...databases, ...serverProblems(listedServers)])
     if (problem)
       await context.stderr.write(
         `warning: ${name}: ${problem.reason}\n  next: ${problem.nextStep}\n`,

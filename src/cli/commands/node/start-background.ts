@@ -10,6 +10,7 @@ import { interruptible, LocalNode } from '../../local-node.ts'
 import { argsOf, nodeLogName } from '../../node-process/start-file.ts'
 import type { StartPlan } from '../../node-process/start-plan.ts'
 import { listed } from '../../output/format.ts'
+import { listedDatabases, serverProblems } from '../../output/servers-text.ts'
 import { showFetching } from '../databases/fetch-progress.ts'
 import { startInBackground } from './measurement.ts'
 
@@ -45,7 +46,7 @@ export async function startBackground(
     const status = await node.ask('status')
     // Leave out the databases that are still being fetched: each has got its note above.
     const own = status.databases.filter(({ name }) => !fetching.includes(name))
-    for (const { name, problem } of own)
+    for (const { name, problem } of [...own, ...serverProblems(status.listedServers)])
       if (problem)
         await stderr.write(`warning: ${name}: ${problem.reason}\n  next: ${problem.nextStep}\n`)
     if (isJson) return await stdout.write(jsonText(status))
@@ -53,6 +54,7 @@ export async function startBackground(
     const served = own
       .filter(({ ready, problem }) => ready || !problem)
       .map((database) => database.name)
+      .concat(listedDatabases(status.listedServers))
     const what = served.length === 0 ? 'runs' : `serves ${listed(served, databasesShown)}`
     await stdout.write(
       `${name} ${what} in the background (process ${pid}, log ${dataDir}/${nodeLogName}).\n${http === null ? '' : `Dashboard: ${http}\n`}`,

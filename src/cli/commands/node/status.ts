@@ -14,6 +14,7 @@ import {
 } from '../../output/format.ts'
 import { formatDuration } from '../../../base/duration-text.ts'
 import { activityText } from '../../output/replication-text.ts'
+import { listedDatabases, serverProblems } from '../../output/servers-text.ts'
 import { drillMark } from '../../output/state-text.ts'
 import { drawFields } from '../../output/table.ts'
 
@@ -47,8 +48,13 @@ function nodeFields(status: NodeStatusView, output: TextOutput): Field[] {
     const part = replication ? `, ${isServing ? 'source' : activityText(replication)}` : ''
     return `${database.name} (${role}, ${engine}${ready ? '' : ', not ready'}${part}${lag})`
   })
-  const problems = status.databases.flatMap((database) => {
-    const problem = database.replication?.problem ?? database.problem ?? null
+  databases.push(...listedDatabases(status.listedServers))
+  const copies = status.databases.map((copy) => ({
+    name: copy.name,
+    problem: copy.replication?.problem ?? copy.problem ?? null,
+  }))
+  const problems = [...copies, ...serverProblems(status.listedServers)].flatMap((database) => {
+    const { problem } = database
     if (problem === null) return []
     const reason = problem.reason.replace(/\.$/, '')
     return `\n${output.style('yellow', database.name)}: ${reason}. ${problem.nextStep}`

@@ -3,6 +3,7 @@ import type { PeerStatus } from '../../../mesh/latency/core/peer-status.ts'
 import type { MemberState } from '../../../mesh/membership/core/types.ts'
 import type { NodeStatusView } from '../../../node/status-view.ts'
 import type { MemberView } from '../../../mesh/membership/views.ts'
+import type { ListedServerView } from '../../../databases/views.ts'
 import { listed } from '../../output/format.ts'
 import { withRole } from '../../output/state-text.ts'
 
@@ -10,6 +11,8 @@ export interface TopNode {
   readonly name: string
   readonly peerId: string
   readonly isLocal: boolean
+  /** True for a listed PostgreSQL server without a node beside it. */
+  readonly isListed?: true
   readonly state: MemberState
   readonly status: PeerStatus
   readonly cpuPercent: number | null
@@ -73,8 +76,35 @@ export function toSnapshot(sample: TopSample, before: TopSample | null): TopSnap
     partition,
     rates: before === null ? null : ratesBetween(before, sample),
     attention: attentionTo(status, nodes),
-    nodes,
+    nodes: [...nodes, ...serverRows(status.listedServers ?? [])],
   }
+}
+
+/** Returns a row for each address. A server with a peer beside it has that peer's row. */
+function serverRows(all: readonly ListedServerView[]): TopNode[] {
+  const alone = all.filter(({ beside }) => beside === undefined)
+  return [...Map.groupBy(alone, ({ name }) => name)].map(([name, servers]) => {
+    const { state, status, latencyMs } =
+      servers.find((server) => server.status !== 'healthy') ?? (servers[0] as ListedServerView)
+    return {
+      name,
+      peerId: name,
+      isLocal: false,
+      isListed: true,
+      state,
+      status,
+      cpuPercent: null,
+      memoryPercent: null,
+      inFlight: servers.reduce((sum, { inFlight }) => sum + (inFlight ?? 0), 0),
+      overloaded: false,
+      drill: false,
+      latencyMs,
+      p99Ms: null,
+      lossPercent: null,
+      place: '',
+      databases: servers.map(({ database, role }) => withRole({ name: database, role })),
+    }
+  })
 }
 
 function toNode({ record, name, local, state, status, latency, load }: MemberView): TopNode {
@@ -124,6 +154,10 @@ function ratesBetween(before: TopSample, after: TopSample): TopRates | null {
 
 function attentionTo(status: NodeStatusView, nodes: readonly TopNode[]): string[] {
   const { quorum, partition, localHealth, databases, nameConflict, alerts } = status
+  const servers = (status.listedServers ?? []).map((server) => ({
+    ...server,
+    name: `${server.database} at ${server.name}`,
+  }))
   const sentence = (items: ReadonlyArray<{ readonly name: string }>, text: string): string[] =>
     items.length === 0
       ? []
@@ -158,6 +192,14 @@ function attentionTo(status: NodeStatusView, nodes: readonly TopNode[]): string[
     ...sentence(
       databases.filter(({ ready }) => !ready),
       'not ready here',
+    ),
+    ...sentence(
+      servers.filter(({ ready }) => !ready),
+      'down',
+    ),
+    ...sentence(
+      servers.filter((server) => server.status === 'degraded' && !server.overloaded),
+      'degraded',
     ),
     ...sentence(
       nodes.filter(({ overloaded }) => overloaded),

@@ -285,6 +285,25 @@ const SPECS = {
     remedy:
       'Changes come faster than they arrive here. Raise the bandwidth of the follower, or check its disk and the network to its source.',
   },
+  serverDown: {
+    ...OUTAGE,
+    scope: 'node',
+    title: 'Listed server down',
+    fired: (server) => `The server of ${server} is down`,
+    resolved: (server) => `The server of ${server} is back, or is no longer listed`,
+    remedy: 'Start the server, or take it out of the URL.',
+  },
+  serverLag: {
+    scope: 'node',
+    severity: 'warning',
+    unit: 'ms',
+    above: minuteMs,
+    marginRatio: 0.25,
+    forMs: 5 * minuteMs,
+    title: 'Lag of the replica',
+    remedy:
+      'Other servers carry its reads. Check pg_stat_replication at the primary, and the disk and the long queries of the replica.',
+  },
   transactionInDoubt: {
     ...OUTAGE,
     scope: 'node',

@@ -45,7 +45,12 @@ export async function findQuietHour(
       state,
       isUp: state !== 'failed',
     }))
-  const wanted = database === null ? nodes : servedNodes(database).nodes.map(({ peerId }) => peerId)
+  const wanted =
+    database === null
+      ? nodes
+      : servedNodes(database).nodes.flatMap(({ peerId, isListed, beside }) =>
+          isListed === true ? (beside?.peerId ?? []) : peerId,
+        )
   const names = wanted?.length === 0 ? [memberViews.self().peerId] : wanted
   const asked =
     names === null ? members : [...new Set(names.map((name) => findMember(name, members)))]

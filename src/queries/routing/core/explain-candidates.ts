@@ -74,6 +74,9 @@ function verdictOf(
       return 'spare'
     case 'stale':
       return 'stale-load'
+    case 'orphaned':
+      // A replica that only lags shares the tier of those without a primary.
+      return peer.isOrphaned === true ? standing : 'too-stale'
     case 'degraded':
       return isSlow(peer, eligibility.slowFromMs) ? 'slow' : standing
     default:

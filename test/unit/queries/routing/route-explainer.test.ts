@@ -124,6 +124,21 @@ const verdicts = (setup: Setup): Array<readonly [string, string, string]> =>
     .candidates.map(({ name, verdict, reason }) => [name, verdict, reason])
 
 describe('an explained decision', () => {
+  it('names a lagging replica and a slow server, also as fallbacks', () => {
+    const peers = [
+      peer('a'),
+      peer('b', { isLagging: true, lagMs: null }),
+      peer('c', { isSlowed: true }),
+    ]
+    expect(verdicts({ peers }).slice(2)).toEqual([
+      ['name-b', 'too-stale', 'It lacks commits that the read must see'],
+      ['name-c', 'slow', 'It has answered recent reads slowly'],
+    ])
+    expect(verdicts({ peers, local: { role: null } }).join()).toMatch(
+      /Number 2.*reads slowly.*Number 3.*lacks commits/,
+    )
+  })
+
   it('shows a local query with its usable peers', () => {
     const view = setUp({ peers: [peer('b'), peer('a')], tables: ['t'] }).explain()
     expect(view).toMatchObject({

@@ -243,6 +243,9 @@ function alertCause(alert: AlertView, members: readonly LiveMemberView[]): Cause
 /** Returns the node or database that the alert is about: by default the node that reports it. */
 function pageOf(alert: AlertView, members: readonly LiveMemberView[]): SubjectPage | null {
   const node = nodeOf(alert)
+  // No member announces a database of listed servers. Their alerts are about `NAME at ADDRESS`.
+  if (['serverDown', 'serverLag', 'noPrimary', 'noReadyCopy', 'lastCopy'].includes(alert.rule))
+    return { page: 'database', name: alert.subject.replace(/ .*/, '') }
   const isDatabase = members.some(({ databases }) =>
     databases.some(({ name }) => name === alert.subject),
   )

@@ -12,7 +12,7 @@ import type {
   SlowQueryView,
   StatementGroupView,
 } from '../../../../queries/log/views.ts'
-import type { DatabaseView, NodeView } from '../../../../databases/views.ts'
+import type { DatabaseView, NodeView, ReadsView } from '../../../../databases/views.ts'
 import type { CostView } from '../../../cost/views.ts'
 import type { MeshSettingsView } from '../../../../node/mesh-settings/views.ts'
 import type { Loaded } from './node-requests.ts'
@@ -45,6 +45,8 @@ export interface Details {
   readonly members: readonly MemberView[]
   /** Copies of the database; on the page of a node, of its first database. */
   readonly copies: readonly NodeView[]
+  /** Absent if the node's clients have not read that database lately. */
+  readonly reads?: ReadsView | undefined
   /** Null on other pages than that of a database, like `slowest`. */
   readonly statements: Loaded<StatementGroupView> | null
   readonly slowest: Loaded<SlowQueryView> | null

@@ -2,6 +2,7 @@
 import type { DatabaseView } from '../../../../databases/views.ts'
 import type { LiveMemberView } from '../../../live-views.ts'
 import { type Condition, isUp } from './condition.ts'
+import { hasOwnRow, listedServersOf } from './database-copies.ts'
 
 export interface ListedDatabase {
   readonly name: string
@@ -28,14 +29,23 @@ export function listDatabases(
   members: readonly LiveMemberView[],
   views: readonly DatabaseView[],
 ): ListedDatabase[] {
+  const byName = new Map(views.map((view) => [view.name, view]))
   const offers = new Map<string, Offer[]>()
+  for (const view of views) {
+    const servers = listedServersOf(view).map(({ peerId, node: name, role }): Offer => ({
+      member: { peerId, name, state: 'alive' },
+      role,
+      differs: false,
+    }))
+    if (servers.length > 0) offers.set(view.name, servers)
+  }
   for (const member of members.filter(({ state }) => state !== 'left'))
     for (const { name, role, differsFrom } of member.databases) {
+      if (!hasOwnRow(member, byName.get(name))) continue
       const known = offers.get(name) ?? []
       known.push({ member, role, differs: differsFrom !== undefined })
       offers.set(name, known)
     }
-  const byName = new Map(views.map((view) => [view.name, view]))
   return [...offers]
     .map(([name, copies]) => listed(name, copies, byName.get(name)))
     .sort(
@@ -46,7 +56,8 @@ export function listDatabases(
 }
 
 interface Offer {
-  readonly member: LiveMemberView
+  /** A member, or a listed server. */
+  readonly member: Pick<LiveMemberView, 'peerId' | 'name' | 'state'>
   readonly role: string
   readonly differs: boolean
 }

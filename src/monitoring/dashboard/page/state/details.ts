@@ -1,10 +1,10 @@
 /** Loads what the page of a node, a database or the settings shows beside the live state. */
 import type { MemberView } from '../../../../mesh/membership/views.ts'
-import type { DatabaseView, NodeView } from '../../../../databases/views.ts'
+import type { DatabaseView } from '../../../../databases/views.ts'
 import type { SlowQueryView, StatementGroupView } from '../../../../queries/log/views.ts'
 import type { SeriesForecastView } from '../../../forecast/views.ts'
 import { type Change, databasesCame, type Details } from './dashboard-state.ts'
-import { getCost, getSettings, loadList } from './node-requests.ts'
+import { getCost, getNodes, getSettings, loadList } from './node-requests.ts'
 import type { Route } from './route.ts'
 
 /** Details change rarely, so they are loaded less often than the live state. */
@@ -90,17 +90,18 @@ async function detailsOf(route: DetailsRoute): Promise<Details> {
         'queries',
       ),
     ])
-    return { ...none, copies, statements, slowest, forecasts: await forecasts }
+    return { ...none, ...copies, statements, slowest, forecasts: await forecasts }
   }
   const members = await listOf<MemberView>('/api/v1/members', 'members')
   const member = members.find((other) => other.name === name || other.record.peerId === name)
   const database = member?.record.databases[0]?.name
-  const copies = database === undefined ? [] : await copiesOf(database)
-  return { ...none, members, copies, forecasts: await forecasts }
+  const copies = database === undefined ? {} : await copiesOf(database)
+  return { ...none, members, ...copies, forecasts: await forecasts }
 }
 
-async function copiesOf(database: string): Promise<readonly NodeView[]> {
-  return await listOf(`/api/v1/nodes?database=${encodeURIComponent(database)}`, 'nodes')
+async function copiesOf(database: string): Promise<Pick<Details, 'copies' | 'reads'>> {
+  const view = await getNodes(database).catch(() => null)
+  return { copies: view?.nodes ?? [], reads: view?.reads }
 }
 
 /** Returns an empty list if the request fails; the page still shows the live state. */

@@ -1,5 +1,6 @@
 /** Requests to the node, apart from its event stream. Each may throw a RequestProblem. */
 import type { ExplainView } from '../../../../queries/routing/views.ts'
+import type { NodesView } from '../../../../databases/views.ts'
 import type { LatencyView } from '../../../../mesh/latency/views.ts'
 import type { HistoryMetric, HistoryView } from '../../../history/views.ts'
 import type { LiveHistoryView } from '../../../live-views.ts'
@@ -79,6 +80,10 @@ export async function loadList<T>(path: string, name: string): Promise<Loaded<T>
 
 export async function getLiveHistory(): Promise<LiveHistoryView> {
   return (await send('/api/v1/live/history')) as LiveHistoryView
+}
+
+export async function getNodes(database: string): Promise<NodesView> {
+  return (await send(`/api/v1/nodes?database=${encodeURIComponent(database)}`)) as NodesView
 }
 
 export async function getCost(): Promise<CostView> {

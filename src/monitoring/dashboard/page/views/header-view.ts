@@ -6,6 +6,7 @@ import {
   type Freshness,
   freshnessOf,
 } from '../state/dashboard-state.ts'
+import { listedServersOf } from '../state/database-copies.ts'
 import type { View } from '../state/store.ts'
 import { byId, element, setAttribute, setText } from './elements.ts'
 import {
@@ -52,10 +53,13 @@ function drawNode(state: DashboardState): void {
   const member = localMember(state)
   if (member === null) return
   const { name, peerId, place } = member
+  const listing = state.databases
+    .filter((view) => listedServersOf(view).length > 0)
+    .map((view) => ({ name: view.name, role: 'listed servers' }))
   const details = [
     shortPeerId(peerId),
     formatPlace(place),
-    formatDatabases(member) || 'no database',
+    formatDatabases({ databases: [...member.databases, ...listing] }) || 'no database',
   ]
   setText(byId('node-name'), name)
   setText(byId('node-detail'), details.filter((part) => part !== UNKNOWN).join(' · '))

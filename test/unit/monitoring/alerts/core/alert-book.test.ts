@@ -206,6 +206,8 @@ describe('the rules', () => {
       ['certificate', 0, 0, 'warning'],
       ['followerStuck', 0, 1, 'critical'],
       ['followerLag', 60_000, 5, 'warning'],
+      ['serverDown', 0, 1 / 6, 'critical'],
+      ['serverLag', 60_000, 5, 'warning'],
       ['transactionInDoubt', 0, 1, 'critical'],
       ['noSuccessor', 0, 1, 'warning'],
       ['takeoverRefused', 0, 1, 'warning'],

@@ -3,11 +3,13 @@ import type { LiveMemberView } from '../../../../live-views.ts'
 import type { DatabaseCopyView, NodeView } from '../../../../../databases/views.ts'
 import { conditionOf, conditionWord } from '../../state/condition.ts'
 import type { DashboardState } from '../../state/dashboard-state.ts'
+import { hasOwnRow } from '../../state/database-copies.ts'
 import { type DatabaseSummary, summaryOf } from '../../state/database-summary.ts'
 import { hrefOf } from '../../state/route.ts'
 import { asSentence } from '../../state/sentence.ts'
 import { type RowOfTexts, TextTable } from './changing-parts.ts'
 import { ForecastPart } from './forecast-part.ts'
+import { ReadsPart } from './reads-part.ts'
 import { element, emptyNote, setText } from '../elements.ts'
 import { formatBytes, formatMs, formatPercent, formatRate, UNKNOWN } from '../format.ts'
 
@@ -37,6 +39,7 @@ export class DatabasePage {
     ['Problem', 'why'],
   ])
   readonly #replicationHead = element('h3')
+  readonly #reads = new ReadsPart()
   readonly #forecast = new ForecastPart()
   readonly #takeover = element('p', { class: 'details-why lines' })
   readonly element = element(
@@ -46,6 +49,7 @@ export class DatabasePage {
     this.#why,
     element('h3', {}, 'Copies'),
     this.#copies.element,
+    this.#reads.element,
     this.#replicationHead,
     this.#takeover,
     this.#replication.element,
@@ -59,18 +63,20 @@ export class DatabasePage {
   /** Returns whether the mesh has the database. */
   draw(state: DashboardState, database: string): boolean {
     const { live, details, databases, queries } = state
-    const summary = live === null ? null : summaryOf(database, live, queries)
+    const known = databases.find(({ name }) => name === database)
+    const summary = live === null ? null : summaryOf(database, live, queries, known)
     if (live === null || summary === null) return false
     setText(this.#name, database)
     setText(this.#state, summaryText(summary))
-    const known = databases.find(({ name }) => name === database)
     const differences = (known?.differences ?? []).map((difference) => difference.summary)
     setText(this.#why, differences.map(asSentence).join(' '))
     this.#why.hidden = differences.length === 0
     const views = new Map(details?.copies.map((copy) => [copy.peerId, copy]))
     const ready = new Map(known?.copies.map((copy) => [copy.peerId, copy]))
-    this.#copies.draw(
-      live.members
+    this.#copies.draw([
+      ...(details?.copies ?? []).filter(({ isListed }) => isListed).map(serverRow),
+      ...live.members
+        .filter((member) => hasOwnRow(member, known))
         .filter((member) => member.databases.some(({ name }) => name === database))
         .map((member) =>
           copyRow(member, {
@@ -79,7 +85,8 @@ export class DatabasePage {
             copy: ready.get(member.peerId),
           }),
         ),
-    )
+    ])
+    this.#reads.draw(details?.reads)
     this.#drawReplication(details?.copies ?? [])
     this.#forecast.draw(details?.forecasts.find((series) => series.database === database))
     return true
@@ -129,6 +136,29 @@ export function summaryText({ copies, up, primaries, queriesPerSecond }: Databas
       : [`${primaries.length === 1 ? 'primary' : 'primaries'} ${primaries.join(', ')}`]),
     `${formatRate(queriesPerSecond)} queries/s from here`,
   ].join(' · ')
+}
+
+function serverRow(server: NodeView): RowOfTexts {
+  const { name, beside, status, overloaded, drill } = server
+  return {
+    // A row keeps its link, so another peer needs another row.
+    key: `${name} ${beside?.name ?? ''}`,
+    ...(beside && { href: hrefOf({ page: 'node', name: beside.name, query: '' }) }),
+    condition: status,
+    cells: [
+      beside === undefined ? name : `${name} beside ${beside.name}`,
+      status === 'unhealthy'
+        ? 'Down'
+        : conditionWord({ state: 'alive', status, overloaded, isDrill: drill }),
+      status === 'unhealthy' ? UNKNOWN : server.role,
+      status === 'unhealthy' ? 'no' : 'yes',
+      formatMs(server.lagMs),
+      formatMs(server.latencyMs),
+      formatPercent(server.cpuPercent),
+      String(server.inFlight ?? UNKNOWN),
+      asSentence(server.statusReason ?? ''),
+    ],
+  }
 }
 
 function copyRow(

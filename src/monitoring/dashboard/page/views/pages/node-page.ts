@@ -40,7 +40,7 @@ export class NodePage {
     ['Engine', ''],
     ['Differs from', ''],
   ])
-  readonly #noDatabase = element('p', { class: 'quiet' }, 'It serves no database.')
+  readonly #noDatabase = element('p', { class: 'quiet' }, 'It has no copy of a database.')
   readonly #queries = new TextTable('Last queries to and from the node', [
     ['Statement', 'statement'],
     ['Database', ''],

@@ -1,0 +1,23 @@
+/** Formats where the reads of the local node's clients ran, and why some stayed. */
+import type { ReadsView } from '../../databases/views.ts'
+import { formatCount, formatPercent } from './format.ts'
+
+const staysShown = 4
+
+export function readsText(reads: ReadsView | undefined): string {
+  if (reads === undefined) return ''
+  const { windowMs, total, servers, stays } = reads
+  const lines = [
+    `Reads of this node's clients in the last ${Math.round(windowMs / 60_000)} min: ${formatCount(total)}`,
+    ...servers.map(({ name, ratio }) => `${shareText(ratio)} at ${name}`),
+    ...(stays.length === 0 ? [] : ['Why reads stayed at the primary or the local copy:']),
+    ...stays
+      .slice(0, staysShown)
+      .map(({ ratio, reason, nextStep }) => `${shareText(ratio)} ${reason}\n       ${nextStep}`),
+  ]
+  return `${lines.join('\n')}\n`
+}
+
+function shareText(ratio: number): string {
+  return (ratio < 0.01 ? '<1%' : formatPercent(100 * ratio)).padStart(6)
+}

@@ -1,0 +1,51 @@
+/** Says what is wrong with a copy or a listed server, and what to do. */
+import { formatDuration } from '../base/duration-text.ts'
+import type { QueryEngine } from '../engines/engine.ts'
+import type { Database } from './database.ts'
+import type { CopyProblemView } from './views.ts'
+
+/** The router's findings about servers that answer reads slowly. */
+export interface SlowReads {
+  slownessOf(
+    database: Database,
+    peerId: string,
+  ): { readonly hereMs: number; readonly elsewhereMs: number | null } | null
+}
+
+export const ORPHANED_REASON = 'its replica has lost the primary, so that its data are old'
+
+/** Says what is wrong with a copy; null if it is healthy or its engine gives no reason. */
+export function copyProblem(
+  engine: Pick<QueryEngine, 'isReady' | 'refusal' | 'problem' | 'failover'>,
+): CopyProblemView | null {
+  if (!engine.isReady()) {
+    const refusal = engine.refusal?.() ?? null
+    return refusal === null ? null : { reason: refusal.message, nextStep: refusal.nextStep }
+  }
+  if (engine.failover?.isOrphaned() !== true) return null
+  if (engine.problem !== undefined) {
+    const problem = engine.problem()
+    return problem === null ? null : { reason: problem.message, nextStep: problem.nextStep }
+  }
+  return {
+    reason: ORPHANED_REASON,
+    nextStep:
+      'Start the primary, or let the replica follow the new one (primary_conninfo). If the log of its server says that the new timeline forked before its own position, build it anew with pg_basebackup or pg_rewind.',
+  }
+}
+
+export function slowProblem(
+  reads: SlowReads | undefined,
+  database: Database,
+  peerId: string,
+): CopyProblemView | null {
+  const slowness = reads?.slownessOf(database, peerId) ?? null
+  if (slowness === null) return null
+  const { hereMs, elsewhereMs } = slowness
+  const elsewhere = elsewhereMs === null ? '' : ` and ${formatDuration(elsewhereMs)} elsewhere`
+  return {
+    reason: `a read takes ${formatDuration(hereMs)} there${elsewhere}, so that reads go to other copies`,
+    nextStep:
+      'Check the locks, the disk and the load of the server. Reads return when it is fast again.',
+  }
+}

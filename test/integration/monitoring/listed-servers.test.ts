@@ -1,0 +1,152 @@
+/** Tests what operators see of a primary and two replicas that a node lists with `servers=all`. */
+import pg from 'pg'
+import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { launchChromium } from '../../support/browser/chromium.ts'
+import { chromiumPath } from '../../support/browser/dashboard-page.ts'
+import { type NodeProcess, TestMesh, until } from '../../support/processes/nodes.ts'
+import { postgresBin, TestServer } from '../../support/processes/postgres.ts'
+
+const at = ({ port }: TestServer): string => `127.0.0.1:${port}`
+
+describe.skipIf(postgresBin === null)('a node that lists its servers', () => {
+  let primary: TestServer
+  let first: TestServer
+  let second: TestServer
+  let mesh: TestMesh
+  let app: NodeProcess
+  let http: string
+
+  const rdb = async (...args: string[]): Promise<string> => (await app.rdb(args)).stdout
+  const get = (path: string): Promise<Response> => fetch(new URL(path, http))
+  const metrics = async (): Promise<string> => await (await get('/metrics')).text()
+  const rows = async () => (await app.nodes('shop')).nodes
+  const alerts = async (): Promise<string[]> =>
+    (await app.status()).alerts.map(({ rule, subject }) => `${rule} ${subject}`)
+
+  beforeAll(async () => {
+    primary = await TestServer.create()
+    await primary.sql('CREATE TABLE orders AS SELECT 1 AS id')
+    first = await TestServer.replicaOf(primary)
+    second = await TestServer.replicaOf(primary)
+    mesh = await TestMesh.create()
+    const hosts = [primary, first, second].map(at).join()
+    const rules = ['serverDown,for=0s', 'noPrimary,for=0s', 'serverLag=1s,for=0s']
+    app = await mesh.start('app', {
+      args: [
+        '--http-listen',
+        '127.0.0.1:0',
+        '--postgres-listen',
+        '127.0.0.1:0',
+        ...rules.flatMap((rule) => ['--alert', rule]),
+      ],
+      databaseArgs: ['--db', `shop=postgres://mesh@${hosts}/postgres?servers=all`],
+    })
+    await app.ready()
+    http = await until('the address', async () => (await app.status()).http)
+    await until('the servers', async () =>
+      (await rows()).every(({ status }) => status === 'healthy'),
+    )
+  })
+  afterAll(async () => {
+    await mesh.stop()
+    await Promise.all([primary, first, second].map((server) => server.remove()))
+  })
+
+  it('shows them without any other node', async () => {
+    expect(await rows()).toMatchObject([
+      { name: at(primary), role: 'primary', isListed: true, cpuPercent: null },
+      { name: at(first), role: 'replica' },
+      { name: at(second), role: 'replica' },
+    ])
+    expect(await rdb('status')).toContain(`shop (3 listed servers, primary ${at(primary)})`)
+    expect(await rdb('db:tables')).toContain('orders')
+    expect(
+      await rdb('db:query', 'reedbase', 'SELECT node FROM databases WHERE is_listed'),
+    ).toContain(at(second))
+    expect((await get('/health/ready?database=shop')).status).toBe(200)
+  })
+
+  it('counts each read of the port once, and says why it stayed', async () => {
+    const address = await until('the port', async () => (await app.status()).postgres)
+    const before = (await app.nodes('shop')).reads?.total ?? 0
+    const client = new pg.Client(`postgres://mesh@${address}/shop`)
+    await client.connect()
+    const read = 'SELECT * FROM orders'
+    for (const sql of [read, 'BEGIN ISOLATION LEVEL SERIALIZABLE', read, read, 'COMMIT'])
+      await client.query(sql)
+    await client.end()
+    expect((await app.nodes('shop')).reads?.total).toBe(before + 3)
+    expect(await rdb('db:nodes')).toContain('Use a plain BEGIN')
+    await expect
+      .poll(metrics)
+      .toContain('reedbase_reads_stayed_total{database="shop",reason="transaction-mode"} 2')
+  })
+
+  it('gives a server and the peer beside it one row', async () => {
+    const peer = await mesh.start('db1', {
+      seeds: (await app.ready()).tcpMultiaddrs,
+      databaseArgs: ['--db', `shop=${primary.url()}`],
+    })
+    await peer.ready()
+    await expect
+      .poll(rows)
+      .toMatchObject([
+        { beside: { name: 'db1' }, cpuPercent: expect.any(Number) as number },
+        {},
+        {},
+      ])
+    expect(await rdb('db:databases')).toContain('1 database, 3 copies')
+  })
+
+  it.skipIf(chromiumPath === null)('shows servers and reads in the dashboard', async () => {
+    const browser = await launchChromium(chromiumPath ?? '')
+    try {
+      const page = await browser.newPage()
+      await page.goto(http)
+      await page
+        .locator('#databases tr', { hasText: at(primary) })
+        .getByRole('link')
+        .click()
+      await page.getByText('Use a plain BEGIN').waitFor()
+      const names = page.getByRole('table', { name: 'Copies' }).getByRole('rowheader')
+      expect(await names.allTextContents()).toEqual([
+        `${at(primary)} beside db1`,
+        at(first),
+        at(second),
+      ])
+    } finally {
+      await browser.close()
+    }
+  })
+
+  it('reports a replica that lags', async () => {
+    await second.sql('SELECT pg_wal_replay_pause()')
+    const { stderr } = await app.rdb(['db:query', 'shop', 'INSERT INTO orders VALUES (3)'])
+    expect(stderr).toContain(`forwarded to ${at(primary)}`)
+    await expect.poll(alerts).toContain(`serverLag shop at ${at(second)}`)
+    await rdb('db:query', 'shop', 'SELECT * FROM orders')
+    expect(await rdb('db:explain-route', 'shop', 'SELECT * FROM orders')).toContain(
+      'lacks commits that the read must see',
+    )
+  })
+
+  it('reports a lost primary, and is ready until the last server is down', async () => {
+    await primary.stop()
+    await expect
+      .poll(alerts)
+      .toEqual(expect.arrayContaining([`serverDown shop at ${at(primary)}`, 'noPrimary shop']))
+    await expect
+      .poll(rows)
+      .toMatchObject([
+        { status: 'unhealthy', beside: { name: 'db1' } },
+        { status: 'degraded' },
+        { status: 'degraded' },
+      ])
+    await expect
+      .poll(metrics)
+      .toContain(`reedbase_server_up{database="shop",server="${at(primary)}"} 0`)
+    expect((await get('/health/check')).status).toBe(200)
+    await Promise.all([first.stop(), second.stop()])
+    await expect.poll(async () => (await get('/health/check')).status).toBe(503)
+  })
+})
