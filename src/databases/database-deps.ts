@@ -2,18 +2,13 @@ import type { Log } from '../base/log.ts'
 import type { Clock } from '../base/time/clock.ts'
 import type { AskedPosition } from '../engines/engine.ts'
 import type { PeerStatus } from '../mesh/latency/core/peer-status.ts'
-import type { PeerLoads } from '../mesh/load/core/peer-loads.ts'
-import type { Membership } from '../mesh/membership/core/membership.ts'
 import type { Member, PrimaryInUse } from '../mesh/membership/core/types.ts'
+import type { RemoteCopiesDeps } from './copies/remote-copies.ts'
 import type { WriterDeps } from './writer/writer.ts'
 
 /** Dependencies that all databases of a node share. */
-export interface DatabaseDeps {
+export interface DatabaseDeps extends RemoteCopiesDeps {
   readonly self: { readonly peerId: string; readonly name: string }
-  readonly members: Pick<Membership, 'members' | 'member' | 'selfState'>
-  /** False for a member that the peer lists of this node deny. */
-  readonly isAllowed: (peerId: string) => boolean
-  readonly loads: Pick<PeerLoads, 'get'>
   /** Whether a drill pins the load of this node. */
   readonly isInDrill?: () => boolean
   /** The health of a member for queries on a database, over the route that they take. */

@@ -1,13 +1,20 @@
 /** The copies of a database at peers, from their records and load reports. */
 import type { DatabaseRole } from '../../engines/engine.ts'
+import type { PeerLoads } from '../../mesh/load/core/peer-loads.ts'
+import type { Membership } from '../../mesh/membership/core/membership.ts'
 import type {
   Member,
   DatabaseOffer,
   MemberState,
   MemberRecord,
 } from '../../mesh/membership/core/types.ts'
-import type { DatabaseDeps } from '../database-deps.ts'
-import type { Writer } from '../writer/writer.ts'
+
+export interface RemoteCopiesDeps {
+  readonly members: Pick<Membership, 'members' | 'member' | 'selfState'>
+  /** False for a member that the peer lists of this node deny. */
+  readonly isAllowed: (peerId: string) => boolean
+  readonly loads: Pick<PeerLoads, 'get'>
+}
 
 /** The copy at a peer, at one moment. */
 export interface RemoteCopy {
@@ -31,8 +38,8 @@ export interface RemoteCopy {
 /** Lists the copies of a database. Routing leaves out members that have left or are denied. */
 export function findRemoteCopies(
   name: string,
-  { members, isAllowed, loads }: DatabaseDeps,
-  writer: Pick<Writer, 'isRefused'>,
+  { members, isAllowed, loads }: RemoteCopiesDeps,
+  writer: { isRefused(peerId: string): boolean },
   isForRouting: boolean,
 ): RemoteCopy[] {
   const copies: RemoteCopy[] = []

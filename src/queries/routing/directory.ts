@@ -77,6 +77,7 @@ export class PeerDirectory {
       prices,
       role: local?.role ?? null,
       ready: local?.ready ?? false,
+      ...(owner.listed.length > 0 && { listsServers: true }),
       draining: selfState === 'left',
       // No other node has a private database, and its queries do not queue.
       overloaded: local?.isPrivate !== true && (load.overloaded || isQueueing),

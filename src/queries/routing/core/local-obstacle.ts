@@ -25,6 +25,8 @@ export function findObstacle(request: RouteRequest, local: LocalView): Obstacle 
   const { database, access, forwarded, hints } = request
   const isWrite = access === 'write'
   const { pinnedTo, stickTo, zone, maxStalenessMs, preferRemote } = hints
+  if (local.listsServers === true)
+    return hard(`Local node lists the servers of ${database}, and has no copy`)
   if (local.role === null) return hard(`Local node does not serve ${database}`)
   if (pinnedTo !== null && pinnedTo !== local.peerId)
     return { ...hard('The session last wrote on another node'), wroteOn: pinnedTo }

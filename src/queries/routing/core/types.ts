@@ -68,6 +68,8 @@ export interface LocalView {
   /** Null if this node does not serve the database. */
   readonly role: 'primary' | 'replica' | null
   readonly ready: boolean
+  /** The node connects to servers of the database itself, and has no copy. */
+  readonly listsServers?: boolean
   readonly draining: boolean
   readonly overloaded: boolean
   /** The crossed threshold: "CPU 85% exceeds threshold 80%". */

@@ -120,9 +120,10 @@ export class RelaySession implements ClientSession, LinkReceiver {
 
   /** Why the current transaction cannot run on just any server; null if it can. */
   get stayReason(): StayReason | null {
-    const { link, machine, access } = this.#parts
-    const isPinned = !link.isOnReplica && (link.isPinned || machine.channels.length > 0)
-    return isPinned ? 'pinned' : access.current === 'read' ? null : access.reason
+    const { link, machine, access, runs } = this.#parts
+    if (!link.isOnReplica && (link.isPinned || machine.channels.length > 0)) return 'pinned'
+    if (runs.hasWritten && !link.isOnReplica) return 'after-write'
+    return access.current === 'read' ? null : access.reason
   }
 
   async begin(): Promise<Readonly<Record<string, string>>> {

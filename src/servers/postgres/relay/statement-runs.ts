@@ -43,6 +43,8 @@ export class StatementRuns {
   #isCopyIn = false
   /** The end of the last statement: the next one in a pipeline begins there. */
   #freeAtMs = 0
+  /** Whether a statement of the open transaction has written. */
+  hasWritten = false
 
   /** With null, nothing is recorded. */
   constructor(deps: StatementRunsDeps | null = null) {
@@ -117,6 +119,7 @@ export class StatementRuns {
     if (WRITES.test(tag) || this.#isCopyIn) run.access = 'write'
     else if (!run.isAnswered && READS.test(tag)) run.access = 'read'
     if (!this.#isCopyIn && RETURNS_ROWS.test(tag)) run.rows += Number(/\d+$/.exec(tag)?.[0] ?? 0)
+    this.hasWritten ||= run.access === 'write'
     this.#isCopyIn = false
     this.#handleAnswer(run)
   }
@@ -174,6 +177,7 @@ export class StatementRuns {
       if (run.isAnswered) this.#end(run)
       run = this.#waiting[0]
     }
+    this.hasWritten &&= isInTransaction
     if (!isInTransaction && this.#portals.size > 0) this.#portals.clear()
     if (this.#waiting.length === 0) this.#deps?.observer.handleQuiet()
   }
