@@ -79,7 +79,7 @@ export class ReadTimes {
     if (isRead) slow.handleRead(nowMs, { peerId, outline, durationMs })
     if (database.local === null) return
     if (!isRead) costs.handleOther(outline())
-    else if (peerId !== selfPeerId) costs.handleRemoteRead(nowMs, outline(), durationMs)
+    else if (peerId !== selfPeerId) costs.handleRemoteRead(nowMs, outline(), durationMs / running)
     else costs.handleLocalRead(nowMs, outline(), durationMs, monitor.cores / running)
   }
 

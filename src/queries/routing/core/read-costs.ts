@@ -6,6 +6,7 @@
  *
  *     cost = duration × min(1, cores / running statements)
  *
+ * Other programs and stalls only ever add time, so a statement is cheap if a good part of its runs is.
  * A statement that has never run moves, as an analyst's query should. If it is quick elsewhere, it
  * gets a few runs here.
  */
@@ -15,60 +16,74 @@ import { RecentMap } from '../../../base/core/recent-map.ts'
 export const WORTH_FORWARDING_MS = 2
 /** A read that takes this long is not tried here. */
 const SURELY_COSTLY_MS = 50
-const SAMPLES_MIN = 4
-const SAMPLES_MAX = 32
-/** One stall must not make a cheap statement seem costly. */
-const SAMPLE_MS_MAX = 8 * WORTH_FORWARDING_MS
-const MEASURE_AGAIN_MS = 10_000
+const CHEAP_RUNS_RATIO = 1 / 3
+const RUNS_MIN = 8
+const RUNS_MAX = 32
+/** A costly statement is measured again after this multiple of its cost, which takes 1 % of a core. */
+const MEASURE_AGAIN_RATIO = 100 * RUNS_MIN
 const STATEMENTS_MAX = 2_048
 
 interface Cost {
-  meanMs: number
-  samples: number
+  runs: number
+  /** The share of cheap ones among the recent runs. */
+  cheapRatio: number
+  /** The lowest cost of the runs that were not cheap. */
+  costlyMs: number
   measuredAtMs: number
 }
 
 export class ReadCosts {
-  readonly #costs = new RecentMap<string, Cost>(STATEMENTS_MAX)
-  /** The mean of all reads. It stands for statements such as BEGIN, after which any may follow. */
-  readonly #ofAll: Cost = { meanMs: 0, samples: 0, measuredAtMs: -Infinity }
+  /** Null stands for a statement that is no read. */
+  readonly #costs = new RecentMap<string, Cost | null>(STATEMENTS_MAX)
+  /** The time that forwarding saves on an average read. */
+  #meanSavedMs = 0
 
+  /** A statement such as BEGIN counts as an average read, since any may follow it. */
   isCheap(outline: string): boolean {
     const cost = this.#costs.get(outline)
-    return cost !== undefined && (cost.samples < SAMPLES_MIN || cost.meanMs < WORTH_FORWARDING_MS)
+    if (cost === undefined) return false
+    return cost === null ? this.#meanSavedMs < WORTH_FORWARDING_MS : isCheap(cost)
   }
 
   handleLocalRead(nowMs: number, outline: string, durationMs: number, coresEach: number): void {
     const costMs = durationMs * Math.min(1, coresEach)
-    const cost = this.#of(outline)
-    add(cost, costMs)
-    add(this.#ofAll, costMs)
+    const cost = this.#costs.get(outline) ?? this.#measureAnew(nowMs, outline)
+    cost.runs = Math.min(RUNS_MAX, cost.runs + 1)
+    cost.cheapRatio += (Number(costMs < WORTH_FORWARDING_MS) - cost.cheapRatio) / cost.runs
+    if (costMs >= WORTH_FORWARDING_MS) cost.costlyMs = Math.min(cost.costlyMs, costMs)
     cost.measuredAtMs = nowMs
-    if (costMs >= SURELY_COSTLY_MS) cost.samples = Math.max(cost.samples, SAMPLES_MIN)
+    this.#addToMean(cost)
   }
 
+  /** `durationMs` is the read's part of the time that the statements at its server took together. */
   handleRemoteRead(nowMs: number, outline: string, durationMs: number): void {
-    if (durationMs >= SURELY_COSTLY_MS)
-      return add(this.#ofAll, this.#costs.get(outline)?.meanMs ?? durationMs)
-    const cost = this.#of(outline)
-    if (nowMs - cost.measuredAtMs > MEASURE_AGAIN_MS) cost.samples = cost.meanMs = 0
-    add(this.#ofAll, cost.meanMs)
+    const cost = this.#costs.get(outline) ?? null
+    const isQuick = durationMs < SURELY_COSTLY_MS
+    if (cost === null) return this.#addToMean(isQuick ? this.#measureAnew(nowMs, outline) : null)
+    this.#addToMean(cost)
+    const isDue =
+      nowMs - cost.measuredAtMs > MEASURE_AGAIN_RATIO * Math.min(cost.costlyMs, durationMs)
+    if (isQuick && isDue && !isCheap(cost)) this.#measureAnew(nowMs, outline)
   }
 
   /** Takes a statement that is no read. */
   handleOther(outline: string): void {
-    if (!this.#costs.has(outline)) this.#costs.set(outline, this.#ofAll)
+    if (!this.#costs.has(outline)) this.#costs.set(outline, null)
   }
 
-  #of(outline: string): Cost {
-    let cost = this.#costs.get(outline)
-    if (cost === undefined || cost === this.#ofAll)
-      this.#costs.set(outline, (cost = { meanMs: 0, samples: 0, measuredAtMs: -Infinity }))
+  #measureAnew(nowMs: number, outline: string): Cost {
+    const cost = { runs: 0, cheapRatio: 1, costlyMs: Infinity, measuredAtMs: nowMs }
+    this.#costs.set(outline, cost)
     return cost
+  }
+
+  #addToMean(cost: Cost | null): void {
+    const savedMs =
+      cost !== null && isCheap(cost) ? 0 : Math.min(SURELY_COSTLY_MS, cost?.costlyMs ?? Infinity)
+    this.#meanSavedMs += (savedMs - this.#meanSavedMs) / RUNS_MAX
   }
 }
 
-function add(cost: Cost, sampleMs: number): void {
-  cost.samples = Math.min(SAMPLES_MAX, cost.samples + 1)
-  cost.meanMs += (Math.min(sampleMs, SAMPLE_MS_MAX) - cost.meanMs) / cost.samples
+function isCheap({ runs, cheapRatio, costlyMs }: Cost): boolean {
+  return cheapRatio >= CHEAP_RUNS_RATIO || (runs < RUNS_MIN && runs * costlyMs < SURELY_COSTLY_MS)
 }
