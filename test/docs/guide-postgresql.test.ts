@@ -1,6 +1,6 @@
 /**
- * Runs docs/guides/postgresql.md: two nodes as its first commands start them, at a real server, then
- * every other `sh` line at it, and those of docs/guides/consistency.md.
+ * Runs docs/guides/postgresql.md: two nodes as its first commands start them, at a real server,
+ * then every other `sh` line at it, and those of docs/guides/consistency.md.
  */
 import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'

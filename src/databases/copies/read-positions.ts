@@ -30,7 +30,9 @@ const ASK_PROMPTLY_MS = 2
 const SILENT_PRIMARY_MS = 6_000
 const ASK_AGAIN_MS = 50
 
-/** `latest` is the default of a node without a copy: `strong` while the primary is up, else `node`. */
+/**
+ * `latest` is the default of a node without a copy: `strong` while the primary is up, else `node`.
+ */
 export type ReadLevel = Consistency | 'latest'
 
 /** Returns the name that users know a level by. */

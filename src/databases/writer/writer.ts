@@ -258,7 +258,9 @@ export class Writer {
     })
   }
 
-  /** Makes the local or a listed server the primary in use. False unless it answers as a primary. */
+  /**
+   * Makes the local or a listed server the primary in use. False unless it answers as a primary.
+   */
   chooseLocal(peerId = this.#deps.self.peerId): boolean {
     return this.#choice.choose(this.#wallMs, peerId)
   }

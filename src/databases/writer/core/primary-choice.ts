@@ -281,7 +281,9 @@ export class PrimaryChoice {
     return peerId === this.#selfPeerId || isListed(peerId)
   }
 
-  /** Whether a listed server is the only one that fits a claim whose node this one has never met. */
+  /**
+   * Whether a listed server is the only one that fits a claim whose node this one has never met.
+   */
   #standsIn({ peerId, server }: Copy): boolean {
     const inUse = this.#inUse as PrimaryInUse
     if (!isListed(peerId) || this.#copies.has(inUse.peerId) || server?.timeline !== inUse.timeline)

@@ -29,7 +29,9 @@ export const Effect = {
   readsNow: 512,
   /** May read that time, or reads one that a client may compare with it. */
   readsClock: 1024,
-  /** May leave something for the rest of the transaction: a setting, a cursor, a foreign snapshot. */
+  /**
+   * May leave something for the rest of the transaction: a setting, a cursor, a foreign snapshot.
+   */
   tiesTransaction: 2048,
 } as const
 

@@ -27,7 +27,8 @@ export interface StatementKind {
   readonly setsConfig?: true
   /**
    * Why a transaction could not go on unchanged at another server after the statement. `now`: it
-   * reads the transaction's time. `clock`: it may. `state`: it may leave what is not repeated there.
+   * reads the transaction's time. `clock`: it may. `state`: it may leave what is not repeated
+   * there.
    */
   readonly tie?: 'now' | 'clock' | 'state'
   /** The statement may set `search_path`, so later names may mean other tables. */

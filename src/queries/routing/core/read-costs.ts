@@ -6,9 +6,9 @@
  *
  *     cost = duration × min(1, cores / running statements)
  *
- * Other programs and stalls only ever add time, so a statement is cheap if a good part of its runs is.
- * A statement that has never run moves, as an analyst's query should. If it is quick elsewhere, it
- * gets a few runs here.
+ * Other programs and stalls only ever add time, so a statement is cheap if a good part of its runs
+ * is. A statement that has never run moves, as an analyst's query should. If it is quick elsewhere,
+ * it gets a few runs here.
  */
 import { RecentMap } from '../../../base/core/recent-map.ts'
 
@@ -19,7 +19,9 @@ const SURELY_COSTLY_MS = 50
 const CHEAP_RUNS_RATIO = 1 / 3
 const RUNS_MIN = 8
 const RUNS_MAX = 32
-/** A costly statement is measured again after this multiple of its cost, which takes 1 % of a core. */
+/**
+ * A costly statement is measured again after this multiple of its cost, which takes 1 % of a core.
+ */
 const MEASURE_AGAIN_RATIO = 100 * RUNS_MIN
 const STATEMENTS_MAX = 2_048
 
@@ -55,7 +57,9 @@ export class ReadCosts {
     this.#addToMean(cost)
   }
 
-  /** `durationMs` is the read's part of the time that the statements at its server took together. */
+  /**
+   * `durationMs` is the read's part of the time that the statements at its server took together.
+   */
   handleRemoteRead(nowMs: number, outline: string, durationMs: number): void {
     const cost = this.#costs.get(outline) ?? null
     const isQuick = durationMs < SURELY_COSTLY_MS

@@ -36,7 +36,10 @@ export class KeptLinks {
   readonly #places = new Map<Target['peerId'], Place>()
   #isClosed = false
 
-  /** A primary's connection is opened for writes if possible, so that one serves all. @throws MeshError */
+  /**
+   * A primary's connection is opened for writes if possible, so that one serves all.
+   * @throws MeshError
+   */
   async open(target: Target, session: LinkReceiver, access: Access): Promise<SessionConnection> {
     const place = this.#placeAt(target, session)
     if (place.kept?.isWritable === false && target.isPrimary) release(place)

@@ -17,7 +17,9 @@ const ENTRIES_MAX = 1024
 const CACHED_CHARACTERS_MAX = 8 << 20
 const WARM_UP_SQL = 'SELECT count(*) FROM pg_catalog.pg_class WHERE oid BETWEEN $1 AND $2'
 
-/** A setting that may not be repeatable: its text is not UTF-8, or it changes how texts are read. */
+/**
+ * A setting that may not be repeatable: its text is not UTF-8, or it changes how texts are read.
+ */
 const UNREPEATABLE =
   /\ufffd|\b(?:client_encoding|names|standard_conforming_strings|temp_buffers|seed)\b/i
 

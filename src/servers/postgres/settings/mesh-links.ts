@@ -36,9 +36,13 @@ export interface MeshLinksDeps extends SessionLogin {
 /** Intervals for rechecking the load. A split session waits longer, so that it does not flap. */
 const RECHECK_MS = 250
 const RECHECK_SPLIT_MS = 3_000
-/** A session that has run code stays at a busy server for this long, since leaving costs a query. */
+/**
+ * A session that has run code stays at a busy server for this long, since leaving costs a query.
+ */
 const TRACES_STAY_MS = 1_000
-/** After this time a session draws its chances anew, and follows small differences between copies. */
+/**
+ * After this time a session draws its chances anew, and follows small differences between copies.
+ */
 const SETTLED_MS = 5_000
 /** A session that avoided a lagging replica tries it again after this time. */
 const DETOUR_MS = 1_000
@@ -275,7 +279,9 @@ export class MeshLinks implements LinkSource {
     }
   }
 
-  /** Returns the same chances for some seconds, so that only a change of the mesh moves the session. */
+  /**
+   * Returns the same chances for some seconds, so that only a change of the mesh moves the session.
+   */
   #random(): Random {
     const nowMs = this.#deps.inspection.clock.nowMs()
     if (nowMs >= this.#chance.untilMs || this.#deps.isExplaining())

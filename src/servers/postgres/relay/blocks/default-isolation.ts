@@ -1,6 +1,6 @@
 /**
- * Finds out whether a plain BEGIN means READ COMMITTED. A replica's connection knows the defaults of
- * the session, its role and its database. Only the primary knows its own configuration file.
+ * Finds out whether a plain BEGIN means READ COMMITTED. A replica's connection knows the defaults
+ * of the session, its role and its database. Only the primary knows its own configuration file.
  */
 import { background } from '../../../../base/background.ts'
 import type { Clock } from '../../../../base/time/clock.ts'
@@ -10,7 +10,9 @@ import type { Question } from '../state/session-tracker.ts'
 export const ISOLATION_SETTING = 'default_transaction_isolation'
 const QUERY = `SHOW ${ISOLATION_SETTING}`
 const READ_COMMITTED = 'read committed'
-/** The primary's answer is renewed in the background from the first age on, and void at the second. */
+/**
+ * The primary's answer is renewed in the background from the first age on, and void at the second.
+ */
 const RENEW_MS = 2_000
 const VALID_MS = 5_000
 
