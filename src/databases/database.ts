@@ -10,7 +10,12 @@ import type { AskedPosition, WaitingRead, QueryEngine } from '../engines/engine.
 import { ServerList } from '../engines/postgres/server-list.ts'
 import type { CopyReport } from '../mesh/load/core/types.ts'
 import { isActive } from '../mesh/membership/core/members/member-table.ts'
-import type { DatabaseOffer, MemberRecord, PrimaryInUse } from '../mesh/membership/core/types.ts'
+import type {
+  DatabaseOffer,
+  MemberRecord,
+  PrimaryInUse,
+  SeenPromotion,
+} from '../mesh/membership/core/types.ts'
 import type { RouteHints } from '../sql/hints.ts'
 import type { TableDifference } from './copies/core/copy-comparison.ts'
 import { ExpectedReturn } from './copies/core/expected-return.ts'
@@ -414,6 +419,16 @@ export class Database {
     return offer && this.#consistency === 'strong' ? { ...offer, hasStrongReads: true } : offer
   }
 
+  /** The last change of the primary among the listed servers. A first choice proves nothing. */
+  get promotion(): SeenPromotion | null {
+    const { primary } = this
+    if (primary === null || this.listedAt(primary.peerId) === undefined) return null
+    const { system, timeline, term, foundedMs, sinceMs } = primary
+    return term === 0 && sinceMs === foundedMs
+      ? null
+      : { database: this.name, system, timeline, term, foundedMs }
+  }
+
   get tableReport(): CopyReport | null {
     return this.#tables.report
   }
@@ -466,6 +481,12 @@ export class Database {
     const isServer = this.#writer.handleOffer(record, offer)
     this.#writer.checkRivals(record, offer)
     return isServer
+  }
+
+  /** Takes the promotion that a member has seen. Returns whether `settle` must follow. */
+  handlePromotions({ peerId, promotions }: MemberRecord): boolean {
+    const seen = promotions?.find(({ database }) => database === this.name)
+    return seen !== undefined && this.#deps.isAllowed(peerId) && this.#writer.handlePromotion(seen)
   }
 
   /** A member failed or left. Returns whether `settle` must follow. */

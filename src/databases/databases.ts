@@ -9,7 +9,8 @@ import type { QueryEngine } from '../engines/engine.ts'
 import type { LoadMonitor } from '../mesh/load/core/load-monitor.ts'
 import type { CopyReport } from '../mesh/load/core/types.ts'
 import type { Membership } from '../mesh/membership/core/membership.ts'
-import type { DatabaseOffer, MemberRecord } from '../mesh/membership/core/types.ts'
+import type { DatabaseOffer, MemberRecord, SeenPromotion } from '../mesh/membership/core/types.ts'
+import { recordBounds } from '../mesh/membership/wire/record.ts'
 import type { DatabaseDeps } from './database-deps.ts'
 import { Database } from './database.ts'
 import type { ListedServer } from './listed/listed-server.ts'
@@ -40,6 +41,7 @@ export interface DatabasesDeps extends Omit<
   readonly monitor: Pick<LoadMonitor, 'setReadyDatabases'>
   /** Changes the record of this node. */
   readonly announce: (offers: readonly DatabaseOffer[]) => void
+  readonly announcePromotions?: (promotions: readonly SeenPromotion[]) => void
   /** The primaries that the last run of this node knew. */
   readonly memories: PrimaryMemories
   readonly save: (memories: PrimaryMemories) => Promise<void>
@@ -61,6 +63,7 @@ export class Databases {
   #announced: string
   #reported: string | null = ''
   #saved: string
+  #promotions = '[]'
   #saving: Promise<void> = Promise.resolve()
   #comparisonTimer: Timer | null = null
 
@@ -165,7 +168,8 @@ export class Databases {
     const concerned = this.all().filter((database) =>
       database.handleOffer(record, offers.get(database.name) ?? null),
     )
-    if (concerned.length > 0) this.#settle()
+    const told = this.all().filter((database) => database.handlePromotions(record))
+    if (concerned.length + told.length > 0) this.#settle()
     else this.#dropUnused()
   }
 
@@ -235,6 +239,7 @@ export class Databases {
     if (known !== undefined) return known
     const database = new Database(name, this.#shared)
     this.#byName.set(name, database)
+    for (const { signed } of this.#deps.members.members()) database.handlePromotions(signed.record)
     if (this.#hasJoined) database.handleJoined()
     return database
   }
@@ -261,6 +266,7 @@ export class Databases {
     this.#dropUnused()
     this.#save()
     this.#announce()
+    this.#announcePromotions()
     this.refresh()
   }
 
@@ -271,6 +277,16 @@ export class Databases {
     this.#announced = text
     this.#deps.announce(offers)
     this.listeners.notify((listener) => listener.handleOffers?.(offers))
+  }
+
+  #announcePromotions(): void {
+    const promotions = [...this.#served]
+      .flatMap(({ promotion }) => promotion ?? [])
+      .slice(0, recordBounds.promotionsMax)
+    const text = JSON.stringify(promotions)
+    if (text === this.#promotions) return
+    this.#promotions = text
+    this.#deps.announcePromotions?.(promotions)
   }
 
   #save(): void {

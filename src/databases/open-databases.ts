@@ -65,6 +65,7 @@ export async function openDatabases(deps: OpenDatabasesDeps): Promise<Databases>
     askCommitted: (peerId, database) => positions.askCommitted(peerId, database),
     askReached: (peerId, database, position) => positions.askReached(peerId, database, position),
     announce: (offers) => membership.driver.updateSelf({ databases: offers }),
+    announcePromotions: (promotions) => membership.driver.updateSelf({ promotions }),
     memories,
     save: (changed) => savePrimaryMemories(dataDir, changed),
     clock,

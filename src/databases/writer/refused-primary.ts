@@ -23,6 +23,8 @@ export function describeUnusedSource(
     stranger: `it never followed the source at ${name}, and may be a restored copy`,
     'other-system': `it is another database of that name than the one at ${name}`,
     'other-cluster': 'PostgreSQL servers serve the database of that name',
+    outdated: 'a member has seen a newer source',
+    undecided: 'another copy claims to be the source, too',
   }
   const nextStep =
     refusal === 'starting'
@@ -56,6 +58,19 @@ export function describeRefusal(
         refusal,
         reason: `the server of ${name} has replaced it (timeline ${inUse?.timeline ?? '?'})`,
         nextStep: `${follow} ${choose}`,
+      }
+    case 'outdated':
+      return {
+        refusal,
+        reason: 'a replica or another node shows that a newer primary was promoted',
+        nextStep: `Make it a replica of the new primary, or stop it. ${choose}`,
+      }
+    case 'undecided':
+      return {
+        refusal,
+        reason:
+          'several listed servers answer as primary, and this node has not seen which came last',
+        nextStep: `Stop the one that lacks the latest writes. ${choose}`,
       }
     case 'twin':
       return {

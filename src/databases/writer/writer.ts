@@ -7,7 +7,11 @@
 import type { Log } from '../../base/log.ts'
 import type { Clock, Timer } from '../../base/time/clock.ts'
 import type { FailoverServer, PrimaryState } from '../../engines/engine.ts'
-import type { DatabaseOffer, PrimaryInUse } from '../../mesh/membership/core/types.ts'
+import type {
+  DatabaseOffer,
+  PrimaryInUse,
+  SeenPromotion,
+} from '../../mesh/membership/core/types.ts'
 import type { ListedServer } from '../listed/listed-server.ts'
 import {
   bearsOn,
@@ -155,13 +159,20 @@ export class Writer {
     return true
   }
 
+  /** Returns whether the promotion is news, so that `settle` must follow. */
+  handlePromotion(promotion: SeenPromotion): boolean {
+    return this.#choice.handlePromotion(promotion)
+  }
+
   /** Takes the present state of the listed servers. Call `settle` afterwards. */
   handleListed(listed: readonly ListedServer[]): void {
     this.#listed = listed
     const chosen = this.inUse?.peerId ?? ''
     // The operator has taken the chosen server off the list.
     if (isListed(chosen) && !listed.some(({ address }) => address === chosen)) {
+      const { promotion } = this.#choice
       this.#choice = new PrimaryChoice(this.#deps.self.peerId)
+      if (promotion !== null) this.handlePromotion(promotion)
       for (const peerId of this.#announced.keys()) this.#hear(peerId)
       if (this.#hasJoined) this.handleJoined()
     }

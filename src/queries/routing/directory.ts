@@ -39,6 +39,11 @@ export interface PeerDirectoryDeps {
   readonly clock: Clock
 }
 
+/**
+ * A server's round trip is that of a query, so that shorter ones say nothing about its distance.
+ */
+const ROUND_TRIP_MS_MIN = 1
+
 /** The host of a listed server without a peer beside it. No report is due, so none is late. */
 const UNKNOWN_HOST = {
   site: { datacenter: '', rack: '' },
@@ -162,7 +167,10 @@ export class PeerDirectory {
       isOrphaned,
       state: 'alive',
       status: isFar || host.overloaded || peer?.member.state === 'suspect' ? 'degraded' : 'healthy',
-      latencyMs: engine.roundTripMs,
+      latencyMs:
+        engine.roundTripMs === null ? null : Math.max(ROUND_TRIP_MS_MIN, engine.roundTripMs),
+      // The primary also has the writes, so an equally near replica comes first.
+      inFlightThere: host.inFlightThere + Number(role === 'primary'),
       feedback: feedback(address),
       refusal: null,
       inFlightFromHere: running + waiting,

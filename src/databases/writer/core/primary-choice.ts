@@ -15,11 +15,16 @@
  * not write to its own server before it has heard the others, or waited for them for
  * `START_HOLD_MS`: its server may have been replaced meanwhile.
  *
- * A node that lists servers watches them itself, and chooses among them by the same rules.
+ * A node that lists servers watches them itself, and chooses among them by the same rules. It
+ * announces only the promotions that it has seen, so that no member writes to an earlier timeline.
  *
  * Times are wall-clock times, because members compare them.
  */
-import type { ServerReport, PrimaryInUse } from '../../../mesh/membership/core/types.ts'
+import type {
+  ServerReport,
+  PrimaryInUse,
+  SeenPromotion,
+} from '../../../mesh/membership/core/types.ts'
 
 export interface RoleReport {
   readonly peerId: string
@@ -47,6 +52,10 @@ export type Refusal =
   | 'other-system'
   /** Several servers take writes, and this is not one of them (equal-writers.ts). */
   | 'other-cluster'
+  /** A later timeline exists, whose primary this node does not see. */
+  | 'outdated'
+  /** Several listed servers call themselves primary, and none was ever chosen. */
+  | 'undecided'
 
 /** A server that was seen as a replica. */
 export interface SeenReplica {
@@ -92,6 +101,7 @@ export class PrimaryChoice {
   /** End of the hold on local writes: Infinity until this node has joined, null once over. */
   #heldUntilMs: number | null = Infinity
   #hasHeardOthers = false
+  #promotion: SeenPromotion | null = null
 
   constructor(selfPeerId: string, memory: PrimaryMemory | null = null) {
     this.#selfPeerId = selfPeerId
@@ -102,6 +112,19 @@ export class PrimaryChoice {
 
   get inUse(): PrimaryInUse | null {
     return this.#inUse
+  }
+
+  /** The latest promotion that a member has announced, unless an operator has chosen since. */
+  get promotion(): SeenPromotion | null {
+    return (this.#promotion?.term ?? 0) < (this.#inUse?.term ?? 0) ? null : this.#promotion
+  }
+
+  /** Returns whether the promotion is news. */
+  handlePromotion(promotion: SeenPromotion): boolean {
+    const { term = -1, timeline = 0 } = this.#promotion ?? {}
+    const isNews = promotion.term === term ? promotion.timeline > timeline : promotion.term > term
+    if (isNews) this.#promotion = promotion
+    return isNews
   }
 
   /** False while no server that may take writes answers. */
@@ -126,9 +149,12 @@ export class PrimaryChoice {
     if (copy === undefined || server?.state !== 'primary') return null
     if (this.#isOwn(peerId) && this.#heldUntilMs !== null) return 'starting'
     const inUse = this.#inUse
-    if (inUse === null) return isListed(peerId) ? 'replaced' : null
+    if (inUse === null && isListed(peerId))
+      return this.#isLeftBehind(server) ? 'outdated' : 'undecided'
+    if (inUse === null) return null
     if (server.system !== inUse.system) return 'other-system'
     if (server.timeline < inUse.timeline) return 'replaced'
+    if (isEarlier(server, this.promotion)) return 'outdated'
     if (this.#isInUse(copy) || this.#standsIn(copy)) return null
     return server.timeline === inUse.timeline ? 'twin' : 'stranger'
   }
@@ -201,31 +227,44 @@ export class PrimaryChoice {
   }
 
   /**
-   * Makes the first choice among listed servers, unless a member has announced one. Of several
-   * primaries it takes the one that most replicas follow, and never one that they have left behind.
+   * Chooses a listed server if none is in use, or a member has seen a later promotion. Of two that
+   * could be the primary it takes neither: one may be an old primary, or the other a restored copy.
    */
   chooseAmongListed(nowMs: number): void {
-    if (this.#inUse !== null || this.#heldUntilMs !== null) return
-    const listed = [...this.#copies.values()].flatMap(({ server, ...copy }) =>
-      copy.isUp && server !== null && isListed(copy.peerId) ? [{ ...copy, server }] : [],
+    const { promotion } = this
+    if (this.#heldUntilMs !== null || (this.#inUse !== null && !isEarlier(this.#inUse, promotion)))
+      return
+    const system = this.#inUse?.system ?? this.#listed('standby')[0]?.server.system
+    const [only, ...others] = this.#listed('primary').filter(
+      ({ server }) => server.system === (system ?? server.system) && !this.#isLeftBehind(server),
     )
-    const replicasOf = ({ system }: ServerReport): ServerReport[] =>
-      listed
-        .map(({ server }) => server)
-        .filter((one) => one.state === 'standby' && one.system === system)
-    const followers = (server: ServerReport): number =>
-      replicasOf(server).filter(({ timeline }) => timeline === server.timeline).length
-    const [best] = listed
-      .filter(isPrimary)
-      .filter(({ server }) =>
-        replicasOf(server).every(({ timeline }) => timeline <= server.timeline),
-      )
-      .sort(
-        ({ server: a }, { server: b }) => followers(b) - followers(a) || b.timeline - a.timeline,
-      )
-    if (best === undefined) return
-    this.#take(nowMs, best, best.server)
+    if (
+      only === undefined ||
+      others.some(({ server }) => server.startedUs !== only.server.startedUs)
+    )
+      return
+    this.#take(nowMs, only, only.server)
+    // This node passes the promotion on, also after its witness has left.
+    if (promotion?.system === only.server.system && promotion.timeline === only.server.timeline)
+      this.#replace({
+        ...(this.#inUse as PrimaryInUse),
+        term: promotion.term,
+        foundedMs: promotion.foundedMs,
+      })
     this.#settle(nowMs)
+  }
+
+  #listed(state: ServerReport['state']): Array<Copy & { readonly server: ServerReport }> {
+    return [...this.#copies.values()].flatMap(({ server, ...copy }) =>
+      copy.isUp && server?.state === state && isListed(copy.peerId) ? [{ ...copy, server }] : [],
+    )
+  }
+
+  #isLeftBehind(primary: ServerReport): boolean {
+    return (
+      isEarlier(primary, this.promotion) ||
+      this.#listed('standby').some(({ server }) => isEarlier(primary, server))
+    )
   }
 
   nextDeadlineMs(): number | null {
@@ -349,7 +388,9 @@ export class PrimaryChoice {
       name,
       sinceMs: nowMs,
       foundedMs: before === null || isNewTerm ? nowMs : before.foundedMs,
-      term: (before?.term ?? 0) + (isNewTerm ? 1 : 0),
+      term: isNewTerm
+        ? Math.max(before?.term ?? 0, this.#promotion?.term ?? 0) + 1
+        : (before?.term ?? 0),
     })
   }
 
@@ -364,7 +405,13 @@ function isPrimary({ server }: Copy): boolean {
   return server?.state === 'primary'
 }
 
-/** A choice among listed servers is not announced, so it yields to a failover that members saw. */
+type Lineage = Pick<ServerReport, 'system' | 'timeline'>
+
+function isEarlier(one: Lineage, other: Lineage | null): boolean {
+  return one.system === other?.system && one.timeline < other.timeline
+}
+
+/** A choice among listed servers yields to a failover that the nodes beside them have seen. */
 function outdatesListed(claim: PrimaryInUse, own: PrimaryInUse): boolean {
   return (
     isListed(own.peerId) &&

@@ -93,7 +93,8 @@ export class StatementClassifier {
       const exportsSnapshot = functions.some((name) => EXPORTS_SNAPSHOT.test(name))
       kinds.push(exportsSnapshot ? { ...placed, isGrantedByReplica: true } : placed)
     }
-    return kinds
+    if (!(elsewhere ?? this.#code).tiesByColumn(sql)) return kinds
+    return kinds.map((kind) => ({ tie: 'state', ...kind }))
   }
 
   /** Checks a statement of a read-only client. @throws MeshError ERR_FORBIDDEN */

@@ -12,6 +12,7 @@ const RECHECK_MS = 2_000
 const VALID_MS = 5_000
 /** Pause after a server has not answered, so that not every statement waits for it. */
 const RETRY_MS = 2_000
+const AFTER_DOT = /\.\s*"?([\p{L}_][\p{L}\p{N}_$]*)/gu
 const ONLY_BUILT_IN = new CodeMap([])
 
 /** Runs SQL, and returns the value of its last statement; null if the server is unavailable. */
@@ -80,6 +81,14 @@ export class CodeCatalog {
     if ((effects & Effect.needsPrimary) !== 0) return { ...kind, server: 'primary' }
     const asksOwn = (effects & Effect.asksOwnServer) !== 0 && kind.server === 'any'
     return asksOwn ? { ...kind, server: 'own' } : kind
+  }
+
+  /** Whether the text may call a function as `row.name` that ties a transaction to its server. */
+  tiesByColumn(sql: string): boolean {
+    const { map } = this.#code
+    for (const [, name = ''] of sql.matchAll(AFTER_DOT))
+      if (map?.tiesAsColumn(name.toLowerCase()) === true) return true
+    return false
   }
 
   #tieOf(written: StatementKind, effects: number): StatementKind['tie'] {

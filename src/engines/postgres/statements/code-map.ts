@@ -5,7 +5,7 @@
  */
 import { isHarmlessFunction, showsEscape } from '../read-only/harmless-code.ts'
 import { LASTING_FUNCTIONS, namesIn, settingsIn } from './code-text.ts'
-import { serverFor } from './statement-kinds.ts'
+import { ROLE_SETTING, serverFor } from './statement-kinds.ts'
 import { HARMLESS_VOLATILE } from './statement-policy.ts'
 
 export const Effect = {
@@ -99,14 +99,19 @@ export class CodeMap {
       else if (kind === 'cascade') this.#add(key, hasTriggers ? Effect.runs : 0)
       else if (kind === 'volatile') this.#add(key, HARMLESS_VOLATILE.has(name) ? 0 : Effect.runs)
       else if (kind !== 'read' && kind !== 'operator') this.#add(key, Effect.runs)
-      if (kind === 'volatile' && (withBody.has(written) || !HARMLESS_VOLATILE.has(name)))
+      if (kind === 'volatile' && (withBody.has(written) || !HARMLESS_VOLATILE.has(name))) {
         this.#volatile.add(name)
+        // Behind a view it may lock a table, or catch the replica's refusal of its write.
+        this.#add(key, Effect.tiesTransaction)
+      }
       // `row.name` calls a function, too.
       if (kind === 'function') this.#add(name, Effect.runs)
       const isOpaque = kind === 'volatile' && !withBody.has(written)
       if (isOpaque ? !isHarmlessFunction(name) : showsEscape(code ?? ''))
         this.#add(key, Effect.escapes)
-      if (code === null ? kind === 'opaque' : TRANSACTION_STATE.test(code))
+      if (
+        code === null ? kind === 'opaque' : TRANSACTION_STATE.test(code) || ROLE_SETTING.test(code)
+      )
         this.#add(key, Effect.tiesTransaction)
       if (code === null) continue
       const settings = settingsIn(code)
@@ -130,6 +135,11 @@ export class CodeMap {
   /** Whether a function of this name may write. */
   isVolatile(name: string): boolean {
     return this.#volatile.has(name)
+  }
+
+  /** Whether `row.name` may call a function that ties a transaction to its server. */
+  tiesAsColumn(name: string): boolean {
+    return this.#effects.has(name) && ((this.#effects.get(`${name}(`) ?? 0) & TIES) !== 0
   }
 
   /** Returns whether that was news. */

@@ -68,7 +68,8 @@ const SERVER_FUNCTION =
 const SIZE_FUNCTION = /^(?:pg_catalog\.)?pg_(?:relation|table|indexes|total_relation)_size$/
 /** Views that a replica shows otherwise, without an error. */
 const PRIMARY_VIEW = /^(?:pg_catalog\.)?pg_(?:prepared_xacts|sequences)$/
-const ROLE_SETTING = /transaction_read_only|in_hot_standby/i
+/** Settings that show whether the server is a replica. */
+export const ROLE_SETTING = /transaction_read_only|in_hot_standby/i
 const ROW_STATEMENT = /^(?:Select|Insert|Update|Delete|Merge)Stmt$/
 const CATALOG_TABLE = /^(?:pg_|information_schema\.)/
 

@@ -12,6 +12,8 @@ const NAMES_MAX = 10_000
 const TIME_KEYWORD = 'SQLVALUEFUNCTION :op [1-8] '
 const DATE_KEYWORD = 'SQLVALUEFUNCTION :op 0 '
 const TEXT_TO_TIME = ':resulttype (1082|1083|1114|1184|1266) :resultcollid 0 :coerceformat'
+/** A stored tree has a string constant as the list of its bytes. */
+const bytesOf = (text: string): string => Buffer.from(text).join(' ')
 
 const USES_OF_FUNCTIONS = `pg_catalog.pg_depend
   WHERE refclassid = 'pg_catalog.pg_proc'::pg_catalog.regclass AND refobjid >= ${FIRST_USER_OID}`
@@ -73,6 +75,8 @@ WITH stored AS (
   ) FROM trees JOIN pg_class ON oid = relation
   UNION ALL SELECT kind, relname, CASE WHEN tree ~ '${TIME_KEYWORD}' THEN 'now(' ELSE 'current_date' END
     FROM trees JOIN pg_class ON oid = relation WHERE tree ~ '${TIME_KEYWORD}|${DATE_KEYWORD}|${TEXT_TO_TIME}'
+  UNION ALL SELECT kind, relname, 'transaction_read_only' FROM trees JOIN pg_class ON oid = relation
+    WHERE tree ~ '${bytesOf('transaction_read_only')}|${bytesOf('in_hot_standby')}'
   UNION ALL SELECT 'read', relname, pg_get_ruledef(rule.oid)
     FROM pg_rewrite rule JOIN pg_class ON pg_class.oid = ev_class
     WHERE rule.oid >= ${FIRST_USER_OID} AND ev_action::text LIKE '%:funcid ${SET_CONFIG_OID} %'

@@ -63,6 +63,8 @@ export interface MemberRecord {
   readonly labels: Labels
   /** Hashes of the receivers that the node posts alerts to; absent without any. */
   readonly alertReceivers?: readonly number[]
+  /** Promotions that the member has seen among its listed servers. Absent without any. */
+  readonly promotions?: readonly SeenPromotion[]
   /**
    * The node's coordination backend: the first 8 digits of its coordination group, or `etcd`.
    * Absent without either, and in records of version 0.2.
@@ -360,4 +362,12 @@ export interface PrimaryInUse {
   readonly foundedMs: number
   /** Rises when an operator chooses the primary, or its system was replaced. */
   readonly term: number
+}
+
+/** The timeline that a database's primary writes since a promotion, or an operator's choice. */
+export interface SeenPromotion extends Pick<
+  PrimaryInUse,
+  'system' | 'timeline' | 'term' | 'foundedMs'
+> {
+  readonly database: string
 }

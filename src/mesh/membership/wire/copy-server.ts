@@ -89,6 +89,9 @@ function inUseFromWire(
     : null
 }
 
-function isValidTimeline({ system, timeline }: Pick<ServerReport, 'system' | 'timeline'>): boolean {
+export function isValidTimeline({
+  system,
+  timeline,
+}: Pick<ServerReport, 'system' | 'timeline'>): boolean {
   return systemForm.test(system) && timeline >= 1 && timeline <= timelineMax
 }

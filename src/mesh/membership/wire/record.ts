@@ -3,25 +3,25 @@
  * membership.proto), and the bounds that both sides check.
  */
 import { BlockList, isIP } from 'node:net'
+import * as wire from './generated/membership.ts'
 import {
-  type Label,
   LABELS_MAX,
   labelsFault,
   labelTexts,
   readLabel,
+  type Label,
 } from '../../../base/core/labels.ts'
-import { isPrice, PRICED_DATACENTERS_MAX, type Prices } from '../core/prices.ts'
-import type { MemberRecord } from '../core/types.ts'
-import * as wire from './generated/membership.ts'
-import { contain, type Decoded, isCount, refuse } from './decoding.ts'
-import { copyServerFromWire, copyServerToWire } from './copy-server.ts'
-import { peerIdOfPublicKey, publicKeyBytes, publicKeyOfPeerId } from './peer-id.ts'
 import {
   databaseNameForm,
   engineForm,
   labelForm,
   softwareVersionForm,
 } from '../../../base/name-forms.ts'
+import { isPrice, PRICED_DATACENTERS_MAX, type Prices } from '../core/prices.ts'
+import type { MemberRecord, SeenPromotion } from '../core/types.ts'
+import { copyServerFromWire, copyServerToWire, isValidTimeline } from './copy-server.ts'
+import { contain, isCount, refuse, type Decoded } from './decoding.ts'
+import { peerIdOfPublicKey, publicKeyBytes, publicKeyOfPeerId } from './peer-id.ts'
 
 /**
  * Bounds of a member record. A record that outgrows a datagram travels by gossipsub and sync only.
@@ -36,6 +36,7 @@ export const recordBounds = {
   /** Databases in the field that members of version 0.2 read. */
   firstDatabases: 64,
   alertReceiversMax: 16,
+  promotionsMax: 64,
   capacityMax: 1_000_000,
   /** A datagram's header has 48 bits for the epoch. */
   epochMax: 2 ** 48 - 1,
@@ -105,11 +106,18 @@ export function findFault(record: MemberRecord): string | null {
   if (!coordinationForm.test(record.coordination ?? 'etcd'))
     return 'the coordination group is malformed'
   if (record.prices !== undefined && !arePrices(record.prices)) return 'a price is malformed'
+  if (record.promotions?.every(isPromotion) === false) return 'a promotion is malformed'
   const names = record.databases.map(({ name }) => name)
   return (
     labelsFault(Object.entries(record.labels)) ??
     databasesFault(names) ??
     (new Set(names).size === names.length ? null : 'a database is offered twice')
+  )
+}
+
+function isPromotion({ database, system, timeline, foundedMs }: SeenPromotion): boolean {
+  return (
+    databaseNameForm.test(database) && isValidTimeline({ system, timeline }) && isCount(foundedMs)
   )
 }
 
@@ -169,6 +177,7 @@ function encodeWithServers(record: MemberRecord, serversMax: number): Uint8Array
     moreDatabases: databases.slice(recordBounds.firstDatabases),
     labels: [...labelTexts(record.labels)],
     alertReceivers: [...(record.alertReceivers ?? [])],
+    promotions: [...(record.promotions ?? [])],
     coordination: record.coordination ?? '',
     softwareBuild: record.softwareBuild ?? '',
     ...(perGb !== null && { pricePerGb: perGb }),
@@ -187,6 +196,7 @@ export function decodeRecord(bytes: Uint8Array): Decoded<MemberRecord> {
         moreDatabases: recordBounds.databasesMax - recordBounds.firstDatabases,
         labels: LABELS_MAX,
         alertReceivers: recordBounds.alertReceiversMax,
+        promotions: recordBounds.promotionsMax,
         pricesTo: PRICED_DATACENTERS_MAX,
       },
     }),
@@ -197,6 +207,7 @@ export function decodeRecord(bytes: Uint8Array): Decoded<MemberRecord> {
     databases,
     moreDatabases,
     labels: labelled,
+    promotions,
     alertReceivers,
     coordination,
     softwareBuild,
@@ -233,6 +244,7 @@ export function decodeRecord(bytes: Uint8Array): Decoded<MemberRecord> {
     ),
     labels: Object.fromEntries(labels as readonly Label[]),
     ...(alertReceivers.length === 0 ? {} : { alertReceivers }),
+    ...(promotions.length === 0 ? {} : { promotions }),
     ...(coordination === '' ? {} : { coordination }),
     ...(softwareBuild === '' ? {} : { softwareBuild }),
     ...((perGb ?? perSecond ?? perGbTo[0]) !== undefined && {

@@ -44,12 +44,12 @@ export class Forwarder {
       await new Promise<void>((resolve) => {
         this.#wake = resolve
       })
-      this.#wake = null
     }
   }
 
   wake(): void {
     this.#wake?.()
+    this.#wake = null
   }
 
   /** Waits for the end of the current transaction, at most until the signal aborts. */

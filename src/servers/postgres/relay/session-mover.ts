@@ -1,4 +1,5 @@
 /** Moves a session, with its transaction block if that can move, to a server that fits its work. */
+import { waitAtMost } from '../../../base/time/clock.ts'
 import { cancelledError } from '../../../engines/engine-errors.ts'
 import { IN_HOT_STANDBY } from '../../../engines/postgres/links/server-link.ts'
 import type { StatementKind } from '../../../engines/postgres/statements/statement-kinds.ts'
@@ -24,6 +25,8 @@ import type { Kinds } from './statement-access.ts'
 
 /** A read-only block waits this long for its replica before it moves to the primary. */
 const MOVE_BLOCK_AFTER_MS = 1_000
+/** A replica that takes longer to end a block loses the connection, so that the write goes on. */
+const ROLLBACK_MS = 500
 /** The classes of SQLSTATEs for a wrong value, a missing right or a missing object. */
 const WRONG_SETTING = /^(?:22|42)/
 
@@ -171,10 +174,10 @@ export class SessionMover {
     next: Kinds,
     cause: ReportFields | null = null,
   ): Promise<void> {
-    const { machine, link, session } = this.#parts
+    const { machine, link, session, clock } = this.#parts
     session.delivery.handleMoved(this.#blockToReopen(refusal, next), cause)
     link.current?.write(machine.ask({ sql: 'ROLLBACK', finish: () => undefined }))
-    await this.#forwarder.untilReady()
+    await waitAtMost(clock, ROLLBACK_MS, this.#forwarder.untilReady())
     if (machine.isIdle) await this.#leave()
     if (link.current !== null) this.#forwarder.abandon()
   }

@@ -378,6 +378,7 @@ export interface MemberRecord {
   pricePerGb?: number
   pricesTo: PriceTo[]
   pricePerSecond?: number
+  promotions: SeenPromotion[]
 }
 
 export namespace MemberRecord {
@@ -517,6 +518,13 @@ export namespace MemberRecord {
           w.double(obj.pricePerSecond)
         }
 
+        if (obj.promotions != null && obj.promotions.length > 0) {
+          for (const value of obj.promotions) {
+            w.uint32(346)
+            SeenPromotion.codec().encode(value, w)
+          }
+        }
+
         if (opts.lengthDelimited !== false) {
           w.ldelim()
         }
@@ -542,7 +550,8 @@ export namespace MemberRecord {
           alertReceivers: [],
           coordination: '',
           softwareBuild: '',
-          pricesTo: []
+          pricesTo: [],
+          promotions: []
         }
 
         const end = length == null ? reader.len : reader.pos + length
@@ -673,6 +682,16 @@ export namespace MemberRecord {
               obj.pricePerSecond = reader.double()
               break
             }
+            case 43: {
+              if (opts.limits?.promotions != null && obj.promotions.length === opts.limits.promotions) {
+                throw new MaxLengthError('Decode error - repeated field "promotions" had too many elements')
+              }
+
+              obj.promotions.push(SeenPromotion.codec().decode(reader, reader.uint32(), {
+                limits: opts.limits?.promotions$
+              } as object))
+              break
+            }
             default: {
               reader.skipType(tag & 7)
               break
@@ -693,6 +712,102 @@ export namespace MemberRecord {
 
   export function decode (buf: Uint8Array | Uint8ArrayList, opts?: DecodeOptions<MemberRecord>): MemberRecord {
     return decodeMessage(buf, MemberRecord.codec(), opts)
+  }
+}
+
+export interface SeenPromotion {
+  database: string
+  system: string
+  timeline: number
+  term: number
+  foundedMs: number
+}
+
+export namespace SeenPromotion {
+  let _codec: Codec<SeenPromotion>
+
+  export const codec = (): Codec<SeenPromotion> => {
+    if (_codec == null) {
+      _codec = message<SeenPromotion>((obj, w, opts = {}) => {
+        if (opts.lengthDelimited !== false) {
+          w.fork()
+        }
+
+        if ((obj.database != null && obj.database !== '')) {
+          w.uint32(10)
+          w.string(obj.database)
+        }
+
+        if ((obj.system != null && obj.system !== '')) {
+          w.uint32(18)
+          w.string(obj.system)
+        }
+
+        if ((obj.timeline != null && obj.timeline !== 0)) {
+          w.uint32(24)
+          w.uint32(obj.timeline)
+        }
+
+        if ((obj.term != null && obj.term !== 0)) {
+          w.uint32(32)
+          w.uint32(obj.term)
+        }
+
+        if ((obj.foundedMs != null && obj.foundedMs !== 0)) {
+          w.uint32(40)
+          w.uint64Number(obj.foundedMs)
+        }
+
+        if (opts.lengthDelimited !== false) {
+          w.ldelim()
+        }
+      }, (reader, length, opts = {}) => {
+        const obj: any = {
+          database: '',
+          system: '',
+          timeline: 0,
+          term: 0,
+          foundedMs: 0
+        }
+
+        const end = length == null ? reader.len : reader.pos + length
+
+        while (reader.pos < end) {
+          const tag = reader.uint32()
+
+          switch (tag >>> 3) {
+            case 1: {
+              obj.database = reader.string()
+              break
+            }
+            case 2: {
+              obj.system = reader.string()
+              break
+            }
+            case 3: {
+              obj.timeline = reader.uint32()
+              break
+            }
+            case 4: {
+              obj.term = reader.uint32()
+              break
+            }
+            case 5: {
+              obj.foundedMs = reader.uint64Number()
+              break
+            }
+            default: {
+              reader.skipType(tag & 7)
+              break
+            }
+          }
+        }
+
+        return obj
+      }, function * () {})
+    }
+
+    return _codec
   }
 }
 

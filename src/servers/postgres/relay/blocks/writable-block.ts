@@ -3,7 +3,10 @@
  * its replica. Only what is known to allow that runs there. Anything else moves the block first.
  */
 import { MOMENT } from '../../../../engines/postgres/statements/code-text.ts'
-import type { StatementKind } from '../../../../engines/postgres/statements/statement-kinds.ts'
+import {
+  ROLE_SETTING,
+  type StatementKind,
+} from '../../../../engines/postgres/statements/statement-kinds.ts'
 import { FrontendMessage } from '../../../../engines/postgres/wire/message-types.ts'
 import type { StayReason } from '../../../../queries/routing/core/stay-reasons.ts'
 import {
@@ -34,8 +37,10 @@ export function whyBlockMoves(
   const needing = kinds.find((kind) => !fitsReplica(kind))
   if (needing !== undefined) return whyAtPrimary(needing)
   if (opensPortal(messages) || leavesPortalUnrun(messages)) return 'needs-server'
-  // A parameter such as 'now' reads the clock, too.
-  return MOMENT.test(messages.toString('latin1')) ? 'clock' : null
+  // A parameter may be 'now', or the name of a setting.
+  const text = messages.toString('latin1')
+  if (MOMENT.test(text)) return 'clock'
+  return ROLE_SETTING.test(text) ? 'needs-server' : null
 }
 
 function fitsReplica({ server, effect, step, tie }: StatementKind): boolean {

@@ -106,7 +106,11 @@ export class DeliveryMachine {
     return messages
   }
 
+  /**
+   * A block that has moved is now an ordinary one, and takes further messages such as COPY data.
+   */
   handleSent(): void {
+    if (this.isBlockMoving) this.#block = null
     this.#refusal = null
   }
 

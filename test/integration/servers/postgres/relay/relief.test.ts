@@ -1,7 +1,9 @@
 /** Reads go where they help: to listed servers, and away from loaded, slow and lagging ones. */
+import { execFile } from 'node:child_process'
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { promisify } from 'node:util'
 import pg from 'pg'
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest'
 import { callControlOnce } from '../../../../../src/base/control/control-client.ts'
@@ -13,6 +15,12 @@ import { postgresBin, TestServer } from '../../../../support/processes/postgres.
 const PORT = 'SELECT inet_server_port() AS v'
 const SCHEMA = `CREATE TABLE notes (id serial);
   CREATE UNLOGGED TABLE scratch (id int);
+  CREATE TABLE one AS SELECT 1 AS n;
+  CREATE FUNCTION seen_at(one) RETURNS timestamptz STABLE LANGUAGE sql AS 'SELECT now()';
+  CREATE FUNCTION audit() RETURNS int LANGUAGE plpgsql AS $$ BEGIN
+    UPDATE one SET n = 1; RETURN 1; EXCEPTION WHEN OTHERS THEN RETURN 0; END $$;
+  CREATE VIEW audited AS SELECT audit();
+  CREATE VIEW modes AS SELECT current_setting('transaction_read_only');
   CREATE FUNCTION look_up(slow int) RETURNS int STABLE LANGUAGE plpgsql AS $$ BEGIN
     IF inet_server_port() = slow THEN PERFORM pg_sleep(0.3); END IF; RETURN inet_server_port(); END $$`
 
@@ -72,7 +80,7 @@ describe.skipIf(postgresBin === null)('reads of an application', () => {
       }
       return counters[key]
     }
-    return { node, dataDir, library, drill, session, query, counter }
+    return { node, port, dataDir, library, drill, session, query, counter }
   }
 
   /** Waits until ten reads in a row have run at the server. */
@@ -199,6 +207,34 @@ describe.skipIf(postgresBin === null)('reads of an application', () => {
       .toEqual([replica.port, primary.port, replica.port])
   })
 
+  it('let COPY be the statement that moves a transaction', async () => {
+    const { app } = await startMesh(listUrl())
+    const running = promisify(execFile)(
+      join(postgresBin ?? '', 'psql'),
+      [
+        '-XAtq1',
+        `postgres://mesh@127.0.0.1:${app.port}/shop`,
+        '-c',
+        PORT,
+        '-c',
+        'COPY notes FROM STDIN',
+      ],
+      { timeout: 30_000 },
+    )
+    running.child.stdin?.end('7000\n')
+    expect(Number((await running).stdout)).toBe(replica.port)
+    expect(await primary.sql('SELECT max(id) FROM notes')).toBe('7000')
+  })
+
+  it('move a transaction before code that a replica would run otherwise', async () => {
+    const { ask } = await startMesh(listUrl())
+    for (const source of ['audited', 'modes', '(SELECT one.seen_at FROM one) AS called']) {
+      expect(await ask(`BEGIN; ${PORT} FROM one`)).toBe(replica.port)
+      expect([source, await ask(`${PORT}, * FROM ${source}`)]).toEqual([source, primary.port])
+      await ask('COMMIT')
+    }
+  })
+
   it('fail a read-only transaction that would show a second now()', async () => {
     const { ask } = await startMesh(listUrl())
     await ask('BEGIN READ ONLY; SELECT now()')
@@ -222,8 +258,13 @@ describe.skipIf(postgresBin === null)('reads of an application', () => {
         ),
       )
       .toBe('t')
+    const newcomer = await start(listUrl())
+    const besideOld = await start(primary.url())
+    await expect(besideOld.query(`/*+ rdb: local-only */ ${write}`)).rejects.toMatchObject({
+      code: 'ERR_NOT_PRIMARY',
+    })
     for (let turn = 0; turn < 10; turn++) {
-      const ask = await app.session()
+      const ask = await (turn < 5 ? app : newcomer).session()
       expect([await ask(PORT), await ask(`BEGIN; ${PORT}`), await ask(write)]).toEqual(
         Array(3).fill(replica.port),
       )

@@ -291,13 +291,23 @@ describe('a node that lists servers', () => {
       [1],
     ],
     [
-      'a restored copy',
+      'one of two that could be the primary',
       [server('primary', 2, 1), server('primary', 1, 2), server('standby', 1, 3)],
-      [1],
+      [],
     ],
     ['a primary that its replica has left', [server('primary', 1, 1), server('standby', 2, 3)], []],
   ])('does not begin with %s', (_, reports, writers) => {
     expect(tell(new PrimaryChoice('app'), reports)).toEqual(writers)
+  })
+
+  it('heeds a promotion that a member has seen, until an operator chooses', () => {
+    const choice = new PrimaryChoice('app')
+    choice.handlePromotion({ database: 'shop', system: 'prod', timeline: 2, term: 0, foundedMs: 1 })
+    const [old, promoted] = [server('primary', 1, 1), server('primary', 2, 2)]
+    expect(tell(choice, [old])).toEqual([])
+    expect(tell(choice, [old, promoted])).toEqual([1])
+    choice.choose(6, 'db:0')
+    expect(tell(choice, [old, promoted])).toEqual([0])
   })
 
   it('follows a promotion, and remembers it', () => {

@@ -24,7 +24,7 @@ const map = new CodeMap([
 
 it.each([
   ['SELECT random() FROM order_view', ''],
-  ["SELECT nextval('s')", 'runs escapes'],
+  ["SELECT nextval('s')", 'runs escapes tiesTransaction'],
   ['SELECT t.add FROM t', 'runs'],
   ['SELECT local_tenant(1, 2), rename(1)', 'runs escapes tiesTransaction'],
   ['SELECT tenant(1)', 'runs leavesState tiesTransaction'],

@@ -161,6 +161,7 @@ describe('records', () => {
     const bytes = wire.MemberRecord.encode({
       ...rest,
       alertReceivers: [...alertReceivers],
+      promotions: [],
       publicKey: genuine.publicKey,
       tcpMultiaddrs: [...rest.tcpMultiaddrs],
       datagramPublicKey: toWire(rest.datagramPublicKey),
