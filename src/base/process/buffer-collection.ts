@@ -39,7 +39,8 @@ export function buffersMade(bytes: number): void {
 
 /**
  * Returns V8's garbage collector. Also makes V8 count buffers towards the limit of its heap (V8
- * issue 361124432), which later versions always do. A major collection runs in a turn of its own.
+ * issue 361124432), which later versions always do. A major collection runs in a turn of its own,
+ * and returns free pages to the system.
  */
 export function collection(): (type: 'minor' | 'major') => void {
   // V8 prints a warning for unknown flags.
@@ -49,7 +50,13 @@ export function collection(): (type: 'minor' | 'major') => void {
   const gc = runInNewContext('gc') as (options: {
     readonly type: 'minor' | 'major'
     readonly execution: 'sync' | 'async'
+    readonly flavor?: 'last-resort'
   }) => void
   setFlagsFromString('--no-expose-gc')
-  return (type) => gc({ type, execution: type === 'minor' ? 'sync' : 'async' })
+  return (type) =>
+    gc(
+      type === 'minor'
+        ? { type, execution: 'sync' }
+        : { type, execution: 'async', flavor: 'last-resort' },
+    )
 }

@@ -150,7 +150,7 @@ async function start({ flags, defaultName, notes }: StartPlan, context: CliConte
     { createLogger },
     { LogCopy },
     { collectBuffersEarly },
-    { boundHeapGrowth },
+    { boundHeapGrowth, collectAfterStart },
     { logFileOf, readyMessage, startFileOf },
     { serviceManager },
     { warnUnlessKept },
@@ -219,7 +219,9 @@ async function start({ flags, defaultName, notes }: StartPlan, context: CliConte
     await context.notifyParent(readyMessage)
     // Save compiled code now, because a node that is killed could not do it later.
     flushCompileCache()
+    const collecting = collectAfterStart()
     const signal = await Promise.race([signals.first, node.done.then(() => null)])
+    collecting.cancel()
     if (signal !== null) {
       log.info({ signal }, `${signal} received, stopping; send it again to exit immediately`)
       await manager.stopping()
