@@ -265,8 +265,15 @@ export class Source implements Publisher {
   /** Returns the position of a state that has all that a read here would see now. */
   position(): Pick<StateVersion, 'identity' | 'epoch' | 'sequence'> {
     const { identity, epoch } = this.#history
-    if (this.#changedAtMs === null && this.#taking === null && !this.#deps.isWriting())
+    const isTaking = this.#taking !== null
+    // Only a writable source knows of each commit. Others may find changes while they take a state.
+    const mayLack = this.#deps.isWriting() || (isTaking && !this.#deps.isWritable)
+    if (this.#changedAtMs === null && !mayLack) {
+      // Promising the state after the one being taken would make the read wait for both, and steady
+      // reads would keep the source taking states.
+      this.#isPromised ||= isTaking
       return { identity, epoch, sequence: this.#next - 1 }
+    }
     this.#isPromised = true
     this.handleChange()
     return { identity, epoch, sequence: this.#next }
