@@ -9,7 +9,7 @@
  * A query, or a session that needs a new connection, takes the copy with the fewest statements.
  *
  * All statements pass through the entry node, so a queue at its own copy delays those at the peers,
- * too. While it shares its load, that copy therefore counts as three times as busy.
+ * too. While it shares its load, that copy therefore counts as several times as busy.
  *
  * An overloaded copy takes such reads only from one that is overloaded, crowded or more loaded,
  * or from a local queue that is at least as long as its own. Otherwise the last copy below its
@@ -27,6 +27,8 @@ import type { LocalView, PeerView, RouteRequest } from './types.ts'
 /** From this many statements on, sessions wait for a connection of a default pool. */
 export const CROWDED = 8
 const LOCAL_WEIGHT = 3
+/** With all cores in use, a further local read takes the CPU that this node needs to feed peers. */
+const QUEUED_LOCAL_WEIGHT = 8
 /** After a read at the primary, the next one at a replica must ask the primary for its position. */
 const PRIMARY_WEIGHT = 1.5
 
@@ -76,7 +78,8 @@ export function lessBusy(
   if (source === undefined) return null
   const statementsAt = ({ peerId, role }: LocalView | PeerView): number => {
     const peerWeight = role === 'primary' ? PRIMARY_WEIGHT : 1
-    const ownWeight = isShared ? LOCAL_WEIGHT : 1
+    const sharedWeight = figures.hasQueue ? QUEUED_LOCAL_WEIGHT : LOCAL_WEIGHT
+    const ownWeight = isShared ? sharedWeight : 1
     return (
       (figures.statementsAt(peerId) + 1) * (peerId === local.peerId ? ownWeight : peerWeight) - 1
     )

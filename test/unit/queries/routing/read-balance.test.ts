@@ -114,6 +114,11 @@ describe('the reads of sessions', () => {
     ['the least busy of overloaded copies', { counts: [2, 0], a: hot, b: hot }, 'b,a'],
     ['the choice of another strategy', { counts: [9, 0], strategy: 'locality' }, 'a,b'],
     ['a local copy with a core for each', { counts: [1, 0, 3], cores: 4, local: warm }, 'local'],
+    [
+      'a busy peer while an overloaded local copy has no free core',
+      { counts: [9, 9, 1], cores: 1, a: hot, b: hot, local: { ...calm, ...hot } },
+      'b',
+    ],
     ['a peer once they wait for a core', { counts: [1, 0, 4], cores: 4, local: warm }, 'b'],
     [
       'an overloaded peer in place of a local queue',
