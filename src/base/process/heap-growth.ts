@@ -28,7 +28,7 @@ const SETTLED_AFTER_MS = 5_000
 export function boundHeapGrowth(): void {
   Buffer.poolSize = POOL_BYTES
   setOldGrowth()
-  // V8's memory reducer takes a lightly loaded node for an idle one, and otherwise runs every 100 s.
+  // V8's memory reducer takes a lightly loaded node for an idle one, and runs every 100 s.
   // --no-memory-reducer has no effect once the process has started.
   setFlagsFromString('--memory-reducer-gc-count=0')
   let mayDouble = true

@@ -20,7 +20,13 @@ beforeEach(async () => {
     database: 'shop',
     folder,
     path,
-    description: { kind: 'duckdb', root: 'shop.duckdb', duckdb: '2.0.0' },
+    description: {
+      kind: 'duckdb',
+      root: 'shop.duckdb',
+      duckdb: '2.0.0',
+      tables: {},
+      strict: false,
+    },
     isWritable: true,
     capture: () => ({
       take: async () => {
