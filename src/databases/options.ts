@@ -329,7 +329,10 @@ function settingsOfText(text: string, settings: readonly string[], usage: string
         'ERR_OPTION_UNKNOWN',
         `${shown === text ? JSON.stringify(setting) : 'a part'} in the database ${JSON.stringify(shown)} is not a setting${didYouMean(key, known)}`,
         {
-          nextStep: `Write ${usage}.${usage === oneLine ? ' Put a path with a comma into a configuration file.' : ''}`,
+          nextStep:
+            key === 'servers'
+              ? 'Put it into the URL: postgres://user@host1,host2/database?servers=all'
+              : `Write ${usage}.${usage === oneLine ? ' Put a path with a comma into a configuration file.' : ''}`,
         },
       )
     }

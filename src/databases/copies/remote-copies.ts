@@ -57,13 +57,18 @@ export function findRemoteCopies(
       offer,
       state: member.probationUntilMs === null ? member.state : 'suspect',
       role: isReplaced ? 'replica' : offer.role,
-      ready: load?.readyDatabases?.includes(name) ?? true,
+      ready: load?.readyDatabases?.includes(name) ?? !isServerDown(offer),
       lagMs: load?.lagsMs[name] ?? null,
       isOrphaned: isReplaced || offer.server?.isOrphaned === true,
       hasPositions: offer.server !== undefined,
     })
   }
   return copies
+}
+
+/** A PostgreSQL server whose timeline is known reports it whenever it answers. */
+function isServerDown({ engine, server }: DatabaseOffer): boolean {
+  return engine === 'postgres' && server?.report === null && server.inUse !== null
 }
 
 export function offerIn({ databases }: MemberRecord, database: string): DatabaseOffer | null {

@@ -24,6 +24,8 @@ const REQUEST_TIMEOUT_MS = 1_000
 const SHARED_FOR_MS = 100
 /** After a message has failed, its peer is asked on streams for this long. */
 const STREAMS_FOR_MS = 10_000
+/** A peer that was only late is probably overloaded, and streams would cost it far more. */
+const STREAMS_AFTER_TIMEOUT_MS = 1_000
 const PEERS_MAX = 1_024
 
 interface PositionRequestsDeps {
@@ -122,9 +124,11 @@ export class PositionRequests {
       const answer = await messages.request(to, POSITION_TYPE, bytes, options)
       return answer instanceof Uint8Array ? answer : null
     } catch (error) {
-      this.#streamsUntilMs.set(peerId, clock.nowMs() + STREAMS_FOR_MS)
       // An older node has no handler, or no messages at all.
-      if (error instanceof MeshError && error.details['handled'] === 'no') return null
+      const isUnhandled = error instanceof MeshError && error.details['handled'] === 'no'
+      const forMs = isUnhandled ? STREAMS_FOR_MS : STREAMS_AFTER_TIMEOUT_MS
+      this.#streamsUntilMs.set(peerId, clock.nowMs() + forMs)
+      if (isUnhandled) return null
       throw error
     }
   }

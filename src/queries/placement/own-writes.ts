@@ -191,9 +191,10 @@ export function copiesWith(
 /** The refusal of a copy that lacks commits which a read must see because of its consistency. */
 export function behindError(database: string, copy: string, level: ReadLevel): MeshError {
   const consistency = shownLevel(level)
+  const demand = level === 'latest' ? 'the default consistency' : `consistency=${level}`
   return new MeshError(
     'ERR_TOO_STALE',
-    `no copy of ${database} that could take the read is known to have the commits that consistency=${consistency} requires`,
+    `no copy of ${database} that could take the read is known to have the commits that ${demand} requires`,
     {
       nextStep:
         'Try again when a replica has caught up or the primary is back, or accept older data with consistency=eventual.',

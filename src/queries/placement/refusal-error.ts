@@ -25,9 +25,11 @@ export async function refusalError(
   const { database, transaction } = request
   const nextStep = localOnly
     ? 'Leave out the hint local-only, which keeps the query on this node.'
-    : transaction !== undefined && code === 'ERR_NO_PRIMARY'
-      ? `${ERRORS.ERR_NO_PRIMARY.nextStep} A transaction that only reads can begin on any copy: readOnly, or --read-only.`
-      : undefined
+    : deps.databases.get(database).listed.length > 0 && blameCopies.has(code)
+      ? `Run rdb db:nodes ${database}. The URL must list the primary, and the node must be able to log in there.`
+      : transaction !== undefined && code === 'ERR_NO_PRIMARY'
+        ? `${ERRORS.ERR_NO_PRIMARY.nextStep} A transaction that only reads can begin on any copy: readOnly, or --read-only.`
+        : undefined
   const own = deps.databases.get(database).local?.engine.refusal?.() ?? null
   const elsewhere =
     blameCopies.has(code) && !localOnly && request.visited.length === 0 && isLast

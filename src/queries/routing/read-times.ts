@@ -17,6 +17,10 @@ const IDLE_CPU_PERCENT = 50
 const OUTLINE_CHARACTERS_MAX = 1_000
 const VALUES = /'[^']*'|\b\d[\d., ]*/g
 
+const OUTLINES_MAX = 512
+/** The outlines of recent texts. */
+const outlines = new Map<string, string>()
+
 export interface ReadTimesDeps {
   readonly selfPeerId: string
   readonly databases: Pick<Databases, 'get'>
@@ -106,9 +110,11 @@ export class ReadTimes {
 /** Leaves out the values. Two statements that get the same outline only share their estimates. */
 function outlineOf(sql: string): string {
   // The copy keeps a long text from staying in memory behind its slice.
-  const end =
-    sql.length > OUTLINE_CHARACTERS_MAX
-      ? Buffer.from(sql.slice(-OUTLINE_CHARACTERS_MAX)).toString()
-      : sql
-  return end.replace(VALUES, '?')
+  if (sql.length > OUTLINE_CHARACTERS_MAX)
+    return Buffer.from(sql.slice(-OUTLINE_CHARACTERS_MAX)).toString().replace(VALUES, '?')
+  let outline = outlines.get(sql)
+  if (outline !== undefined) return outline
+  if (outlines.size >= OUTLINES_MAX) outlines.clear()
+  outlines.set(sql, (outline = sql.replace(VALUES, '?')))
+  return outline
 }

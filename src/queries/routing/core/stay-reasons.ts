@@ -44,7 +44,8 @@ export const STAY_REASONS = {
   'needs-server': {
     reason:
       'it needed what only this server has: a cursor, a sequence, an unlogged table or statistics',
-    nextStep: 'Keep such statements out of transactions with other reads.',
+    nextStep:
+      'Keep such statements out of transactions with other reads. A fetch size opens a cursor.',
   },
   pinned: {
     reason: 'the session had state that cannot move',

@@ -56,11 +56,9 @@ export class KeptLinks {
     return await this.#open(target, place, access)
   }
 
-  /** Keeps a connection with values of sequences from expiring while the session is active. */
+  /** Keeps the connections from expiring while the session is active. */
   renew(): void {
-    for (const { kept } of this.#places.values())
-      if (kept?.isWritable === true && kept.link.state.mayHaveTraces && kept.link.unpark())
-        kept.link.park()
+    for (const { kept } of this.#places.values()) if (kept?.link.unpark() === true) kept.link.park()
   }
 
   close(): void {

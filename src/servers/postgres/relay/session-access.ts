@@ -95,11 +95,12 @@ export class SessionAccess {
     return all?.every((kinds) => kinds !== null) === true ? all.flat() : null
   }
 
-  /** Whether the messages only begin or end a block, so that no lag can show in their answer. */
+  /** Whether the messages only begin or end a block, or are empty, so that no lag can show. */
   areSteps(messages: Buffer): boolean {
-    const kinds = this.judged(this.#deps.textsOf(messages).named)
+    const { named } = this.#deps.textsOf(messages)
+    const kinds = this.judged(named)
     return (
-      kinds?.every(({ step }) => step !== null) === true && (this.#mayWrite || kinds.length > 0)
+      kinds?.every(({ step }) => step !== null) === true && (this.#mayWrite || named?.length !== 0)
     )
   }
 
