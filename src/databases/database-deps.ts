@@ -31,6 +31,8 @@ export interface DatabaseDeps extends RemoteCopiesDeps {
   /** Called when the local copy or the choice of the primary has changed by itself. */
   readonly onChange: () => void
   readonly onReplaced?: WriterDeps['onReplaced']
+  /** Runs a callback at the end of the event loop's turn. */
+  readonly defer?: (callback: () => void) => void
   readonly clock: Clock
   readonly log: Log
 }

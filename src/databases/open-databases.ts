@@ -55,6 +55,7 @@ export async function openDatabases(deps: OpenDatabasesDeps): Promise<Databases>
     consistencies: new Map(options.databases.map(({ name, consistency }) => [name, consistency])),
     monitor: load.monitor,
     loads: load.peers,
+    defer: setImmediate,
     isInDrill: () => load.monitor.drill,
     reportIntervalMs: options.loadIntervalMs,
     statusOf: (member, database) => {

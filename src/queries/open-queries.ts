@@ -323,6 +323,7 @@ function openBalance(
           latency.peers.summary(peerId)?.minMs ??
           null)
         : null,
+    waitingForPosition: (database) => databases.get(database).reads.positions.waiting,
     coresFor: (database) => load.monitor.coresFor(database),
     clock,
     localView: (database) => routing.directory.localView(database),

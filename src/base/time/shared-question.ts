@@ -11,6 +11,8 @@ export interface SharedQuestionDeps<Answer> {
   readonly ask: () => Promise<Answer | null>
   /** Called once for each question, before its callers continue. Null after a timeout. */
   readonly onAnswer?: (answer: Answer | null) => void
+  /** Delays each question to the end of the event loop's turn, so that all its callers share it. */
+  readonly defer?: ((ask: () => void) => void) | undefined
   readonly timeoutMs: number
   readonly clock: Clock
 }
@@ -37,20 +39,25 @@ export class SharedQuestion<Answer> {
    * question is skipped if the signals of all its callers have aborted before its turn.
    */
   ask(signal?: AbortSignal): Promise<Answer | null> {
-    if (this.#state === 'asking') {
-      this.#waiting.add(signal)
-      return (this.#next ??= Promise.withResolvers()).promise
-    }
     // Another question would only wait behind the overdue one.
     if (this.#state === 'overdue') return Promise.resolve(null)
-    const { promise, resolve } = Promise.withResolvers<Answer | null>()
-    background(this.#run(resolve))
+    this.#waiting.add(signal)
+    const { promise } = (this.#next ??= Promise.withResolvers())
+    if (this.#state === 'idle') this.#askNext()
     return promise
+  }
+
+  #askNext(): void {
+    const { defer = (ask) => ask() } = this.#deps
+    this.#state = 'asking'
+    defer(() => {
+      const next = this.#takeNext() as PromiseWithResolvers<Answer | null>
+      background(this.#run(next.resolve))
+    })
   }
 
   async #run(resolve: (answer: Answer | null) => void): Promise<void> {
     const { ask, onAnswer, timeoutMs, clock } = this.#deps
-    this.#state = 'asking'
     const timer = clock.setTimer(timeoutMs, () => {
       this.#state = 'overdue'
       onAnswer?.(null)
@@ -63,9 +70,8 @@ export class SharedQuestion<Answer> {
     this.#state = 'idle'
     resolve(answer)
     const isWanted = [...this.#waiting].some((signal) => signal?.aborted !== true)
-    const next = this.#takeNext()
-    if (next !== null && isWanted) background(this.#run(next.resolve))
-    else next?.resolve(null)
+    if (isWanted) this.#askNext()
+    else this.#takeNext()?.resolve(null)
   }
 
   #takeNext(): PromiseWithResolvers<Answer | null> | null {

@@ -29,6 +29,8 @@ const ASK_PROMPTLY_MS = 2
 /** A primary that hangs is found to be down within this time. */
 const SILENT_PRIMARY_MS = 6_000
 const ASK_AGAIN_MS = 50
+/** Weight of the latest question in the mean number of reads that share one. */
+const LATEST_WEIGHT = 1 / 16
 
 /**
  * `latest` is the default of a node without a copy: `strong` while the primary is up, else `node`.
@@ -48,6 +50,7 @@ export interface ReadPositionsDeps {
   readonly isPrimaryUp: () => boolean
   /** Asks a primary that is not the local copy for its last commit's position. Never rejects. */
   readonly askCommitted: () => Promise<string | null>
+  readonly defer?: (callback: () => void) => void
   readonly clock: Clock
 }
 
@@ -57,6 +60,8 @@ export class ReadPositions {
   readonly #ofPrimary: SharedQuestion<string>
   /** The primary's latest answer; empty before the first. */
   lastOfPrimary = ''
+  /** The reads that wait for the primary's position now, and for a recent question on average. */
+  readonly waiting = { now: 0, mean: 0 }
   #writes = 0
   /** The position that covers the first `writes` writes; empty before the first one. */
   #covered = { writes: 0, position: '' }
@@ -75,7 +80,11 @@ export class ReadPositions {
           ?.engine.currentPosition?.()
           .catch(() => null)) ?? null,
     })
-    this.#ofPrimary = new SharedQuestion({ ...limits, ask: () => this.#askPrimary() })
+    this.#ofPrimary = new SharedQuestion({
+      ...limits,
+      defer: deps.defer,
+      ask: () => this.#askPrimary(),
+    })
   }
 
   /** Call it when a write may have been committed, before its client hears of it. */
@@ -103,7 +112,7 @@ export class ReadPositions {
     if (consistency === 'latest') return await this.#latest(peerId)
     const leavesLocal = this.#leavesLocal(peerId)
     if (consistency === 'strong' || (leavesLocal && this.#deps.local()?.isSource === true))
-      return await this.#ofPrimary.ask()
+      return await this.#waitForPrimary()
     const [written, local] = await Promise.all([
       this.written(),
       leavesLocal ? this.#ofLocal.ask() : '',
@@ -147,13 +156,20 @@ export class ReadPositions {
     const untilMs = clock.nowMs() + SILENT_PRIMARY_MS
     for (;;) {
       const askedMs = clock.nowMs()
-      const position = await this.#ofPrimary.ask()
+      const position = await this.#waitForPrimary()
       if (position !== null) return position
       if (!isPrimaryUp()) return await this.required(peerId, 'node')
       const isSilent = this.#ofPrimary.isOverdue || clock.nowMs() - askedMs > ASK_AGAIN_MS
       if (!isSilent || clock.nowMs() >= untilMs) return null
       await pause(clock, ASK_AGAIN_MS)
     }
+  }
+
+  async #waitForPrimary(): Promise<string | null> {
+    this.waiting.now++
+    const position = await this.#ofPrimary.ask()
+    this.waiting.now--
+    return position
   }
 
   #nextDelayMs(): number {
@@ -174,6 +190,7 @@ export class ReadPositions {
   async #askPrimary(): Promise<string | null> {
     const { local, askCommitted } = this.#deps
     const writes = this.#writes
+    this.waiting.mean += (this.waiting.now - this.waiting.mean) * LATEST_WEIGHT
     const isHere = local()?.isSource === true && local()?.ready === true
     const position = await (isHere ? this.#ofLocal.ask() : askCommitted())
     this.lastOfPrimary = position ?? this.lastOfPrimary

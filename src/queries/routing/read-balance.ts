@@ -35,6 +35,7 @@ export interface ReadBalanceDeps extends Pick<SessionFigures, 'distanceMsTo'> {
   readonly peerViews: (database: string) => readonly PeerView[]
   /** See `LoadMonitor.coresFor`. */
   readonly coresFor: (database: string) => number
+  readonly waitingForPosition?: (database: string) => SessionFigures['waitingForPosition']
   /** Name of the database's strategy. */
   readonly strategyOf: (database: string) => string
   readonly options: RoutingOptions
@@ -168,6 +169,7 @@ export class ReadBalance {
       distanceMsTo: this.#deps.distanceMsTo,
       isSharing: !local.overloaded && this.isSharing(request.database),
       hasQueue: this.#hasQueue(request.database),
+      waitingForPosition: this.#deps.waitingForPosition?.(request.database),
     }
     const better = lessBusy(from, figures, input)
     if (better === null || hasPrices(local, peers())) return null

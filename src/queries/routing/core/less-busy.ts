@@ -31,6 +31,14 @@ const LOCAL_WEIGHT = 3
 const QUEUED_LOCAL_WEIGHT = 8
 /** After a read at the primary, the next one at a replica must ask the primary for its position. */
 const PRIMARY_WEIGHT = 1.5
+/**
+ * Once this many reads share each question for the primary's position, a queue there holds up the
+ * replicas, too. The primary then weighs more, and counts those reads as its own. If its CPU is
+ * busy, it also passes reads to overloaded replicas.
+ */
+const SHARED_QUESTION_READS = 2.5
+const ASKED_PRIMARY_WEIGHT = 4
+const BUSY_CPU_PERCENT = 50
 
 export interface LessBusyInput {
   readonly request: RouteRequest
@@ -60,6 +68,8 @@ export interface SessionFigures {
   readonly isSharing: boolean
   /** Whether the next read would wait for a core at the local copy. */
   readonly hasQueue: boolean
+  /** The reads that wait for the primary's position now, and for a recent question on average. */
+  readonly waitingForPosition?: { readonly now: number; readonly mean: number } | undefined
 }
 
 /** Returns the copy that should take the read instead; null if there is none. */
@@ -76,7 +86,13 @@ export function lessBusy(
   if (isLocal && (!isShared || isCheap === true)) return null
   const source = isLocal ? local : peers().find(({ peerId }) => peerId === from.peerId)
   if (source === undefined) return null
-  const statementsAt = ({ peerId, role }: LocalView | PeerView): number => {
+  const { now: waiting = 0, mean = 0 } = figures.waitingForPosition ?? {}
+  const holdsUpReplicas = ({ peerId, role }: LocalView | PeerView): boolean =>
+    mean >= SHARED_QUESTION_READS && role === 'primary' && peerId !== local.peerId
+  const statementsAt = (copy: LocalView | PeerView): number => {
+    const { peerId, role } = copy
+    if (holdsUpReplicas(copy))
+      return (figures.statementsAt(peerId) + waiting + 1) * ASKED_PRIMARY_WEIGHT - 1
     const peerWeight = role === 'primary' ? PRIMARY_WEIGHT : 1
     const sharedWeight = figures.hasQueue ? QUEUED_LOCAL_WEIGHT : LOCAL_WEIGHT
     const ownWeight = isShared ? sharedWeight : 1
@@ -87,7 +103,10 @@ export function lessBusy(
   const statements = statementsAt(source)
   if (statements <= (isShared ? 0 : 1)) return null
   const isCrowded = figures.statementsAt(from.peerId) >= CROWDED
-  const isPressed = source.overloaded || isCrowded
+  const isPressed =
+    source.overloaded ||
+    isCrowded ||
+    (holdsUpReplicas(source) && (source.cpuPercent ?? 0) >= BUSY_CPU_PERCENT)
   const queued = isLocal && figures.hasQueue ? figures.statementsAt(from.peerId) : -1
   const takesRead = ({ peerId, cpuPercent, memoryPercent }: LocalView | PeerView): boolean =>
     isPressed ||
