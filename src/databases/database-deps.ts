@@ -23,6 +23,8 @@ export interface DatabaseDeps extends RemoteCopiesDeps {
   readonly askCommitted: (peerId: string, database: string) => Promise<string | null>
   /** Asks a peer whether its copy has a position, or gets it within a moment. Never rejects. */
   readonly askReached: (peerId: string, database: string, position: string) => Promise<boolean>
+  /** Asks a peer for `nextTransaction` of its primary. Never rejects. */
+  readonly askNextTransaction?: (peerId: string, database: string) => Promise<string | null>
   /** Time between two load reports. */
   readonly reportIntervalMs: number
   /** End of the start-up phase, in which this node measures the members that it has met. */

@@ -383,6 +383,17 @@ export class Database {
     return await askPosition({ ...primary, peerId: asked }, this.name, peerId === undefined)
   }
 
+  async #askNextTransaction(): Promise<string | null> {
+    const peerId = this.#answeringPrimary()
+    if (peerId === undefined) return null
+    const own = this.#ownAt(peerId)
+    const answer =
+      own === null
+        ? this.#deps.askNextTransaction?.(peerId, this.name)
+        : own.engine.failover?.nextTransaction?.()
+    return (await answer) ?? null
+  }
+
   async #askCommitted(): Promise<string | null> {
     const { self, askCommitted } = this.#deps
     const peerId = this.#answeringPrimary() ?? this.primary?.peerId ?? self.peerId
@@ -456,8 +467,10 @@ export class Database {
     this.#local = engine === null || this.#list !== null ? null : new LocalCopy(engine)
     this.#localSinceMs = clock.nowMs()
     this.#unsubscribe = engine?.onChange?.(onChange)
-    for (const copy of [this.#local, ...this.#listed])
+    for (const copy of [this.#local, ...this.#listed]) {
       copy?.engine.failover?.followPosition((peerId) => this.askPrimaryPosition(peerId))
+      copy?.engine.failover?.followTransactions?.(() => this.#askNextTransaction())
+    }
   }
 
   /** Reads the state of the local copy, and tells its server whether it may write. */

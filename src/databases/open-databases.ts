@@ -15,6 +15,7 @@ import { loadPrimaryMemories, savePrimaryMemories } from './writer/primaries-fil
 import {
   COMMITTED,
   decodePositionRequest,
+  NEXT_TRANSACTION,
   NO_POSITION,
   POSITION_BYTES_MAX,
   POSITION_PROTOCOL,
@@ -64,6 +65,7 @@ export async function openDatabases(deps: OpenDatabasesDeps): Promise<Databases>
     },
     askPosition: (primary, database, mayBeShared) => positions.ask(primary, database, mayBeShared),
     askCommitted: (peerId, database) => positions.askCommitted(peerId, database),
+    askNextTransaction: (peerId, database) => positions.askNextTransaction(peerId, database),
     askReached: (peerId, database, position) => positions.askReached(peerId, database, position),
     announce: (offers) => membership.driver.updateSelf({ databases: offers }),
     announcePromotions: (promotions) => membership.driver.updateSelf({ promotions }),
@@ -111,6 +113,8 @@ async function answer(databases: Databases, request: PositionRequest): Promise<s
   const { about } = request
   const database = databases.get(request.database)
   if (about === null) return (await database.local?.engine.failover?.position()) ?? ''
+  if (about === NEXT_TRANSACTION)
+    return (await database.local?.engine.failover?.nextTransaction?.()) ?? NO_POSITION
   if (about === COMMITTED) return (await database.reads.positions.committedHere()) ?? NO_POSITION
   return (await database.reads.localReaches(about)) ? about : NO_POSITION
 }

@@ -91,6 +91,10 @@ export interface FailoverServer {
   stalenessMs(): number | null
   /** Position of the local primary in its log: `SYSTEM/TIMELINE/LSN`; null while unknown. */
   position(): Promise<string | null>
+  /** The ID that the local primary would give its next transaction, in the place of the LSN. */
+  nextTransaction?(): Promise<string | null>
+  /** `ask` finds `nextTransaction` of the primary in use. */
+  followTransactions?(ask: () => Promise<string | null>): void
   handlePrimary(state: PrimaryState): void
   /** `ask` finds a recent position of the primary in use, or the present one at a given node. */
   followPosition(ask: (peerId?: string) => Promise<AskedPosition | null>): void

@@ -4,8 +4,8 @@
  */
 import { RecentMap } from '../../base/core/recent-map.ts'
 import { MeshError } from '../../base/errors.ts'
-import type { Clock } from '../../base/time/clock.ts'
 import type { Log } from '../../base/log.ts'
+import type { Clock } from '../../base/time/clock.ts'
 import type { AskedPosition } from '../../engines/engine.ts'
 import type { PrimaryInUse } from '../../mesh/membership/core/types.ts'
 import type { MessagesPlane } from '../../mesh/messages/open-messages.ts'
@@ -14,6 +14,7 @@ import {
   COMMITTED,
   decodePosition,
   encodePositionRequest,
+  NEXT_TRANSACTION,
   POSITION_BYTES_MAX,
   POSITION_PROTOCOL,
   POSITION_TYPE,
@@ -82,6 +83,11 @@ export class PositionRequests {
     // A released node reports only the written position, which covers all synchronous commits.
     if (answer.length === 0) return await this.#position(peerId, { database, about: null })
     return decodePosition(answer)
+  }
+
+  /** The next transaction ID of a peer's primary; null from older peers. Never rejects. */
+  askNextTransaction(peerId: string, database: string): Promise<string | null> {
+    return this.#position(peerId, { database, about: NEXT_TRANSACTION })
   }
 
   /** Whether the copy at a peer confirms that it has a position. Never rejects. */

@@ -1,15 +1,18 @@
 /** Combines the role that a server claims with the one that the mesh gives it. */
-import type { ServerReport } from '../../mesh/membership/core/types.ts'
 import { background } from '../../base/background.ts'
+import type { ServerReport } from '../../mesh/membership/core/types.ts'
+import { writePosition } from '../../query-protocol/core/position.ts'
 import type { AskedPosition, DatabaseRole, FailoverServer, PrimaryState } from '../engine.ts'
 import { HistoryCheck } from './history-check.ts'
 import type { ServerWatch } from './server-watch.ts'
+import { NEXT_TRANSACTION_QUERY } from './unsent-log.ts'
 
 export class PostgresFailover implements FailoverServer {
   readonly #watch: () => ServerWatch
   readonly #handleReplaced: () => void
   #primary: PrimaryState = { refusal: null, inUse: null, isUp: true }
   #askPosition: (peerId?: string) => Promise<AskedPosition | null> = () => Promise.resolve(null)
+  askNextTransaction: () => Promise<string | null> = () => Promise.resolve(null)
   readonly history = new HistoryCheck({
     watch: () => this.#watch(),
     writers: () => this.#primary.writers ?? [],
@@ -64,6 +67,17 @@ export class PostgresFailover implements FailoverServer {
 
   position(): Promise<string | null> {
     return this.#watch().position()
+  }
+
+  async nextTransaction(): Promise<string | null> {
+    const { report } = this.#watch().state
+    if (report === null || this.role !== 'primary') return null
+    const id = (await this.#watch().query(NEXT_TRANSACTION_QUERY, []))?.[0]?.[0]
+    return typeof id === 'string' ? writePosition({ ...report, lsn: BigInt(id) }) : null
+  }
+
+  followTransactions(ask: () => Promise<string | null>): void {
+    this.askNextTransaction = ask
   }
 
   handlePrimary(state: PrimaryState): void {

@@ -161,6 +161,7 @@ export class Engine implements PostgresEngine {
       database,
       watch: this.#watch,
       failover: this.failover,
+      askNextTransaction: () => this.failover.askNextTransaction(),
       history: this.failover.history,
     })
     const query = this.#watch.query.bind(this.#watch)

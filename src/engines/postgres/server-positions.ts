@@ -2,19 +2,20 @@
  * Works with positions in a server's write-ahead log: reads the position of a write, and checks
  * whether a read on this server sees the write at a position.
  */
-import { coverageOf, type Coverage } from './core/coverage.ts'
 import { background } from '../../base/background.ts'
+import { MeshError } from '../../base/errors.ts'
 import {
   parseLsn,
-  type Position,
   readPosition,
   writePosition,
+  type Position,
 } from '../../query-protocol/core/position.ts'
-import { MeshError } from '../../base/errors.ts'
+import { cancelledError } from '../engine-errors.ts'
+import { coverageOf, type Coverage } from './core/coverage.ts'
 import type { PostgresFailover } from './failover.ts'
 import type { HistoryCheck } from './history-check.ts'
 import type { ServerState, ServerWatch } from './server-watch.ts'
-import { cancelledError } from '../engine-errors.ts'
+import { UnsentLog } from './unsent-log.ts'
 
 /** The answer to `POSITION_QUERY`. */
 export type PositionRow = ReadonlyArray<string | null>
@@ -27,6 +28,8 @@ export interface ServerPositionsDeps {
   readonly database: string
   readonly watch: Pick<ServerWatch, 'state' | 'query' | 'poll'>
   readonly failover: Pick<PostgresFailover, 'isReplaced' | 'inUse'>
+  /** Asks the primary for `nextTransaction`. Never rejects. */
+  readonly askNextTransaction?: () => Promise<string | null>
   readonly history?: Pick<HistoryCheck, 'isAstray' | 'confirm'>
 }
 
@@ -48,8 +51,9 @@ const COMMITTED_QUERY = `${POSITION_QUERY}, pg_catalog.txid_current_snapshot()::
 /** Costs the server a fraction of `COMMITTED_QUERY`, and is enough while no transaction ends. */
 const SNAPSHOT_QUERY = 'SELECT pg_catalog.txid_current_snapshot()'
 
-const REPLAYED_QUERY =
-  'SELECT pg_catalog.pg_last_wal_replay_lsn()::text, (SELECT received_tli FROM pg_catalog.pg_stat_wal_receiver)'
+const REPLAYED_QUERY = `SELECT pg_catalog.pg_last_wal_replay_lsn()::text,
+  (SELECT received_tli FROM pg_catalog.pg_stat_wal_receiver),
+  pg_catalog.txid_snapshot_xmin(pg_catalog.txid_current_snapshot())`
 
 /** Maximum wait for replay. Healthy replicas lag less; beyond it the primary responds sooner. */
 const REPLAY_WAIT_MS = 100
@@ -69,6 +73,7 @@ export class ServerPositions {
   #learning: Promise<void> | null = null
   #polling: Promise<void> | null = null
   #skipWaitUntilMs = 0
+  readonly #unsent: UnsentLog
   /** The primary's last snapshot, and its position when that snapshot was first seen. */
   #committed: { readonly snapshot: string; readonly position: string | null } | null = null
   /** Whether the last two questions have found the same snapshot. */
@@ -76,6 +81,7 @@ export class ServerPositions {
 
   constructor(deps: ServerPositionsDeps) {
     this.#deps = deps
+    this.#unsent = new UnsentLog(deps.askNextTransaction ?? (() => Promise.resolve(null)))
   }
 
   /**
@@ -86,6 +92,7 @@ export class ServerPositions {
     // A server that has restarted may be at an earlier position.
     this.#replayed = 0n
     this.#committed = null
+    this.#unsent.forget()
     if (this.#deps.watch.state.ready) background(this.#learnEnds())
   }
 
@@ -165,10 +172,17 @@ export class ServerPositions {
       isPrimary: state.role === 'primary' && !isReplaced,
       lineage: isReplaced || this.#deps.history?.isAstray === true ? null : lineageOf(state),
       newestTimeline: inUse?.system === wanted.system ? inUse.timeline : 0,
-      replayed: this.#replayed,
+      replayed: this.#isLevelWith(wanted) ? wanted.lsn : this.#replayed,
       ends: this.#ends,
       endsBy: this.#endsBy,
     })
+  }
+
+  #isLevelWith(wanted: Position): boolean {
+    return (
+      this.#unsent.hasNoCommitBefore(wanted) &&
+      wanted.timeline === lineageOf(this.#deps.watch.state)?.timeline
+    )
   }
 
   /** Polls with exponential backoff, sharing each poll with the other waiting reads. */
@@ -180,7 +194,10 @@ export class ServerPositions {
       const coverage = this.#coverageOf(wanted)
       if (coverage !== 'behind') return coverage
       const nowMs = performance.now()
-      if (nowMs < this.#skipWaitUntilMs) return coverage
+      const mayWait = nowMs >= this.#skipWaitUntilMs
+      // At the first poll, the rest of the log is usually on its way.
+      if (delayMs > 1 || !mayWait) this.#unsent.examine(wanted)
+      if (!mayWait) return coverage
       const leftMs = startedMs + REPLAY_WAIT_MS - nowMs
       if (leftMs <= 0) {
         this.#skipWaitUntilMs = nowMs + SKIP_WAIT_MS
@@ -202,13 +219,14 @@ export class ServerPositions {
   async #askReplayed(): Promise<void> {
     const { watch } = this.#deps
     const { state } = watch
-    const [[lsn, timeline] = []] = (await watch.query(REPLAYED_QUERY, [])) ?? []
+    const [[lsn, timeline, endedBelow] = []] = (await watch.query(REPLAYED_QUERY, [])) ?? []
     // The replica has switched timelines since the watch last polled.
     if (typeof timeline === 'string' && Number(timeline) !== lineageOf(state)?.timeline) {
       await watch.poll()
       return
     }
     this.#resetIfChanged(state)
+    this.#unsent.endedBelow = BigInt(endedBelow ?? 0)
     const replayed = parseLsn(lsn ?? '')
     if (replayed !== null && replayed > this.#replayed) this.#replayed = replayed
   }
@@ -221,6 +239,7 @@ export class ServerPositions {
     this.#replayed = 0n
     this.#ends = new Map()
     this.#endsBy = null
+    this.#unsent.forget()
     this.#learning = null
   }
 

@@ -3,6 +3,7 @@
  *
  * - `NAME`: how far has the primary written its log?
  * - `NAME committed`: which position covers every commit of the primary, also asynchronous ones?
+ * - `NAME next-transaction`: which ID would the primary assign next? It stands in for the LSN.
  * - `NAME SYSTEM/TIMELINE/LSN`: does the copy have this position, or get it within a moment?
  *
  * The response is `SYSTEM/TIMELINE/LSN`. If there is none, it is empty for the first request and
@@ -17,6 +18,8 @@ export const POSITION_TYPE = 'reedbase.position'
 /** Maximum size of a request and of a response. */
 export const POSITION_BYTES_MAX = 128
 export const COMMITTED = 'committed'
+/** Asks for the ID that a PostgreSQL primary would give its next transaction. */
+export const NEXT_TRANSACTION = 'next-transaction'
 export const NO_POSITION = '-'
 
 export interface PositionRequest {
@@ -32,7 +35,11 @@ export function encodePositionRequest({ database, about }: PositionRequest): Uin
 /** Returns null for a malformed request. */
 export function decodePositionRequest(bytes: Uint8Array): PositionRequest | null {
   const [database = '', about = null, ...rest] = Buffer.from(bytes).toString('latin1').split(' ')
-  const isKnown = about === null || about === COMMITTED || readPosition(about) !== null
+  const isKnown =
+    about === null ||
+    about === COMMITTED ||
+    about === NEXT_TRANSACTION ||
+    readPosition(about) !== null
   return databaseNameForm.test(database) && isKnown && rest.length === 0
     ? { database, about }
     : null

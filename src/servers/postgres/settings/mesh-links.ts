@@ -44,7 +44,7 @@ const TRACES_STAY_MS = 1_000
  * After this time a session draws its chances anew, and follows small differences between copies.
  */
 const SETTLED_MS = 5_000
-/** A session that avoided a lagging replica tries it again after this time. */
+/** A session that avoided a lagging local replica tries it again after this time. */
 const DETOUR_MS = 1_000
 export class MeshLinks implements LinkSource {
   servedBy: string | undefined
@@ -245,7 +245,7 @@ export class MeshLinks implements LinkSource {
     } = this.#deps
     const hints = this.#deps.hints()
     const takenMs = clock.nowMs()
-    let dueMs = takenMs + (isDetour ? DETOUR_MS : RECHECK_MS)
+    let dueMs = takenMs + (isDetour && this.#owner.local !== null ? DETOUR_MS : RECHECK_MS)
     let wasCheap = this.#isCheap
     let chance = this.#chance
     let isOutdone = false

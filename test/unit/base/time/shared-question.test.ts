@@ -28,6 +28,23 @@ describe('a shared question', () => {
     expect(asked).toHaveLength(2)
   })
 
+  it('is asked once for all callers that come before its deferred start', async () => {
+    const turns: Array<() => void> = []
+    let asked = 0
+    const question = new SharedQuestion({
+      clock: new VirtualClock(),
+      timeoutMs: 1_000,
+      defer: (ask) => turns.push(ask),
+      ask: () => Promise.resolve(++asked),
+    })
+    const early = [question.ask(), question.ask()]
+    turns.shift()?.()
+    const late = question.ask()
+    await settle()
+    turns.shift()?.()
+    expect(await Promise.all([...early, late])).toEqual([1, 1, 2])
+  })
+
   it('lets nobody wait behind an overdue question, and recovers when that ends', async () => {
     const { clock, asked, question } = setUp()
     const answers = Promise.all([question.ask(), question.ask()])

@@ -40,6 +40,8 @@ interface Setup {
   readonly distanceMs?: number
   readonly strategy?: string
   readonly cores?: number
+  /** Reads that wait for the primary's position. */
+  readonly waiting?: number
 }
 
 /** The router prefers `a`, which is nearer than `b`. */
@@ -60,6 +62,7 @@ function open({ counts, a, b, hints = {}, recentMs = 30, strategy = 'nearest', .
     peerViews: () => peers,
     coresFor: () => rest.cores ?? 32,
     strategyOf: () => strategy,
+    waitingForPosition: () => ({ now: rest.waiting ?? 0, mean: rest.waiting ?? 0 }),
     options,
   })
   for (const [at, peerId] of ['a', 'b', 'self'].entries())
@@ -222,4 +225,11 @@ describe('the reads of sessions', () => {
   it('leave writes at the primary', () => {
     expect(open({ counts: [9, 0] }).place('write')).toBe('a')
   })
+})
+
+it('spares a primary whose position many reads wait for, unless only it has CPU to spare', () => {
+  const placed = (setup: Partial<Setup>) => open({ counts: [1, 6], ...setup }).place()
+  expect([placed({ waiting: 1 }), placed({ waiting: 5 })]).toEqual(['a', 'b'])
+  expect(placed({ waiting: 5, a: { cpuPercent: 70 }, b: hot })).toBe('b')
+  expect(placed({ waiting: 5, a: { cpuPercent: 10 }, b: hot })).toBe('a')
 })

@@ -151,6 +151,24 @@ describe.skipIf(postgresBin === null)('reads of an application', () => {
       expect((await app.counter('serverLinksTaken')) === 0).toBe(way !== 'tunnels')
     })
 
+    it('pass an unsent end of the log, unless it has an asynchronous commit', async () => {
+      const { app } = await startMesh(url())
+      const direct = new pg.Client(primary.url())
+      await direct.connect()
+      endings.push(() => direct.end())
+      const unsent = 'SELECT pg_current_wal_flush_lsn() < pg_current_wal_insert_lsn()'
+      await until('a read at the replica while a part of the log is unsent', async () => {
+        await direct.query('INSERT INTO notes DEFAULT VALUES')
+        await direct.query("SELECT pg_logical_emit_message(false, 'test', '')")
+        return (await app.query(PORT)) === replica.port && (await primary.sql(unsent)) === 't'
+      })
+      await direct.query('SET synchronous_commit = off')
+      for (let n = 10; n < 20; n++) {
+        await direct.query(`UPDATE one SET n = ${n}`)
+        expect(await app.query('SELECT n AS v FROM one')).toBe(n)
+      }
+    })
+
     it('see every commit, and do not keep trying a replica that lags', async () => {
       const { app, ask } = await startMesh(url())
       await pauseReplay()
