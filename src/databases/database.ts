@@ -5,6 +5,7 @@
  */
 import { COORDINATOR_GROUP, isCitus } from '../base/core/clusters.ts'
 import { DEFAULT_CONSISTENCY, type Consistency } from '../base/core/consistency.ts'
+import { hasLabels } from '../base/core/labels.ts'
 import { MeshError } from '../base/errors.ts'
 import type { AskedPosition, WaitingRead, QueryEngine } from '../engines/engine.ts'
 import { ServerList } from '../engines/postgres/server-list.ts'
@@ -17,6 +18,7 @@ import type {
   SeenPromotion,
 } from '../mesh/membership/core/types.ts'
 import type { RouteHints } from '../sql/hints.ts'
+import { isInZone, wantedLabels } from '../sql/places.ts'
 import type { TableDifference } from './copies/core/copy-comparison.ts'
 import { ExpectedReturn } from './copies/core/expected-return.ts'
 import { FreshReads } from './copies/fresh-reads.ts'
@@ -222,8 +224,24 @@ export class Database {
   }
 
   /** A limit on staleness replaces the database's consistency, but not that of the hints. */
-  consistencyOf({ consistency, maxStalenessMs }: Partial<RouteHints>): ReadLevel {
-    return consistency ?? (typeof maxStalenessMs === 'number' ? 'eventual' : this.#ownConsistency)
+  consistencyOf(hints: Partial<RouteHints>): ReadLevel {
+    const { consistency, maxStalenessMs } = hints
+    const level =
+      consistency ?? (typeof maxStalenessMs === 'number' ? 'eventual' : this.#ownConsistency)
+    // Such a read could not turn to the primary, and would fail at a replica that lags.
+    return level === 'latest' && this.#rulesOutPrimary(hints) ? DEFAULT_CONSISTENCY : level
+  }
+
+  #rulesOutPrimary({ zone = null, labels = null }: Partial<RouteHints>): boolean {
+    if (zone === null && labels === null) return false
+    return !this.candidates().some(({ peerId, role, member }) => {
+      const { record } = member.signed
+      return (
+        (role === 'primary' || peerId === this.primary?.peerId) &&
+        (zone === null || isInZone(record, zone)) &&
+        hasLabels(wantedLabels({ labels }) ?? [], record.labels)
+      )
+    })
   }
 
   /** A node without a copy or a setting is at least as strict as the primary's node. */

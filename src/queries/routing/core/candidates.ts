@@ -5,7 +5,7 @@
 import { hasLabels, type WantedLabel } from '../../../base/core/labels.ts'
 import { isTooStale } from '../../../databases/copies/core/staleness.ts'
 import type { PassedOver } from '../../../query-protocol/core/route-explanation.ts'
-import { isInZone, wantedLabels } from './hints.ts'
+import { isInZone, wantedLabels } from '../../../sql/places.ts'
 import type { RoutingOptions } from './options.ts'
 import type { LastResort, LocalView, PeerView, RouteRequest } from './types.ts'
 

@@ -1,7 +1,7 @@
 /** Finds the reason not to run a query on the local node, and describes it for people. */
 import { hasLabels } from '../../../base/core/labels.ts'
 import { foreseenOverload } from './foresight.ts'
-import { isInZone, wantedLabels } from './hints.ts'
+import { isInZone, wantedLabels } from '../../../sql/places.ts'
 import { isTooStale } from '../../../databases/copies/core/staleness.ts'
 import type { LocalView, RefusalCode, RouteRequest } from './types.ts'
 

@@ -29,6 +29,11 @@ export class RoleLinks {
     this.#role = deps.role
   }
 
+  /** Returns the same login for the node's own questions, whose refusal must not end the session. */
+  copy(): RoleLinks {
+    return new RoleLinks({ ...this.#deps, role: this.#role })
+  }
+
   get user(): string {
     return this.#role.user
   }

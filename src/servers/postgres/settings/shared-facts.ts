@@ -40,7 +40,7 @@ export function sharedFactsOf(login: SessionLogin): SharedFacts {
   const key = JSON.stringify([database, role?.user])
   const facts = known.get(key) ?? createFacts(login, local)
   known.set(key, facts)
-  facts.role = role
+  facts.role = role?.copy()
   return facts
 }
 

@@ -1,9 +1,11 @@
 /** Matches a query's routing hints against a node's zone and labels. */
-import { readWantedLabel, type WantedLabel } from '../../../base/core/labels.ts'
-import type { Site } from './types.ts'
-import type { RouteHints } from '../../../sql/hints.ts'
+import { readWantedLabel, type WantedLabel } from '../base/core/labels.ts'
+import type { RouteHints } from './hints.ts'
 
-export function isInZone({ datacenter, rack }: Site, zone: string): boolean {
+export function isInZone(
+  { datacenter, rack }: { readonly datacenter: string; readonly rack: string },
+  zone: string,
+): boolean {
   return datacenter === zone || `${datacenter}/${rack}` === zone
 }
 
