@@ -228,7 +228,7 @@ describe('the reads of sessions', () => {
 })
 
 it('spares a primary whose position many reads wait for, unless only it has CPU to spare', () => {
-  const placed = (setup: Partial<Setup>) => open({ counts: [1, 6], ...setup }).place()
+  const placed = (setup: Partial<Setup>) => open({ counts: [1, 6], ...setup }).place()[0]
   expect([placed({ waiting: 1 }), placed({ waiting: 5 })]).toEqual(['a', 'b'])
   expect(placed({ waiting: 5, a: { cpuPercent: 70 }, b: hot })).toBe('b')
   expect(placed({ waiting: 5, a: { cpuPercent: 10 }, b: hot })).toBe('a')
