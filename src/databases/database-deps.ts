@@ -34,7 +34,7 @@ export interface DatabaseDeps extends RemoteCopiesDeps {
   readonly onChange: () => void
   readonly onReplaced?: WriterDeps['onReplaced']
   /** Runs a callback at the end of the event loop's turn. */
-  readonly defer?: (callback: () => void) => void
+  readonly defer?: ((callback: () => void) => void) | undefined
   readonly clock: Clock
   readonly log: Log
 }

@@ -7,7 +7,7 @@ import type { MemberEvent } from '../mesh/membership/core/types.ts'
 import type { MembershipPlane } from '../mesh/membership/open-membership.ts'
 import type { MessagesPlane } from '../mesh/messages/open-messages.ts'
 import type { ReceivedMessage } from '../mesh/messages/types.ts'
-import { Databases } from './databases.ts'
+import { Databases, type DatabasesDeps } from './databases.ts'
 import type { Engines } from './local/open-engines.ts'
 import type { DatabasesOptions } from './options.ts'
 import { PositionRequests } from './writer/position-requests.ts'
@@ -36,6 +36,7 @@ export interface OpenDatabasesDeps extends PlaneDeps {
   readonly membership: MembershipPlane
   readonly messages: Pick<MessagesPlane, 'product'>
   readonly load: LoadPlane
+  readonly defer?: DatabasesDeps['defer']
   readonly latency: Pick<LatencyPlane, 'health' | 'twoHop'>
 }
 
@@ -56,7 +57,7 @@ export async function openDatabases(deps: OpenDatabasesDeps): Promise<Databases>
     consistencies: new Map(options.databases.map(({ name, consistency }) => [name, consistency])),
     monitor: load.monitor,
     loads: load.peers,
-    defer: setImmediate,
+    defer: deps.defer,
     isInDrill: () => load.monitor.drill,
     reportIntervalMs: options.loadIntervalMs,
     statusOf: (member, database) => {

@@ -93,7 +93,10 @@ export async function startNode(given: NodeOptions, deps: StartDeps): Promise<In
     closers.keep('users', users)
     const coordination = await openCoordination({ ...context, membership, messages })
     closers.keep('coordination', coordination)
-    const databases = closers.keep('databases', await openDatabases({ ...mesh, engines, messages }))
+    const databases = closers.keep(
+      'databases',
+      await openDatabases({ ...mesh, engines, messages, defer: setImmediate }),
+    )
     const replication = closers.keep('replication', await openReplication({ ...mesh, databases }))
     const takeover = await openTakeover({ ...mesh, databases, coordination })
     closers.keep('takeover', takeover)

@@ -50,7 +50,7 @@ export interface ReadPositionsDeps {
   readonly isPrimaryUp: () => boolean
   /** Asks a primary that is not the local copy for its last commit's position. Never rejects. */
   readonly askCommitted: () => Promise<string | null>
-  readonly defer?: (callback: () => void) => void
+  readonly defer?: ((callback: () => void) => void) | undefined
   readonly clock: Clock
 }
 

@@ -29,7 +29,7 @@ export class RoleLinks {
     this.#role = deps.role
   }
 
-  /** Returns the same login for the node's own questions, whose refusal must not end the session. */
+  /** Returns the same login for the node's own questions, whose refusal must end no session. */
   copy(): RoleLinks {
     return new RoleLinks({ ...this.#deps, role: this.#role })
   }

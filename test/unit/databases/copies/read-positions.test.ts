@@ -16,6 +16,7 @@ function setUp(role: DatabaseRole | null) {
   const peerId = role === 'primary' ? 'self' : 'primary'
   const inUse = { system: '7', peerId, name: peerId, sinceMs: 0, foundedMs: 0, term: 0 }
   const reads = new ReadPositions({
+    isPrimaryUp: () => true,
     self: { peerId: 'self' },
     local: () => local,
     primary: () => ({ ...inUse, timeline: mesh.timeline }),

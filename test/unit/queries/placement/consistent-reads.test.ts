@@ -35,7 +35,7 @@ function readOf(database: object): ReadAtCopy {
     },
     peerId: 'copy',
     consistency: 'strong',
-  } as ReadAtCopy
+  } as unknown as ReadAtCopy
 }
 
 describe('a read at a replica', () => {

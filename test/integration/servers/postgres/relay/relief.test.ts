@@ -8,6 +8,7 @@ import pg from 'pg'
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest'
 import { callControlOnce } from '../../../../../src/base/control/control-client.ts'
 import { connect, createNode, type NodeSettings } from '../../../../../src/index.ts'
+import { collect } from '../../../../support/collect.ts'
 import { freePort } from '../../../../support/processes/free-port.ts'
 import { until } from '../../../../support/processes/nodes.ts'
 import { postgresBin, TestServer } from '../../../../support/processes/postgres.ts'
@@ -57,7 +58,7 @@ describe.skipIf(postgresBin === null)('reads of an application', () => {
     seeds = node.tcpMultiaddrs.slice(0, 1)
     const library = await connect({ dataDir })
     endings.push(
-      () => node.stop(),
+      () => node.stop('test'),
       () => library.close(),
     )
     const drill = (cpuPercent: number) =>
@@ -73,7 +74,7 @@ describe.skipIf(postgresBin === null)('reads of an application', () => {
       return async (sql) => [await client.query<{ v: unknown }>(sql)].flat().at(-1)?.rows[0]?.v
     }
     const query: Ask = async (sql) =>
-      (await Array.fromAsync((await library.query(sql, { database: 'shop' })).rows()))[0]?.['v']
+      (await collect((await library.query(sql, { database: 'shop' })).rows()))[0]?.['v']
     const counter = async (key: string) => {
       const { counters } = (await callControlOnce({ dataDir }, { method: 'status' })) as {
         counters: Record<string, number>
@@ -133,7 +134,7 @@ describe.skipIf(postgresBin === null)('reads of an application', () => {
     })
     const id = Number(await query('INSERT INTO notes DEFAULT VALUES RETURNING id AS v'))
     await library.transaction('shop', async (transaction) => {
-      await Array.fromAsync(await transaction.query(`UPDATE notes SET id = -id WHERE id = ${id}`))
+      await collect(await transaction.query(`UPDATE notes SET id = -id WHERE id = ${id}`))
     })
     expect(await query('SELECT min(id) AS v FROM notes')).toBe(-id)
   })
@@ -201,7 +202,7 @@ describe.skipIf(postgresBin === null)('reads of an application', () => {
     const second = await start(primary.url())
     await start(replica.url())
     await second.drill(99)
-    await first.node.stop()
+    await first.node.stop('test')
     await settlesAt(await second.session(), replica)
     const ask = await (await start(null)).session()
     await ask('INSERT INTO notes DEFAULT VALUES')

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import type { RemoteCopy } from '../../../../../src/databases/database.ts'
+import type { RemoteCopy } from '../../../../../src/databases/copies/remote-copies.ts'
 import type { PrimaryInUse } from '../../../../../src/mesh/membership/core/types.ts'
 import { checkServed } from '../../../../../src/servers/postgres/login/database-check.ts'
 import { VirtualClock } from '../../../../support/clock.ts'
