@@ -1,5 +1,6 @@
 /** Builds a released version out of the git history, and starts its nodes beside those of today. */
 import { execFile, execFileSync, spawn } from 'node:child_process'
+import { existsSync } from 'node:fs'
 import { copyFile, mkdir, mkdtemp, open, readFile, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -41,7 +42,9 @@ export class OldVersion {
     // With its own libraries, above all its own DuckDB.
     const flags = ['--ignore-scripts', '--prefer-offline', '--no-audit', '--no-fund']
     await run('npm', ['ci', ...flags], { cwd: folder })
-    await skipTypes(join(folder, 'tsconfig.build.json'))
+    // A build that bundles its declarations needs them, and checks no types anyway.
+    if (!existsSync(join(folder, 'scripts/bundle-types.mjs')))
+      await skipTypes(join(folder, 'tsconfig.build.json'))
     await run('npm', ['run', 'build'], { cwd: folder })
     return new OldVersion(folder, await environmentOf(version))
   }
