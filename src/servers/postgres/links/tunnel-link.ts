@@ -28,8 +28,8 @@ interface TunnelLinkDeps extends TunnelStream {
   readonly giveBack: () => void
   /** Ends the session and the stream after an unexpected error. */
   readonly fail: Ending
-  /** Whether another session here waits for such a connection. */
-  readonly isWantedHere: () => boolean
+  /** Whether another session here has asked the peer for such a connection. */
+  readonly isAnotherAsking: () => boolean
 }
 
 export class TunnelLink implements ServerLink {
@@ -89,11 +89,17 @@ export class TunnelLink implements ServerLink {
     if (this.isWanted || this.#isDue || this.wasPinned) this.#giveBack()
     // Nobody else can use an unpooled connection, so it stays until the peer asks for it.
     else if (this.#isUnpooled) this.#parkedUntilMs = Infinity
-    else if (this.#deps.isWantedHere()) this.#giveBack()
+    else if (this.#isWantedHere) this.#giveBack()
     else {
       this.#parkedUntilMs = this.#deps.clock.nowMs() + parkedMs
       if (this.#timer === null) this.#checkAfter(parkedMs)
     }
+  }
+
+  /** A session that has written keeps its connection unless connections are scarce. */
+  get #isWantedHere(): boolean {
+    const { slot, isAnotherAsking } = this.#deps
+    return slot.isWanted() || (!this.state.mayHaveTraces && isAnotherAsking())
   }
 
   get #isUnpooled(): boolean {

@@ -199,7 +199,7 @@ export class Tunnel implements TunnelHandler, Asking {
       release: (isClean) => this.#release(link, isClean),
       giveBack: () => this.#giveBack(link, taken),
       fail: this.#fail,
-      isWantedHere: () => this.#others.isWaiting(this.use) || slot.isWanted(),
+      isAnotherAsking: () => this.#others.isWaiting(this.use),
     })
     this.#link = link
     answer.resolve(link)

@@ -242,6 +242,19 @@ describe('a session with the PostgreSQL server of a peer', () => {
     expect(streams).toHaveLength(opened)
   })
 
+  it('keeps the connection of its currval() while the peer has another for a newcomer', async () => {
+    const { take, engine } = open()
+    const { link, receiver, server } = await take()
+    link.state.mayHaveTraces = true
+    vi.spyOn(engine, 'borrow').mockReturnValue(new Promise(() => undefined))
+    const second = take()
+    await settle()
+    link.park()
+    expect(receiver.losses).toEqual([])
+    server.receiver.handleWanted?.()
+    expect((await second).link.state).toBe(link.state)
+  })
+
   it('lets others at the peer have their turn', async () => {
     const { take, engine, clock } = open()
     const one = await take()
