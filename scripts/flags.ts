@@ -28,3 +28,9 @@ export function readFlags<const Config extends ParseArgsConfig>(
     process.exit(2)
   }
 }
+
+/** Ends the script because it cannot do what it was asked. */
+export function refuse(message: string): never {
+  process.stderr.write(`error: ${message}\n`)
+  process.exit(2)
+}

@@ -1,4 +1,4 @@
-// The answering process of bench:bulk. Encodes the rows for itself alone for each line of its
+// The answering process of bench bulk. Encodes the rows for itself alone for each line of its
 // stdin, and says how long it took; ends with it.
 import { createServer } from 'node:http'
 import { createServer as createTcpServer } from 'node:net'

@@ -22,7 +22,7 @@ import { createResultDecoder } from '../../dist/query-protocol/results/decoder.j
 import { readFlags } from '../flags.ts'
 import { silentLog } from './hop-parts.mjs'
 
-const usage = `npm run bench:bulk [-- options]
+const usage = `npm run bench -- bulk [options]
   --check        exit with 1 unless rows are forwarded at 80 % of the rate of encoding them locally or more, at 8 times JSON over HTTP or more,
                  and a result of 64 MB under way adds at most 2 ms to the p99 of small queries
   --only HALF    rows, or small: only the rows of flights, or only the small queries

@@ -14,7 +14,7 @@ import { BenchMesh, until } from './node-mesh.mjs'
 import { cpuSeconds, hasProcessFigures } from './node-process-figures.ts'
 
 const { values: flags } = readFlags(
-  `npm run bench:coordination [-- --short] [--check]
+  `npm run bench -- coordination [--short] [--check]
 
 Starts six nodes on loopback, then three that hold 3,334 leases: about 3 minutes.
 
@@ -30,7 +30,7 @@ Starts six nodes on loopback, then three that hold 3,334 leases: about 3 minutes
   },
 )
 if (!hasProcessFigures) {
-  console.error('bench:coordination reads CPU times from /proc, which this system does not have.')
+  console.error('bench coordination reads CPU times from /proc, which this system does not have.')
   process.exit(2)
 }
 const seconds = flags.short ? 5 : 30

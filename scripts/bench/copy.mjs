@@ -11,7 +11,7 @@ import { readFlags } from '../flags.ts'
 import { BenchMesh, until } from './node-mesh.mjs'
 
 const { values: flags } = readFlags(
-  `npm run bench:copy [-- --short] [--check] [--json FILE]
+  `npm run bench -- copy [--short] [--check] [--json FILE]
 
 Loads 100,000 rows of six columns into a DuckDB primary, and into DuckDB alone. About 1 minute.
 

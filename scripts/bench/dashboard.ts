@@ -11,7 +11,7 @@ import { DashboardServer, type ServedFiles } from '../../test/support/browser/da
 import { SimulatedMesh } from '../../test/support/browser/simulated-mesh.ts'
 import { readFlags } from '../flags.ts'
 
-const usage = `npm run bench:dashboard [-- options]
+const usage = `npm run bench -- dashboard [options]
   --seconds N  how long 100 nodes are watched (20)
   --json       figures as JSON
   --check      exit 1 when a target is missed`

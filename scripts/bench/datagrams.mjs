@@ -12,7 +12,7 @@ import {
 import { readFlags } from '../flags.ts'
 
 const { values: flags } = readFlags(
-  'npm run bench:datagrams [-- --json]\n\n  --json  figures as JSON too',
+  'npm run bench -- datagrams [--json]\n\n  --json  figures as JSON too',
   { options: { json: { type: 'boolean', default: false } } },
 )
 

@@ -23,7 +23,7 @@ import { createRandom, randomInteger } from '../../dist/base/core/random.js'
 import { readFlags } from '../flags.ts'
 
 const { values: flags } = readFlags(
-  'npm run bench:decide [-- --json] [--check]\n\n  --json   figures as JSON\n  --check  exit 1 when a target is missed',
+  'npm run bench -- decide [--json] [--check]\n\n  --json   figures as JSON\n  --check  exit 1 when a target is missed',
   {
     options: {
       json: { type: 'boolean', default: false },

@@ -28,7 +28,7 @@ import { createResultDecoder } from '../../src/query-protocol/results/decoder.ts
 import { readFlags } from '../flags.ts'
 import { silentLog } from '../../test/support/log.ts'
 
-readFlags('npm run bench:encode\n\nIt has no options. Prints a table and a line of JSON.', {
+readFlags('npm run bench -- encode\n\nIt has no options. Prints a table and a line of JSON.', {
   options: {},
 })
 

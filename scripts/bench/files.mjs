@@ -10,7 +10,7 @@ import { BenchMesh } from './node-mesh.mjs'
 import { hasProcessFigures, watchMemory } from './node-process-figures.ts'
 
 const { values: flags } = readFlags(
-  `npm run bench:files [-- --short] [--check] [--json FILE]
+  `npm run bench -- files [--short] [--check] [--json FILE]
 
 Serves 3,000,000 flights as a CSV file of 106 MB, and asks for the same by DuckDB alone. About 2 minutes.
 

@@ -17,7 +17,7 @@ import type { FloodOptions, FloodReport } from '../../test/support/processes/flo
 import { type NodeProcess, TestMesh } from '../../test/support/processes/nodes.ts'
 import { readFlags } from '../flags.ts'
 
-const usage = `npm run bench:flood [-- options]
+const usage = `npm run bench -- flood [options]
   --seconds N      how long (20)
   --datagrams N    junk datagrams a second (50000)
   --connections N  connections a second (100)

@@ -1,4 +1,4 @@
-// What both processes of bench:hop share.
+// What both processes of bench hop share.
 import { createServer } from 'node:net'
 
 export const silentLog = { debug() {}, info() {}, warn() {}, error() {}, child: () => silentLog }

@@ -1,4 +1,4 @@
-// The answering process of bench:hop. Says the CPU time that it has used for each line of its
+// The answering process of bench hop. Says the CPU time that it has used for each line of its
 // stdin, and ends with it.
 import { createServer as createHttpServer } from 'node:http'
 import { createServer } from 'node:net'

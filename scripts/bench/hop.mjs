@@ -1,6 +1,6 @@
 // What a hop costs: two processes on loopback, an engine that does nothing, an answer of 100 bytes;
 // ours encrypted and authenticated, the others in the clear. It holds two sets of targets:
-// those of bench:hop and the earlier, weaker ones (bench:forward).
+// those of bench hop and the earlier, weaker ones (bench forward).
 import { spawn } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
 import { writeFileSync } from 'node:fs'
@@ -20,7 +20,7 @@ import { QueryConnections } from '../../dist/query-protocol/client/connections.j
 import { readFlags } from '../flags.ts'
 import { freePort, grpcAnswer, moleculerOptions, rawFrames, silentLog } from './hop-parts.mjs'
 
-const usage = `npm run bench:hop [-- options]
+const usage = `npm run bench -- hop [options]
   --check          exit with 1 unless every target is met
   --targets SET    hop (default): with 64 in flight at least 0.65 times the requests a second of raw TLS, 1.5 times Moleculer's and 4 times
                    gRPC's; with one in flight a p50 no worse than HTTP's; CPU for a request at most Moleculer's, with one and with 64.

@@ -1,5 +1,5 @@
 // What a node costs that does nothing but be there, with everything around it on: HTTP, metrics
-// that a Prometheus scrapes, tables on disk, alerts. Run: npm run bench:idle [-- --short] [--check]
+// that a Prometheus scrapes, tables on disk, alerts. Run: npm run bench -- idle [--short] [--check]
 // [--json FILE]
 import { writeFileSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -9,7 +9,7 @@ import { BenchMesh, until } from './node-mesh.mjs'
 import { cpuSeconds, hasProcessFigures, rssBytes } from './node-process-figures.ts'
 
 const { values: flags } = readFlags(
-  `npm run bench:idle [-- --short] [--check] [--json FILE]
+  `npm run bench -- idle [--short] [--check] [--json FILE]
 
 Starts three node processes on loopback, encrypted, without a database, lets them be, and measures CPU and memory: about 11 minutes. Each node's
 /metrics is read every 15 s, as Prometheus does.
@@ -27,7 +27,7 @@ Starts three node processes on loopback, encrypted, without a database, lets the
 )
 if (!hasProcessFigures) {
   console.error(
-    'bench:idle reads CPU time and memory of processes from /proc, which this system does not have.',
+    'bench idle reads CPU time and memory of processes from /proc, which this system does not have.',
   )
   process.exit(2)
 }

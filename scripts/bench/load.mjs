@@ -11,7 +11,7 @@ import { createSystemLoadProbe } from '../../dist/mesh/load/host/system-load-pro
 import { readFlags } from '../flags.ts'
 
 const { values: flags } = readFlags(
-  'npm run bench:load [-- --seconds 10] [--json] [--check]\n\n  --check  exit 1 above 1 % of a core',
+  'npm run bench -- load [--seconds 10] [--json] [--check]\n\n  --check  exit 1 above 1 % of a core',
   {
     options: {
       seconds: { type: 'string', default: '10' },

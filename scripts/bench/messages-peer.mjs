@@ -1,4 +1,4 @@
-// The receiving process of bench:messages. It prints its addresses, and ends when its stdin closes.
+// The receiving process of bench messages. It prints its addresses, and ends when its stdin closes.
 import { mkdtemp, rm } from 'node:fs/promises'
 import { createServer } from 'node:net'
 import { tmpdir } from 'node:os'

@@ -18,7 +18,7 @@ import { createNode } from '../../dist/index.js'
 import { readFlags } from '../flags.ts'
 import { freePort, moleculerOptions, rawFrames } from './hop-parts.mjs'
 
-const usage = `npm run bench:messages [-- options]
+const usage = `npm run bench -- messages [options]
   --check          exit with 1 unless ReedBase Mesh confirms 100,000 messages a second, and one within 1 ms at the median when they are few
   --short          2 rounds of 100 ms: that it runs to its end, not for figures
   --rounds N       interleaved rounds; the medians count (9)

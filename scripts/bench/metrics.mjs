@@ -1,5 +1,5 @@
 // What metrics cost a node that knows 100 peers: the text that Prometheus reads, and a cycle of
-// measurement. Run: npm run bench:metrics [-- --short] [--check] [--json]
+// measurement. Run: npm run bench -- metrics [--short] [--check] [--json]
 import { fork } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdtemp, rm } from 'node:fs/promises'
@@ -28,7 +28,7 @@ import { startRecording } from '../../dist/monitoring/history/recording/start-re
 import { readFlags } from '../flags.ts'
 
 const { values: flags } = readFlags(
-  `npm run bench:metrics [-- --short] [--check] [--json]
+  `npm run bench -- metrics [--short] [--check] [--json]
 
 Starts a node, whose members are 100 peers of a second process that answer pings on connections of their own and do nothing else. Times the
 text of /metrics, and a cycle of measurement: a ping to each of the 100, all that the node, its metrics and its tables keep of the answers, a

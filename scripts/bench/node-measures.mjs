@@ -1,4 +1,4 @@
-// The measures of bench:node. Each returns plain figures; their targets and how they are shown are
+// The measures of bench node. Each returns plain figures; their targets and how they are shown are
 // node.mjs's business.
 import { spawn } from 'node:child_process'
 import { setTimeout as sleep } from 'node:timers/promises'

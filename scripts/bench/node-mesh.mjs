@@ -1,4 +1,4 @@
-// The mesh that bench:node and bench:real-query measure: real processes on loopback, encrypted,
+// The mesh that bench node and bench real-query measure: real processes on loopback, encrypted,
 // each beside its own copy of the flights unless told otherwise.
 import { copyFile, mkdir, mkdtemp, readFile, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'

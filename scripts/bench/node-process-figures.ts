@@ -2,9 +2,9 @@
  * What the kernel counts for another process: CPU time, resident memory and its peak. Linux only,
  * as the figures come from /proc.
  */
-import { readFileSync, writeFileSync } from 'node:fs'
+import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 
-export const hasProcessFigures = process.platform === 'linux'
+export const hasProcessFigures = existsSync('/proc/self/stat')
 
 /** USER_HZ, which /proc counts in; the same on every architecture that Node runs on. */
 const ticksPerSecond = 100

@@ -1,5 +1,5 @@
 // What a whole node costs and gives: idle CPU, a command's start, large results with their memory,
-// joining, and finding a crash. Run: npm run bench:node [-- --short] [--check] [--json FILE]
+// joining, and finding a crash. Run: npm run bench -- node [--short] [--check] [--json FILE]
 import { writeFileSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
 import Table from 'cli-table3'
@@ -9,7 +9,7 @@ import { BenchMesh, until } from './node-mesh.mjs'
 import { hasProcessFigures } from './node-process-figures.ts'
 
 const { values: flags } = readFlags(
-  `npm run bench:node [-- --short] [--check] [--json FILE]
+  `npm run bench -- node [--short] [--check] [--json FILE]
 
 Starts three node processes on loopback, encrypted, each beside a copy of 3,000,000 flights, and measures them. About 2 minutes.
 
@@ -26,7 +26,7 @@ Starts three node processes on loopback, encrypted, each beside a copy of 3,000,
 )
 if (!hasProcessFigures) {
   console.error(
-    'bench:node reads CPU time and memory of processes from /proc, which this system does not have.',
+    'bench node reads CPU time and memory of processes from /proc, which this system does not have.',
   )
   process.exit(2)
 }

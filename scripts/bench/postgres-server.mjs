@@ -16,7 +16,7 @@ import { BenchMesh, until } from './node-mesh.mjs'
 import { cpuSeconds, hasProcessFigures, rssBytes } from './node-process-figures.ts'
 
 const { values: flags } = readFlags(
-  `npm run bench:postgres-server [-- options]
+  `npm run bench -- postgres-server [options]
 
   --check        exit with 1 unless the node takes at most 1.15 times PgBouncer's latency for one
                  client, runs at 0.9 times its rate or more for 32 and at 0.5 times through a second

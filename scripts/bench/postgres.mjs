@@ -13,7 +13,7 @@ import { BenchMesh, until } from './node-mesh.mjs'
 import { cpuSeconds, hasProcessFigures, watchMemory } from './node-process-figures.ts'
 
 const { values: flags } = readFlags(
-  `npm run bench:postgres [-- options]
+  `npm run bench -- postgres [options]
 
   --check        exit with 1 unless, through the node beside the server, the median takes at most
                  1.5 times PgBouncer's and 32 in flight run at 0.75 times its rate or more; when

@@ -7,7 +7,7 @@ import { connect } from '../../dist/client/connect.js'
 import { readFlags } from '../flags.ts'
 import { BenchMesh, until } from './node-mesh.mjs'
 
-const usage = `npm run bench:real-query [-- options]
+const usage = `npm run bench -- real-query [options]
   --check        exit with 1 unless forwarding takes at most 3 % longer than asking the node that has the data
   --short        3 rounds of 3 pairs: that it runs to its end, not for figures
   --rounds N     rounds (30); each has as many pairs as --pairs says

@@ -20,7 +20,7 @@ import { openSlowLink } from '../../test/support/processes/slow-link.ts'
 import { silentLog } from '../../test/support/log.ts'
 
 const { values } = readFlags(
-  'npm run bench:slow-link [-- --check]\n\n  --check  exit 1 when a target is missed',
+  'npm run bench -- slow-link [--check]\n\n  --check  exit 1 when a target is missed',
   { options: { check: { type: 'boolean', default: false } } },
 )
 const folder = await mkdtemp(join(tmpdir(), 'reedbase-bench-'))

@@ -1,4 +1,4 @@
-// What bench:startup makes of its timings: the quietest round of each command, and whether it keeps
+// What bench startup makes of its timings: the quietest round of each command, and whether it keeps
 // to their targets, relative to a bare Node.
 
 /** Beyond a bare node; and a query: so many times a bare node, and so much more. */

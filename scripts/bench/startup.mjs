@@ -21,7 +21,7 @@ import { timeFirstAnswer } from './first-answer.ts'
 import { firstAnswer, judge } from './startup-figures.ts'
 
 const { values: flags } = readFlags(
-  'npm run bench:startup [-- --json] [--check] [--short]\n\n  --json   figures as JSON\n  --check  exit 1 when a target is missed\n  --short  fewer rounds and runs',
+  'npm run bench -- startup [--json] [--check] [--short]\n\n  --json   figures as JSON\n  --check  exit 1 when a target is missed\n  --short  fewer rounds and runs',
   {
     options: {
       json: { type: 'boolean', default: false },

@@ -15,7 +15,7 @@ import { startRecording } from '../../dist/monitoring/history/recording/start-re
 import { readFlags } from '../flags.ts'
 
 const { values: flags } = readFlags(
-  'npm run bench:tables [-- --peers 100] [--series 600] [--minutes 60] [--json] [--check]\n\n  --json   figures as JSON\n  --check  exit 1 when more than 0.1 % of a core is taken, or rows are dropped',
+  'npm run bench -- tables [--peers 100] [--series 600] [--minutes 60] [--json] [--check]\n\n  --json   figures as JSON\n  --check  exit 1 when more than 0.1 % of a core is taken, or rows are dropped',
   {
     options: {
       peers: { type: 'string', default: '100' },

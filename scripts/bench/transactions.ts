@@ -12,7 +12,7 @@ import { Bank } from '../lab/transfers/bank.ts'
 
 const RATIO_MAX = 3.5
 const { values } = readFlags(
-  `npm run bench:transactions -- [--short] [--check]\n\n  --check  exit with 1 if two PostgreSQL databases take more than ${RATIO_MAX} times two separate commits`,
+  `npm run bench -- transactions [--short] [--check]\n\n  --check  exit with 1 if two PostgreSQL databases take more than ${RATIO_MAX} times two separate commits`,
   {
     options: {
       short: { type: 'boolean', default: false },

@@ -39,7 +39,7 @@ interface Figure {
   readonly databaseBytes: number
 }
 
-export async function runCostLab(args: readonly string[]): Promise<number> {
+export async function runLab(args: readonly string[]): Promise<number> {
   const flag = { type: 'boolean', default: false } as const
   const options = { 'no-offload': flag, check: flag, json: flag }
   const { values } = readFlags(usage, { args: [...args], options })

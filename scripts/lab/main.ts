@@ -1,309 +1,23 @@
-/**
- * `npm run lab -- <experiment> [--nodes N] …`: real processes in network namespaces, this project's
- * and serf's, in the same scenario on the same machine. docs/LAB.md says what is measured and how.
- */
-import { join } from 'node:path'
-import { setTimeout as delay } from 'node:timers/promises'
-import { readFlags } from '../flags.ts'
-import { experiments, type Settings } from './experiments.ts'
-import { compare, drawRows, type Figure } from './figures.ts'
-import { Fleet } from './fleet.ts'
+/** `npm run lab -- NAME`. docs/LAB.md has the methods and the results. */
+import { command, FROM_SOURCES, inCheckout, type Run, runMenu, script } from '../menu.ts'
 import { LabError } from './lab-error.ts'
-import { LabNetwork, type PathLimits } from './network.ts'
-import { checkMachine, createFolder, removeFolder, removeLeftovers } from './ownership.ts'
-import {
-  createDeployedProgram,
-  createMeshProgram,
-  createSerfProgram,
-  type Program,
-  type System,
-} from './programs.ts'
 
-interface Step {
-  readonly experiment: string
-  readonly settings?: Partial<Settings>
-}
-
-/** Steps that run on one fleet, in this order. */
-interface Part {
-  readonly nodes: number
-  readonly steps: readonly Step[]
-}
-
-interface Lab {
-  readonly settings: Settings
-  readonly limits: PathLimits
-  readonly logFolder: string | null
-  /** True if the hosts have a Docker bridge, and the nodes the configuration of docs/deploy. */
-  readonly isDeployed: boolean
-}
-
-/** The labs that read their own flags. */
-const OTHER_LABS = new Map<string, () => Promise<(args: string[]) => Promise<number>>>([
-  ['postgres', async () => (await import('./postgres/main.ts')).runPostgresLab],
-  ['patroni', async () => (await import('./patroni/main.ts')).runPatroniLab],
-  ['writers', async () => (await import('./writers/main.ts')).runWritersLab],
-  ['applications', async () => (await import('./applications/main.ts')).runApplicationsLab],
-  ['kills', async () => (await import('./kills/main.ts')).runKillsLab],
-  ['copies', async () => (await import('./copies/main.ts')).runCopiesLab],
-  ['takeover', async () => (await import('./takeover/main.ts')).runTakeoverLab],
-  ['counters', async () => (await import('./counters/main.ts')).runCountersLab],
-  ['transfers', async () => (await import('./transfers/main.ts')).runTransfersLab],
-  ['cost', async () => (await import('./cost.ts')).runCostLab],
-  ['large', async () => (await import('./large/main.ts')).runLargeLab],
-  ['elect', async () => (await import('./elect/main.ts')).runElectLab],
-  ['hosts', async () => (await import('./hosts/main.ts')).runHostsLab],
-])
-
-const settleMs = 10_000
-const smokeNodes = 4
-const reportSmallNodes = 10
-
-const usage = `npm run lab -- <${Object.keys(experiments).join('|')}|report|smoke> [flags]
-
-Runs real processes in network namespaces: this project's and serf's. Needs root and: apt-get install -y iproute2 nftables serf
-
-  --nodes N        hosts, 3 to 60 (default 10; report 30; smoke ${smokeNodes}; deployed 3)
-  --runs R         repetitions of kill, cut, hang, kill-third, spread and join (default 5; in a report kill-third 3, join 50) and of deployed (20)
-  --short          one run
-  --seconds S      how long loss, pause, idle and heal last (default 60; heal 120)
-  --percent P      packets that loss drops (default 30)
-  --only SYSTEM    mesh or serf
-  --rate RATE      bandwidth of each host each way, as tc writes it, such as 10mbit
-  --delay MS       delay of each packet
-  --logs FOLDER    keep what every process says
-  --check          exit with 1 when a figure of ours is missed
-  --json
-
-deployed kills and stalls nodes that run docs/deploy/reedbase.yaml. report runs all that the project promises; smoke is a short form of kill and join that is skipped where namespaces are not allowed.
-
-npm run lab -- postgres breaks PostgreSQL servers, npm run lab -- patroni primaries under Patroni, npm run lab -- writers servers that all take writes, npm run lab -- kills a DuckDB primary, npm run lab -- transfers transactions across databases, npm run lab -- copies a primary and its followers, npm run lab -- takeover a primary that a follower replaces, npm run lab -- counters a primary with concurrent writers, and npm run lab -- elect leaders of the coordination group. npm run lab -- applications runs real applications on replicas, npm run lab -- hosts reboots and upgrades hosts, npm run lab -- cost checks the bytes that rdb cost counts, and npm run lab -- large runs 100 nodes. They have flags of their own, which --help shows.`
-
-function readArguments() {
-  return readFlags(usage, {
-    allowPositionals: true,
-    options: {
-      nodes: { type: 'string' },
-      runs: { type: 'string' },
-      seconds: { type: 'string' },
-      percent: { type: 'string' },
-      only: { type: 'string' },
-      rate: { type: 'string' },
-      delay: { type: 'string' },
-      logs: { type: 'string' },
-      short: { type: 'boolean', default: false },
-      check: { type: 'boolean', default: false },
-      json: { type: 'boolean', default: false },
-    },
-  })
-}
-
-async function main(): Promise<number> {
-  const load = OTHER_LABS.get(process.argv[2] ?? '')
-  if (load !== undefined) return await (await load())(process.argv.slice(3))
-  const { values, positionals } = readArguments()
-  const [name = ''] = positionals
-  const whole = (
-    text: string | undefined,
-    fallback: number,
-    least: number,
-    most: number,
-  ): number => {
-    const value = Number(text ?? fallback)
-    if (!Number.isInteger(value) || value < least || value > most)
-      throw new LabError(`${text ?? ''} is no whole number from ${least} to ${most}`)
-    return value
+/** A module that exports `runLab`. */
+const lab =
+  (path: string, ...first: readonly string[]): Run =>
+  async (args) => {
+    const { runLab } = (await import(path)) as { runLab: Run }
+    return await runLab([...first, ...args])
   }
-  const isReport = name === 'report'
-  const isSmoke = name === 'smoke'
-  const isDeployed = name === 'deployed'
-  if (
-    positionals.length !== 1 ||
-    (!isReport && !isSmoke && !Object.hasOwn(experiments, name)) ||
-    !['mesh', 'serf', undefined].includes(values.only)
-  ) {
-    const isUnknown =
-      positionals.length === 1 && !isReport && !isSmoke && !Object.hasOwn(experiments, name)
-    process.stderr.write(
-      `${isUnknown ? `error: there is no experiment ${name}\n\n` : ''}${usage}\n`,
-    )
-    return 2
-  }
-  const nodes = whole(
-    values.nodes,
-    isReport ? 30 : isSmoke ? smokeNodes : isDeployed ? 3 : 10,
-    3,
-    60,
-  )
-  const runs = whole(values.runs, values.short ? 1 : isDeployed ? 20 : 5, 1, 1000)
-  const settings: Settings = {
-    runs,
-    seconds: whole(values.seconds, name === 'heal' ? 120 : 60, 1, 3600),
-    percent: whole(values.percent, 30, 0, 100),
-    progress: (text) => process.stderr.write(`  ${text}\n`),
-  }
-  const lab: Lab = {
-    settings,
-    limits: {
-      rate: values.rate ?? null,
-      delayMs: values.delay === undefined ? null : whole(values.delay, 0, 1, 10_000),
-    },
-    logFolder: values.logs ?? null,
-    isDeployed,
-  }
-  const systems: readonly System[] =
-    values.only === undefined
-      ? isSmoke || isDeployed
-        ? ['mesh']
-        : ['mesh', 'serf']
-      : [values.only as System]
-  try {
-    checkMachine(systems.includes('serf') ? ['serf'] : [])
-  } catch (error) {
-    if (!(isSmoke || values.short) || !(error instanceof LabError)) throw error
-    process.stderr.write(`!!! THE LAB WAS SKIPPED: ${error.message}\n`)
-    return 0
-  }
-  const leftovers = removeLeftovers()
-  if (leftovers.length > 0)
-    process.stderr.write(
-      `removed what an earlier lab left behind: ${leftovers.length} namespaces and folders\n`,
-    )
-  const parts = isReport
-    ? reportParts(nodes, values.runs === undefined && !values.short ? 50 : runs)
-    : isSmoke
-      ? smokeParts(nodes)
-      : [{ nodes, steps: [{ experiment: name }] }]
-  const figures = new Map<System, Figure[]>()
-  for (const system of systems) figures.set(system, await measure(system, parts, lab))
-  const rows = compare(figures)
-  process.stdout.write(values.json ? `${JSON.stringify(rows)}\n` : drawRows(rows))
-  return values.check &&
-    rows.some(({ verdict }) => verdict === 'MISSED' || verdict === 'not compared')
-    ? 1
-    : 0
-}
-
-function reportParts(nodes: number, joins: number): Part[] {
-  const small: Part[] =
-    nodes === reportSmallNodes ? [] : [{ nodes: reportSmallNodes, steps: [{ experiment: 'kill' }] }]
-  return [
-    ...small,
-    {
-      nodes,
-      steps: [
-        { experiment: 'idle' },
-        { experiment: 'kill' },
-        { experiment: 'cut' },
-        { experiment: 'hang' },
-        { experiment: 'spread' },
-        { experiment: 'join', settings: { runs: joins } },
-        { experiment: 'loss', settings: { percent: 10 } },
-        { experiment: 'loss', settings: { percent: 30 } },
-        { experiment: 'pause' },
-        { experiment: 'heal', settings: { seconds: 120 } },
-        { experiment: 'kill-third', settings: { runs: 3 } },
-      ],
-    },
-  ]
-}
-
-function smokeParts(nodes: number): Part[] {
-  return [
-    {
-      nodes,
-      steps: [
-        { experiment: 'kill', settings: { runs: 1 } },
-        { experiment: 'join', settings: { runs: 2 } },
-      ],
-    },
-  ]
-}
-
-async function measure(system: System, parts: readonly Part[], lab: Lab): Promise<Figure[]> {
-  const figures: Figure[] = []
-  for (const { nodes, steps } of parts) {
-    let left = steps
-    // A fleet that an experiment has left in disorder is replaced, so that the next one begins like
-    // all.
-    while (left.length > 0) left = await onOneFleet({ system, nodes, steps: left, lab, figures })
-  }
-  return figures
-}
-
-function createProgram(system: System, folder: string, { isDeployed }: Lab): Program {
-  if (system === 'serf') return createSerfProgram(folder)
-  return isDeployed ? createDeployedProgram(folder) : createMeshProgram(folder)
-}
-
-/** Adds to `figures`; returns the steps that are left when one failed. */
-async function onOneFleet({
-  system,
-  nodes,
-  steps,
-  lab,
-  figures,
-}: {
-  readonly system: System
-  readonly nodes: number
-  readonly steps: readonly Step[]
-  readonly lab: Lab
-  readonly figures: Figure[]
-}): Promise<readonly Step[]> {
-  const folder = createFolder()
-  const { settings, limits, logFolder, isDeployed } = lab
-  let network: LabNetwork | null = null
-  // Also when the process ends otherwise than by returning from here; nothing of it may wait.
-  const cleanUp = (): void => {
-    process.removeListener('exit', cleanUp)
-    network?.remove()
-    removeFolder(folder)
-  }
-  process.on('exit', cleanUp)
-  try {
-    network = new LabNetwork(nodes, limits)
-    if (isDeployed) network.addDockerBridges()
-    await network.ready()
-    const fleet = new Fleet({
-      network,
-      program: createProgram(system, folder, lab),
-      logFolder: logFolder === null ? null : join(logFolder, `${system}${nodes}`),
-    })
-    await fleet.startAll((text) => process.stderr.write(`${system}: ${text}\n`))
-    await delay(settleMs)
-    for (const [index, { experiment, settings: own }] of steps.entries()) {
-      process.stderr.write(`${system}, ${nodes} hosts: ${experiment}\n`)
-      try {
-        figures.push(
-          ...(await (experiments[experiment] as (typeof experiments)[string])(fleet, {
-            ...settings,
-            ...own,
-          })),
-        )
-        if (index < steps.length - 1) {
-          await fleet.agreed()
-          await delay(settleMs)
-        }
-      } catch (error) {
-        if (!(error instanceof LabError)) throw error
-        process.stderr.write(
-          `${system}, ${nodes} hosts: ${experiment} was given up: ${error.message}\n`,
-        )
-        figures.push({
-          name: `${experiment} of ${nodes}: ${error.message}`,
-          value: Infinity,
-          unit: 'count',
-          target: 0,
-        })
-        return steps.slice(index + 1)
-      }
-    }
-    await fleet.stop()
-    return []
-  } finally {
-    cleanUp()
-  }
-}
+const membership = (experiment: string): Run => lab('./membership.ts', experiment)
+const fuzz = command(
+  `FUZZ_RUNS=${process.env['FUZZ_RUNS'] ?? 20_000}`,
+  ...['vitest', 'run', '--testTimeout', '300000', 'test/unit/fuzz'],
+)
+const mutate = command(
+  ...['npx', '--yes', '--package', '@stryker-mutator/core@10.1.1', 'stryker', 'run'],
+  inCheckout('scripts/lab/mutation/stryker.config.mjs'),
+)
 
 for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) {
   // Not once: `timeout` sends the signal twice, and the second one would end the removal.
@@ -313,7 +27,51 @@ for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) {
   })
 }
 try {
-  process.exitCode = await main()
+  process.exitCode = await runMenu('lab', {
+    report: ['membership beside Serf: all of the next ten', membership('report')],
+    kill: ['a member is killed', membership('kill')],
+    cut: ['a member loses its network', membership('cut')],
+    hang: ['a member hangs', membership('hang')],
+    'kill-third': ['a third of the members are killed', membership('kill-third')],
+    loss: ['packets are lost', membership('loss')],
+    pause: ['members pause now and then', membership('pause')],
+    spread: ['news spreads', membership('spread')],
+    idle: ['nothing happens', membership('idle')],
+    join: ['a member joins', membership('join')],
+    heal: ['a partition heals', membership('heal')],
+    smoke: ['a short form of kill and join', membership('smoke')],
+    deployed: ['nodes with the documented configuration fail', membership('deployed')],
+    large: ['100 nodes', lab('./large/main.ts')],
+    elect: ['leaders of the coordination group fail, beside etcd', lab('./elect/main.ts')],
+    hosts: ['hosts reboot, upgrade and restore', lab('./hosts/main.ts')],
+    cost: ["the bytes that rdb cost counts, beside the kernel's", lab('./cost.ts')],
+
+    postgres: ['PostgreSQL servers fail', lab('./postgres/main.ts')],
+    patroni: ['primaries under Patroni fail', lab('./patroni/main.ts')],
+    writers: ['servers that all take writes fail', lab('./writers/main.ts')],
+    applications: ['Redmine, PostGraphile and sysbench on replicas', lab('./applications/main.ts')],
+    kills: ['a DuckDB primary is killed', lab('./kills/main.ts')],
+    copies: ['a DuckDB primary and its followers fail', lab('./copies/main.ts')],
+    takeover: ['a follower replaces its primary', lab('./takeover/main.ts')],
+    counters: ['a primary with concurrent writers fails', lab('./counters/main.ts')],
+    transfers: ['transactions across databases meet faults', lab('./transfers/main.ts')],
+
+    differential: [
+      'nodes beside PostgreSQL itself',
+      script('test/conformance/differential/main.ts'),
+    ],
+    dialect: [
+      'SQL on DuckDB beside PostgreSQL',
+      script('test/conformance/dialect/main.ts', FROM_SOURCES),
+    ],
+    'round-trip': [
+      'data files of real writers',
+      script('test/conformance/round-trip/main.ts', FROM_SOURCES),
+    ],
+    sqllogic: ["DuckDB's own tests through a node", script('test/conformance/sqllogic/main.ts')],
+    fuzz: ['the fuzzers, for FUZZ_RUNS rounds (20000)', fuzz],
+    mutate: ['mutation testing of copies and transactions', mutate],
+  })
 } catch (error) {
   if (!(error instanceof LabError)) throw error
   process.stderr.write(`error: ${error.message}\n`)

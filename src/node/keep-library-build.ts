@@ -11,7 +11,7 @@ import type { NodeOptions } from './config/options.ts'
 export async function keepLibraryBuild(options: NodeOptions, log: Log): Promise<void> {
   const copy = keepBuild(options.dataDir)
   if (copy === null) return warnUnlessKept(log)
-  // scripts/bundle.mjs writes this list, and adds `preload` to the modules on it.
+  // scripts/build/bundle.mjs writes this list, and adds `preload` to the modules on it.
   const list = await readFile(`${copy}/dist/bundle/preloading.json`, 'utf8')
   const unneeded = [
     'monitoring/traces/',

@@ -1,9 +1,9 @@
-/** docs/api is what the docstrings of the built package give: `npm run docs:api` writes it anew. */
+/** docs/api is what the docstrings of the built package give: `npm run generate -- api` writes it anew. */
 import { readdir, readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { beforeAll, describe, expect, it } from 'vitest'
-import { apiPages } from '../../scripts/docs/api-pages.ts'
+import { apiPages } from '../../scripts/generate/docs/api-pages.ts'
 import * as library from '../../src/index.ts'
 
 const root = fileURLToPath(new URL('../..', import.meta.url))
@@ -19,7 +19,7 @@ describe('docs/api', () => {
     for (const [path, text] of pages)
       expect(
         await readFile(join(root, path), 'utf8'),
-        `${path}: npm run docs:api writes it anew`,
+        `${path}: npm run generate -- api writes it anew`,
       ).toBe(text)
   })
 

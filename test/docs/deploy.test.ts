@@ -1,5 +1,5 @@
 /** Holds docs/deploy to the options and paths that there are. */
-import { execFile } from 'node:child_process'
+import { execFile, spawnSync } from 'node:child_process'
 import { chown, copyFile, mkdir, mkdtemp, readFile, readdir, rm, stat } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -100,17 +100,8 @@ describe('docs/deploy', () => {
     )
   })
 
-  it('systemd finds nothing wrong with the unit but the missing program', async () => {
-    const available = await promisify(execFile)('systemd-analyze', ['--version']).then(
-      () => true,
-      () => false,
-    )
-    if (!available) {
-      process.stderr.write(
-        'SKIPPED: systemd-analyze is not installed, so the unit was not verified\n',
-      )
-      return
-    }
+  it('systemd finds nothing wrong with the unit but the missing program', async ({ skip }) => {
+    skip(spawnSync('systemd-analyze', ['--version']).status !== 0, 'systemd is not installed')
     const { stderr } = await promisify(execFile)('systemd-analyze', [
       'verify',
       `${folderOfDeploy}reedbase-mesh.service`,
@@ -225,15 +216,8 @@ describe('the rules for Prometheus', () => {
     expect(used.filter((name) => !known.includes(`\`${name}\``))).toEqual([])
   })
 
-  it('are sound to promtool', async () => {
-    const available = await promisify(execFile)('promtool', ['--version']).then(
-      () => true,
-      () => false,
-    )
-    if (!available) {
-      process.stderr.write('SKIPPED: promtool is not installed, so the rules were not checked\n')
-      return
-    }
+  it('are sound to promtool', async ({ skip }) => {
+    skip(spawnSync('promtool', ['--version']).status !== 0, 'promtool is not installed')
     const { stdout } = await promisify(execFile)('promtool', [
       'check',
       'rules',

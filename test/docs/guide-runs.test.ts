@@ -11,6 +11,7 @@ import { parseNodeOptions } from '../../src/node/config/options.ts'
 
 const root = fileURLToPath(new URL('../..', import.meta.url))
 const read = (path: string): Promise<string> => readFile(join(root, path), 'utf8')
+const tests = await readdir(import.meta.dirname)
 const pages = [
   ...(await readdir(join(root, 'docs/guides')))
     .filter((name) => name.endsWith('.md'))
@@ -27,12 +28,12 @@ const runBy: Readonly<Record<string, string>> = {
   'docs/guides/copies.md': 'guide-copies',
   'docs/guides/data-files.md': 'guide-data-files',
   'docs/guides/production.md': 'guide-production',
-  'docs/guides/http-api.md': 'guide-operations',
-  'docs/guides/library.md': 'guide-messages',
-  'docs/guides/monitoring.md': 'guide-operations',
+  'docs/guides/http-api.md': 'guide-monitoring-and-http',
+  'docs/guides/library.md': 'guide-library-messages',
+  'docs/guides/monitoring.md': 'guide-monitoring-and-http',
   'docs/guides/postgresql.md': 'guide-postgresql',
   'docs/guides/routing.md': 'guide-routing',
-  'docs/guides/sql.md': 'guide-operations',
+  'docs/guides/sql.md': 'guide-monitoring-and-http',
   'docs/guides/takeover.md': 'guide-takeover',
   'docs/guides/transactions.md': 'guide-transactions',
   'docs/guides/user.md': 'guide-user',
@@ -51,7 +52,8 @@ describe.each(pages)('%s', (page) => {
     expect([test !== undefined, page in notRun].filter(Boolean)).toHaveLength(hasCommands ? 1 : 0)
     if (test === undefined) return
     const [, name = ''] = /(\w[\w-]*)\.md$/.exec(page) ?? []
-    expect(await read(`test/docs/${test}.test.ts`)).toMatch(
+    const file = tests.find((one) => one.startsWith(`${test}.`))
+    expect(await read(`test/docs/${file}`)).toMatch(
       new RegExp(`docs/guides/${name}\\.md|'${name}'`),
     )
   })

@@ -3,7 +3,7 @@ import { glob, readFile } from 'node:fs/promises'
 import { basename } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { describe, expect, it } from 'vitest'
-import { withConstants } from '../../scripts/docs/constant-tables.ts'
+import { withConstants } from '../../scripts/generate/docs/constant-tables.ts'
 
 const read = (path: string): Promise<string> =>
   readFile(fileURLToPath(new URL(`../../${path}`, import.meta.url)), 'utf8')
@@ -11,7 +11,7 @@ const read = (path: string): Promise<string> =>
 const page = await read('docs/PROTOCOL.md')
 
 describe('docs/PROTOCOL.md', () => {
-  it('has the constants of the code (npm run docs)', async () => {
+  it('has the constants of the code (npm run generate -- docs)', async () => {
     expect(page).toBe(await withConstants(page))
   })
 

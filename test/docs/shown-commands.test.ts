@@ -2,6 +2,7 @@
  * Every command, flag, script and error code that a page shows exists. Each `rdb` command is parsed
  * where no node runs: bad usage would end it otherwise.
  */
+import { execFileSync } from 'node:child_process'
 import { existsSync } from 'node:fs'
 import { readdir, readFile } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -166,6 +167,14 @@ describe('flags that guides show', () => {
 })
 
 describe('scripts and error codes that pages show', () => {
+  const menus = Object.fromEntries(
+    ['bench', 'lab', 'generate'].map((menu) => [
+      menu,
+      execFileSync(process.execPath, [join(root, 'scripts', menu, 'main.ts')], {
+        encoding: 'utf8',
+      }),
+    ]),
+  )
   it.each(pages)('%s', async (page) => {
     const text = texts.get(page) ?? ''
     const { scripts } = JSON.parse(await readFile(join(root, 'package.json'), 'utf8')) as {
@@ -175,6 +184,9 @@ describe('scripts and error codes that pages show', () => {
       ...[...text.matchAll(/npm run ([\w:-]+)/g)]
         .map(([, name = '']) => name)
         .filter((name) => !(name in scripts)),
+      ...[...text.matchAll(/npm run (bench|lab|generate) -- ([a-z][\w-]*)/g)]
+        .filter(([, menu = '', name]) => !menus[menu]?.includes(`\n  ${name} `))
+        .map(([line]) => line),
       ...[...text.matchAll(/node (scripts\/[\w/.-]+\.m?[jt]s)/g)]
         .map(([, path = '']) => path)
         .filter((path) => !existsSync(join(root, path))),

@@ -27,7 +27,7 @@ describe('a build', () => {
       })
     const stamp = async (cwd: string): Promise<string | null> => {
       await mkdir(join(cwd, 'dist'), { recursive: true })
-      execFileSync(process.execPath, [join(repository, 'scripts/stamp-build.mjs')], { cwd })
+      execFileSync(process.execPath, [join(repository, 'scripts/build/stamp.mjs')], { cwd })
       return await buildOf(cwd)
     }
     await writeFile(join(folder, 'file'), 'one')

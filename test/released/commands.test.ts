@@ -34,14 +34,12 @@ describe.each(RELEASED_VERSIONS)('commands of %s', (version) => {
     expect(code).toBe(0)
   })
 
-  it.runIf(flagsOfCommands['start']?.includes('--help-all'))(
-    'start --help-all describes advanced options too',
-    async () => {
+  if (flagsOfCommands['start']?.includes('--help-all'))
+    it('start --help-all describes advanced options too', async () => {
       const { code, stdout } = await new FakeProcess().run('start', '--help-all')
       expect(stdout).toContain('--membership-preset')
       expect(code).toBe(0)
-    },
-  )
+    })
 
   const exchanges = recordedJson<readonly ControlExchange[]>(version, 'control.json')
   it.each(

@@ -1,6 +1,5 @@
 /** Builds a released version out of the git history, and starts its nodes beside those of today. */
 import { execFile, execFileSync, spawn } from 'node:child_process'
-import { existsSync } from 'node:fs'
 import { copyFile, mkdir, mkdtemp, open, readFile, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -42,9 +41,7 @@ export class OldVersion {
     // With its own libraries, above all its own DuckDB.
     const flags = ['--ignore-scripts', '--prefer-offline', '--no-audit', '--no-fund']
     await run('npm', ['ci', ...flags], { cwd: folder })
-    // A build that bundles its declarations needs them, and checks no types anyway.
-    if (!existsSync(join(folder, 'scripts/bundle-types.mjs')))
-      await skipTypes(join(folder, 'tsconfig.build.json'))
+    await skipTypes(join(folder, 'tsconfig.build.json'))
     await run('npm', ['run', 'build'], { cwd: folder })
     return new OldVersion(folder, await environmentOf(version))
   }
@@ -117,6 +114,8 @@ export class OldVersion {
 /** Types take most of the time of a build, and do not change the program. */
 async function skipTypes(path: string): Promise<void> {
   const config = JSON.parse(await readFile(path, 'utf8')) as { compilerOptions: object }
+  // Such a build checks no types anyway, and needs its declarations.
+  if ('noCheck' in config.compilerOptions) return
   Object.assign(config.compilerOptions, { noCheck: true, declaration: false, sourceMap: false })
   await writeFile(path, JSON.stringify(config))
 }

@@ -1,6 +1,6 @@
 /**
  * Records what this version sends, for later versions to be held to: the control protocol, and the
- * messages between nodes that scripts/record-messages.ts leaves out.
+ * messages between nodes that scripts/generate/record-messages.ts leaves out.
  *
  *     node --experimental-transform-types test/released/record.ts <version>
  */

@@ -116,17 +116,15 @@ describe.each(RELEASED_VERSIONS)('settings of %s', async (version) => {
     expect(settings.map(([key]) => key).toSorted()).toEqual(inFile.toSorted())
   })
 
-  it.runIf(recordedFlags(version)['start']?.includes('--follow'))(
-    '--follow and --database have the same effect as the configuration file',
-    async () => {
+  if (recordedFlags(version)['start']?.includes('--follow'))
+    it('--follow and --database have the same effect as the configuration file', async () => {
       const shop = { follow: true, bandwidth: '10MB', keep: '24h', keepSize: '5GB' }
       const follow = 'shop,bandwidth=10MB,keep=24h,keepSize=5GB'
       const expected = await startedWithFile({ databases: { users: './users', shop } })
       const database = ['--database', 'users=./users']
       expect(await startedWith([...database, '--follow', follow])).toEqual(expected)
       expect(await startedWith(database, { REEDBASE_FOLLOW: follow })).toEqual(expected)
-    },
-  )
+    })
 
   it('are all flags of `rdb start`, beside those that set no option', () => {
     const { start = [] } = recordedFlags(version)

@@ -1,6 +1,6 @@
 /**
  * One message of every kind that nodes exchange, each with its bytes and what they mean.
- * `scripts/record-messages.ts` writes both down at a release;
+ * `scripts/generate/record-messages.ts` writes both down at a release;
  * test/unit/wire/recorded-messages.test.ts holds later versions to them.
  */
 import type { Packet, Update } from '../../src/mesh/membership/core/types.ts'

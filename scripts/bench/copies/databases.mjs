@@ -1,4 +1,4 @@
-// The databases of bench:copies. Each DuckDB file has a table `marks` for single commits.
+// The databases of bench copies. Each DuckDB file has a table `marks` for single commits.
 import { mkdir, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { DuckDBInstance } from '@duckdb/node-api'

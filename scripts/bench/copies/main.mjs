@@ -11,7 +11,7 @@ import { createEvents, createFlights, createFolder } from './databases.mjs'
 import * as measure from './measures.mjs'
 
 const PARTS = ['flights', 'large', 'folder']
-const usage = `npm run bench:copies [-- --short] [--check] [--json FILE]
+const usage = `npm run bench -- copies [--short] [--check] [--json FILE]
 
 Follows the flights, a DuckDB file of 1 GB and a folder of 10,000 files. About 4 minutes, and 7 GB
 in the temporary folder.
@@ -38,7 +38,7 @@ if (!(megabytes >= 1) || !PARTS.includes(flags.only ?? 'large')) {
   process.exit(2)
 }
 if (!hasProcessFigures) {
-  console.error('bench:copies reads CPU time and memory from /proc, which this system lacks.')
+  console.error('bench copies reads CPU time and memory from /proc, which this system lacks.')
   process.exit(2)
 }
 const parts = flags.only === undefined ? PARTS.slice(flags.short ? 1 : 0) : [flags.only]

@@ -1,4 +1,4 @@
-// The measures of bench:copies, each on node processes that it is given.
+// The measures of bench copies, each on node processes that it is given.
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { copyFile, rm, stat } from 'node:fs/promises'
 import { join } from 'node:path'

@@ -18,7 +18,7 @@ const GAIN_MIN = 0.15
 const LOSS_MAX = 0.02
 const CORE_RATIO_MAX = 0.0005
 const DATABASES = 8
-const USAGE = `npm run bench:forecast -- FOLDER [--check]
+const USAGE = `npm run bench -- forecast FOLDER [--check]
 
 FOLDER has CSV files with the columns seconds and value, on a regular grid; a gap has no value.
 

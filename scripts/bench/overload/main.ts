@@ -22,7 +22,7 @@ import {
   WORKLOADS,
 } from './workloads.ts'
 
-const usage = `npm run bench:overload [-- options]
+const usage = `npm run bench -- overload [options]
 
 Measures the highest rate in a closed loop, which takes about 14 minutes. Then ramps raise the rate
 of scans until a step misses the bound, and kill a replica, which takes about 20 minutes a round.

@@ -1,4 +1,4 @@
-// Slow nodes among fast ones, as bench:tail and bench:fast-slow have them in virtual time, here
+// Slow nodes among fast ones, as bench tail and bench fast-slow have them in virtual time, here
 // with a process for each node: real sockets, real timers, and clients in an open loop.
 import Table from 'cli-table3'
 import { until } from '../node-mesh.mjs'

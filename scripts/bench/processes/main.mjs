@@ -9,7 +9,7 @@ const benches = {
   ...Object.fromEntries(benchNames.map((name) => [name, runBalance])),
   concurrency: runConcurrency,
 }
-const usage = `npm run bench:processes -- <name> [options]
+const usage = `npm run bench -- processes <name> [options]
 
 Names: ${Object.keys(benches).join(', ')}
 

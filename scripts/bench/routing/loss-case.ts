@@ -23,7 +23,7 @@ const CORES = 2
 const MEDIAN_MS = 50
 const SIGMA = 0.4
 const CLIENTS = 128
-/** CPU time of a hop at each end, as bench:hop measures it per request. */
+/** CPU time of a hop at each end, as bench hop measures it per request. */
 const CARRY_CPU_MS = 0.1
 const SETTLED_MS = 40_000
 const WARM_UP_MS = 15_000

@@ -22,7 +22,7 @@ const BENCHES: Readonly<Record<string, RoutingBench>> = {
 const SEEDS = 5
 const SEEDS_MAX = 100
 
-const USAGE = `npm run bench:<name> [-- --seeds N] [--seed S] [--only text] [--short] [--check] [--json]
+const USAGE = `npm run bench -- <name> [--seeds N] [--seed S] [--only text] [--short] [--check] [--json]
 
 Names: ${Object.keys(BENCHES).join(', ')}
 

@@ -1,16 +1,14 @@
 /**
- * `npm run bench:writes`: commits through a node of this checkout, in turns with a node of the last
+ * `npm run bench -- writes`: commits through a node of this checkout, in turns with a node of the last
  * release that did not look for conflicts. docs/PERFORMANCE.md has the method.
  */
-import { existsSync } from 'node:fs'
 import { mkdtemp, realpath, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { hasCommit, OldVersion } from '../../../test/released/old-version.ts'
-import { RELEASED_COMMITS } from '../../../test/released/recordings.ts'
 import { readFlags } from '../../flags.ts'
 import { CHECKOUT } from '../../lab/lab-node.ts'
 import { createMeshKey } from '../../lab/programs.ts'
+import { withOtherBuild } from '../other-build.ts'
 import {
   concurrentCommits,
   millionRowUpdate,
@@ -21,7 +19,7 @@ import {
 import { ServedBuild } from './served-build.ts'
 
 const RELEASE = '18325b4b'
-const usage = `npm run bench:writes -- [flags]
+const usage = `npm run bench -- writes [flags]
 
 Compares commits through a node with those through a node of the release ${RELEASE}.
 
@@ -79,27 +77,6 @@ async function measure(against: string): Promise<Result[]> {
   }
 }
 
-async function measureAgainstRelease(): Promise<Result[]> {
-  const commit = RELEASED_COMMITS[RELEASE] ?? RELEASE
-  if (!hasCommit(commit))
-    refuse(`this clone lacks the commit ${RELEASE}: run git fetch --unshallow, or pass --against`)
-  process.stderr.write(`building the release ${RELEASE}\n`)
-  const release = await OldVersion.build(RELEASE, commit)
-  try {
-    return await measure(release.folder)
-  } finally {
-    await release.remove()
-  }
-}
-
-function refuse(message: string): never {
-  process.stderr.write(`error: ${message}\n`)
-  process.exit(2)
-}
-
-const { against } = values
-if (against !== undefined && !existsSync(join(against, 'dist')))
-  refuse(`${against} has no folder dist: run npm ci there`)
-const results = await (against === undefined ? measureAgainstRelease() : measure(against))
+const results = await withOtherBuild(values.against ?? RELEASE, measure)
 if (values.json) process.stdout.write(`${JSON.stringify(results)}\n`)
 if (values.check && results.some(isMissed)) process.exitCode = 1

@@ -1,4 +1,4 @@
-/** The measures of `bench:writes`. Each runs both builds in turns, and swaps who goes first. */
+/** The measures of `bench writes`. Each runs both builds in turns, and swaps who goes first. */
 import { median } from '../../lab/figures.ts'
 import type { ServedBuild, Session } from './served-build.ts'
 

@@ -32,7 +32,7 @@ Runs Redmine, PostGraphile and sysbench, each as two instances at two nodes, on 
   --check            end with code 1 on a violation
   --json             print the report as JSON`
 
-export async function runApplicationsLab(args: readonly string[]): Promise<number> {
+export async function runLab(args: readonly string[]): Promise<number> {
   const { values } = readFlags(usage, {
     args: [...args],
     options: {

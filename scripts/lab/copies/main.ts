@@ -30,7 +30,7 @@ export interface Report {
   readonly violations: readonly string[]
 }
 
-export async function runCopiesLab(args: readonly string[]): Promise<number> {
+export async function runLab(args: readonly string[]): Promise<number> {
   const { values } = readFlags(usage, {
     args: [...args],
     options: {
@@ -46,12 +46,8 @@ export async function runCopiesLab(args: readonly string[]): Promise<number> {
   const [minutes, seed] = [Number(values.minutes), Number(values.seed)]
   if (!(minutes > 0) || !Number.isSafeInteger(seed))
     throw new LabError('--minutes takes a number above 0, and --seed a whole number')
-  if (!existsSync(`/proc/${process.pid}/task/${process.pid}/children`)) {
-    const problem = 'this system does not list the children of a process in /proc'
-    if (!values.short) throw new LabError(problem)
-    process.stderr.write(`!!! THE LAB WAS SKIPPED: ${problem}\n`)
-    return 0
-  }
+  if (!existsSync(`/proc/${process.pid}/task/${process.pid}/children`))
+    throw new LabError('this system does not list the children of a process in /proc')
   const runs = new Map<string, (folder: string) => Promise<Report>>()
   const forMs = values.short ? SHORT_MS : minutes * 60_000
   if (values.fault === undefined) runs.set('soak', (folder) => new Soak(folder, seed).run(forMs))

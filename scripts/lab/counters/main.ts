@@ -23,7 +23,7 @@ const usage = `npm run lab -- counters [flags]
   --check            end with code 1 on a violation
   --json             print the report as JSON`
 
-export async function runCountersLab(args: readonly string[]): Promise<number> {
+export async function runLab(args: readonly string[]): Promise<number> {
   const { values } = readFlags(usage, {
     args: [...args],
     options: {

@@ -32,7 +32,7 @@ Five nodes elect a leader after each failure, and five members of etcd do the sa
   --runs R        failures of each kind (default 100)
   --seconds S     how long load and faults last (default 3600)
   --only SYSTEM   mesh or etcd
-  --short         5 runs, 20 s of load, without etcd; judges no speed; skipped where namespaces are not allowed
+  --short         5 runs, 20 s of load, without etcd; judges no speed
   --logs FOLDER   keep what every process says
   --check         exit with 1 when a target is missed
   --json`
@@ -44,7 +44,7 @@ interface Lab {
 }
 
 /** Resolves to the exit code. */
-export async function runElectLab(args: readonly string[]): Promise<number> {
+export async function runLab(args: readonly string[]): Promise<number> {
   const { values, positionals } = readFlags(usage, {
     args: [...args],
     allowPositionals: true,
@@ -72,13 +72,7 @@ export async function runElectLab(args: readonly string[]): Promise<number> {
         ? ['mesh']
         : ['mesh', 'etcd']
       : [values.only as System]
-  try {
-    checkMachine(systems.includes('etcd') ? ['etcd'] : [])
-  } catch (error) {
-    if (!values.short || !(error instanceof LabError)) throw error
-    process.stderr.write(`!!! THE LAB WAS SKIPPED: ${error.message}\n`)
-    return 0
-  }
+  checkMachine(systems.includes('etcd') ? ['etcd'] : [])
   removeLeftovers()
   const lab: Lab = {
     names: (positionals.length > 0

@@ -23,7 +23,7 @@ Events, by default a seeded choice: ${Object.keys(EVENTS).join(', ')}
   --check            end with code 1 on a violation
   --json             print the reports as JSON`
 
-export async function runHostsLab(args: readonly string[]): Promise<number> {
+export async function runLab(args: readonly string[]): Promise<number> {
   const { values, positionals } = readFlags(usage, {
     args: [...args],
     allowPositionals: true,

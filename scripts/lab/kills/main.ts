@@ -44,7 +44,7 @@ interface Report {
   violation: string | null
 }
 
-export async function runKillsLab(args: readonly string[]): Promise<number> {
+export async function runLab(args: readonly string[]): Promise<number> {
   const { values } = readFlags(usage, {
     args: [...args],
     options: {
@@ -61,12 +61,8 @@ export async function runKillsLab(args: readonly string[]): Promise<number> {
     throw new LabError('--kills and --seed take whole numbers, and --kills at least 1')
   if (!existsSync(join(values.checkout, 'dist')))
     throw new LabError(`${values.checkout} is no built checkout. Run npm run build there.`)
-  if (!existsSync(`/proc/${process.pid}/task/${process.pid}/children`)) {
-    const problem = 'this system does not list the children of a process in /proc'
-    if (!values.short) throw new LabError(problem)
-    process.stderr.write(`!!! THE LAB WAS SKIPPED: ${problem}\n`)
-    return 0
-  }
+  if (!existsSync(`/proc/${process.pid}/task/${process.pid}/children`))
+    throw new LabError('this system does not list the children of a process in /proc')
   const folder = await realpath(await mkdtemp(join(tmpdir(), 'reedbase-kills-')))
   const file = join(folder, `${DATABASE}.duckdb`)
   const primary = new LabNode({

@@ -38,7 +38,7 @@ const settleMs = 7000
 const coresLookMs = 100
 const coresWaitMsMax = 8000
 
-export async function runLargeLab(args: readonly string[]): Promise<number> {
+export async function runLab(args: readonly string[]): Promise<number> {
   const { values } = readFlags(usage, {
     args: [...args],
     options: {

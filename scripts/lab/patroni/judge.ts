@@ -4,7 +4,7 @@
  * Replication is synchronous, so an acknowledged write has to survive every change of the primary.
  * A write that got a plain error must not exist. A write with an unknown outcome may exist once.
  */
-import { CLOSED, NO_ANSWER } from '../../../test/differential/connection.ts'
+import { CLOSED, NO_ANSWER } from '../../../test/conformance/differential/connection.ts'
 import type { Change, Event, Row, Span, Write } from './events.ts'
 
 /** Longest time that a request may take, without the time in which there was no primary. */

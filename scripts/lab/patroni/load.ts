@@ -4,8 +4,8 @@
  */
 import { randomInt } from 'node:crypto'
 import { setTimeout as delay } from 'node:timers/promises'
-import { CLOSED, Connection, NO_ANSWER } from '../../../test/differential/connection.ts'
-import { type Request, simple } from '../../../test/differential/requests.ts'
+import { CLOSED, Connection, NO_ANSWER } from '../../../test/conformance/differential/connection.ts'
+import { type Request, simple } from '../../../test/conformance/differential/requests.ts'
 import { database, nodeNames } from '../postgres/deployment.ts'
 import { type Event, type Row, type WriteKind, writeKinds } from './events.ts'
 import { outcomeOf } from './judge.ts'

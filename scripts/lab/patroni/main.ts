@@ -22,7 +22,7 @@ Runs three PostgreSQL servers under Patroni and four nodes. Changes the primary 
 
   --switchovers N    planned changes of the primary (default 20)
   --kills N          primaries that are killed together with their Patroni (default 5)
-  --short            2 switchovers and 1 kill; skipped where Patroni is not installed
+  --short            2 switchovers and 1 kill
   --checkout FOLDER  run the nodes of another built checkout
   --logs FOLDER      keep the logs of nodes and servers, and every request
   --check            exit with 1 when a figure is missed; --short only reports the time to resume
@@ -41,7 +41,7 @@ interface Lab {
 }
 
 /** Resolves with the exit code. */
-export async function runPatroniLab(args: readonly string[]): Promise<number> {
+export async function runLab(args: readonly string[]): Promise<number> {
   const { values } = readFlags(usage, {
     args: [...args],
     options: {
@@ -65,12 +65,8 @@ export async function runPatroniLab(args: readonly string[]): Promise<number> {
   if (checkout !== undefined && !existsSync(join(checkout, 'dist')))
     return refuse(`${checkout} is no built checkout. Run npm ci and npm run build there.`)
   const missing = missingPrograms()
-  if (missing.length > 0) {
-    const problem = `not installed: ${missing.join(', ')}. Run: ${installCommand}`
-    if (!values.short) throw new LabError(problem)
-    process.stderr.write(`!!! THE LAB WAS SKIPPED: ${problem}\n`)
-    return 0
-  }
+  if (missing.length > 0)
+    throw new LabError(`not installed: ${missing.join(', ')}. Run: ${installCommand}`)
   const logFolder = values.logs === undefined ? undefined : resolve(values.logs)
   if (logFolder !== undefined)
     await mkdir(logFolder, { recursive: true }).catch((cause: unknown) => {

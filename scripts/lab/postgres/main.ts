@@ -7,6 +7,7 @@ import { join, resolve } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import { postgresBin } from '../../../test/support/processes/postgres.ts'
 import { readFlags } from '../../flags.ts'
+import { LabError } from '../lab-error.ts'
 import { database, Deployment, type NodeName, serverNames } from './deployment.ts'
 import { type ClientSettings, idAt } from './events.ts'
 import { enterFolder } from './folder.ts'
@@ -44,7 +45,7 @@ interface Lab {
 }
 
 /** Resolves with the exit code. */
-export async function runPostgresLab(args: readonly string[]): Promise<number> {
+export async function runLab(args: readonly string[]): Promise<number> {
   const { values, positionals } = readFlags(usage, {
     args: [...args],
     allowPositionals: true,
@@ -67,10 +68,7 @@ export async function runPostgresLab(args: readonly string[]): Promise<number> {
     process.stderr.write(`error: --reads and --writes take a number up to 1000\n`)
     return 2
   }
-  if (postgresBin === null) {
-    process.stderr.write('!!! THE LAB WAS SKIPPED: no PostgreSQL server is installed\n')
-    return 0
-  }
+  if (postgresBin === null) throw new LabError('no PostgreSQL server is installed')
   const logFolder = values.logs === undefined ? null : resolve(values.logs)
   enterFolder()
   const names = positionals.length > 0 ? positionals : defaultRuns(values.short)

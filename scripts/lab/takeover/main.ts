@@ -37,7 +37,7 @@ The scenario sick does both, with these faults: ${Object.keys(SICK_FAULTS).join(
   --check            end with code 1 on a violation or a missed target
   --json             print the reports as JSON`
 
-export async function runTakeoverLab(args: readonly string[]): Promise<number> {
+export async function runLab(args: readonly string[]): Promise<number> {
   const { values, positionals } = readFlags(usage, {
     args: [...args],
     allowPositionals: true,
@@ -76,13 +76,7 @@ export async function runTakeoverLab(args: readonly string[]): Promise<number> {
     if (scenario === undefined) throw new LabError(`there is no scenario ${name}\n\n${usage}`)
     return { name, scenario }
   })
-  try {
-    checkMachine([])
-  } catch (error) {
-    if (!values.short || !(error instanceof LabError)) throw error
-    process.stderr.write(`!!! THE LAB WAS SKIPPED: ${error.message}\n`)
-    return 0
-  }
+  checkMachine([])
   const settings = { seed, runs, megabytes, isShort: values.short, checkout: values.checkout }
   let hasFailed = false
   for (const { name, scenario } of chosen)

@@ -27,7 +27,7 @@ interface Transfer {
   outcome: 'committed' | 'failed' | 'unknown'
 }
 
-export async function runTransfersLab(args: readonly string[]): Promise<number> {
+export async function runLab(args: readonly string[]): Promise<number> {
   const { values } = readFlags(usage, {
     args: [...args],
     options: {

@@ -8,6 +8,7 @@ import { setTimeout as delay } from 'node:timers/promises'
 import { drawTable } from '../../../src/cli/output/table.ts'
 import { hasExtension } from '../../../test/support/processes/writing-servers.ts'
 import { readFlags } from '../../flags.ts'
+import { LabError } from '../lab-error.ts'
 import { idAt } from '../postgres/events.ts'
 import { enterFolder } from '../postgres/folder.ts'
 import { Load } from '../postgres/load.ts'
@@ -56,7 +57,7 @@ const citusRuns: readonly Run[] = [
 ]
 
 /** Resolves with the exit code. */
-export async function runWritersLab(args: readonly string[]): Promise<number> {
+export async function runLab(args: readonly string[]): Promise<number> {
   const { values } = readFlags(usage, {
     args: [...args],
     options: {
@@ -74,10 +75,7 @@ export async function runWritersLab(args: readonly string[]): Promise<number> {
     return 2
   }
   const engine = values.citus ? 'citus' : 'pglogical'
-  if (!hasExtension(engine)) {
-    process.stderr.write(`!!! THE LAB WAS SKIPPED: ${engine} is not installed\n`)
-    return 0
-  }
+  if (!hasExtension(engine)) throw new LabError(`${engine} is not installed`)
   const lab: Lab = {
     stepMs: values.short ? 2000 : 6000,
     writesPerSecond,

@@ -1,8 +1,9 @@
 import { spawn } from 'node:child_process'
 import { expect, it, onTestFinished } from 'vitest'
 import { readCpuUse } from '../../../src/base/process/cpu-use.ts'
+import { hasProc } from '../../support/system.ts'
 
-it.runIf(process.platform === 'linux')('tells sleeping, working and stopped apart', async () => {
+it.runIf(hasProc)('tells sleeping, working and stopped apart', async () => {
   const child = spawn('sh', ['-c', 'read line; while :; do :; done'])
   onTestFinished(() => void child.kill('SIGKILL'))
   const use = () => expect.poll(() => readCpuUse(child.pid ?? 0), { timeout: 20_000 })

@@ -8,6 +8,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { callControlOnce } from '../../../src/base/control/control-client.ts'
 import type { NodeStatusView } from '../../../src/node/status-view.ts'
 import { type NodeProcess, TestMesh, until } from '../../support/processes/nodes.ts'
+import { hasDevFull } from '../../support/system.ts'
 
 const rdbPath = fileURLToPath(new URL('../../../bin/rdb.js', import.meta.url))
 const lost =
@@ -48,12 +49,14 @@ async function shell(
 }
 
 describe('an output that cannot be written', () => {
-  it.each([
-    'db:query numbers "SELECT n FROM primes" --format csv',
-    'db:query numbers "SELECT n FROM primes" --format arrow',
-    'members',
-    'version',
-  ])('fails rdb %s', async (command) => {
+  it
+    .runIf(hasDevFull)
+    .each([
+      'db:query numbers "SELECT n FROM primes" --format csv',
+      'db:query numbers "SELECT n FROM primes" --format arrow',
+      'members',
+      'version',
+    ])('fails rdb %s', async (command) => {
     const { code, stderr } = await shell(`rdb ${command} > /dev/full`)
     expect(stderr).toContain(lost)
     expect(code).toBe(1)
@@ -74,7 +77,7 @@ describe('an output that cannot be written', () => {
     expect([code, stderr]).toEqual([0, ''])
   })
 
-  it('leaves the result intact when only stderr cannot be written', async () => {
+  it.runIf(hasDevFull)('leaves the result intact when only stderr cannot be written', async () => {
     const { code } = await shell(
       'rdb db:query numbers "SELECT n FROM primes" --verbose --format csv 2> /dev/full | grep -q 4',
     )
@@ -82,7 +85,7 @@ describe('an output that cannot be written', () => {
   })
 })
 
-describe('a log that cannot be written', () => {
+describe.runIf(hasDevFull)('a log that cannot be written', () => {
   it.each(['json', 'pretty'])('does not end the node (%s)', async (format) => {
     const full = await open('/dev/full', 'w')
     const child = spawn(

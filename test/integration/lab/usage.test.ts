@@ -3,7 +3,7 @@ import { fileURLToPath } from 'node:url'
 import { expect, it } from 'vitest'
 
 it.each([
-  [['bogus'], 'error: there is no experiment bogus'],
+  [['bogus'], 'error: bogus is none of these names'],
   [['postgres', 'bogus'], 'error: there is no run bogus'],
   [['postgres', '--reads', 'many'], 'error: --reads and --writes take a number up to 1000'],
 ])('names what does not exist: %j', (args, message) => {

@@ -3,7 +3,7 @@ import { networkInterfaces } from 'node:os'
 import { afterEach, describe, expect, it, vi } from 'vitest'
 import { openDatagrams } from '../../../src/mesh/transport/udp/datagrams.ts'
 import type { DatagramPeer, Datagrams } from '../../../src/mesh/transport/datagrams.ts'
-import { datagramsContract, describeEnd } from '../../contract/datagrams.ts'
+import { datagramsContract, describeEnd } from '../../support/contracts/datagrams.ts'
 
 const clusterKeys = [new Uint8Array(32).fill(7)]
 /** Stands still, as a coarse clock does between two quick starts. */

@@ -27,7 +27,7 @@ import {
   encodeRequest,
   QUERY_WIRE_VERSION,
 } from '../../../src/query-protocol/wire/messages.ts'
-import { byteStreamContract } from '../../contract/byte-stream.ts'
+import { byteStreamContract } from '../../support/contracts/byte-stream.ts'
 import { until } from '../../support/processes/nodes.ts'
 import { batchesOf, readAll, request, respond } from '../../support/query-plane.ts'
 

@@ -2,7 +2,7 @@
  * A PostgreSQL server for a test, from Debian's package: its own folder, a socket in it, and a free
  * loopback port. It refuses to run as root, so that it is then run as `postgres` or `nobody`.
  */
-import { execFile } from 'node:child_process'
+import { execFile, execFileSync } from 'node:child_process'
 import { chmod, chown, mkdir, mkdtemp, readdir, rm, writeFile } from 'node:fs/promises'
 import { existsSync, readdirSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -27,6 +27,12 @@ if (postgresBin === null)
   process.stderr.write(
     '\nSKIPPED: the PostgreSQL tests need its server under /usr/lib/postgresql (apt-get install postgresql)\n\n',
   )
+
+/** The major version of the server; 0 if there is none. */
+export function postgresVersion(): number {
+  if (postgresBin === null) return 0
+  return Number(/\d+/.exec(String(execFileSync(join(postgresBin, 'postgres'), ['--version']))))
+}
 
 const isRoot = process.getuid?.() === 0
 

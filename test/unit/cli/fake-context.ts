@@ -56,7 +56,7 @@ export interface FakeOptions {
   readonly query?: (sql: string, options: QueryOptions) => Promise<QueryResult>
   readonly node?: LazyModules['node']
   readonly daemon?: LazyModules['daemon']
-  /** `/srv` by default, which is not there. */
+  /** `/nil` by default, which is not there. */
   readonly cwd?: string
 }
 
@@ -108,7 +108,7 @@ export class FakeProcess {
       stdout: this.stdout,
       stderr: this.stderr,
       env: env ?? {},
-      cwd: cwd ?? '/srv',
+      cwd: cwd ?? '/nil',
       stdin: {
         isTerminal: terminal === true && stdin === undefined,
         read: () => Promise.resolve(String(stdin ?? '')),

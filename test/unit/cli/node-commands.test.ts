@@ -325,7 +325,7 @@ describe('members', () => {
     ).toMatchObject({
       code: 3,
       stderr:
-        'error: the node on /srv/.reedbase ended unexpectedly (ERR_NO_NODE)\nnext: Read the end of its log, then start it again with rdb start.\n',
+        'error: the node on /nil/.reedbase ended unexpectedly (ERR_NO_NODE)\nnext: Read the end of its log, then start it again with rdb start.\n',
     })
   })
 

@@ -99,7 +99,7 @@ describe('monitor', () => {
     expect(quiet).toMatchObject({
       code: 3,
       stderr: expect.stringContaining(
-        'the node on /srv/.reedbase ended unexpectedly (ERR_NO_NODE)',
+        'the node on /nil/.reedbase ended unexpectedly (ERR_NO_NODE)',
       ) as string,
     })
     const broken = await new FakeProcess({

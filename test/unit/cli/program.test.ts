@@ -142,14 +142,14 @@ describe('rdb', () => {
   it('prints a known error in two lines and exits with its code', async () => {
     const process = new FakeProcess({
       control: () => {
-        throw new MeshError('ERR_NO_NODE', 'no node runs on /srv/.reedbase')
+        throw new MeshError('ERR_NO_NODE', 'no node runs on /nil/.reedbase')
       },
     })
     expect(await process.run('members')).toEqual({
       code: 3,
       stdout: '',
       stderr:
-        'error: no node runs on /srv/.reedbase (ERR_NO_NODE)\nnext: Start a node with rdb start, restart the last one with rdb restart, or point --data-dir at a running one.\n',
+        'error: no node runs on /nil/.reedbase (ERR_NO_NODE)\nnext: Start a node with rdb start, restart the last one with rdb restart, or point --data-dir at a running one.\n',
     })
   })
 
@@ -178,8 +178,8 @@ describe('rdb', () => {
   })
 
   it.each([
-    [['members'], {}, '/srv/.reedbase'],
-    [['members', '--data-dir', 'a'], { REEDBASE_DATA_DIR: '/b' }, '/srv/a'],
+    [['members'], {}, '/nil/.reedbase'],
+    [['members', '--data-dir', 'a'], { REEDBASE_DATA_DIR: '/b' }, '/nil/a'],
     [['members'], { REEDBASE_DATA_DIR: '/b' }, '/b'],
   ])(
     '%j with %j asks the node on %s',

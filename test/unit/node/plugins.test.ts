@@ -8,7 +8,7 @@ import type {
 import type { PeerView } from '../../../src/queries/routing/core/types.ts'
 import { createRandom } from '../../../src/base/core/random.ts'
 import { checkedStrategy } from '../../../src/node/plugins.ts'
-import { strategyContract } from '../../contract/strategy.ts'
+import { strategyContract } from '../../support/contracts/strategy.ts'
 
 const candidates = [{}, {}, {}] as PeerView[]
 const context = (places: number): RankContext => ({

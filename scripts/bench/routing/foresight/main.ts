@@ -9,7 +9,7 @@ import { percent } from '../bench.ts'
 import { calibrate, dailyJob, flatCases, KINDS, seriesWindows, type Window } from './cases.ts'
 import { LATE_MS, type Outcome, QUERY_MS, run, SIMULATED_STEP_MS } from './run.ts'
 
-const USAGE = `npm run bench:foresight [-- FOLDER] [--seeds N] [--only text] [--check]
+const USAGE = `npm run bench -- foresight [FOLDER] [--seeds N] [--only text] [--check]
 
   FOLDER       CSV files with the columns seconds and value; without it, only made-up loads run
   --seeds N    runs of each case, 1–100 (1)

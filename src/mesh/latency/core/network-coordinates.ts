@@ -17,7 +17,7 @@
  *
  * Only the order of the samples counts, not their times. Simulated with 25 nodes and 1,000 cycles,
  * the mean error of an estimate is 0.2 % on a grid and 5 % where round trips vary by 10 % at random
- * (test/simulation/coordinates.test.ts).
+ * (test/simulation/coordinates.long.test.ts).
  */
 import type { Random } from '../../../base/core/random.ts'
 import { RecentMap } from '../../../base/core/recent-map.ts'

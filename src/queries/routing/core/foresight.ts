@@ -16,7 +16,7 @@ import type { RoutingOptions } from './options.ts'
 import type { LocalView, PeerView, RouteRequest } from './types.ts'
 
 const FILL_RATIO = 2 / 3
-/** Moving a smaller share of the reads made no query faster in `npm run bench:foresight`. */
+/** Moving a smaller share of the reads made no query faster in `npm run bench -- foresight`. */
 const SHARE_MIN = 0.2
 /** A read may take this much longer at the other node, or else `tieRatio` of its time. */
 const DETOUR_MS = 5

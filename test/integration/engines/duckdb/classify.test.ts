@@ -5,7 +5,7 @@ import {
   type Classifier,
 } from '../../../../src/engines/duckdb/statements/classifier.ts'
 import type { DuckDbEngine } from '../../../../src/engines/duckdb/duckdb-options.ts'
-import { collect, run } from '../../../contract/query-engine.ts'
+import { collect, run } from '../../../support/contracts/query-engine.ts'
 import { openEngine, prepareFile, temporaryFolder } from './fixtures.ts'
 
 const READS = [

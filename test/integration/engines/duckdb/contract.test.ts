@@ -1,7 +1,7 @@
 import { mkdir } from 'node:fs/promises'
 import { join } from 'node:path'
-import { describeQueryEngine } from '../../../contract/query-engine.ts'
-import { describeEngineTransactions } from '../../../contract/engine-transaction.ts'
+import { describeQueryEngine } from '../../../support/contracts/query-engine.ts'
+import { describeEngineTransactions } from '../../../support/contracts/engine-transaction.ts'
 import { openEngine, prepareFile, temporaryFolder } from './fixtures.ts'
 
 const LONG_SQL = 'SELECT a.n + b.n AS n FROM numbers a, numbers b'

@@ -3,7 +3,7 @@ import { fileURLToPath } from 'node:url'
 import { mkdir, symlink, copyFile } from 'node:fs/promises'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import type { DuckDbEngine } from '../../../../src/engines/duckdb/duckdb-options.ts'
-import { collect, run } from '../../../contract/query-engine.ts'
+import { collect, run } from '../../../support/contracts/query-engine.ts'
 import { openEngine, prepareFile, temporaryFolder } from './fixtures.ts'
 
 const FLIGHTS = fileURLToPath(

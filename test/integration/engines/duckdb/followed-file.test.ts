@@ -4,7 +4,7 @@ import { dirname, join } from 'node:path'
 import { DuckDBInstance } from '@duckdb/node-api'
 import { expect, it, onTestFinished } from 'vitest'
 import type { EngineRequest, QueryEngine } from '../../../../src/engines/engine.ts'
-import { collect } from '../../../contract/query-engine.ts'
+import { collect } from '../../../support/contracts/query-engine.ts'
 import { openEngine, temporaryFolder } from './fixtures.ts'
 
 const { signal } = new AbortController()

@@ -2,7 +2,7 @@
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import type { DuckDbEngine } from '../../../../src/engines/duckdb/duckdb-options.ts'
-import { collect, run } from '../../../contract/query-engine.ts'
+import { collect, run } from '../../../support/contracts/query-engine.ts'
 import { openEngine, prepareFile, temporaryFolder } from './fixtures.ts'
 
 /** Statements in which DuckDB runs the expression in place of `%`. */

@@ -18,7 +18,7 @@ import {
 } from '../../../../src/query-protocol/wire/messages.ts'
 import { createResultDecoder } from '../../../../src/query-protocol/results/decoder.ts'
 import type { ResultColumn, ResultValue } from '../../../../src/query-protocol/results/types.ts'
-import { collect, run } from '../../../contract/query-engine.ts'
+import { collect, run } from '../../../support/contracts/query-engine.ts'
 import { request } from '../../../support/query-plane.ts'
 import { openEngine, temporaryFolder } from './fixtures.ts'
 

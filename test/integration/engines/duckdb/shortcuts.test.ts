@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import type { DuckDbEngine } from '../../../../src/engines/duckdb/duckdb-options.ts'
 import { toDescription } from '../../../../src/query-protocol/description.ts'
-import { collect, run } from '../../../contract/query-engine.ts'
+import { collect, run } from '../../../support/contracts/query-engine.ts'
 import { openEngine, prepareFile, temporaryFolder } from './fixtures.ts'
 
 const WRITES = [

@@ -5,7 +5,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import type { DuckDbEngine } from '../../../../src/engines/duckdb/duckdb-options.ts'
 import { createResultDecoder } from '../../../../src/query-protocol/results/decoder.ts'
 import { toJson, toText } from '../../../../src/query-protocol/results/value-text.ts'
-import { run } from '../../../contract/query-engine.ts'
+import { run } from '../../../support/contracts/query-engine.ts'
 import { openEngine, prepareFile, temporaryFolder } from './fixtures.ts'
 
 /** Types whose released form only people and programs read, not DuckDB: see docs/ENGINES.md. */

@@ -9,7 +9,7 @@ import {
   toArrowStream,
 } from '../../../../src/query-protocol/results/decoder.ts'
 import type { ResultValue } from '../../../../src/query-protocol/results/types.ts'
-import { collect, run } from '../../../contract/query-engine.ts'
+import { collect, run } from '../../../support/contracts/query-engine.ts'
 import { openEngine, prepareFile, temporaryFolder } from './fixtures.ts'
 
 /**

@@ -9,7 +9,7 @@ import { StatementClassifier } from '../../../../src/engines/duckdb/statements/c
 import { NO_MACROS } from '../../../../src/engines/duckdb/statements/function-lookup.ts'
 import { OpenResult } from '../../../../src/engines/duckdb/results/open-result.ts'
 import type { EngineBatch } from '../../../../src/query-protocol/results/encoded-result.ts'
-import { run } from '../../../contract/query-engine.ts'
+import { run } from '../../../support/contracts/query-engine.ts'
 import { silentLog } from '../../../support/log.ts'
 
 const emptied = vi.hoisted(() => vi.fn())

@@ -1,5 +1,5 @@
 import type { ByteStream } from '../../../../src/base/streams/streams.ts'
-import { byteStreamContract } from '../../../contract/byte-stream.ts'
+import { byteStreamContract } from '../../../support/contracts/byte-stream.ts'
 import { createRig } from './rig.ts'
 
 byteStreamContract('libp2p over TCP, Noise and yamux', async () => {

@@ -2,6 +2,7 @@ import { connect, type Socket } from 'node:net'
 import { afterEach, describe, expect, it } from 'vitest'
 import type { Mesh } from '../../../../src/mesh/transport/libp2p/mesh.ts'
 import { createRig, createTurnableClock, until } from './rig.ts'
+import { hasAddress } from '../../../support/system.ts'
 
 const rig = createRig()
 const sockets = new Set<Socket>()
@@ -29,29 +30,35 @@ function knockSilently(port: number, localAddress: string, onClose: () => void):
 }
 
 describe('a host that opens hundreds of silent connections', () => {
-  it.each([
+  it.for([
     ['another host', '127.0.0.9'],
     ['the same host', '127.0.0.1'],
-  ])('does not keep mesh members from connecting over %s', async (_where, localAddress) => {
-    const limits = {
-      inboundPendingMax: 100,
-      inboundPendingPerHostMax: 50,
-      inboundPerSecondMax: 1_000_000,
-    }
-    const listener = await rig.mesh({
-      limits: { ...limits, firstByteTimeoutMs: 60_000, handshakeTimeoutMs: 60_000 },
-    })
-    let closed = 0
-    for (let index = 0; index < 300; index++)
-      knockSilently(portOf(listener), localAddress, () => {
-        closed++
+  ] as const)(
+    'does not keep mesh members from connecting over %s',
+    async ([, localAddress], { skip }) => {
+      skip(!(await hasAddress(localAddress)), `this system has no ${localAddress}`)
+      const limits = {
+        inboundPendingMax: 100,
+        inboundPendingPerHostMax: 50,
+        inboundPerSecondMax: 1_000_000,
+      }
+      const listener = await rig.mesh({
+        limits: { ...limits, firstByteTimeoutMs: 60_000, handshakeTimeoutMs: 60_000 },
       })
-    await until(() => closed >= 300)
-    const members = await Promise.all(Array.from({ length: 4 }, () => rig.mesh()))
-    for (const member of members) await member.dial(listener.multiaddrs()[0] ?? '')
-    await until(() => members.every((member) => listener.connectedPeers().includes(member.peerId)))
-    expect(sockets.size).toBe(300)
-  })
+      let closed = 0
+      for (let index = 0; index < 300; index++)
+        knockSilently(portOf(listener), localAddress, () => {
+          closed++
+        })
+      await until(() => closed >= 300)
+      const members = await Promise.all(Array.from({ length: 4 }, () => rig.mesh()))
+      for (const member of members) await member.dial(listener.multiaddrs()[0] ?? '')
+      await until(() =>
+        members.every((member) => listener.connectedPeers().includes(member.peerId)),
+      )
+      expect(sockets.size).toBe(300)
+    },
+  )
 
   it('loses each connection at the first-byte deadline', async () => {
     const clock = createTurnableClock()

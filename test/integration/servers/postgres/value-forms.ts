@@ -1,4 +1,4 @@
-/** Input forms for values.test.ts. PostgreSQL says what each of them means. */
+/** Input forms for values.long.test.ts. PostgreSQL says what each of them means. */
 
 export interface Forms {
   /** Texts that must give PostgreSQL's value. */

@@ -15,7 +15,7 @@ let folders: DataFolder[]
 
 beforeEach(async () => {
   base = await realpath(await mkdtemp(join(tmpdir(), 'reedbase-notes-')))
-  vi.stubEnv('XDG_RUNTIME_DIR', await mkdtemp('/tmp/rb-'))
+  vi.stubEnv('XDG_RUNTIME_DIR', await mkdtemp(join(tmpdir(), 'r')))
   folders = []
 })
 

@@ -71,7 +71,7 @@ describe('socketPathFor', () => {
   })
 
   it('is in a folder of this user, the same for the same data folder, when the path is too long', async () => {
-    vi.stubEnv('XDG_RUNTIME_DIR', await mkdtemp('/tmp/rb-'))
+    vi.stubEnv('XDG_RUNTIME_DIR', await mkdtemp(join(tmpdir(), 'r')))
     const [one, other] = [join(path, 'a'.repeat(100)), join(path, 'b'.repeat(100))]
     await mkdir(one)
     await mkdir(other)

@@ -7,7 +7,7 @@ import {
 } from '../../../../src/base/streams/multiplexer/frames.ts'
 import { Multiplexer } from '../../../../src/base/streams/multiplexer/multiplexer.ts'
 import type { ByteStream } from '../../../../src/base/streams/streams.ts'
-import { byteStreamContract } from '../../../contract/byte-stream.ts'
+import { byteStreamContract } from '../../../support/contracts/byte-stream.ts'
 import { settle } from '../../../support/clock.ts'
 import { type MemoryStreamOptions, memoryStreamPair } from '../../../support/memory-byte-stream.ts'
 

@@ -3,6 +3,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { createLogger, type LoggerOptions } from '../../../../src/cli/node-process/logger.ts'
+import { hasDevFull } from '../../../support/system.ts'
 
 let folder = ''
 beforeAll(() => {
@@ -60,7 +61,7 @@ describe('the log', () => {
     )
   })
 
-  it.each(['json', 'pretty'] as const)(
+  it.runIf(hasDevFull).each(['json', 'pretty'] as const)(
     'never ends the node because it cannot be written (%s)',
     async (format) => {
       const fd = openSync('/dev/full', 'w')

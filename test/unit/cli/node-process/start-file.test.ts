@@ -17,10 +17,10 @@ describe('startFileOf', () => {
       REEDBASE_CONFIG: 'x.yaml',
       PGPASSWORD: 'secret',
     }
-    const start = startFileOf(flags, { dataDir: '/nowhere', env, cwd: '/srv' })
+    const start = startFileOf(flags, { dataDir: '/nowhere', env, cwd: '/nil' })
     expect(start).toEqual({
       args: ['--config=my.yaml', '--name=local1', '--insecure', '--db=a=./a', '--db=b=./b'],
-      cwd: '/srv',
+      cwd: '/nil',
       env: { REEDBASE_RACK: 'r1', REEDBASE_CONFIG: 'x.yaml' },
       withheld: expect.arrayContaining([
         '--alerts-webhook',
@@ -34,7 +34,7 @@ describe('startFileOf', () => {
 
   it('saves the URL of etcd unless it holds a password', () => {
     const save = (coordination: string) =>
-      startFileOf({ coordination }, { dataDir: '/nowhere', env: {}, cwd: '/srv' })
+      startFileOf({ coordination }, { dataDir: '/nowhere', env: {}, cwd: '/nil' })
     const args = ['--coordination=etcd://etcd1:2379']
     expect(save('etcd://etcd1:2379')).toMatchObject({ args, withheld: [] })
     expect(save('etcd://mesh:secret@etcd1')).toMatchObject({

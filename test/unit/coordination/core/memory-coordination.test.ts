@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { coordinationContract } from '../../../contract/coordination.ts'
+import { coordinationContract } from '../../../support/contracts/coordination.ts'
 import { VirtualClock } from '../../../support/clock.ts'
 import { MemoryCoordination } from '../../../support/memory-coordination.ts'
 

@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { pause } from '../../../../src/base/time/clock.ts'
 import { retire, RETIRE_MS } from '../../../../src/coordination/voters/retirement.ts'
-import { coordinationContract } from '../../../contract/coordination.ts'
+import { coordinationContract } from '../../../support/contracts/coordination.ts'
 import { GroupMesh, type GroupNode } from '../../../support/group-mesh.ts'
 
 coordinationContract('the voters of the mesh', async () => {

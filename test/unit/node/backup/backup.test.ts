@@ -66,12 +66,14 @@ beforeEach(async () => {
 
 afterEach(() => rm(folder, { recursive: true }))
 
+/** Older versions of macOS have only shasum. */
+const UNPACK_AND_CHECK = 'tar -xf b.tar && "$(command -v sha256sum || echo shasum)" -c SHA256SUMS'
+
 describe('a backup', () => {
   it('is private, and tar and sha256sum read it', async () => {
     await backUp()
     expect((await stat(at('b.tar'))).mode & 0o777).toBe(0o600)
-    const script = 'tar -xf b.tar && sha256sum -c SHA256SUMS'
-    expect(execFileSync('sh', ['-c', script], { cwd: folder, encoding: 'utf8' })).toBe(
+    expect(execFileSync('sh', ['-c', UNPACK_AND_CHECK], { cwd: folder, encoding: 'utf8' })).toBe(
       'reedbase-backup.json: OK\nidentity.key: OK\nusers.json: OK\nhistory/events.csv: OK\n',
     )
   })
@@ -223,7 +225,7 @@ describe('the DuckDB files of a data folder', () => {
       unknownFiles: [],
       unmergedFiles: [],
     })
-    execFileSync('sh', ['-c', 'tar -xf b.tar && sha256sum -c SHA256SUMS'], { cwd: folder })
+    execFileSync('sh', ['-c', UNPACK_AND_CHECK], { cwd: folder })
     await restore()
     for (const file of [...others, shop, `${shop}.wal`, `${shop}.wal.checkpoint`])
       expect(await read(`new/${file}`)).toBe(await read(`old/${file}`))
@@ -343,7 +345,10 @@ describe('the DuckDB files of a data folder', () => {
   it('may be larger than 8 GiB', () => {
     const header = { name: shop, sizeBytes: 2 ** 40 + 1, modifiedWallMs: 0 }
     expect(decodeHeader(encodeHeader(header))).toEqual(header)
-    const { stdout } = spawnSync('tar', ['-tv'], { input: encodeHeader(header), encoding: 'utf8' })
+    const { stdout } = spawnSync('tar', ['-tvf', '-'], {
+      input: encodeHeader(header),
+      encoding: 'utf8',
+    })
     expect(stdout).toContain(String(header.sizeBytes))
   })
 })

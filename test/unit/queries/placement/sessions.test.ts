@@ -3,7 +3,7 @@ import { SessionAffinity } from '../../../../src/queries/routing/core/affinity.t
 import { NO_HINTS } from '../../../../src/sql/hints.ts'
 import { WarmPeers } from '../../../../src/queries/routing/core/feedback/warm-peers.ts'
 import { Sessions, withTarget } from '../../../../src/queries/placement/sessions.ts'
-import { peerView } from '../../../contract/strategy.ts'
+import { peerView } from '../../../support/contracts/strategy.ts'
 import { VirtualClock } from '../../../support/clock.ts'
 
 function setUp(isTableAffine = true) {

@@ -20,7 +20,7 @@ import type { RouteReport } from '../../../../src/query-protocol/wire/types.ts'
 import { MeshSettings } from '../../../../src/servers/postgres/settings/mesh-settings.ts'
 import { readHints } from '../../../../src/sql/hint-comments.ts'
 import { decodeHints, encodeHints, NO_HINTS, type RouteHints } from '../../../../src/sql/hints.ts'
-import { feedback, peerView } from '../../../contract/strategy.ts'
+import { feedback, peerView } from '../../../support/contracts/strategy.ts'
 
 const prices = (perSecond: number | null, perGb: number | null = 0.02): Prices => ({
   perSecond,

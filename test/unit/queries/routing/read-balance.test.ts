@@ -4,7 +4,7 @@ import { parseRoutingOptions } from '../../../../src/queries/routing/core/option
 import type { LocalView, PeerView } from '../../../../src/queries/routing/core/types.ts'
 import { ReadBalance } from '../../../../src/queries/routing/read-balance.ts'
 import { NO_HINTS, type RouteHints } from '../../../../src/sql/hints.ts'
-import { peerView } from '../../../contract/strategy.ts'
+import { peerView } from '../../../support/contracts/strategy.ts'
 import { VirtualClock } from '../../../support/clock.ts'
 
 const gateway: LocalView = {

@@ -8,7 +8,7 @@ const round = (bare: number, help: number, query: number): Record<string, number
   'rdb db:query': [query],
 })
 
-describe('bench:startup', () => {
+describe('bench startup', () => {
   it('takes the median of a round', () => {
     expect([median([3, 1, 2]), median([4, 1, 2, 3]), median([7])]).toEqual([2, 2.5, 7])
   })

@@ -1,5 +1,5 @@
 /**
- * Written by scripts/postgres-catalog.ts:
+ * Written by scripts/generate/postgres-catalog.ts:
  * functions of PostgreSQL 15 that read and write its types.
  */
 export const FUNCTIONS = `

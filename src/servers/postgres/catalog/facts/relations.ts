@@ -1,5 +1,5 @@
 /**
- * Written by scripts/postgres-catalog.ts:
+ * Written by scripts/generate/postgres-catalog.ts:
  * tables and views of PostgreSQL 15, as name|oid|kind|columns.
  */
 export const RELATIONS = `

@@ -1,5 +1,5 @@
 /**
- * Written by scripts/postgres-catalog.ts:
+ * Written by scripts/generate/postgres-catalog.ts:
  * settings of PostgreSQL 15, as name|value|unit|type|context.
  */
 export const SETTINGS = `

@@ -1,5 +1,5 @@
 /**
- * Written by scripts/postgres-catalog.ts:
+ * Written by scripts/generate/postgres-catalog.ts:
  * functions and operators of PostgreSQL 15, as arguments>result. * is a set.
  */
 export const SIGNATURES = `

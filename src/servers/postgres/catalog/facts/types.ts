@@ -1,5 +1,5 @@
 /**
- * Written by scripts/postgres-catalog.ts:
+ * Written by scripts/generate/postgres-catalog.ts:
  * types of PostgreSQL 15, as in pg_type, and their names in SQL.
  */
 export const TYPES = `

@@ -9,6 +9,7 @@ import type { MeshNode } from '../../../../../src/index.ts'
 import { collect } from '../../../../support/collect.ts'
 import { CopyMesh, untilLocal } from '../../../../support/copies.ts'
 import { prepareFile } from '../../../engines/duckdb/fixtures.ts'
+import { takesAnyFileName } from '../../../../support/system.ts'
 
 /** Makes the files of the table `t`, and states how its source answers. */
 type Case = readonly [outcome: 'rows' | 'fails', make: (t: string) => void]
@@ -54,10 +55,12 @@ const CASES: Readonly<Record<string, Case>> = {
   new_line: ['rows', () => write('new\nline.csv')],
   pattern: ['rows', (t) => write(`${t}/[a]*?'.parquet`, parquet)],
   long_name: beside('rows', (t) => write(`${t}/${LONG}.csv`)),
-  invalid_name: beside('fails', (t) => writeFileSync(invalid(`${t}/a`, '.csv'), CSV)),
-  invalid_folder: beside('fails', (t) => mkdirSync(invalid(`${t}/a`, ''))),
-  twins: ['fails', () => ['twins.csv', 'Twins.csv'].map((name) => write(name))],
-  twins_inside: beside('rows', (t) => write(`${t}/PLAIN.csv`)),
+  ...(takesAnyFileName() && {
+    invalid_name: beside('fails', (t) => writeFileSync(invalid(`${t}/a`, '.csv'), CSV)),
+    invalid_folder: beside('fails', (t) => mkdirSync(invalid(`${t}/a`, ''))),
+    twins: ['fails', () => ['twins.csv', 'Twins.csv'].map((name) => write(name))],
+    twins_inside: beside('rows', (t) => write(`${t}/PLAIN.csv`)),
+  }),
   locked: [LOCKED, (t) => chmodSync(write(`${t}.csv`), 0)],
   locked_parquet: [LOCKED, (t) => chmodSync(write(`${t}.parquet`, parquet), 0)],
   locked_inside: beside(LOCKED, (t) => chmodSync(write(`${t}/a.csv`), 0)),

@@ -2,7 +2,7 @@ import { mkdir, readFile, rename, rm, stat, symlink, truncate, utimes } from 'no
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import type { DuckDbEngine } from '../../../../../src/engines/duckdb/duckdb-options.ts'
-import { collect, run } from '../../../../contract/query-engine.ts'
+import { collect, run } from '../../../../support/contracts/query-engine.ts'
 import { openEngine } from '../../duckdb/fixtures.ts'
 import { DataFolder, rows } from './data-folder.ts'
 

@@ -4,7 +4,7 @@ import type {
   DuckDbEngine,
   DuckDbOptions,
 } from '../../../../../src/engines/duckdb/duckdb-options.ts'
-import { collect, run } from '../../../../contract/query-engine.ts'
+import { collect, run } from '../../../../support/contracts/query-engine.ts'
 import { openEngine, temporaryFolder } from '../../duckdb/fixtures.ts'
 
 /** A folder of data files, and engines that serve it with a cache that outlives them. */

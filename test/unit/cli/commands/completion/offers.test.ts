@@ -178,7 +178,7 @@ describe('completion', () => {
         stdout: '',
         stderr: '',
       })
-    expect(targets).toEqual(['/env', '/srv/a', '/b'])
+    expect(targets).toEqual(['/env', '/nil/a', '/b'])
   })
 
   it.each(['bash', 'zsh', 'fish'])('has a script for %s', async (shell) => {

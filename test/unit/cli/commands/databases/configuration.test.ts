@@ -26,7 +26,7 @@ const measurement: MeasurementView = {
   thresholds: { cpuPercent: 80, memoryPercent: 90, latencyMs: 200 },
   peers: 2,
   lastCheckWallMs: nowWallMs - 3_000,
-  log: '/srv/node.log',
+  log: '/nil/node.log',
 }
 const routing: RoutingConfigView = {
   database: 'users',
@@ -41,17 +41,17 @@ const routing: RoutingConfigView = {
   strategy: 'nearest',
   pingIntervalMs: 60_000,
   own: ['cpuThreshold'],
-  file: '/srv/reedbase.yaml',
+  file: '/nil/reedbase.yaml',
   isSaved: null,
   notes: [],
 }
 const registered: RegistryView = {
   name: 'users',
   node: 'local1',
-  database: { path: '/srv/users', role: 'replica', engine: 'duckdb', ready: true },
+  database: { path: '/nil/users', role: 'replica', engine: 'duckdb', ready: true },
   otherNodes: ['remote1'],
   ended: 0,
-  file: '/srv/reedbase.yaml',
+  file: '/nil/reedbase.yaml',
   isSaved: true,
   notes: [],
 }
@@ -91,7 +91,7 @@ describe('db:routing:config', () => {
         "Latency threshold: 200ms (the node's)",
         "Strategy:          nearest (the node's)",
         "Interval:          1m (the node's, for all its databases)",
-        'File:              /srv/reedbase.yaml\n',
+        'File:              /nil/reedbase.yaml\n',
       ].join('\n'),
     )
     expect(process.requests).toEqual([
@@ -123,7 +123,7 @@ describe('db:routing:config', () => {
     ])
     expect(stdout).toMatch(/^Changed on local1\.\n/)
     expect(stdout).toMatch(
-      /Saved in \/srv\/reedbase\.yaml\.\nnote: --db was given at the start\.\n$/,
+      /Saved in \/nil\/reedbase\.yaml\.\nnote: --db was given at the start\.\n$/,
     )
   })
 
@@ -151,7 +151,7 @@ describe('db:routing:config', () => {
     await mkdir(join(cwd, '.reedbase'))
     await writeFile(
       join(cwd, '.reedbase/reedbase.yaml'),
-      'cpuThreshold: 75\ndatabases:\n  users: /srv/users\n',
+      'cpuThreshold: 75\ndatabases:\n  users: /nil/users\n',
     )
     const { stdout } = await fake(noNode).rdb(
       'db:routing:config users --memory-threshold 95 --interval 2m',
@@ -163,7 +163,7 @@ describe('db:routing:config', () => {
       `Saved in ${cwd}/.reedbase/reedbase.yaml.\nnote: No node is running on ${cwd}/.reedbase. Only the file was changed.\n`,
     )
     expect(await fileText()).toBe(
-      'cpuThreshold: 75\ndatabases:\n  users:\n    path: /srv/users\n    memoryThreshold: 95\npingInterval: 2m\n',
+      'cpuThreshold: 75\ndatabases:\n  users:\n    path: /nil/users\n    memoryThreshold: 95\npingInterval: 2m\n',
     )
     expect((await fake(noNode).rdb('db:routing:config users')).stdout).toContain(
       'Its next start uses these settings.',
@@ -205,7 +205,7 @@ describe('db:register', () => {
       code: 0,
       stderr: '',
       stdout:
-        'local1 serves users (replica, duckdb) from /srv/users.\nAlso served by remote1.\nSaved in /srv/reedbase.yaml.\n',
+        'local1 serves users (replica, duckdb) from /nil/users.\nAlso served by remote1.\nSaved in /nil/reedbase.yaml.\n',
     })
     expect(process.requests).toEqual([
       {
@@ -327,7 +327,7 @@ describe('db:databases', () => {
   const databases = [
     {
       name: 'users',
-      path: '/srv/users',
+      path: '/nil/users',
       copies: [
         copy,
         { ...copy, peerId: 'b', node: 'remote1', isLocal: false, role: 'replica', ready: false },
@@ -342,7 +342,7 @@ describe('db:databases', () => {
         .filter((line) => !/^[┌├└]/.test(line)),
     ).toEqual([
       '│ Database │ Node           │ Role    │ Engine │ Ready │ Path       │',
-      '│ users    │ local1 (local) │ primary │ duckdb │ yes   │ /srv/users │',
+      '│ users    │ local1 (local) │ primary │ duckdb │ yes   │ /nil/users │',
       '│          │ remote1        │ replica │ duckdb │ no    │ –          │',
       'Total: 1 database, 2 copies, 1 served here',
       '',
@@ -397,7 +397,7 @@ describe('db:measure:status', () => {
         'Interval:   30s, 2 peers',
         'Thresholds: CPU 80%, memory 90%, latency 200ms',
         'Last check: 3s ago',
-        'Log file:   /srv/node.log\n',
+        'Log file:   /nil/node.log\n',
       ].join('\n'),
     })
     expect(process.requests).toEqual([{ method: 'measurement', database: 'users' }])
@@ -450,7 +450,7 @@ describe('db:measure:start', () => {
             starts.push(start)
             await start.onWaiting(1_000)
             if (fails !== undefined) throw fails
-            return { pid: 4711, logFile: '/srv/node.log' }
+            return { pid: 4711, logFile: '/nil/node.log' }
           },
         }),
     })
@@ -563,7 +563,7 @@ describe('db:measure:start', () => {
       'measurement',
     ])
     expect((await rdb('db:measure:start users --interval 60')).stdout).toContain(
-      'Interval changed from 30s to 1m.\nSaved in /srv/reedbase.yaml.\n',
+      'Interval changed from 30s to 1m.\nSaved in /nil/reedbase.yaml.\n',
     )
     expect(process.requests).toContainEqual({
       method: 'routing-config',

@@ -25,6 +25,7 @@ import type { NodeStatusView } from '../../../../../src/node/status-view.ts'
 import type { MemberView, ReachabilityView } from '../../../../../src/mesh/membership/views.ts'
 import type { KeysView } from '../../../../../src/mesh/membership/keys/views.ts'
 import { FakeProcess } from '../../fake-context.ts'
+import { hasAddress } from '../../../../support/system.ts'
 
 let folder: string
 beforeEach(async () => {
@@ -183,7 +184,8 @@ describe('doctor: network', () => {
     )
   })
 
-  it('connects to the advertised address', async () => {
+  it('connects to the advertised address', async ({ skip }) => {
+    skip(!(await hasAddress('127.0.0.2')), 'this system has no 127.0.0.2')
     const listen = { host: '127.0.0.1', port: 0 }
     const levels = await Promise.all(
       ['127.0.0.1', '127.0.0.2'].map((host) =>
@@ -560,7 +562,8 @@ describe('rdb doctor', () => {
       return dataDir
     }
 
-    it('checks the ports of the last start and suggests a restart', async () => {
+    it('checks the ports of the last start and suggests a restart', async ({ skip }) => {
+      skip(!(await hasAddress('127.0.0.2')), 'this system has no 127.0.0.2')
       const dataDir = await lastStart(['--listen=127.0.0.2:0', '--name=two'])
       const { code, stdout } = await new FakeProcess({
         env: { REEDBASE_LISTEN: '127.0.0.1:0' },
@@ -571,7 +574,8 @@ describe('rdb doctor', () => {
       expect(stdout).toContain('the options of the last start are valid')
     })
 
-    it('reads the variables of the last start, unless a file is named', async () => {
+    it('reads the variables of the last start, unless a file is named', async ({ skip }) => {
+      skip(!(await hasAddress('127.0.0.2')), 'this system has no 127.0.0.2')
       const dataDir = await lastStart([], { REEDBASE_LISTEN: '127.0.0.2:0' })
       await writeFile(join(folder, 'other.yaml'), 'listen: "[::1]:0"\n')
       expect((await new FakeProcess().run('doctor', '--data-dir', dataDir)).stdout).toContain(

@@ -91,12 +91,12 @@ Restarted 2 nodes in 9s.
         return next
       },
     })
-    const { code, stdout, stderr } = await fake.run('restart', '--all', '--data-dir', '/srv/one')
+    const { code, stdout, stderr } = await fake.run('restart', '--all', '--data-dir', '/nil/one')
     expect(code).toBe(0)
     expect(stdout).toContain('Restarted 2 nodes in 9s.')
-    expect(stderr).toBe(`Lost the node on /srv/one. The restart goes on without it.
+    expect(stderr).toBe(`Lost the node on /nil/one. The restart goes on without it.
 To follow it here, start that node again within 3m. Or run rdb restart --status on another node.
-The node on /srv/one answers again.
+The node on /nil/one answers again.
 `)
   })
 
@@ -164,12 +164,12 @@ The node on /srv/one answers again.
 
 describe('the arguments of a restarted node', () => {
   it('name the data folder that its first start chose', () => {
-    expect(argumentsOf(['start', './data'], '/srv/.reedbase-2')).toEqual([
+    expect(argumentsOf(['start', './data'], '/nil/.reedbase-2')).toEqual([
       'start',
       './data',
-      '--data-dir=/srv/.reedbase-2',
+      '--data-dir=/nil/.reedbase-2',
     ])
     const named = ['start', '--data-dir', 'one']
-    expect(argumentsOf(named, '/srv/one')).toEqual(named)
+    expect(argumentsOf(named, '/nil/one')).toEqual(named)
   })
 })

@@ -449,7 +449,7 @@ describe('db:query input', () => {
       'd',
     )
     expect(process.connects).toMatchObject([
-      { dataDir: '/srv/d', node: 'h:1', keyringDir: '/srv/d', timeoutMs: 120_000 },
+      { dataDir: '/nil/d', node: 'h:1', keyringDir: '/nil/d', timeoutMs: 120_000 },
     ])
     // Connecting reads the fake clock twice, and that time is subtracted.
     expect(process.queries[0]).toMatchObject({

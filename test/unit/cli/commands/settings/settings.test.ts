@@ -40,19 +40,19 @@ describe('settings:list', () => {
   it('shows each setting, and once what several nodes report alike', async () => {
     const failed = {
       kind: 'failed',
-      reason: '/srv/x does not exist',
+      reason: '/nil/x does not exist',
       nextStep: 'Copy it.',
     } as const
     const process = new FakeProcess({
       control: () =>
         view(setting('cpuThreshold', '85', 4), {
-          ...setting('databases.x', '/srv/x', 7),
+          ...setting('databases.x', '/nil/x', 7),
           exceptions: ['db1', 'db2'].map((node) => ({ peerId: node, node, ...failed })),
         }),
     })
     const { stdout } = await process.run('settings:list')
     expect(stdout).toContain('│ cpuThreshold │ 85     │       4 │ 2026-01-02 03:04 │ ann at db1 │')
-    expect(stdout).toContain('\ndb1, db2: databases.x: /srv/x does not exist. Copy it.\n')
+    expect(stdout).toContain('\ndb1, db2: databases.x: /nil/x does not exist. Copy it.\n')
     expect(stdout).toContain('note: db3: down, catches up when it returns\n')
   })
 })
@@ -122,11 +122,11 @@ describe('--everywhere', () => {
   })
 
   it('changes single settings of a database, and only if nobody else has', async () => {
-    const orders = setting('databases.orders', '/srv/orders,threads=2,strategy=locality', 6)
+    const orders = setting('databases.orders', '/nil/orders,threads=2,strategy=locality', 6)
     const process = new FakeProcess({ env, control: () => view(orders) })
     const change = ['db:routing:config', 'orders', '--cpu-threshold', '85', '--strategy', 'default']
     await process.run(...change, '--everywhere')
-    const value = '/srv/orders,threads=2,cpuThreshold=85'
+    const value = '/nil/orders,threads=2,cpuThreshold=85'
     expect(process.requests.at(-1)).toEqual({
       method: 'settings-change',
       key: 'databases.orders',
@@ -159,12 +159,12 @@ describe('--everywhere', () => {
       env,
       control: () => view(setting('databases.orders', 'cpuThreshold=85', 6)),
     })
-    await process.run('db:register', 'orders', '/srv/orders', '--threads', '2', '--everywhere')
+    await process.run('db:register', 'orders', '/nil/orders', '--threads', '2', '--everywhere')
     expect(process.requests.at(-1)).toMatchObject({
-      value: '/srv/orders,cpuThreshold=85,threads=2',
+      value: '/nil/orders,cpuThreshold=85,threads=2',
     })
     await process.run('db:register', 'users', './users', '--everywhere')
-    expect(process.requests.at(-1)).toMatchObject({ value: '/srv/users', ifVersion: 0 })
+    expect(process.requests.at(-1)).toMatchObject({ value: '/nil/users', ifVersion: 0 })
     await process.run('db:unregister', 'orders', '--everywhere')
     expect(process.requests.at(-1)).toMatchObject({ value: null, ifVersion: 6 })
     expect(await process.run('db:register', 'a', '/a', '--no-save', '--everywhere')).toMatchObject({

@@ -1,4 +1,4 @@
-import { datagramsContract } from '../../../../contract/datagrams.ts'
+import { datagramsContract } from '../../../../support/contracts/datagrams.ts'
 import { MemoryDatagramNetwork } from '../../../../support/memory-datagrams.ts'
 
 const network = new MemoryDatagramNetwork()

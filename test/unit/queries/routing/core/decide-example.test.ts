@@ -2,7 +2,7 @@ import { expect, it } from 'vitest'
 import { decide } from '../../../../../src/queries/routing/core/decide.ts'
 import { NO_HINTS } from '../../../../../src/sql/hints.ts'
 import { createRandom } from '../../../../../src/base/core/random.ts'
-import { peerView } from '../../../../contract/strategy.ts'
+import { peerView } from '../../../../support/contracts/strategy.ts'
 
 it('an overloaded node sends a read to the nearest healthy copy, not to a nearer one that is overloaded', () => {
   const decision = decide({

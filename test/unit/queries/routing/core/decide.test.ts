@@ -12,7 +12,7 @@ import type {
   RouteRequest,
 } from '../../../../../src/queries/routing/core/types.ts'
 import { createRandom } from '../../../../../src/base/core/random.ts'
-import { feedback, peerView } from '../../../../contract/strategy.ts'
+import { feedback, peerView } from '../../../../support/contracts/strategy.ts'
 
 const read: RouteRequest = {
   database: 'users',

@@ -8,7 +8,7 @@ import type {
   RouteRequest,
 } from '../../../../../src/queries/routing/core/types.ts'
 import { NO_HINTS } from '../../../../../src/sql/hints.ts'
-import { peerView } from '../../../../contract/strategy.ts'
+import { peerView } from '../../../../support/contracts/strategy.ts'
 
 const busy = { cpuPercent: 90, lowPercent: 85, highPercent: 95 }
 const expected = { ...busy, overloaded: true }

@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest'
 import type { Change, Read, Row, Write } from '../../../../../scripts/lab/patroni/events.ts'
 import { type Evidence, judge, outcomeOf } from '../../../../../scripts/lab/patroni/judge.ts'
 import { createReport, drawReport } from '../../../../../scripts/lab/patroni/report.ts'
-import { CLOSED, NO_ANSWER } from '../../../../differential/connection.ts'
+import { CLOSED, NO_ANSWER } from '../../../../conformance/differential/connection.ts'
 
 const done = (tag: string): string[] => [`CommandComplete ${tag}`, 'ReadyForQuery I']
 const failed = (code: string): string[] => [`ErrorResponse ${code}`, 'ReadyForQuery I']

@@ -1,6 +1,6 @@
 /**
  * The functions and operators that are known to give PostgreSQL's answers. Any other of
- * PostgreSQL's is a difference. test/dialect/signatures.ts runs each signature on both.
+ * PostgreSQL's is a difference. test/conformance/dialect/signatures.ts runs each signature on both.
  */
 import { ROUTINES, type Signature } from '../overloads.ts'
 import { AGGREGATE_RULES } from './aggregates.ts'

@@ -4,7 +4,7 @@ import {
   type RoutingOptions,
 } from '../../../../../../src/queries/routing/core/options.ts'
 import { adaptive } from '../../../../../../src/queries/routing/core/strategies/adaptive.ts'
-import { peerView, strategyContract } from '../../../../../contract/strategy.ts'
+import { peerView, strategyContract } from '../../../../../support/contracts/strategy.ts'
 import type { PeerView } from '../../../../../../src/queries/routing/core/types.ts'
 
 strategyContract(() => adaptive, { isLoadAware: true })

@@ -7,7 +7,7 @@ import {
   resourceUse,
   warmthOf,
 } from '../../../../../../src/queries/routing/core/strategies/figures.ts'
-import { feedback, peerView } from '../../../../../contract/strategy.ts'
+import { feedback, peerView } from '../../../../../support/contracts/strategy.ts'
 
 function figures(
   ...reports: ReadonlyArray<

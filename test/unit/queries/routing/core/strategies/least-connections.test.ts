@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest'
 import { parseRoutingOptions } from '../../../../../../src/queries/routing/core/options.ts'
 import { leastConnections } from '../../../../../../src/queries/routing/core/strategies/least-connections.ts'
 import { createRandom } from '../../../../../../src/base/core/random.ts'
-import { peerView, strategyContract } from '../../../../../contract/strategy.ts'
+import { peerView, strategyContract } from '../../../../../support/contracts/strategy.ts'
 
 strategyContract(() => leastConnections, { isLoadAware: true })
 

@@ -3,7 +3,7 @@ import { parseRoutingOptions } from '../../../../../../src/queries/routing/core/
 import { nearest } from '../../../../../../src/queries/routing/core/strategies/nearest.ts'
 import type { PeerView } from '../../../../../../src/queries/routing/core/types.ts'
 import { createRandom } from '../../../../../../src/base/core/random.ts'
-import { peerView, strategyContract } from '../../../../../contract/strategy.ts'
+import { peerView, strategyContract } from '../../../../../support/contracts/strategy.ts'
 
 strategyContract(() => nearest, { isLoadAware: true })
 

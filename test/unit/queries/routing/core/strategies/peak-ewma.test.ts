@@ -3,7 +3,7 @@ import { parseRoutingOptions } from '../../../../../../src/queries/routing/core/
 import { peakEwma } from '../../../../../../src/queries/routing/core/strategies/peak-ewma.ts'
 import type { PeerView } from '../../../../../../src/queries/routing/core/types.ts'
 import { createRandom } from '../../../../../../src/base/core/random.ts'
-import { feedback, peerView, strategyContract } from '../../../../../contract/strategy.ts'
+import { feedback, peerView, strategyContract } from '../../../../../support/contracts/strategy.ts'
 
 strategyContract(() => peakEwma, { isLoadAware: true })
 

@@ -6,7 +6,7 @@ import {
 import { probePool } from '../../../../../../src/queries/routing/core/strategies/probe-pool.ts'
 import type { PeerView } from '../../../../../../src/queries/routing/core/types.ts'
 import { createRandom } from '../../../../../../src/base/core/random.ts'
-import { feedback, peerView, strategyContract } from '../../../../../contract/strategy.ts'
+import { feedback, peerView, strategyContract } from '../../../../../support/contracts/strategy.ts'
 
 strategyContract(() => probePool, { isLoadAware: true })
 

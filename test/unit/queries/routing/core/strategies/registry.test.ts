@@ -8,7 +8,7 @@ import {
 import { STRATEGY_NAMES } from '../../../../../../src/query-protocol/core/strategy-names.ts'
 import type { RoutingStrategy } from '../../../../../../src/queries/routing/core/strategies/strategy.ts'
 import { createRandom } from '../../../../../../src/base/core/random.ts'
-import { peerView } from '../../../../../contract/strategy.ts'
+import { peerView } from '../../../../../support/contracts/strategy.ts'
 
 const peers = ['a', 'b', 'c'].map((peerId) => peerView({ peerId }))
 

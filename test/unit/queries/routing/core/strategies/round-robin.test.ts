@@ -3,7 +3,7 @@ import { parseRoutingOptions } from '../../../../../../src/queries/routing/core/
 import { createRoundRobin } from '../../../../../../src/queries/routing/core/strategies/round-robin.ts'
 import type { PeerView } from '../../../../../../src/queries/routing/core/types.ts'
 import { createRandom } from '../../../../../../src/base/core/random.ts'
-import { feedback, peerView, strategyContract } from '../../../../../contract/strategy.ts'
+import { feedback, peerView, strategyContract } from '../../../../../support/contracts/strategy.ts'
 
 strategyContract(() => createRoundRobin(), { isLoadAware: false })
 

@@ -1,0 +1,96 @@
+import { readFile } from 'node:fs/promises'
+import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
+import { nameSql } from '../../../src/servers/postgres/dialect/typed/sql-text.ts'
+import { collect } from '../../support/collect.ts'
+import { postgresBin, TestServer } from '../../support/processes/postgres.ts'
+import { runGenerated } from './generator/run.ts'
+import type { Judge } from './judge.ts'
+import { describeVerdict, Tally } from './report.ts'
+import { withJudge } from './servers.ts'
+
+vi.setConfig({ testTimeout: 600_000 })
+
+async function expectEqual(judge: Judge, ...statements: string[]): Promise<void> {
+  for (const sql of statements) {
+    const verdict = await judge.run(sql)
+    expect(verdict.outcome, describeVerdict(verdict).slice(-1000)).toBe('equal')
+  }
+}
+
+describe.skipIf(postgresBin === null)('the port of a DuckDB database beside PostgreSQL', () => {
+  let server: TestServer
+  beforeAll(async () => {
+    server = await TestServer.create(['jit = off'])
+  })
+  afterAll(() => server.remove())
+
+  it('answers, warns and refuses as statements.sql says', () =>
+    withJudge(server, async (judge) => {
+      const text = await readFile(new URL('statements.sql', import.meta.url), 'utf8')
+      const wrong = []
+      let wanted = ''
+      for (const line of text.trim().split('\n')) {
+        wanted = /^-- (equal|warned|refused)$/.exec(line)?.[1] ?? wanted
+        const verdict = line.startsWith('--') ? null : await judge.run(line)
+        if (verdict !== null && verdict.outcome !== wanted) wrong.push(describeVerdict(verdict))
+      }
+      expect(wrong).toEqual([])
+    }))
+
+  it('differs in no generated statement without a word', () =>
+    withJudge(server, async (judge) => {
+      const tally = new Tally()
+      await runGenerated(judge, { seed: 1, count: 600 }, (verdict) => {
+        tally.add(verdict)
+        expect(verdict.outcome, describeVerdict(verdict)).not.toBe('silent')
+      })
+      expect(tally.count('equal')).toBeGreaterThan(400)
+    }))
+
+  it('notices that another kind of client has changed the type of a column', () =>
+    withJudge(server, async (judge, node) => {
+      await expectEqual(judge, 'CREATE TABLE t (v text)', "DELETE FROM t WHERE v = ''")
+      const alter = 'ALTER TABLE t ALTER v TYPE bytea USING NULL'
+      await judge.postgres.require(alter)
+      await collect((await node.query(alter, { database: 'shop' })).rows())
+      await expectEqual(judge, String.raw`INSERT INTO t VALUES ('\x89504e47')`)
+    }))
+
+  it('translates statements that are too long for the parser', () =>
+    withJudge(server, async (judge) => {
+      const ids = Array.from({ length: 3000 }, (_, id) => id)
+      const bytes = (id: number): string => `'\\x${String(id).padStart(90, '0')}'`
+      await expectEqual(
+        judge,
+        'CREATE TABLE t (id int PRIMARY KEY, v bytea)',
+        `INSERT INTO t VALUES ${ids.map((id) => `(${id}, ${bytes(id)})`).join(',')} ON CONFLICT DO NOTHING`,
+        `DELETE FROM t WHERE v IN (${ids.slice(5).map(bytes).join(', ')}) AND id > 7`,
+        `UPDATE t SET v = CASE ${ids.map((id) => `WHEN id = ${id} THEN ${bytes(id + 1)}`).join(' ')} ELSE v END`,
+        `INSERT INTO t VALUES (-1, '\\x${'89ab'.repeat(200_000)}'::bytea)`,
+      )
+    }))
+
+  it("leaves DuckDB's own SQL to DuckDB", () =>
+    withJudge(server, async ({ port }) => {
+      await port.require(`CREATE TABLE own AS FROM range(1) SELECT (2::hugeint << 125) + (2::hugeint << 124) AS huge,
+        '2024-01-01 00:00:00.123456789'::timestamp_ns AS ns, 'a'::enum('a') AS label`)
+      const answers = {
+        "SELECT count(*) FROM own WHERE ns = '2024-01-01 00:00:00.123456789' AND huge > 0": '1',
+        "SELECT coalesce(label, 'none') FROM own": 'a',
+        "SELECT 1 WHERE regexp_matches('a', 'a')": '1',
+        "SELECT 'a' COLLATE nocase = 'A'": 't',
+        'SELECT list_sum(ARRAY[1, 2])': '3',
+        'SELECT round(1.25::float8, 1)': '1.3',
+        'SELECT b FROM (SELECT 1 AS a, a + 1 AS b) q': '2',
+        "SELECT '[1, 2]'::int[]": '{1,2}',
+        'SELECT 2::hugeint': '2',
+        'FROM range(1)': '0',
+      }
+      for (const [sql, value] of Object.entries(answers))
+        expect(await port.ask(sql), sql).toMatchObject({ rows: [[value]], warnings: [] })
+      const { rows } = await port.require(
+        "FROM duckdb_keywords() SELECT keyword_name WHERE keyword_category <> 'unreserved'",
+      )
+      expect(rows.flat().filter((word) => nameSql(String(word)) === word)).toEqual([])
+    }))
+})

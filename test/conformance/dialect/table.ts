@@ -1,0 +1,70 @@
+/** Collects the outcomes of functions, operators and casts, and writes them as docs/DIALECT.md. */
+import type { Verdict } from './judge.ts'
+import type { Subject } from './signatures.ts'
+
+const HEAD = `# Functions, operators and casts on DuckDB
+
+This page lists what the [PostgreSQL port](guides/frameworks.md) does with each function that both
+PostgreSQL 15 and DuckDB have, and with the operators and casts of the types that it offers. Other
+functions of PostgreSQL are refused. \`test/conformance/dialect/table.long.test.ts\` runs each signature with edge
+values on both, and writes this page.
+
+- **Equal:** DuckDB's function of the same name gives PostgreSQL's answers.
+- **Translated:** the port writes other SQL, which gives them.
+- **Warned:** a read gets DuckDB's answer and a WARNING. A change is refused.
+- **Refused:** the statement fails with 0A000.
+
+The tables show the types of the arguments. With \\*, that holds only for some values, such as
+infinities, certain patterns, or numbers with endless digits. All other signatures get PostgreSQL's
+answers.
+`
+
+const code = (text: string): string => `\`${text}\``
+
+export class OutcomeTable {
+  readonly #outcomes = new Map<Subject, Set<string>>()
+
+  add(subject: Subject, { outcome }: Verdict): void {
+    if (outcome !== 'invalid')
+      this.#outcomes.set(subject, (this.#outcomes.get(subject) ?? new Set<string>()).add(outcome))
+  }
+
+  has(name: string): boolean {
+    return [...this.#outcomes.keys()].some((subject) => subject.name === name)
+  }
+
+  /** @param uncompared the functions whose answers cannot be compared */
+  page(uncompared: readonly string[]): string {
+    const topics = Map.groupBy(this.#outcomes.keys(), ({ topic }) => topic)
+    const sections = [...topics].map(([topic, subjects]) => this.#section(topic, subjects))
+    const last = `## Not compared\n\nThese answer about the server, the session, the time or chance: ${uncompared.map(code).join(', ')}.\n`
+    return [HEAD, ...sections, last].join('\n')
+  }
+
+  #section(topic: string, subjects: readonly Subject[]): string {
+    const [equal, translated, rows]: [string[], string[], string[]] = [[], [], []]
+    for (const [name, own] of Map.groupBy(subjects, (subject) => subject.name)) {
+      const cells = ['warned', 'refused'].map((outcome) => this.#cell(own, outcome))
+      if (cells.some(Boolean))
+        rows.push(`| ${code(name.replaceAll('|', '\\|'))} | ${cells.join(' | ')} |`)
+      else (own.every(({ isSame }) => isSame) ? equal : translated).push(code(name))
+    }
+    return [
+      `## ${topic.replace(/^./, (first) => first.toUpperCase())}s\n`,
+      ...(equal.length === 0 ? [] : [`**Equal:** ${equal.join(', ')}.\n`]),
+      `**Translated:** ${translated.join(', ')}.\n`,
+      `| ${topic} | warned | refused |\n| --- | --- | --- |\n${rows.join('\n')}\n`,
+    ].join('\n')
+  }
+
+  #cell(subjects: readonly Subject[], outcome: string): string {
+    const texts = subjects.flatMap((subject) => {
+      const found = this.#outcomes.get(subject) ?? new Set()
+      return found.has(outcome) ? `(${subject.types.join(', ')})${found.size > 1 ? '\\*' : ''}` : []
+    })
+    return [...new Set(texts)]
+      .join(' ')
+      .replaceAll(/_(\w+)/g, '$1[]')
+      .replaceAll('mood', 'enum')
+  }
+}

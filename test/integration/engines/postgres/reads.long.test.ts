@@ -1,0 +1,137 @@
+/** Reads with prepared statements, directly and behind PgBouncer. */
+import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import type { PostgresEngine } from '../../../../src/engines/postgres/engine-options.ts'
+import { openPostgres } from '../../../../src/engines/postgres/open-postgres.ts'
+import type { QueryValue } from '../../../../src/query-protocol/core/query-value.ts'
+import type { ResultValue } from '../../../../src/query-protocol/results/types.ts'
+import { collect, run } from '../../../support/contracts/query-engine.ts'
+import { silentLog } from '../../../support/log.ts'
+import { until } from '../../../support/processes/nodes.ts'
+import { pgbouncerBin, TestBouncer } from '../../../support/processes/pgbouncer.ts'
+import { postgresBin, TestServer } from '../../../support/processes/postgres.ts'
+
+const rowsOf = async (
+  engine: PostgresEngine,
+  sql: string,
+  parameters: readonly QueryValue[] = [],
+): Promise<ResultValue[][]> => (await collect(await run(engine, sql, parameters))).rows
+
+const PREPARED = 'SELECT count(*)::int FROM pg_prepared_statements'
+
+describe.skipIf(postgresBin === null)('reads of a PostgreSQL server', () => {
+  let server: TestServer
+  let engine: PostgresEngine
+  beforeAll(async () => {
+    server = await TestServer.create()
+    await server.sql('CREATE TABLE items (id int PRIMARY KEY, name text)')
+    await server.sql("INSERT INTO items SELECT g, 'item ' || g FROM generate_series(1, 1000) g")
+    engine = await openPostgres({
+      database: 'items',
+      url: server.url('postgres', '?connections=1'),
+      log: silentLog,
+    })
+  })
+  afterAll(async () => {
+    await engine.close()
+    await server.remove()
+  })
+
+  it('keep a statement prepared from the second time on, and forget old ones', async () => {
+    const sql = 'SELECT name FROM items WHERE id = $1'
+    for (const id of [1, 2, 3, 4]) expect(await rowsOf(engine, sql, [id])).toEqual([[`item ${id}`]])
+    await rowsOf(engine, PREPARED)
+    expect(await rowsOf(engine, PREPARED)).toEqual([[2]])
+    for (let n = 0; n < 300; n++)
+      for (let times = 0; times < 2; times++) await rowsOf(engine, `SELECT ${n}`)
+    const [[kept]] = (await rowsOf(engine, PREPARED)) as [[number]]
+    expect(kept).toBeGreaterThan(200)
+    expect(kept).toBeLessThanOrEqual(257)
+    expect(await rowsOf(engine, sql, [5])).toEqual([['item 5']])
+  })
+
+  it('follow a table that changes under a prepared statement', async () => {
+    const sql = 'SELECT * FROM items WHERE id = 1'
+    for (let times = 0; times < 3; times++)
+      expect(await rowsOf(engine, sql)).toEqual([[1, 'item 1']])
+    await server.sql('ALTER TABLE items ADD price int DEFAULT 5')
+    expect(await rowsOf(engine, sql)).toEqual([[1, 'item 1', 5]])
+    await server.sql('ALTER TABLE items DROP price')
+    expect(await rowsOf(engine, sql)).toEqual([[1, 'item 1']])
+  })
+
+  it('go on after errors and writes', async () => {
+    const sql = 'SELECT 10 / $1::int'
+    for (const [divisor, value] of [
+      [1, 10],
+      [2, 5],
+      [5, 2],
+    ]) {
+      expect(await rowsOf(engine, sql, [divisor as number])).toEqual([[value]])
+      await expect(run(engine, sql, [0])).rejects.toMatchObject({
+        code: 'ERR_SQL',
+        details: { kind: '22012' },
+      })
+      await collect(await run(engine, 'UPDATE items SET name = name WHERE id = 1'))
+    }
+  })
+
+  it('cannot write, on a fresh connection nor on a used one', async () => {
+    await server.sql(
+      "CREATE FUNCTION hide() RETURNS int VOLATILE LANGUAGE sql AS 'INSERT INTO items VALUES (-1) RETURNING id'; CREATE VIEW hidden AS SELECT hide()",
+    )
+    const fresh = await openPostgres({ database: 'items', url: server.url(), log: silentLog })
+    try {
+      for (let times = 0; times < 4; times++)
+        await expect(run(fresh, `SELECT *, ${times} FROM hidden`)).rejects.toMatchObject({
+          details: { kind: '25006' },
+        })
+    } finally {
+      await fresh.close()
+    }
+    expect(await server.sql('SELECT count(*) FROM items WHERE id = -1')).toBe('0')
+  })
+
+  it('take statements of many megabytes', async () => {
+    const list = Array.from({ length: 100_000 }, (_, index) => index).join()
+    expect(await rowsOf(engine, `SELECT count(*)::int FROM items WHERE id IN (${list})`)).toEqual([
+      [1000],
+    ])
+    const text = 'x'.repeat(15 << 20)
+    expect(await rowsOf(engine, `SELECT length('${text}')`)).toEqual([[text.length]])
+  })
+
+  it.skipIf(pgbouncerBin === null)(
+    'work behind PgBouncer, whatever server it chooses',
+    async () => {
+      const bouncer = await TestBouncer.start(server, [
+        'pool_mode = transaction',
+        'default_pool_size = 3',
+      ])
+      const pooled = await openPostgres({ database: 'items', url: bouncer.url(), log: silentLog })
+      try {
+        const sql = 'SELECT name FROM items WHERE id = $1'
+        const ids = Array.from({ length: 40 }, (_, index) => index + 1)
+        for (let times = 0; times < 3; times++)
+          expect(await Promise.all(ids.map((id) => rowsOf(pooled, sql, [id])))).toEqual(
+            ids.map((id) => [[`item ${id}`]]),
+          )
+        await expect(run(pooled, 'SELECT hide FROM hidden')).rejects.toMatchObject({
+          details: { kind: '25006' },
+        })
+        const caller = new AbortController()
+        const sleeping = run(pooled, 'SELECT pg_sleep(100)', [], caller.signal)
+        const asleep = (): Promise<string> =>
+          server.sql(
+            "SELECT count(*) FROM pg_stat_activity WHERE state = 'active' AND query = 'SELECT pg_sleep(100)'",
+          )
+        await until('it to run', async () => (await asleep()) === '1')
+        caller.abort()
+        await expect(sleeping).rejects.toMatchObject({ code: 'ERR_QUERY_CANCELLED' })
+        await until('it to end', async () => (await asleep()) === '0')
+      } finally {
+        await pooled.close()
+        await bouncer.remove()
+      }
+    },
+  )
+})

@@ -1,0 +1,17 @@
+/**
+ * Gives each test file a runtime folder of its own, where nodes leave their notes. So commands
+ * without --data-dir find only the nodes of that file. Nodes serve PostgreSQL clients only where a
+ * test asks for it, so that no two tests compete for port 7432.
+ */
+import { mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { afterAll } from 'vitest'
+
+const folder = mkdtempSync(join(tmpdir(), 'r'))
+process.env.XDG_RUNTIME_DIR = folder
+process.env.REEDBASE_POSTGRES_LISTEN = 'off'
+
+afterAll(() => {
+  rmSync(folder, { recursive: true, force: true })
+})
