@@ -8,7 +8,7 @@ import { COMMAND_LINE_QUERY_PROTOCOL, type QueryResponse } from '../query-protoc
 import type { QueryRequest } from '../query-protocol/wire/types.ts'
 import { withClientSpan } from './client-span.ts'
 import { findLocalNode, openLocal, unresponsiveError } from '../base/local/find-node.ts'
-import { provesNotStarted, untilReturned } from '../base/local/node-return.ts'
+import { hasRestarted, provesNotStarted, untilReturned } from '../base/local/node-return.ts'
 import { type AskedNode, explainLoss, explainLossOf } from './node-loss.ts'
 import type { RemoteNode } from './remote-node.ts'
 import type { ConnectOptions } from './types.ts'
@@ -26,6 +26,8 @@ const hastyMs = 100
 interface Opener extends AskedNode, Omit<RemoteNode, 'ping'>, Partial<Pick<RemoteNode, 'ping'>> {
   /** Waits for a restarting local node. Resolves to false if it does not return. */
   readonly returns?: (signal: AbortSignal) => Promise<boolean>
+  /** Whether the local node has restarted since this client connected. */
+  readonly hasRestarted?: () => Promise<boolean>
 }
 
 /** Sends the requests of a client to its node. */
@@ -109,6 +111,7 @@ export class NodeLink implements RequestSender {
     const isInside = request.transaction !== undefined && request.transaction.step !== 'begin'
     if (returns === undefined || isInside) return await this.#send(request, signal)
     const deadlineMs = systemClock.nowMs() + request.timeoutMs
+    let isLastTry = false
     for (let timeoutMs = request.timeoutMs; ; timeoutMs = deadlineMs - systemClock.nowMs()) {
       try {
         return await this.#send({ ...request, timeoutMs }, signal)
@@ -117,7 +120,11 @@ export class NodeLink implements RequestSender {
         if (!provesNotStarted(error) || leftMs <= 0 || signal?.aborted === true) throw error
         const late = AbortSignal.timeout(leftMs)
         const ended = signal === undefined ? late : anySignal([signal, late])
-        if (!(await returns(ended).catch(() => false))) throw error
+        if (await returns(ended).catch(() => false)) continue
+        // The restart may have ended between the failure and the look at its note.
+        if (isLastTry || ended.aborted || (await this.#opener.hasRestarted?.()) !== true)
+          throw error
+        isLastTry = true
       }
     }
   }
@@ -146,6 +153,7 @@ async function localOpener(
   const node = await findLocalNode(dataDir, signal)
   return {
     returns: (ended) => untilReturned(node.dataDir, ended),
+    hasRestarted: () => hasRestarted(node.dataDir, node.startedWallMs),
     target: node.socketPath,
     open: async (_path, protocol, signal) => {
       if (!isCommandLine) return await openLocal(node, protocol, signal)

@@ -57,6 +57,15 @@ export async function untilRestarted(
   }
 }
 
+/**
+ * Returns whether the node has started again since the start at `startedWallMs`.
+ * @throws MeshError ERR_DATA_DIR_UNUSABLE
+ */
+export async function hasRestarted(dataDir: string, startedWallMs: number): Promise<boolean> {
+  const runtime = await readRuntimeFile(dataDir).catch(ignoreAbsence)
+  return runtime !== null && runtime.startedWallMs !== startedWallMs
+}
+
 function ignoreAbsence(error: unknown): null {
   if (error instanceof MeshError && error.code === 'ERR_NO_NODE') return null
   throw error

@@ -1,9 +1,14 @@
-/** A node restarts itself while a client goes on; rolling-restart.test.ts has whole meshes. */
+/** A node restarts itself while a client goes on; rolling-restart.long.test.ts has whole meshes. */
+import { once } from 'node:events'
+import { renameSync } from 'node:fs'
+import { createServer } from 'node:net'
+import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { readRuntimeFile } from '../../../src/base/local/runtime-file.ts'
 import { connect } from '../../../src/client/connect.ts'
 import { type NodeProcess, TestMesh } from '../../support/processes/nodes.ts'
+import { collect } from '../../support/collect.ts'
 
 let mesh: TestMesh
 let node: NodeProcess
@@ -47,6 +52,25 @@ describe('rdb restart', () => {
     expect(node.hasExited).toBe(false)
     expect(Date.now() - after.uptimeMs).toBeGreaterThan(startedMs + 100)
     expect(after.listen).toEqual(before.listen)
+  })
+
+  it('repeats a query whose connection fails at the very end of the restart', async () => {
+    const client = await connect({ dataDir: node.dataDir })
+    expect(await node.rdb(['restart'])).toMatchObject({ code: 0 })
+    // The first connection reaches a socket that hangs up, and the second one the node.
+    const { socketPath } = await readRuntimeFile(node.dataDir)
+    const [real, mute] = [join(mesh.folder, 'real'), join(mesh.folder, 'mute')]
+    const server = createServer((socket) => {
+      renameSync(real, socketPath)
+      socket.destroy()
+      server.close()
+    })
+    await once(server.listen(mute), 'listening')
+    renameSync(socketPath, real)
+    renameSync(mute, socketPath)
+    const result = await client.query('SELECT 1 AS one', { database: 'numbers' })
+    expect(await collect(result.rows())).toEqual([{ one: 1 }])
+    await client.close()
   })
 
   it('returns only when the ports for clients are open', async () => {
