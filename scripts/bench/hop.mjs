@@ -1,6 +1,6 @@
 // What a hop costs: two processes on loopback, an engine that does nothing, an answer of 100 bytes;
 // ours encrypted and authenticated, the others in the clear. It holds two sets of targets:
-// those of bench hop and the earlier, weaker ones (bench forward).
+// those of bench hop and the earlier, weaker ones (--targets forward).
 import { spawn } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
 import { writeFileSync } from 'node:fs'

@@ -2,7 +2,7 @@
 const EXPECTED: ReadonlyArray<readonly [name: RegExp, reason: string]> = [
   [/\/citus\.long\.test\.ts/, 'needs Citus, which Debian and conda-forge lack'],
   [/runs login triggers/, 'needs PostgreSQL 17; the step newest-postgres runs it'],
-  [/\/(transcripts|linearizability)\.long\./, "needs other projects' data: see CONTRIBUTING.md"],
+  [/\/(transcripts|linearizability)\.long\./, "needs other projects' data: see docs/DECISIONS.md"],
   [/\/datagrams\.test\.ts .* listens on IPv6/, 'needs IPv6 on loopback'],
 ]
 
