@@ -294,3 +294,6 @@ export interface EngineTransaction {
    */
   rollback(): Promise<void>
 }
+
+/** The text of a statement, with the values of its parameters. */
+export type Statement = Pick<EngineRequest, 'sql' | 'parameters'>

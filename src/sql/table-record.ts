@@ -45,3 +45,6 @@ export function parseTableRecord<Parsed extends RecordLists>(
     return null // A user wrote a comment that happens to begin like the record.
   }
 }
+
+/** Holds the tables that the triggers of foreign keys write to. */
+export const KEYS_SCHEMA = 'reedbase_keys'

@@ -14,6 +14,7 @@ import {
   type DatabaseRole,
   type EngineRequest,
   type EngineTransaction,
+  type Statement,
   readOnlyError,
 } from '../engine.ts'
 import type { EngineResult } from '../../query-protocol/results/encoded-result.ts'
@@ -24,8 +25,8 @@ import {
   replicaError,
 } from '../engine-errors.ts'
 import { type EncodedStart, streamResult } from '../result-stream.ts'
-import { lockRows, prepareLocks } from './conflicts/row-locks.ts'
-import type { Statement } from './conflicts/statement-plan.ts'
+import { runAsWriter } from './conflicts/run-as-writer.ts'
+import type { StatementSummary } from './conflicts/waiting-transaction.ts'
 import type { Writer } from './conflicts/writer.ts'
 import { Writers } from './conflicts/writers.ts'
 import { ConnectionPool } from './connections/connection-pool.ts'
@@ -42,6 +43,7 @@ import { bindParameters } from './parameters/bind-parameters.ts'
 import { findFailureReason } from './results/failure-reason.ts'
 import { OpenResult, StreamBrokenError } from './results/open-result.ts'
 import { ResultEncoder } from './results/result-encoder.ts'
+import type { SchemaVersion } from './schema-version.ts'
 import {
   isInterrupt,
   isReadOnlyViolation,
@@ -67,7 +69,9 @@ import { TABLE_RECORD_QUERY } from '../../sql/table-record.ts'
 const LOGGED_CHARS_MAX = 1_000
 
 /** A request whose `sql` has the released names of columns, and no prefix of a description. */
-interface NamedRequest extends EngineRequest, NamedSql {}
+interface NamedRequest extends EngineRequest, NamedSql {
+  readonly outline: string
+}
 
 interface Execution {
   readonly access: Access
@@ -79,12 +83,12 @@ interface Execution {
   readonly isDescription: boolean
   readonly signal: AbortSignal
   /** Called when the statement sees a fixed state of the data. */
-  readonly onBegun: () => void
-  /** See `Writer.seniority`. */
-  readonly seniority: number | undefined
+  readonly onBegun?: () => void
+  /** The values in the text cannot decide which tables and views it reads. */
+  readonly hasFixedTables: boolean
 }
 
-type Run = Pick<QueryRun, 'call' | 'opened' | 'fetch' | 'fetchAhead'>
+type Run = Pick<QueryRun, 'connection' | 'call' | 'opened' | 'fetch' | 'fetchAhead'>
 
 /** The data files as a transaction found them at its begin. */
 interface TransactionTables {
@@ -95,6 +99,7 @@ interface TransactionTables {
 /** A running statement has taken its snapshot after this time, so its tables can be released. */
 const SNAPSHOT_MS = 200
 const RELATIONS_MAX = 1_024
+const KEPT_CHARACTERS_MAX = 8_192
 const TRANSACTIONS_MAX_DEFAULT = 32
 const NO_STATEMENT: NamedSql = { sql: '', written: '', aliases: [] }
 
@@ -133,7 +138,7 @@ export class Engine implements DuckDbEngine {
   ) {
     this.database = options.database
     this.role = options.role
-    this.writers = new Writers(instance)
+    this.writers = new Writers(instance, classifier)
     this.#tables = tables
     this.#instance = instance
     this.#classifier = classifier
@@ -198,17 +203,36 @@ export class Engine implements DuckDbEngine {
     return this.#classifier.tablesOf(sql)
   }
 
-  tablesRead(sql: string): Promise<readonly string[] | null> {
-    return this.#classifier.tablesRead(sql)
+  /** @throws MeshError as `classify` */
+  protected async summarize(request: EngineRequest): Promise<StatementSummary> {
+    const { sql, signal } = asStatement(request)
+    const { outline, access, isDescription } = await this.#classifier.inspect(sql, signal)
+    const isLookup = isDescription === true || sql === TABLE_RECORD_QUERY
+    const { changes, showsRows } =
+      access === 'read'
+        ? { changes: [], showsRows: !isLookup }
+        : await this.#classifier.uses.read(outline)
+    const { locks, isSerializable } = readMarks(sql)
+    return {
+      outline,
+      isLookup,
+      showsRows,
+      changesSchema: changes.some(([, change]) => change === 'alter'),
+      takesRows:
+        isSerializable || locks.length > 0 || changes.some(([, change]) => change !== 'insert'),
+    }
   }
 
   async #inspect(asked: EngineRequest): Promise<[Inspection, NamedRequest]> {
     const inspection = await this.#classifier.inspect(asked.sql, asked.signal)
     const sql = inspection.isDescription === true ? describedSql(asked.sql) : asked.sql
-    return [inspection, { ...asked, ...(await this.#classifier.name(sql)) }]
+    return [
+      inspection,
+      { ...asked, ...(await this.#classifier.name(sql)), outline: inspection.outline },
+    ]
   }
 
-  async execute(asked: EngineRequest, seniority?: number): Promise<EngineResult> {
+  async execute(asked: EngineRequest): Promise<EngineResult> {
     const [inspection, request] = await this.#inspect(asked)
     const { references, isDescription = false } = inspection
     const access = request.isWrite === true ? 'write' : inspection.access
@@ -220,8 +244,7 @@ export class Engine implements DuckDbEngine {
       isWhole,
       isDescription,
       signal,
-      seniority,
-      onBegun: () => undefined,
+      hasFixedTables: references?.computesName === false && inspection.callsMacro === false,
     }
     if (this.#tables === null || references === null || asked.sql === TABLE_RECORD_QUERY)
       return await this.#execute(request, execution)
@@ -232,36 +255,42 @@ export class Engine implements DuckDbEngine {
     return withWarnings(result, inspection, held)
   }
 
-  async #execute(
-    request: NamedRequest,
-    { access, isWhole, isDescription, signal, onBegun, seniority }: Execution,
-  ): Promise<EngineResult> {
+  async #execute(request: NamedRequest, execution: Execution): Promise<EngineResult> {
+    const { access, isWhole, isDescription, hasFixedTables, signal, onBegun } = execution
     const run = this.#runOn(await this.#pool.acquire(signal), request, signal)
     const fail = (error: unknown): Promise<MeshError> => this.#fail(run, request, error)
     let writer: Writer | null = null
     try {
       if (isDescription) return await this.#describe(run, request)
-      if (access === 'write') writer = await run.beginWrite(this.writers, seniority)
-      const schema =
-        writer?.snapshot.schema ??
-        (this.#writeRefusal === null ? await this.writers.schemaAt(() => run.begin()) : null)
+      if (access === 'write') writer = await run.beginWrite(this.writers)
+      const isWritable = this.#writeRefusal === null
+      let schema = writer?.schema ?? (isWritable ? this.writers.schema : null)
+      // A read that has passed in a read-only transaction needs none again with the same schema.
+      const isProven = writer === null && schema?.provenReads.get(request.outline) === true
+      if (writer === null && isWritable && !isProven)
+        schema = await this.writers.schemaAt(() => run.begin())
       await checkColumnMarks(
         request.sql,
         (sql) => this.#prepare(run, { sql }, request),
         schema?.columns ?? this.#columnDigests,
       )
       if (writer !== null) {
-        const { query, snapshot } = writer
+        const { query } = writer
         await checkRecordMarks(
           request.sql,
           (sql) => run.call(() => query(sql)),
-          snapshot.schema.records,
+          writer.schema.records,
         )
       }
       const encoder =
         writer === null
-          ? new ResultEncoder((await this.#open(run, request, isWhole, onBegun)).result, run)
+          ? new ResultEncoder(await this.#open(run, request, { isWhole, schema, onBegun }), run)
           : await this.#openAsWriter(run, request, access, writer)
+      if (isProven && schema !== this.writers.schema) {
+        await run.end()
+        return await this.#execute(request, execution)
+      }
+      if (writer === null && hasFixedTables) schema?.provenReads.set(request.outline, true)
       const start = await encoder.start()
       if (writer !== null) await run.commit(this.writers, writer)
       // The response does not wait for the connection's release.
@@ -270,7 +299,7 @@ export class Engine implements DuckDbEngine {
     } catch (error) {
       throw await fail(error)
     } finally {
-      if (writer !== null) this.#handleWrite(writer.footprint.changesSchema)
+      if (writer !== null) this.#handleWrite(writer.changesSchema)
     }
   }
 
@@ -344,7 +373,10 @@ export class Engine implements DuckDbEngine {
       if (inspection.isDescription === true) return await this.#describe(statement, request)
       const encoder =
         writer === null
-          ? new ResultEncoder((await this.#open(statement, request, false)).result, statement)
+          ? new ResultEncoder(
+              await this.#open(statement, request, { isWhole: false, schema: null }),
+              statement,
+            )
           : await this.#openAsWriter(statement, request, access, writer)
       const start = await encoder.start()
       if (start.complete) await statement.end()
@@ -361,7 +393,6 @@ export class Engine implements DuckDbEngine {
     if (changesSchema) this.#classifier.forget()
   }
 
-  /** Starts a statement of a write transaction, and records what it uses. */
   async #openAsWriter(
     run: Run,
     request: NamedRequest,
@@ -370,49 +401,56 @@ export class Engine implements DuckDbEngine {
   ): Promise<ResultEncoder> {
     const marks = readMarks(request.sql)
     const effect = access === 'read' ? 'read' : kindOfWrite(request) === 'rows' ? 'rows' : 'schema'
-    const locking = await run.call(async () => {
-      await writer.handleStatement(request, { effect, marks })
-      return marks.locks.length > 0 ? await prepareLocks(writer, request, marks.locks) : null
-    })
-    const text = locking === null ? request : { ...request, sql: locking.sql }
-    try {
-      const { result, type } = await this.#open(run, text, effect !== 'read' || locking !== null)
-      const isExpanded = type === duckdb.StatementType.MULTI
-      if (effect === 'schema')
-        await run.call(() => writer.handleSchemaChanged(request.sql, isExpanded))
-      if (locking !== null) lockRows(writer, locking, result)
-      return new ResultEncoder(result, run, locking?.tables.length)
-    } catch (error) {
-      throw writer.explain(error, request.sql)
-    }
+    const { result, hiddenColumns } = await runAsWriter(
+      writer,
+      { ...request, effect, marks },
+      {
+        call: (work) => run.call(work),
+        open: (sql, isWhole) =>
+          this.#open(run, { ...request, sql }, { isWhole, schema: writer.schema }),
+      },
+    )
+    return new ResultEncoder(result, run, hiddenColumns)
   }
 
+  /** With the schema that the run sees, its connection keeps a statement that has parameters. */
   async #open(
-    run: Pick<QueryRun, 'call' | 'opened'>,
-    request: EngineRequest,
-    isWhole: boolean,
-    onBegun: () => void = () => undefined,
-  ): Promise<{ result: duckdb.Result; type: duckdb.StatementType }> {
-    const { statement, type } = await this.#prepare(run, request, request)
+    run: Run,
+    request: NamedRequest,
+    {
+      isWhole,
+      schema,
+      onBegun,
+    }: { isWhole: boolean; schema: SchemaVersion | null; onBegun?: (() => void) | undefined },
+  ): Promise<duckdb.Result> {
+    const { sql, parameters, timeZone, dividesIntegers } = request
+    const isKept = schema !== null && parameters.length > 0 && sql.length <= KEPT_CHARACTERS_MAX
+    const prepare = async (): Promise<duckdb.PreparedStatement> =>
+      (await this.#prepare(run, request, request)).statement
+    const statement = await (isKept
+      ? run.connection.kept(schema, `${timeZone} ${dividesIntegers} ${sql}`, prepare)
+      : prepare())
     try {
-      bindParameters(statement, request.parameters)
-      const result = await run.call(() => {
-        setTimeout(onBegun, SNAPSHOT_MS).unref()
-        return isWhole
-          ? duckdb.execute_prepared(statement)
-          : duckdb.execute_prepared_streaming(statement)
+      return await run.call(async (connection) => {
+        await useCallerRules(connection, request)
+        const type = duckdb.prepared_statement_type(statement)
+        if (onBegun !== undefined) setTimeout(onBegun, SNAPSHOT_MS).unref()
+        try {
+          bindParameters(statement, parameters)
+          const result = await (isWhole
+            ? duckdb.execute_prepared(statement)
+            : duckdb.execute_prepared_streaming(statement))
+          run.opened(new OpenResult(result, isWhole), leavesConnectionState(type))
+          return result
+        } finally {
+          duckdb.clear_bindings(statement)
+        }
       })
-      run.opened(new OpenResult(result, isWhole), leavesConnectionState(type))
-      return { result, type }
     } finally {
-      duckdb.destroy_prepare_sync(statement)
+      if (!isKept) duckdb.destroy_prepare_sync(statement)
     }
   }
 
-  /**
-   * Prepares the statement anew for each query: DuckDB plans with statistics of the data, and
-   * counts wrong when a prepared statement runs again after a write.
-   */
   async #prepare(
     run: Pick<QueryRun, 'call'>,
     text: Pick<NamedSql, 'sql'> & Partial<NamedSql>,
@@ -429,10 +467,10 @@ export class Engine implements DuckDbEngine {
     return { statement, type }
   }
 
-  async #describe(run: Pick<QueryRun, 'call' | 'end'>, text: NamedSql): Promise<EngineResult> {
-    await checkColumnMarks(text.sql, (sql) => this.#prepare(run, { sql }))
+  async #describe(run: Pick<QueryRun, 'call' | 'end'>, text: NamedRequest): Promise<EngineResult> {
+    await checkColumnMarks(text.sql, (sql) => this.#prepare(run, { sql }, text))
     const described = await describeStatement(text.sql, (sql) =>
-      this.#prepare(run, sql === text.sql ? text : { sql }),
+      this.#prepare(run, sql === text.sql ? text : { sql }, text),
     )
     await run.end()
     return described
@@ -505,7 +543,7 @@ export class Engine implements DuckDbEngine {
     if (this.#isClosed) return
     this.#isClosed = true
     await Promise.all([this.interrupt(), this.#tables?.close()])
-    await Promise.all([this.#classifier.close(), this.writers.close()])
+    await this.#classifier.close()
     if (this.ownsInstance) duckdb.close_sync(this.#instance)
     const { database } = this
     this.#log[this.#isFollowed ? 'debug' : 'info']({ database }, `Database ${database} is closed.`)

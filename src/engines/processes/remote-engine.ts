@@ -20,6 +20,7 @@ import type {
   EngineRequest,
   EngineTransaction,
   QueryEngine,
+  Statement,
 } from '../engine.ts'
 import type { EngineResult } from '../../query-protocol/results/encoded-result.ts'
 import { PassedBatches } from '../../query-protocol/passed-batches.ts'
@@ -36,7 +37,6 @@ import { refuseDecisionsSchema } from '../../sql/decisions-schema.ts'
 import { firstWord } from '../../sql/statements.ts'
 import { cancelledError } from '../engine-errors.ts'
 import { setWatchdog } from '../../base/process/watchdog.ts'
-import { type Statement, withValues } from '../duckdb/conflicts/statement-plan.ts'
 
 export interface RemoteEngineDeps {
   readonly processes: EngineProcesses
@@ -194,17 +194,11 @@ export class RemoteEngine implements QueryEngine {
   }
 
   /** See `DuckDbEngine.tablesRead`. @throws MeshError */
-  async tablesRead(read: Statement, signal: AbortSignal): Promise<readonly string[] | null> {
-    const plan = (sql: string): Promise<readonly string[] | null> =>
-      this.#runSafely(read, 'read', signal, async () => {
-        const value = await this.#ask('tablesRead', { database: this.#key, sql }, signal)
-        return { value, ended: Promise.resolve() }
-      })
-    const { sql, parameters } = read
-    // A follower keeps its plans, and one without the values serves all calls of the statement.
-    return (
-      (await plan(sql)) ?? (parameters.length > 0 ? await plan(withValues(sql, parameters)) : null)
-    )
+  tablesRead(read: Statement, signal: AbortSignal): Promise<readonly string[] | null> {
+    return this.#runSafely(read, 'read', signal, async () => {
+      const value = await this.#ask('tablesRead', { database: this.#key, sql: read.sql }, signal)
+      return { value, ended: Promise.resolve() }
+    })
   }
 
   async tables(): Promise<readonly TableReport[]> {

@@ -55,8 +55,6 @@ export async function confirmedTransaction(
   if (options.access === 'read') return await withSnapshot(await engine.begin(options), options)
   await lease.admit(BEGIN_WAIT_MS)
   const transaction = await engine.begin(options)
-  // The transaction may end without a commit, so its snapshot needs a confirmation of its own.
-  let isSnapshotSafe = gate.unconfirmed === 0 && gate.doubt === null
   const confirmStatement = ({ signal }: EngineRequest): Promise<void> =>
     confirmShown(lease, 'ERR_TRANSACTION_LOST', anySignal([signal, options.signal]))
   return {
@@ -64,8 +62,8 @@ export async function confirmedTransaction(
       let result: EngineResult | undefined
       try {
         result = await transaction.execute(request)
-        if (!isSnapshotSafe) await confirmStatement(request)
-        isSnapshotSafe = true
+        // Any statement may take a newer snapshot, and the transaction may end without a commit.
+        if (gate.unconfirmed > 0 || gate.doubt !== null) await confirmStatement(request)
         return result
       } catch (error) {
         await result?.batches[Symbol.asyncIterator]().return?.()

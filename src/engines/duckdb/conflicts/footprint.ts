@@ -1,112 +1,52 @@
-/** The tables that a transaction has used, and how. The footprints of several can be added. */
-import type { LockMode } from '../../../sql/isolation-marks.ts'
+/** The tables that transactions have used, and how. */
+import { ANY, type Change } from '../statements/table-uses.ts'
 
-/** Row ids; `all` for every row of the table. */
-export type LockedRows = Set<bigint> | 'all'
+/** `in place`: updates of the table, and those of its triggers, may keep the rows where they are. */
+export type Use = Change | 'in place' | 'lock rows' | 'lock all'
+export type TableUse = readonly [table: string, use: Use]
 
-/**
- * The way of a DELETE, and of an UPDATE that DuckDB does as a delete and an insert. Every other way
- * is an UPDATE in place, named by the JSON list of its columns.
- */
-export const BY_DELETE = '[]'
-
-export function wayInPlace(columns: Iterable<string>): string {
-  return JSON.stringify([...columns].sort())
-}
-
-/** More locked rows of one table count as all of its rows. */
-const LOCKED_ROWS_MAX = 100_000
-
-export class TableUse {
-  isRead = false
-  isAddedTo = false
-  /** The ways in which rows were changed. */
-  readonly ways = new Set<string>()
-  /** DuckDB sees no conflict between a new value and a NULL that are both written in place. */
-  mayWriteNull = false
-  readonly locks = new Map<LockMode, LockedRows>()
-
-  get isChanged(): boolean {
-    return this.isAddedTo || this.ways.size > 0
-  }
-
-  /** The columns that were updated in place. */
-  get columns(): string[] {
-    return [...new Set([...this.ways].flatMap((way) => JSON.parse(way) as string[]))]
-  }
-
-  /** Records that rows may have been changed in any way. */
-  addAllWays(columns: Iterable<string>): void {
-    this.isAddedTo = true
-    this.ways.add(BY_DELETE).add(wayInPlace(columns))
-  }
-
-  lock(mode: LockMode, rows: Iterable<bigint> | 'all'): void {
-    const held = this.locks.get(mode) ?? new Set()
-    if (held === 'all') return
-    if (rows !== 'all') for (const row of rows) held.add(row)
-    this.locks.set(mode, rows === 'all' || held.size > LOCKED_ROWS_MAX ? 'all' : held)
-  }
-
-  add(other: TableUse): void {
-    this.isRead ||= other.isRead
-    this.isAddedTo ||= other.isAddedTo
-    this.mayWriteNull ||= other.mayWriteNull
-    for (const way of other.ways) this.ways.add(way)
-    for (const [mode, rows] of other.locks) this.lock(mode, rows)
-  }
-}
+/** Further tables count as all. */
+const TABLES_MAX = 4_096
 
 export class Footprint {
-  /** By the table's name as SQL spells it (catalog.ts). */
-  readonly tables = new Map<string, TableUse>()
-  changesSchema = false
-  /** DuckDB has filled a new column by an UPDATE of its own, which sees only the snapshot. */
-  fillsColumn = false
-  /** The names that each table has had after a RENAME, by the table's id. */
-  readonly names = new Map<string, Set<string>>()
-  /** The tables that a statement has read are not all known. */
-  mayReadAny = false
+  readonly #uses = new Map<string, Set<Use>>()
 
-  get isChange(): boolean {
-    return this.changesSchema || this.#some(({ isChanged }) => isChanged)
+  constructor(...parts: ReadonlyArray<Iterable<TableUse>>) {
+    for (const part of parts) this.add(part)
   }
 
-  get hasLocks(): boolean {
-    return this.#some(({ locks }) => locks.size > 0)
+  get tables(): string[] {
+    return [...this.#uses.keys()]
   }
 
-  of(table: string): TableUse {
-    const use = this.tables.get(table) ?? new TableUse()
-    this.tables.set(table, use)
-    return use
+  /** Returns whether any of the uses is new. */
+  add(uses: Iterable<TableUse>): boolean {
+    let isNew = false
+    for (const [name, use] of uses) {
+      const table = this.#uses.size < TABLES_MAX || this.#uses.has(name) ? name : ANY
+      const known = this.#uses.get(table) ?? new Set()
+      isNew ||= !known.has(use)
+      this.#uses.set(table, known.add(use))
+    }
+    return isNew
   }
 
-  addName(id: string, name: string): void {
-    this.names.set(id, (this.names.get(id) ?? new Set<string>()).add(name))
+  /** Whether the table has one of these uses. */
+  has(table: string, ...uses: readonly Use[]): boolean {
+    const tables = table === ANY ? this.tables : [table, ANY]
+    return tables.some((one) => uses.some((use) => this.#uses.get(one)?.has(use)))
   }
 
   changes(table: string): boolean {
-    return this.tables.get(table)?.isChanged === true
+    return this.has(table, 'insert', 'update', 'delete', 'alter')
   }
 
-  /** Whether the other footprint may have changed something that this one has read. */
-  readsChangeOf(other: Footprint): boolean {
-    if (other.changesSchema) return true
-    if (this.mayReadAny) return other.isChange
-    return [...this.tables].some(([table, { isRead }]) => isRead && other.changes(table))
+  /** Whether existing rows of the table are changed or locked. */
+  takesRows(table: string): boolean {
+    return this.has(table, 'update', 'delete', 'alter', 'lock rows', 'lock all')
   }
 
-  add(other: Footprint): this {
-    this.changesSchema ||= other.changesSchema
-    this.fillsColumn ||= other.fillsColumn
-    for (const [id, names] of other.names) for (const name of names) this.addName(id, name)
-    this.mayReadAny ||= other.mayReadAny
-    for (const [table, use] of other.tables) this.of(table).add(use)
-    return this
-  }
-
-  #some(holds: (use: TableUse) => boolean): boolean {
-    return [...this.tables.values()].some(holds)
+  *[Symbol.iterator](): Generator<TableUse> {
+    for (const [table, uses] of this.#uses) for (const use of uses) yield [table, use]
   }
 }

@@ -1,151 +1,161 @@
-/** One open write transaction: what it has run, and what it sees. */
+/**
+ * One open write transaction. Before each statement it claims the tables that the statement uses.
+ * The claim fails if it conflicts with one of another open writer, or with a commit that this
+ * transaction does not see. So of two writers, the later one gives way.
+ */
+import duckdb from '@duckdb/node-bindings'
 import { MeshError } from '../../../base/errors.ts'
 import type { IsolationMarks } from '../../../sql/isolation-marks.ts'
 import { outlineSql, type SqlToken } from '../../../sql/outline.ts'
+import type { Statement } from '../../engine.ts'
 import type { EngineConnection } from '../connections/engine-connection.ts'
+import { strings } from '../raw-database.ts'
+import { type Query, SchemaVersion } from '../schema-version.ts'
 import { readFailure } from '../sql-error.ts'
-import type { Query } from './catalog.ts'
-import type { View } from './find-conflict.ts'
-import { Footprint } from './footprint.ts'
-import { queryOn, Schema, type Snapshot } from './snapshots.ts'
-import { namedFootprint, planFootprint, type Statement } from './statement-plan.ts'
+import type { StatementClassifier } from '../statements/classifier.ts'
+import { estimateRows } from '../statements/estimate-rows.ts'
+import { type SchemaView, tablesRead } from '../statements/read-tables.ts'
+import { ANY } from '../statements/table-uses.ts'
+import { conflictError, findConflict, inPlace, withTriggers } from './find-conflict.ts'
+import { Footprint, type TableUse } from './footprint.ts'
 
-/** Statements are planned when another writer appears, or when this many have collected. */
-const UNPLANNED_MAX = 64
-const UNPLANNED_CHARACTERS_MAX = 1 << 20
-const CACHED_CHARACTERS_MAX = 8_192
-const MAY_RENAME = /\brename\b/i
-const MAY_CHANGE_IN_WITH = /^(?=[^]*\bwith\b)[^]*\b(?:insert|update|delete|merge|truncate)\b/i
+/** From this many rows on, an UPDATE is worth claiming its whole table. */
+const BULK_ROWS = 2_000
 
-export interface StatementFacts {
+export interface WriterStatement extends Statement {
+  readonly outline: string
   readonly effect: 'read' | 'rows' | 'schema'
   readonly marks: IsolationMarks
 }
 
-/** The writer runs a statement, or has ended, so that another cannot look at its rows. */
-export class WriterBusyError extends Error {
-  override readonly name = 'WriterBusyError'
-}
-
-export function conflictError(reason: string): MeshError {
-  return new MeshError('ERR_TRANSACTION_CONFLICT', `a concurrent transaction ${reason}`, {
-    details: { kind: 'TransactionContext' },
-  })
-}
-
 export interface WriterDeps {
-  readonly nextSeniority: () => number
-  /** Called before a statement of the writer changes the schema. */
-  readonly onSchemaChange: (writer: Writer) => void
+  readonly open: readonly Writer[]
+  readonly classifier: StatementClassifier
+  /** Runs work on a connection that sees the newest commits, and whose errors harm nobody. */
+  outside<T>(work: (connection: duckdb.Connection) => Promise<T>): Promise<T>
 }
 
-export class Writer {
+/** The ids of locked rows, by the mode of the lock. */
+export interface LockedRows {
+  readonly table: string
+  readonly update: Set<bigint>
+  readonly share: Set<bigint>
+}
+
+export class Writer implements SchemaView {
   readonly connection: EngineConnection
-  readonly snapshot: Snapshot
-  /** Holds only the statements that have been planned; see `plan`. */
+  readonly writers: WriterDeps
+  readonly classifier: StatementClassifier
   readonly footprint = new Footprint()
-  readonly query: Query
-  /** Of two open writers in conflict, the one with the lower number stays. Null until it writes. */
-  seniority: number | null
+  /** The changes that were committed since the transaction began. */
+  readonly unseen = new Footprint()
+  /** By the table's name as SQL spells it. */
+  readonly locks = new Map<string, LockedRows>()
+  schema: SchemaVersion
   isSerializable = false
-  /** Another writer's query has failed on the connection, which aborts its transaction. */
-  isAborted = false
-  /**
-   * Another writer has changed the schema meanwhile, even without a commit. Its indexes decide at
-   * once which way an UPDATE takes, so a plan may not show the way that was taken.
-   */
-  hasMetSchemaChange = false
-  readonly #deps: WriterDeps
+  changesSchema = false
+  /** The transaction has only one statement. */
+  readonly #isSingle: boolean
   readonly #ended = Promise.withResolvers<void>()
-  #schema: Schema
-  readonly #unplanned = new Set<Statement>()
-  #unplannedCharacters = 0
-  #hasRun = false
+  /** The tables that a serializable transaction has read. */
+  readonly #read = new Set<string>()
   /** Commits that the transaction should see and does not; null if there are none. */
   #missed: Footprint | null = null
+  #hasRun = false
   #isBusy = false
-  /** Resolves when another writer's query on the connection has ended. */
-  #visit: Promise<unknown> = Promise.resolve()
+  /** Resolves when the queries of other writers on the connection have ended. */
+  #visits: Promise<unknown> = Promise.resolve()
+  /** Such a query has failed, which aborts the transaction. */
+  #isAborted = false
 
   constructor(
     connection: EngineConnection,
-    snapshot: Snapshot,
-    seniority: number | null,
-    deps: WriterDeps,
+    schema: SchemaVersion,
+    isSingle: boolean,
+    writers: WriterDeps,
   ) {
     this.connection = connection
-    this.snapshot = snapshot
-    this.query = queryOn(connection)
-    this.seniority = seniority
-    this.#deps = deps
-    this.#schema = snapshot.schema
+    this.schema = schema
+    this.#isSingle = isSingle
+    this.writers = writers
+    this.classifier = writers.classifier
   }
+
+  readonly query: Query = async (sql) => await strings(await duckdb.query(this.connection.raw, sql))
 
   get ended(): Promise<void> {
     return this.#ended.promise
   }
 
+  get others(): Writer[] {
+    return this.writers.open.filter((other) => other !== this)
+  }
+
   /** Keeps other writers off the connection, until `rest`. Never rejects. */
   async occupy(): Promise<void> {
     this.#isBusy = true
-    await this.#visit
+    await this.#visits
   }
 
   rest(): void {
     this.#isBusy = false
   }
 
-  /** Returns the connection for the queries of another writer. They throw WriterBusyError. */
-  visit(): Query {
-    return async (sql) => {
-      if (this.#isBusy || this.isAborted) throw new WriterBusyError()
-      const rows = this.query(sql)
-      this.#visit = rows.catch(() => (this.isAborted = true))
-      return await rows
-    }
+  /** Runs a query of another writer. Returns no rows if the connection cannot run it now. */
+  readonly visit: Query = (sql) => {
+    if (this.#isBusy) return Promise.resolve([])
+    const rows = this.#visits
+      .then(() => this.query(sql))
+      .catch(() => {
+        this.#isAborted = true
+        return []
+      })
+    this.#visits = rows
+    return rows
   }
 
   /**
-   * Records a statement before it runs.
+   * Prepares the connection for a statement, and returns the statement's changes.
    * @throws MeshError ERR_TRANSACTION_CONFLICT, ERR_SQL; the engine's own error
    */
-  async handleStatement(statement: Statement, { effect, marks }: StatementFacts): Promise<void> {
-    if (marks.isSerializable) this.makeSerializable()
-    this.#hasRun = true
-    if (this.#missed !== null) await this.#checkMissed(this.#missed, statement)
-    const { since } = this.snapshot
-    if (marks.isCurrent && since.isChange) this.#missed = new Footprint().add(since)
-    if (effect !== 'read' || marks.locks.length > 0) this.seniority ??= this.#deps.nextSeniority()
-    if (effect === 'schema') {
-      // The query of a CREATE TABLE may change rows in its WITH clause.
-      if (MAY_CHANGE_IN_WITH.test(statement.sql)) await this.#addUnplanned(statement)
-      // Earlier statements need the schema that they have seen.
-      await this.plan()
-      this.footprint.changesSchema = this.footprint.mayReadAny = true
-      this.#deps.onSchemaChange(this)
-    } else if (effect === 'rows' || this.isSerializable) await this.#addUnplanned(statement)
+  async beforeStatement(statement: WriterStatement): Promise<readonly TableUse[]> {
+    const { outline, effect } = statement
+    await this.#noteReads(statement)
+    if (effect === 'read') return []
+    this.changesSchema ||= effect === 'schema'
+    const { changes } = await this.classifier.uses.read(
+      effect === 'schema' ? statement.sql : outline,
+    )
+    const isInPlace = await this.#updatesInPlace(statement, changes)
+    await this.claim(isInPlace ? inPlace(changes) : changes)
+    await this.connection.updateInPlace(isInPlace)
+    return changes
   }
 
-  /**
-   * Call it after a statement that has changed the schema. `isExpanded` says that DuckDB has run it
-   * as several. @throws the engine's own error
-   */
-  async handleSchemaChanged(sql: string, isExpanded: boolean): Promise<void> {
-    this.#schema = new Schema()
-    this.footprint.fillsColumn ||= isExpanded
-    if (!MAY_RENAME.test(sql)) return
-    for (const [name, { id }] of (await this.view()).catalog.tables)
-      this.footprint.addName(id, name)
+  afterStatement({ outline, effect }: WriterStatement, changedRows: number): void {
+    const { bulkUpdates } = this.schema
+    if (effect === 'schema') this.schema = new SchemaVersion()
+    else if (bulkUpdates.get(outline) !== undefined)
+      bulkUpdates.set(outline, changedRows >= BULK_ROWS)
   }
 
-  /** @throws MeshError ERR_SQL */
-  makeSerializable(): void {
-    if (this.#hasRun && !this.isSerializable)
-      throw new MeshError('ERR_SQL', 'the isolation level must be set before any other statement', {
-        details: { kind: 'TransactionContext' },
-        nextStep: 'Name the level when the transaction begins.',
-      })
-    this.isSerializable = true
+  /** @throws MeshError ERR_TRANSACTION_CONFLICT; the engine's own error */
+  async claim(uses: readonly TableUse[]): Promise<void> {
+    if (!this.footprint.add(uses)) return
+    const others = this.#overlapping()
+    if (others.tables.length === 0) return
+    const own = await withTriggers(uses, this)
+    const reason = await findConflict(own, await withTriggers(others, this), this)
+    if (reason !== null) throw conflictError(reason)
+  }
+
+  /** @throws MeshError ERR_TRANSACTION_CONFLICT; the engine's own error */
+  async checkCommit(): Promise<void> {
+    if (this.#isAborted) throw conflictError('has failed to look at the rows of this one')
+    // A transaction that has only read is serializable at its snapshot.
+    if (!this.isSerializable || !this.footprint.changes(ANY)) return
+    if (await this.#isOutdated([...this.#read], this.unseen))
+      throw conflictError('has changed the schema, or a table that this serializable one has read')
   }
 
   /**
@@ -153,26 +163,11 @@ export class Writer {
    * committed after its snapshot, and DuckDB then refuses it as a duplicate.
    */
   explain(error: unknown, sql: string): unknown {
-    if (error instanceof MeshError || this.snapshot.isLatest) return error
+    if (error instanceof MeshError || !this.#overlapping(true).changes(ANY)) return error
     const { kind, message } = readFailure(error)
     const isDuplicate = kind === 'Constraint' && message.startsWith('Duplicate key')
     if (!isDuplicate || !outlineSql(sql).tokens.some(isUpsertWord)) return error
     return conflictError(`may have added the same key: ${message}`)
-  }
-
-  /** Completes the footprint. @throws the errors of `query` */
-  async plan(query = this.query): Promise<void> {
-    for (const statement of this.#unplanned) {
-      this.footprint.add(await this.#footprintOf(statement, this.isSerializable, query))
-      if (this.hasMetSchemaChange) await this.#doubtWays(query)
-      this.#unplanned.delete(statement)
-    }
-    this.#unplannedCharacters = 0
-  }
-
-  /** @throws the errors of `query` */
-  async view(query = this.query): Promise<View> {
-    return await this.#schema.viewThrough(query)
   }
 
   handleEnded(): void {
@@ -180,41 +175,60 @@ export class Writer {
     this.#ended.resolve()
   }
 
-  async #addUnplanned({ sql, parameters }: Statement): Promise<void> {
-    if (this.#unplanned.size >= UNPLANNED_MAX) await this.plan()
-    else if (this.#unplannedCharacters >= UNPLANNED_CHARACTERS_MAX) await this.plan()
-    this.#unplanned.add({ sql, parameters })
-    for (const value of [sql, ...parameters])
-      if (typeof value === 'string' || value instanceof Uint8Array)
-        this.#unplannedCharacters += value.length
+  /** A writer that is not busy is not committing. */
+  #overlapping(onlyBusy = false): Footprint {
+    const others = this.others.filter((other) => !onlyBusy || other.#isBusy)
+    return new Footprint(this.unseen, ...others.map(({ footprint }) => footprint))
   }
 
-  async #doubtWays(query: Query): Promise<void> {
-    const { tables } = (await this.view(query)).catalog
-    for (const [table, use] of this.footprint.tables)
-      if (use.ways.size > 0) use.addAllWays(tables.get(table)?.types.keys() ?? [])
+  /**
+   * An UPDATE in place is up to a hundred times faster, and keeps the order of the rows. But DuckDB
+   * misses its conflicts, so it claims the whole table.
+   */
+  async #updatesInPlace(
+    statement: WriterStatement,
+    changes: readonly TableUse[],
+  ): Promise<boolean> {
+    if (this.changesSchema || (this.#isSingle && this.others.length === 0)) return true
+    const all = await withTriggers(changes, this)
+    const updated = all.tables.filter((table) => all.has(table, 'update'))
+    if (updated.length === 0) return false
+    // DuckDB's own foreign keys refuse every other update of a row that they refer to.
+    const referenced = await this.schema.list('referenced', this.query)
+    if ([...referenced.keys()].some((table) => all.has(table, 'update'))) return true
+    const others = this.#overlapping()
+    if (updated.some((table) => others.takesRows(table))) return false
+    const { bulkUpdates } = this.schema
+    const isBulk =
+      bulkUpdates.get(statement.outline) ??
+      ((await this.writers.outside((on) => estimateRows(on, statement))) ?? 0) >= BULK_ROWS
+    bulkUpdates.set(statement.outline, isBulk)
+    return isBulk
   }
 
-  async #checkMissed(missed: Footprint, statement: Statement): Promise<void> {
-    if ((await this.#footprintOf(statement, true, this.query)).readsChangeOf(missed))
-      throw conflictError(
-        'has changed what the statement reads, after this one began and before it got its advisory lock',
-      )
+  async #noteReads({ outline, marks }: WriterStatement): Promise<void> {
+    if (marks.isSerializable && this.#hasRun && !this.isSerializable)
+      throw new MeshError('ERR_SQL', 'the isolation level must be set before any other statement', {
+        details: { kind: 'TransactionContext' },
+        nextStep: 'Name the level when the transaction begins.',
+      })
+    this.isSerializable ||= marks.isSerializable
+    this.#hasRun = true
+    if (this.isSerializable || this.#missed !== null) {
+      const tables = (this.changesSchema ? null : await tablesRead(outline, this)) ?? [ANY]
+      for (const table of tables) this.#read.add(table)
+      if (this.#missed !== null && (await this.#isOutdated(tables, this.#missed)))
+        throw conflictError(
+          'has changed what the statement reads, after this one began and before it got its advisory lock',
+        )
+    }
+    if (marks.isCurrent && this.unseen.changes(ANY)) this.#missed = new Footprint(this.unseen)
   }
 
-  /** Statements of one outline change the same tables. A value may name a table to read. */
-  async #footprintOf(statement: Statement, needsReads: boolean, query: Query): Promise<Footprint> {
-    const { plans } = this.#schema
-    const { sql, parameters } = statement
-    const key = needsReads ? `reads ${sql}` : outlineSql(sql).text
-    const known = plans.get(key)
-    if (known !== undefined) return known
-    const footprint =
-      (await planFootprint(query, statement)) ??
-      namedFootprint((await this.view(query)).catalog, sql)
-    const mayDiffer = this.hasMetSchemaChange || (needsReads && parameters.length > 0)
-    if (!mayDiffer && key.length <= CACHED_CHARACTERS_MAX) plans.set(key, footprint)
-    return footprint
+  async #isOutdated(read: readonly string[], commits: Footprint): Promise<boolean> {
+    if (!commits.changes(ANY)) return false
+    const all = await withTriggers(commits, this)
+    return all.has(ANY, 'alter') || read.some((table) => all.changes(table))
   }
 }
 

@@ -1,36 +1,26 @@
 /**
- * The open write transactions of a database. Each begins and commits under one lock, so that it is
- * known exactly which commits a transaction does not see. Before its commit, a transaction is
- * compared with those commits, and with the open transactions that wrote before it did
- * (find-conflict.ts). A transaction that meets no other pays for none of this.
+ * The open write transactions of a database, and the version of its schema. A writer counts as open
+ * from before its BEGIN until after its COMMIT, so it learns of each commit that it may not see.
  */
-import type duckdb from '@duckdb/node-bindings'
-import { background } from '../../../base/background.ts'
-import { MeshError } from '../../../base/errors.ts'
-import { Semaphore } from '../../../base/semaphore.ts'
+import duckdb from '@duckdb/node-bindings'
 import { cancelledError } from '../../engine-errors.ts'
 import type { EngineConnection } from '../connections/engine-connection.ts'
 import { engineThreads } from '../connections/engine-threads.ts'
-import { readFailure } from '../sql-error.ts'
-import { Changes, findConflict } from './find-conflict.ts'
-import { type Schema, Snapshots } from './snapshots.ts'
-import { conflictError, Writer, WriterBusyError, type WriterDeps } from './writer.ts'
+import { SchemaVersion } from '../schema-version.ts'
+import type { StatementClassifier } from '../statements/classifier.ts'
+import { Writer, type WriterDeps } from './writer.ts'
 
 export class Writers implements WriterDeps {
-  readonly #snapshots: Snapshots
+  readonly classifier: StatementClassifier
+  readonly #database: duckdb.Database
   readonly #open = new Set<Writer>()
-  /** The number of connections bounds the queue. */
-  readonly #lock = new Semaphore({
-    slots: 1,
-    waitingMax: Infinity,
-    abortError: () => cancelledError({ started: 'no' }),
-  })
-  #seniority = 0
+  readonly #committing = new Set<Writer>()
+  #schema = new SchemaVersion()
   #commits = 0
-  #dropping = Promise.resolve()
 
-  constructor(database: duckdb.Database) {
-    this.#snapshots = new Snapshots(database)
+  constructor(database: duckdb.Database, classifier: StatementClassifier) {
+    this.#database = database
+    this.classifier = classifier
   }
 
   get open(): readonly Writer[] {
@@ -42,34 +32,40 @@ export class Writers implements WriterDeps {
     return this.#commits
   }
 
-  /** Returns the schema that a reader's transaction sees; null if it changed during `begin`. */
-  async schemaAt(begin: () => Promise<void>): Promise<Schema | null> {
-    const schema = this.#snapshots.settledSchema
+  /** The version that a new transaction sees; null while a commit changes it. */
+  get schema(): SchemaVersion | null {
+    for (const { changesSchema } of this.#committing) if (changesSchema) return null
+    return this.#schema
+  }
+
+  /** Returns the version that a transaction sees. If that is in doubt, it gets one of its own. */
+  async schemaAt(begin: () => Promise<void>): Promise<SchemaVersion> {
+    const { schema } = this
     await begin()
-    return schema === this.#snapshots.settledSchema ? schema : null
+    return schema !== null && schema === this.schema ? schema : new SchemaVersion()
   }
 
-  nextSeniority(): number {
-    return ++this.#seniority
-  }
-
-  onSchemaChange(writer: Writer): void {
-    for (const other of this.#open) other.hasMetSchemaChange ||= other !== writer
+  async outside<T>(work: (connection: duckdb.Connection) => Promise<T>): Promise<T> {
+    const connection = await duckdb.connect(this.#database)
+    return await work(connection).finally(() => duckdb.disconnect_sync(connection))
   }
 
   /**
    * Begins a transaction on the connection. Call `end` when it is over.
    * @throws MeshError ERR_QUERY_CANCELLED; the engine's own error
    */
-  begin(connection: EngineConnection, signal: AbortSignal, seniority?: number): Promise<Writer> {
-    return this.#locked(signal, async () => {
-      await connection.frame('beginWrite')
-      const snapshot = this.#snapshots.current
-      const writer = new Writer(connection, snapshot, seniority ?? null, this)
-      writer.hasMetSchemaChange = this.open.some(({ footprint }) => footprint.changesSchema)
-      snapshot.writers++
+  begin(connection: EngineConnection, signal: AbortSignal, isSingle = false): Promise<Writer> {
+    return engineThreads.run(signal, async () => {
+      if (signal.aborted) throw cancelledError({ started: 'no' })
+      const writer = new Writer(connection, this.#schema, isSingle, this)
       this.#open.add(writer)
-      return writer
+      try {
+        writer.schema = await this.schemaAt(() => connection.frame('beginWrite'))
+        return writer
+      } catch (error) {
+        this.end(writer)
+        throw error
+      }
     })
   }
 
@@ -79,97 +75,30 @@ export class Writers implements WriterDeps {
    * @throws MeshError ERR_TRANSACTION_CONFLICT, ERR_QUERY_CANCELLED; the engine's own error
    */
   async commit(writer: Writer, signal: AbortSignal): Promise<void> {
-    const commit = (): Promise<void> => writer.connection.frame('commit')
-    // A transaction that has only read is serializable at its snapshot.
-    if (writer.seniority === null) await engineThreads.run(signal, commit)
-    else {
-      writer.rest()
-      await this.#locked(signal, async () => {
-        await writer.occupy()
-        await this.#check(writer)
-        if (signal.aborted) throw cancelledError()
-        this.#forget(writer)
-        await this.#snapshots.beforeCommit()
-        this.#commits++
-        await this.#snapshots.commit(writer.footprint, commit)
-      })
-    }
+    await writer.occupy()
+    // A serializable writer commits alone, so that its check holds until others can see it.
+    const earlier = [...this.#committing].filter(
+      (one) => one.isSerializable || writer.isSerializable,
+    )
+    this.#committing.add(writer)
+    for (const { ended } of earlier) await ended
+    await engineThreads.run(signal, async () => {
+      await writer.checkCommit()
+      if (signal.aborted) throw cancelledError()
+      this.#commits++
+      // After a failure DuckDB has either undone the commit, or given the database up.
+      await writer.connection.frame('commit')
+    })
+    if (writer.changesSchema) this.#schema = new SchemaVersion()
+    const changes = [...writer.footprint].filter(([, use]) => !use.startsWith('lock'))
     this.end(writer)
+    for (const { unseen } of this.#open) unseen.add(changes)
   }
 
   /** Call it after a rollback, which `Writer.occupy` must precede. Idempotent. */
   end(writer: Writer): void {
-    this.#forget(writer)
+    this.#open.delete(writer)
+    this.#committing.delete(writer)
     writer.handleEnded()
-    if (!this.#snapshots.hasUnusedReader) return
-    this.#dropping = this.#lock.run(() => Promise.resolve(this.#snapshots.dropUnused()))
-    background(this.#dropping)
-  }
-
-  /** Resolves once nothing that was kept for an ended writer can prevent a checkpoint. */
-  async untilReleased(): Promise<void> {
-    await this.#dropping
-    await this.#snapshots.released
-  }
-
-  /** Call it when no writer is open. */
-  close(): Promise<void> {
-    return this.#lock.run(() => this.#snapshots.close())
-  }
-
-  #forget(writer: Writer): void {
-    if (this.#open.delete(writer)) writer.snapshot.writers--
-  }
-
-  #locked<T>(signal: AbortSignal, work: () => Promise<T>): Promise<T> {
-    return this.#lock.run(() => engineThreads.run(signal, work), signal)
-  }
-
-  /** @throws MeshError ERR_TRANSACTION_CONFLICT */
-  async #check(writer: Writer): Promise<void> {
-    if (writer.isAborted) throw conflictError('could not be compared with this one')
-    if (this.#open.size === 1 && writer.snapshot.isLatest) return
-    let reason: string | null
-    try {
-      await writer.plan()
-      reason = await this.#findConflict(writer)
-    } catch (error) {
-      if (error instanceof MeshError) throw error
-      reason = `could not be compared with this one: ${readFailure(error).message}`
-    }
-    if (reason !== null) throw conflictError(reason)
-  }
-
-  async #findConflict(writer: Writer): Promise<string | null> {
-    const snapshots = this.#snapshots
-    const { footprint, snapshot, seniority } = writer
-    if (!footprint.isChange && !footprint.hasLocks) return null
-    const own = new Changes(footprint, await snapshots.view(snapshot), await writer.view())
-    if (!snapshot.isLatest) {
-      if (writer.isSerializable && footprint.isChange && footprint.readsChangeOf(snapshot.since))
-        return 'has changed the schema, or a table that this serializable one has read'
-      const now = await snapshots.view(snapshots.current)
-      const reason = await findConflict(own, new Changes(snapshot.since, own.before, now))
-      if (reason !== null) return reason
-    }
-    for (const other of this.#open) {
-      if (other.seniority === null || other.seniority >= (seniority ?? 0)) continue
-      const reason = await this.#findOpenConflict(own, other)
-      if (reason !== null) return reason
-    }
-    return null
-  }
-
-  /** This only decides who gives way. A writer that is passed over fails at its own commit. */
-  async #findOpenConflict(own: Changes, other: Writer): Promise<string | null> {
-    const query = other.visit()
-    try {
-      await other.plan(query)
-      const before = await this.#snapshots.view(other.snapshot)
-      return await findConflict(own, new Changes(other.footprint, before, await other.view(query)))
-    } catch (error) {
-      if (error instanceof WriterBusyError) return null
-      throw error
-    }
   }
 }

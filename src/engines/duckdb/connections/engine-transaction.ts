@@ -167,7 +167,6 @@ export class DuckDbTransaction implements EngineTransaction {
     }
     if (this.#writer !== null) writers?.end(this.#writer)
     release(isClean && !this.#leavesState ? 'clean' : 'dirty')
-    await writers?.untilReleased()
   }
 }
 
@@ -204,6 +203,10 @@ export class TransactionStatement {
     this.#resolveEnded = resolve
     deps.signal.addEventListener('abort', this.#onAbort, { once: true })
     if (deps.signal.aborted) this.#abandon()
+  }
+
+  get connection(): EngineConnection {
+    return this.#deps.connection
   }
 
   get signal(): AbortSignal {

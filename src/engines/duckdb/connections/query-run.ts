@@ -51,6 +51,10 @@ export class QueryRun {
     deps.signal.addEventListener('abort', this.#onAbort, { once: true })
   }
 
+  get connection(): EngineConnection {
+    return this.#deps.connection
+  }
+
   get signal(): AbortSignal {
     return this.#deps.signal
   }
@@ -74,11 +78,11 @@ export class QueryRun {
   }
 
   /** Begins the transaction of a write. Call it first. @throws as `Writers.begin` */
-  async beginWrite(writers: Writers, seniority?: number): Promise<Writer> {
+  async beginWrite(writers: Writers): Promise<Writer> {
     const { connection, signal } = this.#deps
     this.#inTransaction = true
     return await this.#asCall(async () => {
-      const writer = await writers.begin(connection, signal, seniority)
+      const writer = await writers.begin(connection, signal, true)
       this.#writing = { writers, writer }
       await writer.occupy()
       return writer

@@ -39,6 +39,12 @@ const ALONE_WAIT_MS = 5_000
 const MAKE_WAY_MS = 250
 /** If that was in vain, they do not wait again for this long. */
 const MAKE_WAY_AGAIN_MS = 5_000
+/** The shortest and longest wait of new write transactions for the end of steady ones. */
+const DRAIN_MS = { first: 5_000, max: 20_000 }
+/** After such a wait, they work undisturbed for this many times as long. */
+const DRAIN_SPACING = 2
+/** A shorter log is not worth such a wait. */
+const DRAIN_LOG_BYTES = 4 * 2 ** 20
 const COLLECT_MS = 2_000
 /** Makes every commit go to the log, where a checkpoint then announces itself to the node. */
 const ALWAYS_LOG = `SET GLOBAL auto_checkpoint_skip_wal_threshold = ${Number.MAX_SAFE_INTEGER}`
@@ -50,6 +56,11 @@ const NOT_ALONE =
 const POLL_MS = 10
 const NEVER = new AbortController().signal
 
+/** The start of a single statement, or of a transaction. */
+export type Start = Access | `${Access} transaction`
+const WRITES: readonly Start[] = ['write', 'write transaction']
+const TRANSACTIONS: readonly Start[] = ['read transaction', 'write transaction']
+
 export interface CheckpointsDeps {
   readonly database: string
   /** A connection for this class alone. */
@@ -58,6 +69,9 @@ export interface CheckpointsDeps {
   readonly record: CheckpointRecord
   /** Number of statements and transactions that use the database. */
   readonly users: () => number
+  readonly transactions: () => number
+  /** The write transactions and single writes that are open. */
+  readonly writers: () => readonly object[]
   readonly onFailure: (failure: EngineFailure) => void
   readonly log: Log
 }
@@ -75,15 +89,18 @@ export class Checkpoints {
   readonly #deps: CheckpointsDeps
   /** The tail of the queue of statements on the connection. */
   #queue: Promise<unknown> = Promise.resolve()
-  /** Resolves when the commit that must be alone has ended. */
-  #alone: Promise<void> | null = null
-  /** Settles when that commit, which no longer waits for others, has its checkpoint. */
+  /** Settles when a commit that is alone, and no longer waits for others, has its checkpoint. */
   #committing: Promise<unknown> = Promise.resolve()
   #hasAloneCommit = false
   #isDue = false
   readonly #written: WrittenBlocks
-  /** New writes wait until each of these has resolved. */
-  readonly #holds = new Set<Promise<void>>()
+  /** The end of each pause, with the starts that wait for it. */
+  readonly #holds = new Map<Promise<void>, readonly Start[]>()
+  /** The writers that were open when a checkpoint was first prevented; null if none was. */
+  #preventers: readonly object[] | null = null
+  #drain = { atMs: 0, forMs: DRAIN_MS.first }
+  /** Followers cannot pass a change of the schema before its checkpoint. */
+  #isSchemaDue = false
   #endNodesHold: (() => void) | null = null
   #makeWayAtMs = 0
   #collectAtMs = 0
@@ -96,21 +113,21 @@ export class Checkpoints {
   }
 
   /** Whether a new statement or transaction must wait for `untilResumed`. */
-  isPaused(access: Access): boolean {
+  isPaused(start: Start): boolean {
     this.#isUsed = true
-    return this.#alone !== null || (access === 'write' && this.#holds.size > 0)
+    return this.#holdsOf(start).length > 0
   }
 
   /** @throws MeshError ERR_QUERY_CANCELLED */
-  async untilResumed(signal: AbortSignal): Promise<void> {
-    const resumed = this.#alone ?? Promise.all(this.#holds)
-    await unlessAborted<unknown>(resumed, signal, () => cancelledError({ started: 'no' }))
+  async untilResumed(start: Start, signal: AbortSignal): Promise<void> {
+    const resumed = Promise.all(this.#holdsOf(start))
+    await unlessAborted(resumed, signal, () => cancelledError({ started: 'no' }))
   }
 
   /** See `DuckDbEngine.writtenBlocks`. @throws the engine's own error */
   async writtenBlocks(holdMs: number): Promise<WrittenSince> {
     const endEarlier = this.#endNodesHold
-    this.#endNodesHold = holdMs > 0 ? this.#holdWrites(holdMs) : null
+    this.#endNodesHold = holdMs > 0 ? this.#hold(WRITES, holdMs) : null
     endEarlier?.()
     await this.#committing
     if (this.#isClosed) throw closedError()
@@ -136,10 +153,16 @@ export class Checkpoints {
     await this.#committing
     if (await this.checkpoint()) return true
     if (!this.#isDue || performance.now() < this.#makeWayAtMs) return false
-    const endHold = this.#holdWrites(MAKE_WAY_MS)
+    const endHold = this.#hold(WRITES, MAKE_WAY_MS)
     const isDone = await within(MAKE_WAY_MS, () => this.checkpoint()).finally(endHold)
     if (!isDone) this.#makeWayAtMs = performance.now() + MAKE_WAY_AGAIN_MS
     return isDone
+  }
+
+  /** Never rejects. */
+  async handleSchemaChanged(): Promise<void> {
+    this.#isSchemaDue = true
+    await this.checkpoint()
   }
 
   /** Returns whether the log is now in the file. Never rejects. */
@@ -152,6 +175,8 @@ export class Checkpoints {
       this.#isDue = false
       try {
         await watch.write(() => record.announce(() => runStatement(connection, 'CHECKPOINT')))
+        this.#preventers = null
+        this.#isSchemaDue = false
         return true
       } catch (error) {
         const failure = readFailure(error)
@@ -170,9 +195,12 @@ export class Checkpoints {
   async catchUp(): Promise<void> {
     const { users, watch, record, onFailure } = this.#deps
     await record.catchUp()
-    if (record.isKept && this.#alone === null && watch.logBytes >= LOG_BYTES_MAX)
-      await this.insist()
-    if (this.#isDue && this.#alone === null) await this.checkpoint()
+    if (!this.#hasAloneCommit) {
+      // Without a record, DuckDB applies its rule itself, unless writers keep overlapping.
+      const isWritten = record.isKept || this.#deps.writers().length > 0
+      if (isWritten && watch.logBytes >= LOG_BYTES_MAX) await this.insist()
+      if (this.#isDue && !(await this.checkpoint())) await this.#drainWriters()
+    }
     if (this.#isClosed || !this.#written.isOn || performance.now() < this.#collectAtMs) return
     if (!this.#isUsed && users() === 0) return
     this.#isUsed = false
@@ -214,16 +242,47 @@ export class Checkpoints {
     duckdb.disconnect_sync(this.#deps.connection)
   }
 
+  /**
+   * Keeps new write transactions waiting until a checkpoint has passed. That helps only if they end
+   * by themselves, so nobody waits while a writer that prevented it at first is still open.
+   */
+  async #drainWriters(): Promise<void> {
+    const { writers, watch } = this.#deps
+    const preventers = (this.#preventers ??= writers())
+    const isNeeded = watch.logBytes >= DRAIN_LOG_BYTES || (this.#isSchemaDue && this.#written.isOn)
+    const [startedMs, { atMs, forMs }] = [performance.now(), this.#drain]
+    if (!this.#isDue || !isNeeded || startedMs < atMs) return
+    if (writers().some((writer) => preventers.includes(writer))) return
+    const endHold = this.#hold(['write transaction'])
+    const open = writers()
+    const haveEnded = await within(
+      forMs,
+      () => this.#isClosed || !writers().some((one) => open.includes(one)),
+    )
+    if (haveEnded) this.#makeWayAtMs = 0
+    const isDone = haveEnded && (await this.insist())
+    endHold()
+    const restMs = DRAIN_SPACING * (isDone ? performance.now() - startedMs : forMs)
+    this.#preventers = null
+    this.#drain = {
+      atMs: performance.now() + restMs,
+      forMs: isDone ? DRAIN_MS.first : Math.min(2 * forMs, DRAIN_MS.max),
+    }
+  }
+
+  /** Single statements go on until the last transaction has ended, which may need one of them. */
   async #commitPausingOthers(commit: () => Promise<void>): Promise<void> {
-    const { promise, resolve } = Promise.withResolvers<void>()
-    this.#alone = promise
+    const { transactions, users } = this.#deps
+    const holds = [this.#hold(TRANSACTIONS)]
     try {
-      if (!(await within(ALONE_WAIT_MS, () => this.#deps.users() <= 1))) throw new NotAloneError()
-      this.#committing = promise
-      await this.#commitAsCheckpoint(commit)
+      if (!(await within(ALONE_WAIT_MS, () => transactions() <= 1))) throw new NotAloneError()
+      holds.push(this.#hold(['read', 'write']))
+      if (!(await within(ALONE_WAIT_MS, () => users() <= 1))) throw new NotAloneError()
+      const committing = this.#commitAsCheckpoint(commit)
+      this.#committing = Promise.allSettled([committing])
+      await committing
     } finally {
-      this.#alone = null
-      resolve()
+      for (const end of holds) end()
     }
   }
 
@@ -249,16 +308,20 @@ export class Checkpoints {
     )
   }
 
-  /** Returns the function that ends the hold before its time. */
-  #holdWrites(ms: number): () => void {
+  #holdsOf(start: Start): Array<Promise<void>> {
+    return [...this.#holds].flatMap(([end, starts]) => (starts.includes(start) ? [end] : []))
+  }
+
+  /** Pauses these starts, at most for `ms`. Returns the function that ends the pause. */
+  #hold(starts: readonly Start[], ms?: number): () => void {
     const { promise, resolve } = Promise.withResolvers<void>()
     const end = (): void => {
       clearTimeout(timer)
       this.#holds.delete(promise)
       resolve()
     }
-    const timer = setTimeout(end, ms)
-    this.#holds.add(promise)
+    const timer = ms === undefined ? undefined : setTimeout(end, ms)
+    this.#holds.set(promise, starts)
     return end
   }
 

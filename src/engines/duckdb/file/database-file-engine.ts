@@ -9,23 +9,28 @@ import { MeshError, notStarted } from '../../../base/errors.ts'
 import { firstWord } from '../../../sql/statements.ts'
 import type { EngineResult } from '../../../query-protocol/results/encoded-result.ts'
 import { cancelledError } from '../../engine-errors.ts'
-import type { Access, BeginOptions, EngineRequest, EngineTransaction } from '../../engine.ts'
+import type { BeginOptions, EngineRequest, EngineTransaction } from '../../engine.ts'
 import type { TableDigest, TableReport } from '../../file-tables.ts'
 import { DatabaseTables } from '../../files/tables/database-tables.ts'
-import { SingleWrites } from '../conflicts/single-writes.ts'
+import { isConflict } from '../conflicts/find-conflict.ts'
+import { Habits } from '../conflicts/habits.ts'
+import { Turns } from '../conflicts/turns.ts'
+import { WaitingTransaction } from '../conflicts/waiting-transaction.ts'
 import { pathError } from '../database-path.ts'
 import { Engine } from '../duckdb-engine.ts'
 import type { DuckDbOptions, WrittenSince } from '../duckdb-options.ts'
 import { type EngineFailure, readFailure, sqlError } from '../sql-error.ts'
 import type { StatementClassifier } from '../statements/classifier.ts'
 import type { CheckpointRecord } from './checkpoint-record.ts'
-import { Checkpoints, NotAloneError, within } from './checkpoints.ts'
+import { Checkpoints, NotAloneError, type Start, within } from './checkpoints.ts'
 import type { FileWatch } from './file-watch.ts'
 import { logPathOf } from './log-file.ts'
 import { isTemporary, kindOfWrite } from './schema-changes.ts'
 
 /** Kinds of error that never invalidate a database. */
 const HARMLESS = /^(?:Parser|Binder|Catalog|Constraint|Conversion|Permission)$/
+/** A statement that meets a conflict this often with nobody else around gives up. */
+const LONE_FAILURES_MAX = 3
 const MAY_CHECKPOINT = /\b(?:force_)?checkpoint"?\s*\(/i
 
 /** `schema`: a checkpoint follows the commit. `alone`: the commit is a checkpoint. */
@@ -48,7 +53,8 @@ export class DatabaseFileEngine extends Engine {
   readonly #options: DuckDbOptions
   readonly #record: CheckpointRecord
   readonly #tables: DatabaseTables
-  readonly #singleWrites: SingleWrites
+  readonly #turns = new Turns(this.writers)
+  readonly #habits = new Habits()
   /** Ends the writes and transactions when the file is no longer served. */
   readonly #leaving = new AbortController()
   readonly #transactions = new Set<EngineTransaction>()
@@ -56,6 +62,7 @@ export class DatabaseFileEngine extends Engine {
   readonly #writing = new Set<Promise<unknown>>()
   /** Statements and begins that have not returned yet. */
   #starting = 0
+  #beginning = 0
   #invalidation: EngineFailure | null = null
   #left: Promise<void> | null = null
   #closed: Promise<void> | null = null
@@ -70,18 +77,15 @@ export class DatabaseFileEngine extends Engine {
     this.watch = watch
     this.#record = record
     this.#tables = new DatabaseTables({ database, instance, log, writes: () => this.writes })
-    const users = (): number => this.#starting + this.counts().running + this.#transactions.size
-    this.#singleWrites = new SingleWrites({
-      writers: this.writers,
-      users: () => users() + this.#tables.queries,
-    })
     this.checkpoints = new Checkpoints({
       database,
       connection,
       watch,
       record,
       log,
-      users,
+      users: () => this.#users,
+      transactions: () => this.#transactions.size + this.#beginning,
+      writers: () => this.writers.open,
       onFailure: ({ kind }) => background(this.#checkValidity(kind)),
     })
   }
@@ -89,6 +93,10 @@ export class DatabaseFileEngine extends Engine {
   /** The fatal error after which DuckDB refuses all statements; null while it works. */
   get invalidation(): EngineFailure | null {
     return this.#invalidation
+  }
+
+  get #users(): number {
+    return this.#starting + this.counts().running + this.#transactions.size
   }
 
   get hasWritten(): boolean {
@@ -121,26 +129,72 @@ export class DatabaseFileEngine extends Engine {
     if (kind === 'alone') return await this.#executeAlone(request)
     const ended = anySignal([signal, this.#leaving.signal])
     const write = { ...request, sql: withoutForce(sql), signal: ended }
-    const result = await this.#singleWrites.run(signal, (seniority) =>
-      this.#start('write', signal, () =>
-        this.#commit(() => this.#announced(write, () => super.execute(write, seniority))),
-      ),
-    )
-    if (kind === 'schema') await this.checkpoints.checkpoint()
+    // The port sends its own reads as writes, to reach the primary, also beside its transaction.
+    const start = await this.classify(sql, signal)
+    const attempt = (): Promise<EngineResult> =>
+      this.#start(start, signal, () =>
+        this.#commit(() => this.#announced(write, () => super.execute(write))),
+      )
+    const isPlainRead = start === 'read' && !(await this.summarize(write)).takesRows
+    const result = await (isPlainRead ? attempt() : this.#inTurn(request, attempt))
+    if (kind === 'schema') await this.checkpoints.handleSchemaChanged()
     return result
   }
 
   override async begin(options: BeginOptions): Promise<EngineTransaction> {
-    if (options.access === 'write') await this.#singleWrites.untilTurnsPass(options.signal)
-    return await this.#begin(options)
+    if (options.access === 'read' || this.role !== 'primary') return await this.#begin(options)
+    if (options.signal.aborted) throw cancelledError({ started: 'no' })
+    if (this.#leaving.signal.aborted) throw this.#switchedError('ERR_NOT_SERVING')
+    const whileServed = async <T>(work: () => Promise<T>): Promise<T> => {
+      if (this.#leaving.signal.aborted) throw this.#switchedError('ERR_TRANSACTION_LOST')
+      return await work()
+    }
+    return new WaitingTransaction({
+      turns: this.#turns,
+      habits: this.#habits,
+      signal: options.signal,
+      summarize: (request) => whileServed(() => this.summarize(request)),
+      lookUp: (request) => this.execute({ ...request, isWrite: false }),
+      begin: (signal) => whileServed(() => this.#begin(options, signal)),
+    })
   }
 
-  #begin(options: BeginOptions): Promise<EngineTransaction> {
+  #begin(options: BeginOptions, waiting = options.signal): Promise<EngineTransaction> {
     const signal = anySignal([options.signal, this.#leaving.signal])
-    return this.#start(options.access, signal, async () => {
-      const transaction = await super.begin({ ...options, signal })
-      return this.#guard(transaction, options.access === 'write', signal)
+    return this.#start(`${options.access} transaction`, waiting, async () => {
+      this.#beginning++
+      try {
+        const transaction = await super.begin({ ...options, signal })
+        return this.#guard(transaction, options.access === 'write', signal)
+      } finally {
+        this.#beginning--
+      }
     })
+  }
+
+  /** Runs a single statement, and repeats it after a conflict, because applications do not. */
+  async #inTurn<T>(request: EngineRequest, attempt: () => Promise<T>): Promise<T> {
+    const { signal } = request
+    const endFirst = await this.#turns.single((await this.summarize(request)).takesRows, signal)
+    try {
+      return await attempt()
+    } catch (error) {
+      // Each repetition of that would hold all other statements back again.
+      if (!isConflict(error) || error instanceof NotAloneError) throw error
+    } finally {
+      endFirst()
+    }
+    let [commits, loneFailures] = [this.writers.commits, 0]
+    const givesUp = (conflict: MeshError): boolean => {
+      // Its own commit may have been counted.
+      const isLone = this.#users + this.#tables.queries === 0 && this.writers.commits <= commits + 1
+      commits = this.writers.commits
+      loneFailures = isLone ? loneFailures + 1 : 0
+      return conflict instanceof NotAloneError || loneFailures >= LONE_FAILURES_MAX
+    }
+    const [result, end] = await this.#turns.repeat(attempt, givesUp, signal)
+    end()
+    return result
   }
 
   /**
@@ -172,8 +226,8 @@ export class DatabaseFileEngine extends Engine {
     return this.#closed
   }
 
-  async #start<T>(access: Access, signal: AbortSignal, work: () => Promise<T>): Promise<T> {
-    while (this.checkpoints.isPaused(access)) await this.checkpoints.untilResumed(signal)
+  async #start<T>(start: Start, signal: AbortSignal, work: () => Promise<T>): Promise<T> {
+    while (this.checkpoints.isPaused(start)) await this.checkpoints.untilResumed(start, signal)
     if (this.#leaving.signal.aborted) throw this.#switchedError('ERR_NOT_SERVING')
     this.#starting++
     try {
@@ -208,13 +262,7 @@ export class DatabaseFileEngine extends Engine {
     // The timeout of the statement ends the wait.
     await within(Infinity, this.#endOfOpen(signal))
     if (signal.aborted) throw cancelledError({ started: 'no' })
-    // Each repetition would hold the other statements back again.
-    const mayRepeat = (conflict: MeshError): boolean => !(conflict instanceof NotAloneError)
-    return await this.#singleWrites.run(
-      signal,
-      () => this.#executeInTransaction(request),
-      mayRepeat,
-    )
+    return await this.#inTurn(request, () => this.#executeInTransaction(request))
   }
 
   async #executeInTransaction(request: EngineRequest): Promise<EngineResult> {
@@ -270,7 +318,7 @@ export class DatabaseFileEngine extends Engine {
         }
         // After a commit this only forgets the transaction.
         await rollback()
-        if (kinds.has('schema')) await this.checkpoints.checkpoint()
+        if (kinds.has('schema')) await this.checkpoints.handleSchemaChanged()
       },
       rollback,
     }

@@ -26,6 +26,7 @@ import {
   setLogAside,
 } from './log-file.ts'
 import { LOGGING_SETTING, makeLoggable } from './written-blocks.ts'
+import { MOVING_UPDATES_SETTING } from '../connections/engine-connection.ts'
 
 const USED_BYTES = `SELECT (used_blocks * block_size)::VARCHAR FROM pragma_database_size()
   WHERE database_name = current_database()`
@@ -60,7 +61,11 @@ export async function openDatabaseFile(opening: FileOpening): Promise<DatabaseFi
     if (watch.owner === null) await checkWhole(opening, watch, connection)
     const { realPath } = watch
     if (role === 'primary') await watch.write(() => makeLoggable(connection, realPath))
-    const ownSettings = [...Object.keys(CHECKPOINT_SETTINGS), LOGGING_SETTING]
+    const ownSettings = [
+      ...Object.keys(CHECKPOINT_SETTINGS),
+      LOGGING_SETTING,
+      MOVING_UPDATES_SETTING,
+    ]
     await applySandbox(connection, [], [], role === 'primary' ? ownSettings : [])
     while (connections.length < 3) connections.push(await duckdb.connect(instance))
     const [, parser, macros] = connections as [Connection, Connection, Connection]

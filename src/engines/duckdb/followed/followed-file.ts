@@ -10,16 +10,21 @@ import { MeshError, notStarted } from '../../../base/errors.ts'
 import { Semaphore } from '../../../base/semaphore.ts'
 import type { EngineResult } from '../../../query-protocol/results/encoded-result.ts'
 import { closedError } from '../../engine-errors.ts'
-import type { Access, BeginOptions, EngineRequest, EngineTransaction } from '../../engine.ts'
+import type {
+  Access,
+  BeginOptions,
+  EngineRequest,
+  EngineTransaction,
+  Statement,
+} from '../../engine.ts'
 import type { TableReport } from '../../file-tables.ts'
-import type { Statement } from '../conflicts/statement-plan.ts'
 import { pathError } from '../database-path.ts'
 import type { Engine } from '../duckdb-engine.ts'
 import type { DuckDbEngine, DuckDbOptions } from '../duckdb-options.ts'
 import { readFailure } from '../sql-error.ts'
 import { Attachments } from './attachments.ts'
 import { FollowedInstance } from './followed-instance.ts'
-import { HiddenReads } from './hidden-reads.ts'
+import { SchemaVersion } from '../schema-version.ts'
 
 const WAITING_MAX = 4_096
 
@@ -27,7 +32,7 @@ interface OpenState {
   /** The path of the file, without symbolic links. */
   readonly path: string
   readonly instance: FollowedInstance
-  readonly hiddenReads: HiddenReads
+  readonly schema: SchemaVersion
 }
 
 export class FollowedFile implements DuckDbEngine {
@@ -164,14 +169,9 @@ export class FollowedFile implements DuckDbEngine {
     try {
       const path = realpathSync.native(this.#options.path)
       // A change of the schema arrives as a checkpoint, never in the log of an open file.
-      const hiddenReads = previous?.path === path ? previous.hiddenReads : new HiddenReads()
-      const instance = await FollowedInstance.open(
-        this.#options,
-        path,
-        this.#attachments,
-        hiddenReads,
-      )
-      this.#current = { path, instance, hiddenReads }
+      const schema = previous?.path === path ? previous.schema : new SchemaVersion()
+      const instance = await FollowedInstance.open(this.#options, path, this.#attachments, schema)
+      this.#current = { path, instance, schema }
       this.#latest = instance.engine
       return instance
     } catch (error) {

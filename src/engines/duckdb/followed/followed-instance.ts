@@ -7,9 +7,8 @@
  * nothing is attached beside one, nor beside a transaction.
  */
 import duckdb from '@duckdb/node-bindings'
-import { LruMap } from '../../../base/core/lru-map.ts'
 import { DatabaseTables } from '../../files/tables/database-tables.ts'
-import { type Statement, withValues } from '../conflicts/statement-plan.ts'
+import type { Statement } from '../../engine.ts'
 import { Engine } from '../duckdb-engine.ts'
 import type { DuckDbOptions } from '../duckdb-options.ts'
 import { logPathOf } from '../file/log-file.ts'
@@ -18,12 +17,9 @@ import { macroLookup } from '../statements/function-lookup.ts'
 import type { Attachment } from './attachment.ts'
 import type { Attachments } from './attachments.ts'
 import { FollowedLog } from './followed-log.ts'
-import type { HiddenReads } from './hidden-reads.ts'
-
-const PLANS_MAX = 1_024
-const PLANNED_CHARACTERS_MAX = 2 ** 20
-/** After this many new plans for one state, attaching it is cheaper than planning more reads. */
-const PLANS_A_STATE_MAX = 8
+import { strings } from '../raw-database.ts'
+import type { Query, SchemaVersion } from '../schema-version.ts'
+import { tablesRead } from '../statements/read-tables.ts'
 
 interface Opened {
   readonly options: DuckDbOptions
@@ -31,7 +27,7 @@ interface Opened {
   readonly attachments: Attachments
   readonly attachment: Attachment
   readonly classifier: StatementClassifier
-  readonly hiddenReads: HiddenReads
+  readonly schema: SchemaVersion
   /** Null if later states need another instance. */
   readonly log: FollowedLog | null
 }
@@ -44,13 +40,11 @@ class BorrowingEngine extends Engine {
 export class FollowedInstance {
   readonly engine: Engine
   readonly #opened: Opened
-  readonly #plans = new LruMap<readonly string[] | null>(PLANS_MAX, PLANNED_CHARACTERS_MAX)
   /** Calls that have not returned yet, each with its statement if it has one. */
   readonly #calls = new Map<Promise<unknown>, Statement | null>()
   #tables: DatabaseTables | null = null
   /** Queries see at least this much of the log. */
   #shownBytes: number
-  #newPlans = 0
 
   private constructor(opened: Opened) {
     const { options, attachment, classifier, log } = opened
@@ -70,7 +64,7 @@ export class FollowedInstance {
     options: DuckDbOptions,
     path: string,
     attachments: Attachments,
-    hiddenReads: HiddenReads,
+    schema: SchemaVersion,
   ): Promise<FollowedInstance> {
     const found = new FollowedLog(logPathOf(path))
     const log = found.readOn() ? found : null
@@ -79,7 +73,7 @@ export class FollowedInstance {
     const lookup = macroLookup(await duckdb.connect(instance))
     const classifier = await StatementClassifier.create(await duckdb.connect(instance), lookup)
     const opened = { options, path, attachments, attachment, classifier, log }
-    return new FollowedInstance({ ...opened, hiddenReads })
+    return new FollowedInstance({ ...opened, schema })
   }
 
   get tables(): DatabaseTables {
@@ -90,21 +84,16 @@ export class FollowedInstance {
 
   /** Learns of new commits. Returns false if they need another instance. */
   readLog(): boolean {
-    this.#newPlans = 0
     return this.#opened.log?.readOn() === true
   }
 
   /** See `DuckDbEngine.tablesRead`. */
   async tablesRead(sql: string): Promise<readonly string[] | null> {
-    const known = this.#plans.get(sql)
-    if (known !== undefined) return known
-    this.#newPlans++
-    const { hiddenReads, attachment, classifier } = this.#opened
-    const planned = await this.engine.tablesRead(sql)
-    const read = { ...(await classifier.inspect(sql)), sql }
-    const tables = planned && (await hiddenReads.addTo(planned, read, attachment.connection))
-    this.#plans.set(sql, tables)
-    return tables
+    const { schema, attachment, classifier } = this.#opened
+    const { access, outline, isDescription } = await classifier.inspect(sql)
+    if (isDescription === true) return []
+    const query: Query = async (text) => strings(await duckdb.query(attachment.connection, text))
+    return access === 'read' ? await tablesRead(outline, { schema, query, classifier }) : null
   }
 
   /**
@@ -151,16 +140,14 @@ export class FollowedInstance {
 
   async #isUnchanged(read: Statement, log: FollowedLog): Promise<boolean> {
     const hasChanged = (table: string): boolean => log.hasChanged(table, this.#shownBytes)
-    // A table that the statement names needs no plan.
+    // A table that the statement names needs no look at the schema.
     if (this.engine.tablesOf(read.sql).some(hasChanged)) return false
-    if (this.#newPlans >= PLANS_A_STATE_MAX) return false
     return (await this.#tablesOf(read))?.some(hasChanged) === false
   }
 
-  /** A plan that DuckDB can make without the values of the parameters holds for all values. */
-  async #tablesOf({ sql, parameters }: Statement): Promise<readonly string[] | null> {
+  async #tablesOf({ sql }: Statement): Promise<readonly string[] | null> {
     try {
-      return (await this.tablesRead(sql)) ?? (await this.tablesRead(withValues(sql, parameters)))
+      return await this.tablesRead(sql)
     } catch {
       return null // The statement gets its error when it runs.
     }

@@ -18,7 +18,7 @@ import { blankUnicodeSpaces } from '../../../sql/unicode-spaces.ts'
 import { descriptionPrefix } from './description.ts'
 import type { FunctionLookup } from './function-lookup.ts'
 import { withoutPivotColumns } from './pivot.ts'
-import { tablesInPlan } from './read-tables.ts'
+import { TableUseReader } from './table-uses.ts'
 import {
   calledNames,
   outlineSql,
@@ -56,6 +56,11 @@ export interface Inspection {
   readonly isPivot?: boolean
   /** A read calls a function that is not one of DuckDB's. */
   readonly callsMacro?: boolean
+}
+
+export interface OutlinedInspection extends Inspection {
+  /** The text that the statement shares with those that differ only in values. */
+  readonly outline: string
 }
 
 const OTHER_STATEMENT: Inspection = {
@@ -121,11 +126,13 @@ const HARMLESS_VOLATILE = new Set([
 const WRITING_TABLE_FUNCTIONS = ['checkpoint', 'force_checkpoint']
 
 /** DuckDB's own functions. */
-interface OwnFunctions {
+export interface OwnFunctions {
   readonly writing: ReadonlySet<string>
   readonly known: ReadonlySet<string>
   /** Names that are only aggregates, with no other overload. */
   readonly aggregates: ReadonlySet<string>
+  /** Names whose value may depend on a sequence or the catalog. */
+  readonly beyondRows: ReadonlySet<string>
 }
 
 /** Shared by all databases of the process. */
@@ -135,7 +142,7 @@ async function readOwnFunctions(connection: duckdb.Connection): Promise<OwnFunct
   const rows = await strings(
     await duckdb.query(
       connection,
-      "SELECT function_name, bool_or(has_side_effects)::INT, bool_and(function_type = 'aggregate')::INT FROM duckdb_functions() WHERE internal GROUP BY function_name",
+      "SELECT function_name, bool_or(has_side_effects)::INT, bool_and(function_type = 'aggregate')::INT, bool_or(macro_definition ILIKE '%select%')::INT FROM duckdb_functions() WHERE internal GROUP BY function_name",
     ),
   )
   const marked = rows.filter(([, isMarked]) => isMarked === '1').map(([name]) => name as string)
@@ -143,6 +150,10 @@ async function readOwnFunctions(connection: duckdb.Connection): Promise<OwnFunct
   return {
     known: new Set(rows.map(([name]) => name as string)),
     aggregates: new Set(rows.filter(isAggregate).map(([name]) => name as string)),
+    beyondRows: new Set([
+      ...['currval', 'nextval'],
+      ...rows.filter(([, , , hasQuery]) => hasQuery === '1').map(([name]) => name as string),
+    ]),
     writing: new Set([
       ...marked.filter((name) => !HARMLESS_VOLATILE.has(name)),
       ...WRITING_TABLE_FUNCTIONS,
@@ -151,11 +162,12 @@ async function readOwnFunctions(connection: duckdb.Connection): Promise<OwnFunct
 }
 
 export class StatementClassifier implements Classifier {
+  readonly ownFunctions: OwnFunctions
+  readonly uses = new TableUseReader((sql) => this.#queue.run(() => this.#parse(sql)))
   readonly #connection: duckdb.Connection
   readonly #lookup: FunctionLookup | null
   readonly #serialize: duckdb.PreparedStatement
-  readonly #own: OwnFunctions
-  readonly #bySql = new LruMap<Inspection>(CACHE_ENTRIES_MAX)
+  readonly #bySql = new LruMap<OutlinedInspection>(CACHE_ENTRIES_MAX)
   /**
    * Callers of one outline share the inspection, also while it is under way. It is null if the
    * outline does not decide.
@@ -186,7 +198,7 @@ export class StatementClassifier implements Classifier {
   ) {
     this.#connection = connection
     this.#serialize = serialize
-    this.#own = own
+    this.ownFunctions = own
     this.#lookup = lookup
   }
 
@@ -211,15 +223,17 @@ export class StatementClassifier implements Classifier {
    * Inspects a statement for the engine that is to run it. When this throws, nothing has been
    * started, and `details.started` says so.
    */
-  async inspect(sql: string, signal?: AbortSignal): Promise<Inspection> {
+  async inspect(sql: string, signal?: AbortSignal): Promise<OutlinedInspection> {
     const known = this.#bySql.get(sql)
     if (known !== undefined) return known
     try {
       const outline = outlineSql(sql)
       const changes = this.#changes
-      const inspection =
-        (await this.#shared(outline, sql)) ??
-        (await this.#inspect(outline.tokens, sql, (text) => text))
+      const shared = await this.#shared(outline, sql)
+      const inspection = {
+        ...(shared ?? (await this.#inspect(outline.tokens, sql, (text) => text))),
+        outline: shared === null ? sql : outline.text,
+      }
       if (signal?.aborted === true) throw cancelledError()
       if (sql.length <= CACHED_CHARACTERS_MAX && changes === this.#changes)
         this.#bySql.set(sql, inspection)
@@ -241,14 +255,6 @@ export class StatementClassifier implements Classifier {
   /** Tables of a statement that was inspected a short while ago; otherwise empty. */
   tablesOf(sql: string): readonly string[] {
     return this.#bySql.get(sql)?.tables ?? []
-  }
-
-  /** See `DuckDbEngine.tablesRead`. Unlike `inspect`, it binds the statement. */
-  async tablesRead(sql: string): Promise<readonly string[] | null> {
-    const { access, references, isDescription } = await this.inspect(sql)
-    if (isDescription === true) return []
-    if (access !== 'read' || references?.computesName !== false) return null
-    return tablesInPlan(await this.#call('system.main.json_serialize_plan', sql))
   }
 
   forget(): void {
@@ -322,7 +328,7 @@ export class StatementClassifier implements Classifier {
     if (count > 1) throw oneStatementOnly()
     const { functions, references, yieldsOneRow, changesRows } = readTree(
       tree,
-      this.#own.aggregates,
+      this.ownFunctions.aggregates,
     )
     this.#checkFunctions(functions)
     const tables = references.names.filter((name) => !references.defined.has(name))
@@ -332,7 +338,7 @@ export class StatementClassifier implements Classifier {
       references,
       yieldsOneRow: yieldsOneRow && !isPivot,
       isPivot,
-      callsMacro: [...functions].some((name) => !this.#own.known.has(name)),
+      callsMacro: [...functions].some((name) => !this.ownFunctions.known.has(name)),
       isLimited: tokens.findLast(({ kind }) => kind === 'word')?.text === 'LIMIT',
     }
   }
@@ -361,7 +367,7 @@ export class StatementClassifier implements Classifier {
 
   /** A table or a macro may have a name such as `read_receipts`. @throws MeshError ERR_SQL */
   #checkFunctions(names: Iterable<string>): void {
-    checkFunctions([...names].filter((name) => this.#own.known.has(name)))
+    checkFunctions([...names].filter((name) => this.ownFunctions.known.has(name)))
   }
 
   async #areWriting(functions: Iterable<string>, depth: number): Promise<boolean> {
@@ -370,8 +376,8 @@ export class StatementClassifier implements Classifier {
   }
 
   async #isWriting(name: string, depth: number): Promise<boolean> {
-    if (this.#own.writing.has(name)) return true
-    if (this.#own.known.has(name)) return false
+    if (this.ownFunctions.writing.has(name)) return true
+    if (this.ownFunctions.known.has(name)) return false
     const lookup = this.#lookup
     if (lookup === null || depth > MACRO_DEPTH_MAX) return true
     // A function that does not exist counts as a read; the engine then reports it.

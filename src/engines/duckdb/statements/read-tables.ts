@@ -1,45 +1,51 @@
-/**
- * Finds the tables whose rows decide the answer of a read, in the plan that DuckDB's binder gives.
- * That plan has views and macros expanded. It must not be optimized: the optimizer drops a table
- * whose statistics promise no rows.
- */
-import { isMapping } from '../../../base/json-fields.ts'
+/** Proves by parse trees that only the rows of certain tables decide what a statement does. */
+import type { Query, SchemaVersion } from '../schema-version.ts'
+import type { StatementClassifier } from './classifier.ts'
+import { queryStart } from './table-uses.ts'
 
-/** Table functions that return only what their arguments hold. */
-const PURE_SOURCES: ReadonlySet<string> = new Set([
-  'generate_series',
-  'json_each',
-  'json_tree',
-  'range',
-  'unnest',
-])
-
-/**
- * Returns a name for each scan: a table in lower case without its schema, or a function as
- * `range()`. Null if there is no plan, or if the answer may depend on anything else but the schema.
- * @param plan the answer of `json_serialize_plan`
- */
-export function tablesInPlan(plan: string): string[] | null {
-  const { plans: nodes } = JSON.parse(plan) as { readonly plans?: unknown[] }
-  if (nodes === undefined) return null
-  const tables: string[] = []
-  for (const node of nodes) {
-    if (typeof node !== 'object' || node === null) continue
-    for (const child of Object.values(node)) nodes.push(child)
-    if (!isMapping(node)) continue
-    if ('sequence_create_info' in node) return null
-    if (node['type'] !== 'LOGICAL_GET') continue
-    const source = lastName(node['qname'])
-    const scanned = node['function_data']
-    const table = isMapping(scanned) ? lastName(scanned['qualified_name']) : ''
-    if (source === 'seq_scan' && table !== '') tables.push(table.toLowerCase())
-    else if (PURE_SOURCES.has(source)) tables.push(`${source}()`)
-    else return null
-  }
-  return tables
+/** A schema, as one connection sees it. */
+export interface SchemaView {
+  readonly schema: SchemaVersion
+  readonly query: Query
+  readonly classifier: StatementClassifier
 }
 
-function lastName(qualified: unknown): string {
-  const path = isMapping(qualified) ? qualified['path'] : undefined
-  return Array.isArray(path) ? String(path.at(-1)) : ''
+/**
+ * Returns those tables, also behind views and macros; null without a proof.
+ * @param sql a statement, or its outline
+ * @throws the engine's own error
+ */
+export async function tablesRead(
+  sql: string,
+  { schema, query, classifier }: SchemaView,
+): Promise<string[] | null> {
+  const tables = await schema.list('tables', query)
+  const views = await schema.list('views', query)
+  const macros = await schema.list('macros', query)
+  const { known, beyondRows } = classifier.ownFunctions
+  const found = new Set<string>()
+  const texts = new Set([sql])
+  const addMacro = (name: string): void => {
+    for (const [, type, body = ''] of macros.get(name) ?? [])
+      texts.add(type === 'table_macro' ? body : `SELECT (${body})`)
+  }
+  // Operators and other syntax call DuckDB's functions, which a macro can replace.
+  for (const name of macros.keys()) if (known.has(name)) addMacro(name)
+  // The loop also visits the texts that it adds.
+  for (const text of texts) {
+    const { reads, changes } = await classifier.uses.read(text)
+    if (reads === null) return null
+    for (const [table] of changes)
+      if ((await schema.list('triggers', query)).has(table)) return null
+    for (const name of reads.functions) {
+      if (beyondRows.has(name)) return null
+      addMacro(name)
+    }
+    for (const name of reads.names) {
+      if (tables.has(name)) found.add(name)
+      else if (!views.has(name)) return null
+      for (const [, view = ''] of views.get(name) ?? []) texts.add(view.slice(queryStart(view)))
+    }
+  }
+  return [...found]
 }

@@ -33,19 +33,11 @@ export function readTree(
   const functions = new Set<string>()
   const reader = new ReferenceReader()
   let changesRows = false
-  const stack: unknown[] = [tree.statements]
-  while (stack.length > 0) {
-    const node = stack.pop()
-    if (typeof node !== 'object' || node === null) continue
-    if (!Array.isArray(node)) {
-      const fields = node as Node
-      reader.handleNode(fields)
-      const { function_name: name, type } = fields
-      if (typeof type === 'string' && type.endsWith('_NODE'))
-        changesRows ||= !READING_NODE.test(type)
-      if (typeof name === 'string' && /^[\p{L}_]/u.test(name)) functions.add(name.toLowerCase())
-    }
-    for (const child of Object.values(node)) stack.push(child)
+  for (const node of nodesOf(tree)) {
+    reader.handleNode(node)
+    const { function_name: name, type } = node
+    if (typeof type === 'string' && type.endsWith('_NODE')) changesRows ||= !READING_NODE.test(type)
+    if (typeof name === 'string' && /^[\p{L}_]/u.test(name)) functions.add(name.toLowerCase())
   }
   const { references } = reader
   const read = references.defined.size === 0 ? references.names : namesBesideCtes(tree.statements)
@@ -54,6 +46,16 @@ export function readTree(
     references: { ...references, read },
     changesRows,
     yieldsOneRow: !functions.has('unnest') && isOneRow(tree, aggregates),
+  }
+}
+
+export function* nodesOf(tree: StatementTree): Generator<Node> {
+  const stack: unknown[] = [tree.statements]
+  while (stack.length > 0) {
+    const node = stack.pop()
+    if (typeof node !== 'object' || node === null) continue
+    if (!Array.isArray(node)) yield node as Node
+    for (const child of Object.values(node)) stack.push(child)
   }
 }
 

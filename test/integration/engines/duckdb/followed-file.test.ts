@@ -84,8 +84,9 @@ it('attaches only for a read that the new commits may change', async () => {
   const { engine, commit, hasAttached } = await follow()
   await commit(INSERT)
   for (let n = 0; n < 10; n++) await ask(engine, 'SELECT count(*) FROM b WHERE n < $1', [n])
-  expect(await ask(engine, 'SELECT count(*) FROM query_table($1)', ['b'])).toBe('200000')
   expect(hasAttached()).toBe(false)
+  expect(await ask(engine, 'SELECT count(*) FROM query_table($1)', ['b'])).toBe('200000')
+  expect(hasAttached()).toBe(true)
   expect(await ask(engine, 'SELECT count(*) FROM query_table($1)', ['v'])).toBe('1')
   await commit(INSERT)
   expect(await ask(engine, 'SELECT $1 + total()', [1])).toBe('3')
@@ -112,7 +113,7 @@ it('takes a read of row ids for one of all tables', async () => {
 })
 
 it.each(['(SELECT count(*) FROM v)', 'total()'])(
-  'shows commits to %s where a sampled plan drops it',
+  'shows commits to %s where a plan may drop it',
   async (count) => {
     const { engine, commit } = await follow()
     for (const expected of ['1', '2']) {

@@ -56,7 +56,7 @@ describe.each(Object.entries(TABLES))('a table with %s', (table, definition) => 
   let database: Writable
   let nextId = 0
   beforeAll(async () => {
-    database = await openWritable([...definition, ...TRIGGERS])
+    database = await openWritable([...definition, ...TRIGGERS], { waits: false })
   })
   afterAll(() => database.close())
 
@@ -93,7 +93,14 @@ describe.each(Object.entries(TABLES))('a table with %s', (table, definition) => 
           expect(committed, `${kind}; ${schedule}`).toEqual([true, false])
         }
         const [, run] = schedules[at % schedules.length] as [string, Schedule]
-        expect(await run([first, [nextId++]], [second, [nextId++]]), kind).toEqual([true, true])
+        // Such a table is updated in place, so its writers wait for each other.
+        const isByTable =
+          table === 'a table that refers to it' &&
+          [first, second].some((sql) => !sql.includes('DELETE'))
+        expect(await run([first, [nextId++]], [second, [nextId++]]), kind).toEqual([
+          true,
+          !isByTable,
+        ])
       }
     },
   )

@@ -1,10 +1,17 @@
 /** A DuckDB primary in the test's process, with transactions that report conflicts as values. */
 import { join } from 'node:path'
 import { DuckDBInstance } from '@duckdb/node-api'
+import duckdb from '@duckdb/node-bindings'
 import { MeshError } from '../../../../../src/base/errors.ts'
+import { Engine } from '../../../../../src/engines/duckdb/duckdb-engine.ts'
+import { configuration } from '../../../../../src/engines/duckdb/instance.ts'
+import { openDatabase } from '../../../../../src/engines/duckdb/raw-database.ts'
+import { StatementClassifier } from '../../../../../src/engines/duckdb/statements/classifier.ts'
+import { macroLookup } from '../../../../../src/engines/duckdb/statements/function-lookup.ts'
 import type { QueryEngine } from '../../../../../src/engines/engine.ts'
 import type { QueryValue } from '../../../../../src/query-protocol/core/query-value.ts'
 import { createResultDecoder } from '../../../../../src/query-protocol/results/decoder.ts'
+import { silentLog } from '../../../../support/log.ts'
 import { openEngine, temporaryFolder } from '../fixtures.ts'
 
 async function rowsOf(
@@ -24,7 +31,26 @@ async function rowsOf(
   return rows
 }
 
-export async function openWritable(statements: readonly string[]) {
+/** An engine that only finds conflicts. Its writers take no turns, and are not repeated. */
+async function openImpatient(path: string): Promise<Engine> {
+  const limits = { memoryLimitBytes: 2 ** 29, threads: 1, concurrentQueriesMax: 4 }
+  const options = {
+    database: 'test',
+    path,
+    role: 'primary',
+    tempDir: null,
+    log: silentLog,
+  } as const
+  const instance = await openDatabase(path, configuration(limits, ''))
+  const macros = macroLookup(await duckdb.connect(instance))
+  const classifier = await StatementClassifier.create(await duckdb.connect(instance), macros)
+  return new Engine({ ...options, ...limits }, instance, classifier, null, null)
+}
+
+export async function openWritable(
+  statements: readonly string[],
+  { waits = true, commitsSchemaAlone = false } = {},
+) {
   const folder = await temporaryFolder()
   const path = join(folder.path, 'test.duckdb')
   // Triggers need the newest storage version.
@@ -33,8 +59,11 @@ export async function openWritable(statements: readonly string[]) {
   for (const statement of statements) await connection.run(statement)
   connection.closeSync()
   instance.closeSync()
-  const engine = await openEngine(path, { role: 'primary', concurrentQueriesMax: 16 })
+  const engine = await (waits
+    ? openEngine(path, { role: 'primary', concurrentQueriesMax: 16, commitsSchemaAlone })
+    : openImpatient(path))
   return {
+    path,
     run: (sql: string, parameters?: QueryValue[], signal?: AbortSignal) =>
       rowsOf(engine, sql, parameters, signal),
     /** After a conflict the transaction is rolled back, and its later steps do nothing. */
@@ -54,8 +83,8 @@ export async function openWritable(statements: readonly string[]) {
         }
       }
       const transaction = {
-        run: (sql: string, parameters?: QueryValue[]) =>
-          unlessConflict(() => rowsOf(open, sql, parameters)),
+        run: (sql: string, parameters?: QueryValue[], signal?: AbortSignal) =>
+          unlessConflict(() => rowsOf(open, sql, parameters, signal)),
         /** Returns whether it has committed. */
         commit: async () => (await unlessConflict(() => open.commit())) !== null,
         rollback: () => open.rollback(),

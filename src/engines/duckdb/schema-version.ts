@@ -1,0 +1,78 @@
+/**
+ * All that the engine knows of one version of a database's schema. Each list is read at its first
+ * use. The queries call functions by their full names, because a macro may hide a short one.
+ */
+import { LruMap } from '../../base/core/lru-map.ts'
+import { parseTableRecord } from '../../sql/table-record.ts'
+
+/** Runs a query that sees this version. @throws the engine's own error */
+export type Query = (sql: string) => Promise<string[][]>
+
+export interface ForeignKey {
+  readonly child: string
+  readonly childColumns: readonly string[]
+  readonly parent: string
+  readonly parentColumns: readonly string[]
+}
+
+const ENTRIES_MAX = 1_024
+const KEY_CHARACTERS_MAX = 1 << 20
+const LISTS = {
+  tables: 'table_name, comment FROM system.main.duckdb_tables()',
+  views: 'view_name, sql FROM system.main.duckdb_views() WHERE NOT internal',
+  macros: `function_name, function_type, macro_definition FROM system.main.duckdb_functions()
+    WHERE NOT internal`,
+  triggers: 'table_name, event_manipulation, sql FROM system.main.duckdb_triggers()',
+  /** DuckDB's own foreign keys, by the table that they refer to. */
+  referenced: `referenced_table, table_name, system.main.to_json(constraint_column_names),
+    system.main.to_json(referenced_column_names) FROM system.main.duckdb_constraints()
+    WHERE constraint_type = 'FOREIGN KEY'`,
+  /** The tables and views with a column that hides DuckDB's row ids. */
+  withoutRowIds: `table_name FROM system.main.duckdb_columns()
+    WHERE system.main.lower(column_name) = 'rowid'`,
+} as const
+
+type List = ReadonlyMap<string, readonly string[][]>
+
+export class SchemaVersion {
+  /** The digests of the tables' columns and records, by their names in SQL. */
+  readonly columns = new LruMap<string>(ENTRIES_MAX)
+  readonly records = new LruMap<string>(ENTRIES_MAX)
+  /** The outlines of statements that have run in a read-only transaction. */
+  readonly provenReads = new LruMap<true>(ENTRIES_MAX, KEY_CHARACTERS_MAX)
+  /** Whether the last update with each outline has changed many rows. */
+  readonly bulkUpdates = new LruMap<boolean>(ENTRIES_MAX, KEY_CHARACTERS_MAX)
+  readonly #lists = new Map<keyof typeof LISTS, List>()
+  #keys: readonly ForeignKey[] | null = null
+
+  /** Returns the rows of a list by their first column, in lower case. */
+  async list(name: keyof typeof LISTS, query: Query): Promise<List> {
+    const list =
+      this.#lists.get(name) ??
+      Map.groupBy(await query(`SELECT ${LISTS[name]}`), ([key = '']) => key.toLowerCase())
+    this.#lists.set(name, list)
+    return list
+  }
+
+  /** DuckDB's own keys, and those that triggers keep, with all names in lower case. */
+  async foreignKeys(query: Query): Promise<readonly ForeignKey[]> {
+    if (this.#keys !== null) return this.#keys
+    const keys: ForeignKey[] = []
+    const add = (child: string, from: readonly string[], parent: string, to: readonly string[]) =>
+      keys.push({
+        child: child.toLowerCase(),
+        childColumns: from.map((name) => name.toLowerCase()),
+        parent: parent.toLowerCase(),
+        parentColumns: to.map((name) => name.toLowerCase()),
+      })
+    for (const [parent, rows] of await this.list('referenced', query))
+      for (const [, child = '', from = '', to = ''] of rows)
+        add(child, JSON.parse(from) as string[], parent, JSON.parse(to) as string[])
+    for (const [child, rows] of await this.list('tables', query))
+      for (const [, comment = ''] of rows)
+        for (const { columns, reference } of parseTableRecord(comment)?.constraints ?? [])
+          if (reference?.keptBy === 'triggers')
+            add(child, columns, reference.table.name, reference.columns)
+    return (this.#keys = keys)
+  }
+}

@@ -1,0 +1,56 @@
+/** A statement that its connection keeps answers like one that is prepared anew. */
+import { setTimeout as sleep } from 'node:timers/promises'
+import { afterAll, beforeAll, expect, it } from 'vitest'
+import { openWritable, type Writable } from './conflicts/writable.ts'
+
+let database: Writable
+beforeAll(async () => {
+  database = await openWritable([
+    'CREATE TABLE t (n INTEGER); INSERT INTO t VALUES (1); CREATE SEQUENCE ids',
+    'CREATE MACRO bonus() AS 1; CREATE VIEW v AS SELECT 1 AS n',
+  ])
+})
+afterAll(() => database.close())
+
+it.each([
+  ['SELECT count(*), max(n), $1::INT FROM t', 'INSERT INTO t VALUES (2)'],
+  ['SELECT $1::INT FROM t WHERE n > 50 OR n IS NULL', 'INSERT INTO t VALUES (99), (NULL)'],
+  ['SELECT bonus() + $1::INT', 'CREATE OR REPLACE MACRO bonus() AS 2'],
+  ['SELECT abs($1::INT)', 'CREATE MACRO abs(n) AS 7'],
+  ['SELECT n + $1::INT FROM v', 'CREATE OR REPLACE VIEW v AS SELECT 5 AS n'],
+  ['SELECT *, $1::INT FROM t', 'ALTER TABLE t ADD m INTEGER'],
+])('%s shows %s', async (sql, change) => {
+  await database.run(sql, [1])
+  const before = await database.run(sql, [1])
+  await database.run(change)
+  const after = await database.run(sql, [1])
+  expect(after).not.toEqual(before)
+  expect(after).toEqual(await database.run(sql.replace('$1', '1')))
+})
+
+it.each(['now()', 'localtimestamp', 'current_time', 'random()', 'uuid()', 'txid_current()'])(
+  'computes %s each time',
+  async (call) => {
+    const values = new Set()
+    for (let run = 0; run < 4; run++) {
+      values.add(String(await database.run(`SELECT (${call})::TEXT, $1::INT`, [1])))
+      await sleep(2)
+    }
+    expect(values.size).toBe(4)
+  },
+)
+
+it('takes the type of each new value', async () => {
+  for (const [value, type] of [
+    [1, 'INTEGER'],
+    ['a', 'VARCHAR'],
+    [1.5, 'DOUBLE'],
+  ] as const)
+    expect(await database.run('SELECT typeof($1)', [value])).toEqual([[type]])
+})
+
+it('still refuses a read whose view has begun to write', async () => {
+  for (let run = 0; run < 2; run++) await database.run('FROM v')
+  await database.run("CREATE OR REPLACE VIEW v AS SELECT nextval('ids') AS n")
+  await expect(database.run('FROM v')).rejects.toThrow()
+})
