@@ -49,6 +49,18 @@ export const ROWS: readonly Row[] = [
   duck('inserts with literals, 1 client', '-M simple', ANY_ITEM, INSERT),
   duck('inserts with parameters, 16 clients', '-M extended -c 16', ANY_ITEM, INSERT),
   duck('transactions, 16 clients', '-M extended -c 16', ANY_ITEM, ...CHANGE),
+  duck(
+    'transactions with pauses of 5 ms, 16 clients',
+    '-M extended -c 16',
+    ANY_ITEM,
+    CHANGE.join('\n\\sleep 5 ms\n'),
+  ),
+  duck(
+    'transactions on five rows, 16 clients',
+    '-M extended -c 16',
+    '\\set id random(1, 5)',
+    ...CHANGE,
+  ),
   duck('an analytic query of 2 million rows', '-M simple', REPORT),
   {
     name: 'the first query of a CSV file of 200,000 rows',

@@ -43,7 +43,8 @@ import { bindParameters } from './parameters/bind-parameters.ts'
 import { findFailureReason } from './results/failure-reason.ts'
 import { OpenResult, StreamBrokenError } from './results/open-result.ts'
 import { ResultEncoder } from './results/result-encoder.ts'
-import type { SchemaVersion } from './schema-version.ts'
+import { strings } from './raw-database.ts'
+import type { Query, SchemaVersion } from './schema-version.ts'
 import {
   isInterrupt,
   isReadOnlyViolation,
@@ -51,7 +52,13 @@ import {
   sqlError,
   type EngineFailure,
 } from './sql-error.ts'
-import { type Inspection, isShort, type StatementClassifier } from './statements/classifier.ts'
+import { isReplanned } from './statements/is-replanned.ts'
+import {
+  type Inspection,
+  isShort,
+  type OutlinedInspection,
+  type StatementClassifier,
+} from './statements/classifier.ts'
 import {
   checkColumnMarks,
   checkRecordMarks,
@@ -70,7 +77,7 @@ const LOGGED_CHARS_MAX = 1_000
 
 /** A request whose `sql` has the released names of columns, and no prefix of a description. */
 interface NamedRequest extends EngineRequest, NamedSql {
-  readonly outline: string
+  readonly inspection: OutlinedInspection
 }
 
 interface Execution {
@@ -84,8 +91,6 @@ interface Execution {
   readonly signal: AbortSignal
   /** Called when the statement sees a fixed state of the data. */
   readonly onBegun?: () => void
-  /** The values in the text cannot decide which tables and views it reads. */
-  readonly hasFixedTables: boolean
 }
 
 type Run = Pick<QueryRun, 'connection' | 'call' | 'opened' | 'fetch' | 'fetchAhead'>
@@ -226,10 +231,7 @@ export class Engine implements DuckDbEngine {
   async #inspect(asked: EngineRequest): Promise<[Inspection, NamedRequest]> {
     const inspection = await this.#classifier.inspect(asked.sql, asked.signal)
     const sql = inspection.isDescription === true ? describedSql(asked.sql) : asked.sql
-    return [
-      inspection,
-      { ...asked, ...(await this.#classifier.name(sql)), outline: inspection.outline },
-    ]
+    return [inspection, { ...asked, ...(await this.#classifier.name(sql)), inspection }]
   }
 
   async execute(asked: EngineRequest): Promise<EngineResult> {
@@ -244,7 +246,6 @@ export class Engine implements DuckDbEngine {
       isWhole,
       isDescription,
       signal,
-      hasFixedTables: references?.computesName === false && inspection.callsMacro === false,
     }
     if (this.#tables === null || references === null || asked.sql === TABLE_RECORD_QUERY)
       return await this.#execute(request, execution)
@@ -256,7 +257,8 @@ export class Engine implements DuckDbEngine {
   }
 
   async #execute(request: NamedRequest, execution: Execution): Promise<EngineResult> {
-    const { access, isWhole, isDescription, hasFixedTables, signal, onBegun } = execution
+    const { access, isWhole, isDescription, signal, onBegun } = execution
+    const { outline, references, callsMacro } = request.inspection
     const run = this.#runOn(await this.#pool.acquire(signal), request, signal)
     const fail = (error: unknown): Promise<MeshError> => this.#fail(run, request, error)
     let writer: Writer | null = null
@@ -266,7 +268,7 @@ export class Engine implements DuckDbEngine {
       const isWritable = this.#writeRefusal === null
       let schema = writer?.schema ?? (isWritable ? this.writers.schema : null)
       // A read that has passed in a read-only transaction needs none again with the same schema.
-      const isProven = writer === null && schema?.provenReads.get(request.outline) === true
+      const isProven = writer === null && schema?.provenReads.get(outline) === true
       if (writer === null && isWritable && !isProven)
         schema = await this.writers.schemaAt(() => run.begin())
       await checkColumnMarks(
@@ -290,7 +292,9 @@ export class Engine implements DuckDbEngine {
         await run.end()
         return await this.#execute(request, execution)
       }
-      if (writer === null && hasFixedTables) schema?.provenReads.set(request.outline, true)
+      // The values of a statement may choose the view that it reads.
+      if (writer === null && references?.computesName === false && callsMacro === false)
+        schema?.provenReads.set(outline, true)
       const start = await encoder.start()
       if (writer !== null) await run.commit(this.writers, writer)
       // The response does not wait for the connection's release.
@@ -403,7 +407,7 @@ export class Engine implements DuckDbEngine {
     const effect = access === 'read' ? 'read' : kindOfWrite(request) === 'rows' ? 'rows' : 'schema'
     const { result, hiddenColumns } = await runAsWriter(
       writer,
-      { ...request, effect, marks },
+      { ...request, outline: request.inspection.outline, effect, marks },
       {
         call: (work) => run.call(work),
         open: (sql, isWhole) =>
@@ -424,7 +428,12 @@ export class Engine implements DuckDbEngine {
     }: { isWhole: boolean; schema: SchemaVersion | null; onBegun?: (() => void) | undefined },
   ): Promise<duckdb.Result> {
     const { sql, parameters, timeZone, dividesIntegers } = request
-    const isKept = schema !== null && parameters.length > 0 && sql.length <= KEPT_CHARACTERS_MAX
+    const query: Query = (text) => run.call(async (on) => strings(await duckdb.query(on, text)))
+    const isKept =
+      schema !== null &&
+      parameters.length > 0 &&
+      sql.length <= KEPT_CHARACTERS_MAX &&
+      (await isReplanned(request.inspection, schema, query))
     const prepare = async (): Promise<duckdb.PreparedStatement> =>
       (await this.#prepare(run, request, request)).statement
     const statement = await (isKept

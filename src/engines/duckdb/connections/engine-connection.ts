@@ -67,8 +67,8 @@ export class EngineConnection {
   }
 
   /**
-   * Returns a statement that the connection keeps. DuckDB plans it anew after a change of rows, but
-   * not after one of a macro or a setting. So `text` must include the caller's settings.
+   * Returns a statement that the connection keeps for one version of the schema.
+   * @param text the statement with the caller's settings
    * @throws the errors of `prepare`
    */
   async kept(

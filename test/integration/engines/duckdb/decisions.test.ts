@@ -48,6 +48,8 @@ it('lets the first writer win, also after its marker is deleted', async () => {
   for (const isSettled of [true, false]) {
     const lost = await decisions.create('peer')
     const late = await begin()
+    // The first statement takes the snapshot.
+    await late.execute({ sql: 'INSERT INTO t VALUES (1)', parameters: [], signal })
     const { version } = isSettled ? await decisions.settle(lost) : lost
     await decisions.remove({ key: lost.key, version, value: '' })
     expect(await decisions.settle(lost)).toMatchObject({ verdict: 'passed' })

@@ -15,8 +15,8 @@ afterAll(() => database.close())
 it.each([
   ['SELECT count(*), max(n), $1::INT FROM t', 'INSERT INTO t VALUES (2)'],
   ['SELECT $1::INT FROM t WHERE n > 50 OR n IS NULL', 'INSERT INTO t VALUES (99), (NULL)'],
-  ['SELECT bonus() + $1::INT', 'CREATE OR REPLACE MACRO bonus() AS 2'],
-  ['SELECT abs($1::INT)', 'CREATE MACRO abs(n) AS 7'],
+  ['SELECT bonus() + $1::INT FROM t', 'CREATE OR REPLACE MACRO bonus() AS 2'],
+  ['SELECT abs($1::INT) FROM t', 'CREATE MACRO abs(n) AS 7'],
   ['SELECT n + $1::INT FROM v', 'CREATE OR REPLACE VIEW v AS SELECT 5 AS n'],
   ['SELECT *, $1::INT FROM t', 'ALTER TABLE t ADD m INTEGER'],
 ])('%s shows %s', async (sql, change) => {
@@ -31,12 +31,21 @@ it.each([
 it.each(['now()', 'localtimestamp', 'current_time', 'random()', 'uuid()', 'txid_current()'])(
   'computes %s each time',
   async (call) => {
-    const values = new Set()
-    for (let run = 0; run < 4; run++) {
-      values.add(String(await database.run(`SELECT (${call})::TEXT, $1::INT`, [1])))
-      await sleep(2)
+    await database.run(`CREATE OR REPLACE TABLE d (n INTEGER, made TEXT DEFAULT (${call})::TEXT)`)
+    for (const sql of [
+      `SELECT (${call})::TEXT, $1::INT`,
+      `SELECT (${call})::TEXT, $1::INT FROM v`,
+      `SELECT (${call})::TEXT FROM t WHERE n = $1`,
+      'INSERT INTO d (n) VALUES ($1) RETURNING made',
+      'UPDATE d SET made = DEFAULT WHERE n = $1 RETURNING made',
+    ]) {
+      const values = new Set()
+      for (let run = 0; run < 4; run++) {
+        values.add(String(await database.run(sql, [1])))
+        await sleep(2)
+      }
+      expect(values.size, sql).toBe(4)
     }
-    expect(values.size).toBe(4)
   },
 )
 
@@ -46,7 +55,7 @@ it('takes the type of each new value', async () => {
     ['a', 'VARCHAR'],
     [1.5, 'DOUBLE'],
   ] as const)
-    expect(await database.run('SELECT typeof($1)', [value])).toEqual([[type]])
+    expect(await database.run('SELECT typeof($1) FROM t LIMIT 1', [value])).toEqual([[type]])
 })
 
 it('still refuses a read whose view has begun to write', async () => {

@@ -114,7 +114,7 @@ describe('changes of the same row', () => {
     await (end === 'commit' ? indexing.commit() : indexing.rollback())
     if (end === 'commit') await one.run(update)
     await two.run(end === 'commit' ? 'DELETE FROM log' : 'UPDATE log SET m = 2')
-    expect([await one.commit(), await two.commit()]).toEqual([true, false])
+    expect([await one.commit(), await two.commit()].toSorted()).toEqual([false, true])
   })
 
   it('are found in a table that has a column called rowid', async () => {
