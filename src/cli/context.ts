@@ -24,6 +24,8 @@ export const signalExitCodes: Readonly<Record<StopSignal, number>> = { SIGINT: 1
 export type Style = 'bold' | 'dim' | 'red' | 'green' | 'yellow' | 'cyan'
 
 export interface TextOutput {
+  /** The file descriptor for a node's log. Absent: that of stdout. */
+  readonly fd?: number
   readonly isTerminal: boolean
   /** Current width of the terminal, or 80. */
   columns(): number

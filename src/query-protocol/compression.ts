@@ -227,7 +227,8 @@ async function restored(
 ): Promise<EngineBatch> {
   let raw: Uint8Array | null = null
   let cause: unknown
-  if (codec !== null && rawBytes <= BATCH_BYTES_MAX) {
+  // Some versions of Node take no bytes for a valid Zstandard stream.
+  if (codec !== null && bytes.length > 0 && rawBytes <= BATCH_BYTES_MAX) {
     try {
       raw = await jobs.run(() => decompressed(codec, bytes, rawBytes))
     } catch (error) {

@@ -50,7 +50,7 @@ describe.each(RELEASED_VERSIONS)('commands of %s', (version) => {
 
   it('are all on a recorded command line, with every flag', () => {
     for (const [command, flags] of Object.entries(flagsOfCommands)) {
-      // settings.test.ts runs `start`.
+      // settings.long.test.ts runs `start`.
       if (command === 'start') continue
       const words = new Set(
         lines

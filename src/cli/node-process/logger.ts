@@ -12,7 +12,7 @@ export interface LoggerOptions {
   readonly isTerminal: boolean
   readonly color: boolean
   /** File descriptor to write to. Defaults to stdout. */
-  readonly fd?: number
+  readonly fd?: number | undefined
   /** A second receiver of the log, which gets each line as JSON. */
   readonly copy?: { add(line: string): void } | null
 }

@@ -2,6 +2,8 @@
  * A fake process that scripts a command's input and answers, and records its output. It uses no
  * sockets, files or real time.
  */
+import { openSync } from 'node:fs'
+import { devNull } from 'node:os'
 import { resolve } from 'node:path'
 import type {
   ConnectOptions,
@@ -23,6 +25,9 @@ import { MeshError } from '../../../src/base/errors.ts'
 import type { QueryTrailer, RouteReport } from '../../../src/query-protocol/wire/types.ts'
 import type { ControlRequest } from '../../support/control-requests.ts'
 import type { ResultColumn, ResultValue } from '../../../src/query-protocol/results/types.ts'
+
+/** Takes the log of a node that a command starts. */
+const DISCARDED = openSync(devNull, 'w')
 
 export interface FakeOutput extends TextOutput {
   text(): string
@@ -248,6 +253,7 @@ function output(
   const chunks: Uint8Array[] = []
   return {
     chunks,
+    fd: DISCARDED,
     isTerminal: terminal,
     columns: () => columns,
     rows: () => 24,

@@ -178,6 +178,7 @@ async function start({ flags, defaultName, notes }: StartPlan, context: CliConte
   const copy = logFileOf(options.dataDir) === null ? new LogCopy(options.dataDir) : null
   const log = await createLogger({
     copy,
+    fd: stdout.fd,
     level: options.logLevel,
     format: options.logFormat,
     isTerminal: stdout.isTerminal,
