@@ -244,6 +244,10 @@ groups:
         labels: { severity: warning, rule: unmerged }
         annotations:
           { summary: '{{ $labels.instance }} keeps unmerged commits of {{ $labels.database }}' }
+      - alert: ReedbaseLongLog
+        expr: reedbase_alert_active{rule="longLog"} == 1
+        labels: { severity: warning, rule: longLog }
+        annotations: { summary: 'No checkpoint shortens a DuckDB log at {{ $labels.instance }}' }
       - alert: ReedbaseSecondPrimary
         expr:
           max without (instance, severity) (reedbase_alert_active{rule="primaries", drill="false"})

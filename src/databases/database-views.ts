@@ -29,6 +29,7 @@ import type {
   NodeView,
   TableDifferenceView,
 } from './views.ts'
+import { LongLogs } from './local/long-log.ts'
 
 export interface DatabaseViewsDeps {
   readonly databases: Databases
@@ -56,6 +57,7 @@ const waiting = {
 const notReady = { status: 'unhealthy', reason: 'its copy is not ready' } as const
 
 export class DatabaseViews {
+  readonly #longLogs = new LongLogs()
   readonly #deps: DatabaseViewsDeps
   readonly #listed: ListedViews
 
@@ -144,6 +146,7 @@ export class DatabaseViews {
       const replica = replicaOf(database)
       const handover = replica?.note ?? null
       const writeProblem = replica?.lease?.writeProblem ?? null
+      const longLogBytes = replica?.role === 'primary' ? this.#longLogs.bytesOf(replica) : null
       return {
         name,
         role,
@@ -152,6 +155,7 @@ export class DatabaseViews {
         lagMs: shownLagMs(database.offer, local.lagMs),
         problem,
         ...(writeProblem !== null && { writeProblem }),
+        ...(longLogBytes !== null && { longLogBytes }),
         ...(replica?.follower?.shown?.mark && { followsWrites: true as const }),
         ...(replication === null ? {} : { replication }),
         ...(handover !== null && { handover }),

@@ -111,6 +111,8 @@ export interface LocalCopyView {
   readonly replication?: ReplicationView
   /** Why a primary with `failover=auto` or `sync=1` refuses writes; otherwise absent. */
   readonly writeProblem?: CopyProblemView
+  /** The size of a DuckDB primary's log, from 64 MiB on; otherwise absent. */
+  readonly longLogBytes?: number
   /** True for a follower of a database that takes writes; otherwise absent. */
   readonly followsWrites?: true
   /** Says how a handover has made the copy differ from the node's settings. */

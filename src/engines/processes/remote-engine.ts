@@ -37,6 +37,7 @@ import { refuseDecisionsSchema } from '../../sql/decisions-schema.ts'
 import { firstWord } from '../../sql/statements.ts'
 import { cancelledError } from '../engine-errors.ts'
 import { setWatchdog } from '../../base/process/watchdog.ts'
+import { outlineSql } from '../../sql/outline.ts'
 
 export interface RemoteEngineDeps {
   readonly processes: EngineProcesses
@@ -178,14 +179,26 @@ export class RemoteEngine implements QueryEngine {
     if (refusal !== null) throw refusal
     const known = this.#statements.get(sql)
     if (known !== undefined) return known.access
+    const outline = sql.length <= CACHED_CHARACTERS_MAX ? outlineSql(sql).text : null
+    const alike = outline === null ? undefined : this.#statements.get(outline)
+    if (alike !== undefined) {
+      this.#statements.set(sql, alike)
+      return alike.access
+    }
     const schemaWrites = this.#schemaWrites
     // Parsing alone can end the process.
     const found = await this.#runSafely({ sql, parameters: [] }, 'read', signal, async () => {
       const value = await this.#ask('classify', { database: this.#key, sql }, signal)
       return { value, ended: Promise.resolve() }
     })
-    if (sql.length <= CACHED_CHARACTERS_MAX && schemaWrites === this.#schemaWrites)
-      this.#statements.set(sql, found)
+    if (outline === null || schemaWrites !== this.#schemaWrites) return found.access
+    this.#statements.set(sql, found)
+    // Reads that differ only in their values are alike, unless a value names a table.
+    if (
+      found.access === 'read' &&
+      found.tables.every((name) => outline.toLowerCase().includes(name))
+    )
+      this.#statements.set(outline, found)
     return found.access
   }
 

@@ -21,9 +21,26 @@ export function outageSignals(
     ...meshSignals(facts),
     ...serverSignals(node, status.listedServers ?? [], facts.databases),
     ...writeSignals(node, status),
+    ...logSignals(node, status),
     ...transactionSignals(node, status),
     ...takeoverSignals(node, status),
   ]
+}
+
+function logSignals(node: string, { databases }: MonitoredStatus): Signal[] {
+  return databases.flatMap(({ name: subject, longLogBytes: bytes }): Signal[] =>
+    bytes === undefined
+      ? []
+      : [
+          {
+            rule: 'longLog',
+            subject,
+            node,
+            value: 1,
+            detail: `it has ${Math.round(bytes / 2 ** 20)} MiB`,
+          },
+        ],
+  )
 }
 
 /** Reports local primaries that refuse writes, which other members may take for healthy. */

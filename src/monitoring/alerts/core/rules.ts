@@ -337,6 +337,14 @@ const SPECS = {
     resolved: (database) => `The unmerged files of ${database} are gone`,
     remedy: 'Compare each file with the database, and delete it when you are done.',
   },
+  longLog: {
+    ...RISK,
+    title: 'Long log',
+    fired: (database) => `No checkpoint shortens the log of ${database}`,
+    resolved: (database) => `The log of ${database} is short again`,
+    remedy:
+      'End its long transactions and queries. If there are none, look at the log of the node.',
+  },
 } as const satisfies Readonly<Record<string, RuleSpec>>
 
 export type AlertRuleName = keyof typeof SPECS

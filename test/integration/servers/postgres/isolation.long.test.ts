@@ -3,6 +3,7 @@
  * Kleppmann's Hermitage suite; PostgreSQL shows that each schedule can find its anomaly.
  */
 import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { DuckDBInstance } from '@duckdb/node-api'
 import pg from 'pg'
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest'
@@ -137,11 +138,24 @@ const ANOMALIES: Record<string, readonly [string[], (seen: string[], end: string
   ],
 }
 
+/** The steps that wait for another session's commit. DuckDB has no table that would show them. */
+const WAITS: Record<string, string> = {
+  G0: `2${set(1, 12)}`,
+  OTV: `2${set(1, 12)}`,
+  'PMP of a write': '2DELETE FROM test WHERE value = 20',
+  P4: `2${set(1, 11)} RETURNING 1`,
+}
+
+/** Checks that the query still waits when the turn of the other writer is over. */
+async function whileWaiting(query: Promise<unknown>): Promise<void> {
+  expect(await Promise.race([query, sleep(500, 'waiting')])).toBe('waiting')
+}
+
 const SKEWS = ['G2-item', 'G2', 'G2 with a reader']
 const READ_SKEWS = ['G-single', 'G-single of a write']
 /** The anomalies of each level, as the guide lists them for DuckDB. */
 const EXPECTED = {
-  'READ COMMITTED': { duckdb: ['PMP', ...READ_SKEWS, ...SKEWS], more: ['PMP of a write', 'P4'] },
+  'READ COMMITTED': { duckdb: ['PMP', 'P4', ...READ_SKEWS, ...SKEWS], more: ['PMP of a write'] },
   'REPEATABLE READ': { duckdb: SKEWS, more: [] },
   SERIALIZABLE: { duckdb: [], more: [] },
 }
@@ -169,7 +183,7 @@ async function anomaliesOf(
       )
       let hasEnded = false
       const ended = query.finally(() => (hasEnded = true))
-      if (isBlocked === undefined) await ended
+      if (isBlocked === undefined) await (WAITS[name] === step ? whileWaiting(ended) : ended)
       else await until(`${name}: ${sql}`, async () => hasEnded || (await isBlocked()))
       // A commit frees the session that has waited for it.
       if (sql === 'COMMIT') await Promise.all(sessions.map((one) => codeOf(one.query(''))))
@@ -210,6 +224,15 @@ async function race(first: string, second: string, begin = 'BEGIN'): Promise<str
   return [await codeOf(far.query('COMMIT')), await codeOf(a.query('COMMIT'))].reverse()
 }
 const ONE_FAILS = ['ok', '40001']
+
+/** Checks that the second transaction waits for the first. Returns how it ends. */
+async function follow(first: string, second: string): Promise<string> {
+  await a.query(`BEGIN; ${first}`)
+  const outcome = codeOf(far.query(`BEGIN; ${second}; COMMIT`))
+  await whileWaiting(outcome)
+  await a.query('COMMIT')
+  return await outcome.finally(() => far.query('ROLLBACK'))
+}
 
 describe('the level', () => {
   const skew = (id: number) => `${ALL}; ${set(id, 0)}`
@@ -279,12 +302,17 @@ it('a transaction may last longer than the timeout of its statements', async () 
 
 describe('a locking clause', () => {
   it.each([
-    ['FOR UPDATE', set(1, 0), ONE_FAILS],
-    ['FOR UPDATE', set(2, 0), ['ok', 'ok']],
-    ['FOR NO KEY UPDATE OF test NOWAIT', `${get(1)} FOR SHARE`, ONE_FAILS],
-    ['FOR SHARE', `${get(1)} FOR KEY SHARE`, ['ok', 'ok']],
-  ])('%s beside %s', async (clause, other, outcomes) => {
-    expect(await race(`${get(1)} ${clause}`, other)).toEqual(outcomes)
+    ['FOR UPDATE', set(1, 0)],
+    ['FOR NO KEY UPDATE OF test NOWAIT', `${get(1)} FOR SHARE`],
+  ])('%s makes %s wait', async (clause, other) => {
+    expect(await follow(`${get(1)} ${clause}`, other)).toBe('ok')
+  })
+
+  it.each([
+    ['FOR UPDATE', set(2, 0)],
+    ['FOR SHARE', `${get(1)} FOR KEY SHARE`],
+  ])('%s lets %s pass', async (clause, other) => {
+    expect(await race(`${get(1)} ${clause}`, other)).toEqual(['ok', 'ok'])
   })
 
   it('keeps a limit that follows it', async () => {
@@ -308,8 +336,16 @@ describe('the holder of an advisory lock', () => {
     }
   })
 
-  it('fails if its snapshot is older', async () => {
+  it('sees the last holder although it has written before', async () => {
     await far.query(`BEGIN; ${set(2, 0)}`)
+    await a.query(`BEGIN; ${LOCK}; ${set(1, 0)}; COMMIT`)
+    await far.query(LOCK)
+    expect(await valuesOf(far, ALL)).toBe('0,0')
+    await far.query('ROLLBACK')
+  })
+
+  it('fails if it has read what the last holder changed', async () => {
+    await far.query(`BEGIN; ${set(2, 0)}; ${get(1)}`)
     await a.query(`BEGIN; ${LOCK}; ${set(1, 0)}; COMMIT`)
     expect(await codeOf(far.query(`${LOCK}; ${get(1)}`))).toBe('40001')
     await far.query('ROLLBACK')
@@ -330,33 +366,40 @@ describe('a foreign key that triggers keep', () => {
     'holds for %s beside a DELETE',
     async (sql) => {
       await a.query(ADD)
-      expect(await race(remove(1), sql)).toEqual(ONE_FAILS)
+      expect(await follow(remove(1), sql)).toBe('23503')
       await a.query(RESET)
-      expect(await race(sql, remove(1))).toEqual(ONE_FAILS)
-      expect(await race(sql, remove(2))).toEqual(['ok', 'ok'])
+      expect(await race(sql, set(1, 0))).toEqual(['ok', 'ok'])
+      expect(await follow(sql, remove(1))).toBe('ok')
       expect(await valuesOf(a, ORPHANS)).toBe('0')
     },
   )
 
   it.each([
-    ['INSERT INTO child (test_id) VALUES (9)', [0, 1]],
-    ['INSERT INTO child (test_id) VALUES (9)', [1, 0]],
-    [remove(1), [0, 1]],
-    [remove(1), [1, 0]],
-  ])('holds while it is added beside %s, with commits in the order %j', async (sql, order) => {
+    ['INSERT INTO child (test_id) VALUES (9)', ADD],
+    [ADD, 'INSERT INTO child (test_id) VALUES (9)'],
+    [remove(1), ADD],
+    [ADD, remove(1)],
+  ])('holds when %s comes just before %s', async (first, second) => {
     await a.query('UPDATE child SET test_id = 1')
-    await b.query(`BEGIN; ${sql}`)
-    await a.query(`BEGIN; ${ADD}`)
-    const outcomes: string[] = []
-    for (const at of order) outcomes.push(await codeOf((at === 0 ? a : b).query('COMMIT')))
-    expect(outcomes.toSorted()).toEqual(ONE_FAILS.toSorted())
+    await a.query(`BEGIN; ${first}`)
+    const waiting = codeOf(b.query(`BEGIN; ${second}`))
+    await Promise.race([waiting, sleep(500)])
+    const outcomes = [
+      await codeOf(a.query('COMMIT')),
+      await waiting,
+      await codeOf(b.query('COMMIT')),
+    ]
+    const failures = outcomes.filter((outcome) => outcome !== 'ok')
+    if (failures.length === 0) expect(await valuesOf(a, ORPHANS)).toBe('0')
+    else expect(failures).toEqual([expect.stringMatching(/40001|23503/)])
   })
 
   it('holds for keys that are equal by their collation', async () => {
     await a.query('CREATE TABLE words (word text COLLATE NOCASE PRIMARY KEY, id serial)')
     await a.query('CREATE TABLE uses (word text COLLATE NOCASE REFERENCES words ON DELETE CASCADE)')
     await a.query("INSERT INTO words (word) VALUES ('a')")
-    expect(await race("INSERT INTO uses VALUES ('A')", 'DELETE FROM words')).toEqual(ONE_FAILS)
+    expect(await follow("INSERT INTO uses VALUES ('A')", 'DELETE FROM words')).toBe('ok')
+    expect(await valuesOf(a, 'SELECT count(*) FROM uses')).toBe('0')
   })
 
   it('is added by a single statement once an open writer has ended', async () => {
