@@ -11,6 +11,9 @@ export const SERIALIZABLE_MARK = `${START}serializable*/`
 /** The rest of the transaction must see all that is committed now, as after an advisory lock. */
 export const CURRENT_MARK = `${START}current*/`
 
+/** The statement fails instead of waiting for a locked row. */
+const NOWAIT_MARK = `${START}nowait*/`
+
 export type LockMode = 'update' | 'share'
 
 /** `FOR UPDATE` or `FOR SHARE`. */
@@ -25,14 +28,20 @@ export interface LockClause {
 export interface IsolationMarks {
   readonly isSerializable: boolean
   readonly isCurrent: boolean
+  readonly mayWait: boolean
   readonly locks: readonly LockClause[]
 }
 
-const NO_MARKS: IsolationMarks = { isSerializable: false, isCurrent: false, locks: [] }
+const NO_MARKS: IsolationMarks = {
+  isSerializable: false,
+  isCurrent: false,
+  mayWait: true,
+  locks: [],
+}
 
 /** Returns the comment that takes the place of a locking clause. */
-export function lockMark(mode: LockMode, names: readonly string[]): string {
-  return `${START}${[mode, ...names.map(encodedName)].join(' ')} */`
+export function lockMark(mode: LockMode, names: readonly string[], mayWait = true): string {
+  return `${START}${[mode, ...names.map(encodedName)].join(' ')} */${mayWait ? '' : NOWAIT_MARK}`
 }
 
 /** Spells a name without spaces and slashes, so that it cannot end a comment. */
@@ -50,6 +59,7 @@ export function readMarks(sql: string): IsolationMarks {
     if (lexer.kind !== 'comment' || !lexer.text.startsWith(START)) continue
     marks.isSerializable ||= lexer.text === SERIALIZABLE_MARK
     marks.isCurrent ||= lexer.text === CURRENT_MARK
+    marks.mayWait &&= lexer.text !== NOWAIT_MARK
     const [mode, ...names] = lexer.text.slice(START.length, -2).trim().split(' ')
     if (mode === 'update' || mode === 'share')
       marks.locks.push({ mode, names, isNested: depth > 0 })

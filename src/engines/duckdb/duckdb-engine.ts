@@ -217,12 +217,12 @@ export class Engine implements DuckDbEngine {
       access === 'read'
         ? { changes: [], showsRows: !isLookup }
         : await this.#classifier.uses.read(outline)
-    const { locks, isSerializable } = readMarks(sql)
+    const { locks, isSerializable, mayWait } = readMarks(sql)
     return {
       outline,
       isLookup,
       showsRows,
-      changesSchema: changes.some(([, change]) => change === 'alter'),
+      mayWait,
       takesRows:
         isSerializable || locks.length > 0 || changes.some(([, change]) => change !== 'insert'),
     }
@@ -286,7 +286,10 @@ export class Engine implements DuckDbEngine {
       }
       const encoder =
         writer === null
-          ? new ResultEncoder(await this.#open(run, request, { isWhole, schema, onBegun }), run)
+          ? new ResultEncoder(
+              (await this.#open(run, request, { isWhole, schema, onBegun })).result,
+              run,
+            )
           : await this.#openAsWriter(run, request, access, writer)
       if (isProven && schema !== this.writers.schema) {
         await run.end()
@@ -378,7 +381,7 @@ export class Engine implements DuckDbEngine {
       const encoder =
         writer === null
           ? new ResultEncoder(
-              await this.#open(statement, request, { isWhole: false, schema: null }),
+              (await this.#open(statement, request, { isWhole: false, schema: null })).result,
               statement,
             )
           : await this.#openAsWriter(statement, request, access, writer)
@@ -426,7 +429,7 @@ export class Engine implements DuckDbEngine {
       schema,
       onBegun,
     }: { isWhole: boolean; schema: SchemaVersion | null; onBegun?: (() => void) | undefined },
-  ): Promise<duckdb.Result> {
+  ): Promise<{ result: duckdb.Result; type: duckdb.StatementType }> {
     const { sql, parameters, timeZone, dividesIntegers } = request
     const query: Query = (text) => run.call(async (on) => strings(await duckdb.query(on, text)))
     const isKept =
@@ -450,7 +453,7 @@ export class Engine implements DuckDbEngine {
             ? duckdb.execute_prepared(statement)
             : duckdb.execute_prepared_streaming(statement))
           run.opened(new OpenResult(result, isWhole), leavesConnectionState(type))
-          return result
+          return { result, type }
         } finally {
           duckdb.clear_bindings(statement)
         }

@@ -4,6 +4,7 @@
  * foreign key against one snapshot only.
  */
 import { MeshError } from '../../../base/errors.ts'
+import { NotAloneError } from '../file/checkpoints.ts'
 import type { ForeignKey } from '../schema-version.ts'
 import type { SchemaView } from '../statements/read-tables.ts'
 import { ANY, type Change, triggerBody } from '../statements/table-uses.ts'
@@ -15,7 +16,9 @@ export function conflictError(reason: string): MeshError {
   })
 }
 
+/** Whether waiting may help. To repeat a commit that was not alone would hold all others back. */
 export function isConflict(error: unknown): error is MeshError {
+  if (error instanceof NotAloneError) return false
   return error instanceof MeshError && error.code === 'ERR_TRANSACTION_CONFLICT'
 }
 
@@ -30,8 +33,8 @@ export async function withTriggers(
   // The loop also visits the tables that it adds.
   for (const table of tables)
     for (const [, event = '', sql = ''] of triggers.get(table) ?? []) {
-      // An altered table may get another name, and be changed under that.
-      if (!footprint.has(table, event.toLowerCase() as Change, 'alter')) continue
+      // A table may get another name, and be changed under that.
+      if (!footprint.has(table, event.toLowerCase() as Change, 'replace')) continue
       const { changes } = await classifier.uses.read(triggerBody(sql))
       if (footprint.add(footprint.has(table, 'in place') ? inPlace(changes) : changes))
         tables.push(...changes.map(([changed]) => changed))
@@ -66,11 +69,23 @@ function excludes(one: Footprint, other: Footprint, table: string): boolean {
 }
 
 function mayBreak(remover: Footprint, adder: Footprint, key: ForeignKey): boolean {
-  const setting = (columns: readonly string[]): Change[] =>
-    [ANY, ...columns].map((name) => `set ${name}` as const)
+  return removesParents(remover, key) && addsChildren(adder, key)
+}
+
+export function removesParents(
+  footprint: Footprint,
+  { parent, parentColumns }: ForeignKey,
+): boolean {
   return (
-    remover.takesRows(key.parent) &&
-    remover.has(key.parent, 'delete', 'alter', ...setting(key.parentColumns)) &&
-    adder.has(key.child, 'insert', 'alter', ...setting(key.childColumns))
+    footprint.takesRows(parent) &&
+    footprint.has(parent, 'delete', 'alter', ...setting(parentColumns))
   )
+}
+
+export function addsChildren(footprint: Footprint, { child, childColumns }: ForeignKey): boolean {
+  return footprint.has(child, 'insert', 'alter', ...setting(childColumns))
+}
+
+function setting(columns: readonly string[]): Change[] {
+  return [ANY, ...columns].map((name) => `set ${name}` as const)
 }

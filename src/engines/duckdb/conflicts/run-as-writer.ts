@@ -7,7 +7,10 @@ export interface WriterRun {
   /** Runs calls of DuckDB on the writer's connection. */
   call<T>(work: () => Promise<T>): Promise<T>
   /** Starts a statement. With `isWhole`, all its rows are computed at once. */
-  open(sql: string, isWhole: boolean): Promise<duckdb.Result>
+  open(
+    sql: string,
+    isWhole: boolean,
+  ): Promise<{ result: duckdb.Result; type: duckdb.StatementType }>
 }
 
 /**
@@ -20,16 +23,22 @@ export async function runAsWriter(
   run: WriterRun,
 ): Promise<{ readonly result: duckdb.Result; readonly hiddenColumns: number }> {
   const { sql, effect, marks } = statement
-  const { checkLocks, locking } = await run.call(async () => ({
-    checkLocks: await guardLocks(writer, await writer.beforeStatement(statement)),
-    locking: marks.locks.length > 0 ? await prepareLocks(writer, statement) : null,
-  }))
-  const result = await run
+  const { changes, checkLocks, locking } = await run.call(async () => {
+    const changes = await writer.beforeStatement(statement)
+    const locking = marks.locks.length > 0 ? await prepareLocks(writer, statement) : null
+    return { changes, locking, checkLocks: await guardLocks(writer, changes) }
+  })
+  const { result, type } = await run
     .open(locking?.sql ?? sql, effect !== 'read' || locking !== null)
     .catch((error: unknown) => {
       throw writer.explain(error, sql)
     })
   if (effect !== 'read') writer.afterStatement(statement, duckdb.rows_changed(result))
+  // DuckDB has filled a new column by an UPDATE of its own, which sees only the snapshot.
+  if (effect === 'schema' && type === duckdb.StatementType.MULTI)
+    await run.call(() =>
+      writer.claim([...changes, ...changes.map(([table]) => [table, 'replace'] as const)]),
+    )
   if (checkLocks !== null) await run.call(checkLocks)
   if (locking !== null) await run.call(() => lockRows(writer, locking, result))
   return { result, hiddenColumns: locking?.tables.length ?? 0 }

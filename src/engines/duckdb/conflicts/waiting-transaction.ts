@@ -27,7 +27,8 @@ export interface StatementSummary {
   readonly outline: string
   /** It asks only about the schema, and so needs no snapshot of the rows. */
   readonly isLookup: boolean
-  readonly changesSchema: boolean
+  /** False for a lock with NOWAIT. */
+  readonly mayWait: boolean
   readonly showsRows: boolean
   /** It changes or locks rows that exist. */
   readonly takesRows: boolean
@@ -78,15 +79,13 @@ export class WaitingTransaction implements EngineTransaction {
       if (this.#open === null) await this.#begin(summary, request.signal)
       this.#isExposed ||= this.#hasShownRows && summary.takesRows
       this.#hasShownRows ||= summary.showsRows
-      const result = await this.#attempt((open) => open.execute(request), request.signal)
-      this.#bytes += sizeOf([request.sql, request.parameters])
-      // The client may have acted on what it has read beside its change of the schema.
-      if (
-        summary.changesSchema ||
-        this.#bytes > BYTES_MAX ||
-        this.#steps?.length === STATEMENTS_MAX
+      const result = await this.#attempt(
+        (open) => open.execute(request),
+        request.signal,
+        summary.mayWait,
       )
-        this.#steps = null
+      this.#bytes += sizeOf([request.sql, request.parameters])
+      if (this.#bytes > BYTES_MAX || this.#steps?.length === STATEMENTS_MAX) this.#steps = null
       if (this.#steps === null) return result
       const step = { request, digest: null }
       this.#steps.push(step)
@@ -150,11 +149,12 @@ export class WaitingTransaction implements EngineTransaction {
   async #attempt<T>(
     work: (open: EngineTransaction) => Promise<T>,
     callers: AbortSignal,
+    mayWait = true,
   ): Promise<T> {
     try {
       return await work(this.#open as EngineTransaction)
     } catch (error) {
-      const steps = this.#steps
+      const steps = mayWait ? this.#steps : null
       if (!isConflict(error) || steps === null || steps.some(({ digest }) => digest === null))
         throw error
       return await this.#repeat(steps, work, error, anySignal([callers, this.#ending.signal]))

@@ -3,6 +3,7 @@
  * The claim fails if it conflicts with one of another open writer, or with a commit that this
  * transaction does not see. So of two writers, the later one gives way.
  */
+import { setTimeout as sleep } from 'node:timers/promises'
 import duckdb from '@duckdb/node-bindings'
 import { MeshError } from '../../../base/errors.ts'
 import type { IsolationMarks } from '../../../sql/isolation-marks.ts'
@@ -16,16 +17,27 @@ import type { StatementClassifier } from '../statements/classifier.ts'
 import { estimateRows } from '../statements/estimate-rows.ts'
 import { type SchemaView, tablesRead } from '../statements/read-tables.ts'
 import { ANY } from '../statements/table-uses.ts'
-import { conflictError, findConflict, inPlace, withTriggers } from './find-conflict.ts'
+import {
+  addsChildren,
+  conflictError,
+  findConflict,
+  inPlace,
+  removesParents,
+  withTriggers,
+} from './find-conflict.ts'
 import { Footprint, type TableUse } from './footprint.ts'
 
 /** From this many rows on, an UPDATE is worth claiming its whole table. */
 const BULK_ROWS = 2_000
+/** A change of a table's definition waits this long for its open writers, and keeps new ones out. */
+const ALTER_WAIT_MS = 2_000
+const POLL_MS = 10
 
 export interface WriterStatement extends Statement {
   readonly outline: string
   readonly effect: 'read' | 'rows' | 'schema'
   readonly marks: IsolationMarks
+  readonly signal: AbortSignal
 }
 
 export interface WriterDeps {
@@ -127,7 +139,9 @@ export class Writer implements SchemaView {
       effect === 'schema' ? statement.sql : outline,
     )
     const isInPlace = await this.#updatesInPlace(statement, changes)
-    await this.claim(isInPlace ? inPlace(changes) : changes)
+    if (effect === 'schema' && changes.every(([, change]) => change === 'alter'))
+      await this.#claimDefinitions(changes, statement.signal)
+    else await this.claim(isInPlace ? inPlace(changes) : changes)
     await this.connection.updateInPlace(isInPlace)
     return changes
   }
@@ -142,16 +156,14 @@ export class Writer implements SchemaView {
   /** @throws MeshError ERR_TRANSACTION_CONFLICT; the engine's own error */
   async claim(uses: readonly TableUse[]): Promise<void> {
     if (!this.footprint.add(uses)) return
-    const others = this.#overlapping()
-    if (others.tables.length === 0) return
-    const own = await withTriggers(uses, this)
-    const reason = await findConflict(own, await withTriggers(others, this), this)
+    const reason = await this.#findConflict(uses, this.#overlapping())
     if (reason !== null) throw conflictError(reason)
   }
 
   /** @throws MeshError ERR_TRANSACTION_CONFLICT; the engine's own error */
   async checkCommit(): Promise<void> {
     if (this.#isAborted) throw conflictError('has failed to look at the rows of this one')
+    if (this.changesSchema && this.unseen.changes(ANY)) await this.#checkNewKeys()
     // A transaction that has only read is serializable at its snapshot.
     if (!this.isSerializable || !this.footprint.changes(ANY)) return
     if (await this.#isOutdated([...this.#read], this.unseen))
@@ -173,6 +185,41 @@ export class Writer implements SchemaView {
   handleEnded(): void {
     this.#isBusy = true
     this.#ended.resolve()
+  }
+
+  /** DuckDB alters the newest rows, so only open writers and other definitions are in the way. */
+  async #claimDefinitions(uses: readonly TableUse[], signal: AbortSignal): Promise<void> {
+    if (!this.footprint.add(uses)) return
+    const untilMs = performance.now() + ALTER_WAIT_MS
+    for (const other of this.others)
+      while (this.others.includes(other)) {
+        const reason = await this.#findConflict(uses, other.footprint)
+        if (reason === null) break
+        if (signal.aborted || performance.now() > untilMs) throw conflictError(reason)
+        await sleep(POLL_MS)
+      }
+    const altered = new Footprint([...this.unseen].filter(([, use]) => use === 'alter'))
+    const reason = await this.#findConflict(uses, altered)
+    if (reason !== null) throw conflictError(reason)
+  }
+
+  /** A new foreign key alters both of its tables, and was checked only against the snapshot. */
+  async #checkNewKeys(): Promise<void> {
+    const unseen = await withTriggers(this.unseen, this)
+    for (const key of await this.schema.foreignKeys(this.query)) {
+      const mayBeNew = [key.parent, key.child].every((table) => this.footprint.has(table, 'alter'))
+      if (mayBeNew && (removesParents(unseen, key) || addsChildren(unseen, key)))
+        throw conflictError(`has changed ${key.child} or ${key.parent} beside their foreign key`)
+    }
+  }
+
+  async #findConflict(uses: readonly TableUse[], others: Footprint): Promise<string | null> {
+    if (others.tables.length === 0) return null
+    return await findConflict(
+      await withTriggers(uses, this),
+      await withTriggers(others, this),
+      this,
+    )
   }
 
   /** A writer that is not busy is not committing. */

@@ -22,7 +22,7 @@ import type { DuckDbOptions, WrittenSince } from '../duckdb-options.ts'
 import { type EngineFailure, readFailure, sqlError } from '../sql-error.ts'
 import type { StatementClassifier } from '../statements/classifier.ts'
 import type { CheckpointRecord } from './checkpoint-record.ts'
-import { Checkpoints, NotAloneError, type Start, within } from './checkpoints.ts'
+import { Checkpoints, type Start, within } from './checkpoints.ts'
 import type { FileWatch } from './file-watch.ts'
 import { logPathOf } from './log-file.ts'
 import { isTemporary, kindOfWrite } from './schema-changes.ts'
@@ -179,18 +179,17 @@ export class DatabaseFileEngine extends Engine {
     try {
       return await attempt()
     } catch (error) {
-      // Each repetition of that would hold all other statements back again.
-      if (!isConflict(error) || error instanceof NotAloneError) throw error
+      if (!isConflict(error)) throw error
     } finally {
       endFirst()
     }
     let [commits, loneFailures] = [this.writers.commits, 0]
-    const givesUp = (conflict: MeshError): boolean => {
+    const givesUp = (): boolean => {
       // Its own commit may have been counted.
       const isLone = this.#users + this.#tables.queries === 0 && this.writers.commits <= commits + 1
       commits = this.writers.commits
       loneFailures = isLone ? loneFailures + 1 : 0
-      return conflict instanceof NotAloneError || loneFailures >= LONE_FAILURES_MAX
+      return loneFailures >= LONE_FAILURES_MAX
     }
     const [result, end] = await this.#turns.repeat(attempt, givesUp, signal)
     end()

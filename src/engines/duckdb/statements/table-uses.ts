@@ -14,7 +14,8 @@ import { nodesOf, readTree, type StatementTree } from './statement-tree.ts'
 /** Stands for every table, or every column. */
 export const ANY = '*'
 
-export type Change = 'insert' | 'delete' | 'update' | `set ${string}` | 'alter'
+/** `replace` comes with `alter`, if the table may lose rows that the transaction does not see. */
+export type Change = 'insert' | 'delete' | 'update' | `set ${string}` | 'alter' | 'replace'
 type TableChange = readonly [table: string, change: Change]
 type Node = Readonly<Record<string, unknown>>
 
@@ -118,8 +119,11 @@ function usesOfDefinition(sql: string): TableUses {
   if (has('DROP') && has('CASCADE') && !has('TABLE') && !has('VIEW')) names.push(ANY)
   // The query of a CREATE TABLE may change rows in its WITH clause.
   const { changes } = usesByNames(has('WITH') ? sql.slice(end) : '')
+  const isDrop = has('DROP') && !has('ALTER') && (has('TABLE') || has('CASCADE'))
+  const replaces = isDrop || has('RENAME') || (has('REPLACE') && has('TABLE'))
+  const verbs: Change[] = replaces ? ['alter', 'replace'] : ['alter']
   return {
-    changes: [...names.map((name) => [name, 'alter'] as const), ...changes],
+    changes: [...names.flatMap((name) => verbs.map((verb) => [name, verb] as const)), ...changes],
     reads: null,
     showsRows: true,
   }

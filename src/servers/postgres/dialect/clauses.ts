@@ -89,8 +89,13 @@ export function spellLocking(text: StatementText): void {
       const name = text.written(end)
       names.push(name.startsWith('"') ? nameValue(name) : name)
     }
+    const mayWait = text.text(end + 1) !== 'nowait'
     end += { nowait: 1, skip: 2 }[text.text(end + 1)] ?? 0
-    text.replace(at, end, lockMark(strength.endsWith('update') ? 'update' : 'share', names))
+    text.replace(
+      at,
+      end,
+      lockMark(strength.endsWith('update') ? 'update' : 'share', names, mayWait),
+    )
   })
 }
 

@@ -315,6 +315,13 @@ describe('a locking clause', () => {
     expect(await race(`${get(1)} ${clause}`, other)).toEqual(['ok', 'ok'])
   })
 
+  it('fails with NOWAIT instead of waiting', async () => {
+    await a.query(`BEGIN; ${set(1, 0)}`)
+    const lock = `BEGIN; SET LOCAL statement_timeout = '4500ms'; ${get(1)} FOR UPDATE NOWAIT`
+    expect(await codeOf(b.query(lock))).toBe('40001')
+    await Promise.all([a.query('ROLLBACK'), b.query('ROLLBACK')])
+  })
+
   it('keeps a limit that follows it', async () => {
     const sql = `${ALL} FOR UPDATE SKIP LOCKED LIMIT 1`
     expect(await valuesOf(a, sql)).toBe('10')

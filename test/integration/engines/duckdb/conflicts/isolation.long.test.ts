@@ -153,10 +153,11 @@ describe('changes of the same row', () => {
     expect(await survives([], 'UPDATE t SET n = 5 WHERE id = 1 RETURNING n', fill)).toBe(false)
   })
 
-  it('include a new column with a computed default', async () => {
+  it('include a new column with a computed default, but not one with a constant', async () => {
     const add = (column: string) => [`ALTER TABLE log ADD ${column}`]
     const insert = 'INSERT INTO log (n) VALUES (1)'
     expect(await survives([], insert, add('z TIMESTAMPTZ DEFAULT now()'))).toBe(false)
+    expect(await survives([], insert, add('z INTEGER DEFAULT 3'))).toBe(true)
   })
 
   it('include a change under a passing name of the table', async () => {
@@ -334,6 +335,8 @@ describe("DuckDB's own foreign key", () => {
 
   it('holds while it is being added', async () => {
     const add = ['CREATE TABLE late (t INTEGER REFERENCES t)', 'INSERT INTO late VALUES (1)']
+    expect(await survives([], 'DELETE FROM t WHERE id = 1', add)).toBe(false)
+    await database.run('INSERT INTO t (id) VALUES (1)')
     const open = await database.begin('DELETE FROM t WHERE id = 1')
     const adding = await database.begin(...add)
     expect([await open.commit(), await adding.commit()]).not.toEqual([true, true])

@@ -224,9 +224,9 @@ it(
     expect(await migration('ALTER TABLE busy ADD CHECK (n > 0)')).toBe('40001')
     await migration('ROLLBACK')
     await writer('BEGIN; INSERT INTO busy VALUES (2, 2)')
-    expect(await migration('ALTER TABLE busy ADD CHECK (n > 0)')).toBe('')
-    expect(await writer('COMMIT')).toBe('40001')
-    expect(await writer('SELECT id FROM busy')).toBe('1')
+    const migrated = migration('ALTER TABLE busy ADD CHECK (n > 0)')
+    expect([await writer('COMMIT'), await migrated]).toEqual(['', ''])
+    expect(await writer('SELECT id FROM busy ORDER BY id')).toBe('1,2')
   },
 )
 

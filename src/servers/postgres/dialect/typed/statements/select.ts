@@ -198,11 +198,12 @@ function limitSql(fields: Fields, outer: Scope): string {
   return count('LIMIT', fields['limitCount']) + count('OFFSET', fields['limitOffset'])
 }
 
-/** No lock waits: of two transactions that lock a row, one fails, also with SKIP LOCKED. */
+/** SKIP LOCKED skips nothing, and waits like any other lock. */
 function lockSql(fields: Fields): string {
   expectOnly(fields, 'lockedRels strength waitPolicy')
   const names = findAll(fields, 'RangeVar').map(({ relname }) => String(relname))
-  return ` ${lockMark(String(fields['strength']).endsWith('UPDATE') ? 'update' : 'share', names)}`
+  const mode = String(fields['strength']).endsWith('UPDATE') ? 'update' : 'share'
+  return ` ${lockMark(mode, names, fields['waitPolicy'] !== 'LockWaitError')}`
 }
 
 /** Returns the nodes of each row of VALUES. */
