@@ -10,6 +10,7 @@ process.env['NODE_COMPILE_CACHE'] ??= fileURLToPath(
 // A test's place and suffix say when it runs. CONTRIBUTING.md explains them.
 const long = 'test/**/*.long.test.ts'
 const root = 'test/**/*.root.test.ts'
+const quiet = 'test/**/*.quiet.test.ts'
 const pure = 'test/{unit,simulation,conformance}/**/+([^.]).test.ts'
 const patient = { testTimeout: 360_000, hookTimeout: 360_000 }
 
@@ -32,9 +33,10 @@ export default defineConfig({
     projects: [
       // These share a module graph: loading it for each file takes longer than the tests.
       { name: 'pure', include: [pure], isolate: false },
-      { name: 'real', include: ['test/**/*.test.ts'], exclude: [pure, long, root] },
+      { name: 'real', include: ['test/**/*.test.ts'], exclude: [pure, long, root, quiet] },
       { name: 'long', include: [long], ...patient },
       { name: 'root', include: [root], ...patient },
+      { name: 'quiet', include: [quiet], ...patient, maxWorkers: 1, sequence: { groupOrder: 1 } },
     ].map((test) => ({ extends: true, test })),
   },
 })

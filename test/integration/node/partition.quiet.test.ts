@@ -38,7 +38,9 @@ it('refuses queries in the minority during a partition, and reports its start an
         .map((line) => JSON.parse(line) as EventView)
     const count = (type: EventView['type']): number =>
       seen().filter((event) => event.type === type).length
-    await until('the snapshot', () => count('member-joined') === 5)
+    // The snapshot shows a member that is suspected at that moment as such, and not as joined.
+    await until('the snapshot', () => seen().length >= 5)
+    await mesh.untilAllSee(nodes)
     signal(lost, 'SIGSTOP')
     const suspected = await until('the partition', () =>
       seen().find((event) => event.type === 'partition-suspected'),
