@@ -37,11 +37,11 @@ describe.skipIf(!hasLabHosts('tests of addresses'))('nodes on separate hosts', (
   const shell = (host: number, script: string): string =>
     runCommand(network.on(host, ['sh', '-ec', script]))
 
-  function start(host: number, listen: string, seed: string | null): void {
+  function start(host: number, listen: string, seed: string | null, logLevel = 'info'): void {
     const [program = '', ...args] = network.on(host, [
       ...[process.execPath, rdbPath, 'start', '--name', `host${host}`, '--listen', listen],
       ...['--data-dir', prepareDataDir(folder, host, true), '--log-format', 'json'],
-      ...['--http-listen', 'off', '--postgres-listen', 'off'],
+      ...['--http-listen', 'off', '--postgres-listen', 'off', '--log-level', logLevel],
       ...(seed === null ? [] : ['--seed', seed]),
     ])
     const child = spawn(program, args, { stdio: ['ignore', 'pipe', 'inherit'] })
@@ -140,11 +140,13 @@ describe.skipIf(!hasLabHosts('tests of addresses'))('nodes on separate hosts', (
         add rule ip nat inward ip daddr ${addressOf(1)} meta l4proto { tcp, udp } th dport 7400 dnat to 192.168.9.2
         add rule ip nat outward ip saddr 192.168.9.2 snat to ${addressOf(1)}'`,
     )
-    start(0, '0.0.0.0:7400', null)
+    start(0, '0.0.0.0:7400', null, 'debug')
     await untilLogged(0, 'host0 listens')
     start(2, '0.0.0.0:7400', `${addressOf(0)}:7400`)
     await untilReached(0, 2, `${addressOf(1)}:7400`)
     await untilReached(2, 0, `${addressOf(0)}:7400`)
+    // A closed port proves a crash only after the node has once been reached there.
+    await untilLogged(0, `host2 accepts connections at ${addressOf(1)}:7400`)
     await expectCrashFound(2, [0])
   })
 })

@@ -177,7 +177,7 @@ export class MemberAddresses {
   }
 
   #route(entry: Entry, news: Partial<AddressEvidence>): void {
-    const { datagrams, onReached } = this.#deps
+    const { datagrams, onReached, log } = this.#deps
     const { peerId, datagramPublicKey: publicKey, datagramEpoch: epoch } = entry.record
     const wasReachedAt = entry.evidence === NO_EVIDENCE ? null : entry.routes.listener
     entry.evidence = { ...entry.evidence, ...news }
@@ -194,7 +194,13 @@ export class MemberAddresses {
     // A failed member keeps its keys: without them its refutation could not be read.
     const [first = entry.announced.udp, ...alternatives] = entry.routes.datagrams
     datagrams.setPeer({ peerId, ...first, alternatives, publicKey, epoch })
-    if (listener !== null && listener.host !== wasReachedAt?.host) onReached(listener)
+    if (listener !== null && listener.host !== wasReachedAt?.host) {
+      log.debug(
+        { peerId },
+        `${entry.record.name} accepts connections at ${writeHostPort(listener)}`,
+      )
+      onReached(listener)
+    }
     this.#searchIfDue(entry)
   }
 
