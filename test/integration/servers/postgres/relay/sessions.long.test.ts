@@ -60,6 +60,8 @@ describe.skipIf(postgresBin === null)('a session on PostgreSQL', () => {
         listen: '127.0.0.1:0',
         http: { listen: '127.0.0.1:0' },
         latencyThreshold: '60s',
+        // On a starved machine the replica would count as slow, and the session would leave it.
+        routing: { choice: { slowMargin: '1m' } },
         databases: { [database]: server.url() },
       })
       nodes.push(node)
