@@ -145,6 +145,8 @@ export async function runLab(args: string[]): Promise<number> {
   for (const system of systems) figures.set(system, await measure(system, parts, lab))
   const rows = compare(figures)
   process.stdout.write(values.json ? `${JSON.stringify(rows)}\n` : drawRows(rows))
+  // An experiment that was given up fails the lab even without --check.
+  if (figures.get('mesh')?.some(({ value }) => value === Infinity) === true) return 1
   return values.check &&
     rows.some(({ verdict }) => verdict === 'MISSED' || verdict === 'not compared')
     ? 1

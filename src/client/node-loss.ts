@@ -33,7 +33,7 @@ export function explainLoss(error: unknown, node: AskedNode): unknown {
   }
   if (error.code !== 'ERR_PEER_UNREACHABLE' && error.code !== 'ERR_QUERY_BROKEN') return error
   // The stream could not even be opened.
-  if (error.cause instanceof MeshError) return node.silence(error)
+  if (started === 'no' && error.cause instanceof MeshError) return node.silence(error)
   return new MeshError('ERR_NO_NODE', `${node.lossText} while the query ran`, {
     nextStep:
       started === 'no'

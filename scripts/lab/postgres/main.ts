@@ -13,7 +13,7 @@ import { type ClientSettings, idAt } from './events.ts'
 import { enterFolder } from './folder.ts'
 import { judge } from './judge.ts'
 import { Load } from './load.ts'
-import { drawReports, missedFigures, type RunReport } from './report.ts'
+import { drawReports, isWrongData, missedFigures, type RunReport } from './report.ts'
 import { type Aftermath, type Pace, type Run, runs } from './runs.ts'
 
 const usage = `npm run lab -- postgres [RUN…] [flags]
@@ -25,7 +25,7 @@ Runs a primary, two replicas and four nodes, breaks one of them under load, and 
   --writes N     writes a second, of all clients (default 30)
   --short        wait less at each step, and by default leave out promotion, which old-primary-returns contains
   --logs FOLDER  keep the logs of nodes and servers, and every statement
-  --check        exit with 1 when a figure is missed
+  --check        exit with 1 when any figure is missed; wrong data always does
   --json`
 
 /** Delay behind the primary that reads accept, with `max-staleness` and without. */
@@ -75,7 +75,8 @@ export async function runLab(args: readonly string[]): Promise<number> {
   const lab: Lab = { pace: values.short ? shortPace : longPace, rates, logFolder }
   const reports = await measureAll(names, lab)
   process.stdout.write(values.json ? `${JSON.stringify(reports)}\n` : drawReports(reports))
-  return values.check && reports.some(({ missed }) => missed.length > 0) ? 1 : 0
+  const missed = reports.flatMap((report) => report.missed)
+  return missed.some((figure) => values.check || isWrongData(figure)) ? 1 : 0
 }
 
 /** The return of the old primary begins with the same promotion. */

@@ -23,6 +23,11 @@ const zeros = [
   'strayWrites',
 ] as const satisfies readonly Figure[]
 
+/** Whether a miss of this figure is a fault on any machine, however slow. */
+export function isWrongData(figure: Figure): boolean {
+  return figure !== 'failedReads' && figure !== 'writesResumedMs'
+}
+
 /** `targetResumedMs`: null accepts any pause of writes that ends. */
 export function missedFigures(findings: Findings, targetResumedMs: number | null): Figure[] {
   const isResumed = findings.writesResumedMs <= (targetResumedMs ?? Number.MAX_VALUE)

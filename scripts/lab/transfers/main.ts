@@ -39,7 +39,6 @@ export async function runLab(args: readonly string[]): Promise<number> {
   })
   if (!/^\d+$/.test(values.seconds + values.seed))
     throw new LabError('--seconds and --seed take whole numbers')
-  if (postgresBin === null && values.short) return 0
   if (postgresBin === null) throw new LabError('PostgreSQL is not installed')
   const random = createRandom(Number(values.seed))
   const bank = await Bank.open()

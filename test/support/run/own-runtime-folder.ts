@@ -8,6 +8,10 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll } from 'vitest'
 
+// The user's own settings, such as the data folder, must not reach the nodes of tests.
+for (const name of Object.keys(process.env))
+  if (name.startsWith('REEDBASE_')) Reflect.deleteProperty(process.env, name)
+
 const folder = mkdtempSync(join(tmpdir(), 'r'))
 process.env.XDG_RUNTIME_DIR = folder
 process.env.REEDBASE_POSTGRES_LISTEN = 'off'

@@ -40,6 +40,15 @@ describe('an error of the connection to the local node', () => {
     })
   })
 
+  it('asks the same when the answer was garbled', () => {
+    const cause = new MeshError('ERR_PROTOCOL', 'a frame does not decode')
+    const lost = new MeshError('ERR_PEER_UNREACHABLE', 'x', {
+      details: { started: 'unknown' },
+      cause,
+    })
+    expect(explainLoss(lost, node)).toMatchObject({ details: { started: 'unknown' } })
+  })
+
   it('asks the same when only the columns have arrived', () => {
     expect(
       explainLoss(
