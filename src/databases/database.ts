@@ -49,6 +49,8 @@ export class Database {
   readonly #tables: TableComparison
   /** PeerIds of members whose last record offered a copy. Failed ones stay until forgotten. */
   readonly #holders = new Set<string>()
+  /** The members that last offered a copy with a version before 0.5. */
+  readonly #older = new Set<string>()
   /** The members with a copy that left in order to restart. */
   readonly #returning = new Map<string, ExpectedReturn>()
   readonly reads: FreshReads
@@ -108,6 +110,11 @@ export class Database {
   /** Whether a peer has or had a copy, or this node lists servers. */
   get hasOtherCopies(): boolean {
     return this.#holders.size + this.#listed.length > 0
+  }
+
+  /** Whether a copy may pass over some marks of a statement (sql/column-marks.ts). */
+  get hasOlderCopies(): boolean {
+    return this.#older.size > 0
   }
 
   /** The engine that knows the catalog: the local copy's, or a listed server's. */
@@ -505,6 +512,8 @@ export class Database {
   /** Takes a member's copy from its record, or null. Returns whether `settle` must follow. */
   handleOffer(record: MemberRecord, offer: DatabaseOffer | null): boolean {
     this.reads.progress.forget(record.peerId)
+    if (offer !== null && /^0\.[0-4]\./.test(record.softwareVersion)) this.#older.add(record.peerId)
+    else this.#older.delete(record.peerId)
     if (offer === null) return this.#holders.delete(record.peerId) && this.handleGone(record.peerId)
     this.#holders.add(record.peerId)
     // A follower reports no tables, so those of a copy that it has replaced would stay.
@@ -531,6 +540,7 @@ export class Database {
   /** The member table has dropped a member. */
   handleForgotten(peerId: string): void {
     this.#holders.delete(peerId)
+    this.#older.delete(peerId)
     this.#returning.delete(peerId)
     this.reads.progress.forget(peerId)
   }

@@ -62,6 +62,11 @@ export function recordDigest(comment: string | null): string {
   return hash('sha256', JSON.stringify(parseTableRecord(comment))).slice(0, 12)
 }
 
+/** Returns a short text that changes with a table's CREATE statement. A view passes none. */
+export function definitionDigest(sql = ''): string {
+  return hash('sha256', sql).slice(0, 12)
+}
+
 async function* noBatches(): AsyncGenerator<never, void, void> {
   // A description has only a header.
 }

@@ -2,23 +2,48 @@
  * Comments by which a translated statement names the columns that its translation has assumed. The
  * engine refuses it if a table has other columns by then, so that they can be cached elsewhere.
  */
+import { MeshError } from '../base/errors.ts'
 import { SqlLexer } from './lexer.ts'
 
-const START = '/*reedbase:columns '
+const MARK = /\/\*reedbase:(columns|type|exists) /
 
 /** The `kind` of the error ERR_SQL for such a refusal. */
 export const COLUMNS_CHANGED = 'Columns changed'
 
+/**
+ * The engine answers with the version of its schema, and that of its rows. Engines before 0.5 run
+ * the query as it is. It reads the catalogue so that it is as fresh as a list of tables.
+ */
+export const SCHEMA_VERSION_QUERY =
+  "SELECT '' AS schema_version, '' AS data_version FROM duckdb_databases() LIMIT 1"
+
 export interface AssumedColumns {
-  /** The name of a table or a view, in SQL. */
+  /** The default is `columns`. Engines before 0.5 pass over the other kinds. */
+  readonly kind?: 'columns' | 'type' | 'exists'
+  /** The name of a table, a view or a type, in SQL. */
   readonly relation: string
+  /** The `columnsDigest`. For `exists`, it is `true` or `false`. */
   readonly digest: string
   /** The `recordDigest` of the table. Absent in the marks of older versions. */
   readonly record?: string | undefined
+  /** The `definitionDigest`. Only writes depend on it, so other copies may differ in it. */
+  readonly definition?: string | undefined
 }
 
-export function columnsMark({ relation, digest, record }: AssumedColumns): string {
-  return `${START}${encodeURIComponent(relation)} ${digest}${record === undefined ? '' : ` ${record}`}*/`
+export function columnsMark(assumed: AssumedColumns): string {
+  const { kind = 'columns', relation, digest, record, definition } = assumed
+  const digests = [digest, record, definition].filter(Boolean).join(' ')
+  return `/*reedbase:${kind} ${encodeURIComponent(relation).replaceAll('*', '%2A')} ${digests}*/`
+}
+
+/** Returns the query whose columns a mark describes. */
+export function columnsQuery(name: string, isType: boolean): string {
+  return isType ? `SELECT CAST(NULL AS ${name}) AS v` : `SELECT * FROM ${name}`
+}
+
+/** Whether the engine has refused a statement for a mark. Its transaction goes on. */
+export function isStaleMark(error: unknown): error is MeshError {
+  return error instanceof MeshError && error.details['kind'] === COLUMNS_CHANGED
 }
 
 const NAME = String.raw`(?:\w+|"(?:[^"]|"")+")`
@@ -27,13 +52,15 @@ const RELATION = new RegExp(String.raw`^${NAME}(?:\.${NAME}){0,2}$`)
 /** Any client can write such a comment, so one that holds more than a name is passed over. */
 export function readColumnMarks(sql: string): AssumedColumns[] {
   const marks: AssumedColumns[] = []
-  if (!sql.includes(START)) return marks
+  if (!MARK.test(sql)) return marks
   const lexer = new SqlLexer(sql, 'duckdb')
   while (lexer.nextWithComments() !== null) {
-    if (lexer.kind !== 'comment' || !lexer.text.startsWith(START)) continue
-    const [name = '', digest = '', record] = lexer.text.slice(START.length, -2).split(' ')
+    const start = lexer.kind === 'comment' ? MARK.exec(lexer.text) : null
+    if (start?.index !== 0) continue
+    const kind = start[1] as NonNullable<AssumedColumns['kind']>
+    const [, name = '', digest = '', record, definition] = lexer.text.slice(0, -2).split(' ')
     const relation = decoded(name)
-    if (RELATION.test(relation)) marks.push({ relation, digest, record })
+    if (RELATION.test(relation)) marks.push({ kind, relation, digest, record, definition })
   }
   return marks
 }

@@ -9,6 +9,13 @@ const RECORD_START = '{"postgres":'
 export const TABLE_RECORD_QUERY = `SELECT comment FROM duckdb_tables()
   WHERE database_name = current_database() AND lower(schema_name) = lower($1) AND lower(table_name) = lower($2)`
 
+/** Also finds the table's CREATE statement. Engines before 0.5 would read all data files for it. */
+export const TABLE_DEFINITION_QUERY = TABLE_RECORD_QUERY.replace('comment', 'comment, sql')
+
+export function asksForRecord(sql: string): boolean {
+  return sql === TABLE_RECORD_QUERY || sql === TABLE_DEFINITION_QUERY
+}
+
 /** Returns the parameters of `TABLE_RECORD_QUERY` for a table's name in SQL. */
 export function recordParameters(relation: string): [schema: string, table: string] {
   const parts = Array.from(

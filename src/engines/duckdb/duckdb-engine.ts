@@ -6,7 +6,6 @@ import duckdb from '@duckdb/node-bindings'
 import { anySignal } from '../../base/any-signal.ts'
 import { MeshError } from '../../base/errors.ts'
 import { background } from '../../base/background.ts'
-import { LruMap } from '../../base/core/lru-map.ts'
 import type { Log } from '../../base/log.ts'
 import {
   type Access,
@@ -39,6 +38,7 @@ import type { DuckDbEngine, DuckDbOptions } from './duckdb-options.ts'
 import { kindOfWrite } from './file/schema-changes.ts'
 import { type NamedSql, prepareNamed, writtenPositionBytes } from './names/released-names.ts'
 import { bindParameters } from './parameters/bind-parameters.ts'
+import { strings } from './raw-database.ts'
 import { findFailureReason } from './results/failure-reason.ts'
 import { OpenResult, StreamBrokenError } from './results/open-result.ts'
 import { ResultEncoder } from './results/result-encoder.ts'
@@ -50,18 +50,15 @@ import {
   type EngineFailure,
 } from './sql-error.ts'
 import { type Inspection, isShort, type StatementClassifier } from './statements/classifier.ts'
-import {
-  checkColumnMarks,
-  checkRecordMarks,
-  describedSql,
-  describeStatement,
-} from './statements/description.ts'
+import { checkMarks, type SchemaIdentity, versionOf } from './statements/check-marks.ts'
+import { describedSql, describeStatement } from './statements/description.ts'
 import { checkStatementType, leavesConnectionState } from './statements/statement-policy.ts'
 import type { HeldTables } from '../files/tables/held-tables.ts'
 import type { CheckTables, LiveTables } from '../files/tables/live-tables.ts'
 import { isolationLevelOf, readMarks, SERIALIZABLE_MARK } from '../../sql/isolation-marks.ts'
 import { maskSecrets } from '../../sql/secrets.ts'
-import { TABLE_RECORD_QUERY } from '../../sql/table-record.ts'
+import { isStaleMark, SCHEMA_VERSION_QUERY } from '../../sql/column-marks.ts'
+import { asksForRecord } from '../../sql/table-record.ts'
 
 /** Length of a statement in a log line. */
 const LOGGED_CHARS_MAX = 1_000
@@ -94,7 +91,6 @@ interface TransactionTables {
 
 /** A running statement has taken its snapshot after this time, so its tables can be released. */
 const SNAPSHOT_MS = 200
-const RELATIONS_MAX = 1_024
 const TRANSACTIONS_MAX_DEFAULT = 32
 const NO_STATEMENT: NamedSql = { sql: '', written: '', aliases: [] }
 
@@ -117,8 +113,8 @@ export class Engine implements DuckDbEngine {
   readonly #log: Log
   /** Such an engine serves one of many states, so that its end is no news. */
   readonly #isFollowed: boolean
-  /** The digests of columns by relation, where the schema never changes. */
-  readonly #columnDigests: LruMap<string> | undefined
+  /** Whether the tables are in a DuckDB file, so that only this engine's writers change them. */
+  readonly #isFile: boolean
   readonly #closing = new AbortController()
   readonly #running = new Map<EngineConnection, NamedRequest>()
   #isClosed = false
@@ -149,7 +145,7 @@ export class Engine implements DuckDbEngine {
     this.#writeRefusal = writeRefusal
     this.#log = options.log
     this.#isFollowed = options.isFollowed === true
-    if (this.#isFollowed && tables === null) this.#columnDigests = new LruMap(RELATIONS_MAX)
+    this.#isFile = tables === null && options.memory === undefined
   }
 
   isReady(): boolean {
@@ -223,7 +219,7 @@ export class Engine implements DuckDbEngine {
       seniority,
       onBegun: () => undefined,
     }
-    if (this.#tables === null || references === null || asked.sql === TABLE_RECORD_QUERY)
+    if (this.#tables === null || references === null || asksForRecord(asked.sql))
       return await this.#execute(request, execution)
     const held = await this.#tables.hold(references, signal)
     const result = await this.#execute(request, { ...execution, onBegun: held.release }).finally(
@@ -240,24 +236,19 @@ export class Engine implements DuckDbEngine {
     const fail = (error: unknown): Promise<MeshError> => this.#fail(run, request, error)
     let writer: Writer | null = null
     try {
-      if (isDescription) return await this.#describe(run, request)
+      if (isDescription) {
+        await this.#checkMarks(run, request, null, 'columns')
+        return await this.#describe(run, request)
+      }
       if (access === 'write') writer = await run.beginWrite(this.writers, seniority)
       const schema =
         writer?.snapshot.schema ??
-        (this.#writeRefusal === null ? await this.writers.schemaAt(() => run.begin()) : null)
-      await checkColumnMarks(
-        request.sql,
-        (sql) => this.#prepare(run, { sql }, request),
-        schema?.columns ?? this.#columnDigests,
-      )
-      if (writer !== null) {
-        const { query, snapshot } = writer
-        await checkRecordMarks(
-          request.sql,
-          (sql) => run.call(() => query(sql)),
-          snapshot.schema.records,
-        )
-      }
+        (this.#writeRefusal === null
+          ? await this.writers.schemaAt(() => run.begin())
+          : this.#fixedSchema)
+      await this.#checkMarks(run, request, schema, access)
+      if (request.written === SCHEMA_VERSION_QUERY)
+        request = await this.#withVersions(request, schema)
       const encoder =
         writer === null
           ? new ResultEncoder((await this.#open(run, request, isWhole, onBegun)).result, run)
@@ -272,6 +263,34 @@ export class Engine implements DuckDbEngine {
     } finally {
       if (writer !== null) this.#handleWrite(writer.footprint.changesSchema)
     }
+  }
+
+  /** The schema of an engine without writers. */
+  get #fixedSchema(): SchemaIdentity {
+    return this.#isFile ? this : null
+  }
+
+  #checkMarks(
+    run: Pick<QueryRun, 'call'>,
+    request: NamedRequest,
+    schema: SchemaIdentity,
+    use: Access | 'columns',
+  ): Promise<void> {
+    const query = (sql: string): Promise<string[][]> =>
+      run.call(async (connection) => await strings(await duckdb.query(connection, sql)))
+    return checkMarks(request.sql, {
+      schema,
+      prepare: (sql) => this.#prepare(run, { sql }, request),
+      query: this.#isFile && use !== 'columns' ? query : null,
+      isWrite: use === 'write',
+    })
+  }
+
+  /** Turns `SCHEMA_VERSION_QUERY` into a query that returns its answer. */
+  async #withVersions(request: NamedRequest, schema: SchemaIdentity): Promise<NamedRequest> {
+    const version = (await this.#tables?.version()) ?? versionOf(schema)
+    const sql = 'SELECT $1::VARCHAR AS schema_version, $2::VARCHAR AS data_version'
+    return { ...request, sql, parameters: [version, String(this.#writes)] }
   }
 
   #runOn(connection: EngineConnection, request: NamedRequest, signal: AbortSignal): QueryRun {
@@ -306,7 +325,8 @@ export class Engine implements DuckDbEngine {
   ): Promise<EngineTransaction> {
     const connection = await this.#transactionPool.acquire(signal)
     let changesSchema = false
-    return await DuckDbTransaction.begin({
+    const before = this.writers.settledSchema
+    const transaction = await DuckDbTransaction.begin({
       connection,
       writers: access === 'write' ? this.writers : null,
       signal,
@@ -319,10 +339,15 @@ export class Engine implements DuckDbEngine {
       },
       start: (statement, request, writer) => {
         changesSchema ||= writer !== null && kindOfWrite(request) !== 'rows'
-        return this.#startInTransaction(statement, asStatement(request), writer, tables)
+        const schema = changesSchema ? null : (writer?.snapshot.schema ?? readSchema)
+        return this.#startInTransaction(statement, asStatement(request), writer, tables, schema)
       },
       translate: (error) => this.#translate(error, signal, NO_STATEMENT),
     })
+    // A reader whose version of the schema is unknown has one of its own.
+    const isKnown = this.#isFile && before !== null && before === this.writers.settledSchema
+    const readSchema: object = isKnown ? before : transaction
+    return transaction
   }
 
   async #startInTransaction(
@@ -330,17 +355,19 @@ export class Engine implements DuckDbEngine {
     asked: EngineRequest,
     writer: Writer | null,
     tables: TransactionTables | null,
+    schema: SchemaIdentity,
   ): Promise<EngineResult> {
     const [inspection, request] = await this.#inspect(asked)
     const { access, references } = inspection
     if (references !== null) tables?.check(references)
     if (access === 'write' && writer === null) throw readOnlyTransactionError({ started: 'no' })
     const fail = (error: unknown): Promise<MeshError> => {
-      statement.fail()
+      if (!isStaleMark(error)) statement.fail()
       const isWrite = !(error instanceof MeshError) && isReadOnlyViolation(readFailure(error))
       return this.#fail(statement, request, isWrite ? readOnlyTransactionError({}, error) : error)
     }
     try {
+      await this.#checkMarks(statement, request, schema, access)
       if (inspection.isDescription === true) return await this.#describe(statement, request)
       const encoder =
         writer === null
@@ -429,10 +456,9 @@ export class Engine implements DuckDbEngine {
     return { statement, type }
   }
 
-  async #describe(run: Pick<QueryRun, 'call' | 'end'>, text: NamedSql): Promise<EngineResult> {
-    await checkColumnMarks(text.sql, (sql) => this.#prepare(run, { sql }))
+  async #describe(run: Pick<QueryRun, 'call' | 'end'>, text: NamedRequest): Promise<EngineResult> {
     const described = await describeStatement(text.sql, (sql) =>
-      this.#prepare(run, sql === text.sql ? text : { sql }),
+      this.#prepare(run, sql === text.sql ? text : { sql }, text),
     )
     await run.end()
     return described

@@ -21,9 +21,6 @@ export function queryOn({ raw }: EngineConnection): Query {
 export class Schema {
   /** Footprints of statements, by their outlines. */
   readonly plans = new LruMap<Footprint>(PLANS_MAX)
-  /** The digests of the tables' columns and records, by their names in SQL. */
-  readonly columns = new LruMap<string>(PLANS_MAX)
-  readonly records = new LruMap<string>(PLANS_MAX)
   #catalog: Catalog | null = null
 
   /** The query must see this version of the schema. */

@@ -42,6 +42,11 @@ export class Writers implements WriterDeps {
     return this.#commits
   }
 
+  /** The schema that a new transaction sees; null while a commit may change it. */
+  get settledSchema(): Schema | null {
+    return this.#snapshots.settledSchema
+  }
+
   /** Returns the schema that a reader's transaction sees; null if it changed during `begin`. */
   async schemaAt(begin: () => Promise<void>): Promise<Schema | null> {
     const schema = this.#snapshots.settledSchema

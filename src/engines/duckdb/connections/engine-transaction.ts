@@ -11,6 +11,7 @@ import type duckdb from '@duckdb/node-bindings'
 import type { MeshError } from '../../../base/errors.ts'
 import { background, guarded } from '../../../base/background.ts'
 import type { Log } from '../../../base/log.ts'
+import { isStaleMark } from '../../../sql/column-marks.ts'
 import type { EngineRequest, EngineTransaction } from '../../engine.ts'
 import type { EngineResult } from '../../../query-protocol/results/encoded-result.ts'
 import type { OpenResult } from '../results/open-result.ts'
@@ -103,7 +104,7 @@ export class DuckDbTransaction implements EngineTransaction {
       await this.#writer?.occupy()
       return await this.#deps.start(statement, request, this.#writer)
     } catch (error) {
-      this.#isBroken = true
+      this.#isBroken ||= !isStaleMark(error)
       await statement.end()
       throw error
     }

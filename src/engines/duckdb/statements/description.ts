@@ -1,24 +1,18 @@
 /** Describes a statement without running it: see query-protocol/description.ts. */
 import duckdb from '@duckdb/node-bindings'
 import { DuckDBLogicalType } from '@duckdb/node-api'
-import type { LruMap } from '../../../base/core/lru-map.ts'
 import { MeshError } from '../../../base/errors.ts'
 import type { EngineResult } from '../../../query-protocol/results/encoded-result.ts'
 import {
-  columnsDigest,
   DESCRIPTION_NAME,
   encodeDescription,
-  recordDigest,
   type StatementDescription,
 } from '../../../query-protocol/description.ts'
 import type { ColumnField } from '../../../query-protocol/results/column-field.ts'
 import { engineField } from '../results/result-fields.ts'
 import { readFailure } from '../sql-error.ts'
-import { COLUMNS_CHANGED, readColumnMarks } from '../../../sql/column-marks.ts'
 import { replaceParameters } from '../../../sql/parameters.ts'
 import { outlineSql, type SqlToken } from '../../../sql/outline.ts'
-import { sqlString } from '../../../sql/quoting.ts'
-import { recordParameters, TABLE_RECORD_QUERY } from '../../../sql/table-record.ts'
 
 /** Number of tokens in front of the statement that ask for a description; 0 for none. */
 export function descriptionPrefix(tokens: readonly SqlToken[]): number {
@@ -34,7 +28,7 @@ export function describedSql(asked: string): string {
   return asked.slice(tokens[descriptionPrefix(tokens)]?.start)
 }
 
-type Prepare = (sql: string) => Promise<{ readonly statement: duckdb.PreparedStatement }>
+export type Prepare = (sql: string) => Promise<{ readonly statement: duckdb.PreparedStatement }>
 
 /**
  * Types to try for ambiguous parameters, as in `$1 + 1`. The first type that fits is used for all
@@ -63,48 +57,9 @@ export async function describeStatement(sql: string, prepare: Prepare): Promise<
   )
 }
 
-/** Refuses a statement whose translation has assumed other columns. @throws MeshError ERR_SQL */
-export async function checkColumnMarks(
-  sql: string,
-  prepare: Prepare,
-  confirmed?: LruMap<string>,
-): Promise<void> {
-  for (const { relation, digest } of readColumnMarks(sql)) {
-    if (confirmed?.get(relation) === digest) continue
-    const columns = await inspect(`SELECT * FROM ${relation}`, prepare, columnsOf)
-    if (columnsDigest(columns) !== digest) throw columnsChanged(relation)
-    confirmed?.set(relation, digest)
-  }
-}
-
-/**
- * Refuses a write whose translation has assumed other declared types, such as `time(0)`.
- * @param known the digests of the records in the schema that `query` sees
- * @throws MeshError ERR_SQL
- */
-export async function checkRecordMarks(
-  sql: string,
-  query: (sql: string) => Promise<ReadonlyArray<readonly string[]>>,
-  known: LruMap<string>,
-): Promise<void> {
-  for (const { relation, record } of readColumnMarks(sql)) {
-    if (record === undefined || known.get(relation) === record) continue
-    const [schema, table] = recordParameters(relation)
-    const [row] = await query(
-      replaceParameters(TABLE_RECORD_QUERY, 'duckdb', (name) =>
-        sqlString(name === '1' ? schema : table),
-      ),
-    )
-    if (recordDigest(row?.[0] ?? null) !== record) throw columnsChanged(relation)
-    known.set(relation, record)
-  }
-}
-
-function columnsChanged(relation: string): MeshError {
-  return new MeshError('ERR_SQL', `the columns of ${relation} have just changed`, {
-    details: { kind: COLUMNS_CHANGED, started: 'no' },
-    nextStep: 'Send the statement again.',
-  })
+/** @throws the engine's own error */
+export function describeColumns(sql: string, prepare: Prepare): Promise<ColumnField[]> {
+  return inspect(sql, prepare, columnsOf)
 }
 
 async function inspect<T>(

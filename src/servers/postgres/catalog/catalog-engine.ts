@@ -1,4 +1,6 @@
 /** Answers queries on the catalogue of one database, and keeps its tables up to date. */
+import { LruMap } from '../../../base/core/lru-map.ts'
+import { SCHEMA_VERSION_QUERY } from '../../../sql/column-marks.ts'
 import { toRequest } from '../../../client/request.ts'
 import type { QueryValue } from '../../../query-protocol/core/query-value.ts'
 import { MeshError } from '../../../base/errors.ts'
@@ -31,11 +33,20 @@ import { userRows } from './user-rows.ts'
 import type { MemoryContent, OwnStatement } from '../../../engines/duckdb/memory-content.ts'
 import { functionStatements } from './functions.ts'
 
-/** The list of tables is cached this long, as clients send several queries in a row. */
+/** The age limit for what no version covers: sizes, names of schemas, and older engines' lists. */
 const CACHED_MS = 1_000
+const LISTINGS_MAX = 128
 const DEFERRED_QUERY = `SELECT 1 FROM duckdb_tables() WHERE schema_name = '${KEYS_SCHEMA}' AND table_name = 'deferred'`
 const MEMORY_BYTES_MAX = 128 * 2 ** 20
 const CONCURRENT_QUERIES_MAX = 4
+
+interface Listing {
+  readonly rows: ListedObjects
+  readonly atMs: number
+  /** Empty if the engine reports none. */
+  readonly schemaVersion: string
+  readonly dataVersion: string
+}
 
 export class CatalogEngine {
   readonly #inspection: PostgresInspection
@@ -44,11 +55,15 @@ export class CatalogEngine {
   /** The list of tables as text, to see whether it has changed. */
   #listed = ''
   #rows: CatalogRows = new Map()
-  /** Recent answers about the database's objects by their query, of which there are three. */
+  /** Answers that hold as long as their version, by their query. */
+  readonly #listings = new LruMap<Listing>(LISTINGS_MAX)
+  /** Answers that hold for `CACHED_MS`, by their query, of which there are two. */
   readonly #recent = new Map<string, { readonly atMs: number; readonly rows: ListedObjects }>()
   /** Ends when the last query has started. Queries take turns, as each may need other rows. */
   #turn: Promise<unknown> = Promise.resolve()
   #changes = 0
+  #mayDefer = false
+  #shown: ListedObjects | null = null
   #hasPublic: boolean | null = null
 
   constructor(inspection: PostgresInspection, database: string) {
@@ -86,7 +101,7 @@ export class CatalogEngine {
     signal: AbortSignal,
     own: ListedObjects | null,
   ): Promise<QueryResponse> {
-    const objects = own ?? (await this.#cached(objectsQuery()))
+    const objects = own ?? (await this.#current(objectsQuery(), true))
     const started = this.#turn.then(async () => {
       await this.#show(objects)
       return await this.#engine.execute({ sql, parameters, signal })
@@ -112,22 +127,50 @@ export class CatalogEngine {
   }
 
   async mayDefer(read: (sql: string) => Promise<ListedObjects>): Promise<boolean> {
-    return (await this.#cached(DEFERRED_QUERY, read)).length > 0
+    const { hasOlderCopies } = this.#inspection.postgresServers.ownerOf(this.#database)
+    return hasOlderCopies ? (await this.#cached(DEFERRED_QUERY, read)).length > 0 : this.#mayDefer
+  }
+
+  noteDeferring(mayDefer: boolean): void {
+    this.#mayDefer = mayDefer
+  }
+
+  /** Lists objects as they are defined now. Sizes and the values of sequences may be old. */
+  async definitions(query: string): Promise<ListedObjects> {
+    return await this.#current(query, false)
   }
 
   /** Records that a client has changed tables. */
   handleChange(): void {
     this.#changes++
     this.#recent.clear()
+    this.#listings.clear()
   }
 
   async close(): Promise<void> {
     await this.#engine.close()
   }
 
+  /** Asks for the version first, so that a list is never older than the version it is kept by. */
+  async #current(query: string, isForClient: boolean): Promise<ListedObjects> {
+    const [atMs, changes] = [this.#inspection.clock.nowMs(), this.#changes]
+    const known = this.#listings.get(query)
+    const isRecent = known !== undefined && atMs - known.atMs <= CACHED_MS
+    if (isRecent && known.schemaVersion === '')
+      return isForClient ? known.rows : await this.#list(query)
+    const [schemaVersion = '', dataVersion = ''] = (await this.#list(SCHEMA_VERSION_QUERY))[0] ?? []
+    const hasSizes = !isForClient || isRecent || known?.dataVersion === dataVersion
+    if (schemaVersion !== '' && known?.schemaVersion === schemaVersion && hasSizes)
+      return known.rows
+    const rows = await this.#list(query)
+    if (changes === this.#changes)
+      this.#listings.set(query, { rows, atMs, schemaVersion, dataVersion })
+    return rows
+  }
+
   async #cached(
     query: string,
-    read = (sql: string): Promise<ListedObjects> => this.list(sql),
+    read = (sql: string): Promise<ListedObjects> => this.#list(sql),
   ): Promise<ListedObjects> {
     const atMs = this.#inspection.clock.nowMs()
     const known = this.#recent.get(query)
@@ -140,6 +183,8 @@ export class CatalogEngine {
 
   /** Fills the catalogue's tables with these objects. */
   async #show(objects: ListedObjects): Promise<void> {
+    if (objects === this.#shown && this.#listed !== '') return
+    this.#shown = objects
     const listed = JSON.stringify(objects)
     if (listed === this.#listed) return
     const lists = readObjects(objects)
@@ -152,7 +197,7 @@ export class CatalogEngine {
   }
 
   /** Lists the database's objects; empty for an engine without DuckDB's `duckdb_…()` functions. */
-  async list(query: string): Promise<ListedObjects> {
+  async #list(query: string): Promise<ListedObjects> {
     const request = toRequest(query, { database: this.#database })
     try {
       return await textRows(await this.#inspection.query(request, new AbortController().signal))

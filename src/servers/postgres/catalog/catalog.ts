@@ -67,6 +67,10 @@ class SessionCatalog implements Catalog {
     this.#deps.engines.get(this.#deps.database)?.handleChange()
   }
 
+  noteDeferring(mayDefer: boolean): void {
+    this.#deps.engines.get(this.#deps.database)?.noteDeferring(mayDefer)
+  }
+
   async mayDefer(read: (sql: string) => Promise<ListedObjects>): Promise<boolean> {
     return await this.#ask((engine) => engine.mayDefer(read))
   }
@@ -91,14 +95,14 @@ class SessionCatalog implements Catalog {
 
   async objects(query: string): Promise<EngineObjects> {
     const own = this.#deps.session.readOwn?.(query)
-    return readObjects(await (own ?? this.#ask((engine) => engine.list(query))))
+    return readObjects(await (own ?? this.#ask((engine) => engine.definitions(query))))
   }
 
   async findKey(sql: string, columns: string): Promise<{ table: string; name: string } | null> {
     const target = targetOf(sql)
     if (target === null) return null
     const query = objectsQuery([...TABLE_LISTS, 'indexes'], target.slice(-1))
-    const draft = new Draft(readObjects(await this.#ask((engine) => engine.list(query))))
+    const draft = new Draft(readObjects(await this.#ask((engine) => engine.definitions(query))))
     const table = draft.find(draft.dottedName(target))
     const name =
       table && uniqueKeysOf(table).find((key) => key.columns.join(', ') === columns)?.name

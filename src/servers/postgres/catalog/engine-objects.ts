@@ -32,6 +32,23 @@ export function objectsQuery(lists: readonly string[] = LISTS, tables?: readonly
   return queries.join(' UNION ALL ')
 }
 
+/** The fields that a change of tables needs of all objects. */
+const OUTLINE_FIELDS = {
+  tables: 'table_name comment sql',
+  views: 'view_name sql',
+  indexes: 'table_name index_name is_unique expressions',
+  sequences: 'sequence_name cycle sql',
+}
+
+/** Lists all objects briefly, and no columns or constraints. */
+export const OUTLINE_QUERY = [
+  objectsQuery(['databases', 'schemas', 'types']),
+  ...Object.entries(OUTLINE_FIELDS).map(([list, names]) => {
+    const fields = ['schema_name', ...names.split(' ')].map((name) => `'${name}': o."${name}"`)
+    return `SELECT '${list}', to_json({${fields.join(', ')}})::VARCHAR FROM duckdb_${list}() o WHERE database_name = current_database()${list === 'views' ? ' AND NOT internal' : ''}`
+  }),
+].join(' UNION ALL ')
+
 /** Rows of texts. For `objectsQuery`, each has the name of a list and an object. */
 export type ListedObjects = ReadonlyArray<readonly string[]>
 
@@ -60,7 +77,8 @@ export interface EngineObjects {
   readonly sequences: readonly EngineObject[]
   /** Enums. */
   readonly types: readonly EngineObject[]
-  readonly triggers: readonly EngineObject[]
+  /** The names of the tables whose columns and constraints are listed. Absent if all are. */
+  readonly detailed?: ReadonlySet<string>
   /** Whether the file's storage version can hold triggers. */
   readonly hasTriggers: boolean
 }
@@ -85,7 +103,6 @@ export function readObjects(rows: ListedObjects): EngineObjects {
     indexes: read('indexes'),
     sequences: read('sequences'),
     types: read('types'),
-    triggers: read('triggers'),
     hasTriggers: Number.parseInt(String(tags?.['storage_version']).slice(1)) >= 2,
   }
 }

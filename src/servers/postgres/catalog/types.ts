@@ -4,6 +4,7 @@ import type { QueryResponse } from '../../../query-protocol/types.ts'
 import type { RowColumn } from '../wire/server-messages.ts'
 import type { Translation } from '../dialect/typed/translate.ts'
 import type { EngineObjects, ListedObjects } from './engine-objects.ts'
+import type { Draws } from '../dialect/schema/sequence-draws.ts'
 import type { SchemaStatement } from '../dialect/schema/translate.ts'
 
 export interface StatementPlan {
@@ -24,6 +25,8 @@ export interface StatementPlan {
   readonly change?: SchemaStatement
   /** The parameters of a statement that was translated by its types. */
   readonly typed?: Pick<Translation, 'values' | 'typeIds'>
+  /** The sequences that the statement advances. */
+  readonly draws?: Draws
   /** Whether PostgreSQL's parser has accepted the statement. */
   readonly isParsed?: boolean
   readonly warnings?: Translation['warnings']
@@ -40,7 +43,7 @@ export interface CatalogSession {
 
 /** The catalogue as one session uses it. `openCatalog` creates one cheaply. */
 export interface Catalog {
-  /** Lists objects anew, as the session's transaction sees them. */
+  /** Lists objects as the session's transaction sees them. */
   objects(query: string): Promise<EngineObjects>
   /** Returns DuckDB's name of the schema `public`. */
   publicSchema(): Promise<string>
@@ -50,7 +53,9 @@ export interface Catalog {
   readonly isDuckDb: boolean
   /** Records that the session has committed a change of tables. */
   handleChange(): void
-  /** Whether the database had deferrable foreign keys a moment ago. `read` runs a query. */
+  /** Records what the engine has said about `mayDefer`. */
+  noteDeferring(mayDefer: boolean): void
+  /** Guesses whether the database has deferrable foreign keys. `read` asks an older engine. */
   mayDefer(read: (sql: string) => Promise<ListedObjects>): Promise<boolean>
   /**
    * Gives the columns of `SELECT * FROM t LIMIT 1` their declared types of text. Other queries

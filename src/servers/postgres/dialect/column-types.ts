@@ -1,8 +1,8 @@
 /**
  * Asks DuckDB's binder for the columns of the tables and views that a statement names.
  *
- * A transaction asks once for each. Other statements share a cache, and carry marks by which the
- * engine refuses them if the cache was stale.
+ * The sessions of a node share the answers. A statement carries marks by which the engine refuses
+ * it if an answer was stale. Only a transaction that has changed tables keeps answers of its own.
  */
 import type { LruMap } from '../../../base/core/lru-map.ts'
 import type { Clock } from '../../../base/time/clock.ts'
@@ -10,34 +10,34 @@ import type { QueryValue } from '../../../query-protocol/core/query-value.ts'
 import {
   columnsDigest,
   decodeDescription,
+  definitionDigest,
   recordDigest,
   toDescription,
 } from '../../../query-protocol/description.ts'
 import { readToEnd } from '../../../query-protocol/results/encoded-result.ts'
 import type { QueryResponse } from '../../../query-protocol/types.ts'
+import { columnsMark, columnsQuery } from '../../../sql/column-marks.ts'
 import {
   parseTableRecord,
   recordParameters,
+  TABLE_DEFINITION_QUERY,
   TABLE_RECORD_QUERY,
 } from '../../../sql/table-record.ts'
 import { textRows } from '../catalog/engine-objects.ts'
-import { changesRows } from './schema/foreign-keys.ts'
+import { changesRows, userTriggersQuery } from './schema/foreign-keys.ts'
+import { type NumberedTable, numberedColumns } from './schema/sequence-draws.ts'
 import type { TableRecord } from './schema/tables.ts'
 import type { Relation } from './typed/context.ts'
 import { typeOfColumn } from './typed/types.ts'
 
-/** Only writes have their table's record checked, and engines of older versions ignore marks. */
-const CACHED_MS = 10_000
-/** One statement refreshes cached columns of this age, so that not all wait when they expire. */
-const RENEWED_MS = 9_000
-/** Types whose values depend on the record: `jsonb` is normalized, and `time(0)` rounded. */
-const SET_BY_RECORD = /^(?:JSON|TIME|INTERVAL)/
+/** Engines before 0.5 check only some marks, and none in a transaction. */
+const OLDER_COPIES_CACHED_MS = 10_000
 
-export interface KnownRelation extends Relation {
-  readonly digest: string
-  readonly record: string
-  readonly atMs: number
-  isBeingRenewed?: true
+export interface KnownRelation extends Relation, NumberedTable {
+  /** The comment by which the engine checks that all this still holds. */
+  readonly mark: string
+  /** Null unless the database had copies of older versions. */
+  readonly expiresAtMs: number | null
 }
 
 /** Runs one of the session's own queries where its statement would run. */
@@ -49,18 +49,22 @@ export interface Subject {
   readonly name: string
 }
 
+export interface ColumnTypesDeps {
+  readonly shared: LruMap<KnownRelation>
+  readonly database: string
+  readonly clock: Clock
+  readonly hasOlderCopies: () => boolean
+}
+
 export class ColumnTypes {
-  readonly #shared: LruMap<KnownRelation>
-  readonly #database: string
-  readonly #clock: Clock
-  /** The answers in the open transaction; null outside of one. */
+  readonly #deps: ColumnTypesDeps
+  /** The answers in the open transaction; null while the shared ones serve. */
   #own: Map<string, KnownRelation> | null = null
+  #isInTransaction = false
   #hasChangedTables = false
 
-  constructor(shared: LruMap<KnownRelation>, database: string, clock: Clock) {
-    this.#shared = shared
-    this.#database = database
-    this.#clock = clock
+  constructor(deps: ColumnTypesDeps) {
+    this.#deps = deps
   }
 
   /** Whether the answers may be stale, so that a statement needs marks. */
@@ -68,71 +72,90 @@ export class ColumnTypes {
     return this.#own === null
   }
 
+  get isInTransaction(): boolean {
+    return this.#isInTransaction
+  }
+
   handleTransaction(isOpen: boolean): void {
-    if (this.#hasChangedTables) this.#shared.clear()
-    this.#own = isOpen ? new Map() : null
+    if (this.#hasChangedTables) this.handleStale()
+    this.#isInTransaction = isOpen
+    this.#own = isOpen && this.#deps.hasOlderCopies() ? new Map() : null
     this.#hasChangedTables = false
   }
 
-  /** Forgets the answers, because tables have changed. */
+  /** Forgets the answers, because the session has changed tables. */
   forget(): void {
-    this.#hasChangedTables = this.#own !== null
-    ;(this.#own ?? this.#shared).clear()
+    this.#hasChangedTables = this.#isInTransaction
+    if (this.#isInTransaction) this.#own = new Map()
+    else this.handleStale()
+  }
+
+  /** Forgets the shared answers. */
+  handleStale(): void {
+    this.#deps.shared.clear()
   }
 
   /** Returns the cached columns, or undefined if this caller must fetch them with `learn`. */
   known(subject: Subject): KnownRelation | undefined {
+    const { shared, clock, hasOlderCopies } = this.#deps
     if (this.#own !== null) return this.#own.get(this.#keyOf(subject))
-    const found = this.#recent(subject, CACHED_MS)
-    if (found === undefined || found.isBeingRenewed || this.#ageMs(found) <= RENEWED_MS)
-      return found
-    found.isBeingRenewed = true
-    return undefined
+    const found = shared.get(this.#keyOf(subject))
+    if (found === undefined) return undefined
+    const { expiresAtMs } = found
+    const isUsable = expiresAtMs === null ? !hasOlderCopies() : clock.nowMs() <= expiresAtMs
+    return isUsable ? found : undefined
   }
 
-  /** @throws MeshError */
-  async learn(subject: Subject, ask: Ask): Promise<KnownRelation> {
-    const { kind, name } = subject
-    const query = kind === 'type' ? `SELECT CAST(NULL AS ${name}) AS v` : `SELECT * FROM ${name}`
-    const response = await ask(toDescription(query), [])
+  /**
+   * @param name the subject's name for the engine, if that needs the database's name before it
+   * @throws MeshError
+   */
+  async learn(subject: Subject, ask: Ask, name = subject.name): Promise<KnownRelation> {
+    const { shared, clock, hasOlderCopies } = this.#deps
+    const [isType, isOlder] = [subject.kind === 'type', hasOlderCopies()]
+    const response = await ask(toDescription(columnsQuery(name, isType)), [])
     const { columns: fields } = decodeDescription(response)
     await readToEnd(response.batches)
-    const digest = columnsDigest(fields)
-    let relation = this.#hasChangedTables ? undefined : this.#recent(subject, RENEWED_MS)
-    if (relation?.digest !== digest || fields.some(({ sqlType }) => SET_BY_RECORD.test(sqlType))) {
-      const [row] =
-        kind === 'type' ? [] : await textRows(await ask(TABLE_RECORD_QUERY, recordParameters(name)))
-      const record = parseTableRecord<TableRecord>(row?.[0] ?? null)
-      const declared = new Map(record?.columns.map((each) => [each.name, each.declared]))
-      relation = {
-        columns: fields.map((each) => ({
-          name: each.name,
-          type: typeOfColumn(each.sqlType, declared.get(each.name)),
-        })),
-        isTable: row !== undefined,
-        hasActions:
-          record?.constraints.some(({ reference }) => changesRows(reference?.onDelete ?? 'a')) ??
-          false,
-        digest,
-        record: recordDigest(row?.[0] ?? null),
-        atMs: this.#clock.nowMs(),
-      }
-      if (!this.#hasChangedTables) this.#shared.set(this.#keyOf(subject), relation)
+    const query = isOlder ? TABLE_RECORD_QUERY : TABLE_DEFINITION_QUERY
+    const [row] = isType ? [] : await textRows(await ask(query, recordParameters(name)))
+    const [comment = null, sql] = row ?? []
+    const record = parseTableRecord<TableRecord>(comment)
+    const notes = record?.columns ?? []
+    const declared = new Map(notes.map((each) => [each.name, each.declared]))
+    const assumed = { relation: name, digest: columnsDigest(fields) }
+    const definition = isOlder ? undefined : definitionDigest(sql)
+    const relation: KnownRelation = {
+      columns: fields.map((each) => ({
+        name: each.name,
+        type: typeOfColumn(each.sqlType, declared.get(each.name)),
+      })),
+      isTable: row !== undefined,
+      hasActions:
+        record?.constraints.some(({ reference }) => changesRows(reference?.onDelete ?? 'a')) ??
+        false,
+      alwaysGenerated: notes.filter(({ identity }) => identity === 'a').map((each) => each.name),
+      numbered: isOlder ? null : await numberedIn(name, sql ?? '', ask),
+      mark: columnsMark(
+        isType
+          ? { ...assumed, kind: 'type' }
+          : { ...assumed, record: recordDigest(comment), definition },
+      ),
+      expiresAtMs: isOlder ? clock.nowMs() + OLDER_COPIES_CACHED_MS : null,
     }
-    this.#own?.set(this.#keyOf(subject), relation)
+    ;(this.#own ?? shared).set(this.#keyOf(subject), relation)
     return relation
   }
 
-  #recent(subject: Subject, ageMsMax: number): KnownRelation | undefined {
-    const found = this.#shared.get(this.#keyOf(subject))
-    return found !== undefined && this.#ageMs(found) <= ageMsMax ? found : undefined
-  }
-
-  #ageMs({ atMs }: KnownRelation): number {
-    return this.#clock.nowMs() - atMs
-  }
-
   #keyOf({ kind, name }: Subject): string {
-    return `${this.#database}\0${kind}\0${name}`
+    return `${this.#deps.database}\0${kind}\0${name}`
   }
+}
+
+/** A user's trigger may call any sequence, and DuckDB refuses RETURNING beside some triggers. */
+async function numberedIn(name: string, sql: string, ask: Ask): Promise<NumberedTable['numbered']> {
+  const numbered = numberedColumns(sql)
+  if (numbered === null || numbered.length === 0) return numbered
+  const [schema, table] = recordParameters(name)
+  const triggers = await textRows(await ask(userTriggersQuery([{ schema, name: table }]), []))
+  return triggers.length === 0 ? numbered : null
 }

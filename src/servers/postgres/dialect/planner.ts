@@ -6,7 +6,7 @@ import { LruMap } from '../../../base/core/lru-map.ts'
 import { MeshError } from '../../../base/errors.ts'
 import { ParserPool } from '../../../engines/postgres/statements/parser-pool.ts'
 import { cannotDescribe } from '../../../query-protocol/description.ts'
-import { COLUMNS_CHANGED, columnsMark } from '../../../sql/column-marks.ts'
+import { isStaleMark } from '../../../sql/column-marks.ts'
 import { firstWord } from '../../../sql/statements.ts'
 import { objectsQuery, TABLE_LISTS } from '../catalog/engine-objects.ts'
 import type { Catalog, CatalogSession, StatementPlan } from '../catalog/types.ts'
@@ -24,6 +24,8 @@ import {
 } from './plan-statement.ts'
 import { completeQuery, neededTables, needsTables } from './schema/complete-query.ts'
 import { checkSearchPath, schemasOfPath } from './schema/search-path.ts'
+import { drawsOf, untypedDraws } from './schema/sequence-draws.ts'
+import { type LastDraws, SessionSequences } from './schema/session-sequences.ts'
 import { closeOffsets, hasSpacedOffset } from './schema/spaced-offsets.ts'
 import { type Parsed, parseStatement } from './syntax/parse.ts'
 import { StatementText } from './syntax/statement-text.ts'
@@ -59,6 +61,7 @@ interface Shared {
   /** Null for a text that PostgreSQL's parser refuses. */
   readonly statements: LruMap<Statement | null>
   readonly relations: LruMap<KnownRelation>
+  readonly draws: LruMap<LastDraws>
 }
 
 const sharedByNode = new WeakMap<PostgresInspection, Shared>()
@@ -71,6 +74,7 @@ function sharedOf(inspection: PostgresInspection): Shared {
     parser,
     statements: new LruMap(CACHED_MAX, CACHED_CHARACTERS_MAX),
     relations: new LruMap(CACHED_MAX),
+    draws: new LruMap(CACHED_MAX),
   }
   sharedByNode.set(inspection, shared)
   inspection.onClose("PostgreSQL's parser", () => Promise.resolve(parser.close()))
@@ -101,6 +105,7 @@ class Unknown extends Error {
 
 export class Planner {
   readonly types: ColumnTypes
+  readonly sequences: SessionSequences
   readonly #deps: PlannerDeps
   readonly #shared: Shared
 
@@ -108,7 +113,13 @@ export class Planner {
     const { inspection, database } = deps
     this.#deps = deps
     this.#shared = sharedOf(inspection)
-    this.types = new ColumnTypes(this.#shared.relations, database, inspection.clock)
+    this.types = new ColumnTypes({
+      shared: this.#shared.relations,
+      database,
+      clock: inspection.clock,
+      hasOlderCopies: () => inspection.postgresServers.ownerOf(database).hasOlderCopies,
+    })
+    this.sequences = new SessionSequences(this.#shared.draws, database)
   }
 
   /**
@@ -118,7 +129,11 @@ export class Planner {
    * @throws MeshError, SessionError
    */
   async plan(sql: string, request?: PlanRequest): Promise<StatementPlan> {
-    const plan = await this.#plan(sql, request).catch((error: unknown) => unchecked(sql, error))
+    let plan = await this.#plan(sql, request).catch((error: unknown) => unchecked(sql, error))
+    if (plan.kind === 'mesh' && this.#deps.catalog.isDuckDb) {
+      const draws = plan.draws ?? untypedDraws(sql)
+      plan = this.sequences.answer({ ...plan, draws }, request === undefined ? [] : request.values)
+    }
     if (plan.kind === 'catalog' || plan.change !== undefined) return plan
     const qualified = await this.#qualified(plan.sql)
     return qualified === plan.sql ? plan : { ...plan, sql: qualified, originOf: () => 0 }
@@ -134,9 +149,12 @@ export class Planner {
       try {
         return await use(await this.plan(sql, request))
       } catch (error) {
-        const isStale = error instanceof MeshError && error.details['kind'] === COLUMNS_CHANGED
-        if (!isStale || count === PLANS_MAX) throw error
-        this.types.forget()
+        // No mark covers a new trigger, beside which DuckDB may refuse the RETURNING for currval.
+        const hasTrigger =
+          error instanceof MeshError && /^RETURNING .* triggers/.test(error.message)
+        if (!isStaleMark(error) && !hasTrigger) throw error
+        this.types.handleStale()
+        if (count === PLANS_MAX || (hasTrigger && this.types.isInTransaction)) throw error
       }
     }
   }
@@ -159,7 +177,7 @@ export class Planner {
     if (statement.sql !== sql && !isAboutRows(statementOf(parsed.tree)))
       return planStatement(sql, await this.#shared.parser.tree(this.#deps.database, sql), facts)
     if (!statement.isTyped || request === undefined) return await respell()
-    const [translation, marks] = await this.#translate(sql, parsed, facts, request)
+    const [translation, marks, tables] = await this.#translate(sql, parsed, facts, request)
     const { warnings, values, typeIds } = translation
     if (translation.sql === null) {
       const plan = await respell()
@@ -167,7 +185,8 @@ export class Planner {
     }
     const written = withClientComments(translation.sql, sql) + marks
     const originOf = originByToken(written, sql)
-    return { kind: 'mesh', sql: written, originOf, warnings, typed: { values, typeIds } }
+    const draws = drawsOf(parsed, tables ?? new Map(), request.values ?? [])
+    return { kind: 'mesh', sql: written, originOf, warnings, typed: { values, typeIds }, draws }
   }
 
   async #parse(sql: string): Promise<Statement | null> {
@@ -189,7 +208,7 @@ export class Planner {
     return { user, database, version: VERSION, publicSchema, setting, isDuckDb }
   }
 
-  /** The keys are read anew each time, because any node may have changed them. */
+  /** Completes a statement whose meaning depends on the keys of its tables. */
   async #completed(parsed: Parsed, request?: PlanRequest): Promise<Parsed> {
     const { sql, tree, reparse } = parsed
     const objects = await this.#deps.catalog.objects(
@@ -218,7 +237,7 @@ export class Planner {
     { tree }: Parsed,
     facts: SessionFacts,
     request: PlanRequest,
-  ): Promise<readonly [Translation, string]> {
+  ): Promise<readonly [Translation, string, ReadonlyMap<string, KnownRelation>?]> {
     const statement = statementOf(tree)
     const used = {
       relation: new Map<string, KnownRelation>(),
@@ -237,7 +256,7 @@ export class Planner {
       const ask = request.asking(request.values !== null && mayChangeData(statement))
       const name = await this.#qualified(subject.name)
       try {
-        used[subject.kind].set(subject.name, await this.types.learn({ ...subject, name }, ask))
+        used[subject.kind].set(subject.name, await this.types.learn(subject, ask, name))
       } catch (error) {
         throw withClientPosition(error, { originOf: () => originByToken(name, sql)(0) })
       }
@@ -253,7 +272,8 @@ export class Planner {
       try {
         return [
           translateStatement(statement, environment, request),
-          await this.#marks(used.relation),
+          this.#marks([...used.relation.values(), ...used.type.values()]),
+          used.relation,
         ]
       } catch (error) {
         // A refusal never reaches the engine, which would notice stale columns.
@@ -275,11 +295,8 @@ export class Planner {
     }
   }
 
-  async #marks(relations: ReadonlyMap<string, KnownRelation>): Promise<string> {
-    let marks = ''
-    for (const [name, { digest, record }] of this.types.areShared ? relations : [])
-      marks += `\n${columnsMark({ relation: await this.#qualified(name), digest, record })}`
-    return marks
+  #marks(used: readonly KnownRelation[]): string {
+    return this.types.areShared ? used.map(({ mark }) => `\n${mark}`).join('') : ''
   }
 
   async #qualified(sql: string): Promise<string> {

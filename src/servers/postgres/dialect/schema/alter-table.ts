@@ -37,6 +37,43 @@ export function alterTable(definition: Definition, statement: Fields): void {
     action(definition, fields, start)
     start = itemEnd(text, start) + 2
   }
+  for (const { subtype, name } of actions)
+    if (subtype === 'AT_AlterColumnType') recheckKeys(definition, String(name))
+}
+
+/** Groups of types that PostgreSQL compares with each other. */
+const COMPARABLE = [
+  /^(?:int\d|float\d|numeric)$/,
+  /^(?:text|varchar|bpchar)$/,
+  /^(?:date|timestamp)/,
+]
+
+/** Checks the foreign keys again that have a column with a new type at one of their ends. */
+function recheckKeys({ draft, table }: Definition, name: string): void {
+  for (const { table: child, constraint, reference } of foreignKeysOf(draft.tables)) {
+    if (child !== table && !isSameTable(reference.table, table)) continue
+    const parent = draft.find(reference.table)
+    if (parent === undefined) continue
+    constraint.columns.forEach((from, at) => {
+      const to = reference.columns[at] ?? ''
+      const isChanged =
+        (child === table && isSameName(from, name)) || (parent === table && isSameName(to, name))
+      if (!isChanged) return
+      draft.unchecked.add(constraint)
+      if ([draft.need(child), draft.need(parent)].some(({ outline }) => outline)) return
+      const types = [columnOf(child, from), columnOf(parent, to)].map((each) => typeOf(each).name)
+      const groups = types.map((type) => COMPARABLE.findIndex((group) => group.test(type)))
+      if (groups[0] !== groups[1])
+        throw new SessionError(
+          '42804',
+          `foreign key constraint "${constraint.name}" cannot be implemented`,
+          {
+            detail: `Key columns "${from}" and "${to}" are of incompatible types: ${types.join(' and ')}.`,
+            hint: 'Drop the constraint, change both columns, and add it again.',
+          },
+        )
+    })
+  }
 }
 
 function onColumn(
@@ -225,7 +262,14 @@ const ACTIONS: Readonly<Record<string, Action>> = {
   }),
   AT_SetIdentity: onColumn(({ draft, table }, column, fields) => {
     if (column.sequence === undefined) throw noIdentity(column)
-    const options = readOptions(unwrap(fields['def'])[1]['items'])
+    const options = new Map(readOptions(unwrap(fields['def'])[1]['items']))
+    const generated = options.get('generated')
+    if (generated !== undefined) {
+      if (column.identity === undefined) throw noIdentity(column)
+      column.identity = String.fromCodePoint(Number(generated['number']))
+      options.delete('generated')
+      draft.change(table)
+    }
     alterSequence(draft, { schema: table.schema, name: column.sequence.name }, options)
   }),
 }
@@ -242,6 +286,12 @@ export function noConstraint(table: Table, name: string): SessionError {
 }
 
 export function keysTo(draft: Draft, table: Table): ForeignKey[] {
+  // An outline lacks DuckDB's own foreign keys.
+  const name = table.name.toLowerCase()
+  for (const other of draft.tables) {
+    const sql = other.outline?.includes(' REFERENCES ') === true ? other.outline.toLowerCase() : ''
+    if (sql.includes(`${name}(`) || sql.includes(`${sqlIdentifier(name)}(`)) draft.need(other)
+  }
   return foreignKeysOf(draft.tables).filter(({ reference }) => isSameTable(reference.table, table))
 }
 

@@ -127,7 +127,8 @@ export function needsTables(tree: unknown, statement: StatementText): boolean {
   if (tokens.some(({ text }) => text === 'conflict') && namedConflicts(tree).length > 0) return true
   if (tokens.some(({ text }) => text === 'conflict') && doubtfulUpserts(tree).length > 0)
     return true
-  if (tokens.some(({ text }) => text === 'overriding')) return true
+  if (tokens.some(({ text }, at) => text === 'overriding' && statement.text(at + 1) === 'user'))
+    return true
   if (!tokens.some(({ text }) => text === 'group' || text === 'pg_get_serial_sequence'))
     return false
   return groupingsOf(tree).length > 0 || sequenceCalls(tree).length > 0

@@ -185,10 +185,6 @@ function collationOf(clause: Fields): string {
 export function addIdentity({ draft, table }: Definition, column: Column, clause: Fields): void {
   numberColumn(draft, table, column, clause['options'])
   column.identity = String(clause['generated_when'])
-  if (column.identity === 'a')
-    draft.warnings.push(
-      `column "${column.name}" is GENERATED ALWAYS, but DuckDB also accepts explicit values for it`,
-    )
 }
 
 /**

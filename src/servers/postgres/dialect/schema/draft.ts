@@ -8,18 +8,18 @@ import { type EngineObjects, hasPublicSchema } from '../../catalog/engine-object
 import type { StatementText } from '../syntax/statement-text.ts'
 import type { Fields } from '../syntax/syntax-tree.ts'
 import {
+  changedTriggers,
   checkKey,
   foreignKeysOf,
   keyTables,
   type Trigger,
-  TRIGGER_PREFIX,
-  triggersOf,
 } from './foreign-keys.ts'
 import { hasPostgresRules } from './rules.ts'
 import { columnList, commentOn, createIndex, createTable, storedComment } from './table-sql.ts'
 import {
   type Constraint,
   isBuilt,
+  isSameName,
   isSameTable,
   nameOf,
   qualified,
@@ -52,6 +52,14 @@ export function unsupported(what: string, hint: string): SessionError {
   return new SessionError('0A000', `${what} is not supported by DuckDB`, { hint })
 }
 
+/** Refuses to rebuild a table that has more than DuckDB's lists show. */
+export function cannotRebuild(table: string): SessionError {
+  return unsupported(
+    `this change of table "${table}", which has triggers, collations or compression,`,
+    'Create a new table, and copy the rows into it.',
+  )
+}
+
 export class Draft {
   readonly objects: EngineObjects
   tables: Table[]
@@ -64,6 +72,8 @@ export class Draft {
   readonly after: Step[] = []
   /** Foreign keys against which the stored rows must be checked. */
   readonly unchecked = new Set<Constraint>()
+  /** The names of the outlines that the statement needs in detail. The draft is void if any. */
+  readonly missing = new Set<string>()
   readonly #stored: ReadonlyMap<Table, Table>
   readonly #changed = new Set<Table>()
   readonly #rebuilt = new Map<Table, 'with-rows' | 'empty'>()
@@ -72,7 +82,12 @@ export class Draft {
 
   constructor(objects: EngineObjects, needsPostgresRules = false) {
     this.objects = objects
-    this.#stored = new Map(readTables(objects).map((table) => [structuredClone(table), table]))
+    this.#stored = new Map(
+      readTables(objects).map((table) => [
+        table.outline === undefined ? structuredClone(table) : table,
+        table,
+      ]),
+    )
     this.tables = [...this.#stored.keys()]
     this.hasEngineRules = !needsPostgresRules && !this.tables.some(hasPostgresRules)
     // PostgreSQL keeps the name of a key when its table or column is renamed. DuckDB does not.
@@ -122,8 +137,19 @@ export class Draft {
   /** @throws SessionError */
   get(name: TableName): Table {
     const table = this.find(name)
-    if (table !== undefined) return table
+    if (table !== undefined) return this.need(table)
     throw new SessionError('42P01', `relation "${name.name}" does not exist`)
+  }
+
+  /** Records that the statement depends on all columns and constraints of a table. */
+  need(table: Table): Table {
+    if (table.outline !== undefined) this.missing.add(table.name)
+    return table
+  }
+
+  /** The stored tables that are dropped and created anew. */
+  get rebuilt(): TableName[] {
+    return Array.from(this.#rebuilt.keys(), (table) => this.#stored.get(table) as Table)
   }
 
   /** Whether a table, view, sequence, index or key has the name. */
@@ -132,13 +158,18 @@ export class Draft {
   }
 
   holderOf(wanted: TableName): TableName | undefined {
-    const inTables = this.tables.flatMap(({ schema, name, indexes, constraints }) =>
-      [{ name }, ...indexes, ...constraints.filter(({ kind }) => kind === 'p' || kind === 'u')].map(
-        (each) => ({ schema, name: each.name }),
-      ),
-    )
+    const isWanted = ({ name }: { readonly name: string }): boolean => isSameName(name, wanted.name)
+    for (const table of this.tables) {
+      if (!isSameName(table.schema, wanted.schema)) continue
+      const found = isWanted(table)
+        ? table
+        : (table.indexes.find(isWanted) ??
+          table.constraints.find((key) => 'pu'.includes(key.kind) && isWanted(key)))
+      if (found !== undefined) return { schema: table.schema, name: found.name }
+      // An outline lacks the keys whose names DuckDB derives from the table's.
+      if (mayDerive(table, wanted.name)) this.need(table)
+    }
     return [
-      ...inTables,
       ...this.#newNames,
       ...this.objects.views.map((view) => nameOf(view, 'view_name')),
       ...this.objects.sequences.map((sequence) => nameOf(sequence, 'sequence_name')),
@@ -173,7 +204,7 @@ export class Draft {
 
   /** Records a change of a table, with the statements that make it unless the table is rebuilt. */
   change(table: Table, ...steps: readonly Step[]): void {
-    this.#changed.add(table)
+    this.#changed.add(this.need(table))
     this.#inPlace.set(table, [...(this.#inPlace.get(table) ?? []), ...steps])
   }
 
@@ -190,23 +221,18 @@ export class Draft {
 
   /** @throws SessionError if a table cannot be rebuilt without a loss */
   steps(): Step[] {
-    const dropped = [...this.#stored].filter(([table]) => !this.tables.includes(table))
+    const kept = new Set(this.tables)
+    const dropped = [...this.#stored].filter(([table]) => !kept.has(table))
     const changed = this.tables.filter((table) => this.#changed.has(table))
     const isCreated = (table: Table): boolean => this.isNew(table) || this.#rebuilt.has(table)
     const touched = [
       ...changed.flatMap((table) => [table, this.#stored.get(table) ?? table]),
       ...dropped.map(([, stored]) => stored),
     ]
-    const [before, after] = [triggersOf([...this.#stored.values()]), triggersOf(this.tables)]
-    const differing = (own: Trigger[], other: Trigger[]): Trigger[] =>
-      own.filter(
-        ({ tables, create }) =>
-          tables.some((name) => touched.some((table) => isSameTable(table, name))) ||
-          !other.some((trigger) => trigger.create === create),
-      )
+    const [before, after] = changedTriggers([...this.#stored.values()], this.tables, touched)
     const added = foreignKeysOf(this.tables).filter((key) => this.unchecked.has(key.constraint))
     return [
-      ...differing(before, after).map(({ drop }) => drop),
+      ...before.map(({ drop }) => drop),
       ...[...this.#rebuilt.keys()].flatMap((table) => this.#setAside(table)),
       // Drop the tables first that DuckDB's own foreign keys make dependent.
       ...dropped
@@ -217,7 +243,7 @@ export class Draft {
       ...changed.flatMap((table) => (isCreated(table) ? this.#create(table) : this.#alter(table))),
       ...added.filter(({ table }) => !this.isNew(table)).map(checkKey),
       ...new Set(added.filter((key) => key.reference.keptBy === 'triggers').flatMap(keyTables)),
-      ...differing(after, before),
+      ...after,
       ...this.after,
     ]
   }
@@ -229,16 +255,7 @@ export class Draft {
   /** Moves the rows of a table to a copy, and drops the table. */
   #setAside(table: Table): Step[] {
     const stored = this.#stored.get(table) as Table
-    const hasTriggers = this.objects.triggers.some(
-      (trigger) =>
-        isSameTable(nameOf(trigger, 'table_name'), stored) &&
-        !String(trigger['trigger_name']).startsWith(TRIGGER_PREFIX),
-    )
-    if (hasTriggers || stored.hasEngineOptions)
-      throw unsupported(
-        `this change of table "${stored.name}", which has triggers, collations or compression,`,
-        'Create a new table, and copy the rows into it.',
-      )
+    if (stored.hasEngineOptions) throw cannotRebuild(stored.name)
     const drop = `DROP TABLE ${qualified(stored)}`
     if (this.#rebuilt.get(table) === 'empty') return [drop]
     const alter = `ALTER TABLE ${qualified(stored)} ADD COLUMN "reedbase_closed" BOOLEAN`
@@ -276,6 +293,14 @@ export class Draft {
     const steps = this.#inPlace.get(table) ?? []
     return isSame ? steps : [...steps, commentOn(`TABLE ${qualified(table)}`, comment)]
   }
+}
+
+function mayDerive({ name, outline = '' }: Table, key: string): boolean {
+  if (key[name.length] !== '_' || !isSameName(key.slice(0, name.length), name)) return false
+  // The rest of such a name begins with that of a column.
+  const [, first] = /^_([^_]*).*_p?key(?:_\d+)?$/s.exec(key.slice(name.length)) ?? []
+  if (first !== undefined) return outline.toLowerCase().includes(first.toLowerCase())
+  return isSameName(key, `${name}_pkey`)
 }
 
 function copiedColumns({ columns }: Table): Table['columns'] {

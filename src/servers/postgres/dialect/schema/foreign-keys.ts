@@ -11,10 +11,12 @@ import { KEYS_SCHEMA } from '../../catalog/engine-objects.ts'
 import { columnList } from './table-sql.ts'
 import {
   type Constraint,
+  isSameName,
   isSameTable,
   qualified,
   type Reference,
   type Table,
+  tableKey,
   type TableName,
 } from './tables.ts'
 
@@ -22,9 +24,18 @@ export const VIOLATIONS = `${KEYS_SCHEMA}.violations`
 export const DEFERRED = `${KEYS_SCHEMA}.deferred`
 /** Rows of `DEFERRED` that stand for several keys. Other rows are names of keys. */
 export const DEFERS = { declared: '', all: '*' } as const
-export const TRIGGER_PREFIX = 'reedbase_key '
-/** DuckDB numbers the rows that a transaction has added, or given another key, from here on. */
-const IS_UNCHANGED = 'parent_row.rowid < 36028797018960000'
+const TRIGGER_PREFIX = 'reedbase_key '
+/**
+ * DuckDB numbers the rows that a transaction has added from here on. That includes the rows of an
+ * update or an upsert that runs a trigger, because DuckDB deletes and inserts those.
+ */
+const FIRST_NEW_ROW = '36028797018960000'
+
+/** The rows that a check compares, as items of FROM. The default is the whole table. */
+interface CheckedRows {
+  readonly children?: string
+  readonly parents?: string
+}
 
 export interface ForeignKey {
   readonly table: Table
@@ -33,8 +44,6 @@ export interface ForeignKey {
 }
 
 export interface Trigger {
-  /** The tables that the trigger depends on. */
-  readonly tables: readonly TableName[]
   readonly create: string
   readonly drop: string
   /**
@@ -64,6 +73,14 @@ export function keyTables({ reference }: ForeignKey): string[] {
   ]
 }
 
+/** Returns a query for the names of those tables that have other triggers than these. */
+export function userTriggersQuery(tables: readonly TableName[]): string {
+  const names = tables.map(({ schema, name }) => `lower(${sqlString(`${schema}.${name}`)})`)
+  return `SELECT table_name FROM duckdb_triggers() WHERE database_name = current_database()
+    AND lower(schema_name || '.' || table_name) IN (${names.join(', ')})
+    AND NOT starts_with(trigger_name, '${TRIGGER_PREFIX}')`
+}
+
 /** Returns a query that fails if a row has no row to refer to. */
 export function checkKey(key: ForeignKey): string {
   return `SELECT ${failure(key, missingParent(key))} ${orphans(key)}`
@@ -71,21 +88,44 @@ export function checkKey(key: ForeignKey): string {
 
 /** Whether deleting runs in a circle of tables, which DuckDB's triggers cannot follow. */
 export function isCircular(key: ForeignKey, keys: readonly ForeignKey[]): boolean {
-  const reached: TableName[] = [key.table]
+  const acting = keys.filter(({ reference }) => changesRows(reference.onDelete))
+  const byParent = Map.groupBy(acting, ({ reference }) => tableKey(reference.table))
+  const reached = new Set([tableKey(key.table)])
   for (const table of reached)
-    for (const next of keys.filter(({ reference }) => changesRows(reference.onDelete)))
-      if (isSameTable(next.reference.table, table) && !reached.includes(next.table))
-        reached.push(next.table)
-  return reached.some((table) => isSameTable(table, key.reference.table))
+    for (const next of byParent.get(table) ?? []) reached.add(tableKey(next.table))
+  return reached.has(tableKey(key.reference.table))
 }
 
 export function changesRows(action: string): boolean {
   return action !== 'a' && action !== 'r'
 }
 
-export function triggersOf(tables: readonly Table[]): Trigger[] {
-  const keys = foreignKeysOf(tables).filter(({ reference }) => reference.keptBy === 'triggers')
-  return keys.flatMap((key) => {
+/** Returns the triggers to drop, and those to create, for a change of the `touched` tables. */
+export function changedTriggers(
+  before: readonly Table[],
+  after: readonly Table[],
+  touched: readonly TableName[],
+): readonly [dropped: Trigger[], created: Trigger[]] {
+  const keysOf = (tables: readonly Table[]): ForeignKey[] =>
+    foreignKeysOf(tables).filter(({ reference }) => reference.keptBy === 'triggers')
+  const [old, now] = [keysOf(before), keysOf(after)]
+  const isTouched = ({ table, reference }: ForeignKey): boolean =>
+    touched.some((each) => isSameTable(each, table) || isSameTable(each, reference.table))
+  const inCircle = (key: ForeignKey, keys: readonly ForeignKey[]): boolean =>
+    changesRows(key.reference.onDelete) &&
+    !isSameTable(key.table, key.reference.table) &&
+    isCircular(key, keys)
+  // A key that opens or closes a circle changes the triggers of the other keys in it.
+  const hasCircle = [old, now].some((keys) =>
+    keys.some((key) => isTouched(key) && inCircle(key, keys)),
+  )
+  const isChanged = (key: ForeignKey): boolean =>
+    isTouched(key) || (hasCircle && inCircle(key, old) !== inCircle(key, now))
+  return [triggersOf(old.filter(isChanged), old), triggersOf(now.filter(isChanged), now)]
+}
+
+function triggersOf(wanted: readonly ForeignKey[], keys: readonly ForeignKey[]): Trigger[] {
+  return wanted.flatMap((key) => {
     const { table, constraint, reference } = key
     const parent = reference.table
     const trigger = (
@@ -101,20 +141,22 @@ export function triggersOf(tables: readonly Table[]): Trigger[] {
       const create = (of: string, action: string): string =>
         `CREATE TRIGGER ${name} AFTER ${event}${of} ON ${qualified(on)}${rows} FOR EACH STATEMENT ${action}`
       return {
-        tables: [table, parent],
         create: create('', body),
         narrowed: columns === undefined ? null : create(` OF ${columnList(columns)}`, narrowedBody),
         drop: `DROP TRIGGER IF EXISTS ${name} ON ${qualified(on)}`,
       }
     }
-    // DuckDB refuses ON CONFLICT DO UPDATE where a trigger reads the new rows, so this reads all.
-    const childCheck = check(key, missingParent(key), true)
+    const childCheck = check(key, missingParent(key), true, newChildren(key))
     const acts = changesRows(reference.onDelete) && !isCircular(key, keys)
-    const onDelete = acts ? deleteAction(key) : parentCheck(key, 'DELETE', reference.onDelete)
+    const onDelete = acts
+      ? deleteAction(key)
+      : parentCheck(key, 'DELETE', reference.onDelete, deletedParents(key))
     const onUpdate = parentCheck(key, 'UPDATE', reference.onUpdate)
     // `SET id = id + 1` leaves no orphans, but gives most children another parent.
     const onKeyUpdate = changesRows(reference.onUpdate)
-      ? parentCheck(key, 'UPDATE', reference.onUpdate, IS_UNCHANGED)
+      ? parentCheck(key, 'UPDATE', reference.onUpdate, {
+          parents: `(FROM ${qualified(parent)} WHERE rowid < ${FIRST_NEW_ROW})`,
+        })
       : onUpdate
     return [
       trigger('child insert', 'INSERT', table, childCheck),
@@ -123,7 +165,12 @@ export function triggersOf(tables: readonly Table[]): Trigger[] {
       trigger(acts ? 'action' : 'parent delete', 'DELETE', parent, onDelete),
       trigger('parent update', 'UPDATE', parent, onUpdate, reference.columns, onKeyUpdate),
       // ON CONFLICT DO UPDATE can change the key, and runs only the triggers on INSERT.
-      trigger('parent insert', 'INSERT', parent, parentCheck(key, 'UPDATE', 'a')),
+      trigger(
+        'parent insert',
+        'INSERT',
+        parent,
+        parentCheck(key, 'UPDATE', 'a', allAfterUpsert(key)),
+      ),
     ]
   })
 }
@@ -136,14 +183,68 @@ function matches({ constraint, reference }: ForeignKey, child: string): string {
   return pairs.join(' AND ')
 }
 
-/** @param parents a condition for the rows that count as parents */
-function orphans(key: ForeignKey, parents?: string): string {
+/**
+ * Narrows a table to the rows whose columns have values of `source`. DuckDB takes a list for small,
+ * and so looks its values up in the table's index, whatever the sizes of the tables are.
+ */
+function rowsWith(
+  table: TableName,
+  columns: readonly string[],
+  source: string,
+  sourceColumns: readonly string[],
+): string {
+  const joins = columns.map((column, at) => {
+    const distinct = `SELECT DISTINCT ${sqlIdentifier(sourceColumns[at] ?? '')} AS v FROM ${source}`
+    const values = `(SELECT unnest(list(v)) AS v FROM (${distinct})) wanted_${at}`
+    return `SEMI JOIN ${values} ON stored_row.${sqlIdentifier(column)} = wanted_${at}.v`
+  })
+  return `(SELECT stored_row.* FROM ${qualified(table)} stored_row ${joins.join(' ')})`
+}
+
+/** Finds new rows by their numbers: with REFERENCING NEW TABLE, DuckDB refuses upserts. */
+function newChildren({ table, constraint, reference }: ForeignKey): CheckedRows {
+  // A column of that name hides the numbers.
+  const hasRowid = table.columns.some(({ name }) => isSameName(name, 'rowid'))
+  if (hasRowid || /\browid\b/i.test(table.outline ?? '')) return {}
+  const children = `(FROM ${qualified(table)} WHERE rowid >= ${FIRST_NEW_ROW})`
+  return {
+    children,
+    parents: rowsWith(reference.table, reference.columns, children, constraint.columns),
+  }
+}
+
+function deletedParents({ table, constraint, reference }: ForeignKey): CheckedRows {
+  return {
+    children: rowsWith(table, constraint.columns, 'deleted_rows', reference.columns),
+    parents: rowsWith(reference.table, reference.columns, 'deleted_rows', reference.columns),
+  }
+}
+
+/**
+ * Checks no rows if the text of the statement shows that it assigns nothing to the referenced
+ * columns. A trigger has no other way to tell an insert from an upsert.
+ */
+function allAfterUpsert({ table, reference }: ForeignKey): CheckedRows {
+  const pattern = (name: string): string => name.replaceAll(/\W+/g, '.+')
+  const column = String.raw`\W(?:${reference.columns.map(pattern).join('|')})"?`
+  const assigns = String.raw`\bupdate\b.*\bset\b.*(?:${column}|\))\s*(?:=|--|/\*)`
+  const has = (part: string): string =>
+    `regexp_matches(system.main.current_query(), ${sqlString(`(?is)${part}`)})`
+  const mayChange = has(String.raw`${assigns}|\breplace\b.*\binto\b`)
+  // A statement that does not name the table has reached it through a user's trigger.
+  const condition = `EXISTS (SELECT 1 WHERE ${mayChange} OR NOT ${has(pattern(reference.table.name))})`
+  return {
+    children: `(FROM ${qualified(table)} WHERE ${condition})`,
+    parents: `(FROM ${qualified(reference.table)} WHERE ${condition})`,
+  }
+}
+
+function orphans(key: ForeignKey, checked: CheckedRows = {}): string {
+  const { children = qualified(key.table), parents = qualified(key.reference.table) } = checked
   const filled = key.constraint.columns.map(
     (name) => `child_row.${sqlIdentifier(name)} IS NOT NULL`,
   )
-  const on = matches(key, 'child_row') + (parents === undefined ? '' : ` AND ${parents}`)
-  const parent = `${qualified(key.reference.table)} parent_row ON ${on}`
-  const rows = `${qualified(key.table)} child_row ANTI JOIN ${parent}`
+  const rows = `${children} child_row ANTI JOIN ${parents} parent_row ON ${matches(key, 'child_row')}`
   return `FROM (SELECT child_row.* FROM ${rows} WHERE ${filled.join(' AND ')} LIMIT 1) child_row`
 }
 
@@ -157,7 +258,7 @@ function missingParent({ table, constraint, reference }: ForeignKey): Wording {
   ]
 }
 
-function parentCheck(key: ForeignKey, event: string, action: string, parents?: string): string {
+function parentCheck(key: ForeignKey, event: string, action: string, rows?: CheckedRows): string {
   const { table, constraint, reference } = key
   const message = changesRows(action)
     ? `DuckDB cannot run the ON ${event} action of foreign key constraint "${constraint.name}"`
@@ -166,7 +267,7 @@ function parentCheck(key: ForeignKey, event: string, action: string, parents?: s
     key,
     [message, `is still referenced from table "${table.name}"`],
     action === 'a',
-    parents,
+    rows,
   )
 }
 
@@ -176,7 +277,7 @@ function failure({ constraint }: ForeignKey, [message, detail]: Wording): string
   return `error(${start} || concat_ws(', ', ${values}) || ${sqlString(`) ${detail}.`)})`
 }
 
-function check(key: ForeignKey, wording: Wording, mayWait: boolean, parents?: string): string {
+function check(key: ForeignKey, wording: Wording, mayWait: boolean, rows?: CheckedRows): string {
   const { constraint, reference } = key
   const names = [constraint.name, DEFERS.all, ...(reference.isDeferred ? [DEFERS.declared] : [])]
   const waits = `EXISTS (FROM ${DEFERRED} d WHERE d.name IN (${names.map(sqlString).join(', ')}))`
@@ -184,7 +285,7 @@ function check(key: ForeignKey, wording: Wording, mayWait: boolean, parents?: st
     mayWait && reference.isDeferrable
       ? `CASE WHEN ${waits} THEN ${sqlString(constraint.name)} ELSE ${failure(key, wording)} END`
       : failure(key, wording)
-  return `INSERT INTO ${VIOLATIONS} SELECT ${value} ${orphans(key, parents)}`
+  return `INSERT INTO ${VIOLATIONS} SELECT ${value} ${orphans(key, rows)}`
 }
 
 function deleteAction(key: ForeignKey): string {

@@ -101,6 +101,11 @@ export interface Table {
   comment: string | null
   /** Whether columns have DuckDB's own options, which its lists do not show. */
   readonly hasEngineOptions: boolean
+  /**
+   * The CREATE statement of a table that is known only in outline: with its indexes, and with those
+   * columns and constraints that its record names. Such a table cannot be changed.
+   */
+  readonly outline?: string | undefined
 }
 
 export interface TableRecord {
@@ -120,8 +125,16 @@ export function qualified({ schema, name }: TableName): string {
 
 /** DuckDB ignores the case of ASCII letters in names, also in quotes. */
 export function isSameName(one: string, other: string): boolean {
-  const fold = (name: string): string => name.replace(/[A-Z]/g, (letter) => letter.toLowerCase())
   return one === other || (one.length === other.length && fold(one) === fold(other))
+}
+
+function fold(name: string): string {
+  return /[A-Z]/.test(name) ? name.replace(/[A-Z]/g, (letter) => letter.toLowerCase()) : name
+}
+
+/** Returns a text that is equal where `isSameTable` holds. */
+export function tableKey({ schema, name }: TableName): string {
+  return fold(`${schema}\0${name}`)
 }
 
 export function isSameTable(one: TableName, other: TableName): boolean {
@@ -161,20 +174,25 @@ export function nameOf(object: EngineObject, field: string): TableName {
 
 export function readTables(objects: EngineObjects): Table[] {
   const byTable = (list: readonly EngineObject[]): Map<string, EngineObject[]> =>
-    Map.groupBy(list, (object) => qualified(nameOf(object, 'table_name')))
+    Map.groupBy(list, (object) => tableKey(nameOf(object, 'table_name')))
   const columns = byTable(objects.columns)
   const constraints = byTable(objects.constraints)
   const indexes = byTable(objects.indexes)
   return objects.tables.map((object) => {
     const name = nameOf(object, 'table_name')
-    const key = qualified(name)
+    const key = tableKey(name)
     const record = readRecord(object['comment'])
+    const isOutline = objects.detailed?.has(name.name) === false
     return {
-      ...name,
-      columns: readColumns(columns.get(key) ?? [], record.columns),
+      schema: name.schema,
+      name: name.name,
+      outline: isOutline ? String(object['sql']) : undefined,
+      columns: isOutline
+        ? record.columns.map(outlineColumn)
+        : readColumns(columns.get(key) ?? [], record.columns),
       constraints: [
         ...(constraints.get(key) ?? []).flatMap((each) => readConstraint(each, record)),
-        ...record.constraints.filter(isOnlyRecorded),
+        ...record.constraints.filter((each) => isOutline || isOnlyRecorded(each)),
       ],
       indexes: [
         ...(indexes.get(key) ?? []).map((index) => readIndex(index, record)),
@@ -184,6 +202,20 @@ export function readTables(objects: EngineObjects): Table[] {
       hasEngineOptions: / (?:COLLATE|USING COMPRESSION) /.test(String(object['sql'])),
     }
   })
+}
+
+function outlineColumn({ name, declared, sequence }: TableRecord['columns'][number]): Column {
+  return {
+    name,
+    declared,
+    sequence,
+    type: '',
+    isNullable: true,
+    default: null,
+    isGenerated: false,
+    comment: null,
+    source: null,
+  }
 }
 
 function isOnlyRecorded({ kind, reference }: Constraint): boolean {

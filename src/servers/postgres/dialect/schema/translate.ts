@@ -3,7 +3,7 @@ import { sqlIdentifier } from '../../../../sql/quoting.ts'
 import { SessionError } from '../../engine-session/session-error.ts'
 import type { EngineObjects } from '../../catalog/engine-objects.ts'
 import type { StatementText } from '../syntax/statement-text.ts'
-import { type Fields, listOf, namesOf, unwrap } from '../syntax/syntax-tree.ts'
+import { type Fields, findAll, listOf, namesOf, unwrap } from '../syntax/syntax-tree.ts'
 import {
   alterTable,
   dropDependents,
@@ -45,6 +45,10 @@ export interface SchemaChange {
   readonly warnings: readonly string[]
   /** All tables after the change. */
   readonly tables: readonly Table[]
+  /** The tables that would lose a user's triggers. */
+  readonly rebuilt: readonly TableName[]
+  /** The outlines to list in detail before translating again. There are no steps then. */
+  readonly missing: readonly string[]
 }
 
 interface Translation extends SchemaStatement {
@@ -132,10 +136,32 @@ export function translate(
   hasUpdated: boolean,
 ): SchemaChange {
   const draft = new Draft(objects, needsPostgresRules(statement.fields, statement.text))
-  for (const name of optionalNames(draft, statement.fields))
-    draft.checkCase(name.name, draft.holderOf(name))
-  TRANSLATORS[statement.kind]?.({ ...statement, draft, hasUpdated })
-  return { steps: draft.steps(), warnings: draft.warnings, tables: draft.tables }
+  try {
+    for (const name of optionalNames(draft, statement.fields))
+      draft.checkCase(name.name, draft.holderOf(name))
+    TRANSLATORS[statement.kind]?.({ ...statement, draft, hasUpdated })
+  } catch (error) {
+    if (draft.missing.size === 0) throw error
+  }
+  const { warnings, tables, rebuilt, missing } = draft
+  return {
+    steps: missing.size > 0 ? [] : draft.steps(),
+    warnings,
+    tables,
+    rebuilt,
+    missing: [...missing],
+  }
+}
+
+/** Returns the tables that a statement names, which saves most statements a second translation. */
+export function namedTables({ fields }: SchemaStatement, { tables }: EngineObjects): string[] {
+  const names = [
+    ...findAll(fields, 'relation', 'pktable', 'RangeVar').map(({ relname }) => relname),
+    ...findAll([fields['objects'], fields['object']], 'String').map(({ sval }) => sval),
+  ]
+  return tables
+    .map((table) => String(table['table_name']))
+    .filter((table) => names.some((name) => isSameName(table, String(name))))
 }
 
 /** Returns the names after IF EXISTS or IF NOT EXISTS. */
@@ -227,7 +253,7 @@ function dropTables({ draft, fields }: Translation, tables: readonly Table[]): v
   dropViewsOn(draft, tables, fields)
   draft.tables = draft.tables.filter((table) => !tables.includes(table))
   for (const table of tables) {
-    dropDependents(draft, keysTo(draft, table), fields, `table ${table.name}`)
+    dropDependents(draft, keysTo(draft, draft.need(table)), fields, `table ${table.name}`)
     draft.between.push(...table.columns.flatMap((column) => dropSequenceOf(table, column)))
   }
 }
@@ -276,9 +302,10 @@ function rename(translation: Translation): void {
     return renameColumn(draft, draft.get(name), columnOf(draft.get(name), from), to)
   if (kind === 'OBJECT_TABCONSTRAINT') return renameConstraint(draft, draft.get(name), from, to)
   const table = draft.find(name)
-  if (table !== undefined) return renameTable(draft, table, to)
+  if (table !== undefined) return renameTable(draft, draft.need(table), to)
   draft.checkFree({ schema: name.schema, name: to })
   checkRename(draft, name)
+  if (!draft.isTaken(name)) return runUnchanged(translation)
   const keyed = draft.tables.find(
     ({ schema, constraints }) =>
       schema === name.schema && constraints.some((each) => each.name === name.name),
@@ -343,6 +370,7 @@ function comment(translation: Translation): void {
   if (fields['objtype'] === 'OBJECT_TABCONSTRAINT')
     throw unsupported('a comment on a constraint', 'Comment on the table instead.')
   if (table === undefined) return runUnchanged(translation)
+  draft.need(table)
   if (isColumn) {
     const column = sqlIdentifier(columnOf(table, parts.at(-1) ?? '').name)
     return draft.change(table, commentOn(`COLUMN ${qualified(table)}.${column}`, value))

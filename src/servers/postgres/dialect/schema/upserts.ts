@@ -9,6 +9,7 @@ import { sqlIdentifier, sqlString } from '../../../../sql/quoting.ts'
 import type { StatementText } from '../syntax/statement-text.ts'
 import { type Fields, findAll, listOf, unwrap } from '../syntax/syntax-tree.ts'
 import { type Draft, unsupported } from './draft.ts'
+import { insertedRows } from './identities.ts'
 import { columnOf } from './sequences.ts'
 import { findToken, startOf } from './source.ts'
 import { columnList } from './table-sql.ts'
@@ -26,7 +27,7 @@ export function doubtfulUpserts(tree: unknown): Fields[] {
   return findAll(tree, 'InsertStmt').filter((insert) => {
     if (!('onConflictClause' in insert)) return false
     const target = targetOf(insert)
-    return target === undefined || !isPlainTarget(target) || rowsOf(insert)?.length !== 1
+    return target === undefined || !isPlainTarget(target) || insertedRows(insert)?.length !== 1
   })
 }
 
@@ -37,13 +38,6 @@ function targetOf(insert: Fields): Fields | undefined {
 function isPlainTarget(target: Fields): boolean {
   const elements = listOf(target['indexElems'])
   return !('whereClause' in target) && elements.every((each) => 'name' in unwrap(each)[1])
-}
-
-/** Returns the rows of VALUES; null for a query. */
-function rowsOf({ selectStmt }: Fields): Array<readonly unknown[]> | null {
-  if (selectStmt === undefined) return [[]]
-  const rows = listOf(unwrap(selectStmt)[1]['valuesLists'])
-  return rows.length === 0 ? null : rows.map((row) => listOf(unwrap(row)[1]['items']))
 }
 
 /** @param parameters null while the statement is only described @throws SessionError */
@@ -61,7 +55,7 @@ export function checkUpsert(
   const keys = keysOf(table, targetOf(insert)).filter((key) =>
     key.every((column) => written.includes(column) || !isNew(column)),
   )
-  const rows = rowsOf(insert)
+  const rows = insertedRows(insert)
   const isUpdate = (insert['onConflictClause'] as Fields)['action'] === 'ONCONFLICT_UPDATE'
   const isSimple = keys.length < 2 && !keys.flat().some(({ isNullable }) => isNullable)
   if (isSimple && (rows === null || !isUpdate)) return

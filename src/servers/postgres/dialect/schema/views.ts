@@ -31,8 +31,11 @@ interface View extends TableName {
 const AFTER_FROM = /^(?:where|group|having|window|qualify|order|limit|union|except|intersect)$/
 const RECREATE = 'Drop the view first, and create it again afterwards.'
 
-function viewsOf(draft: Draft): View[] {
-  return draft.objects.views.map((object) => {
+/** Returns the views whose text has the name anywhere. */
+function viewsWith(draft: Draft, wanted: string): View[] {
+  const written = wanted.replaceAll('"', '""').toLowerCase()
+  const views = draft.objects.views.filter(({ sql }) => String(sql).toLowerCase().includes(written))
+  return views.map((object) => {
     const name = nameOf(object, 'view_name')
     const text = new StatementText(String(object['sql']))
     return { ...name, text, sources: sourcesOf(draft, name.schema, text) }
@@ -81,7 +84,7 @@ function isOperand(text: StatementText, at: number): boolean {
 }
 
 function usersOf(draft: Draft, relation: TableName): View[] {
-  return viewsOf(draft).filter(({ sources }) =>
+  return viewsWith(draft, relation.name).filter(({ sources }) =>
     sources.some(({ name }) => isSameTable(name, relation)),
   )
 }

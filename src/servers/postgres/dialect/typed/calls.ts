@@ -85,6 +85,9 @@ function specialCall(name: string, nodes: readonly unknown[], scope: Scope): Val
     const rest = [INT8, BOOL].slice(0, nodes.length - 1).map((type, at) => argument(at + 1, type))
     return { sql: `${name}(${listSql([sequenceOf(nodes[0], scope), ...rest])})`, type: INT8 }
   }
+  // schema/session-sequences.ts puts the session's value in its place.
+  if (name === 'lastval' && nodes.length === 0 && !context.isStored)
+    return { sql: 'lastval()', type: INT8 }
   if (isOffered(name) && nodes.length === 1) return argument(0, { name })
   if (name === 'uuid_generate_v4') return apply('gen_random_uuid', [], context)
   // schema/upserts.ts adds a call of `error` to a condition.

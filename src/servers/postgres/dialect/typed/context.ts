@@ -14,6 +14,8 @@ export interface Relation {
   readonly isTable: boolean
   /** Whether a foreign key changes its rows when those of another table change. */
   readonly hasActions: boolean
+  /** The columns that are GENERATED ALWAYS AS IDENTITY. */
+  readonly alwaysGenerated: readonly string[]
 }
 
 /** The facts about the database and the session that a translation needs. */

@@ -4,7 +4,7 @@ import { closeCursor, declare } from './cursors.ts'
 import { deallocate, prepareNamed } from './named-statements.ts'
 import { SessionError } from '../session-error.ts'
 import type { SessionState } from './session-state.ts'
-import type { Steps } from './work.ts'
+import { perform, type Steps } from './work.ts'
 
 type SessionCommand = Exclude<
   Command,
@@ -50,6 +50,7 @@ function* discard(state: SessionState, { what }: CommandOf<'discard'>): Steps<vo
     state.dropStatement(null)
     state.settings.resetAll()
   }
+  if (what === 'ALL' || what === 'SEQUENCES') yield* perform({ kind: 'discard-sequences' })
   state.out.commandComplete(`DISCARD ${what}`)
 }
 

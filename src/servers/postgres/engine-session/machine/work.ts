@@ -67,6 +67,7 @@ export type Work =
   | { readonly kind: 'rollback' }
   /** Takes an advisory lock that the session does not have yet. */
   | { readonly kind: 'lock'; readonly lock: Lock; readonly mayWait: boolean }
+  | { readonly kind: 'discard-sequences' }
   | { readonly kind: 'unlock'; readonly locks: readonly Lock[] }
 
 export type WorkKind = Work['kind']
@@ -92,6 +93,7 @@ export interface WorkResults {
   /** Whether the lock was granted. */
   readonly lock: boolean
   readonly unlock: null
+  readonly 'discard-sequences': null
 }
 
 export interface ClientMessage {

@@ -151,6 +151,9 @@ export class MeshWork {
       case 'rollback':
         await this.#end(work.kind)
         return null
+      case 'discard-sequences':
+        this.#planner.sequences.discard()
+        return null
       case 'lock':
         return await this.#lock(work)
       case 'unlock':
@@ -260,7 +263,9 @@ export class MeshWork {
         warnings: this.#settings.warningsOf(changed.map((message) => ({ message }))),
       }
     }
-    const response = await this.#runPlan(sql, plan, parameters, signal)
+    const response = await this.#planner.sequences.run(plan, (sent) =>
+      this.#runPlan(sql, sent, parameters, signal),
+    )
 
     const opened = new ResultCursor(response, this.#formats)
     this.#cursors.set(cursor, opened)
@@ -348,6 +353,7 @@ export class MeshWork {
       run: (sql) => this.#execute(sql),
       readCommitted: (sql) => this.#readCommitted(sql),
       mayDefer: () => this.#catalog.mayDefer(async (sql) => (await this.#askDuckDb(sql)) ?? []),
+      noteDeferring: (mayDefer) => this.#catalog.noteDeferring(mayDefer),
     })
     if (!this.#isSerializable) return
     await this.#mark(SERIALIZABLE_MARK).catch(async (error: unknown) => {
@@ -481,9 +487,11 @@ export class MeshWork {
         return await this.#catalog.query({ ...plan, sql: ask(plan.sql) }, parameters, signal)
       const isMarked = this.#transaction === null && verb !== 'SELECT' && this.#isSerializable
       const text = isMarked ? `${plan.sql}\n${SERIALIZABLE_MARK}` : plan.sql
-      const request = this.#request(ask(text), parameters)
       const hints = { ...this.#lockHints, ...this.#settings.hintsOf(hinted) }
-      return await this.#dispatch(request, hints, this.#settings.strictHintOf(hinted), signal)
+      const strict = this.#settings.strictHintOf(hinted)
+      const dispatch = (mark: string): Promise<QueryResponse> =>
+        this.#dispatch(this.#request(ask(text + mark), parameters), hints, strict, signal)
+      return await (this.#schema?.send(dispatch) ?? dispatch(''))
     } catch (error) {
       throw errorOfPlan(await this.#withKeyName(error, sql), plan)
     } finally {

@@ -1,27 +1,36 @@
 /** Changes tables and defers foreign keys within one transaction of the engine. */
 import type { QueryResponse } from '../../../../query-protocol/types.ts'
+import { MeshError } from '../../../../base/errors.ts'
+import { columnsMark, isStaleMark } from '../../../../sql/column-marks.ts'
 import { sqlString } from '../../../../sql/quoting.ts'
 import {
   type EngineObjects,
   type ListedObjects,
   objectsQuery,
+  OUTLINE_QUERY,
   readObjects,
   textRows,
 } from '../../catalog/engine-objects.ts'
 import { ownSchemaOf, qualifyOwnSchema } from '../../dialect/own-schema.ts'
 import { type Fields, listOf, unwrap } from '../../dialect/syntax/syntax-tree.ts'
-import { Draft, type Hold, type Step } from '../../dialect/schema/draft.ts'
+import { cannotRebuild, Draft, type Hold, type Step } from '../../dialect/schema/draft.ts'
 import {
   checkKey,
   DEFERRED,
   DEFERS,
   foreignKeysOf,
   type Trigger,
+  userTriggersQuery,
   VIOLATIONS,
 } from '../../dialect/schema/foreign-keys.ts'
 import { targetOf } from '../../dialect/schema/source.ts'
 import { qualified, readTables, type Table } from '../../dialect/schema/tables.ts'
-import { type SchemaStatement, translate } from '../../dialect/schema/translate.ts'
+import {
+  namedTables,
+  type SchemaChange,
+  type SchemaStatement,
+  translate,
+} from '../../dialect/schema/translate.ts'
 import { SessionError } from '../session-error.ts'
 
 export interface SchemaWorkDeps {
@@ -29,8 +38,9 @@ export interface SchemaWorkDeps {
   readonly run: (sql: string) => Promise<QueryResponse>
   /** Runs a query on the primary's newest committed state, and returns its rows. */
   readonly readCommitted: (sql: string) => Promise<ListedObjects>
-  /** Whether the database has deferrable foreign keys. A stale `false` checks them at once. */
+  /** Guesses whether the database has deferrable foreign keys. The engine checks the guess. */
   readonly mayDefer: () => Promise<boolean>
+  readonly noteDeferring: (mayDefer: boolean) => void
 }
 
 interface NotedSum {
@@ -53,8 +63,8 @@ export class SchemaWork {
   readonly #waiting = new Map<string, Trigger>()
   /** The triggers to create anew before the commit, by the statement that drops each. */
   readonly #narrowed = new Map<string, string>()
-  /** The stored triggers; null until they are needed. */
-  #triggers: EngineObjects['triggers'] | null = null
+  /** Whether the next statement must confirm that the database has no deferrable keys. */
+  #isGuessing = false
   #ownSchema: string | null = null
   /** Whether there are deferrable keys after the latest change; null before the first. */
   #mayDefer: boolean | null = null
@@ -75,7 +85,6 @@ export class SchemaWork {
 
   /** Records a change of tables that the engine runs as it is. */
   handleChange(): void {
-    this.#triggers = null
     this.#hasChangedTables = true
   }
 
@@ -92,7 +101,29 @@ export class SchemaWork {
     if (this.#isDeferring !== null) return
     this.#isDeferring = false
     const mayDefer = this.#mayDefer ?? (await this.#deps.mayDefer())
-    if (mayDefer) await this.#defer([DEFERS.declared])
+    const isGuess = this.#mayDefer === null
+    this.#isGuessing = isGuess && !mayDefer
+    try {
+      if (mayDefer) await this.#defer([DEFERS.declared], isGuess ? deferredMark(true) : '')
+    } catch (error) {
+      if (!isStaleMark(error)) throw error
+      this.#deps.noteDeferring(false)
+    }
+  }
+
+  /** Sends a statement of the client. `dispatch` appends the mark to it. @throws MeshError */
+  async send(dispatch: (mark: string) => Promise<QueryResponse>): Promise<QueryResponse> {
+    if (!this.#isGuessing) return await dispatch('')
+    try {
+      const response = await dispatch(deferredMark(false))
+      this.#isGuessing = false
+      return response
+    } catch (error) {
+      if (!isStaleMark(error) || error.details['relation'] !== DEFERRED) throw error
+      this.#deps.noteDeferring(true)
+      await this.#defer([DEFERS.declared])
+      return await dispatch('')
+    }
   }
 
   /** Finishes the triggers, and checks the deferred foreign keys. @throws MeshError */
@@ -116,22 +147,35 @@ export class SchemaWork {
     // A stored violation names its key, which the statement may rename.
     if (this.#isDeferring === true) await this.#checkDeferred(null)
     else this.#isDeferring = null
-    const objects = await this.#objects()
-    const triggers =
-      (this.#triggers ??=
-        objects.hasTriggers && statement.kind !== 'CreateStmt'
-          ? readObjects(await this.#rows(objectsQuery(['triggers']))).triggers
-          : null) ?? []
     if (statement.kind === 'RenameStmt') this.#renamed.add(statement.fields['newname'])
-    const { steps, warnings, tables } = translate(
-      statement,
-      { ...objects, triggers },
-      this.#hasUpdated,
-    )
+    const { steps, warnings, tables } = await this.#translate(statement)
+    this.#isGuessing = false
     this.#hasChangedTables = true
     this.#mayDefer = hasDeferrableKeys(tables)
     for (const step of steps) await this.#take(step, isLast)
     return warnings
+  }
+
+  /** Lists columns and constraints only for the tables that the statement turns out to need. */
+  async #translate(statement: SchemaStatement): Promise<SchemaChange> {
+    const outline = await this.#outline()
+    for (const names = namedTables(statement, outline); ;) {
+      const query = objectsQuery(['columns', 'constraints'], names)
+      const { columns, constraints } = readObjects(names.length > 0 ? await this.#rows(query) : [])
+      const detailed = new Set([...names, ...columns.map((each) => String(each['table_name']))])
+      const change = translate(
+        statement,
+        { ...outline, columns, constraints, detailed },
+        this.#hasUpdated,
+      )
+      const { missing, rebuilt } = change
+      names.push(...missing)
+      if (missing.length > 0) continue
+      if (!outline.hasTriggers || rebuilt.length === 0) return change
+      const [triggered] = (await this.#rows(userTriggersQuery(rebuilt))).flat()
+      if (triggered !== undefined) throw cannotRebuild(triggered)
+      return change
+    }
   }
 
   async #take(step: Step, isLast: boolean): Promise<void> {
@@ -150,7 +194,7 @@ export class SchemaWork {
     const target = targetOf(update)
     if (target === null || this.#updated.has(String(target))) return
     this.#updated.add(String(target))
-    const draft = new Draft(await this.#objects())
+    const draft = new Draft(await this.#outline())
     const table = draft.find(draft.dottedName(target))
     if (table === undefined) return
     const name = qualified(table)
@@ -170,10 +214,17 @@ export class SchemaWork {
     const noted = isRenamed ? undefined : this.#sums.get(name)
     const seen = noted?.sum ?? String(await this.#rows(sum))
     await this.#rows(alter)
-    const committed = readObjects(await readCommitted(objectsQuery(['tables'], [table.name])))
-    const isSame = readTables(committed).some((each) => qualified(each) === name)
-      ? seen === String(await readCommitted(qualifyOwnSchema(sum, this.#ownSchema)))
-      : !isRenamed
+    const isNew = async (): Promise<boolean> => {
+      const committed = readObjects(await readCommitted(objectsQuery(['tables'], [table.name])))
+      return !readTables(committed).some((each) => qualified(each) === name)
+    }
+    const committedSum = await readCommitted(qualifyOwnSchema(sum, this.#ownSchema)).catch(
+      async (error: unknown) => {
+        if (error instanceof MeshError && error.code === 'ERR_SQL' && (await isNew())) return null
+        throw error
+      },
+    )
+    const isSame = seen === String(committedSum) || (!isRenamed && (await isNew()))
     if (isSame) this.#held.add(name)
     else if (isNeeded)
       throw changedMeanwhile(
@@ -184,17 +235,18 @@ export class SchemaWork {
 
   async #setConstraints(fields: Fields): Promise<void> {
     const names = listOf(fields['constraints']).map((each) => String(unwrap(each)[1]['relname']))
-    if (!hasDeferrableKeys(readTables(await this.#objects()))) return
-    if (this.#isDeferring === null) await this.#defer([DEFERS.declared])
+    if (!hasDeferrableKeys(readTables(await this.#outline()))) return
+    if (this.#isDeferring !== true) await this.#defer([DEFERS.declared])
     if (fields['deferred'] === true)
       return await this.#defer(names.length > 0 ? names : [DEFERS.all])
     await this.#checkDeferred(names.length > 0 ? names : null)
     await this.#rows(`DELETE FROM ${DEFERRED}${whereNamed(names.length > 0 ? names : null)}`)
   }
 
-  async #defer(names: readonly string[]): Promise<void> {
+  async #defer(names: readonly string[], mark = ''): Promise<void> {
     const rows = names.map((name) => `(${sqlString(name)})`)
-    await this.#rows(`INSERT INTO ${DEFERRED} VALUES ${rows.join(', ')}`)
+    await this.#rows(`INSERT INTO ${DEFERRED} VALUES ${rows.join(', ')}${mark}`)
+    this.#isGuessing = false
     this.#isDeferring = true
   }
 
@@ -203,19 +255,23 @@ export class SchemaWork {
     const rows = await this.#rows(`DELETE FROM ${VIOLATIONS}${whereNamed(names)} RETURNING name`)
     if (rows.length === 0) return
     const violated = new Set(rows.flat())
-    for (const key of foreignKeysOf(readTables(await this.#objects())))
+    for (const key of foreignKeysOf(readTables(await this.#outline())))
       if (violated.has(key.constraint.name)) await this.#rows(checkKey(key))
   }
 
-  async #objects(): Promise<EngineObjects> {
-    const objects = readObjects(await this.#rows(objectsQuery()))
+  async #outline(): Promise<EngineObjects> {
+    const objects = readObjects(await this.#rows(OUTLINE_QUERY))
     this.#ownSchema = ownSchemaOf(objects)
-    return objects
+    return { ...objects, detailed: new Set() }
   }
 
   async #rows(sql: string): Promise<ListedObjects> {
     return await textRows(await this.#deps.run(qualifyOwnSchema(sql, this.#ownSchema)))
   }
+}
+
+function deferredMark(exists: boolean): string {
+  return `\n${columnsMark({ kind: 'exists', relation: DEFERRED, digest: String(exists) })}`
 }
 
 function checksumOf(table: string): string {

@@ -12,16 +12,22 @@ const ask: Ask = () =>
     trailer: () => null,
   })
 
-it('lets one statement renew an answer before it expires, and none use it afterwards', async () => {
+it.each([
+  ['keeps an answer at any age, also for transactions', false],
+  ['asks again where a copy of an older version would not check the answer', true],
+])('%s', async (_, isOlder) => {
   const clock = new VirtualClock()
-  const startMs = clock.nowMs()
-  const types = new ColumnTypes(new LruMap(8), 'shop', clock)
-  const askersAt = (atMs: number) => {
-    clock.advance(startMs + atMs - clock.nowMs())
-    return [1, 2, 3].filter(() => types.known(subject) === undefined).length
-  }
+  const types = new ColumnTypes({
+    shared: new LruMap(8),
+    database: 'shop',
+    clock,
+    hasOlderCopies: () => isOlder,
+  })
   await types.learn(subject, ask)
-  expect([8_000, 9_500].map(askersAt)).toEqual([0, 1])
-  await types.learn(subject, ask)
-  expect([11_000, 19_000, 19_400, 19_600].map(askersAt)).toEqual([0, 1, 0, 3])
+  expect(types.known(subject)).toBeDefined()
+  types.handleTransaction(true)
+  expect(types.known(subject) === undefined).toBe(isOlder)
+  types.handleTransaction(false)
+  clock.advance(11_000)
+  expect(types.known(subject) === undefined).toBe(isOlder)
 })

@@ -1,4 +1,5 @@
 /** INSERT, UPDATE, DELETE and MERGE. */
+import { checkIdentities } from '../../schema/identities.ts'
 import { REPEATS_KEY } from '../../schema/upserts.ts'
 import { type Fields, listOf, unwrap } from '../../syntax/syntax-tree.ts'
 import { assign } from '../casts.ts'
@@ -16,7 +17,7 @@ import { conditionOf } from '../expressions.ts'
 import { isVolatile, nameSql, refusalSql } from '../sql-text.ts'
 import { fieldsOf, sqlOf, withColumns } from '../subqueries.ts'
 import type { Field } from '../types.ts'
-import { type From, fromOf, itemOf, tableOf, withFrom } from './from.ts'
+import { type From, fromOf, itemOf, relationName, tableOf, withFrom } from './from.ts'
 import { clauseSql, rowsOf, targetsOf, targetsSql } from './select.ts'
 
 const SHARED = 'relation withClause returningClause'
@@ -39,6 +40,9 @@ export function changeOf(kind: string, fields: Fields, outer: Scope): Query {
   if (change === undefined) throw unsupportedSyntax(kind)
   expectOnly(fields, `${SHARED} ${known}`)
   const table = tableOf(fields['relation'] as Fields, { ...outer, queries: new Map() })
+  const { context } = outer
+  const stored = context.relation(relationName(fields['relation'] as Fields, context))
+  checkIdentities(fields, stored, (query) => context.query(query, innerScope(outer)).columns.length)
   const [sql, scope] = change(fields, table, innerScope(outer))
   const returning = (fields['returningClause'] ?? {}) as Fields
   expectOnly(returning, 'exprs')

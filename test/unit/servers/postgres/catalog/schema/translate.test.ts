@@ -64,7 +64,6 @@ describe('statements about tables', () => {
 
   it.each([
     ['ALTER TABLE teams ADD boss int REFERENCES teams', 'not enforced'],
-    ['CREATE TABLE t (id int GENERATED ALWAYS AS IDENTITY)', 'explicit values'],
     ['CREATE TABLE t (id int UNIQUE DEFERRABLE)', 'checked at once'],
     ['LOCK TABLE teams', 'locks nothing'],
   ])('warns of %s', async (sql, warning) => {
@@ -78,10 +77,22 @@ describe('statements about tables', () => {
     'CREATE TABLE t (n int) PARTITION BY RANGE (n)',
     'CREATE TABLE t (n int, EXCLUDE USING gist (n WITH =))',
     'CREATE UNIQUE INDEX ON teams (name) NULLS NOT DISTINCT',
-    'SELECT lastval()',
+    'CREATE TABLE t (n int DEFAULT lastval())',
   ])('refuses %s', async (sql) => {
     await expect(translated(sql)).rejects.toMatchObject({ code: '0A000' })
   })
+})
+
+it.each([
+  ['CREATE TABLE t (id serial PRIMARY KEY, name text UNIQUE)', []],
+  ['CREATE TABLE t (team int REFERENCES teams)', ['teams']],
+  ['CREATE TABLE teams_pkey (n serial)', ['teams']],
+  ['ALTER TABLE teams DROP name', ['teams']],
+])('needs the details of only the tables that %s touches', async (sql, missing) => {
+  const tables = [TEAMS, { ...TEAMS, table_name: 'other' }]
+  const outline = { ...readObjects([]), tables, detailed: new Set<string>() }
+  const { change } = await plan(sql)
+  expect(change && translate(change, outline, false).missing).toEqual(missing)
 })
 
 it.each([
