@@ -41,13 +41,15 @@ const OUTLINE_FIELDS = {
 }
 
 /** Lists all objects briefly, and no columns or constraints. */
-export const OUTLINE_QUERY = [
-  objectsQuery(['databases', 'schemas', 'types']),
-  ...Object.entries(OUTLINE_FIELDS).map(([list, names]) => {
+export function outlineQuery(hasTables: boolean): string {
+  const lists = Object.entries(OUTLINE_FIELDS).filter(([list]) => hasTables || list !== 'tables')
+  const queries = lists.map(([list, names]) => {
     const fields = ['schema_name', ...names.split(' ')].map((name) => `'${name}': o."${name}"`)
-    return `SELECT '${list}', to_json({${fields.join(', ')}})::VARCHAR FROM duckdb_${list}() o WHERE database_name = current_database()${list === 'views' ? ' AND NOT internal' : ''}`
-  }),
-].join(' UNION ALL ')
+    return `SELECT '${list}', to_json({${fields.join(', ')}})::VARCHAR FROM duckdb_${list}() o
+      WHERE database_name = current_database()${list === 'views' ? ' AND NOT internal' : ''}`
+  })
+  return [objectsQuery(['databases', 'schemas', 'types']), ...queries].join(' UNION ALL ')
+}
 
 /** Rows of texts. For `objectsQuery`, each has the name of a list and an object. */
 export type ListedObjects = ReadonlyArray<readonly string[]>

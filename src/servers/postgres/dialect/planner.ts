@@ -22,7 +22,7 @@ import {
   type SessionFacts,
   sessionValues,
 } from './plan-statement.ts'
-import { completeQuery, neededTables, needsTables } from './schema/complete-query.ts'
+import { completeQuery, neededLists, neededTables, needsTables } from './schema/complete-query.ts'
 import { checkSearchPath, schemasOfPath } from './schema/search-path.ts'
 import { drawsOf, untypedDraws } from './schema/sequence-draws.ts'
 import { type LastDraws, SessionSequences } from './schema/session-sequences.ts'
@@ -212,7 +212,7 @@ export class Planner {
   async #completed(parsed: Parsed, request?: PlanRequest): Promise<Parsed> {
     const { sql, tree, reparse } = parsed
     const objects = await this.#deps.catalog.objects(
-      objectsQuery([...TABLE_LISTS, 'indexes'], neededTables(tree)),
+      objectsQuery(neededLists(tree), neededTables(tree)),
     )
     const completed = completeQuery(sql, tree, objects, request?.values ?? null)
     return completed === sql ? parsed : await reparse(completed)

@@ -290,7 +290,7 @@ export function keysTo(draft: Draft, table: Table): ForeignKey[] {
   const name = table.name.toLowerCase()
   for (const other of draft.tables) {
     const sql = other.outline?.includes(' REFERENCES ') === true ? other.outline.toLowerCase() : ''
-    if (sql.includes(`${name}(`) || sql.includes(`${sqlIdentifier(name)}(`)) draft.need(other)
+    if (sql.includes(`${name}(`) || sql.includes(sqlIdentifier(name))) draft.need(other)
   }
   return foreignKeysOf(draft.tables).filter(({ reference }) => isSameTable(reference.table, table))
 }

@@ -4,7 +4,7 @@
  */
 import type { QueryValue } from '../../../../query-protocol/core/query-value.ts'
 import { sqlIdentifier } from '../../../../sql/quoting.ts'
-import type { EngineObjects } from '../../catalog/engine-objects.ts'
+import { type EngineObjects, TABLE_LISTS } from '../../catalog/engine-objects.ts'
 import { nameParts, StatementText } from '../syntax/statement-text.ts'
 import {
   constantText,
@@ -132,6 +132,14 @@ export function needsTables(tree: unknown, statement: StatementText): boolean {
   if (!tokens.some(({ text }) => text === 'group' || text === 'pg_get_serial_sequence'))
     return false
   return groupingsOf(tree).length > 0 || sequenceCalls(tree).length > 0
+}
+
+/** Returns the lists that `completeQuery` needs. DuckDB goes through all tables for each. */
+export function neededLists(tree: unknown): string[] {
+  const isPlainView =
+    findAll(tree, 'ViewStmt').length > 0 &&
+    groupingsOf(tree).length + sequenceCalls(tree).length === 0
+  return isPlainView ? ['schemas', 'columns'] : [...TABLE_LISTS, 'indexes']
 }
 
 /** Returns the names of the tables that `completeQuery` needs. */

@@ -152,6 +152,25 @@ export class Draft {
     return Array.from(this.#rebuilt.keys(), (table) => this.#stored.get(table) as Table)
   }
 
+  /** Returns the outline's list of tables after the steps; null if only DuckDB can tell. */
+  listedTables(): EngineObjects['tables'] | null {
+    const mayHaveOptions = ({ hasEngineOptions, columns }: Table): boolean =>
+      hasEngineOptions || columns.some(({ type }) => /collate|compression/i.test(type))
+    if ([...this.#changed].some(mayHaveOptions)) return null
+    const listed = new Map(
+      [...this.#stored.keys()].map((table, at) => [table, this.objects.tables[at]]),
+    )
+    return this.tables.map(
+      (table) =>
+        (this.#changed.has(table) ? undefined : listed.get(table)) ?? {
+          schema_name: table.schema,
+          table_name: table.name,
+          comment: storedComment(table),
+          sql: createTable(table),
+        },
+    )
+  }
+
   /** Whether a table, view, sequence, index or key has the name. */
   isTaken(wanted: TableName): boolean {
     return this.holderOf(wanted) !== undefined

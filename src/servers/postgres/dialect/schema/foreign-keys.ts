@@ -227,7 +227,7 @@ function deletedParents({ table, constraint, reference }: ForeignKey): CheckedRo
 function allAfterUpsert({ table, reference }: ForeignKey): CheckedRows {
   const pattern = (name: string): string => name.replaceAll(/\W+/g, '.+')
   const column = String.raw`\W(?:${reference.columns.map(pattern).join('|')})"?`
-  const assigns = String.raw`\bupdate\b.*\bset\b.*(?:${column}|\))\s*(?:=|--|/\*)`
+  const assigns = String.raw`\bupdate\b.*\bset\b.*(?:${column}|\))\s*(?:(?:--|/\*).*)?=`
   const has = (part: string): string =>
     `regexp_matches(system.main.current_query(), ${sqlString(`(?is)${part}`)})`
   const mayChange = has(String.raw`${assigns}|\breplace\b.*\binto\b`)

@@ -45,6 +45,8 @@ export interface SchemaChange {
   readonly warnings: readonly string[]
   /** All tables after the change. */
   readonly tables: readonly Table[]
+  /** The list of tables for the next statement; null if DuckDB must list them anew. */
+  readonly listed: EngineObjects['tables'] | null
   /** The tables that would lose a user's triggers. */
   readonly rebuilt: readonly TableName[]
   /** The outlines to list in detail before translating again. There are no steps then. */
@@ -143,11 +145,15 @@ export function translate(
   } catch (error) {
     if (draft.missing.size === 0) throw error
   }
+  const isOnlyOfTables =
+    /^(?:Create|AlterTable|Index)Stmt$/.test(statement.kind) ||
+    /^OBJECT_(?:TABLE|INDEX)$/.test(String(statement.fields['removeType']))
   const { warnings, tables, rebuilt, missing } = draft
   return {
     steps: missing.size > 0 ? [] : draft.steps(),
     warnings,
     tables,
+    listed: isOnlyOfTables ? draft.listedTables() : null,
     rebuilt,
     missing: [...missing],
   }

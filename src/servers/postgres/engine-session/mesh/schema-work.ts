@@ -7,7 +7,7 @@ import {
   type EngineObjects,
   type ListedObjects,
   objectsQuery,
-  OUTLINE_QUERY,
+  outlineQuery,
   readObjects,
   textRows,
 } from '../../catalog/engine-objects.ts'
@@ -65,6 +65,8 @@ export class SchemaWork {
   readonly #narrowed = new Map<string, string>()
   /** Whether the next statement must confirm that the database has no deferrable keys. */
   #isGuessing = false
+  /** The list of tables after the latest change; null if it must be read. */
+  #listed: EngineObjects['tables'] | null = null
   #ownSchema: string | null = null
   /** Whether there are deferrable keys after the latest change; null before the first. */
   #mayDefer: boolean | null = null
@@ -85,12 +87,14 @@ export class SchemaWork {
 
   /** Records a change of tables that the engine runs as it is. */
   handleChange(): void {
+    this.#listed = null
     this.#hasChangedTables = true
   }
 
   /** Prepares for a statement that changes rows. @throws MeshError */
   async beforeWrite(sql: string): Promise<void> {
     if (this.#hasChangedTables && /^\s*update\b/i.test(sql)) await this.#noteSum(sql)
+    if (!/^\s*(?:insert|update|delete)\b/i.test(sql)) this.#listed = null
     this.#hasChangedRows = true
     this.#hasUpdated ||= /\bupdate\b/i.test(sql)
     for (const { create, drop, narrowed } of this.#waiting.values()) {
@@ -148,11 +152,12 @@ export class SchemaWork {
     if (this.#isDeferring === true) await this.#checkDeferred(null)
     else this.#isDeferring = null
     if (statement.kind === 'RenameStmt') this.#renamed.add(statement.fields['newname'])
-    const { steps, warnings, tables } = await this.#translate(statement)
+    const { steps, warnings, tables, listed } = await this.#translate(statement)
     this.#isGuessing = false
     this.#hasChangedTables = true
     this.#mayDefer = hasDeferrableKeys(tables)
     for (const step of steps) await this.#take(step, isLast)
+    this.#listed = listed
     return warnings
   }
 
@@ -260,9 +265,9 @@ export class SchemaWork {
   }
 
   async #outline(): Promise<EngineObjects> {
-    const objects = readObjects(await this.#rows(OUTLINE_QUERY))
+    const objects = readObjects(await this.#rows(outlineQuery(this.#listed === null)))
     this.#ownSchema = ownSchemaOf(objects)
-    return { ...objects, detailed: new Set() }
+    return { ...objects, tables: this.#listed ?? objects.tables, detailed: new Set() }
   }
 
   async #rows(sql: string): Promise<ListedObjects> {

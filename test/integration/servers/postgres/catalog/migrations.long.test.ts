@@ -207,11 +207,14 @@ describe.each(sampleDatabases)('the database %s', { timeout: 120_000 }, (databas
     await play(database, steps)
   })
 
-  it.runIf(sampleDatabases.includes('store'))('copies values into an identity that is always generated', async () => {
-    await play(database, ['CREATE TABLE gc (id int GENERATED ALWAYS AS IDENTITY)'])
-    await sample.run('psql', ['-Xc', 'COPY gc FROM STDIN'], database, { stdin: '7\n' })
-    await play(database, [['SELECT id FROM gc', '7']])
-  })
+  it.runIf(sampleDatabases.includes('store'))(
+    'copies values into an identity that is always generated',
+    async () => {
+      await play(database, ['CREATE TABLE gc (id int GENERATED ALWAYS AS IDENTITY)'])
+      await sample.run('psql', ['-Xc', 'COPY gc FROM STDIN'], database, { stdin: '7\n' })
+      await play(database, [['SELECT id FROM gc', '7']])
+    },
+  )
 
   it('gives each session its own currval and lastval', async () => {
     const [other, own] = [await connect(database), await connect(database)]
@@ -259,12 +262,13 @@ it(
   { timeout: 120_000 },
   async () => {
     await play('shop', [
-      'CREATE TABLE op (id serial PRIMARY KEY); CREATE TABLE oc (p int REFERENCES op)',
+      'CREATE TABLE op (id serial PRIMARY KEY, n int); CREATE TABLE oc (p int REFERENCES op)',
       'INSERT INTO op VALUES (1); INSERT INTO oc VALUES (1)',
       // A check of all rows would find this orphan.
       'DROP TRIGGER "reedbase_key parent delete ""main"".""oc"" oc_p_fkey" ON op',
       'DELETE FROM op',
       'INSERT INTO op VALUES (2); INSERT INTO oc VALUES (2)',
+      ['INSERT INTO op VALUES (2) ON CONFLICT (id) DO UPDATE SET n = 1 RETURNING id', '2'],
     ])
   },
 )
@@ -272,7 +276,7 @@ it(
 it('notices at once what has changed past the port', { timeout: 120_000 }, async () => {
   const run = await connect('shop')
   const change = async (sql: string): Promise<void> => {
-    expect(await sample.node.rdb(['query', '--db', 'shop', sql])).toMatchObject({ code: 0 })
+    expect(await sample.node.rdb(['db:query', 'shop', sql])).toMatchObject({ code: 0 })
   }
   const type = "SELECT data_type FROM information_schema.columns WHERE table_name = 'moved'"
   await run('CREATE TABLE moved (n int); CREATE TABLE steady (n int)')
