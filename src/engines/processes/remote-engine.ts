@@ -20,6 +20,7 @@ import type {
   EngineRequest,
   EngineTransaction,
   QueryEngine,
+  Statement,
 } from '../engine.ts'
 import type { EngineResult } from '../../query-protocol/results/encoded-result.ts'
 import { PassedBatches } from '../../query-protocol/passed-batches.ts'
@@ -36,7 +37,7 @@ import { refuseDecisionsSchema } from '../../sql/decisions-schema.ts'
 import { firstWord } from '../../sql/statements.ts'
 import { cancelledError } from '../engine-errors.ts'
 import { setWatchdog } from '../../base/process/watchdog.ts'
-import { type Statement, withValues } from '../duckdb/conflicts/statement-plan.ts'
+import { outlineSql } from '../../sql/outline.ts'
 
 export interface RemoteEngineDeps {
   readonly processes: EngineProcesses
@@ -178,14 +179,26 @@ export class RemoteEngine implements QueryEngine {
     if (refusal !== null) throw refusal
     const known = this.#statements.get(sql)
     if (known !== undefined) return known.access
+    const outline = sql.length <= CACHED_CHARACTERS_MAX ? outlineSql(sql).text : null
+    const alike = outline === null ? undefined : this.#statements.get(outline)
+    if (alike !== undefined) {
+      this.#statements.set(sql, alike)
+      return alike.access
+    }
     const schemaWrites = this.#schemaWrites
     // Parsing alone can end the process.
     const found = await this.#runSafely({ sql, parameters: [] }, 'read', signal, async () => {
       const value = await this.#ask('classify', { database: this.#key, sql }, signal)
       return { value, ended: Promise.resolve() }
     })
-    if (sql.length <= CACHED_CHARACTERS_MAX && schemaWrites === this.#schemaWrites)
-      this.#statements.set(sql, found)
+    if (outline === null || schemaWrites !== this.#schemaWrites) return found.access
+    this.#statements.set(sql, found)
+    // Reads that differ only in their values are alike, unless a value names a table.
+    if (
+      found.access === 'read' &&
+      found.tables.every((name) => outline.toLowerCase().includes(name))
+    )
+      this.#statements.set(outline, found)
     return found.access
   }
 
@@ -194,17 +207,11 @@ export class RemoteEngine implements QueryEngine {
   }
 
   /** See `DuckDbEngine.tablesRead`. @throws MeshError */
-  async tablesRead(read: Statement, signal: AbortSignal): Promise<readonly string[] | null> {
-    const plan = (sql: string): Promise<readonly string[] | null> =>
-      this.#runSafely(read, 'read', signal, async () => {
-        const value = await this.#ask('tablesRead', { database: this.#key, sql }, signal)
-        return { value, ended: Promise.resolve() }
-      })
-    const { sql, parameters } = read
-    // A follower keeps its plans, and one without the values serves all calls of the statement.
-    return (
-      (await plan(sql)) ?? (parameters.length > 0 ? await plan(withValues(sql, parameters)) : null)
-    )
+  tablesRead(read: Statement, signal: AbortSignal): Promise<readonly string[] | null> {
+    return this.#runSafely(read, 'read', signal, async () => {
+      const value = await this.#ask('tablesRead', { database: this.#key, sql: read.sql }, signal)
+      return { value, ended: Promise.resolve() }
+    })
   }
 
   async tables(): Promise<readonly TableReport[]> {

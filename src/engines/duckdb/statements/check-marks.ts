@@ -87,22 +87,24 @@ async function fitsTable(mark: AssumedColumns, deps: MarkDeps): Promise<boolean>
   const { kind, relation, digest, record, definition } = mark
   if (deps.query === null || (kind !== 'exists' && record === undefined)) return true
   const { tables } = factsOf(deps.schema)
-  let found = tables.get(relation)
-  if (found === undefined) {
-    const [schema, table] = recordParameters(relation)
-    const [row] = await deps.query(
-      replaceParameters(TABLE_DEFINITION_QUERY, 'duckdb', (name) =>
-        sqlString(name === '1' ? schema : table),
-      ),
-    )
-    found = {
-      exists: row !== undefined,
-      record: recordDigest(row?.[0] ?? null),
-      definition: definitionDigest(row?.[1]),
-    }
-    tables.set(relation, found)
+  const fits = (found: TableDigests): boolean => {
+    if (kind === 'exists') return String(found.exists) === digest
+    const isRedefined = deps.isWrite && definition !== undefined && definition !== found.definition
+    return found.record === record && !isRedefined
   }
-  if (kind === 'exists') return String(found.exists) === digest
-  const isRedefined = deps.isWrite && definition !== undefined && definition !== found.definition
-  return found.record === record && !isRedefined
+  const known = tables.get(relation)
+  if (known !== undefined && fits(known)) return true
+  const [schema, table] = recordParameters(relation)
+  const [row] = await deps.query(
+    replaceParameters(TABLE_DEFINITION_QUERY, 'duckdb', (name) =>
+      sqlString(name === '1' ? schema : table),
+    ),
+  )
+  const found = {
+    exists: row !== undefined,
+    record: recordDigest(row?.[0] ?? null),
+    definition: definitionDigest(row?.[1]),
+  }
+  tables.set(relation, found)
+  return fits(found)
 }
