@@ -207,7 +207,7 @@ export class Engine implements DuckDbEngine {
   protected async summarize(request: EngineRequest): Promise<StatementSummary> {
     const { sql, signal } = asStatement(request)
     const { outline, access, isDescription } = await this.#classifier.inspect(sql, signal)
-    const isLookup = isDescription === true || sql === TABLE_RECORD_QUERY
+    const isLookup = isDescription === true || asksForRecord(sql)
     const { changes, showsRows } =
       access === 'read'
         ? { changes: [], showsRows: !isLookup }
