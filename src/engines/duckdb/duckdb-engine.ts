@@ -259,7 +259,7 @@ export class Engine implements DuckDbEngine {
     let writer: Writer | null = null
     try {
       if (isDescription) {
-        await this.#checkMarks(run, request, null, 'columns')
+        await this.#checkMarks(run, request, this.#isFile ? this.writers.schema : null, 'read')
         return await this.#describe(run, request)
       }
       if (access === 'write') writer = await run.beginWrite(this.writers)
@@ -269,7 +269,7 @@ export class Engine implements DuckDbEngine {
       const isProven = writer === null && schema?.provenReads.get(outline) === true
       if (writer === null && isWritable && !isProven)
         schema = await this.writers.schemaAt(() => run.begin())
-      const identity = schema ?? this.#fixedSchema
+      const identity = schema ?? (this.#isFile ? this.writers.schema : null)
       await this.#checkMarks(run, request, identity, access)
       if (request.written === SCHEMA_VERSION_QUERY)
         request = await this.#withVersions(request, identity)
@@ -296,24 +296,19 @@ export class Engine implements DuckDbEngine {
     }
   }
 
-  /** The schema of an engine without writers. */
-  get #fixedSchema(): SchemaIdentity {
-    return this.#isFile ? this : null
-  }
-
   #checkMarks(
     run: Pick<QueryRun, 'call'>,
     request: NamedRequest,
     schema: SchemaIdentity,
-    use: Access | 'columns',
+    access: Access,
   ): Promise<void> {
     const query = (sql: string): Promise<string[][]> =>
       run.call(async (connection) => await strings(await duckdb.query(connection, sql)))
     return checkMarks(request.sql, {
       schema,
       prepare: (sql) => this.#prepare(run, { sql }, request),
-      query: this.#isFile && use !== 'columns' ? query : null,
-      isWrite: use === 'write',
+      query: this.#isFile ? query : null,
+      isWrite: access === 'write',
     })
   }
 

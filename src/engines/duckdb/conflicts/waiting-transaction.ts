@@ -10,6 +10,7 @@ import type { MeshError } from '../../../base/errors.ts'
 import type { Release } from '../../../base/semaphore.ts'
 import { PassedBatches } from '../../../query-protocol/passed-batches.ts'
 import { type EngineResult, readToEnd } from '../../../query-protocol/results/encoded-result.ts'
+import { isStaleMark } from '../../../sql/column-marks.ts'
 import { abortedError, transactionBusyError, transactionEndedError } from '../../engine-errors.ts'
 import type { EngineRequest, EngineTransaction } from '../../engine.ts'
 import { isConflict } from './find-conflict.ts'
@@ -125,7 +126,7 @@ export class WaitingTransaction implements EngineTransaction {
     try {
       return await (this.#running = work())
     } catch (error) {
-      this.#isBroken = (error as MeshError).code !== 'ERR_TRANSACTION_BUSY'
+      this.#isBroken = (error as MeshError).code !== 'ERR_TRANSACTION_BUSY' && !isStaleMark(error)
       throw error
     } finally {
       this.#running = null
@@ -181,7 +182,7 @@ export class WaitingTransaction implements EngineTransaction {
         return await work(open)
       } catch (error) {
         await open.rollback()
-        throw error
+        throw isStaleMark(error) ? conflict : error
       }
     }
     const untilMs = performance.now() + WAIT_MS_MAX
