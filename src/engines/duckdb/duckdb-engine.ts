@@ -6,7 +6,6 @@ import duckdb from '@duckdb/node-bindings'
 import { anySignal } from '../../base/any-signal.ts'
 import { MeshError } from '../../base/errors.ts'
 import { background } from '../../base/background.ts'
-import { LruMap } from '../../base/core/lru-map.ts'
 import type { Log } from '../../base/log.ts'
 import {
   type Access,
@@ -59,18 +58,15 @@ import {
   type OutlinedInspection,
   type StatementClassifier,
 } from './statements/classifier.ts'
-import {
-  checkColumnMarks,
-  checkRecordMarks,
-  describedSql,
-  describeStatement,
-} from './statements/description.ts'
+import { checkMarks, type SchemaIdentity, versionOf } from './statements/check-marks.ts'
+import { describedSql, describeStatement } from './statements/description.ts'
 import { checkStatementType, leavesConnectionState } from './statements/statement-policy.ts'
 import type { HeldTables } from '../files/tables/held-tables.ts'
 import type { CheckTables, LiveTables } from '../files/tables/live-tables.ts'
 import { isolationLevelOf, readMarks, SERIALIZABLE_MARK } from '../../sql/isolation-marks.ts'
 import { maskSecrets } from '../../sql/secrets.ts'
-import { TABLE_RECORD_QUERY } from '../../sql/table-record.ts'
+import { isStaleMark, SCHEMA_VERSION_QUERY } from '../../sql/column-marks.ts'
+import { asksForRecord } from '../../sql/table-record.ts'
 
 /** Length of a statement in a log line. */
 const LOGGED_CHARS_MAX = 1_000
@@ -103,7 +99,6 @@ interface TransactionTables {
 
 /** A running statement has taken its snapshot after this time, so its tables can be released. */
 const SNAPSHOT_MS = 200
-const RELATIONS_MAX = 1_024
 const KEPT_CHARACTERS_MAX = 8_192
 const TRANSACTIONS_MAX_DEFAULT = 32
 const NO_STATEMENT: NamedSql = { sql: '', written: '', aliases: [] }
@@ -127,8 +122,8 @@ export class Engine implements DuckDbEngine {
   readonly #log: Log
   /** Such an engine serves one of many states, so that its end is no news. */
   readonly #isFollowed: boolean
-  /** The digests of columns by relation, where the schema never changes. */
-  readonly #columnDigests: LruMap<string> | undefined
+  /** Whether the tables are in a DuckDB file, so that only this engine's writers change them. */
+  readonly #isFile: boolean
   readonly #closing = new AbortController()
   readonly #running = new Map<EngineConnection, NamedRequest>()
   #isClosed = false
@@ -159,7 +154,7 @@ export class Engine implements DuckDbEngine {
     this.#writeRefusal = writeRefusal
     this.#log = options.log
     this.#isFollowed = options.isFollowed === true
-    if (this.#isFollowed && tables === null) this.#columnDigests = new LruMap(RELATIONS_MAX)
+    this.#isFile = tables === null && options.memory === undefined
   }
 
   isReady(): boolean {
@@ -212,7 +207,7 @@ export class Engine implements DuckDbEngine {
   protected async summarize(request: EngineRequest): Promise<StatementSummary> {
     const { sql, signal } = asStatement(request)
     const { outline, access, isDescription } = await this.#classifier.inspect(sql, signal)
-    const isLookup = isDescription === true || sql === TABLE_RECORD_QUERY
+    const isLookup = isDescription === true || asksForRecord(sql)
     const { changes, showsRows } =
       access === 'read'
         ? { changes: [], showsRows: !isLookup }
@@ -247,7 +242,7 @@ export class Engine implements DuckDbEngine {
       isDescription,
       signal,
     }
-    if (this.#tables === null || references === null || asked.sql === TABLE_RECORD_QUERY)
+    if (this.#tables === null || references === null || asksForRecord(asked.sql))
       return await this.#execute(request, execution)
     const held = await this.#tables.hold(references, signal)
     const result = await this.#execute(request, { ...execution, onBegun: held.release }).finally(
@@ -263,7 +258,10 @@ export class Engine implements DuckDbEngine {
     const fail = (error: unknown): Promise<MeshError> => this.#fail(run, request, error)
     let writer: Writer | null = null
     try {
-      if (isDescription) return await this.#describe(run, request)
+      if (isDescription) {
+        await this.#checkMarks(run, request, this.#isFile ? this.writers.schema : null, 'read')
+        return await this.#describe(run, request)
+      }
       if (access === 'write') writer = await run.beginWrite(this.writers)
       const isWritable = this.#writeRefusal === null
       let schema = writer?.schema ?? (isWritable ? this.writers.schema : null)
@@ -271,19 +269,10 @@ export class Engine implements DuckDbEngine {
       const isProven = writer === null && schema?.provenReads.get(outline) === true
       if (writer === null && isWritable && !isProven)
         schema = await this.writers.schemaAt(() => run.begin())
-      await checkColumnMarks(
-        request.sql,
-        (sql) => this.#prepare(run, { sql }, request),
-        schema?.columns ?? this.#columnDigests,
-      )
-      if (writer !== null) {
-        const { query } = writer
-        await checkRecordMarks(
-          request.sql,
-          (sql) => run.call(() => query(sql)),
-          writer.schema.records,
-        )
-      }
+      const identity = schema ?? (this.#isFile ? this.writers.schema : null)
+      await this.#checkMarks(run, request, identity, access)
+      if (request.written === SCHEMA_VERSION_QUERY)
+        request = await this.#withVersions(request, identity)
       const encoder =
         writer === null
           ? new ResultEncoder(
@@ -307,6 +296,31 @@ export class Engine implements DuckDbEngine {
       throw await fail(error)
     } finally {
       if (writer !== null) this.#handleWrite(writer.changesSchema)
+    }
+  }
+
+  #checkMarks(
+    run: Pick<QueryRun, 'call'>,
+    request: NamedRequest,
+    schema: SchemaIdentity,
+    access: Access,
+  ): Promise<void> {
+    const query = (sql: string): Promise<string[][]> =>
+      run.call(async (connection) => await strings(await duckdb.query(connection, sql)))
+    return checkMarks(request.sql, {
+      schema,
+      prepare: (sql) => this.#prepare(run, { sql }, request),
+      query: this.#isFile ? query : null,
+      isWrite: access === 'write',
+    })
+  }
+
+  /** Turns `SCHEMA_VERSION_QUERY` into a query that returns its answer. */
+  async #withVersions(request: NamedRequest, schema: SchemaIdentity): Promise<NamedRequest> {
+    const version = (await this.#tables?.version()) ?? versionOf(schema)
+    return {
+      ...request,
+      sql: `SELECT '${version}' AS schema_version, '${this.#writes}' AS data_version`,
     }
   }
 
@@ -342,7 +356,8 @@ export class Engine implements DuckDbEngine {
   ): Promise<EngineTransaction> {
     const connection = await this.#transactionPool.acquire(signal)
     let changesSchema = false
-    return await DuckDbTransaction.begin({
+    const before = this.writers.schema
+    const transaction = await DuckDbTransaction.begin({
       connection,
       writers: access === 'write' ? this.writers : null,
       signal,
@@ -355,10 +370,15 @@ export class Engine implements DuckDbEngine {
       },
       start: (statement, request, writer) => {
         changesSchema ||= writer !== null && kindOfWrite(request) !== 'rows'
-        return this.#startInTransaction(statement, asStatement(request), writer, tables)
+        const schema = writer?.schema ?? readSchema
+        return this.#startInTransaction(statement, asStatement(request), writer, tables, schema)
       },
       translate: (error) => this.#translate(error, signal, NO_STATEMENT),
     })
+    // A reader whose version of the schema is unknown has one of its own.
+    const isKnown = this.#isFile && before !== null && before === this.writers.schema
+    const readSchema: object = isKnown ? before : transaction
+    return transaction
   }
 
   async #startInTransaction(
@@ -366,17 +386,19 @@ export class Engine implements DuckDbEngine {
     asked: EngineRequest,
     writer: Writer | null,
     tables: TransactionTables | null,
+    schema: SchemaIdentity,
   ): Promise<EngineResult> {
     const [inspection, request] = await this.#inspect(asked)
     const { access, references } = inspection
     if (references !== null) tables?.check(references)
     if (access === 'write' && writer === null) throw readOnlyTransactionError({ started: 'no' })
     const fail = (error: unknown): Promise<MeshError> => {
-      statement.fail()
+      if (!isStaleMark(error)) statement.fail()
       const isWrite = !(error instanceof MeshError) && isReadOnlyViolation(readFailure(error))
       return this.#fail(statement, request, isWrite ? readOnlyTransactionError({}, error) : error)
     }
     try {
+      await this.#checkMarks(statement, request, schema, access)
       if (inspection.isDescription === true) return await this.#describe(statement, request)
       const encoder =
         writer === null
@@ -480,7 +502,6 @@ export class Engine implements DuckDbEngine {
   }
 
   async #describe(run: Pick<QueryRun, 'call' | 'end'>, text: NamedRequest): Promise<EngineResult> {
-    await checkColumnMarks(text.sql, (sql) => this.#prepare(run, { sql }, text))
     const described = await describeStatement(text.sql, (sql) =>
       this.#prepare(run, sql === text.sql ? text : { sql }, text),
     )

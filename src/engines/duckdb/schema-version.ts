@@ -35,9 +35,6 @@ const LISTS = {
 type List = ReadonlyMap<string, readonly string[][]>
 
 export class SchemaVersion {
-  /** The digests of the tables' columns and records, by their names in SQL. */
-  readonly columns = new LruMap<string>(ENTRIES_MAX)
-  readonly records = new LruMap<string>(ENTRIES_MAX)
   /** The outlines of statements that have run in a read-only transaction. */
   readonly provenReads = new LruMap<true>(ENTRIES_MAX, KEY_CHARACTERS_MAX)
   /** Whether the last update with each outline has changed many rows. */
