@@ -31,6 +31,12 @@ function isNearNumber(expected: string, actual: string): boolean {
   return expected === actual || (Number.isFinite(one) && isNear)
 }
 
+/** A number with at most 15 digits may be a rounded float. A longer one must be exact. */
+function isSameNumeric(expected: string, actual: string): boolean {
+  const isLong = (text: string): boolean => /^-?\d{16}/.test(exactValue(text))
+  return (isLong(expected) && !isLong(actual) ? isNearNumber : isSameNumber)(expected, actual)
+}
+
 /** Writes JSON with sorted keys, and with numbers by their exact value. */
 function canonicalJson(text: string): string {
   const revive = (_key: string, value: unknown, context?: { source?: string }): unknown => {
@@ -57,7 +63,8 @@ function byItem(isSame: Equality): Equality {
 function equalityOf(expectedType: number, actualType: number): Equality {
   if (FLOATS.has(expectedType) || (NUMERICS.has(expectedType) && FLOATS.has(actualType)))
     return byItem(isNearNumber)
-  if (NUMERICS.has(expectedType) || INTEGERS.has(expectedType)) return byItem(isSameNumber)
+  if (NUMERICS.has(expectedType)) return byItem(isSameNumeric)
+  if (INTEGERS.has(expectedType)) return byItem(isSameNumber)
   if (JSONS.has(expectedType)) return (one, other) => canonicalJson(one) === canonicalJson(other)
   return () => false
 }

@@ -6,8 +6,8 @@ import type { Answer, Result, Session } from './session.ts'
  * - `invalid`: PostgreSQL refuses the statement, so the port promises nothing.
  * - `refused`: the port answers 0A000.
  * - `failed`: the port answers with another error.
- * - `warned`: the port sends a warning, and its tables are still PostgreSQL's.
- * - `silent`: the result differs without a warning, or the tables differ afterwards.
+ * - `warned`: the port sends a warning.
+ * - `silent`: the result, or a table afterwards, differs without a warning.
  */
 export const OUTCOMES = ['equal', 'refused', 'warned', 'failed', 'silent', 'invalid'] as const
 export type Outcome = (typeof OUTCOMES)[number]
@@ -68,9 +68,14 @@ export class Judge {
     const isRead = READ.test(sql) && !WRITE.test(sql)
     const isPlain = isRead || this.postgres.isInTransaction || TRANSACTION_CONTROL.test(sql)
     const verdict = isPlain ? await this.#runOnBoth(sql) : await this.#runUndoably(sql)
+    // This makes the port repeat the warnings that it sends only once.
+    if (verdict.outcome === 'warned') await this.port.require('SET client_min_messages = notice')
     const hasRun = ['equal', 'warned', 'silent'].includes(verdict.outcome)
     if (isRead || !hasRun) return verdict
-    return (await this.#compareTables(sql)) ?? verdict
+    const ofTables = await this.#compareTables(sql)
+    return verdict.outcome === 'warned' && ofTables?.outcome !== 'failed'
+      ? verdict
+      : (ofTables ?? verdict)
   }
 
   async #runOnBoth(sql: string): Promise<Verdict> {

@@ -94,7 +94,7 @@ INSERT INTO "Log" ("createdAt", n) VALUES ('2024-11-03 05:30:00.1235Z', 10000000
 INSERT INTO "Log" (id, n) SELECT g, g FROM generate_series(1, 3) g ON CONFLICT (id) DO UPDATE SET n = excluded.n
 SET TIME ZONE 'America/New_York'
 SELECT date_trunc('hour', "createdAt"), date_trunc('second', "createdAt"), regexp_replace('किताब!', '\W', '', 'g') FROM "Log"
-SELECT 1.23456::numeric, substr('abc', -1, 3), current_user, '1' IN (1, '1'::text)
+SELECT 1.23456::numeric, substr('abc', 0, 3), current_user, '1' IN (1, '1'::text)
 SELECT round(sum(total * 2e5 * total) / sum(total), 2), 'ab'::char(2) = 'ab '::varchar FROM teams WHERE total < 1
 SELECT id % 2 AS "Id", count(*) FROM items GROUP BY "Id"
 SELECT -id AS "Id" FROM items ORDER BY id
@@ -111,9 +111,18 @@ ALTER TABLE moments ALTER at TYPE timestamptz
 BEGIN
 INSERT INTO moments DEFAULT VALUES RETURNING at = now()
 ROLLBACK
--- warned
-INSERT INTO "Log" (id) VALUES (9), (1) ON CONFLICT (id) DO UPDATE SET n = 5 RETURNING id
 SELECT avg(stars), 1 / 3.0 FROM items
+UPDATE items SET price = price / 3 * 7
+CREATE TABLE means AS SELECT avg(stars) FROM items
+SELECT round(n / d, 2), trunc(n / d, 2), floor(n / d * 100), ceil(n / d * 100), round((n / d - 1) * 100), round(n / d * 100, -1), round(n::float8::numeric, 1), (n * 10 / d)::int, n / d - 1 > 0.1, n / d <= 0.67, n / d IN (0.07, 0.67) FROM (SELECT g * 0.01 AS n, d FROM generate_series(-230, 230) g, generate_series(1, 3) d) q ORDER BY n, d
+WITH RECURSIVE r (n, s, p) AS (SELECT 1, 0::numeric, 1000::numeric UNION ALL SELECT n + 1, s + 0.25, p * 1.05 FROM r WHERE n < 5) SELECT * FROM r
+SELECT price / 3 + 1, round(weight::numeric, 1) FROM items GROUP BY price / 3, weight::numeric
+-- warned
+UPDATE teams SET total = 1 / 3.0
+INSERT INTO teams (total) VALUES (0.1234567890123)
+SELECT s::numeric FROM unnest('{0.1234567890123456}'::text[]) s
+SELECT substr('abc', -1, 3)
+INSERT INTO "Log" (id) VALUES (9), (1) ON CONFLICT (id) DO UPDATE SET n = 5 RETURNING id
 SELECT id FROM items ORDER BY doc
 SELECT id FROM items WHERE host > '10.0.0.10'
 SELECT coalesce(price, 0)::text FROM items
@@ -123,13 +132,9 @@ SELECT ROW(1, 2)
 SELECT unnest(ARRAY[[1, 2], [3, 4]])
 SELECT * FROM json_each('{"a": 1}')
 -- refused
-UPDATE teams SET total = 1 / 3.0
-INSERT INTO teams (total) VALUES (0.1234567890123)
-UPDATE items SET price = price / 3 * 7
 DELETE FROM items WHERE doc > '[]'
 UPDATE items SET host = '0:0::1'
 UPDATE teams SET tags[1] = 'x'
-CREATE TABLE means AS SELECT avg(stars) FROM items
 CREATE VIEW sorted AS SELECT id FROM items ORDER BY host LIMIT 1
 ALTER TABLE stock ADD CHECK (note !~ '\ba')
 WITH gone AS (DELETE FROM teams RETURNING id) SELECT count(*) FROM items
@@ -153,7 +158,6 @@ INSERT INTO stock (id) SELECT nextval('teams_id_seq') FROM items ORDER BY id DES
 DELETE FROM stock WHERE EXISTS (SELECT FROM (SELECT 2 AS "ID") q WHERE "ID" = id)
 CREATE TABLE twins AS SELECT 1 AS a, 2 AS "A"
 SELECT CASE CASE CASE CASE CASE CASE CASE CASE CASE CASE CASE CASE id WHEN 1 THEN 2 WHEN 2 THEN 3 WHEN 3 THEN 1 END WHEN 1 THEN 2 WHEN 2 THEN 3 WHEN 3 THEN 1 END WHEN 1 THEN 2 WHEN 2 THEN 3 WHEN 3 THEN 1 END WHEN 1 THEN 2 WHEN 2 THEN 3 WHEN 3 THEN 1 END WHEN 1 THEN 2 WHEN 2 THEN 3 WHEN 3 THEN 1 END WHEN 1 THEN 2 WHEN 2 THEN 3 WHEN 3 THEN 1 END WHEN 1 THEN 2 WHEN 2 THEN 3 WHEN 3 THEN 1 END WHEN 1 THEN 2 WHEN 2 THEN 3 WHEN 3 THEN 1 END WHEN 1 THEN 2 WHEN 2 THEN 3 WHEN 3 THEN 1 END WHEN 1 THEN 2 WHEN 2 THEN 3 WHEN 3 THEN 1 END WHEN 1 THEN 2 WHEN 2 THEN 3 WHEN 3 THEN 1 END WHEN 1 THEN 2 WHEN 2 THEN 3 WHEN 3 THEN 1 END FROM items
-SELECT s::numeric FROM unnest('{0.1234567890123456}'::text[]) s
 -- equal
 CREATE TYPE side AS ENUM ('left', 'right')
 CREATE TABLE pairs (id serial, a int, b int, s side, "Ä" int, "ä" int)

@@ -11,12 +11,12 @@ values on both, and writes this page.
 
 - **Equal:** DuckDB's function of the same name gives PostgreSQL's answers.
 - **Translated:** the port writes other SQL, which gives them.
-- **Warned:** a read gets DuckDB's answer and a WARNING. A change is refused.
+- **Warned:** the statement gets DuckDB's answer and a WARNING. A change is refused if ordinary
+  values differ.
 - **Refused:** the statement fails with 0A000.
 
 The tables show the types of the arguments. With \\*, that holds only for some values, such as
-infinities, certain patterns, or numbers with endless digits. All other signatures get PostgreSQL's
-answers.
+infinities or certain patterns. All other signatures get PostgreSQL's answers.
 `
 
 const code = (text: string): string => `\`${text}\``

@@ -5,7 +5,6 @@ import { SqlLexer } from '../../../sql/lexer.ts'
 import type { StatementPlan } from '../catalog/types.ts'
 import { SessionError } from '../engine-session/session-error.ts'
 import { reportError } from '../engine-session/sql-states.ts'
-import { APPROXIMATE } from './typed/numerics.ts'
 import { ROUTINES } from './typed/overloads.ts'
 import { GENERAL_HINT } from './typed/translate.ts'
 
@@ -67,11 +66,11 @@ function isLimitOfDuckDb(
   const { C: code = '', M: message = '' } = reportError(error, 0)
   const missing = /Function with name (\S+) does not exist/.exec(message)?.[1]
   if (missing !== undefined) return ROUTINES.has(missing)
-  if (typed === undefined && warnings.length === 0) return isParsed === true && code === '42601'
+  const isDoubted = warnings.some(({ kind }) => kind === 'plain' || kind === 'unusual')
+  if (typed === undefined && !isDoubted) return isParsed === true && code === '42601'
   if (message.includes('"exception_type":"INTERNAL"')) return true
   if (/^(?:Parser|Binder|Serialization)$/.test(String(error.details['kind'])))
     return LIMITS.test(code)
-  const isDoubted = warnings.some((each) => each.message !== APPROXIMATE && !each.isOfResult)
   return /^22(?!012)/.test(code) && (isDoubted || BEYOND_DUCKDB.test(message))
 }
 

@@ -14,6 +14,7 @@ import { SessionError } from '../engine-session/session-error.ts'
 import type { PostgresInspection } from '../inspection.ts'
 import { originByToken, withClientComments, withClientPosition } from './client-text.ts'
 import { type Ask, ColumnTypes, type KnownRelation, type Subject } from './column-types.ts'
+import { planLongInsert } from './long-insert.ts'
 import { mayNameSchema, qualifyOwnSchema } from './own-schema.ts'
 import {
   isForCatalog,
@@ -28,6 +29,8 @@ import { closeOffsets, hasSpacedOffset } from './schema/spaced-offsets.ts'
 import { type Parsed, parseStatement } from './syntax/parse.ts'
 import { StatementText } from './syntax/statement-text.ts'
 import { findNames, statementOf } from './syntax/syntax-tree.ts'
+import { twoMeaningsIn } from './two-meanings.ts'
+import type { Difference } from './typed/context.ts'
 import type { ClientParameters } from './typed/parameters.ts'
 import {
   isAboutRows,
@@ -45,6 +48,7 @@ const CACHED_CHARACTERS_MAX = 1 << 20
 const STATEMENT_CHARACTERS_MAX = 16_384
 /** Copies that lag may disagree for a moment about the columns of a table. */
 const PLANS_MAX = 4
+const MAY_ASK_CATALOG = /\b(?:pg_|information_schema|current_|version\b)/i
 const VERSION = '15.0'
 
 interface Statement extends Parsed {
@@ -118,10 +122,30 @@ export class Planner {
    * @throws MeshError, SessionError
    */
   async plan(sql: string, request?: PlanRequest): Promise<StatementPlan> {
-    const plan = await this.#plan(sql, request).catch((error: unknown) => unchecked(sql, error))
+    const { catalog, session } = this.#deps
+    const isOfClient = catalog.isDuckDb && request !== undefined
+    if (isOfClient && session.setting?.('reedbase.dialect') === 'duckdb')
+      return await this.#untranslated(sql)
+    let plan = await this.#plan(sql, request).catch(async (error: unknown) => {
+      if (!isTooLarge(error)) throw error
+      return (await planLongInsert(sql, (piece) => this.#plan(piece, request))) ?? unchecked(sql)
+    })
     if (plan.kind === 'catalog' || plan.change !== undefined) return plan
+    const remarks =
+      isOfClient && plan.typed === undefined
+        ? twoMeaningsIn(sql, request.values ?? [], plan.sql !== sql)
+        : []
+    if (remarks.length > 0) plan = { ...plan, warnings: [...(plan.warnings ?? []), ...remarks] }
     const qualified = await this.#qualified(plan.sql)
     return qualified === plan.sql ? plan : { ...plan, sql: qualified, originOf: () => 0 }
+  }
+
+  /** Leaves a statement as it is. Only the catalogue still answers, because tools ask it. */
+  async #untranslated(sql: string): Promise<StatementPlan> {
+    const mayAsk = sql.length <= STATEMENT_CHARACTERS_MAX && MAY_ASK_CATALOG.test(sql)
+    const statement = mayAsk ? await this.#parse(sql) : null
+    const isCatalog = statement !== null && isForCatalog(findNames(statement.tree))
+    return isCatalog ? await this.#plan(sql) : { kind: 'mesh', sql }
   }
 
   /** Uses the plan of a statement, and plans again if the engine has found other columns. */
@@ -306,15 +330,19 @@ function ignoreSyntax(error: unknown): null {
   throw error
 }
 
-/** Lets a query that is too large for the parser or the translator run with a warning. */
-function unchecked(sql: string, error: unknown): StatementPlan {
-  const isTooDeep = error instanceof RangeError && /call stack|string length/.test(error.message)
-  if (!isTooDeep && !(error instanceof MeshError && error.code === 'ERR_QUERY_TOO_LARGE'))
-    throw error
-  const difference = {
+function isTooLarge(error: unknown): boolean {
+  if (error instanceof RangeError) return /call stack|string length/.test(error.message)
+  return error instanceof MeshError && error.code === 'ERR_QUERY_TOO_LARGE'
+}
+
+/** Lets a statement that is too large for the parser or the translator run with a warning. */
+function unchecked(sql: string): StatementPlan {
+  const difference: Difference = {
+    kind: 'unusual',
     message: "a statement that is so long or so deeply nested follows DuckDB's rules",
     hint: 'Split it, pass its values as parameters, or use COPY.',
   }
-  if (firstWord(sql, 'duckdb') !== 'SELECT') throw refusalOf(difference)
+  const [other] = firstWord(sql, 'duckdb') === 'SELECT' ? [] : twoMeaningsIn(sql, [], false)
+  if (other !== undefined) throw refusalOf({ ...other, hint: difference.hint })
   return { kind: 'mesh', sql, warnings: [difference] }
 }

@@ -20,6 +20,7 @@ export const MESH_PREFIX = 'reedbase.'
 const ROWS: ReadonlyArray<readonly [string, string, Parameter['form'], string]> = [
   ['cheapest', '', optionalFlag, 'Reads at the cheapest copy, even if this node is healthy.'],
   ['consistency', '', consistency, 'What reads must see: strong, node or eventual.'],
+  ['dialect', 'postgres', dialect, 'The SQL that a DuckDB database takes: postgres or duckdb.'],
   ['explain', 'off', flag, 'Reports in a notice where each query ran, and why.'],
   ['last_route', '', fixed, 'Where the last query ran, and why.'],
   ['max_staleness', '', duration, 'Reads only copies that are known to be this fresh, as 5s.'],
@@ -66,6 +67,12 @@ function consistency(value: string, name: string): string {
   const text = value.trim().toLowerCase()
   if (text === '' || readConsistency(text) !== null) return text
   throw invalidValue(name, value, `Available values: ${CONSISTENCIES.join(', ')}.`)
+}
+
+function dialect(value: string, name: string): string {
+  const text = value.trim().toLowerCase()
+  if (text === 'postgres' || text === 'duckdb') return text
+  throw invalidValue(name, value, 'Available values: postgres, duckdb.')
 }
 
 function route(value: string): string {

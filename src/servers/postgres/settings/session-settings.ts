@@ -76,6 +76,7 @@ const OF_TRANSACTION: ReadonlySet<string> = new Set([
 ])
 /** Limit for the settings of a session, since programs can add their own. */
 const VALUES_MAX = 1_000
+const WARNED_MAX = 256
 
 export class SessionSettings {
   readonly #deps: SessionSettingsDeps
@@ -88,6 +89,8 @@ export class SessionSettings {
   /** States that a rollback restores: the one before the transaction, then its savepoints. */
   #savepoints: Savepoint[] = []
   readonly #reported = new Map<string, string>()
+  /** The messages of those warnings that the session gets only once. */
+  readonly #warned = new Set<string>()
   #knownRouting: Routing | null = null
   #hasQueried = false
   #isExplicit = false
@@ -161,11 +164,21 @@ export class SessionSettings {
 
   /** Returns the warnings for differences from PostgreSQL, unless the client wants errors only. */
   warningsOf(
-    differences: ReadonlyArray<{ readonly message: string; readonly hint?: string }> = [],
+    differences: ReadonlyArray<{
+      readonly message: string
+      readonly hint?: string
+      readonly kind?: string
+    }> = [],
   ): ReportFields[] {
     if (this.#valueOf('client_min_messages') === 'error') return []
     const head = { S: 'WARNING', V: 'WARNING', C: '01000' }
-    return differences.map(({ message, hint }) => ({ ...head, M: message, H: hint }))
+    return differences.flatMap(({ message, hint, kind }) => {
+      if (kind === 'unusual' || kind === 'rounded') {
+        if (this.#warned.has(message)) return []
+        if (this.#warned.size < WARNED_MAX) this.#warned.add(message)
+      }
+      return { ...head, M: message, H: hint }
+    })
   }
 
   /** Remembers where a query ran. Returns the notice for a client that wants one, or null. */
@@ -232,6 +245,7 @@ export class SessionSettings {
         '25001',
         'SET TRANSACTION ISOLATION LEVEL must be called before any query',
       )
+    if (key === 'client_min_messages') this.#warned.clear()
     // Copy the maps instead of changing them, because savepoints hold the earlier ones.
     if (isLocal || OF_TRANSACTION.has(key)) {
       // PostgreSQL only warns of SET LOCAL outside of a transaction.
@@ -248,6 +262,7 @@ export class SessionSettings {
 
   /** Runs RESET ALL, which is also part of DISCARD ALL. */
   resetAll(): void {
+    this.#warned.clear()
     this.#session = this.#start
     this.#local = NONE
   }

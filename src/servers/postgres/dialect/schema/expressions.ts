@@ -47,8 +47,10 @@ function attempt<T>({ draft, table, session }: Definition, work: (scope: Scope) 
   }))
   try {
     const result = work(innerScope(outer, [{ alias: table.name, columns }]))
-    const [difference] = differences.values()
-    if (difference !== undefined) throw refusalOf(difference)
+    for (const difference of differences.values()) {
+      if (difference.kind === 'plain') throw refusalOf(difference)
+      draft.warnings.push(difference.message)
+    }
     return result
   } catch (error) {
     if (error instanceof NotPostgres) return null

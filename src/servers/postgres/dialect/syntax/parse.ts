@@ -138,6 +138,28 @@ function longLists(sql: string): List[] {
   }
 }
 
+/** Splits the rows of `INSERT … VALUES` into pieces; null if the statement has no such rows. */
+export function splitRows(sql: string): { head: string; pieces: string[]; tail: string } | null {
+  const lexer = new SqlLexer(sql, 'postgres')
+  let depth = 0
+  const next = (): boolean => {
+    depth += Number(lexer.isMark('(')) - Number(lexer.isMark(')'))
+    return lexer.next() !== null
+  }
+  while (depth > 0 || lexer.keyword !== 'VALUES')
+    if (!next() || lexer.keyword === 'SELECT') return null
+  const head = sql.slice(0, lexer.end)
+  const pieces: string[] = []
+  let [start, end] = [lexer.end, lexer.end]
+  while (next() && (depth > 0 || lexer.isMark('(') || lexer.isMark(','))) {
+    end = lexer.end
+    if (depth > 0 || !lexer.isMark(',') || end - start < 4 * PIECE_CHARACTERS) continue
+    pieces.push(sql.slice(start, lexer.start))
+    start = end
+  }
+  return { head, pieces: [...pieces, sql.slice(start, end)], tail: sql.slice(end) }
+}
+
 /** Puts the parts that were cut out in the places of their stand-ins. */
 function restore(tree: unknown, cuts: ReadonlyArray<string | unknown[]>): void {
   const cutOf = (node: unknown): string | unknown[] | undefined => {

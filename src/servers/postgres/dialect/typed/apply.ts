@@ -4,12 +4,12 @@ import { convert, settle, unify } from './casts.ts'
 import { type Context, NotPostgres } from './context.ts'
 import { type Call, SAME } from './functions/rule.ts'
 import { RULES } from './functions/rules.ts'
-import { expectExact } from './numerics.ts'
 import { chooseOverload, parameterAt, ROUTINES, type Signature } from './overloads.ts'
 import { fill, nameSql } from './sql-text.ts'
 import {
   arrayOf,
   castAs,
+  computable,
   isArray,
   isJson,
   isOffered,
@@ -36,7 +36,8 @@ const NO_CLAUSES: Clauses = {
 }
 
 /** DuckDB's function of the same name has another kind of result. */
-const UNRELATED = /^(?:regexp_matches|json_each|json_object|like_escape|encode|decode|format)$/
+const UNRELATED =
+  /^(?:regexp_matches|json_each|json_object|like_escape|encode|decode|format|pg_typeof)$/
 /** These functions compare the items of arrays. */
 const COMPARES_ITEMS = /^(?:@>|<@|&&|array_position)$/
 
@@ -68,7 +69,6 @@ export function apply(
     isDistinct: clauses.isDistinct,
     aggregate: (called, ...sql) => clauses.write(called, sql),
   }
-  if (COMPARES_ITEMS.test(name)) for (const each of args) expectExact(each, context)
   const comparesJson = COMPARES_ITEMS.test(name) && types.some((type) => type.startsWith('_json'))
   const value = signature === null || comparesJson ? null : byRule(signature, call)
   if (value === null)
@@ -108,7 +108,8 @@ function unchecked(call: Call): Value {
   if (!/^\w/.test(name) && types.some((type) => type.startsWith('json')))
     throw unsupported(`the operator ${name} for ${types.join(' and ')}`, hint)
   const meaning = UNRELATED.test(name) ? 'means something else' : 'may give other results'
-  context.differs(`${name}(${types.join(', ')}) ${meaning} in DuckDB`, hint)
+  const report = UNRELATED.test(name) ? context.differs : context.mayDiffer
+  report(`${name}(${types.join(', ')}) ${meaning} in DuckDB`, hint)
   const sql = sameSql({ ...call, name: name === 'extract' ? 'date_part' : name })
   return { sql, type: UNRELATED.test(name) ? { name: 'foreign' } : result }
 }
@@ -126,7 +127,12 @@ function instantiate(
   const hasList = wanted.some(isList)
   const args = given.map((value, at) => {
     const name = wanted[at] ?? ''
-    if (!name.startsWith('any')) return convert(value, { name }, context)
+    if (!name.startsWith('any'))
+      return convert(
+        /^m(?:in|ax)$/.test(signature.name) ? value : computable(value),
+        { name },
+        context,
+      )
     if (name === 'any' || value.type.name !== 'unknown') return settle(value, context)
     const item = hasList ? itemOf(known ?? TEXT) : (known ?? TEXT)
     return convert(value, isList(name) ? arrayOf(item) : item, context)

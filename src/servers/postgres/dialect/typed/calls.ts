@@ -41,7 +41,8 @@ export function callOf(fields: Fields, scope: Scope): Applied {
     ...nodes.map((node) => valueOf(node, scope)),
     ...grouped.map((item) => keyOf(unwrap(item)[1]['node'], scope)),
   ]
-  if (fields['agg_distinct'] === true) for (const each of args) expectSortable(each, scope.context)
+  if (fields['agg_distinct'] === true)
+    for (const each of args) expectSortable(each, scope.context, 'groups')
   return apply(name, args, scope.context, clausesOf(fields, scope))
 }
 

@@ -1,15 +1,17 @@
 /** Converts values between types: for an operator, by a cast, and into a column. */
 import { UNBOUNDED_NUMERIC } from '../../encoding/literals.ts'
-import { readAs, untypedText } from './constants.ts'
+import { checkWhole, readAs, untypedText } from './constants.ts'
 import { type Context, NotPostgres } from './context.ts'
-import { digitsOf, exactTo, expectExact, fromFloat, typeOfNumber, widest } from './numerics.ts'
-import { fill, hasParameter, listSql, refusalSql } from './sql-text.ts'
+import { fromFloat, roundable, typeOfNumber, widest } from './numerics.ts'
+import { fill, hasParameter, listSql } from './sql-text.ts'
 import { eachItem, fromText, textOf } from './text-forms.ts'
 import {
   arrayOf,
   castAs,
+  computable,
   convertsImplicitly,
   engineTypeOf,
+  hasNanoseconds,
   isArray,
   isFloat,
   isInteger,
@@ -52,7 +54,7 @@ export function convert(value: Value, to: SqlType, context: Context): Value {
       return readAs(untypedText(value.constant), to, context)
     return fromText(value, type, context)
   }
-  return convertScalar(value, type, context)
+  return convertScalar(computable(value), type, context)
 }
 
 function convertScalar(value: Value, to: SqlType, context: Context): Value {
@@ -64,12 +66,15 @@ function convertScalar(value: Value, to: SqlType, context: Context): Value {
     return { ...castAs(sql, type), constant }
   }
   if (isFloat(from) && to.name === 'numeric') return fromFloat(value)
-  if (from.name === 'numeric' && isInteger(to)) return castAs(exactTo(value, 1, context).sql, to)
+  if (from.name === 'numeric' && isInteger(to)) return castAs(roundable(value, 0).sql, to)
   if (from.name === 'numeric' && isFloat(to)) {
     // DuckDB divides two floats for this cast, which rounds twice if they have many digits.
     const { whole = 0, scale = 0 } = from.digits ?? {}
-    const isShort = whole + scale <= (to.name === 'float8' ? 15 : 7)
-    return { ...castAs(isShort ? sql : castAs(sql, TEXT).sql, to), constant }
+    const isDirect =
+      to.name === 'float8'
+        ? whole + scale <= 15 || (constant === undefined && scale <= 6)
+        : whole + scale <= 7
+    return { ...castAs(isDirect ? sql : castAs(sql, TEXT).sql, to), constant }
   }
   if (isJson(from) && /^(?:bool|int\d|float\d|numeric)$/.test(to.name)) {
     const text = { sql: `nullif(trim(CAST(${sql} AS VARCHAR), '" '), 'null')`, type: TEXT }
@@ -79,7 +84,7 @@ function convertScalar(value: Value, to: SqlType, context: Context): Value {
   if (cast === 'time>interval') return { sql: `to_microseconds(epoch_us(${sql}))`, type: to }
   if (!OTHERWISE.test(cast)) throw new NotPostgres(cast)
   const [source, target] = [from, to].map(({ declared, name }) => declared ?? name)
-  context.differs(`DuckDB casts ${source} to ${target} by its own rules`)
+  context.mayDiffer(`DuckDB casts ${source} to ${target} by its own rules`)
   return castAs(sql, to)
 }
 
@@ -96,14 +101,16 @@ function mapItems(array: Value, change: (item: Value) => Value): Value {
 export function cast(value: Value, to: SqlType, context: Context): Value {
   const converted = convert(value, to, context)
   const hasOtherUnit =
-    to.name === 'timestamp' && to.engine === undefined && converted.type.engine !== undefined
+    to.name.startsWith('timestamp') &&
+    to.engine === undefined &&
+    converted.type.engine !== undefined
   if (to.digits === undefined && to.size === undefined)
     return hasOtherUnit ? castAs(converted.sql, to) : converted
   if (isArray(to)) return mapItems(converted, (item) => cast(item, itemOf(to), context))
   const { sql, constant } = converted
   const { name, digits, size = 0, declared } = to
   if (digits !== undefined) {
-    const exact = exactTo(converted, digits.scale + 1, context)
+    const exact = roundable(converted, digits.scale)
     return engineTypeOf(exact.type) === engineTypeOf(to)
       ? { ...exact, type: to }
       : castAs(exact.sql, to)
@@ -111,12 +118,18 @@ export function cast(value: Value, to: SqlType, context: Context): Value {
   if (name === 'text') {
     const last = Array.from(constant ?? '')[size - 1] ?? ' '
     if (declared === 'bpchar' && constant !== null && last === ' ')
-      context.differs('DuckDB does not pad a char(n) with spaces', 'Cast it to varchar(n).')
+      context.mayDiffer('DuckDB does not pad a char(n) with spaces', 'Cast it to varchar(n).')
     return { sql: `left(${sql}, ${size})`, type: { name, declared } }
   }
-  if (name.startsWith('timestamp')) return roundTime(converted, size)
-  if (name === 'bit' ? constant?.replace(/^b/, '').length !== size : size < 6)
-    context.differs(`DuckDB ignores the size or the fields of the type ${name}`, 'Leave them out.')
+  if (name.startsWith('timestamp')) return roundTime(computable(converted), size)
+  const bits = { int4: 32, int8: 64 }[value.type.name] ?? constant?.replace(/^b/, '').length
+  if (name === 'bit' && bits !== size)
+    context.differs('DuckDB ignores the size of the type bit', 'Leave it out.')
+  if (name !== 'bit' && size < 6)
+    context.mayDiffer(
+      `DuckDB ignores the size or the fields of the type ${name}`,
+      'Leave them out.',
+    )
   return converted
 }
 
@@ -135,6 +148,12 @@ const TIME_PRECISIONS: Readonly<Record<string, number>> = { TIMESTAMP_S: 0, TIME
 export function assign(value: Value, column: SqlType, context: Context): Value {
   const { name, engine = '', digits } = column
   if (name === 'native' && value.type.name !== 'unknown') return value
+  if (value.type.name === 'unknown' && typeof value.constant === 'string') {
+    if (/^(?:U?HUGEINT|UBIGINT|BIGNUM)$/.test(engine)) checkWhole(value.constant)
+    // DuckDB reads the text for a type of its own, and the other values are still translated.
+    if (name === 'native' && !(isNestedList(column) && value.constant.startsWith('{')))
+      return convert(value, TEXT, context)
+  }
   // DuckDB finds the labels of an enum by itself.
   if (name.endsWith('enum') && value.type.name === 'unknown')
     return convert(value, isArray(column) ? arrayOf(TEXT) : TEXT, context)
@@ -152,13 +171,23 @@ export function assign(value: Value, column: SqlType, context: Context): Value {
     )
   const number = convert(value, column, context)
   if (isArray(column)) return mapItems(number, (item) => assign(item, itemOf(column), context))
-  const { sql, type } = exactTo(number, digits.scale, context)
-  if ((digitsOf(type)?.scale ?? 0) <= digits.scale) return castAs(sql, column)
-  const refusal = refusalSql(
-    `a numeric without a precision with over ${digits.scale} decimal places`,
+  if (mayLosePlaces(number, digits.scale)) reportRounding(context)
+  return castAs(roundable(number, digits.scale).sql, column)
+}
+
+/** Whether rounding to this scale may change the first 15 digits of a number. */
+function mayLosePlaces({ type, constant, exactTo }: Value, scale: number): boolean {
+  if (exactTo === undefined && (type.digits?.scale ?? Infinity) <= scale) return false
+  if (constant === undefined) return true
+  const number = Number(constant)
+  return Number(number.toFixed(scale)).toPrecision(15) !== number.toPrecision(15)
+}
+
+function reportRounding({ rounds }: Context): void {
+  rounds(
+    `a numeric without a precision is rounded to ${UNBOUNDED.digits?.scale} decimal places`,
+    'Use numeric(precision, scale) or float8 for more.',
   )
-  const template = `CASE WHEN $1 <> round($1, ${digits.scale}) THEN ${refusal} ELSE $1 END`
-  return castAs(fill(template, sql), column)
 }
 
 /** Returns the type that PostgreSQL gives the branches of CASE or UNION. @throws NotPostgres */
@@ -176,11 +205,19 @@ export function commonType(types: readonly SqlType[]): SqlType {
   }, known[0] ?? TEXT)
 }
 
+/** Nanoseconds cover only the years 1677 to 2262, and programs write `9999-12-31` for never. */
+const BEYOND_NANOSECONDS = /^(?!1[7-9]|2[01])\d{4}-/
+
 /** Converts values to their common type, which is then also one type for DuckDB. */
 export function unify(values: readonly Value[], context: Context): Value[] {
   const common = commonType(values.map(({ type }) => type))
   const converted = values.map((value) => convert(value, common, context))
   const types = converted.filter(({ constant }) => constant !== null).map(({ type }) => type)
+  const finest = types.find(hasNanoseconds)
+  if (finest !== undefined) {
+    const isFar = values.some(({ constant }) => BEYOND_NANOSECONDS.test(constant ?? ''))
+    return converted.map(({ sql }) => castAs(sql, isFar ? { name: finest.name } : finest))
+  }
   const hasOtherText = types.some((type) => type.hasOtherText)
   if (itemOf(common).name !== 'numeric')
     return converted.map((value) => ({ ...value, type: { ...value.type, hasOtherText } }))
@@ -197,22 +234,28 @@ export function settle<Settled extends Value>(value: Settled, context: Context):
   return value.type.name === 'unknown' ? { ...value, ...readAs(value, TEXT, context) } : value
 }
 
-/** Records a difference unless DuckDB sorts and groups this type as PostgreSQL does. */
-export function expectSortable({ type, items }: Value, context: Context): void {
+export type KeyUse = 'sorts' | 'groups'
+
+/** Records a difference unless DuckDB sorts, or groups, this type as PostgreSQL does. */
+export function expectSortable(
+  { type, items }: Value,
+  context: Context,
+  use: KeyUse = 'sorts',
+): void {
   const { name, declared } = itemOf(type)
-  if (name === 'record') for (const item of items ?? []) expectSortable(item, context)
+  if (name === 'record') for (const item of items ?? []) expectSortable(item, context, use)
   if (name === 'foreign' || name.startsWith('json'))
-    context.differs(
-      `DuckDB sorts and groups values of the type ${declared ?? name} by their text`,
+    context[use === 'sorts' ? 'differs' : 'mayDiffer'](
+      `DuckDB ${use} values of the type ${declared ?? name} by their text`,
       'Cast them to the type whose order you mean.',
     )
 }
 
 /** Converts a value that leaves the statement, to the client or into a new table. */
 export function output(value: Value, context: Context): Value {
-  expectExact(value, context)
+  if (value.exactTo !== undefined) reportRounding(context)
   if (itemOf(value.type).name === 'record' || isNestedList(value.type))
-    context.differs('DuckDB returns a row, and an array of arrays, as JSON', 'Use to_json().')
+    context.mayDiffer('DuckDB returns a row, and an array of arrays, as JSON', 'Use to_json().')
   const { name, digits, hasOtherText } = value.type
   // A result of this type is sent without the zeros at its end.
   const isPadded =

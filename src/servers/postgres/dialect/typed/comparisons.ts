@@ -5,11 +5,13 @@ import { commonType, convert, expectSortable, unify } from './casts.ts'
 import { flatItems, untypedText } from './constants.ts'
 import { type Context, NotPostgres } from './context.ts'
 import { jsonKey } from './functions/json.ts'
-import { digitsOf, exactTo, expectExact, widest } from './numerics.ts'
+import { digitsOf, floatSql, outermost, printed, widest } from './numerics.ts'
 import { bound, fill, isVolatile, listSql } from './sql-text.ts'
 import {
   arrayOf,
   BOOL,
+  castAs,
+  isApproximate,
   DECIMAL_DIGITS_MAX,
   FLOAT8,
   isArray,
@@ -51,13 +53,14 @@ export function comparable(operator: string, values: readonly Value[], context: 
   const isOrdering = ORDERING.test(operator)
   if (common.name === 'enum') return asLabels(values, isOrdering, context)
   if (common.name === 'numeric')
-    return asExact(
+    return asNumbers(
+      operator,
       values.map((each) => (isInteger(each.type) ? each : convert(each, common, context))),
       context,
     )
   if (isJson(common) && !isOrdering) return all({ name: 'jsonb' }).map(jsonKey)
   if (isOrdering || common.name === 'record' || isJson(itemOf(common)))
-    for (const value of values) expectSortable(value, context)
+    for (const value of values) expectSortable(value, context, isOrdering ? 'sorts' : 'groups')
   // PostgreSQL ignores trailing spaces when it compares char(n) values.
   const isPadded = types.some(({ declared }) => declared === 'bpchar')
   if (
@@ -71,7 +74,6 @@ export function comparable(operator: string, values: readonly Value[], context: 
     )
   const isMixed = types.some(({ name }) => name !== 'unknown' && name !== 'float4')
   if (common.name === 'float4' && isMixed && values.length === 2) return all(FLOAT8)
-  expectExact({ type: common }, context)
   return unify(values, context)
 }
 
@@ -91,15 +93,30 @@ export function asLabels(values: readonly Value[], isOrdering: boolean, context:
   })
 }
 
-/** One number with endless digits can be compared exactly with any that have an end. */
-function asExact(values: readonly Value[], context: Context): Value[] {
+/** Compares by 15 significant digits, so that 2.01 / 3 is 0.67, and not less. */
+function asApproximate(operator: string, values: readonly Value[]): Value[] {
+  const floats = values.map(floatSql)
+  if (!ORDERING.test(operator)) return floats.map((sql) => castAs(printed(sql), FLOAT8))
+  // Moving one side past the error is far cheaper than printing both.
+  const [left = '', right = ''] = floats
+  const raisesLeft = operator === '<' || operator === '>='
+  const moved =
+    left.length < right.length
+      ? [outermost(raisesLeft ? 'greatest' : 'least', left), right]
+      : [left, outermost(raisesLeft ? 'least' : 'greatest', right)]
+  return moved.map((sql) => ({ sql, type: FLOAT8 }))
+}
+
+function asNumbers(operator: string, values: readonly Value[], context: Context): Value[] {
+  if (values.some(({ type }) => isApproximate(type))) return asApproximate(operator, values)
+  // One number with unknown digits can be compared exactly with any others.
   const endless = values.filter((value) => value.exactTo !== undefined)
   const scale = values.reduce(
     (most, value) => Math.max(most, value.exactTo ? 0 : (digitsOf(value.type)?.scale ?? 0)),
     0,
   )
   const exact = values.map((value) =>
-    exactTo(endless.length === 1 ? value : { ...value, exactTo: undefined }, scale, context),
+    endless.length === 1 ? (value.exactTo?.(scale) ?? value) : value,
   )
   // DuckDB finds the common type by itself, as long as that has room for all digits.
   const { digits } = widest(exact.map(({ type }) => type))

@@ -5,7 +5,7 @@ import type { TypeName } from '../../encoding/types.ts'
 import { SessionError } from '../../engine-session/session-error.ts'
 import { isPrintedAddress } from '../../encoding/input/addresses.ts'
 import { arrayTexts } from '../../encoding/input/array-reader.ts'
-import { severalDimensions } from '../../encoding/input/input-errors.ts'
+import { severalDimensions, wrongSyntax } from '../../encoding/input/input-errors.ts'
 import { flatValue } from '../../encoding/engine-values.ts'
 import { unsupported } from '../schema/draft.ts'
 import type { Fields } from '../syntax/syntax-tree.ts'
@@ -19,6 +19,7 @@ import {
   INT4,
   INT8,
   isArray,
+  isInteger,
   isNestedList,
   isOffered,
   itemOf,
@@ -71,9 +72,18 @@ export function readAs(value: Value, wanted: SqlType, context: Context): Value {
     const isInvalid = error instanceof SessionError && /^22(?:P02|007)$/.test(error.code)
     if (!isInvalid) throw error
     if (itemOf(wanted).name === 'numeric') throw new NotPostgres(error.message)
+    if (isInteger(itemOf(wanted))) checkWhole(value.constant ?? '')
     // PostgreSQL refuses this text, so it may be in DuckDB's own form, as '[1, 2]' is.
     return castAs(read(value, TEXT, context).sql, wanted)
   }
+}
+
+/** Finds a fraction in the text of a number. DuckDB's cast to an integer would round it away. */
+export const FRACTION = /\.\d*[1-9]|[\d.][eE]-/
+
+/** @throws SessionError 22P02 */
+export function checkWhole(text: string): void {
+  if (FRACTION.test(text)) throw wrongSyntax('int4', text)
 }
 
 function read({ constant = null, parameter }: Value, wanted: SqlType, context: Context): Value {
@@ -87,7 +97,7 @@ function read({ constant = null, parameter }: Value, wanted: SqlType, context: C
   if (wanted.engine?.endsWith('_NS') === true && /\.\d{7}/.test(constant ?? ''))
     return castAs(read({ sql: '', type: UNKNOWN, constant, parameter }, TEXT, context).sql, wanted)
   if (context.isStored && wanted.engine?.startsWith('ENUM') === true)
-    context.differs(
+    context.mayDiffer(
       'DuckDB would keep the present labels of this enum for good',
       'Cast the constant to its type.',
     )
@@ -138,7 +148,7 @@ function canonicalText(text: string, { name, declared = '' }: SqlType, context: 
     declared !== 'xml' &&
     !texts.every((each) => each === null || isPrintedAddress(declared, each))
   )
-    context.differs(
+    context[/^(?:char|citext|oid)$/.test(declared) ? 'mayDiffer' : 'differs'](
       `DuckDB keeps a value of the type ${declared} as the text that it gets`,
       'Write it as PostgreSQL prints it, or use text.',
     )

@@ -36,8 +36,16 @@ export interface Environment {
 export interface Difference {
   readonly message: string
   readonly hint: string
-  readonly isOfResult?: true
+  /**
+   * - `plain`: ordinary input gives another value. A read warns, and a change is refused.
+   * - `unusual`: only unusual input does. It warns once in a session.
+   * - `rounded`: a value loses decimal places. It warns once in a session.
+   * - `remark`: the client may expect another answer. It always warns.
+   */
+  readonly kind: 'plain' | 'unusual' | 'rounded' | 'remark'
 }
+
+type Report = (message: string, hint?: string) => void
 
 export interface Context extends Environment {
   readonly parameters: Parameters
@@ -45,12 +53,15 @@ export interface Context extends Environment {
   readonly isStored: boolean
   /** Whether the statement uses a list of lists, for which `NotPostgres` proves nothing. */
   hasNestedList: boolean
-  /** The quotients in GROUP BY. They have no `exactTo`, whose operands would not be grouped. */
+  /** Whether it reads a column with more digits than a `numeric` without a precision has. */
+  hasWideColumn: boolean
+  /** The numbers in GROUP BY. They lose their other forms, whose operands would not be grouped. */
   readonly grouped: Set<string>
-  /** Records a difference. It becomes a warning of a read, and the refusal of a change. */
-  readonly differs: (message: string, hint?: string) => void
-  /** Records a difference in what a change returns, and not in what it stores. */
-  readonly warns: (message: string, hint: string) => void
+  /** These record a difference of the kinds `plain`, `unusual`, `rounded` and `remark`. */
+  readonly differs: Report
+  readonly mayDiffer: Report
+  readonly rounds: Report
+  readonly warns: Report
   /** Expressions and queries contain each other, so their modules call each other through these. */
   readonly expression: (node: unknown, scope: Scope) => Value
   readonly query: (node: unknown, scope: Scope) => Query

@@ -2,6 +2,7 @@
 import { severalDimensions } from '../../encoding/input/input-errors.ts'
 import { unsupported } from '../schema/draft.ts'
 import { constantText, type Fields, lastName, listOf, unwrap } from '../syntax/syntax-tree.ts'
+import { DIALECT_HINT, isNegative } from '../two-meanings.ts'
 import { apply } from './apply.ts'
 import { callOf, sessionValue } from './calls.ts'
 import { cast, convert, expectSortable, settle, unify } from './casts.ts'
@@ -16,6 +17,7 @@ import {
   unsupportedSyntax,
   valueOf,
 } from './context.ts'
+import { fitsUnbounded, hasOtherForms } from './numerics.ts'
 import { operationOf } from './operators.ts'
 import { fill, isVolatile, listSql } from './sql-text.ts'
 import { subqueryOf } from './subqueries.ts'
@@ -89,7 +91,11 @@ export function translateExpression(node: unknown, scope: Scope): Value {
     value.sql.length > GROWTH.start + GROWTH.factor * (context.characters ?? 0)
   )
     throw unsupported('an expression that is nested so deep', 'Compute its parts in a subquery.')
-  return value.exactTo && context.grouped.has(value.sql) ? { ...value, exactTo: undefined } : value
+  const { digits, size, engine } = value.type
+  if (digits !== undefined && (size ?? engine) !== undefined)
+    context.hasWideColumn ||= !fitsUnbounded({ ...digits, scale: 0 })
+  const isGrouped = hasOtherForms(value) && context.grouped.has(value.sql)
+  return isGrouped ? { sql: value.sql, type: value.type } : value
 }
 
 export function conditionOf(node: unknown, scope: Scope): string {
@@ -258,7 +264,13 @@ function partOf({ arg, indirection }: Fields, scope: Scope): Value {
       if (kind !== 'A_Indices' || !isArray(value.type)) throw new NotPostgres('a subscript')
       if (steps.length > 1) throw severalDimensions()
       const position = (node: unknown, least: number): string => {
-        const { sql, constant } = convert(valueOf(node, scope), INT4, context)
+        const given = valueOf(node, scope)
+        if (isNegative(given))
+          context.warns(
+            'a negative subscript lies before the array, as in PostgreSQL; DuckDB counts from the end',
+            DIALECT_HINT,
+          )
+        const { sql, constant } = convert(given, INT4, context)
         return Number(constant) >= 1 ? sql : fill(`CASE WHEN $1 < 1 THEN ${least} ELSE $1 END`, sql)
       }
       const { lidx: first, uidx: last } = fields
@@ -286,7 +298,7 @@ function collated({ arg, collname }: Fields, scope: Scope): Value {
   if (isKept)
     return { sql: `(${convert(value, TEXT, scope.context).sql} COLLATE ${name})`, type: TEXT }
   if (!/^(?:C|C\.utf8|POSIX|default|ucs_basic)$/.test(name))
-    scope.context.differs(`the collation "${name}" is ignored: texts compare by their bytes`)
+    scope.context.mayDiffer(`the collation "${name}" is ignored: texts compare by their bytes`)
   return value
 }
 

@@ -1,10 +1,9 @@
 /**
  * `numeric` on DuckDB's DECIMAL, which has at most 38 digits and one scale for all rows. Sums and
- * products are exact, or fail. A quotient is a DOUBLE until it is rounded or compared.
+ * products are exact, or fail. A quotient is a DOUBLE, of which 15 significant digits count.
  */
 import { unsupported } from '../schema/draft.ts'
-import type { Context } from './context.ts'
-import { fill, hasParameter, refusalSql } from './sql-text.ts'
+import { fill, hasParameter, mayRepeat } from './sql-text.ts'
 import {
   castAs,
   decimal,
@@ -15,6 +14,7 @@ import {
   isApproximate,
   NUMERIC,
   type SqlType,
+  UNBOUNDED,
   type Value,
 } from './types.ts'
 
@@ -26,12 +26,21 @@ const NARROW_DIGITS_MAX = 18
 const PRODUCT_SCALE_MAX = 26
 const INTEGER_DIGITS: Readonly<Record<string, number>> = { int2: 5, int4: 10, int8: 19 }
 
-export const APPROXIMATE = 'a numeric with endless or over 38 digits has only about 15 in DuckDB'
+/** Factors that outweigh the error of a few operations, and keep the 15th digit: 1 ± 2^-50. */
+const [ABOVE_ONE, BELOW_ONE] = ['1.0000000000000009e0', '0.9999999999999991e0']
+/** A float is rounded by arithmetic up to this many digits, and beyond them by way of its text. */
+const ARITHMETIC_DIGITS_MAX = 11
+/** Adding and subtracting this drops an error below 3e-11, such as a subtraction leaves. */
+const ERROR_ABSORBER = '393216e0'
 
-/** Records a difference if a number is only approximate. */
-export function expectExact({ type }: Pick<Value, 'type'>, context: Context): void {
-  if (isApproximate(type))
-    context.differs(APPROXIMATE, 'Divide last and round the quotient, or cast it to float8.')
+export function fitsUnbounded({ whole, scale }: Digits): boolean {
+  const room = UNBOUNDED.digits as Digits
+  return whole <= room.whole && scale <= room.scale
+}
+
+/** Whether a translation may use the operands of this number in its place. */
+export function hasOtherForms({ exactTo, fraction, float }: Value): boolean {
+  return (exactTo ?? fraction ?? float) !== undefined
 }
 
 export function digitsOf({ name, digits }: SqlType): Digits | undefined {
@@ -85,8 +94,12 @@ function exponentOf({ constant, sql }: Value): number | null {
   return /^1(0*)(?:\.0*)?$/.exec(constant ?? '')?.[1]?.length ?? null
 }
 
+export function floatSql(value: Value): string {
+  return value.float ?? sqlAs(value, FLOAT8)
+}
+
 function approximate(a: Value, operator: string, b: Value): Value {
-  return { sql: `(${sqlAs(a, FLOAT8)} ${operator} ${sqlAs(b, FLOAT8)})`, type: NUMERIC }
+  return { sql: `(${floatSql(a)} ${operator} ${floatSql(b)})`, type: NUMERIC }
 }
 
 export function add(a: Value, operator: '+' | '-', b: Value): Value {
@@ -97,23 +110,26 @@ export function add(a: Value, operator: '+' | '-', b: Value): Value {
   return castAs(`${sqlAs(a, type)} ${operator} ${sqlAs(b, type)}`, type)
 }
 
-/** Adding an exact number moves a quotient and its neighbours alike. */
-function approximateSum(a: Value, operator: '+' | '-', b: Value): Value {
-  const [endless, { type }] = isApproximate(a.type) ? [a, b] : [b, a]
-  const [{ exactTo }, { digits }] = [endless, type]
-  if (exactTo === undefined || digits === undefined) return approximate(a, operator, b)
-  const exact = (value: Value, scale: number): Value =>
-    value === endless ? exactTo(Math.max(scale, digits.scale)) : value
-  return {
-    ...approximate(a, operator, b),
-    exactTo: (scale) => add(exact(a, scale), operator, exact(b, scale)),
-  }
+/** Whether a product is exact, and has room for any ordinary value. */
+function isSafeProduct({ type: a }: Value, { type: b }: Value): boolean {
+  return (a.digits?.scale ?? Infinity) + (b.digits?.scale ?? Infinity) <= NARROW_DIGITS_MAX
 }
 
-export function remainder(a: Value, b: Value, context: Context): Value {
+/** Divides last, because `a / b - 1` in floats loses its digits if `a` is near `b`. */
+function approximateSum(a: Value, operator: '+' | '-', b: Value): Value {
+  const [{ fraction }, other] = isApproximate(a.type) ? [a, b] : [b, a]
+  if (fraction === undefined || !mayRepeat(fraction[1].sql) || !isSafeProduct(other, fraction[1]))
+    return approximate(a, operator, b)
+  const [dividend, divisor] = fraction
+  const scaled = (value: Value): Value => (value === other ? multiply(other, divisor) : dividend)
+  return quotient(add(scaled(a), operator, scaled(b)), divisor)
+}
+
+export function remainder(a: Value, b: Value): Value {
   const hasOtherText = a.type.hasOtherText === true || b.type.hasOtherText === true
-  const type = { ...widest([a.type, b.type]), hasOtherText }
-  expectExact({ type }, context)
+  // A hash of 128 bits has one digit more than any DECIMAL.
+  const isHash = a.type.engine !== undefined && b.type.digits?.scale === 0 && Number(b.constant) > 0
+  const type = isHash ? a.type : { ...widest([a.type, b.type]), hasOtherText }
   return castAs(`${sqlAs(a, type)} % ${sqlAs(b, type)}`, type)
 }
 
@@ -123,71 +139,84 @@ export function multiply(a: Value, b: Value): Value {
     x === undefined ||
     y === undefined ||
     (x.scale + y.scale > PRODUCT_SCALE_MAX &&
-      Math.min(x.scale, y.scale) > 2 &&
+      (Math.min(x.scale, y.scale) > 2 || x.scale + y.scale >= DECIMAL_DIGITS_MAX) &&
       !hasParameter(a.sql + b.sql))
   ) {
-    const [{ exactTo }, factor] = x === undefined ? [a, b] : [b, a]
-    const shift = exponentOf(factor)
-    if (exactTo === undefined || shift === null) return approximate(a, '*', b)
-    return { ...approximate(a, '*', b), exactTo: (to) => multiply(exactTo(to + shift), factor) }
+    const [{ fraction }, factor] = x === undefined ? [a, b] : [b, a]
+    const product = approximate(a, '*', b)
+    if (fraction === undefined || !isSafeProduct(fraction[0], factor)) return product
+    return { ...product, fraction: [multiply(fraction[0], factor), fraction[1]] }
   }
   const [whole, scale] = [x.whole + y.whole, x.scale + y.scale]
   checkScale(scale)
-  const left = whole + scale > NARROW_DIGITS_MAX ? sqlAs(a, wide(x.scale)) : a.sql
+  const isWide = whole + scale > NARROW_DIGITS_MAX
   const hasOtherText = a.type.hasOtherText === true || b.type.hasOtherText === true
-  return castAs(`${left} * ${b.sql}`, decimal(whole, scale, hasOtherText))
+  // A wide product keeps DuckDB's type, because a narrower one costs a check for each row.
+  const type = decimal(isWide ? DECIMAL_DIGITS_MAX : whole, scale, hasOtherText)
+  return castAs(`${isWide ? sqlAs(a, wide(x.scale)) : a.sql} * ${b.sql}`, type)
+}
+
+function quotient(a: Value, b: Value): Value {
+  const isExact = !isApproximate(a.type) && !isApproximate(b.type)
+  return { ...approximate(a, '/', b), fraction: isExact ? [a, b] : undefined }
 }
 
 export function divide(a: Value, b: Value): Value {
-  const [x, y] = [a.type.digits, b.type.digits]
-  if (x === undefined || y === undefined) return approximate(a, '/', b)
-  const shift = exponentOf(b)
-  if (shift !== null && x.whole + x.scale <= QUOTIENT_DIGITS && !hasParameter(a.sql))
-    return multiply(a, castAs(tenTo(-shift), decimal(1, shift, true)))
-  const exactTo = (scale: number): Value => {
-    const power = scale + y.scale - x.scale
-    const integer = ({ sql }: Value, own: number, more: number): string =>
-      `(CAST(${own === 0 ? sql : `replace(CAST(${sql} AS VARCHAR), '.', '')`} AS HUGEINT) * ${tenTo(Math.max(more, 0))})`
-    const tooLong = `abs($1 // $2) >= ${tenTo(QUOTIENT_DIGITS - 1)}`
-    const refusal = `WHEN ${tooLong} AND $1 % ($2 * ${tenTo(scale)}) <> 0 THEN ${refusalSql('a quotient with over 15 digits')}`
-    const cut = '$1 // $2 * 10 + 5 * sign($1 % $2) * sign($2)'
-    // PostgreSQL rounds a large quotient itself, to the scale of its operands.
-    const template =
-      Math.max(x.scale, y.scale) < scale + 2 ? `CASE ${refusal} ELSE ${cut} END` : cut
-    const tenths = fill(template, integer(a, x.scale, power), integer(b, y.scale, -power))
-    return castAs(`${castAs(tenths, wide(0)).sql} * ${tenTo(-scale - 1)}`, wide(scale + 1))
-  }
-  return { ...approximate(a, '/', b), exactTo }
+  const [{ digits }, shift] = [a.type, exponentOf(b)]
+  if (digits === undefined || shift === null || hasParameter(a.sql)) return quotient(a, b)
+  const isShort = fitsUnbounded({ whole: 0, scale: digits.scale + shift })
+  return isShort || digits.whole + digits.scale <= QUOTIENT_DIGITS
+    ? multiply(a, castAs(tenTo(-shift), decimal(1, shift, true)))
+    : quotient(a, b)
+}
+
+/** Writes the text of the digits that a float guarantees. */
+export function printed(float: string, significant = 15): string {
+  return `printf('%.${significant}g', ${float})`
 }
 
 /** Converts a float as PostgreSQL does, by way of the digits that its type guarantees. */
-export function fromFloat({ sql, type }: Value): Value {
-  const significant = type.name === 'float4' ? 6 : 15
-  const printed = `printf('%.${significant}g', CAST($1 AS DOUBLE))`
-  const exactTo = (scale: number): Value => {
-    const target = wide(scale + significant + 1)
-    const tiny = tenTo(-scale - 1)
-    const template = `CASE WHEN abs($1) < ${tiny} THEN CAST(sign($1) * ${tiny} AS VARCHAR)
-      WHEN abs($1) >= 1e${target.digits?.whole} THEN ${refusalSql('a numeric that is so large, or NaN,')}
-      ELSE ${printed} END`
-    return castAs(fill(template, sql), target)
-  }
-  return { ...castAs(fill(printed, sql), NUMERIC), exactTo }
+export function fromFloat(value: Value): Value {
+  if (value.type.name === 'float4') return castAs(printed(floatSql(value), 6), NUMERIC)
+  return { ...castAs(printed(value.sql), NUMERIC), float: value.sql }
 }
 
-/** Returns a number that is exact to this many decimal places, or records a difference. */
-export function exactTo(value: Value, scale: number, context: Context): Value {
-  const exact = value.exactTo?.(Math.max(scale, 0)) ?? value
-  expectExact(exact, context)
-  return exact
+/** Returns the least or the greatest float that counts as equal to this one. */
+export function outermost(side: 'least' | 'greatest', float: string): string {
+  return fill(`${side}($1 * ${ABOVE_ONE}, $1 * ${BELOW_ONE})`, float)
+}
+
+/** Rounds the 15 digits of a float: 2.01 / 2 is a little below 1.005, and must become 1.01. */
+function roundApproximate(how: string, value: Value, places: number): Value {
+  const type = { ...wide(Math.max(places, 0)), hasOtherText: false }
+  const units = `$1 * 1e${places}`
+  const outward = `${units} * ${ABOVE_ONE}`
+  const integer =
+    {
+      round: value.float ? outward : `${outward} + ${ERROR_ABSORBER} - ${ERROR_ABSORBER}`,
+      trunc: `trunc(${outward})`,
+      floor: `floor(${outermost('greatest', '$1')})`,
+    }[how] ?? `ceil(${outermost('least', '$1')})`
+  const short = castAs(`CAST(${integer} AS DECIMAL(18,0)) * ${tenTo(-places)}`, type)
+  const cut = `${how}(CAST(${printed(units)} AS DOUBLE)) / 1e${places}`
+  const long = castAs(printed(how === 'round' && places >= 0 ? '$1' : cut), type)
+  const isShort = `abs($1) < 1e${ARITHMETIC_DIGITS_MAX - Math.max(places, 0)}`
+  const template = `CASE WHEN ${isShort} THEN ${short.sql} ELSE ${long.sql} END`
+  return { sql: fill(places > ARITHMETIC_DIGITS_MAX ? long.sql : template, floatSql(value)), type }
+}
+
+/** Returns a DECIMAL that DuckDB's cast rounds to this many places as PostgreSQL would. */
+export function roundable(value: Value, places: number): Value {
+  if (isApproximate(value.type)) return roundApproximate('round', value, places)
+  return value.exactTo?.(places + 1) ?? value
 }
 
 /** Rounds to a constant number of decimal places. `ceil` and `floor` take 0. */
-export function round(how: string, value: Value, places: number, context: Context): Value {
-  const { sql, type } = exactTo(value, how === 'round' ? places + 1 : places, context)
+export function round(how: string, value: Value, places: number): Value {
+  const { sql, type } = value.exactTo?.(Math.max(places + 1, 0)) ?? value
   const call = (operand: string): string => `${how}(${operand}${places === 0 ? '' : `, ${places}`})`
   const { digits } = type
-  if (digits === undefined) return { sql: call(sql), type }
+  if (digits === undefined) return roundApproximate(how, value, places)
   const { scale } = wide(Math.max(places, 0)).digits as Digits
   const roomy = sqlAs({ sql, type }, decimal(digits.whole + 1, digits.scale))
   return castAs(places >= digits.scale ? sql : call(roomy), decimal(digits.whole + 1, scale))

@@ -1,14 +1,14 @@
 /** ORDER BY and windows. */
 import { type Fields, lastName, listOf, unwrap } from '../syntax/syntax-tree.ts'
-import { convert, expectSortable, settle } from './casts.ts'
+import { convert, expectSortable, type KeyUse, settle } from './casts.ts'
 import { expectOnly, type Scope, unsupportedSyntax, valueOf } from './context.ts'
 import { nameSql } from './sql-text.ts'
 import { castAs, INT8, type Value } from './types.ts'
 
 /** Translates an expression by which rows are sorted or grouped. */
-export function keyOf(node: unknown, scope: Scope): Value {
+export function keyOf(node: unknown, scope: Scope, use: KeyUse = 'sorts'): Value {
   const value = settle(valueOf(node, scope), scope.context)
-  expectSortable(value, scope.context)
+  expectSortable(value, scope.context, use)
   // DuckDB would take a number for the position of a column.
   return value.constant === undefined ? value : castAs(value.sql, value.type)
 }
@@ -59,7 +59,7 @@ function frameSql(window: Fields, scope: Scope): string {
     const sortedBy = unwrap(listOf(window['orderClause'])[0])[1]['node']
     const type = sortedBy === undefined ? value.type : valueOf(sortedBy, scope).type
     if (/^(?:time|timetz|float.)$/.test(type.name))
-      scope.context.differs('DuckDB ends a RANGE at midnight, NaN and infinities otherwise')
+      scope.context.mayDiffer('DuckDB ends a RANGE at midnight, NaN and infinities otherwise')
     const wanted = /^(?:date|time)/.test(type.name) ? { name: 'interval' } : type
     const distance = value.type.name === 'unknown' ? convert(value, wanted, scope.context) : value
     return `${distance.sql} ${words}`
@@ -73,7 +73,7 @@ function frameSql(window: Fields, scope: Scope): string {
 export function windowSql(window: Fields, scope: Scope): string {
   expectOnly(window, 'name refname partitionClause orderClause frameOptions startOffset endOffset')
   const keySql = (node: unknown): string => keyOf(node, scope).sql
-  const groups = listOf(window['partitionClause']).map(keySql)
+  const groups = listOf(window['partitionClause']).map((node) => keyOf(node, scope, 'groups').sql)
   const parts = [
     'refname' in window ? nameSql(String(window['refname'])) : '',
     groups.length === 0 ? '' : ` PARTITION BY ${groups.join(', ')}`,

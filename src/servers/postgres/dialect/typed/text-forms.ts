@@ -1,8 +1,20 @@
 /** Converts between values and PostgreSQL's texts for them, while the statement runs. */
+import { FRACTION } from './constants.ts'
 import type { Context } from './context.ts'
-import { expectExact, wide } from './numerics.ts'
+import { floatSql, printed, wide } from './numerics.ts'
 import { fill, refusalSql } from './sql-text.ts'
-import { castAs, engineTypeOf, isArray, itemOf, type SqlType, TEXT, type Value } from './types.ts'
+import {
+  castAs,
+  engineTypeOf,
+  hasNanoseconds,
+  isApproximate,
+  isArray,
+  isInteger,
+  itemOf,
+  type SqlType,
+  TEXT,
+  type Value,
+} from './types.ts'
 
 const PLAIN = 'CAST($1 AS VARCHAR)'
 const DATED = String.raw`regexp_replace(${PLAIN}, ' \(BC\)(.*)', '\1 BC')`
@@ -45,16 +57,21 @@ export function textOf(value: Value, context: Context): Value {
   if (isArray(type)) return { sql: arrayText(value, context), type: TEXT }
   const isStyled =
     type.name === 'interval' && (context.setting('IntervalStyle') ?? 'postgres') !== 'postgres'
-  const template = OUTPUTS[type.name]
-  expectExact(value, context)
-  if (type.name === 'numeric' && type.hasOtherText === true)
-    context.differs(
-      'the text of this numeric may end in other zeros in DuckDB',
+  const template = hasNanoseconds(type) ? PLAIN : OUTPUTS[type.name]
+  if (type.name === 'numeric' && (type.hasOtherText ?? isApproximate(type)))
+    context.mayDiffer(
+      'the text of this numeric may end in other digits in DuckDB',
       'Round it, or cast it to numeric(precision, scale) first.',
     )
-  else if (template === undefined || type.hasOtherText === true || isStyled)
-    context.differs(`DuckDB writes this ${type.declared ?? type.name} as another text`)
-  return { sql: fill(template ?? PLAIN, sql), type: TEXT }
+  else if (template === undefined || type.hasOtherText === true || isStyled) {
+    const isPlain = isStyled || type.name === 'record' || type.declared === 'inet'
+    const report = isPlain ? context.differs : context.mayDiffer
+    report(`DuckDB may write this ${type.declared ?? 'value'} as another text`)
+  }
+  if (isApproximate(type)) return { sql: printed(floatSql(value)), type: TEXT }
+  const text = fill(template ?? PLAIN, sql)
+  const isPadded = type.hasOtherText === true && (type.digits?.scale ?? 0) >= TEXT_SCALE
+  return { sql: isPadded ? `rtrim(rtrim(${text}, '0'), '.')` : text, type: TEXT }
 }
 
 /** Returns the list of the results of `convert` for each item of an array. */
@@ -76,24 +93,24 @@ function arrayText(array: Value, context: Context): string {
   return `('{' || ${joined(items, "','")} || '}')`
 }
 
-const DAY = String.raw`\d{4}[-/]\d\d?[-/]\d\d?`
-const CLOCK = String.raw`\d\d?:\d\d(:[0-5]\d(\.\d{1,6})?)?`
-const OFFSET = String.raw`(z| utc|[+-]\d\d(:?\d\d)?)`
-const NUMBER = String.raw`[+-]?(\d+\.?\d*|\.\d+)`
+const DAY = String.raw`\d{4,}[-/ ]\d\d?[-/ ]\d\d?`
+const CLOCK = String.raw`\d\d?:\d\d(:[0-5]\d(\.\d+)?)?`
+const OFFSET = String.raw`(z| utc| gmt| ?[+-]\d\d(:?\d\d){0,2})`
+const MOMENT = String.raw`${DAY}(( +|t)${CLOCK}(${OFFSET}| [a-z]+/[\w/+-]+| [emh]st)?)?|-?infinity|epoch`
 
 /** The texts that DuckDB's cast reads as PostgreSQL does, or refuses. */
 const INPUTS: Readonly<Record<string, string>> = {
   bool: 't|f|true|false|y|n|yes|no|1|0',
-  date: `${DAY}([ t]${CLOCK}${OFFSET}?)?|-?infinity`,
-  time: CLOCK,
+  date: String.raw`${MOMENT}|${DAY}[ t]${CLOCK} [a-z]{3,4}|${DAY} \(bc\)`,
+  time: `${CLOCK}${OFFSET}?|${DAY} ${CLOCK}`,
   timetz: `${CLOCK}${OFFSET}`,
-  timestamp: `${DAY}([ t]${CLOCK}${OFFSET}?)?|-?infinity`,
-  timestamptz: `${DAY}([ t]${CLOCK}${OFFSET}?)?|-?infinity`,
-  interval: String.raw`(-?\d+ *(year|mon|month|week|day|hour|min|minute|sec|second|millisecond|microsecond)s? *)*(-?\d+:\d\d:\d\d(\.\d{1,6})?)?`,
+  timestamp: MOMENT,
+  timestamptz: MOMENT,
+  interval: String.raw`(@ )?(-?\d+(\.\d+)? *[a-z]+ *)*(-?\d+:\d\d(:\d\d(\.\d{1,6})?)?)?( *ago)?`,
   bit: '[01]+',
 }
 /** DuckDB's cast reads every text for these types as PostgreSQL does, or refuses it. */
-const READ_ALIKE = /^(?:int\d|float\d|uuid|json|enum)$/
+const READ_ALIKE = /^(?:float\d|uuid|json|enum)$/
 const TEXT_SCALE = 12
 
 /** Casts a text that is not a constant. */
@@ -105,20 +122,32 @@ export function fromText({ sql }: Value, type: SqlType, context: Context): Value
   }
   if (type.name === 'numeric') {
     const cut = (scale: number): string =>
-      String.raw`regexp_replace($1, '(\.\d{${scale}})\d*[1-9]\d*', '\15')`
-    const short = String.raw`[+-]?(\d+|\d*\.\d{0,${TEXT_SCALE}}0*)`
+      String.raw`regexp_replace(${sql}, '(\.\d{${scale}})\d*[1-9]\d* *$', '\15')`
     return {
-      ...guarded(short, wide(TEXT_SCALE)),
-      exactTo: (scale) => guarded(NUMBER, wide(scale + 1), cut(scale)),
+      ...castAs(sql, wide(TEXT_SCALE)),
+      exactTo: (scale) => castAs(cut(scale), wide(scale + 1)),
     }
   }
-  if (type.name === 'bytea') return guarded(String.raw`[^\\]*`, type, 'encode($1)')
+  // The remark makes the cast fail, with PostgreSQL's SQLSTATE.
+  if (isInteger(type))
+    return castAs(
+      String.raw`regexp_replace(${sql}, '(${FRACTION.source}).*', '\0 (a fraction)')`,
+      type,
+    )
+  if (type.name === 'bytea')
+    return guarded(
+      String.raw`[^\\]*|\\x([\da-f]{2})*`,
+      type,
+      String.raw`CASE WHEN starts_with($1, '\x') THEN from_hex(substr($1, 3)) ELSE encode($1) END`,
+    )
   if (type.name === 'jsonb') return castAs(sql, { ...type, hasOtherText: true })
+  if (type.name === 'timetz' && context.timeZone === 'UTC')
+    return guarded(`${CLOCK}${OFFSET}?`, type)
   const forms = INPUTS[type.name]
   // PostgreSQL ignores an offset here.
   const local = String.raw`regexp_replace($1, '(?i)(:[\d.]+)${OFFSET} *$', '\1')`
   if (forms !== undefined) return guarded(forms, type, type.name === 'timestamp' ? local : '$1')
   if (!READ_ALIKE.test(type.name))
-    context.differs(`DuckDB casts a text to ${type.declared ?? 'this type'} by its own rules`)
+    context.mayDiffer(`DuckDB casts a text to ${type.declared ?? 'this type'} by its own rules`)
   return castAs(sql, type)
 }

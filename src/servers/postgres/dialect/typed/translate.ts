@@ -1,6 +1,6 @@
 /**
  * Translates PostgreSQL's statements about rows into DuckDB's SQL, by the types of their operands.
- * A statement gets PostgreSQL's answer, or a warning if it only reads, or is refused with 0A000.
+ * A statement gets PostgreSQL's answer, or a warning, or is refused with 0A000: see `Difference`.
  * One that PostgreSQL would not run is left to DuckDB.
  */
 import type { QueryValue } from '../../../../query-protocol/core/query-value.ts'
@@ -19,7 +19,7 @@ import {
   unsupportedSyntax,
 } from './context.ts'
 import { translateExpression } from './expressions.ts'
-import { APPROXIMATE } from './numerics.ts'
+import { fitsUnbounded } from './numerics.ts'
 import { ROUTINES } from './overloads.ts'
 import { type ClientParameters, Parameters } from './parameters.ts'
 import { nameSql } from './sql-text.ts'
@@ -72,14 +72,22 @@ export function beginTranslation(
   isStored: boolean,
 ): readonly [Scope, ReadonlyMap<string, Difference>] {
   const differences = new Map<string, Difference>()
+  const report =
+    (kind: Difference['kind']) =>
+    (message: string, hint = GENERAL_HINT): void => {
+      differences.set(`${kind} ${message}`, { message, hint, kind })
+    }
   const context: Context = {
     ...environment,
     parameters: new Parameters(client),
     isStored,
     hasNestedList: false,
     grouped: new Set(),
-    differs: (message, hint = GENERAL_HINT) => differences.set(message, { message, hint }),
-    warns: (message, hint) => differences.set(message, { message, hint, isOfResult: true }),
+    hasWideColumn: false,
+    differs: report('plain'),
+    mayDiffer: report('unusual'),
+    rounds: report('rounded'),
+    warns: report('remark'),
     expression: translateExpression,
     query: translateQuery,
   }
@@ -100,24 +108,21 @@ export function translateStatement(
 ): Translation {
   const isView = unwrap(statement)[0] === 'ViewStmt'
   const [scope, differences] = beginTranslation(environment, client, isView)
-  const { parameters, differs } = scope.context
+  const { parameters, mayDiffer } = scope.context
   let written: Pick<Translation, 'sql' | 'values'> = { sql: null, values: client.values ?? [] }
   try {
     written = parameters.finish(statementSql(statement, scope))
     if (written.sql?.includes('val(') === true) checkSequenceCalls(statement, scope.context)
   } catch (error) {
     if (error instanceof UnknownColumns)
-      differs(`a statement with ${error.message}() in FROM follows DuckDB's rules`)
+      mayDiffer(`a statement with ${error.message}() in FROM follows DuckDB's rules`)
     else if (!(error instanceof NotPostgres)) throw error
     else if (scope.context.hasNestedList)
-      differs("a statement that computes with an array of arrays follows DuckDB's rules")
+      mayDiffer("a statement that computes with an array of arrays follows DuckDB's rules")
     else return { ...written, typeIds: [], warnings: [] }
   }
   const warnings = [...differences.values()]
-  // A view shows an approximate number as a float8, and so says it to each reader.
-  const refused = warnings.find((each) =>
-    isView ? each.message !== APPROXIMATE : !each.isOfResult,
-  )
+  const refused = warnings.find(({ kind }) => kind === 'plain')
   if (refused !== undefined && (isView || mayChangeData(statement))) throw refusalOf(refused)
   return { ...written, typeIds: parameters.typeIds, warnings }
 }
@@ -171,8 +176,12 @@ function newTableSql(fields: Fields, scope: Scope): string {
   expectOnly(into, 'rel colNames onCommit skipData')
   const query = withColumns(storedQuery(fields, scope), (each) => {
     const value = output(each, context)
-    const { name, size, engine } = itemOf(value.type)
-    return name === 'numeric' && (size ?? engine) === undefined
+    const { digits, size, engine } = itemOf(value.type)
+    // The digits of a result are only an upper bound, which narrow columns rarely reach.
+    const fits =
+      digits !== undefined &&
+      fitsUnbounded(context.hasWideColumn ? digits : { ...digits, whole: 0 })
+    return fits && (size ?? engine) === undefined
       ? assign(value, isArray(value.type) ? arrayOf(UNBOUNDED) : UNBOUNDED, context)
       : value
   })

@@ -40,10 +40,14 @@ export interface Value {
   /** The fields of a row, or the items of `ARRAY[…]`. */
   readonly items?: readonly Field[] | undefined
   /**
-   * For a number with endless or unknown digits: returns an exact number that lies between the same
+   * For a number that is cast from a text: returns an exact number that lies between the same
    * two neighbours with `scale` decimal places, and so compares and rounds as the true one does.
    */
   readonly exactTo?: ((scale: number) => Value) | undefined
+  /** For an approximate number: the exact numbers whose quotient it is. */
+  readonly fraction?: readonly [dividend: Value, divisor: Value] | undefined
+  /** For a number that is cast from a `float8`: that float, which is cheaper than `sql`. */
+  readonly float?: string | undefined
 }
 
 export interface Field extends Value {
@@ -137,6 +141,18 @@ export function castAs(sql: string, type: SqlType): Value {
   return { sql: `CAST(${sql} AS ${engineTypeOf(type)})`, type }
 }
 
+export function hasNanoseconds({ name, engine }: SqlType): boolean {
+  return name.startsWith('timestamp') && engine?.endsWith('_NS') === true
+}
+
+/** DuckDB has almost no functions and casts for nanoseconds with a time zone. */
+export function computable(value: Value): Value {
+  const { sql, type } = value
+  return type.name === 'timestamptz' && hasNanoseconds(type)
+    ? castAs(sql, { name: type.name })
+    : value
+}
+
 export function decimal(whole: number, scale: number, hasOtherText = false): SqlType {
   const fitting = Math.min(Math.max(whole, 1), DECIMAL_DIGITS_MAX - scale)
   return { name: 'numeric', digits: { whole: fitting, scale }, hasOtherText }
@@ -163,7 +179,8 @@ export function typeOfColumn(engine: string, declared?: DeclaredType): SqlType {
   }
   const { name } = columnTypeOf(engine).type
   if (name === 'text' || name === 'json' || engine === 'BIGNUM') return { name: 'native', engine }
-  if (name === 'numeric') return { ...decimal(DECIMAL_DIGITS_MAX, 0), engine }
+  if (name === 'numeric')
+    return { ...decimal(engine === 'UBIGINT' ? 20 : DECIMAL_DIGITS_MAX, 0), engine }
   return engine === ENGINE_TYPES[name]
     ? { name, size: declared?.size }
     : { name, engine, size: declared?.size }

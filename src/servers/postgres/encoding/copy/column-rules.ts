@@ -17,7 +17,7 @@ export function columnRule(
   declared: DeclaredType | undefined,
 ): ColumnRule | null {
   if (layout.kind === 'decimal') {
-    const fit = sqlType === UNBOUNDED_NUMERIC ? exactNumeric : roundedNumeric
+    const fit = sqlType === UNBOUNDED_NUMERIC ? unboundedNumeric : roundedNumeric
     return (text) => fit(text, layout.precision - layout.scale, layout.scale)
   }
   if (/^(?:UBIGINT|U?HUGEINT|BIGNUM)$/.test(sqlType)) return wholeNumber
@@ -38,9 +38,9 @@ function wholeNumber(text: string): string {
   throw unsupported('numeric', text, 'The column holds integers. Write a whole number.')
 }
 
-function exactNumeric(text: string, wholeDigits: number, scale: number): string {
-  const [, whole, fraction = ''] = /^-?(\d+)(?:\.(\d+))?$/.exec(text) ?? []
-  if (whole !== undefined && whole.length <= wholeDigits && !/[1-9]/.test(fraction.slice(scale)))
+function unboundedNumeric(text: string, wholeDigits: number, scale: number): string {
+  const [, whole] = /^-?(\d+)(?:\.\d+)?$/.exec(text) ?? []
+  if (whole !== undefined && whole.length <= wholeDigits)
     return roundedNumeric(text, wholeDigits, scale)
   const limit = `A numeric without a precision has ${wholeDigits} digits and ${scale} decimals.`
   throw unsupported('numeric', text, `${limit} Declare numeric(precision, scale) for others.`)

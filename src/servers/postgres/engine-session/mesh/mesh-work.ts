@@ -557,7 +557,8 @@ export class MeshWork {
     const timeoutMs = this.#settings.statementTimeoutMs ?? TIMEOUT_MS_MAX
     const request = toRequest(sql, { database: this.#deps.login.database, parameters, timeoutMs })
     const timeZone = engineZone(this.#settings.get('TimeZone'))
-    return { ...request, dividesIntegers: true, ...(timeZone === null ? {} : { timeZone }) }
+    const dividesIntegers = this.#settings.get('reedbase.dialect') !== 'duckdb'
+    return { ...request, dividesIntegers, ...(timeZone === null ? {} : { timeZone }) }
   }
 }
 

@@ -1,6 +1,6 @@
 /** Aggregates and window functions. */
 import { expectSortable } from '../casts.ts'
-import { divide, digitsOf } from '../numerics.ts'
+import { digitsOf, floatSql } from '../numerics.ts'
 import { isVolatile } from '../sql-text.ts'
 import { castAs, decimal, DECIMAL_DIGITS_MAX, NUMERIC, type Value } from '../types.ts'
 import { type Call, type Rules, SAME } from './rule.ts'
@@ -9,17 +9,19 @@ function plain({ name, args, aggregate }: Call): string {
   return aggregate(name, ...args.map(({ sql }) => sql))
 }
 
-function sum({ args: [{ sql, type }], aggregate }: Call): Value {
+function sum({ args: [value], aggregate }: Call): Value {
+  const { sql, type } = value
   const digits = digitsOf(type)
-  if (digits === undefined) return { sql: aggregate('sum', sql), type: NUMERIC }
+  if (digits === undefined) return { sql: aggregate('fsum', floatSql(value)), type: NUMERIC }
   return castAs(aggregate('sum', sql), decimal(DECIMAL_DIGITS_MAX, digits.scale, type.hasOtherText))
 }
 
 function average(call: Call): Value {
-  const [{ sql }] = call.args
+  const [{ sql, type, float = sql }] = call.args
+  if (digitsOf(type) === undefined) return { sql: call.aggregate('favg', float), type: NUMERIC }
   const count = castAs(`nullif(${call.aggregate('count', sql)}, 0)`, decimal(19, 0))
-  const exactTo = isVolatile(sql) ? undefined : divide(sum(call), count).exactTo
-  return { sql: plain(call), type: NUMERIC, exactTo }
+  const fraction = isVolatile(sql) ? undefined : ([sum(call), count] as const)
+  return { sql: plain(call), type: NUMERIC, fraction }
 }
 
 /** DuckDB returns NaN or fails where a variance is 0, and PostgreSQL returns NULL. */

@@ -15,7 +15,8 @@ function enumRange({ args: [value] }: Call): string {
 export const ARRAY_RULES: Rules = {
   '|| array_append (anycompatiblearray,anycompatible)': 'list_concat($1, [$2])',
   '|| array_prepend (anycompatible,anycompatiblearray)': 'list_concat([$1], $2)',
-  '|| array_cat (anycompatiblearray,anycompatiblearray)': 'coalesce($1 || $2, $1, $2)',
+  '|| array_cat (anycompatiblearray,anycompatiblearray)':
+    'CASE WHEN $1 IS NOT NULL OR $2 IS NOT NULL THEN list_concat($1, $2) END',
   // DuckDB passes over NULLs, which no array contains for PostgreSQL.
   '@> (anyarray,anyarray)': '(list_has_all($1, $2) > (list_count($2) < len($2)))',
   '<@ (anyarray,anyarray)': '(list_has_all($2, $1) > (list_count($1) < len($1)))',

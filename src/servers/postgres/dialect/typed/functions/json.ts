@@ -61,7 +61,7 @@ function field(call: Call): Value {
   const [json, key] = call.args
   const { constant } = key
   if (typeof constant === 'string' && /^(?:\$[.[]|\/)/.test(constant)) {
-    call.context.differs(
+    call.context[constant.startsWith('$') ? 'warns' : 'differs'](
       'DuckDB reads a key that begins with $ or / as a path',
       'Use json_extract for a path.',
     )

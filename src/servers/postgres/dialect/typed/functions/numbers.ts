@@ -1,8 +1,8 @@
 /** Arithmetic and mathematical functions. */
 import { convert } from '../casts.ts'
-import { add, divide, exactTo, multiply, remainder, round } from '../numerics.ts'
+import { add, divide, floatSql, multiply, remainder, round } from '../numerics.ts'
 import { fill, listSql, refusalSql } from '../sql-text.ts'
-import { castAs, decimal, FLOAT8, INT8, NUMERIC, type Value } from '../types.ts'
+import { castAs, decimal, INT8, NUMERIC, type Value } from '../types.ts'
 import { type Call, constantIn, type Rules, SAME } from './rule.ts'
 
 /** DuckDB would compute in the type of the column, if the constant beside it fits that type. */
@@ -14,9 +14,11 @@ function inResultType({ name, args, result, context }: Call): string {
   return `(${a} ${operator} ${b})`
 }
 
-function inFloats({ name, args, context }: Call): Value {
-  const floats = args.map((each) => convert(each, FLOAT8, context))
-  return { sql: `${name === '^' ? 'power' : name}(${listSql(floats)})`, type: NUMERIC }
+function inFloats({ name, args }: Call): Value {
+  return {
+    sql: `${name === '^' ? 'power' : name}(${args.map(floatSql).join(', ')})`,
+    type: NUMERIC,
+  }
 }
 
 /** Applies a function that keeps the type of a number, and commutes with rounding it. */
@@ -38,7 +40,15 @@ export const NUMBER_RULES: Rules = {
   '+ - (numeric,numeric)': ({ name, args: [a, b] }) => add(a, name as '+' | '-', b),
   '* (numeric,numeric)': ({ args: [a, b] }) => multiply(a, b),
   '/ (numeric,numeric)': ({ args: [a, b] }) => divide(a, b),
-  '% mod (numeric,numeric)': ({ args: [a, b], context }) => remainder(a, b, context),
+  '% mod (numeric,numeric)': ({ args: [a, b], context }) => {
+    const result = remainder(a, b)
+    if (result.type.digits === undefined)
+      context.mayDiffer(
+        'DuckDB computes the remainder of this numeric in floats',
+        'Round it first.',
+      )
+    return result
+  },
   '+ (int.|float.|numeric)': ({ args: [value] }) => value,
   '- (numeric)': ({ args: [value] }) => withSign('(- $1)', value),
   '@ abs (numeric)': ({ args: [value] }) => withSign('abs($1)', value),
@@ -56,11 +66,11 @@ export const NUMBER_RULES: Rules = {
   'ceil ceiling floor round trunc (numeric.*)': (call) => {
     const [value, places] = call.args
     const count = call.args.length > 1 ? constantIn(call, places, '0') : '0'
-    return count === null ? null : round(call.name, value, Number(count), call.context)
+    return count === null ? null : round(call.name, value, Number(count))
   },
   'sign (float8)': 'CAST(sign($1) AS DOUBLE)',
-  'sign (numeric)': ({ args: [value], context }) =>
-    castAs(`sign(${exactTo(value, 0, context).sql})`, decimal(1, 0)),
+  'sign (numeric)': ({ args: [value] }) =>
+    castAs(`sign(${(value.exactTo?.(0) ?? value).sql})`, decimal(1, 0)),
   'gcd lcm (int.*)': SAME,
   factorial: ({ args: [value] }) =>
     castAs(`factorial(CAST(${value.sql} AS INTEGER))`, decimal(38, 0)),

@@ -1,5 +1,7 @@
 /** LIKE, SIMILAR TO and regular expressions. */
 import { sqlString } from '../../../../../sql/quoting.ts'
+import { DIALECT_HINT } from '../../two-meanings.ts'
+import type { Context } from '../context.ts'
 import { fill, refusalSql } from '../sql-text.ts'
 import { TEXT, type Value } from '../types.ts'
 import { mayMatchNothing, type Regex, regexOf, regexOfSimilar } from './regex.ts'
@@ -13,13 +15,29 @@ export function likeSql(operator: string, text: Value, pattern: Value, escape?: 
   return `(${text.sql} ${keyword} ${pattern.sql}${isPlain ? '' : ` ESCAPE ${escape?.sql ?? "'\\'"}`})`
 }
 
+function like({ name, args: [text, pattern], context }: Call): string {
+  // Frameworks escape only these three characters. Any other backslash may be meant as itself.
+  if (pattern.constant?.replaceAll(/\\[\\%_]/g, '').includes('\\') === true)
+    context.warns(
+      'a backslash in LIKE escapes the next character, as in PostgreSQL; DuckDB matches it',
+      DIALECT_HINT,
+    )
+  return likeSql(name, text, pattern)
+}
+
+function checkBoundaries({ constant }: Value, context: Context): void {
+  if (/\\b/i.test(constant?.replaceAll('\\\\', '') ?? ''))
+    context.differs('DuckDB reads \\b as the edge of a word, and PostgreSQL as a backspace')
+}
+
 function matches({ name, args: [text, pattern], context }: Call): string {
   const [ignoresCase, { constant }] = [name.endsWith('*'), pattern]
   const regex = typeof constant === 'string' ? regexOf(constant, ignoresCase) : null
-  if (typeof constant === 'string' && regex === null)
-    context.differs('DuckDB reads this regular expression by the rules of RE2')
-  const refusal = refusalSql('a computed regular expression with classes or options')
-  const checked = String.raw`CASE WHEN regexp_matches($1, '\\[a-ce-zA-CE-Z0-9]|\[[:.=]|\(\?[^:]') THEN ${refusal} ELSE $1 END`
+  checkBoundaries(pattern, context)
+  if (constant !== null && regex === null)
+    context.mayDiffer('DuckDB reads this regular expression by the rules of RE2')
+  const refusal = refusalSql('a computed regular expression with \\b')
+  const checked = String.raw`CASE WHEN regexp_matches($1, '\\[bB]') THEN ${refusal} ELSE $1 END`
   const given = constant === undefined ? fill(checked, pattern.sql) : pattern.sql
   const source = regex === null ? `${given}, 's${ignoresCase ? 'i' : ''}'` : sqlString(regex.source)
   const sql = `regexp_matches(${text.sql}, ${source})`
@@ -32,6 +50,7 @@ interface Search extends Regex {
 
 /** Reads the pattern of a function that depends on where a match ends; null if that may differ. */
 function searchOf(call: Call, flagsAt: number, isRepeated = false): Search | null {
+  checkBoundaries(call.args[1], call.context)
   const given = call.args[flagsAt]
   const [pattern, flags] = [
     constantIn(call, call.args[1], 'x'),
@@ -53,16 +72,20 @@ function replace(call: Call): string | null {
     if (next === '') return '\\\\'
     return Number(next) > search.groups ? '' : written
   })
+  const groups = '123456789'.slice(0, search.groups)
   const rewrite =
     escaped === undefined
-      ? fill(`CASE WHEN contains($1, '\\') THEN ${refusal} ELSE $1 END`, replacement.sql)
+      ? fill(
+          String.raw`CASE WHEN regexp_matches($1, '\\([^\\${groups}]|$)') THEN ${refusal} ELSE $1 END`,
+          replacement.sql,
+        )
       : sqlString(escaped)
   const options = search.isGlobal ? ", 'g'" : ''
   return `regexp_replace(${text.sql}, ${sqlString(search.source)}, ${rewrite}${options})`
 }
 
 export const PATTERN_RULES: Rules = {
-  '~~ !~~ ~~* !~~* (text,text)': ({ name, args: [text, pattern] }) => likeSql(name, text, pattern),
+  '~~ !~~ ~~* !~~* (text,text)': like,
   '~ !~ ~* !~* (text,text)': matches,
   'similar_to_escape (text)': (call) => {
     const pattern = constantIn(call, call.args[0])

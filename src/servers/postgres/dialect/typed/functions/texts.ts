@@ -1,5 +1,6 @@
 /** Functions of texts and bytes. */
 import { sqlString } from '../../../../../sql/quoting.ts'
+import { DIALECT_HINT, isNegative } from '../../two-meanings.ts'
 import { convert } from '../casts.ts'
 import { NotPostgres } from '../context.ts'
 import { fill, listSql } from '../sql-text.ts'
@@ -8,7 +9,12 @@ import { TEXT } from '../types.ts'
 import { type Call, constantIn, type Rules, SAME } from './rule.ts'
 
 /** PostgreSQL counts the positions before the first character; DuckDB counts from the end. */
-function substring({ args }: Call): string {
+function substring({ args, context }: Call): string {
+  if (isNegative(args[1]))
+    context.warns(
+      'a negative start lies before the text, as in PostgreSQL; DuckDB counts from the end',
+      DIALECT_HINT,
+    )
   if (Number(args[1].constant) >= 1) return `substr(${listSql(args)})`
   const start = 'CASE WHEN $2 < 1 THEN 1 ELSE $2 END'
   const length = `CASE WHEN $2 >= 1 THEN $3 WHEN CAST($2 AS BIGINT) + $3 < 1 THEN 0 ELSE $2 + $3 - 1 END`
@@ -27,7 +33,7 @@ function format(call: Call): string | null {
   const text = constantIn(call, pattern)
   if (text === null) return null
   if (values.length > 0 && /\{.*\}/.test(text) && !text.includes('%')) {
-    call.context.differs("format() fills {} as DuckDB does, and PostgreSQL's would not", 'Use %s.')
+    call.context.warns("format() fills {} as DuckDB does, and PostgreSQL's would not", 'Use %s.')
     return `format(${listSql(call.args)})`
   }
   let next = 0

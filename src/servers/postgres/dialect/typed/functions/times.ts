@@ -3,7 +3,7 @@ import { sqlString } from '../../../../../sql/quoting.ts'
 import { NotPostgres } from '../context.ts'
 import { convert } from '../casts.ts'
 import { fill, listSql, once, refusalSql } from '../sql-text.ts'
-import { castAs, decimal, FLOAT8, type Value } from '../types.ts'
+import { castAs, decimal, FLOAT8, hasNanoseconds, type Value } from '../types.ts'
 import { type Call, constantIn, type Rules, SAME } from './rule.ts'
 
 const UNITS =
@@ -39,7 +39,9 @@ const YEARS = /year|decade|century|millennium/
 function inUsualYears(template: string, { type }: Value): string {
   if (!/^(?:date|timestamp)/.test(type.name)) return template
   const refusal = refusalSql('this function of an infinite date, or of one before the year 1,')
-  return `CASE WHEN $1 < '0001-01-01' OR $1 = 'infinity' THEN ${refusal} ELSE ${template} END`
+  // Nanoseconds reach back only to 1677.
+  const isEarly = hasNanoseconds(type) ? "= '-infinity'" : "< '0001-01-01'"
+  return `CASE WHEN $1 ${isEarly} OR $1 = 'infinity' THEN ${refusal} ELSE ${template} END`
 }
 
 function extract(call: Call): Value | null {
@@ -61,7 +63,9 @@ function extract(call: Call): Value | null {
 function truncate(call: Call): Value | null {
   const [[, time], unit] = [call.args, unitOf(call)]
   // PostgreSQL's centuries begin with the year 1.
-  if (unit === null || /century|millennium/.test(unit)) return null
+  if (/century|millennium/.test(unit ?? ''))
+    call.context.differs(`DuckDB begins a ${unit} one year earlier`)
+  if (unit === null) return null
   // DuckDB would lose the offset in the hour that a zone has twice.
   const keepsOffset =
     time.type.name === 'timestamptz' && /second|minute|hour/.test(unit) && !isInUtc(call)
@@ -77,6 +81,8 @@ function truncate(call: Call): Value | null {
 
 /** PostgreSQL reads abbreviations as fixed offsets, and offsets with the sign of POSIX. */
 const ZONE_NAME = '[A-Za-z]+/[\\w/+-]+|UTC|GMT|utc|gmt'
+/** DuckDB takes these abbreviations for zones that have PostgreSQL's offset all year today. */
+const FIXED_ZONE = /^(?:[EMHJ]ST|UCT|Zulu)$/i
 
 function zoneOf({ context }: Call, { sql, constant }: Value): string {
   const refusal = refusalSql('a time zone that is an abbreviation or an offset')
@@ -86,7 +92,7 @@ function zoneOf({ context }: Call, { sql, constant }: Value): string {
       sql,
     )
   if (constant !== null && !new RegExp(`^(?:${ZONE_NAME})$`).test(constant))
-    context.differs(
+    context[FIXED_ZONE.test(constant) ? 'mayDiffer' : 'differs'](
       'DuckDB reads a time zone that is an abbreviation or an offset in its own way',
       "Use a name such as 'Europe/Berlin'.",
     )
@@ -145,7 +151,7 @@ function parseTime(call: Call): Value | null {
   if (parts.length === 0 || parts.includes(undefined)) return null
   const isAlike = parts.every((each) => PARSED_ALIKE.test(each ?? '')) && parts.includes('%Y')
   if (!isAlike || parts.includes('%I') !== parts.includes('%p'))
-    call.context.differs(`DuckDB fills in short years, fractions and missing fields otherwise`)
+    call.context.mayDiffer(`DuckDB fills in short years, fractions and missing fields otherwise`)
   return castAs(`strptime(${text.sql}, ${sqlString(parts.join(''))})`, call.result)
 }
 
@@ -194,7 +200,10 @@ export const TIME_RULES: Rules = {
   'isfinite (date|timestamp.*)': SAME,
   'now transaction_timestamp': SAME,
   'clock_timestamp statement_timestamp': ({ name, context }) => {
-    context.differs(`${name}() is the time at which the transaction began in DuckDB`, 'Use now().')
+    context.mayDiffer(
+      `${name}() is the time at which the transaction began in DuckDB`,
+      'Use now().',
+    )
     return 'now()'
   },
   make_date: 'make_date(CASE WHEN $1 < 0 THEN $1 + 1 ELSE $1 END, $2, $3)',

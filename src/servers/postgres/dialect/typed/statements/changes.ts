@@ -15,11 +15,12 @@ import {
 import { conditionOf } from '../expressions.ts'
 import { isVolatile, nameSql, refusalSql } from '../sql-text.ts'
 import { fieldsOf, sqlOf, withColumns } from '../subqueries.ts'
-import type { Field } from '../types.ts'
+import { engineTypeOf, type Field } from '../types.ts'
 import { type From, fromOf, itemOf, tableOf, withFrom } from './from.ts'
 import { clauseSql, rowsOf, targetsOf, targetsSql } from './select.ts'
 
 const SHARED = 'relation withClause returningClause'
+const CAST_ROWS_MAX = 100
 
 /** Writes a statement up to its RETURNING. Also returns the scope of that clause. */
 type Change = (fields: Fields, table: From, scope: Scope) => readonly [string, Scope]
@@ -72,6 +73,17 @@ function namesSql(columns: readonly Field[]): string {
   return `(${columns.map(({ name }) => nameSql(name)).join(', ')})`
 }
 
+/** Leaves the cast of a constant to DuckDB, which keeps a long INSERT as short as it came. */
+function bareSql(node: unknown, column: Field, scope: Scope): string {
+  if (unwrap(node)[0] !== 'A_Const') return assignedSql(node, column, scope)
+  const value = valueOf(node, scope)
+  const { sql } = assign(value, column.type, scope.context)
+  const isNumber = /^(?:int|numeric|float8)/.test(column.type.name)
+  if (value.constant === null || (isNumber && /^-?[\d.]{1,15}$/.test(value.sql))) return value.sql
+  const [, literal = sql, type] = /^CAST\((-?\d+|'[^']*') AS (.*)\)$/.exec(sql) ?? []
+  return type === engineTypeOf(column.type) ? literal : sql
+}
+
 function rowsSql(
   list: unknown,
   rows: ReadonlyArray<readonly unknown[]>,
@@ -85,9 +97,8 @@ function rowsSql(
   )
   if (given.length === 0 && rows.length <= 1) return 'DEFAULT VALUES'
   if (given.length === 0) given.push({ ...(columns[0] as Field), at: 0 })
-  const tuples = rows.map((row) =>
-    given.map((column) => assignedSql(row[column.at], column, scope)),
-  )
+  const write = rows.length > CAST_ROWS_MAX ? bareSql : assignedSql
+  const tuples = rows.map((row) => given.map((column) => write(row[column.at], column, scope)))
   return `${namesSql(given)} VALUES ${tuples.map((tuple) => `(${tuple.join(', ')})`).join(', ')}`
 }
 

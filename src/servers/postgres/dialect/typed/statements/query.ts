@@ -4,7 +4,7 @@ import { expectOnly, type Query, type Scope, unsupportedSyntax } from '../contex
 import { wide } from '../numerics.ts'
 import { nameSql } from '../sql-text.ts'
 import { settled, sqlOf, withColumns } from '../subqueries.ts'
-import { castAs, engineTypeOf, type Field } from '../types.ts'
+import { castAs, engineTypeOf, type Field, NUMERIC } from '../types.ts'
 import { changeOf } from './changes.ts'
 import { renamed } from './from.ts'
 import { selectOf, setOperationOf } from './select.ts'
@@ -53,16 +53,29 @@ function withQuery(scope: Scope, { ctename, aliascolnames }: Fields, { columns }
 function recursionOf(definition: Fields, scope: Scope): Query {
   const [, fields] = unwrap(definition['ctequery'])
   expectOnly(fields, 'op all larg rarg limitOption')
-  const first = withColumns(queryOf({ SelectStmt: fields['larg'] }, scope), (column) =>
+  let first = withColumns(queryOf({ SelectStmt: fields['larg'] }, scope), (column) =>
     column.type.name === 'numeric' && column.type.digits !== undefined
       ? castAs(column.sql, wide(column.type.digits.scale))
       : column,
   )
-  const step = translateQuery({ SelectStmt: fields['rarg'] }, withQuery(scope, definition, first))
-  const query = setOperationOf(fields, first, step, scope)
+  const stepped = (): Query => {
+    const step = translateQuery({ SelectStmt: fields['rarg'] }, withQuery(scope, definition, first))
+    return setOperationOf(fields, first, step, scope)
+  }
   const grows = ({ type }: Field, at: number): boolean =>
     type.name.endsWith('numeric') &&
     engineTypeOf(type) !== engineTypeOf((first.columns[at] as Field).type)
+  let query = stepped()
+  // A sum needs the scale of its step. A product grows in each step, and so becomes a float.
+  for (const hasGrown of [false, true]) {
+    if (!query.columns.some(grows)) return query
+    first = withColumns(first, (column, at) => {
+      const wider = query.columns[at] as Field
+      const isEndless = hasGrown && wider.type.name === 'numeric'
+      return grows(wider, at) ? castAs(column.sql, isEndless ? NUMERIC : wider.type) : column
+    })
+    query = stepped()
+  }
   if (query.columns.some(grows))
     scope.context.differs(
       'DuckDB rounds a numeric in each step of a recursive query',

@@ -3,7 +3,7 @@ import { lockMark } from '../../../../../sql/isolation-marks.ts'
 import { isSameName } from '../../schema/tables.ts'
 import { columnName } from '../../syntax/column-names.ts'
 import { type Fields, findAll, listOf, namesOf, unwrap } from '../../syntax/syntax-tree.ts'
-import { convert, expectSortable, unify } from '../casts.ts'
+import { convert, expectSortable, type KeyUse, unify } from '../casts.ts'
 import { columnOf, hasExactly, named, starOf } from '../columns.ts'
 import {
   type Context,
@@ -16,6 +16,7 @@ import {
   valueOf,
 } from '../context.ts'
 import { conditionOf } from '../expressions.ts'
+import { hasOtherForms } from '../numerics.ts'
 import { keyOf, orderSql, windowSql } from '../ordering.ts'
 import { isVolatile, listSql, nameSql } from '../sql-text.ts'
 import { sqlOf, withColumns } from '../subqueries.ts'
@@ -117,19 +118,20 @@ class Keys {
     this.#scope = scope
   }
 
-  sortSql(node: unknown): string {
+  sortSql(node: unknown, use: KeyUse = 'sorts'): string {
     const result = resultOf(node, this.#columns)
     const name = bareName(node)
     const isInput =
       result === undefined || (result.name !== name && hasExactly(this.#scope.columns, name))
-    return isInput ? this.#expressionSql(node) : this.#positionSql(result)
+    return isInput ? this.#expressionSql(node, use) : this.#positionSql(result, use)
   }
 
   distinctSql(clause: unknown): string {
     const keys = listOf(clause).filter((node) => unwrap(node)[0] !== '')
-    if (keys.length > 0) return `DISTINCT ON (${keys.map((key) => this.sortSql(key)).join(', ')}) `
+    if (keys.length > 0)
+      return `DISTINCT ON (${keys.map((key) => this.sortSql(key, 'groups')).join(', ')}) `
     if (clause === undefined) return ''
-    for (const column of this.#columns) this.#positionSql(column)
+    for (const column of this.#columns) this.#positionSql(column, 'groups')
     return 'DISTINCT '
   }
 
@@ -152,22 +154,22 @@ class Keys {
     const name = bareName(node)
     const [input] = named(this.#scope.columns, name, (each) => each.name)
     const isInput = input !== undefined && (input.name === name || !hasExactly(this.#columns, name))
-    if (isInput) return this.#expressionSql(node)
-    const { sql, exactTo } = resultOf(node, this.#columns) ?? valueOf(node, this.#scope)
-    if (exactTo !== undefined) this.#scope.context.grouped.add(sql)
-    return this.sortSql(node)
+    if (isInput) return this.#expressionSql(node, 'groups')
+    const key = resultOf(node, this.#columns) ?? valueOf(node, this.#scope)
+    if (hasOtherForms(key)) this.#scope.context.grouped.add(key.sql)
+    return this.sortSql(node, 'groups')
   }
 
   /** PostgreSQL computes a key only once if it is also a result. */
-  #expressionSql(node: unknown): string {
-    const { sql } = keyOf(node, this.#scope)
+  #expressionSql(node: unknown, use: KeyUse): string {
+    const { sql } = keyOf(node, this.#scope, use)
     const isShared = isVolatile(sql) || /\b(?:error|unnest)\(|lambda/.test(sql)
     const result = isShared ? this.#columns.find((each) => each.sql === sql) : undefined
-    return result === undefined ? sql : this.#positionSql(result)
+    return result === undefined ? sql : this.#positionSql(result, use)
   }
 
-  #positionSql(result: Field): string {
-    expectSortable(result, this.#scope.context)
+  #positionSql(result: Field, use: KeyUse): string {
+    expectSortable(result, this.#scope.context, use)
     this.usesResults = true
     return String(this.#columns.indexOf(result) + 1)
   }
@@ -254,7 +256,8 @@ export function setOperationOf(fields: Fields, left: Query, right: Query, outer:
     return { name: column.name, sql: nameSql(column.name), type }
   })
   const operator = `${String(fields['op']).replace('SETOP_', '')}${fields['all'] === true ? ' ALL' : ''}`
-  if (operator !== 'UNION ALL') for (const column of columns) expectSortable(column, context)
+  if (operator !== 'UNION ALL')
+    for (const column of columns) expectSortable(column, context, 'groups')
   const keys = new Keys(columns, innerScope(outer))
   const sides = [alignedWith(left, right, context), alignedWith(right, left, context)].map(sqlOf)
   // Parentheses around a long chain of unions would nest too deep for DuckDB.
