@@ -13,7 +13,7 @@ export function isNegative({ constant, sql }: Value): boolean {
 
 /** Matches up to 20 tokens of an outline, or groups of them in parentheses. */
 const TOKENS = String.raw`(?:[^() ]+ |\( [^()]{0,200}\) ){1,20}?`
-const castTo = (type: string): RegExp => new RegExp(String.raw`: : ${type} (?!\()| as ${type} \)`)
+const castTo = (type: string): RegExp => new RegExp(String.raw`:: ${type} (?!\()| as ${type} \)`)
 
 type Meaning = readonly [outline: RegExp, message: string]
 

@@ -107,6 +107,9 @@ export function add(a: Value, operator: '+' | '-', b: Value): Value {
   if (digits === undefined) return approximateSum(a, operator, b)
   const hasOtherText = a.type.hasOtherText === true || b.type.hasOtherText === true
   const type = decimal(digits.whole + 1, digits.scale, hasOtherText)
+  // DuckDB chooses this type by itself, and each further cast costs a pass over the rows.
+  if (digits.whole + digits.scale < NARROW_DIGITS_MAX)
+    return castAs(`${a.sql} ${operator} ${b.sql}`, type)
   return castAs(`${sqlAs(a, type)} ${operator} ${sqlAs(b, type)}`, type)
 }
 
