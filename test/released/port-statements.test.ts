@@ -73,6 +73,7 @@ it.each([
   ["SELECT length(zoned::text) FROM kinds WHERE zoned > '2024-01-01'", 22],
   ['SELECT cardinality(fixed || fixed) FROM kinds', 4],
   ['SELECT hash % 10 FROM kinds', 3],
+  [`SELECT count(*) FROM kinds WHERE hash > ${'3'.repeat(38)}2`, 1],
 ])('reads and stores %s without a warning', async (query, expected) => {
   const stored = ['VIEW', 'TABLE'].map(
     (kind) =>

@@ -28,13 +28,21 @@ function isSameNumber(expected: string, actual: string): boolean {
 function isNearNumber(expected: string, actual: string): boolean {
   const [one, other] = [Number(expected), Number(actual)]
   const isNear = Math.abs(one - other) <= FLOAT_TOLERANCE * Math.abs(one)
-  return expected === actual || (Number.isFinite(one) && isNear)
+  // A numeric beyond the range of floats becomes an infinity, as the guide says.
+  return expected === actual || one === other || (Number.isFinite(one) && isNear)
 }
 
 /** A number with at most 15 digits may be a rounded float. A longer one must be exact. */
 function isSameNumeric(expected: string, actual: string): boolean {
   const isLong = (text: string): boolean => /^-?\d{16}/.test(exactValue(text))
   return (isLong(expected) && !isLong(actual) ? isNearNumber : isSameNumber)(expected, actual)
+}
+
+/** PostgreSQL rounds some powers and deviations to fewer digits than a float has. */
+function isNearNumeric(expected: string, actual: string): boolean {
+  const places = Math.min(expected.split('.')[1]?.length ?? 0, 100)
+  const isRounded = expected.length >= 9 && Number(actual).toFixed(places) === expected
+  return isRounded || isNearNumber(expected, actual)
 }
 
 /** Writes JSON with sorted keys, and with numbers by their exact value. */
@@ -61,9 +69,9 @@ function byItem(isSame: Equality): Equality {
 }
 
 function equalityOf(expectedType: number, actualType: number): Equality {
-  if (FLOATS.has(expectedType) || (NUMERICS.has(expectedType) && FLOATS.has(actualType)))
-    return byItem(isNearNumber)
-  if (NUMERICS.has(expectedType)) return byItem(isSameNumeric)
+  if (FLOATS.has(expectedType)) return byItem(isNearNumber)
+  if (NUMERICS.has(expectedType))
+    return byItem(FLOATS.has(actualType) ? isNearNumeric : isSameNumeric)
   if (INTEGERS.has(expectedType)) return byItem(isSameNumber)
   if (JSONS.has(expectedType)) return (one, other) => canonicalJson(one) === canonicalJson(other)
   return () => false

@@ -108,6 +108,12 @@ function asApproximate(operator: string, values: readonly Value[]): Value[] {
 }
 
 function asNumbers(operator: string, values: readonly Value[], context: Context): Value[] {
+  // An integer of 128 bits has one digit more than any DECIMAL.
+  const huge = values.find(({ type }) => type.engine !== undefined)?.type
+  const isWhole = ({ type, constant }: Value): boolean =>
+    type === huge || /^\d{1,39}$/.test(constant ?? '')
+  if (huge?.name === 'numeric' && values.every(isWhole))
+    return values.map(({ sql, constant }) => castAs(constant ? sqlString(constant) : sql, huge))
   if (values.some(({ type }) => isApproximate(type))) return asApproximate(operator, values)
   // One number with unknown digits can be compared exactly with any others.
   const endless = values.filter((value) => value.exactTo !== undefined)

@@ -14,6 +14,7 @@ import {
   isApproximate,
   NUMERIC,
   type SqlType,
+  TEXT,
   UNBOUNDED,
   type Value,
 } from './types.ts'
@@ -208,10 +209,13 @@ function roundApproximate(how: string, value: Value, places: number): Value {
   return { sql: fill(places > ARITHMETIC_DIGITS_MAX ? long.sql : template, floatSql(value)), type }
 }
 
-/** Returns a DECIMAL that DuckDB's cast rounds to this many places as PostgreSQL would. */
+/** Returns a value that DuckDB's cast rounds to this many places as PostgreSQL would. */
 export function roundable(value: Value, places: number): Value {
-  if (isApproximate(value.type)) return roundApproximate('round', value, places)
-  return value.exactTo?.(places + 1) ?? value
+  if (!isApproximate(value.type)) return value.exactTo?.(places + 1) ?? value
+  const isSpelled = /^-?[\d.]+$/.test(value.constant ?? '')
+  return isSpelled
+    ? { sql: `'${value.constant}'`, type: TEXT }
+    : roundApproximate('round', value, places)
 }
 
 /** Rounds to a constant number of decimal places. `ceil` and `floor` take 0. */
