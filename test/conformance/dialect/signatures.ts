@@ -54,6 +54,8 @@ const SPECIAL: ReadonlyArray<readonly [RegExp, Readonly<Record<number, DomainNam
   [/^(?:repeat|[lr]pad|round|trunc|nth_value|lag|lead)\(/, { 1: 'small' }],
   [/^(?:factorial|ntile|generate_series\((?:int|num))/, { 0: 'few', 1: 'few', 2: 'few' }],
   [/^generate_series/, { 0: 'day', 1: 'day', 2: 'step' }],
+  // The minor versions of PostgreSQL disagree about the smallest integer.
+  [/^right\(/, { 1: 'small' }],
   [/^percentile/, { 0: 'fraction' }],
   [/^(?:string_agg\(text|jsonb?_extract_path)/, { 1: 'key' }],
   [/^overlay\(text/, { 2: 'few', 3: 'few' }],

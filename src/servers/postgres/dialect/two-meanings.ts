@@ -48,7 +48,7 @@ function stringOutline(text: string): string {
   return text.includes('\\') ? String.raw`'\'` : "''"
 }
 
-/** Returns the tokens with spaces between them, without the contents of strings and quoted names. */
+/** Returns the tokens with spaces between them, without the contents of quotes. */
 function outlineOf(sql: string, values: readonly QueryValue[]): string {
   const lexer = new SqlLexer(sql, 'duckdb')
   let outline = ''
@@ -69,7 +69,7 @@ function outlineOf(sql: string, values: readonly QueryValue[]): string {
   return `${outline} `
 }
 
-/** Returns the warnings for a statement that runs as DuckDB's SQL, which its client may not know. */
+/** Returns the warnings for a statement that runs as DuckDB's SQL, perhaps unintentionally. */
 export function twoMeaningsIn(
   sql: string,
   values: readonly QueryValue[],

@@ -62,12 +62,10 @@ export const TEXT_RULES: Rules = {
     `(${args.map((each) => convert(each, TEXT, context).sql).join(' || ')})`,
   'concat concat_ws': concat,
   format,
-  'ascii chr left lower repeat replace translate starts_with strpos md5': SAME,
+  'ascii chr left lower repeat replace right translate starts_with strpos md5': SAME,
   'length char_length character_length bit_length (text)': SAME,
   'length octet_length (bytea)': 'octet_length($1)',
   'octet_length (text)': 'strlen($1)',
-  // PostgreSQL cannot negate the smallest integer, and then cuts nothing.
-  right: 'right($1, CASE WHEN $2 = -2147483648 THEN 2147483647 ELSE $2 END)',
   '^@': 'starts_with($1, $2)',
   'position (text,text)': 'strpos($1, $2)',
   // DuckDB has a capital ß. No text of PostgreSQL has a NUL.

@@ -15,7 +15,7 @@ import {
 import { conditionOf } from '../expressions.ts'
 import { isVolatile, nameSql, refusalSql } from '../sql-text.ts'
 import { fieldsOf, sqlOf, withColumns } from '../subqueries.ts'
-import { engineTypeOf, type Field } from '../types.ts'
+import type { Field } from '../types.ts'
 import { type From, fromOf, itemOf, tableOf, withFrom } from './from.ts'
 import { clauseSql, rowsOf, targetsOf, targetsSql } from './select.ts'
 
@@ -73,15 +73,17 @@ function namesSql(columns: readonly Field[]): string {
   return `(${columns.map(({ name }) => nameSql(name)).join(', ')})`
 }
 
-/** Leaves the cast of a constant to DuckDB, which keeps a long INSERT as short as it came. */
+/** Leaves the cast of a constant to DuckDB, whose parser is slow for thousands of casts. */
 function bareSql(node: unknown, column: Field, scope: Scope): string {
   if (unwrap(node)[0] !== 'A_Const') return assignedSql(node, column, scope)
   const value = valueOf(node, scope)
   const { sql } = assign(value, column.type, scope.context)
-  const isNumber = /^(?:int|numeric|float8)/.test(column.type.name)
-  if (value.constant === null || (isNumber && /^-?[\d.]{1,15}$/.test(value.sql))) return value.sql
-  const [, literal = sql, type] = /^CAST\((-?\d+|'[^']*') AS (.*)\)$/.exec(sql) ?? []
-  return type === engineTypeOf(column.type) ? literal : sql
+  const { constant } = value
+  if (constant === null) return 'NULL'
+  if (/^(?:int\d|numeric|float)/.test(column.type.name) && /^-?[\d.]+$/.test(constant ?? ''))
+    return `'${constant}'`
+  const literal = value.type.name === 'unknown' ? /^CAST\(('[^']*') AS [\w ]+\)$/.exec(sql) : null
+  return literal?.[1] ?? sql
 }
 
 function rowsSql(
