@@ -125,7 +125,7 @@ const ADMINISTRATIVE = patternOf(`allow_in_place_tablespaces allow_system_table_
   dynamic_library_path extension_destdir gin_pending_list_limit ignore_checksum_failure
   jit_dump_bitcode lo_compat_privileges log_* logical_decoding_work_mem max_stack_depth
   password_encryption *_preload_libraries temp_file_limit trace_* track_* update_process_title
-  vacuum_* wal_* zero_damaged_pages`)
+  vacuum_* wal_* zero_damaged_pages composite_type_mismatch output_plugin_libraries`)
 
 /** Whether a session of PostgreSQL can change the setting, even if the port does not have it. */
 export function isPostgresSetting(name: string): boolean {
