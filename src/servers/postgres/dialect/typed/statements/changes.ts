@@ -21,6 +21,7 @@ import { type From, fromOf, itemOf, relationName, tableOf, withFrom } from './fr
 import { clauseSql, rowsOf, targetsOf, targetsSql } from './select.ts'
 
 const SHARED = 'relation withClause returningClause'
+const CAST_ROWS_MAX = 100
 
 /** Writes a statement up to its RETURNING. Also returns the scope of that clause. */
 type Change = (fields: Fields, table: From, scope: Scope) => readonly [string, Scope]
@@ -76,6 +77,19 @@ function namesSql(columns: readonly Field[]): string {
   return `(${columns.map(({ name }) => nameSql(name)).join(', ')})`
 }
 
+/** Leaves the cast of a constant to DuckDB, whose parser is slow for thousands of casts. */
+function bareSql(node: unknown, column: Field, scope: Scope): string {
+  if (unwrap(node)[0] !== 'A_Const') return assignedSql(node, column, scope)
+  const value = valueOf(node, scope)
+  const { sql } = assign(value, column.type, scope.context)
+  const { constant } = value
+  if (constant === null) return 'NULL'
+  if (/^(?:int\d|numeric|float)/.test(column.type.name) && /^-?[\d.]+$/.test(constant ?? ''))
+    return `'${constant}'`
+  const literal = value.type.name === 'unknown' ? /^CAST\(('[^']*') AS [\w ]+\)$/.exec(sql) : null
+  return literal?.[1] ?? sql
+}
+
 function rowsSql(
   list: unknown,
   rows: ReadonlyArray<readonly unknown[]>,
@@ -89,9 +103,8 @@ function rowsSql(
   )
   if (given.length === 0 && rows.length <= 1) return 'DEFAULT VALUES'
   if (given.length === 0) given.push({ ...(columns[0] as Field), at: 0 })
-  const tuples = rows.map((row) =>
-    given.map((column) => assignedSql(row[column.at], column, scope)),
-  )
+  const write = rows.length > CAST_ROWS_MAX ? bareSql : assignedSql
+  const tuples = rows.map((row) => given.map((column) => write(row[column.at], column, scope)))
   return `${namesSql(given)} VALUES ${tuples.map((tuple) => `(${tuple.join(', ')})`).join(', ')}`
 }
 
