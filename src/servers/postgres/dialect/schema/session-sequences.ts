@@ -15,10 +15,12 @@ import { unsupported } from './draft.ts'
 import { watchLastRow, withoutLastColumns } from './drawn-values.ts'
 import { ANY_SEQUENCE, type Draw, sequenceKey, stringArgument } from './sequence-draws.ts'
 import { sequenceText } from './table-sql.ts'
+import type { Difference } from '../typed/context.ts'
 
 const SEQUENCES_MAX = 4_096
 const HINT = 'Use INSERT … RETURNING.'
-const SHARED_VALUE = {
+const SHARED_VALUE: Difference = {
+  kind: 'remark',
   message: "this value of a sequence is DuckDB's latest, which may be another client's",
   hint: HINT,
 }
