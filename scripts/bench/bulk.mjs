@@ -67,7 +67,7 @@ const clusterKey = randomBytes(32)
 const server = spawn(
   process.execPath,
   [
-    new URL('bulk-server.mjs', import.meta.url).pathname,
+    fileURLToPath(new URL('bulk-server.mjs', import.meta.url)),
     JSON.stringify({ clusterKey: clusterKey.toString('hex'), folder, sql, heavyBytes }),
   ],
   { stdio: ['pipe', 'pipe', 'inherit'] },

@@ -1,6 +1,7 @@
 // Measures the cost of the coordination group: the CPU time of its leader, its other voters and a
 // node that does not vote. It compares idle nodes before and after the group is founded, and then
 // measures 1,000 lease renewals a second.
+import { fileURLToPath } from 'node:url'
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { copyFile, mkdir } from 'node:fs/promises'
@@ -58,9 +59,13 @@ async function found(dataDir, voters) {
 
 async function measureIdle() {
   const mesh = await BenchMesh.create()
-  const raw = spawn(process.execPath, [new URL('raw-heartbeats.mjs', import.meta.url).pathname], {
-    stdio: ['pipe', 'pipe', 'inherit'],
-  })
+  const raw = spawn(
+    process.execPath,
+    [fileURLToPath(new URL('raw-heartbeats.mjs', import.meta.url))],
+    {
+      stdio: ['pipe', 'pipe', 'inherit'],
+    },
+  )
   try {
     await once(raw.stdout, 'data', { signal: AbortSignal.timeout(60_000) })
     const first = await mesh.start('idle1', [], { hasCopy: false })
@@ -99,7 +104,7 @@ async function startHolder(mesh, name, seeds) {
   await mkdir(dataDir, { mode: 0o700 })
   await copyFile(join(mesh.folder, 'key', 'keyring'), join(dataDir, 'keyring'))
   const settings = { name, dataDir, listen: '127.0.0.1:0', seeds, http: { listen: 'off' } }
-  const program = new URL('coordination-holder.mjs', import.meta.url).pathname
+  const program = fileURLToPath(new URL('coordination-holder.mjs', import.meta.url))
   const child = spawn(process.execPath, [program, JSON.stringify(settings)], {
     stdio: ['pipe', 'pipe', 'inherit'],
   })

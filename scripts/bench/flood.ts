@@ -3,6 +3,7 @@
  * connections to one of them, while membership has to stay as it is. `--seconds 20`, `--datagrams
  * 50000`, `--connections 100`; `--check` exits 1 when a bound is missed.
  */
+import { fileURLToPath } from 'node:url'
 import { spawn } from 'node:child_process'
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -95,7 +96,7 @@ async function run(mesh: TestMesh): Promise<boolean> {
   const flooder = spawn(
     process.execPath,
     [
-      new URL('../../test/support/processes/flood.ts', import.meta.url).pathname,
+      fileURLToPath(new URL('../../test/support/processes/flood.ts', import.meta.url)),
       JSON.stringify(options),
     ],
     { stdio: ['ignore', 'pipe', 'inherit'] },

@@ -1,6 +1,7 @@
 // What a hop costs: two processes on loopback, an engine that does nothing, an answer of 100 bytes;
 // ours encrypted and authenticated, the others in the clear. It holds two sets of targets:
 // those of bench hop and the earlier, weaker ones (--targets forward).
+import { fileURLToPath } from 'node:url'
 import { spawn } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
 import { writeFileSync } from 'node:fs'
@@ -69,7 +70,7 @@ const server = spawn(
           `--cpu-prof-dir=${flags.profile}`,
           '--cpu-prof-name=server.cpuprofile',
         ]),
-    new URL('hop-server.mjs', import.meta.url).pathname,
+    fileURLToPath(new URL('hop-server.mjs', import.meta.url)),
     JSON.stringify({
       clusterKey: clusterKey.toString('hex'),
       moleculerServerPort,

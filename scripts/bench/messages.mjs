@@ -3,6 +3,7 @@
 // on loopback. For comparison, the same run measures Moleculer's TCP transporter without
 // encryption, and frames with a short answer over raw TLS, which has no handlers and no
 // confirmations.
+import { fileURLToPath } from 'node:url'
 import { spawn } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
 import { writeFileSync } from 'node:fs'
@@ -59,7 +60,7 @@ const peer = spawn(
   process.execPath,
   [
     ...profile,
-    new URL('messages-peer.mjs', import.meta.url).pathname,
+    fileURLToPath(new URL('messages-peer.mjs', import.meta.url)),
     JSON.stringify({ secret: secret.toString('hex'), moleculerServerPort, moleculerClientPort }),
   ],
   { stdio: ['pipe', 'pipe', 'inherit'] },

@@ -6,7 +6,7 @@ import { promisify } from 'node:util'
 import { DuckDBInstance } from '@duckdb/node-api'
 import pg from 'pg'
 import { freePort } from '../../../test/support/processes/free-port.ts'
-import { type NodeProcess, TestMesh } from '../../../test/support/processes/nodes.ts'
+import { type NodeProcess, TestMesh, until } from '../../../test/support/processes/nodes.ts'
 import { postgresBin, TestServer } from '../../../test/support/processes/postgres.ts'
 
 const PGBENCH_TIMEOUT_MS = 60_000
@@ -82,6 +82,7 @@ export class Site {
       databaseArgs: databases.flatMap((database) => ['--db', database]),
     })
     await node.ready()
+    await until('the port to open', async () => (await node.log()).includes('Serving PostgreSQL'))
     return node
   }
 

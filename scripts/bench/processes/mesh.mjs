@@ -1,4 +1,5 @@
 // Meshes of node processes on loopback, encrypted, with sleeping engines that are told what to do.
+import { fileURLToPath } from 'node:url'
 import { fork } from 'node:child_process'
 import { copyFile, mkdir, mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
@@ -8,7 +9,7 @@ import { connect } from '../../../dist/client/connect.js'
 import { callControlOnce } from '../../../dist/base/control/control-client.js'
 import { until } from '../node-mesh.mjs'
 
-const serverPath = new URL('server.mjs', import.meta.url).pathname
+const serverPath = fileURLToPath(new URL('server.mjs', import.meta.url))
 
 class SleepingNode {
   constructor(name, dataDir, child) {

@@ -2,6 +2,7 @@ import { execFileSync } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { createSystemLoadProbe } from '../../../src/mesh/load/host/system-load-probe.ts'
+import { hasProc } from '../../support/system.ts'
 
 describe('the load of this system', () => {
   it('is within its range', async () => {
@@ -34,7 +35,7 @@ describe('the load of this system', () => {
     expect(reading.cpuPercent).toBeGreaterThan(0)
   })
 
-  it('is read without child processes or open handles', () => {
+  it.runIf(hasProc)('is read without child processes or open handles', () => {
     // Every spawn of the child goes through its own child_process; the probe must not touch it, or
     // each reading would stop the event loop.
     const program = `

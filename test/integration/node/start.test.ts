@@ -53,7 +53,7 @@ describe('rdb start', () => {
     )
     for (const text of texts) expect(stderr).toContain(text)
     expect(stderr).toMatch(/^next: \S/m)
-    expect([code, stdout]).toEqual([2, ''])
+    expect([code, stdout.replace(/.*was not tested on.*\n/, '')]).toEqual([2, ''])
   }
 
   it.each(['TCP', 'UDP'])('refuses a port that is taken over %s', async (protocol) => {

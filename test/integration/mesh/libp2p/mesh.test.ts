@@ -5,7 +5,7 @@ import { afterEach, describe, expect, it } from 'vitest'
 import type { ConnectionEvent } from '../../../../src/mesh/transport/libp2p/connections/connection-table.ts'
 import type { Mesh } from '../../../../src/mesh/transport/libp2p/mesh.ts'
 import { freePort } from '../../../support/processes/free-port.ts'
-import { addressOf, createRig, createTurnableClock, until } from './rig.ts'
+import { addressOf, createRig, createTurnableClock, PATIENT, until } from './rig.ts'
 
 const rig = createRig()
 const quick = { redialBaseMs: 20, redialMaxMs: 200 }
@@ -180,8 +180,9 @@ describe('connections', () => {
   })
 
   it('are accepted from a dozen nodes at once', async () => {
-    const hub = await rig.mesh()
-    const others = await Promise.all(Array.from({ length: 12 }, () => rig.mesh()))
+    const start = () => rig.mesh({ limits: PATIENT })
+    const hub = await start()
+    const others = await Promise.all(Array.from({ length: 12 }, start))
     expect(await Promise.all(others.map((other) => other.dial(`127.0.0.1:${hub.port}`)))).toEqual(
       others.map(() => hub.peerId),
     )

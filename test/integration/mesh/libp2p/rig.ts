@@ -13,6 +13,13 @@ export interface Rig {
   stop(): Promise<void>
 }
 
+/** For tests whose one process does the work of many nodes. */
+export const PATIENT = {
+  firstByteTimeoutMs: 60_000,
+  handshakeTimeoutMs: 60_000,
+  dialTimeoutMs: 60_000,
+}
+
 let seed = 1
 
 export function createRig(): Rig {

@@ -51,7 +51,11 @@ describe('a host that opens hundreds of silent connections', () => {
           closed++
         })
       await until(() => closed >= 300)
-      const members = await Promise.all(Array.from({ length: 4 }, () => rig.mesh()))
+      // Their dials give up before the listener ends a silent connection for its age.
+      const patient = { dialTimeoutMs: 30_000, handshakeTimeoutMs: 30_000 }
+      const members = await Promise.all(
+        Array.from({ length: 4 }, () => rig.mesh({ limits: patient })),
+      )
       for (const member of members) await member.dial(listener.multiaddrs()[0] ?? '')
       await until(() =>
         members.every((member) => listener.connectedPeers().includes(member.peerId)),

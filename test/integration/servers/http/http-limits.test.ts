@@ -130,7 +130,9 @@ describe('idle connections', () => {
     async (isSecure) => {
       const { open, exchange, app } = await serve({ isSecure })
       expect(app.server.headersTimeout).toBeLessThanOrEqual(5_000)
-      const sockets = await Promise.all(Array.from({ length: 300 }, open))
+      // macOS queues only 128 connections that are not yet accepted.
+      const openSome = () => Promise.all(Array.from({ length: 100 }, open))
+      const sockets = [...(await openSome()), ...(await openSome()), ...(await openSome())]
       expect(await exchange(live)).toMatch(/^HTTP\/1\.1 200 /)
       await until(
         'the first of them to be closed',

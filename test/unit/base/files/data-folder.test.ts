@@ -7,6 +7,7 @@ import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 import { isDataFolderLocked, openDataFolder } from '../../../../src/base/files/data-folder.ts'
 import { loadOrCreateIdentity } from '../../../../src/mesh/identity.ts'
 import { identifyProcess, isRunning } from '../../../../src/base/process/process-identity.ts'
+import { hasProc } from '../../../support/system.ts'
 
 let base: string
 
@@ -112,17 +113,20 @@ describe('openDataFolder', () => {
     await (await openDataFolder(base)).release()
   })
 
-  it('replaces the lock of a killed process, even when its id is reused', async () => {
-    const self = identifyProcess(process.pid)
-    const dead = [
-      `lock.${self.boot}.${process.pid}.${self.startTicks - 1}.0123456789ab`,
-      `lock.deadbeef.${process.pid}.${self.startTicks}.0123456789ab`,
-    ]
-    for (const claim of dead) await writeFile(join(base, claim), '')
-    const folder = await openDataFolder(base)
-    expect(await claims(base)).toHaveLength(1)
-    await folder.release()
-  })
+  it.runIf(hasProc)(
+    'replaces the lock of a killed process, even when its id is reused',
+    async () => {
+      const self = identifyProcess(process.pid)
+      const dead = [
+        `lock.${self.boot}.${process.pid}.${self.startTicks - 1}.0123456789ab`,
+        `lock.deadbeef.${process.pid}.${self.startTicks}.0123456789ab`,
+      ]
+      for (const claim of dead) await writeFile(join(base, claim), '')
+      const folder = await openDataFolder(base)
+      expect(await claims(base)).toHaveLength(1)
+      await folder.release()
+    },
+  )
 
   it('ignores files that only resemble a lock', async () => {
     await writeFile(join(base, 'lock.txt'), '')

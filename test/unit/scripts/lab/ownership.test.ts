@@ -5,6 +5,7 @@ import {
   ownPrefix,
   removeFolder,
 } from '../../../../scripts/lab/ownership.ts'
+import { hasProc } from '../../../support/system.ts'
 
 describe('leftovers of the lab', () => {
   it('include names whose process is gone or replaced', () => {
@@ -12,7 +13,7 @@ describe('leftovers of the lab', () => {
     expect(isLeftOver('rdblab99999999x1-0')).toBe(true)
   })
 
-  it('exclude names of running processes', () => {
+  it.runIf(hasProc)('exclude names of running processes', () => {
     expect(isLeftOver(`${ownPrefix}h0`)).toBe(false)
   })
 
