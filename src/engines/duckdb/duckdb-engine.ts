@@ -33,17 +33,13 @@ import type { EngineConnection } from './connections/engine-connection.ts'
 import { engineThreads } from './connections/engine-threads.ts'
 import { DuckDbTransaction, type TransactionStatement } from './connections/engine-transaction.ts'
 import { QueryRun } from './connections/query-run.ts'
-import { type CallerRules, useCallerRules } from './connections/caller-rules.ts'
 import type { TableDigest, TableReport } from '../file-tables.ts'
 import type { DuckDbEngine, DuckDbOptions } from './duckdb-options.ts'
 import { kindOfWrite } from './file/schema-changes.ts'
-import { type NamedSql, prepareNamed, writtenPositionBytes } from './names/released-names.ts'
-import { bindParameters } from './parameters/bind-parameters.ts'
+import { type NamedSql, writtenPositionBytes } from './names/released-names.ts'
 import { findFailureReason } from './results/failure-reason.ts'
-import { OpenResult, StreamBrokenError } from './results/open-result.ts'
+import { StreamBrokenError } from './results/open-result.ts'
 import { ResultEncoder } from './results/result-encoder.ts'
-import { strings } from './raw-database.ts'
-import type { Query, SchemaVersion } from './schema-version.ts'
 import {
   isInterrupt,
   isReadOnlyViolation,
@@ -51,16 +47,16 @@ import {
   sqlError,
   type EngineFailure,
 } from './sql-error.ts'
-import { isReplanned } from './statements/is-replanned.ts'
-import {
-  type Inspection,
-  isShort,
-  type OutlinedInspection,
-  type StatementClassifier,
-} from './statements/classifier.ts'
+import { type Inspection, isShort, type StatementClassifier } from './statements/classifier.ts'
 import { checkMarks, type SchemaIdentity, versionOf } from './statements/check-marks.ts'
 import { describedSql, describeStatement } from './statements/description.ts'
-import { checkStatementType, leavesConnectionState } from './statements/statement-policy.ts'
+import {
+  type NamedRequest,
+  type OpenOptions,
+  openStatement,
+  prepareStatement,
+  queryOn,
+} from './statements/open-statement.ts'
 import type { HeldTables } from '../files/tables/held-tables.ts'
 import type { CheckTables, LiveTables } from '../files/tables/live-tables.ts'
 import { isolationLevelOf, readMarks, SERIALIZABLE_MARK } from '../../sql/isolation-marks.ts'
@@ -71,22 +67,10 @@ import { asksForRecord } from '../../sql/table-record.ts'
 /** Length of a statement in a log line. */
 const LOGGED_CHARS_MAX = 1_000
 
-/** A request whose `sql` has the released names of columns, and no prefix of a description. */
-interface NamedRequest extends EngineRequest, NamedSql {
-  readonly inspection: OutlinedInspection
-}
-
-interface Execution {
+interface Execution extends Omit<OpenOptions, 'schema'> {
   readonly access: Access
-  /**
-   * The engine materializes all rows before the first is read. Writes must finish at once, and
-   * short results then take half as many engine calls.
-   */
-  readonly isWhole: boolean
   readonly isDescription: boolean
   readonly signal: AbortSignal
-  /** Called when the statement sees a fixed state of the data. */
-  readonly onBegun?: () => void
 }
 
 type Run = Pick<QueryRun, 'connection' | 'call' | 'opened' | 'fetch' | 'fetchAhead'>
@@ -97,9 +81,6 @@ interface TransactionTables {
   readonly check: CheckTables
 }
 
-/** A running statement has taken its snapshot after this time, so its tables can be released. */
-const SNAPSHOT_MS = 200
-const KEPT_CHARACTERS_MAX = 8_192
 const TRANSACTIONS_MAX_DEFAULT = 32
 const NO_STATEMENT: NamedSql = { sql: '', written: '', aliases: [] }
 
@@ -273,12 +254,11 @@ export class Engine implements DuckDbEngine {
       await this.#checkMarks(run, request, identity, access)
       if (request.written === SCHEMA_VERSION_QUERY)
         request = await this.#withVersions(request, identity)
+      // Only a read that comes again is worth listing the tables, which a migration keeps changing.
+      const options = { isWhole, schema: isProven ? schema : null, onBegun }
       const encoder =
         writer === null
-          ? new ResultEncoder(
-              (await this.#open(run, request, { isWhole, schema, onBegun })).result,
-              run,
-            )
+          ? new ResultEncoder((await openStatement(run, request, options)).result, run)
           : await this.#openAsWriter(run, request, access, writer)
       if (isProven && schema !== this.writers.schema) {
         await run.end()
@@ -305,12 +285,10 @@ export class Engine implements DuckDbEngine {
     schema: SchemaIdentity,
     access: Access,
   ): Promise<void> {
-    const query = (sql: string): Promise<string[][]> =>
-      run.call(async (connection) => await strings(await duckdb.query(connection, sql)))
     return checkMarks(request.sql, {
       schema,
-      prepare: (sql) => this.#prepare(run, { sql }, request),
-      query: this.#isFile ? query : null,
+      prepare: (sql) => prepareStatement(run, { sql }, request),
+      query: this.#isFile ? queryOn(run) : null,
       isWrite: access === 'write',
     })
   }
@@ -403,7 +381,7 @@ export class Engine implements DuckDbEngine {
       const encoder =
         writer === null
           ? new ResultEncoder(
-              (await this.#open(statement, request, { isWhole: false, schema: null })).result,
+              (await openStatement(statement, request, { isWhole: false, schema: null })).result,
               statement,
             )
           : await this.#openAsWriter(statement, request, access, writer)
@@ -436,74 +414,19 @@ export class Engine implements DuckDbEngine {
       {
         call: (work) => run.call(work),
         open: (sql, isWhole) =>
-          this.#open(run, { ...request, sql }, { isWhole, schema: writer.schema }),
+          openStatement(
+            run,
+            { ...request, sql },
+            { isWhole, schema: writer.changesSchema ? null : writer.schema },
+          ),
       },
     )
     return new ResultEncoder(result, run, hiddenColumns)
   }
 
-  /** With the schema that the run sees, its connection keeps a statement that has parameters. */
-  async #open(
-    run: Run,
-    request: NamedRequest,
-    {
-      isWhole,
-      schema,
-      onBegun,
-    }: { isWhole: boolean; schema: SchemaVersion | null; onBegun?: (() => void) | undefined },
-  ): Promise<{ result: duckdb.Result; type: duckdb.StatementType }> {
-    const { sql, parameters, timeZone, dividesIntegers } = request
-    const query: Query = (text) => run.call(async (on) => strings(await duckdb.query(on, text)))
-    const isKept =
-      schema !== null &&
-      parameters.length > 0 &&
-      sql.length <= KEPT_CHARACTERS_MAX &&
-      (await isReplanned(request.inspection, schema, query))
-    const prepare = async (): Promise<duckdb.PreparedStatement> =>
-      (await this.#prepare(run, request, request)).statement
-    const statement = await (isKept
-      ? run.connection.kept(schema, `${timeZone} ${dividesIntegers} ${sql}`, prepare)
-      : prepare())
-    try {
-      return await run.call(async (connection) => {
-        await useCallerRules(connection, request)
-        const type = duckdb.prepared_statement_type(statement)
-        if (onBegun !== undefined) setTimeout(onBegun, SNAPSHOT_MS).unref()
-        try {
-          bindParameters(statement, parameters)
-          const result = await (isWhole
-            ? duckdb.execute_prepared(statement)
-            : duckdb.execute_prepared_streaming(statement))
-          run.opened(new OpenResult(result, isWhole), leavesConnectionState(type))
-          return { result, type }
-        } finally {
-          duckdb.clear_bindings(statement)
-        }
-      })
-    } finally {
-      if (!isKept) duckdb.destroy_prepare_sync(statement)
-    }
-  }
-
-  async #prepare(
-    run: Pick<QueryRun, 'call'>,
-    text: Pick<NamedSql, 'sql'> & Partial<NamedSql>,
-    rules?: CallerRules,
-  ): Promise<{ statement: duckdb.PreparedStatement; type: duckdb.StatementType }> {
-    // The classifier and the engine both refuse more than one statement.
-    const statement = await run.call(async (connection) => {
-      // Apply the settings first: DuckDB evaluates constants while it prepares.
-      await useCallerRules(connection, rules)
-      return await prepareNamed(text, (sql) => duckdb.prepare(connection, sql))
-    })
-    const type = duckdb.prepared_statement_type(statement)
-    checkStatementType(type)
-    return { statement, type }
-  }
-
   async #describe(run: Pick<QueryRun, 'call' | 'end'>, text: NamedRequest): Promise<EngineResult> {
     const described = await describeStatement(text.sql, (sql) =>
-      this.#prepare(run, sql === text.sql ? text : { sql }, text),
+      prepareStatement(run, sql === text.sql ? text : { sql }, text),
     )
     await run.end()
     return described
@@ -537,7 +460,7 @@ export class Engine implements DuckDbEngine {
   async #findReason(request: NamedRequest, signal: AbortSignal): Promise<EngineFailure | null> {
     const run = this.#runOn(await this.#pool.acquire(signal), request, signal)
     return await findFailureReason(run, request, async (sql) => {
-      return (await this.#prepare(run, { sql }, request)).statement
+      return (await prepareStatement(run, { sql }, request)).statement
     })
   }
 

@@ -23,6 +23,8 @@ const LISTS = {
   macros: `function_name, function_type, macro_definition FROM system.main.duckdb_functions()
     WHERE NOT internal`,
   triggers: 'table_name, event_manipulation, sql FROM system.main.duckdb_triggers()',
+  keys: `table_name, system.main.to_json(constraint_column_names)
+    FROM system.main.duckdb_constraints() WHERE constraint_type IN ('PRIMARY KEY', 'UNIQUE')`,
   /** DuckDB's own foreign keys, by the table that they refer to. */
   referenced: `referenced_table, table_name, system.main.to_json(constraint_column_names),
     system.main.to_json(referenced_column_names) FROM system.main.duckdb_constraints()

@@ -17,6 +17,7 @@ import { readFailure, sqlError } from '../sql-error.ts'
 import { blankUnicodeSpaces } from '../../../sql/unicode-spaces.ts'
 import { descriptionPrefix } from './description.ts'
 import type { FunctionLookup } from './function-lookup.ts'
+import type { Lookup } from './key-lookup.ts'
 import { withoutPivotColumns } from './pivot.ts'
 import { TableUseReader } from './table-uses.ts'
 import {
@@ -48,6 +49,7 @@ export interface Inspection {
   /** Null for a statement that writes. */
   readonly references: TableReferences | null
   readonly yieldsOneRow: boolean
+  readonly lookup?: Lookup | undefined
   /** `LIMIT` with a number ends the statement. */
   readonly isLimited: boolean
   /** The statement is to be described instead of run: see description.ts. */
@@ -326,7 +328,7 @@ export class StatementClassifier implements Classifier {
     const count = tree.statements?.length ?? 0
     if (count === 0) throw emptyStatement()
     if (count > 1) throw oneStatementOnly()
-    const { functions, references, yieldsOneRow, changesRows } = readTree(
+    const { functions, references, yieldsOneRow, lookup, changesRows } = readTree(
       tree,
       this.ownFunctions.aggregates,
     )
@@ -337,6 +339,7 @@ export class StatementClassifier implements Classifier {
       tables: tables.slice(0, TABLES_MAX),
       references,
       yieldsOneRow: yieldsOneRow && !isPivot,
+      lookup: isPivot ? undefined : lookup,
       isPivot,
       callsMacro: [...functions].some((name) => !this.ownFunctions.known.has(name)),
       isLimited: tokens.findLast(({ kind }) => kind === 'word')?.text === 'LIMIT',

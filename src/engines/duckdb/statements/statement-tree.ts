@@ -1,5 +1,6 @@
 /** Reads from the parse tree of a statement which functions it calls, and which tables it reads. */
 import { namesBesideCtes } from './cte-scopes.ts'
+import { type Lookup, lookupOf } from './key-lookup.ts'
 import { ReferenceReader, type TableReferences } from './table-references.ts'
 
 /** The answer of `json_serialize_sql`. */
@@ -17,6 +18,7 @@ export interface TreeFacts {
   readonly references: TableReferences
   /** The statement has no FROM, or aggregates all rows. */
   readonly yieldsOneRow: boolean
+  readonly lookup: Lookup | undefined
   /** A WITH clause holds a statement that is no query, such as an INSERT. */
   readonly changesRows: boolean
 }
@@ -25,6 +27,9 @@ type Node = Readonly<Record<string, unknown>>
 
 /** The kinds of query node that only read. A kind that is new to this list counts as a write. */
 const READING_NODE = /^(SELECT|SET_OPERATION|CTE|RECURSIVE_CTE)_NODE$/
+
+/** The functions that make several rows of one. */
+const MULTIPLYING = ['unnest', 'unlist', 'generate_subscripts', 'regexp_split_to_table']
 
 export function readTree(
   tree: StatementTree,
@@ -41,11 +46,14 @@ export function readTree(
   }
   const { references } = reader
   const read = references.defined.size === 0 ? references.names : namesBesideCtes(tree.statements)
+  const [first] = (tree.statements ?? []) as ReadonlyArray<{ readonly node?: Node }>
+  const query = MULTIPLYING.some((name) => functions.has(name)) ? undefined : first?.node
   return {
     functions,
     references: { ...references, read },
     changesRows,
-    yieldsOneRow: !functions.has('unnest') && isOneRow(tree, aggregates),
+    yieldsOneRow: isOneRow(query, aggregates),
+    lookup: references.defined.size === 0 ? lookupOf(query) : undefined,
   }
 }
 
@@ -59,9 +67,7 @@ export function* nodesOf(tree: StatementTree): Generator<Node> {
   }
 }
 
-function isOneRow({ statements }: StatementTree, aggregates: ReadonlySet<string>): boolean {
-  const [statement] = (statements ?? []) as ReadonlyArray<{ readonly node?: Node }>
-  const node = statement?.node
+function isOneRow(node: Node | undefined, aggregates: ReadonlySet<string>): boolean {
   if (node?.['type'] !== 'SELECT_NODE' || node['group_sets'] !== undefined) return false
   const from = node['from_table'] as Node | undefined
   const selected = (node['select_list'] ?? []) as readonly Node[]

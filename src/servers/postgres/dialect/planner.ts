@@ -28,7 +28,8 @@ import { checkSearchPath, schemasOfPath } from './schema/search-path.ts'
 import { drawsOf, untypedDraws } from './schema/sequence-draws.ts'
 import { type LastDraws, SessionSequences } from './schema/session-sequences.ts'
 import { closeOffsets, hasSpacedOffset } from './schema/spaced-offsets.ts'
-import { type Parsed, parseStatement } from './syntax/parse.ts'
+import { AlikeTrees } from './syntax/alike-trees.ts'
+import { type Parse, type Parsed, parseStatement } from './syntax/parse.ts'
 import { StatementText } from './syntax/statement-text.ts'
 import { findNames, statementOf } from './syntax/syntax-tree.ts'
 import { twoMeaningsIn } from './two-meanings.ts'
@@ -62,6 +63,7 @@ interface Statement extends Parsed {
 /** State that the sessions of a node share. */
 interface Shared {
   readonly parser: ParserPool
+  readonly alike: AlikeTrees
   /** Null for a text that PostgreSQL's parser refuses. */
   readonly statements: LruMap<Statement | null>
   readonly relations: LruMap<KnownRelation>
@@ -76,6 +78,7 @@ function sharedOf(inspection: PostgresInspection): Shared {
   const parser = new ParserPool()
   const shared: Shared = {
     parser,
+    alike: new AlikeTrees(),
     statements: new LruMap(CACHED_MAX, CACHED_CHARACTERS_MAX),
     relations: new LruMap(CACHED_MAX),
     draws: new LruMap(CACHED_MAX),
@@ -214,12 +217,14 @@ export class Planner {
   }
 
   async #parse(sql: string): Promise<Statement | null> {
-    const { parser, statements } = this.#shared
+    const { parser, alike, statements } = this.#shared
     const known = statements.get(sql)
     if (known !== undefined) return known
-    const statement = await parseStatement(sql, (text) =>
-      parser.tree(this.#deps.database, text),
-    ).then(inspect, ignoreSyntax)
+    const parse: Parse = (text) => parser.tree(this.#deps.database, text)
+    const statement = await parseStatement(sql, (text) => alike.tree(text, parse)).then(
+      inspect,
+      ignoreSyntax,
+    )
     if (sql.length <= STATEMENT_CHARACTERS_MAX) statements.set(sql, statement)
     return statement
   }

@@ -58,6 +58,19 @@ it('takes the type of each new value', async () => {
     expect(await database.run('SELECT typeof($1) FROM t LIMIT 1', [value])).toEqual([[type]])
 })
 
+it.each([
+  ['id = 7', 1],
+  ['a = 1 AND k.b = 3', 1],
+  ['id = -1', 0],
+  ['a = 1', 5000],
+  ['id = 7 OR a = 0', 5001],
+])('answers a lookup by %s alike each time', async (condition, count) => {
+  await database.run('CREATE OR REPLACE TABLE k (id INT PRIMARY KEY, a INT, b INT, UNIQUE (a, b))')
+  await database.run('INSERT INTO k SELECT i, i % 2, i // 2 FROM range(10000) t(i)')
+  for (let run = 0; run < 3; run++)
+    expect(await database.run(`SELECT id FROM k WHERE ${condition}`)).toHaveLength(count)
+})
+
 it('still refuses a read whose view has begun to write', async () => {
   for (let run = 0; run < 2; run++) await database.run('FROM v')
   await database.run("CREATE OR REPLACE VIEW v AS SELECT nextval('ids') AS n")

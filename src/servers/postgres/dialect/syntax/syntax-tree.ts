@@ -4,8 +4,9 @@ export type Fields = Readonly<Record<string, unknown>>
 
 /** Kind and fields of a node. */
 export function unwrap(node: unknown): readonly [string, Fields] {
-  const [entry] = Object.entries((node ?? {}) as Fields)
-  return entry === undefined ? ['', {}] : [entry[0], entry[1] as Fields]
+  const wrapper = (node ?? {}) as Fields
+  const kind = Object.keys(wrapper)[0]
+  return kind === undefined ? ['', {}] : [kind, wrapper[kind] as Fields]
 }
 
 export function listOf(value: unknown): readonly unknown[] {

@@ -1,0 +1,115 @@
+/** Starts a statement on a connection, with as few calls of DuckDB as it allows. */
+import duckdb from '@duckdb/node-bindings'
+import type { EngineRequest } from '../../engine.ts'
+import { type CallerRules, useCallerRules } from '../connections/caller-rules.ts'
+import type { QueryRun } from '../connections/query-run.ts'
+import { type NamedSql, prepareNamed } from '../names/released-names.ts'
+import { bindParameters } from '../parameters/bind-parameters.ts'
+import { strings } from '../raw-database.ts'
+import { OpenResult } from '../results/open-result.ts'
+import type { Query, SchemaVersion } from '../schema-version.ts'
+import type { OutlinedInspection } from './classifier.ts'
+import { isReplanned } from './is-replanned.ts'
+import { isByKey } from './key-lookup.ts'
+import { checkStatementType, leavesConnectionState } from './statement-policy.ts'
+
+/** A running statement has taken its snapshot after this time, so its tables can be released. */
+const SNAPSHOT_MS = 200
+const KEPT_CHARACTERS_MAX = 8_192
+
+/** A request whose `sql` has the released names of columns, and no prefix of a description. */
+export interface NamedRequest extends EngineRequest, NamedSql {
+  readonly inspection: OutlinedInspection
+}
+
+export interface OpenOptions {
+  /**
+   * The engine materializes all rows before the first is read. Writes must finish at once, and
+   * short results then take half as many engine calls.
+   */
+  readonly isWhole: boolean
+  /** The schema that the run sees, if it is known and worth looking at. */
+  readonly schema: SchemaVersion | null
+  /** Called when the statement sees a fixed state of the data. */
+  readonly onBegun?: (() => void) | undefined
+}
+
+export interface OpenStatement {
+  readonly result: duckdb.Result
+  readonly type: duckdb.StatementType
+}
+
+export function queryOn(run: Pick<QueryRun, 'call'>): Query {
+  return (sql) => run.call(async (connection) => strings(await duckdb.query(connection, sql)))
+}
+
+/** @throws MeshError ERR_SQL, ERR_QUERY_CANCELLED; the engine's own error */
+export async function openStatement(
+  run: Pick<QueryRun, 'connection' | 'call' | 'opened'>,
+  request: NamedRequest,
+  { isWhole, schema, onBegun }: OpenOptions,
+): Promise<OpenStatement> {
+  const { sql, parameters, timeZone, dividesIntegers, inspection } = request
+  if (schema !== null && inspection.lookup !== undefined && inspection.callsMacro === false)
+    isWhole ||= await isByKey(inspection.lookup, schema, queryOn(run))
+  const open = (start: () => Promise<OpenStatement>): Promise<OpenStatement> =>
+    run.call(async (connection) => {
+      await useCallerRules(connection, request)
+      if (onBegun !== undefined) setTimeout(onBegun, SNAPSHOT_MS).unref()
+      const opened = await start()
+      run.opened(new OpenResult(opened.result, isWhole), leavesConnectionState(opened.type))
+      return opened
+    })
+  if (schema !== null && isWhole && needsNoPreparing(request))
+    return await open(async () => {
+      const result = await duckdb.query(run.connection.raw, sql)
+      return { result, type: duckdb.result_statement_type(result) }
+    })
+
+  const isKept =
+    schema !== null &&
+    parameters.length > 0 &&
+    sql.length <= KEPT_CHARACTERS_MAX &&
+    (await isReplanned(inspection, schema, queryOn(run)))
+  const prepare = async (): Promise<duckdb.PreparedStatement> =>
+    (await prepareStatement(run, request, request)).statement
+  const statement = await (isKept
+    ? run.connection.kept(schema, `${timeZone} ${dividesIntegers} ${sql}`, prepare)
+    : prepare())
+  const execute = isWhole ? duckdb.execute_prepared : duckdb.execute_prepared_streaming
+  try {
+    return await open(async () => {
+      const type = duckdb.prepared_statement_type(statement)
+      try {
+        bindParameters(statement, parameters)
+        return { result: await execute(statement), type }
+      } finally {
+        duckdb.clear_bindings(statement)
+      }
+    })
+  } finally {
+    if (!isKept) duckdb.destroy_prepare_sync(statement)
+  }
+}
+
+/** Preparing also refuses several statements, and one of a forbidden kind. @throws as above */
+export async function prepareStatement(
+  run: Pick<QueryRun, 'call'>,
+  text: Pick<NamedSql, 'sql'> & Partial<NamedSql>,
+  rules?: CallerRules,
+): Promise<{ statement: duckdb.PreparedStatement; type: duckdb.StatementType }> {
+  const statement = await run.call(async (connection) => {
+    // Apply the settings first: DuckDB evaluates constants while it prepares.
+    await useCallerRules(connection, rules)
+    return await prepareNamed(text, (sql) => duckdb.prepare(connection, sql))
+  })
+  const type = duckdb.prepared_statement_type(statement)
+  checkStatementType(type)
+  return { statement, type }
+}
+
+/** Whether a text can only be one statement about rows, without parameters. PIVOT makes several. */
+function needsNoPreparing({ sql, aliases, parameters }: NamedRequest): boolean {
+  if (parameters.length > 0 || aliases.length > 0) return false
+  return /^(?:SELECT|INSERT|UPDATE|DELETE) /i.test(sql) && !/[;$?]|pivot/i.test(sql)
+}
