@@ -85,6 +85,44 @@ it.each([
   }
 })
 
+it.each([
+  ['count(*) FROM times WHERE us > (SELECT avg(us) FROM times)', '1'],
+  ['count(*) FROM times WHERE us = (SELECT avg(us) FROM times)', '0'],
+  ['avg(us)::bigint FROM times', '1700000000999998'],
+  ['(24691357802469.12 / 2)::numeric(18,2)', '12345678901234.56'],
+  [
+    '(CASE WHEN us < 0 THEN us / 2.0 ELSE 1234567890123456789 END)::bigint FROM times',
+    '1234567890123456789',
+  ],
+  ['round(-coalesce(NULL, 2.01 / 2, 7), 2)', '-1.01'],
+  ['round(20000.01 / 2 - 20000.00 / 2, 2)', '0.01'],
+])('keeps the digits of %s', async (query, expected) => {
+  const times = 'WITH times (us) AS (VALUES (1700000000999999), (1700000000999997))'
+  expect(await answerTo(`${times} SELECT ${query}`)).toEqual([expected])
+})
+
+it('checks the foreign key of an updated table without an index', async () => {
+  await session.require(`CREATE TABLE teams (id serial PRIMARY KEY); INSERT INTO teams VALUES (1);
+    CREATE TABLE loose (team int REFERENCES teams); CREATE TABLE keyed (team int REFERENCES teams, id serial PRIMARY KEY)`)
+  for (const table of ['loose', 'keyed']) {
+    await session.require(`INSERT INTO ${table} VALUES (1)`)
+    await expect(session.require(`UPDATE ${table} SET team = 9`)).rejects.toThrow(/foreign key/)
+  }
+})
+
+it('changes the type of texts that a transaction has mended', async () => {
+  await session.require("CREATE TABLE ages AS SELECT 'n/a' AS age UNION ALL SELECT '7'")
+  await session.require("BEGIN; UPDATE ages SET age = '0' WHERE age = 'n/a'; COMMIT")
+  await session.require('ALTER TABLE ages ALTER age TYPE int USING age::int')
+  expect(await answerTo('SELECT sum(age) FROM ages')).toEqual(['7'])
+})
+
+it('warns of a default that calls currval', async () => {
+  await session.require('CREATE SEQUENCE ids')
+  const { warnings } = await session.require("CREATE TABLE lines (n bigint DEFAULT currval('ids'))")
+  expect(warnings).toContainEqual(expect.stringContaining("another client's"))
+})
+
 it('warns once of a rounded value, and of a function that may differ', async () => {
   await session.require('CREATE TABLE bills (total numeric)')
   const insert = `${BOUND}INSERT INTO bills VALUES ('${0.1 + 0.2}') RETURNING total`

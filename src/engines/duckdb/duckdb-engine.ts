@@ -57,6 +57,7 @@ import {
   prepareStatement,
   queryOn,
 } from './statements/open-statement.ts'
+import { ANY } from './statements/table-uses.ts'
 import type { HeldTables } from '../files/tables/held-tables.ts'
 import type { CheckTables, LiveTables } from '../files/tables/live-tables.ts'
 import { isolationLevelOf, readMarks, SERIALIZABLE_MARK } from '../../sql/isolation-marks.ts'
@@ -66,6 +67,11 @@ import { asksForRecord } from '../../sql/table-record.ts'
 
 /** Length of a statement in a log line. */
 const LOGGED_CHARS_MAX = 1_000
+
+export interface OwnBeginOptions extends BeginOptions {
+  /** The transaction is known to change the schema later. */
+  readonly isMigration?: boolean
+}
 
 interface Execution extends Omit<OpenOptions, 'schema'> {
   readonly access: Access
@@ -119,7 +125,7 @@ export class Engine implements DuckDbEngine {
   ) {
     this.database = options.database
     this.role = options.role
-    this.writers = new Writers(instance, classifier)
+    this.writers = new Writers(instance, classifier, () => this.oldestSnapshotMs)
     this.#tables = tables
     this.#instance = instance
     this.#classifier = classifier
@@ -158,6 +164,11 @@ export class Engine implements DuckDbEngine {
     return this.#transactionPool.busy > 0
   }
 
+  /** No open snapshot is older than this time. */
+  protected get oldestSnapshotMs(): number {
+    return Math.min(this.#pool.busySinceMs, this.#transactionPool.busySinceMs)
+  }
+
   /** Writes that have ended, successful or not. */
   protected get writes(): number {
     return this.#writes
@@ -187,21 +198,18 @@ export class Engine implements DuckDbEngine {
   /** @throws MeshError as `classify` */
   protected async summarize(request: EngineRequest): Promise<StatementSummary> {
     const { sql, signal } = asStatement(request)
-    const { outline, access, isDescription } = await this.#classifier.inspect(sql, signal)
+    const { outline, access, isDescription, tables } = await this.#classifier.inspect(sql, signal)
     const isLookup = isDescription === true || asksForRecord(sql)
     const { changes, showsRows } =
       access === 'read'
         ? { changes: [], showsRows: !isLookup }
         : await this.#classifier.uses.read(outline)
     const { locks, isSerializable, mayWait } = readMarks(sql)
-    return {
-      outline,
-      isLookup,
-      showsRows,
-      mayWait,
-      takesRows:
-        isSerializable || locks.length > 0 || changes.some(([, change]) => change !== 'insert'),
-    }
+    const isLock = locks.length > 0
+    const isDefinition = changes.some(([, change]) => change === 'alter')
+    const changed = changes.flatMap(([table, change]) => (change === 'insert' ? [] : table))
+    const taken = isSerializable || isDefinition ? [ANY] : [...changed, ...(isLock ? tables : [])]
+    return { outline, isLookup, showsRows, mayWait, isLock, isDefinition, taken }
   }
 
   async #inspect(asked: EngineRequest): Promise<[Inspection, NamedRequest]> {
@@ -316,20 +324,20 @@ export class Engine implements DuckDbEngine {
     })
   }
 
-  async begin({ access, signal: callers }: BeginOptions): Promise<EngineTransaction> {
+  async begin(options: OwnBeginOptions): Promise<EngineTransaction> {
+    const { access, signal: callers } = options
     if (access === 'write' && this.#writeRefusal !== null) throw this.#refuseWrite()
     const signal = anySignal([callers, this.#closing.signal])
     const tables = (await this.#tables?.holdAll(signal)) ?? null
     try {
-      return await this.#begin(access, signal, tables)
+      return await this.#begin({ ...options, signal }, tables)
     } finally {
       tables?.held.release()
     }
   }
 
   async #begin(
-    access: Access,
-    signal: AbortSignal,
+    { access, signal, isMigration = false }: OwnBeginOptions,
     tables: TransactionTables | null,
   ): Promise<EngineTransaction> {
     const connection = await this.#transactionPool.acquire(signal)
@@ -348,6 +356,7 @@ export class Engine implements DuckDbEngine {
       },
       start: (statement, request, writer) => {
         changesSchema ||= writer !== null && kindOfWrite(request) !== 'rows'
+        if (writer !== null) writer.isMigration = isMigration
         const schema = writer?.schema ?? readSchema
         return this.#startInTransaction(statement, asStatement(request), writer, tables, schema)
       },

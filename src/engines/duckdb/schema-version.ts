@@ -39,8 +39,8 @@ type List = ReadonlyMap<string, readonly string[][]>
 export class SchemaVersion {
   /** The outlines of statements that have run in a read-only transaction. */
   readonly provenReads = new LruMap<true>(ENTRIES_MAX, KEY_CHARACTERS_MAX)
-  /** Whether the last update with each outline has changed many rows. */
-  readonly bulkUpdates = new LruMap<boolean>(ENTRIES_MAX, KEY_CHARACTERS_MAX)
+  /** The outlines of updates that have changed few rows the last time. */
+  readonly smallUpdates = new LruMap<true>(ENTRIES_MAX, KEY_CHARACTERS_MAX)
   readonly #lists = new Map<keyof typeof LISTS, List>()
   #keys: readonly ForeignKey[] | null = null
 

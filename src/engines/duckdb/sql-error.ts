@@ -58,8 +58,14 @@ export function sqlError(failure: EngineFailure, sql: string, nextStep?: string)
   }
   const resource = exhaustedResource(failure)
   if (resource !== null) return sqlError({ ...failure, kind: resource }, sql, nextStep)
-  if (isConflict(failure))
-    return new MeshError('ERR_TRANSACTION_CONFLICT', failure.message, { details })
+  if (isConflict(failure)) {
+    // An UPDATE deletes the old row, too.
+    const message = failure.message.replace(
+      'tuple deletion!',
+      'a row that a concurrent transaction has changed',
+    )
+    return new MeshError('ERR_TRANSACTION_CONFLICT', message, { details })
+  }
   // DuckDB's message goes on to suggest a setting that clients cannot change.
   if (failure.kind === 'Invalid Input' && failure.message.startsWith('Division by zero'))
     return new MeshError('ERR_SQL', 'Out of Range Error: division by zero', {

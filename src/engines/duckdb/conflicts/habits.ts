@@ -3,37 +3,46 @@
  * alone, unless a conflict could not hurt those, or their clients were too slow to wait for.
  */
 import { LruMap } from '../../../base/core/lru-map.ts'
-import { TURN_MS } from './turns.ts'
+import { type Turn, TURN_MS } from './turns.ts'
 
 const HABITS_MAX = 1_024
 const KEY_CHARACTERS_MAX = 512
 const SLOW_MS = 100
 const LATEST_WEIGHT = 1 / 8
-/** The turn after a transaction has failed for lack of a longer one. */
-const LONG_TURN_MS = 1_000
-const REMEMBERED_MS = 60_000
+const SLOW_REMEMBERED_MS = 60_000
+const CONTENTION_REMEMBERED_MS = 10_000
+const TABLES_MAX = 64
 
 export class Habit {
+  /** The tables in which they have changed or locked rows. */
+  readonly tables = new Set<string>()
   /** Whether one has taken rows after its client had seen others; null before the first's end. */
   #isExposed: boolean | null = null
   #meanMs = 0
   #slowUntilMs = -Infinity
-  #failedUntilMs = -Infinity
+  #contendedUntilMs = -Infinity
 
-  turnAt(nowMs: number): { readonly kind: 'alone' | 'shared'; readonly forMs: number } {
-    if (nowMs < this.#failedUntilMs) return { kind: 'alone', forMs: LONG_TURN_MS }
-    if (nowMs < this.#slowUntilMs) return { kind: 'shared', forMs: 0 }
-    return { kind: this.#isExposed === false ? 'shared' : 'alone', forMs: TURN_MS }
+  turnAt(nowMs: number): Turn {
+    const { tables } = this
+    if (nowMs < this.#slowUntilMs) return { tables, isAlone: false, forMs: 0 }
+    const isAlone = this.#isExposed !== false || nowMs < this.#contendedUntilMs
+    return { tables, isAlone, forMs: TURN_MS }
   }
 
-  handleEnded(nowMs: number, tookMs: number, isExposed: boolean): void {
+  handleTaken(tables: readonly string[]): void {
+    for (const table of tables) if (this.tables.size < TABLES_MAX) this.tables.add(table)
+  }
+
+  /** @param pausedMs the time for which the transaction has waited for its client */
+  handleEnded(nowMs: number, pausedMs: number, isExposed: boolean): void {
     this.#isExposed ||= isExposed
-    this.#meanMs += LATEST_WEIGHT * (Math.min(tookMs, TURN_MS) - this.#meanMs)
-    if (this.#meanMs > SLOW_MS) this.#slowUntilMs = nowMs + REMEMBERED_MS
+    this.#meanMs += LATEST_WEIGHT * (Math.min(pausedMs, TURN_MS) - this.#meanMs)
+    if (this.#meanMs > SLOW_MS) this.#slowUntilMs = nowMs + SLOW_REMEMBERED_MS
   }
 
-  handleFailed(nowMs: number): void {
-    this.#failedUntilMs = nowMs + REMEMBERED_MS
+  /** One that locks rows has met a conflict. It loses its locks whenever it has to wait. */
+  handleContended(nowMs: number): void {
+    this.#contendedUntilMs = nowMs + CONTENTION_REMEMBERED_MS
   }
 }
 

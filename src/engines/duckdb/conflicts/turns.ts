@@ -7,7 +7,9 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { anySignal } from '../../../base/any-signal.ts'
 import type { MeshError } from '../../../base/errors.ts'
 import { type Release, Semaphore } from '../../../base/semaphore.ts'
+import { unlessAborted } from '../../../base/unless-aborted.ts'
 import { cancelledError } from '../../engine-errors.ts'
+import { ANY } from '../statements/table-uses.ts'
 import { isConflict } from './find-conflict.ts'
 import type { Writer } from './writer.ts'
 import type { Writers } from './writers.ts'
@@ -21,42 +23,50 @@ const PAUSE_MS_MAX = 500
 const ROUNDS_BEFORE_STARVED = 3
 const STARVED_WAIT_MS = 3_000
 
+export interface Turn {
+  /** The tables in which the writer changes or locks rows. */
+  readonly tables: ReadonlySet<string>
+  /** No other turn for one of these tables runs meanwhile. */
+  readonly isAlone: boolean
+  readonly forMs: number
+}
+
+const ALL_TABLES: ReadonlySet<string> = new Set([ANY])
+
 export class Turns {
   readonly #writers: Writers
   /** The node's admission bounds both queues. */
-  readonly #gate = new Semaphore({ slots: 1, waitingMax: Infinity, abortError: cancelledError })
   readonly #singles = new Semaphore({ slots: 1, waitingMax: Infinity, abortError: cancelledError })
-  /** The ends of the shared turns. */
-  readonly #shared = new Set<Promise<void>>()
-  /** The number of writers that wait for a turn to repeat their work, or are repeating it. */
-  #repeating = 0
+  /** The running and the waiting turns, by their ends. */
+  readonly #turns = new Map<Promise<void>, Turn>()
 
   constructor(writers: Writers) {
     this.#writers = writers
   }
 
-  /** Waits for all earlier turns, and keeps later ones waiting. @throws MeshError */
-  async alone(forMs: number, signal: AbortSignal): Promise<Release> {
-    const release = await this.#gate.acquire(signal)
-    await Promise.all(this.#shared)
-    return atLatestAfter(forMs, release)
-  }
-
-  /** Waits only for earlier turns that are not shared. @throws MeshError */
-  async shared(forMs: number, signal: AbortSignal): Promise<Release> {
-    const release = this.#gate.tryAcquire() ?? (await this.#gate.acquire(signal))
-    const end = this.#share(forMs)
-    release()
-    return end
+  /** Waits for the earlier turns that exclude this one. @throws MeshError */
+  async take(turn: Turn, signal: AbortSignal): Promise<Release> {
+    const earlier = [...this.#turns].flatMap(([end, other]) => (exclude(turn, other) ? [end] : []))
+    const { promise, resolve } = Promise.withResolvers<void>()
+    this.#turns.set(promise, turn)
+    const release = (): void => {
+      this.#turns.delete(promise)
+      resolve()
+    }
+    if (earlier.length > 0)
+      await unlessAborted(Promise.all(earlier), signal).catch(() => {
+        release()
+        throw cancelledError()
+      })
+    return atLatestAfter(turn.forMs, release)
   }
 
   /** The turn of a statement that is a transaction by itself. @throws MeshError */
-  async single(takesRows: boolean, signal: AbortSignal): Promise<Release> {
-    // New rows are in nobody's way, except in that of a writer that has had a conflict already.
-    if (!takesRows)
-      return this.#repeating > 0 ? await this.shared(TURN_MS, signal) : this.#share(TURN_MS)
+  async single(tables: readonly string[], signal: AbortSignal): Promise<Release> {
+    const turn = { tables: new Set(tables), isAlone: false, forMs: TURN_MS }
+    if (tables.length === 0) return await this.take(turn, signal)
     const leave = atLatestAfter(SINGLE_MS, await this.#singles.acquire(signal))
-    const end = await this.shared(TURN_MS, signal)
+    const end = await this.take(turn, signal)
     return () => {
       end()
       leave()
@@ -66,10 +76,12 @@ export class Turns {
   /**
    * Repeats work after a conflict, alone, until it meets none. Returns its value, and the end of
    * its turn. A failed attempt must leave no transaction open.
+   * @param tables those of the first turns; a writer that keeps losing takes all
    * @param givesUp gets the time for which the same writers have been open
    * @throws MeshError ERR_QUERY_CANCELLED; the errors of `attempt`
    */
   async repeat<T>(
+    tables: ReadonlySet<string>,
     attempt: () => Promise<T>,
     givesUp: (conflict: MeshError, blockedMs: number) => boolean,
     signal: AbortSignal,
@@ -81,9 +93,13 @@ export class Turns {
       const isStarved = round.number >= ROUNDS_BEFORE_STARVED && isRoundOver()
       let end: Release | undefined
       let startedMs = 0
-      this.#repeating++
       try {
-        end = await this.alone(isStarved ? STARVED_WAIT_MS + TURN_MS : TURN_MS, signal)
+        const forMs = isStarved ? STARVED_WAIT_MS + TURN_MS : TURN_MS
+        const isForAll = round.number > 1 || tables.size === 0
+        end = await this.take(
+          { tables: isForAll ? ALL_TABLES : tables, isAlone: true, forMs },
+          signal,
+        )
         if (isStarved) await untilEnded(this.#rivals, STARVED_WAIT_MS, signal)
         startedMs = performance.now()
         return [await attempt(), end]
@@ -92,8 +108,6 @@ export class Turns {
         if (isRoundOver())
           round = { number: round.number + 1, sinceMs: performance.now(), awaited: this.#rivals }
         if (!isConflict(error) || givesUp(error, performance.now() - round.sinceMs)) throw error
-      } finally {
-        this.#repeating--
       }
       // An attempt holds up other writers, so they get at least as much time as it took.
       const limitMs = pauseMs + performance.now() - startedMs
@@ -106,15 +120,17 @@ export class Turns {
   get #rivals(): Writer[] {
     return this.#writers.open.filter(({ footprint }) => footprint.tables.length > 0)
   }
+}
 
-  #share(forMs: number): Release {
-    const { promise, resolve } = Promise.withResolvers<void>()
-    this.#shared.add(promise)
-    return atLatestAfter(forMs, () => {
-      this.#shared.delete(promise)
-      resolve()
-    })
-  }
+function exclude(one: Turn, other: Turn): boolean {
+  if (!one.isAlone && !other.isAlone) return false
+  // Transactions of a new kind share one set, which is still empty.
+  if (one.tables === other.tables) return true
+  return (
+    one.tables.has(ANY) ||
+    other.tables.has(ANY) ||
+    [...one.tables].some((table) => other.tables.has(table))
+  )
 }
 
 function atLatestAfter(ms: number, release: Release): Release {

@@ -10,6 +10,7 @@ import type { IsolationMarks } from '../../../sql/isolation-marks.ts'
 import { outlineSql, type SqlToken } from '../../../sql/outline.ts'
 import type { Statement } from '../../engine.ts'
 import type { EngineConnection } from '../connections/engine-connection.ts'
+import { interruptible } from '../connections/interruptible.ts'
 import { strings } from '../raw-database.ts'
 import { type Query, SchemaVersion } from '../schema-version.ts'
 import { readFailure } from '../sql-error.ts'
@@ -17,6 +18,7 @@ import type { StatementClassifier } from '../statements/classifier.ts'
 import { estimateRows } from '../statements/estimate-rows.ts'
 import { type SchemaView, tablesRead } from '../statements/read-tables.ts'
 import { ANY } from '../statements/table-uses.ts'
+import { countUpdatedRows } from '../statements/updated-rows.ts'
 import {
   addsChildren,
   conflictError,
@@ -26,6 +28,7 @@ import {
   withTriggers,
 } from './find-conflict.ts'
 import { Footprint, type TableUse } from './footprint.ts'
+import { buildsIndex, type OldRows } from './old-rows.ts'
 
 /** From this many rows on, an UPDATE is worth claiming its whole table. */
 const BULK_ROWS = 2_000
@@ -42,6 +45,7 @@ export interface WriterStatement extends Statement {
 
 export interface WriterDeps {
   readonly open: readonly Writer[]
+  readonly oldRows: OldRows
   readonly classifier: StatementClassifier
   /** Runs work on a connection that sees the newest commits, and whose errors harm nobody. */
   outside<T>(work: (connection: duckdb.Connection) => Promise<T>): Promise<T>
@@ -66,6 +70,8 @@ export class Writer implements SchemaView {
   schema: SchemaVersion
   isSerializable = false
   changesSchema = false
+  /** It will change the schema. A new unique index would take each moved row for a duplicate. */
+  isMigration = false
   /** The transaction has only one statement. */
   readonly #isSingle: boolean
   readonly #ended = Promise.withResolvers<void>()
@@ -142,15 +148,15 @@ export class Writer implements SchemaView {
     if (effect === 'schema' && changes.every(([, change]) => change === 'alter'))
       await this.#claimDefinitions(changes, statement.signal)
     else await this.claim(isInPlace ? inPlace(changes) : changes)
+    if (effect === 'schema' && buildsIndex(statement.sql))
+      await this.writers.oldRows.untilGone(this, changes, statement.signal)
     await this.connection.updateInPlace(isInPlace)
     return changes
   }
 
   afterStatement({ outline, effect }: WriterStatement, changedRows: number): void {
-    const { bulkUpdates } = this.schema
     if (effect === 'schema') this.schema = new SchemaVersion()
-    else if (bulkUpdates.get(outline) !== undefined)
-      bulkUpdates.set(outline, changedRows >= BULK_ROWS)
+    else if (changedRows >= BULK_ROWS) this.schema.smallUpdates.delete(outline)
   }
 
   /** @throws MeshError ERR_TRANSACTION_CONFLICT; the engine's own error */
@@ -236,7 +242,8 @@ export class Writer implements SchemaView {
     statement: WriterStatement,
     changes: readonly TableUse[],
   ): Promise<boolean> {
-    if (this.changesSchema || (this.#isSingle && this.others.length === 0)) return true
+    if (this.changesSchema || this.isMigration || (this.#isSingle && this.others.length === 0))
+      return true
     const all = await withTriggers(changes, this)
     const updated = all.tables.filter((table) => all.has(table, 'update'))
     if (updated.length === 0) return false
@@ -245,12 +252,16 @@ export class Writer implements SchemaView {
     if ([...referenced.keys()].some((table) => all.has(table, 'update'))) return true
     const others = this.#overlapping()
     if (updated.some((table) => others.takesRows(table))) return false
-    const { bulkUpdates } = this.schema
-    const isBulk =
-      bulkUpdates.get(statement.outline) ??
-      ((await this.writers.outside((on) => estimateRows(on, statement))) ?? 0) >= BULK_ROWS
-    bulkUpdates.set(statement.outline, isBulk)
-    return isBulk
+    const { smallUpdates } = this.schema
+    if (smallUpdates.get(statement.outline) === true) return false
+    const rows = await this.writers.outside((on) =>
+      interruptible(on, statement.signal, async () => {
+        const expected = (await estimateRows(on, statement)) ?? 0
+        return (await countUpdatedRows(on, statement, BULK_ROWS)) ?? expected
+      }),
+    )
+    if (rows < BULK_ROWS) smallUpdates.set(statement.outline, true)
+    return rows >= BULK_ROWS
   }
 
   async #noteReads({ outline, marks }: WriterStatement): Promise<void> {

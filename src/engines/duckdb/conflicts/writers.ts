@@ -8,17 +8,24 @@ import type { EngineConnection } from '../connections/engine-connection.ts'
 import { engineThreads } from '../connections/engine-threads.ts'
 import { SchemaVersion } from '../schema-version.ts'
 import type { StatementClassifier } from '../statements/classifier.ts'
+import { OldRows } from './old-rows.ts'
 import { Writer, type WriterDeps } from './writer.ts'
 
 export class Writers implements WriterDeps {
   readonly classifier: StatementClassifier
+  readonly oldRows: OldRows
   readonly #database: duckdb.Database
   readonly #open = new Set<Writer>()
   readonly #committing = new Set<Writer>()
   #schema = new SchemaVersion()
   #commits = 0
 
-  constructor(database: duckdb.Database, classifier: StatementClassifier) {
+  constructor(
+    database: duckdb.Database,
+    classifier: StatementClassifier,
+    oldestSnapshotMs: () => number,
+  ) {
+    this.oldRows = new OldRows(oldestSnapshotMs)
     this.#database = database
     this.classifier = classifier
   }
@@ -92,6 +99,7 @@ export class Writers implements WriterDeps {
     if (writer.changesSchema) this.#schema = new SchemaVersion()
     const changes = [...writer.footprint].filter(([, use]) => !use.startsWith('lock'))
     this.end(writer)
+    this.oldRows.handleCommit(changes)
     for (const { unseen } of this.#open) unseen.add(changes)
   }
 

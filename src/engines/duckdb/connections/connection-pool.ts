@@ -16,8 +16,8 @@ export class ConnectionPool {
   readonly #database: duckdb.Database
   readonly #slots: Semaphore
   readonly #idle: EngineConnection[] = []
-  /** Releases the slot that each open connection's latest user holds. */
-  readonly #releases = new Map<EngineConnection, Release>()
+  /** The connections in use, each with the release of its slot. */
+  readonly #used = new Map<EngineConnection, { release: Release; sinceMs: number }>()
   #isClosed = false
 
   constructor(database: duckdb.Database, { connectionsMax, waitingMax }: ConnectionPoolOptions) {
@@ -38,6 +38,11 @@ export class ConnectionPool {
     return this.#slots.taken
   }
 
+  /** When the oldest use of a connection began; Infinity without one. */
+  get busySinceMs(): number {
+    return this.#used.values().next().value?.sinceMs ?? Infinity
+  }
+
   get waiting(): number {
     return this.#slots.waiting
   }
@@ -47,7 +52,7 @@ export class ConnectionPool {
     const release = await this.#slots.acquire(signal)
     try {
       const connection = this.#idle.pop() ?? (await EngineConnection.open(this.#database))
-      this.#releases.set(connection, release)
+      this.#used.set(connection, { release, sinceMs: performance.now() })
       return connection
     } catch (error) {
       release()
@@ -60,21 +65,17 @@ export class ConnectionPool {
 
   /** Takes a connection back. A dirty one is closed, and the next caller opens a new one. */
   release(connection: EngineConnection, state: 'clean' | 'dirty'): void {
-    const release = this.#releases.get(connection)
+    const use = this.#used.get(connection)
+    this.#used.delete(connection)
     if (state === 'clean' && !this.#isClosed) this.#idle.push(connection)
-    else this.#disconnect(connection)
-    release?.()
+    else connection.close()
+    use?.release()
   }
 
   /** Refuses the waiting callers, and resolves once every connection has been returned. */
   async close(): Promise<void> {
     this.#isClosed = true
-    for (const connection of this.#idle.splice(0)) this.#disconnect(connection)
+    for (const connection of this.#idle.splice(0)) connection.close()
     await this.#slots.close(closedError)
-  }
-
-  #disconnect(connection: EngineConnection): void {
-    this.#releases.delete(connection)
-    connection.close()
   }
 }

@@ -17,7 +17,7 @@ import { Habits } from '../conflicts/habits.ts'
 import { Turns } from '../conflicts/turns.ts'
 import { WaitingTransaction } from '../conflicts/waiting-transaction.ts'
 import { pathError } from '../database-path.ts'
-import { Engine } from '../duckdb-engine.ts'
+import { Engine, type OwnBeginOptions } from '../duckdb-engine.ts'
 import type { DuckDbOptions, WrittenSince } from '../duckdb-options.ts'
 import { type EngineFailure, readFailure, sqlError } from '../sql-error.ts'
 import type { StatementClassifier } from '../statements/classifier.ts'
@@ -99,6 +99,10 @@ export class DatabaseFileEngine extends Engine {
     return this.#starting + this.counts().running + this.#transactions.size
   }
 
+  protected override get oldestSnapshotMs(): number {
+    return Math.min(super.oldestSnapshotMs, this.#tables.busySinceMs)
+  }
+
   get hasWritten(): boolean {
     return this.writes > 0
   }
@@ -135,7 +139,7 @@ export class DatabaseFileEngine extends Engine {
       this.#start(start, signal, () =>
         this.#commit(() => this.#announced(write, () => super.execute(write))),
       )
-    const isPlainRead = start === 'read' && !(await this.summarize(write)).takesRows
+    const isPlainRead = start === 'read' && (await this.summarize(write)).taken.length === 0
     const result = await (isPlainRead ? attempt() : this.#inTurn(request, attempt))
     if (kind === 'schema') await this.checkpoints.handleSchemaChanged()
     return result
@@ -155,11 +159,13 @@ export class DatabaseFileEngine extends Engine {
       signal: options.signal,
       summarize: (request) => whileServed(() => this.summarize(request)),
       lookUp: (request) => this.execute({ ...request, isWrite: false }),
-      begin: (signal) => whileServed(() => this.#begin(options, signal)),
+      begin: (signal, isMigration) =>
+        whileServed(() => this.#begin({ ...options, isMigration }, signal)),
+      watchLoneliness: () => this.#watchLoneliness(),
     })
   }
 
-  #begin(options: BeginOptions, waiting = options.signal): Promise<EngineTransaction> {
+  #begin(options: OwnBeginOptions, waiting = options.signal): Promise<EngineTransaction> {
     const signal = anySignal([options.signal, this.#leaving.signal])
     return this.#start(`${options.access} transaction`, waiting, async () => {
       this.#beginning++
@@ -175,7 +181,8 @@ export class DatabaseFileEngine extends Engine {
   /** Runs a single statement, and repeats it after a conflict, because applications do not. */
   async #inTurn<T>(request: EngineRequest, attempt: () => Promise<T>): Promise<T> {
     const { signal } = request
-    const endFirst = await this.#turns.single((await this.summarize(request)).takesRows, signal)
+    const { taken } = await this.summarize(request)
+    const endFirst = await this.#turns.single(taken, signal)
     try {
       return await attempt()
     } catch (error) {
@@ -183,17 +190,26 @@ export class DatabaseFileEngine extends Engine {
     } finally {
       endFirst()
     }
+    const [result, end] = await this.#turns.repeat(
+      new Set(taken),
+      attempt,
+      this.#watchLoneliness(),
+      signal,
+    )
+    end()
+    return result
+  }
+
+  /** Returns a test, for after each conflict, whether several came with nobody else around. */
+  #watchLoneliness(): () => boolean {
     let [commits, loneFailures] = [this.writers.commits, 0]
-    const givesUp = (): boolean => {
+    return () => {
       // Its own commit may have been counted.
       const isLone = this.#users + this.#tables.queries === 0 && this.writers.commits <= commits + 1
       commits = this.writers.commits
       loneFailures = isLone ? loneFailures + 1 : 0
       return loneFailures >= LONE_FAILURES_MAX
     }
-    const [result, end] = await this.#turns.repeat(attempt, givesUp, signal)
-    end()
-    return result
   }
 
   /**

@@ -265,6 +265,11 @@ export class StatementClassifier implements Classifier {
     this.#byOutline.clear()
   }
 
+  /** Resolves when the queries that it has begun are over. Each of them holds a snapshot. */
+  untilIdle(): Promise<void> {
+    return this.#queue.run(() => Promise.resolve())
+  }
+
   /** Closes after the running parse has finished. */
   close(): Promise<void> {
     return this.#queue.run(async () => {

@@ -64,7 +64,8 @@ export class DatabaseTables {
   #state: State | null = null
   /** The tail of the queue of reads, which run one after the other. */
   #readings: Promise<void> = Promise.resolve()
-  #queries = 0
+  /** When each running query began. */
+  readonly #queries = new Map<duckdb.Connection, number>()
 
   constructor(deps: DatabaseTablesDeps) {
     this.#deps = deps
@@ -72,7 +73,12 @@ export class DatabaseTables {
 
   /** The number of running queries. Like a client's read, each can prevent a checkpoint. */
   get queries(): number {
-    return this.#queries
+    return this.#queries.size
+  }
+
+  /** When the oldest running query began; Infinity without one. */
+  get busySinceMs(): number {
+    return Math.min(...this.#queries.values())
   }
 
   async reports(): Promise<TableReport[]> {
@@ -178,14 +184,14 @@ export class DatabaseTables {
     const { signal } = this.#closing
     return await engineThreads.run(signal, async () => {
       const connection = await duckdb.connect(this.#deps.instance)
-      this.#queries++
+      this.#queries.set(connection, performance.now())
       try {
         return await interruptible(connection, signal, async () =>
           strings(await duckdb.query(connection, sql)),
         )
       } finally {
         duckdb.disconnect_sync(connection)
-        this.#queries--
+        this.#queries.delete(connection)
       }
     })
   }

@@ -419,3 +419,16 @@ describe('a foreign key that triggers keep', () => {
     expect(await adding).toBe('ok')
   })
 })
+
+it('lets a checkout wait for its row, and keep the ID of its order', async () => {
+  await a.query('CREATE TABLE checkouts (id serial PRIMARY KEY, note text)')
+  await a.query(`BEGIN; ${set(1, 11)}`)
+  await b.query('BEGIN')
+  const { rows } = await b.query('INSERT INTO checkouts (note) VALUES ($1) RETURNING id', ['a'])
+  await b.query("INSERT INTO checkouts (note) VALUES ('b')")
+  await Promise.all([b.query(set(1, 'value + 1')), sleep(300).then(() => a.query('COMMIT'))])
+  await b.query('COMMIT')
+  expect(rows).toEqual([{ id: 1 }])
+  expect(await valuesOf(b, 'SELECT *, lastval() FROM checkouts ORDER BY id')).toBe('1,a,2,2,b,2')
+  expect(await valuesOf(b, get(1))).toBe('12')
+})

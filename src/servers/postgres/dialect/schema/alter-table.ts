@@ -222,7 +222,10 @@ const ACTIONS: Readonly<Record<string, Action>> = {
     else if (isRecast)
       column.default = assignedSql(definition, oldDefault, column) ?? column.default
     const action = `ALTER ${sqlIdentifier(column.name)} TYPE ${column.type}`
-    if (hadCheck || column.default !== defaultBefore) draft.rebuild(table)
+    // DuckDB also converts the earlier versions of rows, whose texts the client may have mended.
+    const readsText =
+      old.name === 'text' && typeOf(column).name !== 'text' && !table.hasEngineOptions
+    if (hadCheck || readsText || column.default !== defaultBefore) draft.rebuild(table)
     else
       changeOrRebuild(
         draft,

@@ -27,7 +27,7 @@ export const DEFERS = { declared: '', all: '*' } as const
 const TRIGGER_PREFIX = 'reedbase_key '
 /**
  * DuckDB numbers the rows that a transaction has added from here on. That includes the rows of an
- * update or an upsert that runs a trigger, because DuckDB deletes and inserts those.
+ * update or an upsert that runs a trigger, if the table has an index: DuckDB then moves them.
  */
 const FIRST_NEW_ROW = '36028797018960000'
 
@@ -147,6 +147,8 @@ function triggersOf(wanted: readonly ForeignKey[], keys: readonly ForeignKey[]):
       }
     }
     const childCheck = check(key, missingParent(key), true, newChildren(key))
+    const isIndexed = table.constraints.some(({ kind }) => kind === 'p')
+    const updateCheck = isIndexed ? childCheck : check(key, missingParent(key), true)
     const acts = changesRows(reference.onDelete) && !isCircular(key, keys)
     const onDelete = acts
       ? deleteAction(key)
@@ -160,7 +162,7 @@ function triggersOf(wanted: readonly ForeignKey[], keys: readonly ForeignKey[]):
       : onUpdate
     return [
       trigger('child insert', 'INSERT', table, childCheck),
-      trigger('child update', 'UPDATE', table, childCheck, constraint.columns),
+      trigger('child update', 'UPDATE', table, updateCheck, constraint.columns),
       // Triggers run in the order of their names: actions come before checks.
       trigger(acts ? 'action' : 'parent delete', 'DELETE', parent, onDelete),
       trigger('parent update', 'UPDATE', parent, onUpdate, reference.columns, onKeyUpdate),

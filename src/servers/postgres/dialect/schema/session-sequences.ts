@@ -6,6 +6,7 @@
 import { LruMap } from '../../../../base/core/lru-map.ts'
 import type { QueryValue } from '../../../../query-protocol/core/query-value.ts'
 import type { QueryResponse } from '../../../../query-protocol/types.ts'
+import { drawnMark } from '../../../../sql/drawn-ids.ts'
 import { sqlIdentifier } from '../../../../sql/quoting.ts'
 import { firstWord } from '../../../../sql/statements.ts'
 import type { StatementPlan } from '../../catalog/types.ts'
@@ -18,6 +19,7 @@ import { sequenceText } from './table-sql.ts'
 import type { Difference } from '../typed/context.ts'
 
 const SEQUENCES_MAX = 4_096
+const CALLS_CURRVAL = /\bcurrval"?\s*\(/i
 const HINT = 'Use INSERT … RETURNING.'
 const SHARED_VALUE: Difference = {
   kind: 'remark',
@@ -69,8 +71,17 @@ export class SessionSequences {
    * @throws SessionError
    */
   answer(plan: StatementPlan, values: readonly QueryValue[] | null): StatementPlan {
-    const isAsked = /currval|lastval/i.test(plan.sql) && !isStored(plan)
-    const answered = isAsked ? this.#withValues(plan, values) : plan
+    const answered = !/currval|lastval/i.test(plan.sql)
+      ? plan
+      : isStored(plan)
+        ? {
+            ...plan,
+            warnings: [
+              ...(plan.warnings ?? []),
+              ...(CALLS_CURRVAL.test(plan.sql) ? [SHARED_VALUE] : []),
+            ],
+          }
+        : this.#withValues(plan, values)
     if (values !== null) for (const draw of plan.draws?.list ?? []) this.#record(draw)
     return answered
   }
@@ -87,7 +98,10 @@ export class SessionSequences {
     )
     const ending =
       added.length === 0 ? '' : `\n${hasReturning ? ',' : 'RETURNING'} ${added.join(', ')}`
-    const response = await send({ ...plan, sql: plan.sql + ending })
+    const { shownIn: column, sequence } = shown[0] ?? {}
+    const mark =
+      added.length === 1 ? drawnMark({ column: String(column), sequence: String(sequence) }) : ''
+    const response = await send({ ...plan, sql: plan.sql + ending + mark })
     // Other sessions may have begun to draw while this statement waited.
     for (const { sequence } of list) if (sequence !== null) this.#announce(sequence)
     // A query writes if a view or a macro in it calls a sequence.

@@ -5,7 +5,7 @@ import { commonType, convert, expectSortable, unify } from './casts.ts'
 import { flatItems, untypedText } from './constants.ts'
 import { type Context, NotPostgres } from './context.ts'
 import { jsonKey } from './functions/json.ts'
-import { digitsOf, floatSql, outermost, printed, widest } from './numerics.ts'
+import { digitsOf, floatSql, outermost, withoutError, widest } from './numerics.ts'
 import { bound, fill, isVolatile, listSql } from './sql-text.ts'
 import {
   arrayOf,
@@ -96,7 +96,8 @@ export function asLabels(values: readonly Value[], isOrdering: boolean, context:
 /** Compares by 15 significant digits, so that 2.01 / 3 is 0.67, and not less. */
 function asApproximate(operator: string, values: readonly Value[]): Value[] {
   const floats = values.map(floatSql)
-  if (!ORDERING.test(operator)) return floats.map((sql) => castAs(printed(sql), FLOAT8))
+  if (!ORDERING.test(operator))
+    return floats.map((sql) => ({ sql: withoutError(sql), type: FLOAT8 }))
   // Moving one side past the error is far cheaper than printing both.
   const [left = '', right = ''] = floats
   const raisesLeft = operator === '<' || operator === '>='

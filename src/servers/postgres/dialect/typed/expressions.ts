@@ -17,7 +17,7 @@ import {
   unsupportedSyntax,
   valueOf,
 } from './context.ts'
-import { fitsUnbounded, hasOtherForms } from './numerics.ts'
+import { fitsUnbounded, hasOtherForms, round } from './numerics.ts'
 import { operationOf } from './operators.ts'
 import { fill, isVolatile, listSql } from './sql-text.ts'
 import { subqueryOf } from './subqueries.ts'
@@ -28,11 +28,13 @@ import {
   castAs,
   engineTypeOf,
   INT4,
+  isApproximate,
   isArray,
   isJson,
   isNestedList,
   itemOf,
   NULL,
+  NUMERIC,
   type SqlType,
   TEXT,
   type Value,
@@ -181,6 +183,11 @@ function oneOf(
   const isEnum = values.some(({ type }) => type.name === 'enum')
   const branches = unify(isEnum ? asLabels(values, true, context) : values, context)
   const value = { sql: write(branches), type: (branches[0] as Value).type }
+  if (isApproximate(value.type)) {
+    const rounded = (places: number): Value[] =>
+      values.map((each) => round('round', convert(each, NUMERIC, context), places))
+    return { ...value, roundedTo: (places) => oneOf(rounded(places), write, context) }
+  }
   if (value.type.name !== 'numeric' || values.every(({ exactTo }) => exactTo === undefined))
     return value
   const exact = (scale: number): Value[] => values.map((each) => each.exactTo?.(scale) ?? each)

@@ -27,10 +27,15 @@ const NARROW_DIGITS_MAX = 18
 const PRODUCT_SCALE_MAX = 26
 const INTEGER_DIGITS: Readonly<Record<string, number>> = { int2: 5, int4: 10, int8: 19 }
 
-/** Factors that outweigh the error of a few operations, and keep the 15th digit: 1 ± 2^-50. */
-const [ABOVE_ONE, BELOW_ONE] = ['1.0000000000000009e0', '0.9999999999999991e0']
+/** A share that outweighs the error of a few operations, and keeps the 15th digit: 2^-50. */
+const ERROR = '8.9e-16'
+const ABOVE_ONE = '1.0000000000000009e0'
+/** No difference of a cent, or of a microsecond since 1970, counts as such an error. */
+const ERROR_MAX = '1e-3'
 /** A float is rounded by arithmetic up to this many digits, and beyond them by way of its text. */
 const ARITHMETIC_DIGITS_MAX = 11
+/** With more places, the 16th digit is noise in numbers of an everyday size. */
+const MONEY_PLACES_MAX = 6
 /** Adding and subtracting this drops an error below 3e-11, such as a subtraction leaves. */
 const ERROR_ABSORBER = '393216e0'
 
@@ -40,8 +45,8 @@ export function fitsUnbounded({ whole, scale }: Digits): boolean {
 }
 
 /** Whether a translation may use the operands of this number in its place. */
-export function hasOtherForms({ exactTo, fraction, float }: Value): boolean {
-  return (exactTo ?? fraction ?? float) !== undefined
+export function hasOtherForms({ exactTo, fraction, float, roundedTo }: Value): boolean {
+  return (exactTo ?? fraction ?? float ?? roundedTo) !== undefined
 }
 
 export function digitsOf({ name, digits }: SqlType): Digits | undefined {
@@ -121,6 +126,9 @@ function isSafeProduct({ type: a }: Value, { type: b }: Value): boolean {
 
 /** Divides last, because `a / b - 1` in floats loses its digits if `a` is near `b`. */
 function approximateSum(a: Value, operator: '+' | '-', b: Value): Value {
+  const [[x, divisorOfA] = [], [y, divisorOfB] = []] = [a.fraction, b.fraction]
+  if (x && y && divisorOfA && divisorOfA.sql === divisorOfB?.sql && mayRepeat(divisorOfA.sql))
+    return quotient(add(x, operator, y), divisorOfA)
   const [{ fraction }, other] = isApproximate(a.type) ? [a, b] : [b, a]
   if (fraction === undefined || !mayRepeat(fraction[1].sql) || !isSafeProduct(other, fraction[1]))
     return approximate(a, operator, b)
@@ -185,13 +193,19 @@ export function fromFloat(value: Value): Value {
   return { ...castAs(printed(value.sql), NUMERIC), float: value.sql }
 }
 
+/** Rounds a float to its 15 digits, unless that would change it by more than `ERROR_MAX`. */
+export function withoutError(float: string): string {
+  return fill(`if(abs($1) < 1e12, CAST(${printed('$1')} AS DOUBLE), $1)`, float)
+}
+
 /** Returns the least or the greatest float that counts as equal to this one. */
 export function outermost(side: 'least' | 'greatest', float: string): string {
-  return fill(`${side}($1 * ${ABOVE_ONE}, $1 * ${BELOW_ONE})`, float)
+  return fill(`($1 ${side === 'least' ? '-' : '+'} least(abs($1) * ${ERROR}, ${ERROR_MAX}))`, float)
 }
 
 /** Rounds the 15 digits of a float: 2.01 / 2 is a little below 1.005, and must become 1.01. */
 function roundApproximate(how: string, value: Value, places: number): Value {
+  if (how === 'round' && value.roundedTo !== undefined) return value.roundedTo(places)
   const type = { ...wide(Math.max(places, 0)), hasOtherText: false }
   const units = `$1 * 1e${places}`
   const outward = `${units} * ${ABOVE_ONE}`
@@ -202,8 +216,13 @@ function roundApproximate(how: string, value: Value, places: number): Value {
       floor: `floor(${outermost('greatest', '$1')})`,
     }[how] ?? `ceil(${outermost('least', '$1')})`
   const short = castAs(`CAST(${integer} AS DECIMAL(18,0)) * ${tenTo(-places)}`, type)
-  const cut = `${how}(CAST(${printed(units)} AS DOUBLE)) / 1e${places}`
-  const long = castAs(printed(how === 'round' && places >= 0 ? '$1' : cut), type)
+  // Where the wanted digits reach the 15th, a quotient keeps all that its float has.
+  const digits = (float: string): string =>
+    value.float === undefined && places <= MONEY_PLACES_MAX
+      ? `if(abs(${units}) < 1e14, ${printed(float)}, CAST(${float} AS VARCHAR))`
+      : printed(float)
+  const cut = `${how}(CAST(${digits(units)} AS DOUBLE)) / 1e${places}`
+  const long = castAs(digits(how === 'round' && places >= 0 ? '$1' : cut), type)
   const isShort = `abs($1) < 1e${ARITHMETIC_DIGITS_MAX - Math.max(places, 0)}`
   const template = `CASE WHEN ${isShort} THEN ${short.sql} ELSE ${long.sql} END`
   return { sql: fill(places > ARITHMETIC_DIGITS_MAX ? long.sql : template, floatSql(value)), type }

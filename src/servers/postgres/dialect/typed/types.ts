@@ -46,6 +46,8 @@ export interface Value {
   readonly exactTo?: ((scale: number) => Value) | undefined
   /** For an approximate number: the exact numbers whose quotient it is. */
   readonly fraction?: readonly [dividend: Value, divisor: Value] | undefined
+  /** For a choice among exact and approximate numbers: rounds only the latter. */
+  readonly roundedTo?: ((places: number) => Value) | undefined
   /** For a number that is cast from a `float8`: that float, which is cheaper than `sql`. */
   readonly float?: string | undefined
 }

@@ -260,7 +260,10 @@ export class MeshWork {
       return {
         columns: [],
         notice: null,
-        warnings: this.#settings.warningsOf(changed.map((message) => ({ message }))),
+        warnings: this.#settings.warningsOf([
+          ...(plan.warnings ?? []),
+          ...changed.map((message) => ({ message })),
+        ]),
       }
     }
     const response = await this.#planner.sequences.run(plan, (sent) =>

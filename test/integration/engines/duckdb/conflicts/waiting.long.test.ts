@@ -1,7 +1,9 @@
 /** Writers that meet each other wait, and then succeed. Steady ones do not block upkeep. */
-import { statSync } from 'node:fs'
+import { copyFileSync, statSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { DuckDBInstance } from '@duckdb/node-api'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
+import { drawnMark } from '../../../../../src/sql/drawn-ids.ts'
 import { lockMark, SERIALIZABLE_MARK } from '../../../../../src/sql/isolation-marks.ts'
 import { openWritable, type Writable } from './writable.ts'
 
@@ -100,6 +102,7 @@ describe('a transaction', () => {
     ['a row', get(1)],
     ['a count', 'INSERT INTO log SELECT n FROM t WHERE n = 0'],
     ['a new id', "INSERT INTO log VALUES (nextval('ids')) RETURNING n"],
+    ['a sequence at a value', "SELECT setval('ids', 100)"],
     ['a large result', 'SELECT i FROM range(100000) r(i)'],
   ])('fails whole if its client has seen %s that would not come again', async (_, sql) => {
     const open = await database.begin(add(2), sql)
@@ -160,6 +163,63 @@ describe('a transaction', () => {
     expect(await lastRowAfter('UPDATE big SET n = 2 WHERE id = 7')).toEqual([[50_000]])
   })
 
+  it.each([
+    ['UPDATE big SET n = 1 WHERE id IN (1, 700, 29000)', []],
+    ['UPDATE big b SET n = n + ? WHERE b.id BETWEEN ? AND 7 RETURNING n;', [1, 5]],
+    ['WITH w AS (FROM t) UPDATE big SET n = $2 FROM w WHERE big.id < w.id + $1', [1, 5]],
+  ])('leaves the other rows to others after %s', async (sql, values) => {
+    await database.run('CREATE TABLE big AS SELECT i AS id, 0 AS n FROM range(50000) r(i)')
+    const outer = await database.begin()
+    await outer.run(sql, values)
+    const inner = await database.begin('UPDATE big SET n = 2 WHERE id = 20000')
+    expect([await inner.commit(), await outer.commit()]).toEqual([true, true])
+  })
+
+  it('keeps its new IDs while it waits, and logs their sequence', async () => {
+    await database.run("CREATE TABLE orders (id BIGINT DEFAULT nextval('ids'), n INTEGER)")
+    const end = `RETURNING id AS drawn${drawnMark({ column: 'id', sequence: 'ids' })}`
+    const open = await database.begin(
+      `INSERT INTO orders (n) VALUES (abs(7)), (8) ${end}`,
+      `INSERT INTO orders DEFAULT VALUES ${end}`,
+    )
+    await database.run(add(1))
+    await open.run(add(1))
+    expect(await open.commit()).toBe(true)
+    expect(String(await database.run('FROM orders ORDER BY id'))).toBe('1,7,2,8,3,')
+    for (const file of ['', '.wal'])
+      copyFileSync(database.path + file, `${database.path}.copy${file}`)
+    const copy = await DuckDBInstance.create(`${database.path}.copy`)
+    const next = await (await copy.connect()).runAndReadAll("SELECT nextval('ids')")
+    copy.closeSync()
+    expect(next.getRows()[0]?.[0]).toBeGreaterThan(3n)
+  })
+
+  it('updates a row, and then creates a unique index', async () => {
+    await database.run('CREATE TABLE u AS FROM t')
+    const open = await database.begin(
+      'UPDATE u SET n = 5 WHERE id = 1',
+      'CREATE UNIQUE INDEX i ON u (id)',
+    )
+    expect(await open.commit()).toBe(true)
+  })
+
+  it.each([
+    ['another', 'INDEX'],
+    ['another', 'UNIQUE INDEX'],
+    ['its own', 'INDEX'],
+  ])('keeps rows that only %s snapshot sees out of a new %s', async (whose, index) => {
+    await database.run('CREATE TABLE u AS FROM t LIMIT 3')
+    await database.run('CHECKPOINT')
+    const old = await database.begin('INSERT INTO log VALUES (1)')
+    await (await database.begin('UPDATE u SET n = 5 WHERE id = 0')).commit()
+    const created = (whose === 'another' ? database : old).run(`CREATE ${index} i ON u (id)`)
+    await (whose === 'another' ? isWaiting(created) : created)
+    expect(await old.commit()).toBe(true)
+    await created
+    await database.run('CHECKPOINT')
+    expect(await database.run('FROM u WHERE id = 0')).toEqual([[0, 5]])
+  })
+
   it('never fails among others on three rows, and readers see each row once', async () => {
     const client = async (number: number) => {
       for (let round = 0; round < 8; round++) {
@@ -198,6 +258,13 @@ describe('beside transactions that always overlap', () => {
       await database.run('INSERT INTO texts SELECT repeat(md5(i::TEXT), 20) FROM range(30000) r(i)')
       await expect.poll(logBytes, { timeout: 60_000 }).toBeLessThan(2 ** 20)
     })
+  })
+
+  it('their table gets an index', async () => {
+    await whileOverlapping(() =>
+      database.run('CREATE UNIQUE INDEX i ON t (id)', [], AbortSignal.timeout(90_000)),
+    )
+    expect(await database.run('SELECT count(*) FROM duckdb_indexes()')).toEqual([[1n]])
   })
 
   it('their table gets a new column', async () => {
