@@ -13,6 +13,7 @@ import { type ReportFields, ServerMessages } from './wire/server-messages.ts'
 import type { ClientServices } from './open-client-services.ts'
 import type { CloseReason } from './connection-metrics.ts'
 import { isBug, reportError } from './engine-session/sql-states.ts'
+import { cancelledError } from '../../engines/engine-errors.ts'
 import type { RoleLogin } from '../../engines/postgres/connections/role-login.ts'
 import type { RoleLinks } from './links/role-links.ts'
 import { ServerRefusal } from './relay/failures/report.ts'
@@ -210,7 +211,7 @@ export class ClientConnection implements ClientOutput, SlotHolder, MessageHolder
   #handleClosed(): void {
     this.#isEnding = true
     clearTimeout(this.#halfClosed ?? undefined)
-    this.#loginWaits?.abort()
+    this.#loginWaits?.abort(cancelledError())
     this.#deps.services.cancels.keys.delete(this.#processId)
     this.#deps.memory.hold(this, 0)
     this.#deps.handleClosed(this)

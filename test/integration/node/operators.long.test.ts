@@ -164,6 +164,9 @@ describe('operators', () => {
       ['db2', 'alive'],
       ['db3', 'alive'],
     ])
+    expect((await one.rdb(['reachability'])).stdout).toContain(
+      'db1 reaches 2 of 2 running members directly.',
+    )
     three.child.kill('SIGSTOP')
     // While it waits for the silent one, the rest is looked at.
     const asking = one.rdb(['reachability', '--mesh'])
@@ -220,9 +223,8 @@ describe('operators', () => {
     const asked = await asking
     three.child.kill('SIGCONT')
     expect(asked.code).toBe(0)
-    expect(asked.stdout).toContain(
-      'db1 reaches 2 of 2 running members directly.\n2 members answered.\ndb3 did not answer: ',
-    )
+    // By then db3 may count as failed.
+    expect(asked.stdout).toContain(' directly.\n2 members answered.\ndb3 did not answer: ')
   })
 
   it('see which members cannot reach another one by datagrams', async () => {
@@ -245,6 +247,7 @@ describe('operators', () => {
           const view = await own.ask<ReachabilityView>({ method: 'reachability', mesh: true })
           const pairs = view.mesh?.degraded ?? []
           return view.paths[0]?.finding === 'inbound-only' &&
+            view.paths[0].state === 'alive' &&
             pairs.some(({ from, to }) => from === 'db2' && to === 'db4')
             ? view
             : null

@@ -178,7 +178,7 @@ describe('a transaction of a client at a node without a copy', () => {
 })
 
 describe('concurrent transactions', () => {
-  it('keep the sum of all accounts, whether they commit, conflict, roll back or are refused', async () => {
+  it('keep the sum of all accounts, whether they commit, wait, roll back or are refused', async () => {
     const random = createRandom(7)
     const counted = { moved: 0, left: 0, again: 0 }
     const move = async (): Promise<void> => {
@@ -227,7 +227,7 @@ describe('concurrent transactions', () => {
     }
     await Promise.all(Array.from({ length: 6 }, worker))
     expect(counted.moved).toBe(18)
-    expect([counted.left > 0, counted.again > 0]).toEqual([true, true])
+    expect(counted.left).toBeGreaterThan(0)
     await until('all to end', async () => (await counters(primary))['transactionsOpen'] === 0)
     await reset()
   })

@@ -61,6 +61,8 @@ export class WaitingTransaction implements EngineTransaction {
   #pausedMs = 0
   #answeredAtMs = 0
   #running: Promise<unknown> | null = null
+  /** Cancels the latest statement. Its caller may send the next before it has ended. */
+  #cancel: AbortSignal | null = null
   #hasShownRows = false
   #isExposed = false
   #isBroken = false
@@ -72,6 +74,7 @@ export class WaitingTransaction implements EngineTransaction {
 
   execute(request: EngineRequest): Promise<EngineResult> {
     return this.#run(async () => {
+      this.#cancel = request.signal
       const summary = await this.#deps.summarize(request)
       if (summary.isLookup && this.#open === null) return await this.#deps.lookUp(request)
       if (this.#open === null) await this.#begin(summary, request.signal)
@@ -110,6 +113,7 @@ export class WaitingTransaction implements EngineTransaction {
   }
 
   async #run<T>(work: () => Promise<T>): Promise<T> {
+    if (this.#cancel?.aborted === true) await Promise.allSettled([this.#running])
     if (this.#ending.signal.aborted) throw transactionEndedError()
     if (this.#isBroken) throw abortedError()
     if (this.#running !== null) throw transactionBusyError()

@@ -127,7 +127,7 @@ describe('a follower that is behind', () => {
       'CREATE TABLE flights AS SELECT 1 AS n',
       'CREATE VIEW paid AS FROM payments',
       'CREATE VIEW flown AS FROM flights',
-      'CREATE MACRO sign(x) AS (SELECT count(*) + x FROM payments)',
+      'CREATE MACRO plus_paid(x) AS (SELECT count(*) + x FROM payments)',
     ])
     source = await mesh.start('source', { databases: { shop: { path, role: 'primary' } } })
     follower = await mesh.start('follower', {
@@ -158,7 +158,7 @@ describe('a follower that is behind', () => {
   it.each<[string, string[]?]>([
     ['SELECT count(*) FROM PAYMENTS WHERE id > 5'],
     ['FROM flights WHERE n IN (SELECT id FROM paid)'],
-    ['SELECT sign(n) FROM flights'],
+    ['SELECT plus_paid(n) FROM flights'],
     ['SELECT count(*) FROM query_table($1)', ['payments']],
     ["SELECT currval('ids')"],
     ["FROM unnest([currval('ids')])"],

@@ -50,13 +50,13 @@ it('frees the result of a write or a statement that is not confirmed', async () 
   expect(calls).toEqual(['execute', 'confirm', 'free', 'report'])
 })
 
-it('confirms the snapshot of a transaction once', async () => {
+it('confirms each statement of a transaction, which may have taken a newer snapshot', async () => {
   const { calls, begin } = setUp()
   const transaction = await begin()
   await transaction.execute(REQUEST)
   await transaction.execute(REQUEST)
   await transaction.rollback()
-  expect(calls).toEqual(['execute', 'confirm', 'execute', 'rollback'])
+  expect(calls).toEqual(['execute', 'confirm', 'execute', 'confirm', 'rollback'])
 })
 
 it.each([

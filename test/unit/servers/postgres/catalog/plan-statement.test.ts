@@ -92,7 +92,7 @@ describe('a statement of a PostgreSQL client', () => {
     ],
     [
       'SELECT a FROM t WHERE b FOR UPDATE OF t NOWAIT',
-      'SELECT a FROM t WHERE b /*reedbase:update t */',
+      'SELECT a FROM t WHERE b /*reedbase:update t *//*reedbase:nowait*/',
     ],
     ['SELECT a FROM t ORDER BY a COLLATE "C"', 'SELECT a FROM t ORDER BY a '],
     ['EXPLAIN (VERBOSE, COSTS off) SELECT a FROM t', 'EXPLAIN  SELECT a FROM t'],
