@@ -1,4 +1,7 @@
-/** docs/api is what the docstrings of the built package give: `npm run generate -- api` writes it anew. */
+/**
+ * docs/api is what the docstrings of the built package give: `npm run generate -- api` writes it
+ * anew.
+ */
 import { readdir, readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'

@@ -26,7 +26,10 @@ const isRun = ({ script }: GuideBlock): boolean =>
 /** It finds what is wrong with the machine that runs the tests. */
 const isJudgement = ({ script }: GuideBlock): boolean => script.includes('rdb doctor')
 
-/** guide-administrator-commands.long.test.ts and guide-monitoring-and-http.long.test.ts run these sections. */
+/**
+ * guide-administrator-commands.long.test.ts and guide-monitoring-and-http.long.test.ts run these
+ * sections.
+ */
 const runElsewhere = new Set(['Join nodes', 'Members', 'Settings for all nodes'])
 const own = (await guideBlocks(page)).filter(({ section }) => !runElsewhere.has(section))
 // Users and TLS come before the backup, so that the restore has to bring them back.

@@ -1,6 +1,7 @@
 /**
  * Runs the `sh` lines of docs/guides/routing.md in order, at the first of three nodes whose loads
- * are pinned, so that the machine decides no route. guide-routing-cache.long.test.ts runs "Cache results".
+ * are pinned, so that the machine decides no route. guide-routing-cache.long.test.ts runs "Cache
+ * results".
  */
 import { readFile } from 'node:fs/promises'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'

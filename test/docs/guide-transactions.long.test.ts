@@ -1,6 +1,7 @@
 /**
  * Runs the `sh` lines of docs/guides/transactions.md in order, at a node whose peer has the
- * database, and a program. guide-transactions-across-databases.long.test.ts runs "Across databases".
+ * database, and a program. guide-transactions-across-databases.long.test.ts runs "Across
+ * databases".
  */
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'

@@ -1,4 +1,6 @@
-/** Everyday statements through this checkout and the last release. PERFORMANCE.md has the method. */
+/**
+ * Everyday statements through this checkout and the last release. PERFORMANCE.md has the method.
+ */
 import { pgbouncerBin, TestBouncer } from '../../../test/support/processes/pgbouncer.ts'
 import { postgresBin } from '../../../test/support/processes/postgres.ts'
 import { RELEASED_VERSIONS } from '../../../test/released/recordings.ts'

@@ -1,6 +1,6 @@
 /**
- * `npm run bench -- writes`: commits through a node of this checkout, in turns with a node of the last
- * release that did not look for conflicts. docs/PERFORMANCE.md has the method.
+ * `npm run bench -- writes`: commits through a node of this checkout, in turns with a node of the
+ * last release that did not look for conflicts. docs/PERFORMANCE.md has the method.
  */
 import { mkdtemp, realpath, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'

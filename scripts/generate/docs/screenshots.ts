@@ -1,5 +1,5 @@
-// npm run generate -- screenshots [--out <folder>] [-- --only <name>]: pictures of the dashboard for the
-// guides, taken in the system's Chromium of a simulated mesh.
+// npm run generate -- screenshots [--out <folder>] [-- --only <name>]: pictures of the dashboard
+// for the guides, taken in the system's Chromium of a simulated mesh.
 import { mkdir } from 'node:fs/promises'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'

@@ -1,4 +1,6 @@
-/** A node restarts itself while a client goes on; rolling-restart.quiet.test.ts has whole meshes. */
+/**
+ * A node restarts itself while a client goes on; rolling-restart.quiet.test.ts has whole meshes.
+ */
 import { once } from 'node:events'
 import { renameSync } from 'node:fs'
 import { createServer } from 'node:net'

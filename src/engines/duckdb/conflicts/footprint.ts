@@ -1,7 +1,9 @@
 /** The tables that transactions have used, and how. */
 import { ANY, type Change } from '../statements/table-uses.ts'
 
-/** `in place`: updates of the table, and those of its triggers, may keep the rows where they are. */
+/**
+ * `in place`: updates of the table, and those of its triggers, may keep the rows where they are.
+ */
 export type Use = Change | 'in place' | 'lock rows' | 'lock all'
 export type TableUse = readonly [table: string, use: Use]
 

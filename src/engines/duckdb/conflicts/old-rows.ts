@@ -1,6 +1,6 @@
 /**
- * Keeps a new index away from deleted rows that an open snapshot still sees. DuckDB would index them
- * for good, and after a checkpoint their entries would lead to other rows.
+ * Keeps a new index away from deleted rows that an open snapshot still sees. DuckDB would index
+ * them for good, and after a checkpoint their entries would lead to other rows.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { outlineSql } from '../../../sql/outline.ts'

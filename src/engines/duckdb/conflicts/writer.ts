@@ -32,7 +32,9 @@ import { buildsIndex, type OldRows } from './old-rows.ts'
 
 /** From this many rows on, an UPDATE is worth claiming its whole table. */
 const BULK_ROWS = 2_000
-/** A change of a table's definition waits this long for its open writers, and keeps new ones out. */
+/**
+ * A change of a table's definition waits this long for its open writers, and keeps new ones out.
+ */
 const ALTER_WAIT_MS = 2_000
 const POLL_MS = 10
 

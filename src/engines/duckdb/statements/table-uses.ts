@@ -106,7 +106,9 @@ function usesByNames(sql: string): TableUses {
   return { changes, reads: null, showsRows: verbs.length === 0 || names.has('returning') }
 }
 
-/** A definition alters what it names outside of parentheses and its query, and what it refers to. */
+/**
+ * A definition alters what it names outside of parentheses and its query, and what it refers to.
+ */
 function usesOfDefinition(sql: string): TableUses {
   const all = [...namesIn(sql)]
   const has = (word: string): boolean => all.some(({ keyword }) => keyword === word)

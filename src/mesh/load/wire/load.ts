@@ -2,8 +2,9 @@
  * The load of a member on the wire: a digest of a few bytes in each datagram, and a snapshot as a
  * gossipsub message of at most 40 KiB, with the member's latencies to its peers.
  *
- * To send one more field, add it to `LoadSnapshot` in membership.proto, run `npm run generate -- codecs`, and
- * add it to `mesh/load/core/types.ts`, `LoadMonitor.snapshot()` and the functions below.
+ * To send one more field, add it to `LoadSnapshot` in membership.proto, run `npm run generate --
+ * codecs`, and add it to `mesh/load/core/types.ts`, `LoadMonitor.snapshot()` and the functions
+ * below.
  *
  * `LoadSnapshot.paths` has 36 bytes for each of at most 100 peers: its public key (32 bytes), the
  * round trip in hundredths of a millisecond (24 bits, big-endian) and the loss ratio in 255ths.

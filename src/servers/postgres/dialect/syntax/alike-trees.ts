@@ -1,6 +1,7 @@
 /**
- * Saves the trip to the parser's thread for a statement that differs from an earlier one only in its
- * integers and strings. These must have the same lengths, so that all positions in the tree hold.
+ * Saves the trip to the parser's thread for a statement that differs from an earlier one only in
+ * its integers and strings. These must have the same lengths, so that all positions in the tree
+ * hold.
  */
 import { LruMap } from '../../../../base/core/lru-map.ts'
 import { SqlLexer } from '../../../../sql/lexer.ts'
