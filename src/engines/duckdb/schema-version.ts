@@ -23,6 +23,10 @@ const LISTS = {
   macros: `function_name, function_type, macro_definition FROM system.main.duckdb_functions()
     WHERE NOT internal`,
   triggers: 'table_name, event_manipulation, sql FROM system.main.duckdb_triggers()',
+  /** The tables that compute more for a new row than a constant or its number. */
+  computing: String.raw`table_name FROM system.main.duckdb_tables() WHERE system.main.regexp_matches(
+    system.main.regexp_replace(sql, 'DEFAULT\((nextval\(''[^'']*''\)|''[^'']*''|[\d.]+)\)', '', 'g'),
+    'DEFAULT|CHECK|GENERATED')`,
   keys: `table_name, system.main.to_json(constraint_column_names)
     FROM system.main.duckdb_constraints() WHERE constraint_type IN ('PRIMARY KEY', 'UNIQUE')`,
   /** DuckDB's own foreign keys, by the table that they refer to. */

@@ -9,7 +9,7 @@ import { strings } from '../raw-database.ts'
 import { OpenResult } from '../results/open-result.ts'
 import type { Query, SchemaVersion } from '../schema-version.ts'
 import type { OutlinedInspection } from './classifier.ts'
-import { isReplanned } from './is-replanned.ts'
+import { mayKeep } from './may-keep.ts'
 import { isByKey } from './key-lookup.ts'
 import { checkStatementType, leavesConnectionState } from './statement-policy.ts'
 
@@ -70,7 +70,7 @@ export async function openStatement(
     schema !== null &&
     parameters.length > 0 &&
     sql.length <= KEPT_CHARACTERS_MAX &&
-    (await isReplanned(inspection, schema, queryOn(run)))
+    (await mayKeep(inspection, schema, queryOn(run)))
   const prepare = async (): Promise<duckdb.PreparedStatement> =>
     (await prepareStatement(run, request, request)).statement
   const statement = await (isKept

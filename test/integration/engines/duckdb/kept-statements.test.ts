@@ -49,6 +49,19 @@ it.each(['now()', 'localtimestamp', 'current_time', 'random()', 'uuid()', 'txid_
   },
 )
 
+it('inserts each new value, and computes each default', async () => {
+  await database.run("CREATE TABLE plain (id INT DEFAULT nextval('ids'), v TEXT)")
+  await database.run('CREATE TABLE timed (v TEXT, made TIMESTAMP DEFAULT localtimestamp)')
+  for (const value of ['a', 'b', 1, null, 'c']) {
+    for (const table of ['plain', 'timed'])
+      await database.run(`INSERT INTO ${table} (v) VALUES (CAST($1 AS TEXT))`, [value])
+    await database.run('CHECKPOINT')
+    await sleep(2)
+  }
+  expect(String(await database.run('FROM plain'))).toBe('1,a,2,b,3,1,4,,5,c')
+  expect(await database.run('SELECT count(DISTINCT made) FROM timed')).toEqual([[5n]])
+})
+
 it('takes the type of each new value', async () => {
   for (const [value, type] of [
     [1, 'INTEGER'],

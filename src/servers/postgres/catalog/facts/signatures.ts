@@ -19,10 +19,7 @@ export const SIGNATURES = `
 &<
 &<|
 &>
-* float4,float4>float4 float4,float8>float8 float8,float4>float8 float8,float8>float8
-* float8,interval>interval int2,int2>int2 int2,int4>int4 int2,int8>int8 int4,int2>int4
-* int4,int4>int4 int4,int8>int8 int8,int2>int8 int8,int4>int8 int8,int8>int8
-* interval,float8>interval numeric,numeric>numeric
+* float4,float4>float4 float4,float8>float8 float8,float4>float8 float8,float8>float8 float8,interval>interval int2,int2>int2 int2,int4>int4 int2,int8>int8 int4,int2>int4 int4,int4>int4 int4,int8>int8 int8,int2>int8 int8,int4>int8 int8,int8>int8 interval,float8>interval numeric,numeric>numeric
 *< record,record>bool
 *<= record,record>bool
 *<> record,record>bool

@@ -135,14 +135,10 @@ describe('a table in a CSV file', () => {
     const table = open({
       ...files,
       open: async (...args: Parameters<typeof fs.open>) => {
+        if (isRoomy) return await fs.open(...args)
         const file = await files.open(...args)
-        return args[1] === 'a+' && !isRoomy
-          ? Object.assign(file, {
-              truncate: () => Promise.reject(Object.assign(new Error('EIO'), { code: 'EIO' })),
-            })
-          : isRoomy
-            ? await fs.open(...args)
-            : file
+        const truncate = () => Promise.reject(Object.assign(new Error('EIO'), { code: 'EIO' }))
+        return args[1] === 'a+' ? Object.assign(file, { truncate }) : file
       },
     })
     let isRoomy = false
