@@ -205,10 +205,11 @@ export class Engine implements DuckDbEngine {
         ? { changes: [], showsRows: !isLookup }
         : await this.#classifier.uses.read(outline)
     const { locks, isSerializable, mayWait } = readMarks(sql)
-    const isLock = locks.length > 0
     const isDefinition = changes.some(([, change]) => change === 'alter')
     const changed = changes.flatMap(([table, change]) => (change === 'insert' ? [] : table))
-    const taken = isSerializable || isDefinition ? [ANY] : [...changed, ...(isLock ? tables : [])]
+    const locked = locks.length > 0 ? tables : []
+    const taken = isSerializable || isDefinition ? [ANY] : [...changed, ...locked]
+    const isLock = showsRows && !isDefinition && changed.length + locked.length > 0
     return { outline, isLookup, showsRows, mayWait, isLock, isDefinition, taken }
   }
 

@@ -27,6 +27,7 @@ export interface StatementSummary {
   /** False for a lock with NOWAIT. */
   readonly mayWait: boolean
   readonly showsRows: boolean
+  /** It shows rows that it has locked or changed. */
   readonly isLock: boolean
   readonly isDefinition: boolean
   /** The tables in which it changes or locks rows that exist. */
