@@ -46,6 +46,13 @@ export default {
       to: { path: '^src/', pathNot: `^src/(${folders.slice(0, index + 1).join('|')})/` },
     })),
     {
+      name: 'relay-and-stand-in-are-apart',
+      comment: 'Move what both need to wire, login or settings, which import neither.',
+      severity: 'error',
+      from: { path: '^src/servers/postgres/([^/]+)/' },
+      to: { path: '^src/servers/postgres/(relay|stand-in)/', pathNot: '^src/servers/postgres/$1/' },
+    },
+    {
       name: 'core-is-pure',
       comment: 'A core/ folder imports only pure code: no driver, no library, nothing of Node.js.',
       severity: 'error',

@@ -38,8 +38,8 @@ import { openQueries } from '../queries/open-queries.ts'
 import { openTwoPhase } from '../queries/two-phase/open-two-phase.ts'
 import { openUsers } from '../servers/access/users/open-users.ts'
 import { openRestarts } from './restarts/open-restarts.ts'
-import { openAdvisoryLocks } from '../servers/postgres/advisory-locks/open-advisory-locks.ts'
-import { openServerLinks } from '../servers/postgres/links/open-server-links.ts'
+import { openAdvisoryLocks } from '../servers/postgres/stand-in/advisory-locks/open-advisory-locks.ts'
+import { openServerLinks } from '../servers/postgres/relay/links/open-server-links.ts'
 import { openClientServices } from '../servers/postgres/open-client-services.ts'
 
 interface StartDeps {

@@ -19,7 +19,7 @@ import type { NodeContext } from './context.ts'
 import { softwareBuild, softwareVersion } from '../base/version.ts'
 import { flattenCounters } from '../base/metrics/counters.ts'
 import type { UsersPlane } from '../servers/access/users/open-users.ts'
-import type { ServerLinksPlane } from '../servers/postgres/links/open-server-links.ts'
+import type { ServerLinksPlane } from '../servers/postgres/relay/links/open-server-links.ts'
 import type { DatabaseViews } from '../databases/database-views.ts'
 import type { CopyWatch } from '../databases/replication/watch/open-watch.ts'
 

@@ -4,12 +4,12 @@ import { MeshError } from '../../src/base/errors.ts'
 import {
   type SessionEffect,
   SessionMachine,
-} from '../../src/servers/postgres/engine-session/machine/session-machine.ts'
+} from '../../src/servers/postgres/stand-in/engine-session/machine/session-machine.ts'
 import type {
   Description,
   Fetched,
   Work,
-} from '../../src/servers/postgres/engine-session/machine/work.ts'
+} from '../../src/servers/postgres/stand-in/engine-session/machine/work.ts'
 import { SessionSettings } from '../../src/servers/postgres/settings/session-settings.ts'
 import { type RowColumn, ServerMessages } from '../../src/servers/postgres/wire/server-messages.ts'
 import { readServerMessages } from './postgres-messages.ts'

@@ -12,10 +12,16 @@ import {
   KEYS_SCHEMA,
   objectsQuery,
   readObjects,
-} from '../../servers/postgres/catalog/engine-objects.ts'
-import { ownSchemaOf, qualifyOwnSchema } from '../../servers/postgres/dialect/own-schema.ts'
-import { Draft } from '../../servers/postgres/dialect/schema/draft.ts'
-import { checkKey, foreignKeysOf } from '../../servers/postgres/dialect/schema/foreign-keys.ts'
+} from '../../servers/postgres/stand-in/catalog/engine-objects.ts'
+import {
+  ownSchemaOf,
+  qualifyOwnSchema,
+} from '../../servers/postgres/stand-in/dialect/own-schema.ts'
+import { Draft } from '../../servers/postgres/stand-in/dialect/schema/draft.ts'
+import {
+  checkKey,
+  foreignKeysOf,
+} from '../../servers/postgres/stand-in/dialect/schema/foreign-keys.ts'
 import { sqlIdentifier, sqlString } from '../../sql/quoting.ts'
 
 const SETTINGS = {

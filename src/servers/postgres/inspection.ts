@@ -6,8 +6,8 @@ import type { FollowedSession, RelayedSession } from '../../queries/log/relayed-
 import type { EventView } from '../../monitoring/events/views.ts'
 import type { NodeInspection } from '../../monitoring/inspection.ts'
 import type { ServerInspection } from '../inspection.ts'
-import type { AdvisoryLocks } from './advisory-locks/open-advisory-locks.ts'
-import type { ServerTargets } from './links/server-targets.ts'
+import type { AdvisoryLocks } from './stand-in/advisory-locks/open-advisory-locks.ts'
+import type { ServerTargets } from './relay/links/server-targets.ts'
 import type { TlsOptions } from './protection.ts'
 
 interface Options extends TlsOptions {

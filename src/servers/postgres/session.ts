@@ -5,7 +5,7 @@
  */
 import type { ClientRights } from '../../query-protocol/core/client-rights.ts'
 import type { PostgresInspection } from './inspection.ts'
-import type { RoleLinks } from './links/role-links.ts'
+import type { RoleLinks } from './relay/links/role-links.ts'
 
 export interface ClientOutput {
   /**

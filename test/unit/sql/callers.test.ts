@@ -7,8 +7,8 @@ import {
   transactionWord,
 } from '../../../src/cli/shell/statements.ts'
 import { shortenStatement } from '../../../src/engines/postgres/statements/long-statement.ts'
-import { StatementText } from '../../../src/servers/postgres/dialect/syntax/statement-text.ts'
-import { readStatements } from '../../../src/servers/postgres/engine-session/statements/statements.ts'
+import { StatementText } from '../../../src/servers/postgres/stand-in/dialect/syntax/statement-text.ts'
+import { readStatements } from '../../../src/servers/postgres/stand-in/engine-session/statements/statements.ts'
 import { marksOf } from '../../../src/servers/postgres/relay/state/statement-text.ts'
 import { readSettingStatement } from '../../../src/servers/postgres/settings/setting-statement.ts'
 import { findHintComments } from '../../../src/sql/hint-comments.ts'

@@ -1,5 +1,5 @@
 /** Checks values of settings, and returns them in the form that SHOW prints. */
-import { fixedOffset, offsetText } from '../encoding/zone-offsets.ts'
+import { fixedOffset, offsetText } from './zone-offsets.ts'
 import { invalidValue, SettingError } from './setting-error.ts'
 
 /** @throws SettingError */

@@ -1,5 +1,5 @@
 /** Reads the fields of one message of a client. */
-import { utf8Text } from '../encoding/input/utf8.ts'
+import { utf8Text } from './utf8.ts'
 import { ProtocolViolation } from './client-messages.ts'
 
 export class MessageBody {

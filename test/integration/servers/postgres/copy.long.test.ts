@@ -1,12 +1,12 @@
 /** COPY in all its formats, against what a PostgreSQL server sends and takes. */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { outlineSql } from '../../../../src/sql/outline.ts'
-import { openCopyIn } from '../../../../src/servers/postgres/encoding/copy/copy-in.ts'
-import { openCopyOut } from '../../../../src/servers/postgres/encoding/copy/copy-out.ts'
+import { openCopyIn } from '../../../../src/servers/postgres/stand-in/encoding/copy/copy-in.ts'
+import { openCopyOut } from '../../../../src/servers/postgres/stand-in/encoding/copy/copy-out.ts'
 import {
   type CopyStatement,
   readCopyStatement,
-} from '../../../../src/servers/postgres/encoding/copy/copy-statement.ts'
+} from '../../../../src/servers/postgres/stand-in/encoding/copy/copy-statement.ts'
 import { postgresBin, TestServer } from '../../../support/processes/postgres.ts'
 import { openTestDuckDb, type TestDuckDb } from '../../../support/test-duckdb.ts'
 

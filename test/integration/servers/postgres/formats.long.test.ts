@@ -1,7 +1,7 @@
 /** Sends the same values through DuckDB and a PostgreSQL server, and compares the bytes. */
 import { Client, type QueryArrayResult } from 'pg'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { RowEncoder } from '../../../../src/servers/postgres/encoding/row-encoder.ts'
+import { RowEncoder } from '../../../../src/servers/postgres/stand-in/encoding/row-encoder.ts'
 import { locateRows, textsOf } from '../../../../src/query-protocol/results/postgres/server-rows.ts'
 import { type TestDuckDb, openTestDuckDb } from '../../../support/test-duckdb.ts'
 import { postgresBin, TestServer } from '../../../support/processes/postgres.ts'

@@ -6,13 +6,13 @@ import { DuckDBInstance } from '@duckdb/node-api'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { MESSAGE_HEAD_BYTES } from '../../../../src/engines/postgres/wire/message-splitter.ts'
 import { createNode } from '../../../../src/index.ts'
-import { typeNamed } from '../../../../src/servers/postgres/catalog/server-types.ts'
+import { typeNamed } from '../../../../src/servers/postgres/stand-in/catalog/server-types.ts'
 import {
   engineLiteral,
   UNBOUNDED_NUMERIC,
-} from '../../../../src/servers/postgres/encoding/literals.ts'
-import { RowEncoder } from '../../../../src/servers/postgres/encoding/row-encoder.ts'
-import { typeOfId } from '../../../../src/servers/postgres/encoding/types.ts'
+} from '../../../../src/servers/postgres/stand-in/encoding/literals.ts'
+import { RowEncoder } from '../../../../src/servers/postgres/stand-in/encoding/row-encoder.ts'
+import { typeOfId } from '../../../../src/servers/postgres/stand-in/encoding/types.ts'
 import { sqlString } from '../../../../src/sql/quoting.ts'
 import { client } from '../../../support/postgres-messages.ts'
 import { freePort } from '../../../support/processes/free-port.ts'

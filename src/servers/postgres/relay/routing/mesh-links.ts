@@ -1,0 +1,323 @@
+/**
+ * Takes connections for one session from the PostgreSQL server that its settings and the load of
+ * the mesh allow. A connection held between transactions is released when it no longer fits.
+ */
+import { isCitus } from '../../../../base/core/clusters.ts'
+import { createRandom, type Random } from '../../../../base/core/random.ts'
+import { MeshError } from '../../../../base/errors.ts'
+import type { Database } from '../../../../databases/database.ts'
+import type { Access } from '../../../../engines/engine.ts'
+import type { PostgresEngine } from '../../../../engines/postgres/engine-options.ts'
+import type { ServerLink } from '../../../../engines/postgres/links/server-link.ts'
+import type { WorkerStatements } from '../../../../engines/postgres/statements/worker-statements.ts'
+import { refuseStrongReads, type Home } from '../../../../queries/placement/writer-choice.ts'
+import type { StayReason } from '../../../../queries/routing/core/stay-reasons.ts'
+import type { RouteReport } from '../../../../query-protocol/wire/types.ts'
+import { namesPlace, type RouteHints } from '../../../../sql/hints.ts'
+import { KeptLinks, type SessionConnection } from '../links/kept-links.ts'
+import type { ServerTargets, TakeRequest } from '../links/server-targets.ts'
+import { localLinks, type LinkRequest, type LinkSource } from '../link-source.ts'
+import type { StatementAccess } from '../statement-access.ts'
+import { RoutedLink } from './routed-link.ts'
+import { SessionConsistency } from './session-consistency.ts'
+import { sharedFactsOf, type SessionLogin } from './shared-facts.ts'
+
+export interface MeshLinksDeps extends SessionLogin {
+  /** Present if the client may only read. */
+  readonly isReadOnly?: true | undefined
+  /** Returns the route hints. The object stays the same until they change. */
+  readonly hints: () => Partial<RouteHints>
+  /** Whether each transaction must be routed anew, and its route reported. */
+  readonly isExplaining: () => boolean
+  readonly handleRoute: (route: RouteReport) => void
+  readonly handleSettings: (settings: ReadonlyMap<string, string>) => void
+}
+
+/** Intervals for rechecking the load. A split session waits longer, so that it does not flap. */
+const RECHECK_MS = 250
+const RECHECK_SPLIT_MS = 3_000
+/**
+ * A session that has run code stays at a busy server for this long, since leaving costs a query.
+ */
+const TRACES_STAY_MS = 1_000
+/**
+ * After this time a session draws its chances anew, and follows small differences between copies.
+ */
+const SETTLED_MS = 5_000
+/** A session that avoided a lagging local replica tries it again after this time. */
+const DETOUR_MS = 1_000
+export class MeshLinks implements LinkSource {
+  servedBy: string | undefined
+  isAtWorker = false
+  readonly #home: Home = { peerId: null }
+  readonly #deps: MeshLinksDeps
+  readonly statements: StatementAccess
+  readonly readerStatements: () => StatementAccess
+  readonly blocks: NonNullable<LinkSource['blocks']>
+  /** Why reads that may move run at the present server; null if they have moved. */
+  stayReason: StayReason | null = null
+  readonly #kept = new KeptLinks()
+  #isWritable = false
+  /** Whether the current transaction costs this host more to forward than to run. */
+  #isCheap = false
+  #isSplitIfCheap = true
+  #whyUnsplit: StayReason | null = null
+  #chance = { seed: 0, untilMs: -Infinity }
+  readonly consistency: SessionConsistency
+  /** Whether the client has got its greeting. Until then, a connection reads no data. */
+  hasGreeted = false
+  #isSplit = true
+  #hints: Partial<RouteHints> | null = null
+  #checkedAtMs = -Infinity
+  /** While the local primary takes everything, its route holds until the next check. */
+  #localRoute: RouteReport | null = null
+
+  constructor(deps: MeshLinksDeps) {
+    this.#deps = deps
+    const { statements, readerStatements, isolation } = sharedFactsOf(deps)
+    this.statements = statements
+    this.readerStatements = () => readerStatements
+    this.consistency = new SessionConsistency(() => this.#owner)
+    this.blocks = {
+      isolation,
+      obstacle: () => this.#blockObstacle(),
+      isInDrill: () => this.#owner.isPrimaryInDrill,
+      isWritable: () => this.#isWritable,
+    }
+    const engine = this.#owner.catalogEngine
+    if (engine?.kind === 'postgres' && this.#owner.hasOtherCopies)
+      localLinks(engine as PostgresEngine).statements.warmUp()
+  }
+
+  get #owner(): Database {
+    return this.#deps.inspection.postgresServers.ownerOf(this.#deps.database)
+  }
+
+  #blockObstacle(): StayReason | null {
+    // Such hints do not bind writes, and may rule the primary out.
+    if (namesPlace({ ...this.#deps.hints(), preferRemote: false })) return 'hint'
+    const owner = this.#owner
+    const isUsual = owner.cluster === null && this.refusalOf('write') === null && owner.hasWriter()
+    return isUsual ? null : 'no-other-copy'
+  }
+
+  handleNext(texts: () => readonly string[] | null): void {
+    const { inspection, database } = this.#deps
+    this.#isCheap = false
+    this.#isCheap = this.isSplit() && inspection.postgresServers.readTimes.areCheap(database, texts)
+  }
+
+  /** Why reads run at the local primary while statements are not classified; otherwise null. */
+  get unsplitReason(): StayReason | null {
+    if (!this.#isSplit) return this.#whyUnsplit
+    return this.#isCheap && !this.#isSplitIfCheap ? 'cheap' : null
+  }
+
+  close(): void {
+    this.#kept.close()
+  }
+
+  isSplit(): boolean {
+    const { inspection, database } = this.#deps
+    const hints = this.#deps.hints()
+    const nowMs = inspection.clock.nowMs()
+    const recheckMs = this.#isSplit ? RECHECK_SPLIT_MS : RECHECK_MS
+    // Sharing must begin at once, because a queue builds up between two regular checks.
+    const hasBegun =
+      !this.#isSplit && hints.localOnly !== true && inspection.postgresServers.isSharing(database)
+    if (hasBegun || hints !== this.#hints || nowMs - this.#checkedAtMs > recheckMs) {
+      // A session that asks for another place gives up its server.
+      if (hints !== this.#hints && namesPlace(hints) && placeOf(hints) !== placeOf(this.#hints))
+        this.#home.peerId = null
+      this.#hints = hints
+      this.#checkedAtMs = nowMs
+      this.#localRoute = null
+      const servers = inspection.postgresServers
+      this.#isSplit = servers.isSplit(database, hints)
+      this.#isSplitIfCheap = this.#isSplit && servers.isSplit(database, hints, true)
+      this.#whyUnsplit = servers.openSessions.whyStays(database, inspection.peerId, hints, false)
+    }
+    return this.#isCheap ? this.#isSplitIfCheap : this.#isSplit
+  }
+
+  workers(): WorkerStatements | null {
+    const { inspection, database } = this.#deps
+    const servers = inspection.postgresServers
+    return isCitus(servers.ownerOf(database).cluster) ? servers.workerStatementsOf(database) : null
+  }
+
+  expectsPrimary(): boolean {
+    const { inspection, database, hints } = this.#deps
+    return inspection.engineOf(database)?.role !== 'replica' && !namesPlace(hints())
+  }
+
+  handleSettings(settings: ReadonlyMap<string, string>): void {
+    this.#deps.handleSettings(settings)
+  }
+
+  handleSent(): void {
+    this.consistency.handleSent(this.#isSplit)
+  }
+
+  refusalOf(access: Access): MeshError | null {
+    return this.#deps.inspection.postgresServers.partitions.refusalOf(access)
+  }
+
+  /** @throws MeshError */
+  async take({ access, about, fitsWorker, receiver, signal }: LinkRequest): Promise<ServerLink> {
+    const { inspection, database, role, isExplaining, handleRoute } = this.#deps
+    const hints = this.#deps.hints()
+    const isSplit = this.isSplit()
+    const { consistency } = this
+    const owner = inspection.postgresServers.ownerOf(database)
+    if (this.hasGreeted) refuseStrongReads(owner, hints)
+    const { cluster } = owner
+    const asksOwn = about !== undefined && !namesPlace(hints)
+    const isDataless = asksOwn && about === 'server'
+    const placed: Partial<RouteHints> = isDataless ? { ...hints, consistency: 'eventual' } : hints
+    // A login must not wait for a replica's data. `consistency` checks it before the first read.
+    const wishes: Pick<TakeRequest, 'hints' | 'after'> = !this.hasGreeted
+      ? { hints: { ...hints, consistency: 'eventual' } }
+      : access === 'read' && !isDataless
+        ? await consistency.forRead(hints)
+        : { hints: placed }
+    const opened = new Map<ServerLink, SessionConnection>()
+    const request: TakeRequest = {
+      isCheap: this.#isCheap,
+      random: this.#random(),
+      connect: async (target) => {
+        const connection = await this.#kept.open(target, receiver, access)
+        opened.set(connection.link, connection)
+        return connection.link
+      },
+      isReadOnly: this.#deps.isReadOnly,
+      hints: wishes.hints,
+      reportedHints: !this.hasGreeted || isDataless || consistency.isStrict ? hints : undefined,
+      after: wishes.after,
+      localRoute: role === undefined && !isExplaining() && !isSplit ? this.#localRoute : null,
+      writers: {
+        home: this.#home,
+        isSession: true,
+        coordinator: isCitus(cluster) && fitsWorker === true ? null : 'required',
+      },
+      database,
+      access,
+      receiver,
+      signal,
+    }
+    const { link, route, isDetour } = await (asksOwn
+      ? this.#takeGreeted(request)
+      : this.#servers.take(request))
+    handleRoute(route)
+    this.servedBy = route.executedBy.peerId
+    this.isAtWorker = isCitus(owner.cluster) && !owner.isCoordinatorAt(this.servedBy)
+    const isLocal = route.decision !== 'forward' && access === 'write'
+    this.#localRoute = isLocal && !this.isAtWorker && !this.isSplit() ? route : null
+    consistency.handleTaken(
+      access === 'read' ? { peerId: route.executedBy.peerId, hints: placed } : null,
+    )
+    const { peerId } = route.executedBy
+    const connection = opened.get(link) as SessionConnection
+    const wasPrimary = owner.isPrimaryAt(peerId)
+    this.#isWritable = connection.isWritable
+    this.#explainStay(peerId)
+    if (isDetour && this.stayReason !== null) this.stayReason = 'replica-behind'
+    const isMovable = access === 'read' && !asksOwn && cluster === null
+    const isOutdone = isMovable ? this.#reviewer(peerId, link, isDetour) : null
+    const takenMs = inspection.clock.nowMs()
+    return new RoutedLink(connection, this, () => {
+      if (isExplaining() || hints !== this.#deps.hints() || cluster !== owner.cluster) return false
+      if (!inspection.postgresServers.partitions.allows(access)) return false
+      // Once the split ends, statements are not classified, so writes would reach this server.
+      if ((isSplit && !this.isSplit()) || wasPrimary !== owner.isPrimaryAt(peerId)) return false
+      if (isOutdone !== null) return !isOutdone()
+      // Another writer, or a shorter way to this one, may have come.
+      const mayRemain = route.decision !== 'forward' || link.state.mayHaveTraces
+      return mayRemain || inspection.clock.nowMs() - takenMs <= SETTLED_MS
+    })
+  }
+
+  /** Returns the check before each transaction whether another copy should have the reads. */
+  #reviewer(peerId: string, link: ServerLink, isDetour: boolean): () => boolean {
+    const {
+      database,
+      inspection: { clock, postgresServers: servers },
+    } = this.#deps
+    const hints = this.#deps.hints()
+    const takenMs = clock.nowMs()
+    let dueMs = takenMs + (isDetour && this.#owner.local !== null ? DETOUR_MS : RECHECK_MS)
+    let wasCheap = this.#isCheap
+    let chance = this.#chance
+    let isOutdone = false
+    return () => {
+      const nowMs = clock.nowMs()
+      const isCheap = this.#isCheap
+      const mayLeave = !isCheap && (!link.state.mayHaveTraces || nowMs - takenMs > TRACES_STAY_MS)
+      isOutdone ||= mayLeave && servers.shouldLeave(peerId, database, hints)
+      const isDue =
+        nowMs >= dueMs ||
+        isCheap !== wasCheap ||
+        servers.readTimes.slownessOf(this.#owner, peerId) !== null
+      if (isOutdone || !isDue) return isOutdone
+      // The spread keeps the sessions of a pool from moving all at once.
+      dueMs = nowMs + RECHECK_MS * (1 + Math.random())
+      wasCheap = isCheap
+      const random = this.#random()
+      const isSettled = chance !== this.#chance
+      chance = this.#chance
+      this.#kept.renew()
+      this.#explainStay(peerId)
+      isOutdone = servers.openSessions.hasBetterCopy({
+        database,
+        hints,
+        peerId,
+        isCheap,
+        random,
+        isSettled,
+      })
+      return isOutdone
+    }
+  }
+
+  /**
+   * Returns the same chances for some seconds, so that only a change of the mesh moves the session.
+   */
+  #random(): Random {
+    const nowMs = this.#deps.inspection.clock.nowMs()
+    if (nowMs >= this.#chance.untilMs || this.#deps.isExplaining())
+      this.#chance = { seed: Math.random() * 2 ** 32, untilMs: nowMs + SETTLED_MS }
+    return createRandom(this.#chance.seed)
+  }
+
+  #explainStay(peerId: string): void {
+    const { inspection, database, hints } = this.#deps
+    this.stayReason = inspection.postgresServers.openSessions.whyStays(
+      database,
+      peerId,
+      hints(),
+      this.#isCheap,
+    )
+  }
+
+  get #servers(): Pick<ServerTargets, 'take'> {
+    return this.#deps.role ?? this.#deps.inspection.postgresServers
+  }
+
+  /** Takes the server that the node greets as: its own whatever the load, or else the primary. */
+  async #takeGreeted(request: TakeRequest): ReturnType<ServerTargets['take']> {
+    const { inspection, database } = this.#deps
+    const servers = this.#servers
+    if (inspection.engineOf(database)?.role === 'replica')
+      try {
+        return await servers.take({ ...request, hints: { ...request.hints, localOnly: true } })
+      } catch (error) {
+        if (!(error instanceof MeshError) || request.signal.aborted) throw error
+      }
+    return await servers.take({ ...request, access: 'write' })
+  }
+}
+
+function placeOf(hints: Partial<RouteHints> | null): string {
+  const { localOnly = false, preferRemote = false, zone = null, labels = null } = hints ?? {}
+  return JSON.stringify([localOnly, preferRemote, zone, labels])
+}

@@ -1,0 +1,85 @@
+import type { ServerLink } from '../../../../engines/postgres/links/server-link.ts'
+import type { SessionConnection } from '../links/kept-links.ts'
+import type { SessionConsistency } from './session-consistency.ts'
+
+interface RoutedLinkOwner {
+  readonly consistency: SessionConsistency
+  handleSent(): void
+}
+
+/** Wraps a link, and tells the session whether its target still fits. */
+export class RoutedLink implements ServerLink {
+  readonly #link: ServerLink
+  readonly #session: RoutedLinkOwner
+  readonly #setAside: () => void
+  readonly #fits: () => boolean
+  readonly state: ServerLink['state']
+  readonly isForSession: boolean
+
+  constructor(
+    { link, setAside }: SessionConnection,
+    session: RoutedLinkOwner,
+    fits: () => boolean,
+  ) {
+    this.#session = session
+    this.#setAside = setAside
+    this.#link = link
+    this.#fits = fits
+    this.isForSession = link.isForSession
+    this.state = link.state
+  }
+
+  fits(): boolean {
+    return this.#fits()
+  }
+
+  write(messages: Buffer): boolean {
+    this.#session.handleSent()
+    return this.#link.write(messages)
+  }
+
+  pause(): void {
+    this.#link.pause()
+  }
+
+  resume(): void {
+    this.#link.resume()
+  }
+
+  cancel(): void {
+    this.#link.cancel()
+  }
+
+  park(): void {
+    this.#session.consistency.handleIdle()
+    this.#link.park()
+  }
+
+  setAside(): void {
+    this.#session.consistency.handleIdle()
+    this.#setAside()
+  }
+
+  unpark(): boolean {
+    return this.#link.unpark()
+  }
+
+  mayPin(): boolean {
+    return this.#link.mayPin()
+  }
+
+  pin(): void {
+    this.#link.pin()
+  }
+
+  unpin(): void {
+    this.#link.unpin()
+  }
+
+  release(state: 'clean' | 'dirty' | 'broken'): void {
+    // A statement that is cut off may still commit.
+    if (state === 'broken') this.#session.consistency.handleAnswer()
+    this.#session.consistency.handleIdle()
+    this.#link.release(state)
+  }
+}

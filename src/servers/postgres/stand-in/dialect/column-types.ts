@@ -1,0 +1,161 @@
+/**
+ * Asks DuckDB's binder for the columns of the tables and views that a statement names.
+ *
+ * The sessions of a node share the answers. A statement carries marks by which the engine refuses
+ * it if an answer was stale. Only a transaction that has changed tables keeps answers of its own.
+ */
+import type { LruMap } from '../../../../base/core/lru-map.ts'
+import type { Clock } from '../../../../base/time/clock.ts'
+import type { QueryValue } from '../../../../query-protocol/core/query-value.ts'
+import {
+  columnsDigest,
+  decodeDescription,
+  definitionDigest,
+  recordDigest,
+  toDescription,
+} from '../../../../query-protocol/description.ts'
+import { readToEnd } from '../../../../query-protocol/results/encoded-result.ts'
+import type { QueryResponse } from '../../../../query-protocol/types.ts'
+import { columnsMark, columnsQuery } from '../../../../sql/column-marks.ts'
+import {
+  parseTableRecord,
+  recordParameters,
+  TABLE_DEFINITION_QUERY,
+  TABLE_RECORD_QUERY,
+} from '../../../../sql/table-record.ts'
+import { textRows } from '../catalog/engine-objects.ts'
+import { changesRows, userTriggersQuery } from './schema/foreign-keys.ts'
+import { type NumberedTable, numberedColumns } from './schema/sequence-draws.ts'
+import type { TableRecord } from './schema/tables.ts'
+import type { Relation } from './typed/context.ts'
+import { typeOfColumn } from './typed/types.ts'
+
+/** Engines before 0.5 check only some marks, and none in a transaction. */
+const OLDER_COPIES_CACHED_MS = 10_000
+
+export interface KnownRelation extends Relation, NumberedTable {
+  /** The comment by which the engine checks that all this still holds. */
+  readonly mark: string
+  /** Null unless the database had copies of older versions. */
+  readonly expiresAtMs: number | null
+}
+
+/** Runs one of the session's own queries where its statement would run. */
+export type Ask = (sql: string, parameters: readonly QueryValue[]) => Promise<QueryResponse>
+
+/** A table or a view, or else a type, by its name in DuckDB's SQL. */
+export interface Subject {
+  readonly kind: 'relation' | 'type'
+  readonly name: string
+}
+
+export interface ColumnTypesDeps {
+  readonly shared: LruMap<KnownRelation>
+  readonly database: string
+  readonly clock: Clock
+  readonly hasOlderCopies: () => boolean
+}
+
+export class ColumnTypes {
+  readonly #deps: ColumnTypesDeps
+  /** The answers in the open transaction; null while the shared ones serve. */
+  #own: Map<string, KnownRelation> | null = null
+  #isInTransaction = false
+  #hasChangedTables = false
+
+  constructor(deps: ColumnTypesDeps) {
+    this.#deps = deps
+  }
+
+  /** Whether the answers may be stale, so that a statement needs marks. */
+  get areShared(): boolean {
+    return this.#own === null
+  }
+
+  get isInTransaction(): boolean {
+    return this.#isInTransaction
+  }
+
+  handleTransaction(isOpen: boolean): void {
+    if (this.#hasChangedTables) this.handleStale()
+    this.#isInTransaction = isOpen
+    this.#own = isOpen && this.#deps.hasOlderCopies() ? new Map() : null
+    this.#hasChangedTables = false
+  }
+
+  /** Forgets the answers, because the session has changed tables. */
+  forget(): void {
+    this.#hasChangedTables = this.#isInTransaction
+    if (this.#isInTransaction) this.#own = new Map()
+    else this.handleStale()
+  }
+
+  /** Forgets the shared answers. */
+  handleStale(): void {
+    this.#deps.shared.clear()
+  }
+
+  /** Returns the cached columns, or undefined if this caller must fetch them with `learn`. */
+  known(subject: Subject): KnownRelation | undefined {
+    const { shared, clock, hasOlderCopies } = this.#deps
+    if (this.#own !== null) return this.#own.get(this.#keyOf(subject))
+    const found = shared.get(this.#keyOf(subject))
+    if (found === undefined) return undefined
+    const { expiresAtMs } = found
+    const isUsable = expiresAtMs === null ? !hasOlderCopies() : clock.nowMs() <= expiresAtMs
+    return isUsable ? found : undefined
+  }
+
+  /**
+   * @param name the subject's name for the engine, if that needs the database's name before it
+   * @throws MeshError
+   */
+  async learn(subject: Subject, ask: Ask, name = subject.name): Promise<KnownRelation> {
+    const { shared, clock, hasOlderCopies } = this.#deps
+    const [isType, isOlder] = [subject.kind === 'type', hasOlderCopies()]
+    const response = await ask(toDescription(columnsQuery(name, isType)), [])
+    const { columns: fields } = decodeDescription(response)
+    await readToEnd(response.batches)
+    const query = isOlder ? TABLE_RECORD_QUERY : TABLE_DEFINITION_QUERY
+    const [row] = isType ? [] : await textRows(await ask(query, recordParameters(name)))
+    const [comment = null, sql] = row ?? []
+    const record = parseTableRecord<TableRecord>(comment)
+    const notes = record?.columns ?? []
+    const declared = new Map(notes.map((each) => [each.name, each.declared]))
+    const assumed = { relation: name, digest: columnsDigest(fields) }
+    const definition = isOlder ? undefined : definitionDigest(sql)
+    const relation: KnownRelation = {
+      columns: fields.map((each) => ({
+        name: each.name,
+        type: typeOfColumn(each.sqlType, declared.get(each.name)),
+      })),
+      isTable: row !== undefined,
+      hasActions:
+        record?.constraints.some(({ reference }) => changesRows(reference?.onDelete ?? 'a')) ??
+        false,
+      alwaysGenerated: notes.filter(({ identity }) => identity === 'a').map((each) => each.name),
+      numbered: isOlder ? null : await numberedIn(name, sql ?? '', ask),
+      mark: columnsMark(
+        isType
+          ? { ...assumed, kind: 'type' }
+          : { ...assumed, record: recordDigest(comment), definition },
+      ),
+      expiresAtMs: isOlder ? clock.nowMs() + OLDER_COPIES_CACHED_MS : null,
+    }
+    ;(this.#own ?? shared).set(this.#keyOf(subject), relation)
+    return relation
+  }
+
+  #keyOf({ kind, name }: Subject): string {
+    return `${this.#deps.database}\0${kind}\0${name}`
+  }
+}
+
+/** A user's trigger may call any sequence, and DuckDB refuses RETURNING beside some triggers. */
+async function numberedIn(name: string, sql: string, ask: Ask): Promise<NumberedTable['numbered']> {
+  const numbered = numberedColumns(sql)
+  if (numbered === null || numbered.length === 0) return numbered
+  const [schema, table] = recordParameters(name)
+  const triggers = await textRows(await ask(userTriggersQuery([{ schema, name: table }]), []))
+  return triggers.length === 0 ? numbered : null
+}

@@ -1,0 +1,220 @@
+/** Functions of dates, times and intervals. */
+import { sqlString } from '../../../../../../sql/quoting.ts'
+import { NotPostgres } from '../context.ts'
+import { convert } from '../casts.ts'
+import { fill, listSql, once, refusalSql } from '../sql-text.ts'
+import { castAs, decimal, FLOAT8, hasNanoseconds, type Value } from '../types.ts'
+import { type Call, constantIn, type Rules, SAME } from './rule.ts'
+
+const UNITS =
+  /^(microsecond|millisecond|second|minute|hour|day|week|month|quarter|year|decade|century|millennium|epoch|dow|isodow|doy|isoyear|timezone(?:_hour|_minute)?)s?$/
+/** Names of units that only DuckDB knows. */
+const OWN_UNITS = /^(?:dayof\w+|weekofyear|weekday|yearweek|era)$/
+
+function unitOf(call: Call): string | null {
+  const name = constantIn(call, call.args[0], 'hour')?.toLowerCase() ?? ''
+  if (OWN_UNITS.test(name)) throw new NotPostgres(name)
+  return UNITS.exec(name)?.[1] ?? null
+}
+
+const isInUtc = ({ context }: Call): boolean => context.timeZone === 'UTC' && !context.isStored
+const part = (unit: string): string => `date_part('${unit}', $1)`
+
+/** PostgreSQL gives a year of an interval 365.25 days. */
+const INTERVAL_MICROSECONDS = `(epoch_us($1) + ${part('year')} * 453600000000)`
+
+/** Returns a field of `$1` as an integer, and the number of its decimal places. */
+function fieldOf(unit: string, type: string): readonly [string, number] | null {
+  if (unit === 'second') return [part('microsecond'), 6]
+  if (unit === 'millisecond') return [part('microsecond'), 3]
+  if (type === 'timetz' && unit === 'epoch') return null
+  if (unit === 'epoch' && type === 'date') return ['(epoch_us($1) // 1000000)', 0]
+  if (unit === 'epoch') return [type === 'interval' ? INTERVAL_MICROSECONDS : 'epoch_us($1)', 6]
+  return [part(unit), 0]
+}
+
+const YEARS = /year|decade|century|millennium/
+
+/** DuckDB has a year 0, and returns NULL where PostgreSQL returns an infinity. */
+function inUsualYears(template: string, { type }: Value): string {
+  if (!/^(?:date|timestamp)/.test(type.name)) return template
+  const refusal = refusalSql('this function of an infinite date, or of one before the year 1,')
+  // Nanoseconds reach back only to 1677.
+  const isEarly = hasNanoseconds(type) ? "= '-infinity'" : "< '0001-01-01'"
+  return `CASE WHEN $1 ${isEarly} OR $1 = 'infinity' THEN ${refusal} ELSE ${template} END`
+}
+
+function extract(call: Call): Value | null {
+  const [[, time], unit] = [call.args, unitOf(call)]
+  const [field, scale] = (unit === null ? null : fieldOf(unit, time.type.name)) ?? []
+  if (unit === null || field === undefined || scale === undefined) return null
+  const sql = fill(
+    YEARS.test(unit) || unit === 'epoch' ? inUsualYears(field, time) : field,
+    time.sql,
+  )
+  if (call.name === 'date_part') return castAs(`CAST(${sql} AS DOUBLE) / 1e${scale}`, FLOAT8)
+  const whole = unit === 'epoch' ? 13 : 10
+  const integer = castAs(sql, decimal(whole + scale, 0))
+  return scale === 0
+    ? integer
+    : castAs(`${integer.sql} * ${(0.1 ** scale).toFixed(scale)}`, decimal(whole, scale))
+}
+
+function truncate(call: Call): Value | null {
+  const [[, time], unit] = [call.args, unitOf(call)]
+  // PostgreSQL's centuries begin with the year 1.
+  if (/century|millennium/.test(unit ?? ''))
+    call.context.differs(`DuckDB begins a ${unit} one year earlier`)
+  if (unit === null) return null
+  // DuckDB would lose the offset in the hour that a zone has twice.
+  const keepsOffset =
+    time.type.name === 'timestamptz' && /second|minute|hour/.test(unit) && !isInUtc(call)
+  const local = 'CAST($1 AS TIMESTAMP)'
+  const template = keepsOffset
+    ? `CASE WHEN isinf($1) THEN $1 ELSE make_timestamptz(epoch_us($1) - epoch_us(${local} - date_trunc('${unit}', ${local}))) END`
+    : `date_trunc('${unit}', $1)`
+  return castAs(
+    fill(unit === 'decade' ? inUsualYears(template, time) : template, time.sql),
+    call.result,
+  )
+}
+
+/** PostgreSQL reads abbreviations as fixed offsets, and offsets with the sign of POSIX. */
+const ZONE_NAME = '[A-Za-z]+/[\\w/+-]+|UTC|GMT|utc|gmt'
+/** DuckDB takes these abbreviations for zones that have PostgreSQL's offset all year today. */
+const FIXED_ZONE = /^(?:[EMHJ]ST|UCT|Zulu)$/i
+
+function zoneOf({ context }: Call, { sql, constant }: Value): string {
+  const refusal = refusalSql('a time zone that is an abbreviation or an offset')
+  if (constant === undefined)
+    return fill(
+      `CASE WHEN NOT regexp_full_match($1, '${ZONE_NAME}') THEN ${refusal} ELSE $1 END`,
+      sql,
+    )
+  if (constant !== null && !new RegExp(`^(?:${ZONE_NAME})$`).test(constant))
+    context[FIXED_ZONE.test(constant) ? 'mayDiffer' : 'differs'](
+      'DuckDB reads a time zone that is an abbreviation or an offset in its own way',
+      "Use a name such as 'Europe/Berlin'.",
+    )
+  return sql
+}
+
+/** The parts of a format for `to_char`, as `strftime` spells them. */
+const FORMAT_PARTS: Readonly<Record<string, string>> = {
+  ...{ YYYY: '%Y', YY: '%y', IYYY: '%G', IW: '%V', ID: '%u', DDD: '%j', MM: '%m', DD: '%d' },
+  ...{ HH24: '%H', HH12: '%I', HH: '%I', MI: '%M', SS: '%S', MS: '%g', US: '%f' },
+  ...{ FMMM: '%-m', FMDD: '%-d', FMHH24: '%-H', FMHH12: '%-I' },
+}
+/** Parts whose case decides that of the result. */
+const FORMAT_WORDS: Readonly<Record<string, string>> = {
+  ...{ FMMonth: '%B', Month: '%B', Mon: '%b', FMDay: '%A', Day: '%A', Dy: '%a' },
+  ...{ AM: '%p', PM: '%p' },
+}
+const FORMAT_TOKEN =
+  /"[^"\\]*"|(?:FM)?(?:Month|Mon|Day|Dy|HH24|HH12|HH|IY+|IDDD|I[WD]|Y+|D+|SSSS|SS|M[MIS]|US|[AP]M)|./gis
+
+function formatPart(token: string): string | undefined {
+  if (/^(?:".*"|[^A-Za-z"\\])$/s.test(token)) return token.replaceAll('"', '').replaceAll('%', '%%')
+  return (
+    FORMAT_WORDS[token] ?? FORMAT_PARTS[token === token.toLowerCase() ? token.toUpperCase() : token]
+  )
+}
+
+function toChar(call: Call): string | null {
+  const [time, format] = call.args
+  const tokens: readonly string[] = constantIn(call, format, 'DD')?.match(FORMAT_TOKEN) ?? []
+  if (tokens.length === 0 || tokens.some((token) => formatPart(token) === undefined)) return null
+  // PostgreSQL pads `Month` and `Day`, so each of them needs a call of its own.
+  const pieces = tokens
+    .map((token) =>
+      /^(?:Month|Day)$/.test(token) ? `\0${formatPart(token)}\0` : formatPart(token),
+    )
+    .join('')
+    .split('\0')
+  const checked = fill(inUsualYears('$1', time), time.sql)
+  const write = (moment: string): string => {
+    const calls = pieces.flatMap((piece, at) => {
+      const sql = `strftime(${moment}, ${sqlString(piece)})`
+      return piece === '' ? [] : at % 2 === 0 ? sql : `rpad(${sql}, 9, ' ')`
+    })
+    return `(${calls.join(' || ')})`
+  }
+  return pieces.length === 1 ? write(checked) : once([checked], write)
+}
+
+/** DuckDB's `strptime` reads these parts as PostgreSQL does, or fails. */
+const PARSED_ALIKE = /^(?:%-?[YmdHMSbBIp]|[^%]*)$/
+
+function parseTime(call: Call): Value | null {
+  const [text, format] = call.args
+  const parts = constantIn(call, format, 'YYYY')?.match(FORMAT_TOKEN)?.map(formatPart) ?? []
+  if (parts.length === 0 || parts.includes(undefined)) return null
+  const isAlike = parts.every((each) => PARSED_ALIKE.test(each ?? '')) && parts.includes('%Y')
+  if (!isAlike || parts.includes('%I') !== parts.includes('%p'))
+    call.context.mayDiffer(`DuckDB fills in short years, fractions and missing fields otherwise`)
+  return castAs(`strptime(${text.sql}, ${sqlString(parts.join(''))})`, call.result)
+}
+
+/**
+ * PostgreSQL carries the fraction of a month into days, and that of a day into the time. DuckDB
+ * does that for a product, but not for a quotient.
+ */
+const INTERVAL_QUOTIENT = `(date_trunc('day', $1) * (1 / $2)
+  + to_microseconds(CAST(epoch_us($1 - date_trunc('day', $1)) / $2 AS BIGINT)))`
+
+/** PostgreSQL adds months, then days, then the time. DuckDB begins with the time. */
+function addInZone(call: Call): string {
+  const { name, args } = call
+  const [time, span] = args[0].type.name === 'interval' ? [args[1], args[0]] : args
+  if (isInUtc(call))
+    return `CAST(CAST(${time.sql} AS TIMESTAMP) ${name} ${span.sql} AS TIMESTAMPTZ)`
+  const onCalendar = (moment: string, step: string): string =>
+    `CASE WHEN ${step} = to_days(0) THEN ${moment} ELSE CAST(CAST(${moment} AS TIMESTAMP) ${name} ${step} AS TIMESTAMPTZ) END`
+  const days = onCalendar(
+    onCalendar('$1', "date_trunc('month', $2)"),
+    "to_days(date_part('day', $2))",
+  )
+  const isOneStep = /^-?\d+ *(?:hour|minute|second)s?$/.test(span.constant ?? '')
+  return fill(
+    isOneStep ? `($1 ${name} $2)` : `(${days} ${name} ($2 - date_trunc('day', $2)))`,
+    time.sql,
+    span.sql,
+  )
+}
+
+export const TIME_RULES: Rules = {
+  '+ - (timestamptz,interval|interval,timestamptz)': addInZone,
+  // DuckDB would count the days of the session's zone, which have 23 to 25 hours.
+  '- (timestamptz,timestamptz)': '(make_timestamp(epoch_us($1)) - make_timestamp(epoch_us($2)))',
+  '- (time,time)': 'to_microseconds(epoch_us($1) - epoch_us($2))',
+  '- (date,date)': '($1 - $2)',
+  '+ - (interval|(date|time|timestamp|timestamptz|interval|int4),(date|time|timestamp|timestamptz|interval|int4))':
+    SAME,
+  '* (interval,float8|float8,interval)': SAME,
+  '/ (interval,float8)': INTERVAL_QUOTIENT,
+  'age (timestamp,timestamp)': `CASE WHEN isinf($1) OR isinf($2) THEN ${refusalSql('the age of infinity')} ELSE age($1, $2) END`,
+  'extract date_part': extract,
+  'date_trunc (text,timestamp(tz)?)': truncate,
+  'timezone (text,timestamp(tz)?)': (call) =>
+    `timezone(${zoneOf(call, call.args[0])}, ${call.args[1].sql})`,
+  'isfinite (date|timestamp.*)': SAME,
+  'now transaction_timestamp': SAME,
+  'clock_timestamp statement_timestamp': ({ name, context }) => {
+    context.mayDiffer(
+      `${name}() is the time at which the transaction began in DuckDB`,
+      'Use now().',
+    )
+    return 'now()'
+  },
+  make_date: 'make_date(CASE WHEN $1 < 0 THEN $1 + 1 ELSE $1 END, $2, $3)',
+  make_time: SAME,
+  'make_timestamp make_timestamptz (int4.*,float8)': ({ args, result, context }) => {
+    const template = 'make_timestamp(CASE WHEN $1 < 0 THEN $1 + 1 ELSE $1 END, $2, $3, $4, $5, $6)'
+    const sql = fill(template, ...args.map((each) => each.sql))
+    return convert({ sql, type: { name: 'timestamp' } }, result, context)
+  },
+  'to_char (timestamp.*)': toChar,
+  'to_date to_timestamp (text,text)': parseTime,
+  'to_timestamp (float8)': SAME,
+  'generate_series (timestamp.*)': ({ args }) => `generate_series(${listSql(args)})`,
+}

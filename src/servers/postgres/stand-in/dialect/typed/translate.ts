@@ -1,0 +1,191 @@
+/**
+ * Translates PostgreSQL's statements about rows into DuckDB's SQL, by the types of their operands.
+ * A statement gets PostgreSQL's answer, or a warning, or is refused with 0A000: see `Difference`.
+ * One that PostgreSQL would not run is left to DuckDB.
+ */
+import type { QueryValue } from '../../../../../query-protocol/core/query-value.ts'
+import { SessionError } from '../../../session-error.ts'
+import { type Fields, findAll, listOf, namesOf, unwrap } from '../syntax/syntax-tree.ts'
+import { assign, output } from './casts.ts'
+import { checkDistinct } from './columns.ts'
+import {
+  type Context,
+  type Difference,
+  type Environment,
+  expectOnly,
+  NotPostgres,
+  type Query,
+  type Scope,
+  unsupportedSyntax,
+} from './context.ts'
+import { translateExpression } from './expressions.ts'
+import { fitsUnbounded } from './numerics.ts'
+import { ROUTINES } from './overloads.ts'
+import { type ClientParameters, Parameters } from './parameters.ts'
+import { nameSql } from './sql-text.ts'
+import { CHANGE_KINDS } from './statements/changes.ts'
+import { relationName, UnknownColumns } from './statements/from.ts'
+import { translateQuery } from './statements/query.ts'
+import { checkSequenceCalls, sequenceCallsIn } from './statements/sequence-calls.ts'
+import { sqlOf, withColumns } from './subqueries.ts'
+import { arrayOf, isArray, isOffered, itemOf, UNBOUNDED } from './types.ts'
+
+export interface Translation {
+  /** Null if DuckDB gets the statement as its own. */
+  readonly sql: string | null
+  readonly values: readonly QueryValue[]
+  /** The types of the client's parameters. */
+  readonly typeIds: readonly number[]
+  readonly warnings: readonly Difference[]
+}
+
+const QUERY_KINDS = ['SelectStmt', ...CHANGE_KINDS]
+const KINDS = [...QUERY_KINDS, 'ViewStmt', 'CreateTableAsStmt', 'ExplainStmt']
+export const GENERAL_HINT = 'Write it in another way, or use a PostgreSQL server.'
+
+/** Whether `translateStatement` takes this kind of statement. */
+export function isAboutRows(statement: unknown): boolean {
+  const [kind, { view, into, objtype }] = unwrap(statement)
+  // The engine explains why it refuses temporary objects.
+  const relation = (view ?? (into as Fields | undefined)?.['rel']) as Fields | undefined
+  return (
+    KINDS.includes(kind) && objtype !== 'OBJECT_MATVIEW' && relation?.['relpersistence'] !== 't'
+  )
+}
+
+/** Whether PostgreSQL lacks a function, so that a statement with it is in DuckDB's own SQL. */
+export function isOwnFunction(name: string): boolean {
+  return !ROUTINES.has(name) && !isOffered(name) && !/^(?:error|uuid_generate_v4)$/.test(name)
+}
+
+export function mayChangeData(statement: unknown): boolean {
+  return (
+    findAll(statement, ...CHANGE_KINDS, 'CreateTableAsStmt').length > 0 ||
+    sequenceCallsIn(statement).length > 0
+  )
+}
+
+/** Returns the outermost scope of a translation, and the differences that it records. */
+export function beginTranslation(
+  environment: Environment,
+  client: ClientParameters,
+  isStored: boolean,
+): readonly [Scope, ReadonlyMap<string, Difference>] {
+  const differences = new Map<string, Difference>()
+  const report =
+    (kind: Difference['kind']) =>
+    (message: string, hint = GENERAL_HINT): void => {
+      differences.set(`${kind} ${message}`, { message, hint, kind })
+    }
+  const context: Context = {
+    ...environment,
+    parameters: new Parameters(client),
+    isStored,
+    hasNestedList: false,
+    grouped: new Set(),
+    hasWideColumn: false,
+    differs: report('plain'),
+    mayDiffer: report('unusual'),
+    rounds: report('rounded'),
+    warns: report('remark'),
+    expression: translateExpression,
+    query: translateQuery,
+  }
+  return [{ context, outer: null, sources: [], columns: [], queries: new Map() }, differences]
+}
+
+export function refusalOf({ message, hint }: Difference): SessionError {
+  return new SessionError('0A000', `this could store other data than PostgreSQL: ${message}`, {
+    hint,
+  })
+}
+
+/** @throws SessionError, and what the environment throws */
+export function translateStatement(
+  statement: unknown,
+  environment: Environment,
+  client: ClientParameters,
+): Translation {
+  const isView = unwrap(statement)[0] === 'ViewStmt'
+  const [scope, differences] = beginTranslation(environment, client, isView)
+  const { parameters, mayDiffer } = scope.context
+  let written: Pick<Translation, 'sql' | 'values'> = { sql: null, values: client.values ?? [] }
+  try {
+    written = parameters.finish(statementSql(statement, scope))
+    if (written.sql?.includes('val(') === true) checkSequenceCalls(statement, scope.context)
+  } catch (error) {
+    if (error instanceof UnknownColumns)
+      mayDiffer(`a statement with ${error.message}() in FROM follows DuckDB's rules`)
+    else if (!(error instanceof NotPostgres)) throw error
+    else if (scope.context.hasNestedList)
+      mayDiffer("a statement that computes with an array of arrays follows DuckDB's rules")
+    else return { ...written, typeIds: [], warnings: [] }
+  }
+  const warnings = [...differences.values()]
+  const refused = warnings.find(({ kind }) => kind === 'plain')
+  if (refused !== undefined && (isView || mayChangeData(statement))) throw refusalOf(refused)
+  return { ...written, typeIds: parameters.typeIds, warnings }
+}
+
+function statementSql(statement: unknown, scope: Scope): string {
+  const [kind, fields] = unwrap(statement)
+  if (kind === 'ViewStmt') return viewSql(fields, scope)
+  if (kind === 'CreateTableAsStmt') return newTableSql(fields, scope)
+  if (kind === 'ExplainStmt')
+    return `EXPLAIN ${explainOptions(fields)}${statementSql(fields['query'], scope)}`
+  return sqlOf(withColumns(translateQuery(statement, scope), (each) => output(each, scope.context)))
+}
+
+/** DuckDB knows the options ANALYZE and FORMAT only. */
+export function explainOptions(explain: Fields): string {
+  const options = new Map(
+    listOf(explain['options']).map((option) => {
+      const [, { defname: name, arg }] = unwrap(option)
+      return [String(name), JSON.stringify(arg ?? '').toLowerCase()]
+    }),
+  )
+  const isAnalyzed = !/false|off|"integer":\{\}/.test(options.get('analyze') ?? 'off')
+  const isJson = options.get('format')?.includes('json') === true
+  const spelled = [isAnalyzed ? 'ANALYZE' : '', isJson ? 'FORMAT JSON' : ''].filter(Boolean)
+  return spelled.length === 0 ? '' : `(${spelled.join(', ')}) `
+}
+
+function headSql(relation: unknown, columns: unknown, { context }: Scope): string {
+  const names = namesOf(columns).map(nameSql).join(', ')
+  return `${relationName(relation as Fields, context)}${names && ` (${names})`}`
+}
+
+function viewSql(fields: Fields, scope: Scope): string {
+  expectOnly(fields, 'view aliases query replace withCheckOption')
+  if (fields['withCheckOption'] !== 'NO_CHECK_OPTION') throw unsupportedSyntax('WITH CHECK OPTION')
+  const query = withColumns(storedQuery(fields, scope), (each) => output(each, scope.context))
+  const head = headSql(fields['view'], fields['aliases'], scope)
+  return `CREATE ${fields['replace'] === true ? 'OR REPLACE ' : ''}VIEW ${head} AS ${sqlOf(query)}`
+}
+
+function storedQuery(fields: Fields, scope: Scope): Query {
+  const query = translateQuery(fields['query'], scope)
+  const names = query.columns.map(({ name }) => name)
+  for (const name of names) checkDistinct(name, names)
+  return query
+}
+
+function newTableSql(fields: Fields, scope: Scope): string {
+  const [into, { context }] = [fields['into'] as Fields, scope]
+  expectOnly(fields, 'query into objtype if_not_exists')
+  expectOnly(into, 'rel colNames onCommit skipData')
+  const query = withColumns(storedQuery(fields, scope), (each) => {
+    const value = output(each, context)
+    const { digits, size, engine } = itemOf(value.type)
+    // The digits of a result are only an upper bound, which narrow columns rarely reach.
+    const fits =
+      digits !== undefined &&
+      fitsUnbounded(context.hasWideColumn ? digits : { ...digits, whole: 0 })
+    return fits && (size ?? engine) === undefined
+      ? assign(value, isArray(value.type) ? arrayOf(UNBOUNDED) : UNBOUNDED, context)
+      : value
+  })
+  const head = headSql(into['rel'], into['colNames'], scope)
+  const rows = into['skipData'] === true ? `SELECT * FROM (${sqlOf(query)}) LIMIT 0` : sqlOf(query)
+  return `CREATE TABLE ${fields['if_not_exists'] === true ? 'IF NOT EXISTS ' : ''}${head} AS ${rows}`
+}

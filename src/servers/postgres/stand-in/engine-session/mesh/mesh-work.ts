@@ -1,0 +1,597 @@
+/** Does the work of a session: runs its queries in the mesh, and holds their results. */
+import { anySignal } from '../../../../../base/any-signal.ts'
+import { background } from '../../../../../base/background.ts'
+import { toRequest } from '../../../../../client/request.ts'
+import { SessionPositions } from '../../../../../client/session-positions.ts'
+import type { QueryValue } from '../../../../../query-protocol/core/query-value.ts'
+import type { Timer } from '../../../../../base/time/clock.ts'
+import { decodeDescription, toDescription } from '../../../../../query-protocol/description.ts'
+import type { QueryResponse } from '../../../../../query-protocol/types.ts'
+import type { QueryRequest } from '../../../../../query-protocol/wire/types.ts'
+import { withDeadline } from '../../../../../base/time/with-deadline.ts'
+import { MeshError, notStarted } from '../../../../../base/errors.ts'
+import { readOnlyTransactionError } from '../../../../../engines/engine-errors.ts'
+import { isWriteForbidden } from '../../../../../query-protocol/core/client-rights.ts'
+import { findHintComments } from '../../../../../sql/hint-comments.ts'
+import { decodeHints, type RouteHints } from '../../../../../sql/hints.ts'
+import { CURRENT_MARK, SERIALIZABLE_MARK } from '../../../../../sql/isolation-marks.ts'
+import { firstWord } from '../../../../../sql/statements.ts'
+import type { RowColumn } from '../../../wire/server-messages.ts'
+import { TIMEOUT_MS_MAX } from '../../../../../query-protocol/wire/messages.ts'
+import type { ColumnField } from '../../../../../query-protocol/results/column-field.ts'
+import { openCatalog } from '../../catalog/catalog.ts'
+import { errorOfPlan } from '../../dialect/client-text.ts'
+import { Planner } from '../../dialect/planner.ts'
+import type { ClientParameters } from '../../dialect/typed/parameters.ts'
+import { type ListedObjects, objectsQuery, textRows } from '../../catalog/engine-objects.ts'
+import type { SchemaStatement } from '../../dialect/schema/translate.ts'
+import { toListText } from '../../catalog/rewriting/operators.ts'
+import type { Catalog, CatalogSession, StatementPlan } from '../../catalog/types.ts'
+import { type CopyIn, openCopyIn } from '../../encoding/copy/copy-in.ts'
+import { openCopyOut, type RunQuery } from '../../encoding/copy/copy-out.ts'
+import { typeOfField } from '../../encoding/types.ts'
+import type { SessionDeps } from '../../../session.ts'
+import { engineZone } from '../../engine-zone.ts'
+import type { SessionSettings } from '../../../settings/session-settings.ts'
+import type { Description, Fetched, Opened, Work, WorkResults } from '../machine/work.ts'
+import { LockWork } from '../locks/lock-work.ts'
+import { SessionError } from '../../../session-error.ts'
+import { readViolation } from '../violations.ts'
+import { MeshTransaction } from './mesh-transaction.ts'
+import { SchemaWork } from './schema-work.ts'
+import { SessionCopy } from './session-copy.ts'
+import { untilNoConflict } from './until-no-conflict.ts'
+import { ResultCursor } from './result-cursor.ts'
+import { readToEnd } from '../../../../../query-protocol/results/encoded-result.ts'
+
+type WorkOf<Kind extends Work['kind']> = Extract<Work, { readonly kind: Kind }>
+
+const KEEP_ALIVE_MS = 10_000
+const CHANGES_TABLES: ReadonlySet<string> = new Set(['CREATE', 'ALTER', 'DROP', 'COMMENT'])
+
+interface RunOptions {
+  /** Wraps the statement, for example to describe it instead. */
+  readonly ask?: (sql: string) => string
+  /** The client's text with the hints, if the statement was derived from it. */
+  readonly hinted?: string
+}
+
+interface Cursor {
+  fetch(rowsMax: number, formats: readonly number[]): Promise<Fetched>
+  close(): Promise<void>
+  /** Buffers the remaining rows, so that the transaction can run another statement. */
+  hold?(): Promise<void>
+  keepAlive?(): void
+}
+
+const NO_ROWS: Cursor = {
+  fetch: () => Promise.resolve({ messages: Buffer.alloc(0), rows: 0, isAtEnd: true }),
+  close: () => Promise.resolve(),
+}
+
+export class MeshWork {
+  readonly #deps: SessionDeps
+  readonly #settings: SessionSettings
+  readonly #catalog: Catalog
+  readonly #planner: Planner
+  readonly #copy: SessionCopy
+  readonly #locks: LockWork
+  readonly #positions = new SessionPositions()
+  readonly #closed = new AbortController()
+  readonly #cursors = new Map<number, Cursor>()
+  #transaction: MeshTransaction | null = null
+  /** Resolves when the latest commit or rollback has ended. */
+  #ending: Promise<unknown> = Promise.resolve()
+  /** Null without a transaction that may write, and for engines other than DuckDB. */
+  #schema: SchemaWork | null = null
+  #running = new AbortController()
+  #keepAliveTimer: Timer | null = null
+  /** Takes the data of COPY FROM STDIN. */
+  #incoming: CopyIn | null = null
+  readonly #ask: RunQuery = (sql, parameters) => this.#run(sql, parameters)
+
+  constructor(deps: SessionDeps, settings: SessionSettings) {
+    this.#deps = deps
+    this.#settings = settings
+    const { inspection, login } = deps
+    this.#locks = new LockWork(deps, settings, () => this.close())
+    this.#copy = new SessionCopy(inspection, login.database)
+    const session: CatalogSession = {
+      user: login.user,
+      setting: (name) => settings.get(name),
+      readOwn: (sql) => (this.#schema?.hasChangedTables === true ? this.#read(sql) : null),
+    }
+    this.#catalog = openCatalog(inspection, login.database, session)
+    this.#planner = new Planner({
+      inspection,
+      database: login.database,
+      session,
+      catalog: this.#catalog,
+    })
+  }
+
+  /** The settings that decide how values are read and written. */
+  get #formats(): { readonly timeZone: string; readonly intervalStyle: string } {
+    return {
+      timeZone: this.#settings.get('TimeZone'),
+      intervalStyle: this.#settings.get('IntervalStyle'),
+    }
+  }
+
+  /** @throws MeshError, SessionError */
+  async perform(work: Work): Promise<unknown> {
+    switch (work.kind) {
+      case 'describe':
+        return await this.#describe(work)
+      case 'open':
+        return await this.#open(work)
+      case 'fetch':
+        return await this.#fetch(work)
+      case 'close':
+        await this.#cursors.get(work.cursor)?.close()
+        this.#drop(work.cursor)
+        return null
+      case 'copy-out':
+        return await this.#copyOut(work)
+      case 'copy-in':
+        this.#incoming = await openCopyIn(work.statement, this.#ask, this.#formats)
+        return this.#incoming
+      case 'copy-push':
+        await this.#incoming?.push(work.data)
+        return null
+      case 'copy-end': {
+        const rows = await this.#incoming?.end()
+        return { rows, warnings: this.#settings.noticesOf(this.#incoming?.warnings) }
+      }
+      case 'begin':
+        this.#nextSignal()
+        await this.#begin(work.access)
+        return null
+      case 'commit':
+      case 'rollback':
+        await this.#end(work.kind)
+        return null
+      case 'discard-sequences':
+        this.#planner.sequences.discard()
+        return null
+      case 'lock':
+        return await this.#lock(work)
+      case 'unlock':
+        await this.#locks.unlock(work.locks)
+        return null
+    }
+  }
+
+  /** Cancels the running statement. */
+  cancel(): void {
+    this.#running.abort()
+  }
+
+  /** Cancels all queries, and rolls back an open transaction. */
+  close(): void {
+    this.#closed.abort()
+    // A commit cannot be cancelled, and the next holder of the locks must see it.
+    background(this.#ending.then(() => this.#locks.close()))
+    this.#keepAliveTimer?.cancel()
+  }
+
+  async #lock({ lock, mayWait }: WorkOf<'lock'>): Promise<boolean> {
+    const isGranted = await this.#locks.lock(lock, mayWait, this.#nextSignal())
+    if (isGranted && this.#schema !== null)
+      await this.#mark(CURRENT_MARK).catch(async (error: unknown) => {
+        await this.#locks.unlock([lock])
+        throw error
+      })
+    return isGranted
+  }
+
+  /** Asks the engine for more isolation of the open transaction. */
+  async #mark(mark: string): Promise<void> {
+    await this.#read(`SELECT 1 AS mark ${mark}`)
+  }
+
+  get #isSerializable(): boolean {
+    return this.#settings.get('transaction_isolation') === 'serializable'
+  }
+
+  /** The holder of an advisory lock must see what the last holder has written, at any node. */
+  get #lockHints(): Partial<RouteHints> {
+    return this.#locks.hasLocks ? { consistency: 'strong' } : {}
+  }
+
+  /** Plans a statement of the client, and uses the plan. `hinted` is the text with its hints. */
+  async #withPlan<T>(
+    {
+      sql,
+      hinted = sql,
+      ...client
+    }: ClientParameters & { readonly sql: string; readonly hinted?: string },
+    use: (plan: StatementPlan, signal: AbortSignal) => Promise<T>,
+  ): Promise<T> {
+    const signal = this.#nextSignal()
+    const asking =
+      (isChange: boolean): RunQuery =>
+      (question, parameters) => {
+        const access = isChange && this.#transaction === null ? ({ access: 'write' } as const) : {}
+        const hints = {
+          ...this.#lockHints,
+          ...this.#settings.hintsOf(hinted),
+          ...decodeHints(findHintComments(hinted).texts.join()),
+        }
+        return this.#dispatch(
+          { ...this.#request(question, parameters), ...access },
+          hints,
+          {},
+          signal,
+        )
+      }
+    return await this.#planner.withPlan(sql, { ...client, asking }, (plan) => use(plan, signal))
+  }
+
+  #describe({ sql, typeIds = [] }: WorkOf<'describe'>): Promise<Description> {
+    return this.#withPlan({ sql, values: null, typeIds }, async (plan, signal) => {
+      const response = await this.#runPlan(sql, plan, [], signal, { ask: toDescription })
+      const { parameters, columns } = decodeDescription(response)
+      await readToEnd(response.batches)
+      return {
+        parameters: plan.typed?.typeIds ?? parameters.map((field) => typeOfField(field).typeId),
+        columns: columnsOf(columns),
+      }
+    })
+  }
+
+  #open(work: WorkOf<'open'>): Promise<Opened> {
+    const { sql, parameters: values, typeIds = [] } = work
+    return this.#withPlan({ sql, values, typeIds }, (plan, signal) =>
+      this.#openPlan(work, plan, signal),
+    )
+  }
+
+  async #openPlan(
+    { cursor, sql, parameters }: WorkOf<'open'>,
+    plan: StatementPlan,
+    signal: AbortSignal,
+  ): Promise<Opened> {
+    if (plan.change !== undefined && this.#locks.hasLocks) await this.#locks.confirm(signal)
+    const changed = plan.change === undefined ? null : await this.#change(plan.change, sql)
+    if (changed !== null) {
+      this.#cursors.set(cursor, NO_ROWS)
+      this.#planner.types.forget()
+      return {
+        columns: [],
+        notice: null,
+        warnings: this.#settings.warningsOf([
+          ...(plan.warnings ?? []),
+          ...changed.map((message) => ({ message })),
+        ]),
+      }
+    }
+    const response = await this.#planner.sequences.run(plan, (sent) =>
+      this.#runPlan(sql, sent, parameters, signal),
+    )
+
+    const opened = new ResultCursor(response, this.#formats)
+    this.#cursors.set(cursor, opened)
+    if (this.#cursors.size === 1) this.#keepAlive()
+    const { route } = response
+    const warnings = [
+      ...this.#settings.warningsOf(plan.warnings),
+      ...this.#settings.noticesOf(response.warnings),
+    ]
+    const columns = await this.#catalog.withDeclaredTypes(sql, opened.columns)
+    if (route === null) return { columns, notice: null, warnings }
+    this.#copy.handleRoute(route)
+    return { columns, notice: this.#settings.handleRoute(route), warnings }
+  }
+
+  #copyOut(work: WorkOf<'copy-out'>): Promise<WorkResults['copy-out']> {
+    const { source } = work.statement
+    if (source.kind !== 'query') return this.#copyPlan(work, null)
+    const query = { sql: source.sql, hinted: work.sql, values: [], typeIds: [] }
+    return this.#withPlan(query, (plan) => this.#copyPlan(work, plan.kind === 'mesh' ? plan : null))
+  }
+
+  /** @param plan the plan of the query in COPY, which must not be rewritten again */
+  async #copyPlan(
+    { cursor, statement, sql: hinted }: WorkOf<'copy-out'>,
+    plan: StatementPlan | null,
+  ): Promise<WorkResults['copy-out']> {
+    const { inspection, login } = this.#deps
+    const isDuckDb = inspection.engineOf(login.database)?.kind === 'duckdb'
+    const run: RunQuery = (sql) =>
+      plan === null
+        ? this.#run(sql, [], { hinted })
+        : this.#runPlan(sql, { ...plan, sql }, [], this.#signal, { hinted })
+    const source =
+      plan === null ? statement.source : ({ kind: 'query', sql: plan.sql, offset: 0 } as const)
+    const opened = await openCopyOut({ ...statement, source }, run, { ...this.#formats, isDuckDb })
+    this.#cursors.set(cursor, opened)
+    const { columnCount, isBinary, warnings } = opened
+    return {
+      columnCount,
+      isBinary,
+      warnings: [
+        ...this.#settings.warningsOf(plan?.warnings),
+        ...this.#settings.noticesOf(warnings),
+      ],
+    }
+  }
+
+  async #fetch({ cursor, rowsMax, formats }: WorkOf<'fetch'>): Promise<Fetched> {
+    const found = this.#cursors.get(cursor)
+    if (found === undefined) throw new SessionError('34000', 'the result was closed')
+    const fetched = await found.fetch(rowsMax, formats)
+    if (fetched.isAtEnd && fetched.rows < rowsMax) this.#drop(cursor)
+    return fetched
+  }
+
+  #drop(cursor: number): void {
+    this.#cursors.delete(cursor)
+    if (this.#cursors.size === 0) this.#keepAliveTimer?.cancel()
+  }
+
+  /** Keeps results open while their client pauses. */
+  #keepAlive(): void {
+    this.#keepAliveTimer?.cancel()
+    this.#keepAliveTimer = this.#deps.inspection.clock.setTimer(KEEP_ALIVE_MS, () => {
+      for (const cursor of this.#cursors.values()) cursor.keepAlive?.()
+      this.#keepAlive()
+    })
+  }
+
+  async #begin(access: 'read' | 'write'): Promise<void> {
+    const { timeoutMs, ...begin } = this.#request('BEGIN', [])
+    const hints = { ...this.#settings.strictHintOf(''), ...this.#lockHints }
+    // The timeout of this request would limit the whole transaction, and not one statement.
+    const request = { ...begin, access, hints, timeoutMs: TIMEOUT_MS_MAX }
+    const timeoutError = (): MeshError =>
+      notStarted('ERR_QUERY_TIMEOUT', `the transaction did not begin within ${timeoutMs} ms`)
+    this.#transaction = await withDeadline(
+      { clock: this.#deps.inspection.clock, timeoutMs, signal: this.#closed.signal, timeoutError },
+      (signal) => MeshTransaction.begin(this.#send, request, signal),
+    )
+    this.#planner.types.handleTransaction(true)
+    if (access === 'read' || !this.#catalog.isDuckDb) return
+    this.#schema = new SchemaWork({
+      run: (sql) => this.#execute(sql),
+      readCommitted: (sql) => this.#readCommitted(sql),
+      mayDefer: () => this.#catalog.mayDefer(async (sql) => (await this.#askDuckDb(sql)) ?? []),
+      noteDeferring: (mayDefer) => this.#catalog.noteDeferring(mayDefer),
+    })
+    if (!this.#isSerializable) return
+    await this.#mark(SERIALIZABLE_MARK).catch(async (error: unknown) => {
+      await this.#end('rollback')
+      throw error
+    })
+  }
+
+  /**
+   * Changes tables, in a transaction of its own if none is open. Returns the warnings; null if the
+   * engine is not DuckDB or has no transactions, and so must take the statement as it is.
+   */
+  async #change(statement: SchemaStatement, sql: string): Promise<readonly string[] | null> {
+    // A node without a copy does not know the database's engine.
+    const { inspection, login } = this.#deps
+    const isRemote = inspection.engineOf(login.database)?.kind === undefined
+    if (isRemote && (await this.#askDuckDb(objectsQuery(['schemas']))) === null) return null
+    if (this.#transaction !== null) return (await this.#schema?.change(statement, false)) ?? null
+    const { statementTimeoutMs: timeoutMs } = this.#settings
+    return await untilNoConflict(inspection.clock, this.#signal, timeoutMs, async (isRepeated) => {
+      // Translating a statement changes its text.
+      const anew = isRepeated ? (await this.#planner.plan(sql)).change : undefined
+      return await this.#changeAlone(anew ?? statement)
+    })
+  }
+
+  async #changeAlone(statement: SchemaStatement): Promise<readonly string[] | null> {
+    try {
+      await this.#begin('write')
+    } catch (error) {
+      if (error instanceof MeshError && error.code === 'ERR_TRANSACTION_UNSUPPORTED') return null
+      throw error
+    }
+    try {
+      const warnings = (await this.#schema?.change(statement, true)) ?? null
+      await this.#end('commit')
+      return warnings
+    } finally {
+      await this.#end('rollback')
+    }
+  }
+
+  /** Runs one of the session's own statements in its transaction. */
+  async #execute(sql: string): Promise<QueryResponse> {
+    await this.#holdCursors()
+    const transaction = this.#transaction as MeshTransaction
+    try {
+      return await transaction.execute(this.#request(sql, []), this.#signal)
+    } catch (error) {
+      throw withoutPosition(error)
+    }
+  }
+
+  async #read(sql: string): Promise<ListedObjects> {
+    return await textRows(await this.#execute(sql))
+  }
+
+  /** Reads outside of the session's transaction, as a write: those run on the primary only. */
+  async #readCommitted(sql: string): Promise<ListedObjects> {
+    const request = { ...this.#request(sql, []), access: 'write' } as const
+    return await textRows(await this.#send(request, this.#signal))
+  }
+
+  /** Like `#readCommitted`; null if the primary's engine lacks DuckDB's `duckdb_…()` functions. */
+  async #askDuckDb(sql: string): Promise<ListedObjects | null> {
+    try {
+      return await this.#readCommitted(sql)
+    } catch (error) {
+      if (error instanceof MeshError && error.code === 'ERR_SQL') return null
+      throw error
+    }
+  }
+
+  async #end(step: 'commit' | 'rollback'): Promise<void> {
+    const [transaction, schema] = [this.#transaction, this.#schema]
+    try {
+      if (step === 'commit') {
+        this.#nextSignal()
+        await this.#holdCursors()
+        await schema?.beforeCommit()
+      }
+    } catch (error) {
+      await this.#end('rollback')
+      throw error
+    }
+    this.#transaction = null
+    this.#schema = null
+    this.#planner.types.handleTransaction(false)
+    const ending = transaction?.end(step, this.#request(step.toUpperCase(), []))
+    this.#ending = Promise.allSettled([ending])
+    await ending
+    if (schema?.hasChangedTables === true) this.#catalog.handleChange()
+  }
+
+  /** Returns the signal that cancels the statement that starts now. */
+  #nextSignal(): AbortSignal {
+    this.#running = new AbortController()
+    return this.#signal
+  }
+
+  get #signal(): AbortSignal {
+    return anySignal([this.#closed.signal, this.#running.signal])
+  }
+
+  /** Runs a statement that COPY has written for DuckDB. */
+  async #run(
+    sql: string,
+    values: readonly QueryValue[],
+    options?: RunOptions,
+  ): Promise<QueryResponse> {
+    const signal = this.#nextSignal()
+    const plan = await this.#planner.plan(sql)
+    return await this.#runPlan(sql, plan, values, signal, options)
+  }
+
+  async #runPlan(
+    sql: string,
+    plan: StatementPlan,
+    values: readonly QueryValue[],
+    signal: AbortSignal,
+    { ask = (asked) => asked, hinted = sql }: RunOptions = {},
+  ): Promise<QueryResponse> {
+    if (this.#locks.hasLocks) await this.#locks.confirm(signal)
+    const verb = firstWord(sql, 'duckdb')
+    const changesTables = CHANGES_TABLES.has(verb)
+    if (changesTables) this.#schema?.handleChange()
+    else if (verb !== 'SELECT') await this.#schema?.beforeWrite(sql)
+    const parameters = plan.typed?.values ?? withLists(values, plan)
+    try {
+      if (plan.kind === 'catalog')
+        return await this.#catalog.query({ ...plan, sql: ask(plan.sql) }, parameters, signal)
+      const isMarked = this.#transaction === null && verb !== 'SELECT' && this.#isSerializable
+      const text = isMarked ? `${plan.sql}\n${SERIALIZABLE_MARK}` : plan.sql
+      const hints = { ...this.#lockHints, ...this.#settings.hintsOf(hinted) }
+      const strict = this.#settings.strictHintOf(hinted)
+      const dispatch = (mark: string): Promise<QueryResponse> =>
+        this.#dispatch(this.#request(ask(text + mark), parameters), hints, strict, signal)
+      return await (this.#schema?.send(dispatch) ?? dispatch(''))
+    } catch (error) {
+      throw errorOfPlan(await this.#withKeyName(error, sql), plan)
+    } finally {
+      if (changesTables) {
+        this.#catalog.handleChange()
+        this.#planner.types.forget()
+      }
+    }
+  }
+
+  /** Sends a request in the open transaction, or else where the hints of `route` lead. */
+  async #dispatch(
+    request: QueryRequest,
+    route: Partial<RouteHints>,
+    strict: Partial<RouteHints>,
+    signal: AbortSignal,
+  ): Promise<QueryResponse> {
+    if (this.#transaction === null)
+      return await this.#sendAlone({ ...request, hints: { ...route, ...strict } }, signal)
+    await this.#holdCursors()
+    return await this.#transaction.execute({ ...request, hints: strict }, signal)
+  }
+
+  /** Adds the name of a violated key to the error, because DuckDB names only its columns. */
+  async #withKeyName(error: unknown, sql: string): Promise<unknown> {
+    const violation = error instanceof MeshError ? readViolation(error.message) : null
+    if (violation?.columns === undefined) return error
+    const { code, message, detail = '', columns } = violation
+    const key = await this.#catalog.findKey(sql, columns)
+    if (key === null) return error
+    const names = { t: key.table, n: key.name }
+    return new SessionError(code, `${message} "${key.name}"`, { detail, names })
+  }
+
+  /** Buffers all open results, because a transaction runs one statement at a time. */
+  async #holdCursors(): Promise<void> {
+    if (this.#transaction === null) return
+    for (const cursor of this.#cursors.values()) await cursor.hold?.()
+  }
+
+  /** A session reads its own writes at any consistency if the database has followers. */
+  readonly #send = (
+    request: QueryRequest,
+    signal: AbortSignal,
+    rights = this.#deps.rights,
+  ): Promise<QueryResponse> => {
+    const { inspection } = this.#deps
+    const { isReplicated } = inspection.postgresServers.ownerOf(request.database)
+    const send = (asked: QueryRequest): Promise<QueryResponse> =>
+      inspection.query(asked, signal, rights)
+    return isReplicated ? this.#positions.send(request, send, 'own') : send(request)
+  }
+
+  /**
+   * Sends a query outside of the engine's transactions. A read-only session gives up its right to
+   * write, so that a read that turns out to write is refused.
+   */
+  async #sendAlone(request: QueryRequest, signal: AbortSignal): Promise<QueryResponse> {
+    if (!this.#settings.asksReadOnly) return await this.#send(request, signal)
+    const { login, rights } = this.#deps
+    const reader = { client: login.user, databases: 'all', ...rights, writes: false } as const
+    try {
+      return await this.#send(request, signal, reader)
+    } catch (error) {
+      if (!isWriteForbidden(error, reader)) throw error
+      throw readOnlyTransactionError({ started: 'no' }, error)
+    }
+  }
+
+  #request(sql: string, parameters: readonly QueryValue[]): QueryRequest {
+    const timeoutMs = this.#settings.statementTimeoutMs ?? TIMEOUT_MS_MAX
+    const request = toRequest(sql, { database: this.#deps.login.database, parameters, timeoutMs })
+    const timeZone = engineZone(this.#settings.get('TimeZone'))
+    const dividesIntegers = this.#settings.get('reedbase.dialect') !== 'duckdb'
+    return { ...request, dividesIntegers, ...(timeZone === null ? {} : { timeZone }) }
+  }
+}
+
+/** Removes the position from the error of a statement that the client did not write. */
+function withoutPosition(error: unknown): unknown {
+  if (!(error instanceof MeshError)) return error
+  const { code, message, nextStep, details } = error
+  const rest = Object.entries(details).filter(([name]) => name !== 'position')
+  return new MeshError(code, message, { nextStep, details: Object.fromEntries(rest), cause: error })
+}
+
+/** Converts array parameters from PostgreSQL's text form to the engine's. */
+function withLists(values: readonly QueryValue[], { lists }: StatementPlan): readonly QueryValue[] {
+  if (lists === undefined) return values
+  return values.map((value, index) =>
+    typeof value === 'string' && lists.has(index + 1) ? toListText(value) : value,
+  )
+}
+
+function columnsOf(fields: readonly ColumnField[]): RowColumn[] {
+  return fields.map((field) => {
+    const { typeId, typeBytes, typeModifier } = typeOfField(field)
+    return { name: field.name, typeId, typeBytes, typeModifier, isBinary: false }
+  })
+}
