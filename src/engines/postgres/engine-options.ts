@@ -5,6 +5,7 @@ import type { RoleLogin } from './connections/role-login.ts'
 import type { LinkReceiver, ServerLink } from './links/server-link.ts'
 import type { StatementKind } from './statements/statement-kinds.ts'
 import type { WorkerStatements } from './statements/worker-statements.ts'
+import { type PoolView } from './pool/pool-view.ts'
 
 export interface PostgresOptions {
   readonly database: string
@@ -37,7 +38,9 @@ export interface PostgresEngine extends QueryEngine {
   dataVersion(): Promise<string | null>
   tablesOf(sql: string): readonly string[]
   /** The kind of each statement of a text. @throws MeshError when it does not parse */
-  kindsOf(sql: string): Promise<readonly StatementKind[]>
+  kindsOf(sql: string, codeVersion?: string | null): Promise<readonly StatementKind[]>
+  /** Implemented by `StatementClassifier.codeVersion`. */
+  codeVersion(): Promise<string | null>
   readonly workerStatements: WorkerStatements
   /** Asks the server about a user name; null if it does not answer. */
   roleOf(name: string): Promise<ServerRole | null>
@@ -57,6 +60,9 @@ export interface PostgresEngine extends QueryEngine {
     role?: RoleLogin,
     isReadOnly?: boolean,
   ): Promise<ServerLink>
+  /** Closes the idle connections, and those of sessions as soon as these can do without. */
+  vacate(): void
+  pools(): readonly PoolView[]
   /** Queries that hold a connection, and those that wait for one. */
   counts(): { readonly running: number; readonly waiting: number }
 }

@@ -16,7 +16,8 @@ import type {
 import { streamResult } from '../result-stream.ts'
 import { CitusMember } from './citus.ts'
 import { cancelByKey } from './connections/cancel-request.ts'
-import { ClientPool, type PooledConnection } from './connections/client-pool.ts'
+import { ClientPool } from './pool/client-pool.ts'
+import type { PooledConnection } from './pool/pooled-connection.ts'
 import { readerTarget, type ConnectionTarget } from './connections/connection-target.ts'
 import { clientConfig, MeshClient } from './connections/mesh-client.ts'
 import { QueryRun, type StatementRun } from './connections/query-run.ts'
@@ -46,6 +47,8 @@ import { isDoneByFirstRow } from './statements/statement-policy.ts'
 import { CODE_QUERY } from './statements/stored-code.ts'
 import { WorkerStatements } from './statements/worker-statements.ts'
 import { Transactions, type TransactionsDeps } from './transactions.ts'
+import { type PoolView, viewsOf } from './pool/pool-view.ts'
+import { addressOf } from './target/server-addresses.ts'
 
 const POLL_INTERVAL_MS = 1_000
 const WATCH_TIMEOUT_MS = 5_000
@@ -61,6 +64,7 @@ export class Engine implements PostgresEngine {
   readonly database: string
   readonly hasServerRoles: boolean
   readonly #log: Log
+  readonly #target: ConnectionTarget
   readonly #pool: ClientPool
   /**
    * The query pool, unless that has a single connection: a query during a transaction needs
@@ -106,6 +110,7 @@ export class Engine implements PostgresEngine {
     this.database = database
     this.hasServerRoles = target.roles === 'server'
     this.#log = log
+    this.#target = target
     this.#configured = writers === 'all' ? { id: ALL_WRITERS, group: 0 } : null
     this.#pool = new ClientPool(target, log)
     this.#transactionPool = target.connectionsMax === 1 ? new ClientPool(target, log) : this.#pool
@@ -113,9 +118,8 @@ export class Engine implements PostgresEngine {
     this.#timelines = new TimelineCheck(database, this.failover)
     const links: ServerLinksDeps = {
       pool: this.#pool,
-      connectionsMax: target.connectionsMax,
       isForSession: target.pool === 'session',
-      address: `${target.parameters.host} ${target.parameters.port}`,
+      termsOf: (user) => this.#verifiers.termsOf(user),
       cancel: (on) => this.#cancel(on),
       server: new ServerLife(() => this.#watch),
     }
@@ -167,7 +171,11 @@ export class Engine implements PostgresEngine {
     const query = this.#watch.query.bind(this.#watch)
     this.#classifier = new StatementClassifier(query, (sql) => this.#askCode(sql))
     this.#types = new TypeCatalog(query)
-    this.#verifiers = new RoleVerifiers(target, query)
+    this.#verifiers = new RoleVerifiers({
+      target,
+      queries: [links.server.queryServer, query],
+      pool: this.#pool.limits,
+    })
     this.#headers = new ServerRowsHeaders(this.#types)
     const reads: ReadsDeps = {
       pool: this.#pool,
@@ -270,12 +278,27 @@ export class Engine implements PostgresEngine {
     return { running: this.#pool.running, waiting: this.#pool.waiting }
   }
 
+  pools(): readonly PoolView[] {
+    const { choice, shown } = this.#target
+    return viewsOf(choice.found === null ? shown : addressOf(choice.found.endpoint), this.#pools)
+  }
+
+  vacate(): void {
+    this.#links.retireAll()
+    this.#reader?.links.retireAll()
+    for (const pool of this.#pools) pool.closeIdle()
+  }
+
   async classify(sql: string): Promise<Access> {
     return (await this.#classifier.inspect(sql)).access
   }
 
-  kindsOf(sql: string): Promise<readonly StatementKind[]> {
-    return this.#classifier.kindsOf(sql)
+  kindsOf(sql: string, codeVersion?: string | null): Promise<readonly StatementKind[]> {
+    return this.#classifier.kindsOf(sql, codeVersion)
+  }
+
+  codeVersion(): Promise<string | null> {
+    return this.#classifier.codeVersion()
   }
 
   tablesOf(sql: string): readonly string[] {
@@ -354,8 +377,8 @@ export class Engine implements PostgresEngine {
   }
 
   /** Asks the server to cancel a running statement. The node's role may cancel only its own. */
-  #cancel({ isDirect, isOfRole, backendPid, client }: PooledConnection): Promise<boolean> {
-    return isDirect && !isOfRole ? this.#watch.cancel(backendPid) : cancelByKey(client)
+  #cancel({ isDirect, roleId, backendPid, client }: PooledConnection): Promise<boolean> {
+    return isDirect && roleId === null ? this.#watch.cancel(backendPid) : cancelByKey(client)
   }
 
   /** @throws MeshError ERR_NOT_SERVING, ERR_NOT_PRIMARY */
@@ -379,7 +402,6 @@ export class Engine implements PostgresEngine {
       const reader = isReadOnly && role === undefined ? this.#reader : null
       return await (reader?.links ?? this.#links).borrow(
         receiver,
-        signal,
         (use) => this.#timelines.acquire(reader?.pool ?? this.#pool, signal, access, use),
         role,
       )

@@ -5,7 +5,8 @@
 import type { EngineRequest } from '../engine.ts'
 import { type EngineResult, takesServerRows } from '../../query-protocol/results/encoded-result.ts'
 import { textsOf, locateRows } from '../../query-protocol/results/postgres/server-rows.ts'
-import type { ClientPool, PooledConnection } from './connections/client-pool.ts'
+import type { ClientPool } from './pool/client-pool.ts'
+import type { PooledConnection } from './pool/pooled-connection.ts'
 import type { RowsRead, TextRow } from './connections/query-run.ts'
 import { ReadRun } from './connections/read-run.ts'
 import { parameterTypes, parameterValues } from './parameters.ts'
@@ -94,7 +95,7 @@ export class Reads {
       types: parameterTypes(parameters),
       timeoutMs: timeoutMs ?? null,
     }
-    const on = await pool.acquire(signal, 'read')
+    const on = await pool.acquire(signal)
     try {
       if (signal.aborted) throw cancelledError()
       if (isReadOnly) checkStrings(sql, on.reported)
@@ -108,7 +109,8 @@ export class Reads {
       signal,
       cancel: () => cancel(on),
       release: (state) => {
-        pool.release(on, state)
+        if (state === 'clean' && on.session.isDirty) pool.discard(on)
+        else pool.release(on, state)
       },
     })
   }

@@ -6,7 +6,8 @@ import { anySignal } from '../../base/any-signal.ts'
 import type { MeshError } from '../../base/errors.ts'
 import type { Access, BeginOptions, EngineRequest, EngineTransaction } from '../engine.ts'
 import type { EngineResult } from '../../query-protocol/results/encoded-result.ts'
-import type { ClientPool, PooledConnection } from './connections/client-pool.ts'
+import type { ClientPool } from './pool/client-pool.ts'
+import type { PooledConnection } from './pool/pooled-connection.ts'
 import { PostgresTransaction } from './connections/engine-transaction.ts'
 import type { TimelineCheck } from './connections/timeline-check.ts'
 import type { StatementRun } from './connections/query-run.ts'
@@ -109,7 +110,7 @@ export class Transactions {
         release: (state) => {
           // Clear the catalog caches after a rollback, too: they may hold changes that are undone.
           if (access === 'write') forget()
-          pool.release(on, state, access === 'write')
+          pool.release(on, state, true)
           releaseSlot()
         },
         traitsOf: (sql) => classifier.traitsOf(sql),

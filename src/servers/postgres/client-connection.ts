@@ -22,6 +22,7 @@ import type { SlotHolder } from './limits/connection-slots.ts'
 import { type LoginEffect, LoginMachine, type LoginRules } from './login/login-machine.ts'
 import type { ClientOutput, ClientSession, Login, SessionDeps } from './session.ts'
 import { MESSAGE_HEAD_BYTES } from '../../engines/postgres/wire/message-splitter.ts'
+import { type Clock } from '../../base/time/clock.ts'
 
 /** Size limit of a message before the login, when the sender is not authenticated. */
 const LOGIN_MESSAGE_BYTES_MAX = 10_000
@@ -33,6 +34,9 @@ const TLS_HANDSHAKE = 0x16
 const CLOSE_MS = 5_000
 /** Time for the last statements of a client that sends no more. It may be gone altogether. */
 const HALF_CLOSED_MS = 5_000
+/** Only writing shows whether such a client has gone. It is told what it knows, this often. */
+const PROBE_MS = 250
+const PROBE = Buffer.from(new ServerMessages().parameterStatus('integer_datetimes', 'on').take())
 const TERMINATE = Buffer.from('X\0\0\0\x04')
 
 /** Severity fields of a fatal error. They must come first in the message. */
@@ -53,6 +57,7 @@ export interface ConnectionDeps {
   readonly rules: LoginRules
   readonly services: ClientServices
   readonly memory: MessageMemory
+  readonly clock: Pick<Clock, 'nowMs'>
   /** Returns why the session is refused; null if it is admitted. */
   admit(connection: ClientConnection, login: Login): ReportFields | null
   linksOf(database: string, role: RoleLogin): RoleLinks
@@ -81,6 +86,7 @@ export class ClientConnection implements ClientOutput, SlotHolder, MessageHolder
   #hasReceived = false
   #isEnding = false
   #hasGreeted = false
+  answeredMs = -Infinity
   /** Set once the client has closed its side of the connection. */
   #halfClosed: NodeJS.Timeout | null = null
   /**
@@ -199,12 +205,14 @@ export class ClientConnection implements ClientOutput, SlotHolder, MessageHolder
 
   /** PostgreSQL answers what the client has sent before its end, and then closes. */
   #handleHalfClosed(): void {
-    this.#halfClosed ??= setTimeout(
-      guarded(() => this.end()),
-      HALF_CLOSED_MS,
-    ).unref()
-    if (this.#isEnding) this.#socket.end()
-    else if (this.#machine !== null) this.end()
+    if (this.#isEnding) return void this.#socket.end()
+    let waitedMs = 0
+    const probe = (): void => {
+      if ((waitedMs += PROBE_MS) >= HALF_CLOSED_MS) this.end()
+      else if (this.#hasGreeted && this.#session?.isWithinMessage === false) this.write(PROBE)
+    }
+    this.#halfClosed ??= setInterval(guarded(probe), PROBE_MS).unref()
+    if (this.#machine !== null) this.end()
     else if (this.#hasGreeted) this.#session?.receive(TERMINATE)
   }
 
@@ -298,19 +306,31 @@ export class ClientConnection implements ClientOutput, SlotHolder, MessageHolder
     }
   }
 
-  /** Runs a step of a role's SCRAM login. The client is not read meanwhile. */
-  async #askScram(effect: Extract<LoginEffect, { kind: 'challenge' | 'proof' }>): Promise<void> {
+  /** The wait for a server has its own bound, and does not count against the client. */
+  #suspendLogin(): LoginMachine {
     const machine = this.#machine as LoginMachine
     this.#machine = null
+    this.answeredMs = Infinity
     this.setReading(false)
+    return machine
+  }
+
+  #resumeLogin(machine: LoginMachine): void {
+    this.#machine = machine
+    this.answeredMs = this.#deps.clock.nowMs()
+    this.setReading(true)
+  }
+
+  /** Runs a step of a role's SCRAM login. The client is not read meanwhile. */
+  async #askScram(effect: Extract<LoginEffect, { kind: 'challenge' | 'proof' }>): Promise<void> {
+    const machine = this.#suspendLogin()
     const { challenge = null, keys = null } = await this.#deps.services.askScram(
       effect.kind === 'proof' ? { ...effect, ask: 'proof' } : { ...effect, ask: 'challenge' },
       (this.#loginWaits as AbortController).signal,
     )
     // A wrong proof counts as a guess even if the client has left.
     if (this.#isEnding && keys !== false) return
-    this.#machine = machine
-    this.setReading(true)
+    this.#resumeLogin(machine)
     const effects =
       effect.kind === 'proof' ? machine.handleKeys(keys) : machine.handleChallenge(challenge)
     for (const next of effects) this.#perform(next)
@@ -318,10 +338,8 @@ export class ClientConnection implements ClientOutput, SlotHolder, MessageHolder
 
   /** Lets a server check the client's role. The client is not read meanwhile. */
   async #verify(database: string, role: RoleLogin): Promise<void> {
-    const machine = this.#machine as LoginMachine
+    const machine = this.#suspendLogin()
     const { signal } = this.#loginWaits as AbortController
-    this.#machine = null
-    this.setReading(false)
     const links = this.#deps.linksOf(database, role)
     let refusal = await this.#deps.services.checkServed(database, signal)
     try {
@@ -333,8 +351,7 @@ export class ClientConnection implements ClientOutput, SlotHolder, MessageHolder
     if (refusal === null) this.#role = links
     // A refusal counts as a guess even if the client has left.
     if (refusal === null && this.#isEnding) return
-    this.#machine = machine
-    this.setReading(true)
+    this.#resumeLogin(machine)
     const effects = refusal === null ? machine.handleAccepted() : machine.handleRefused(refusal)
     for (const effect of effects) this.#perform(effect)
   }

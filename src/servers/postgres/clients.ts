@@ -76,6 +76,7 @@ export class Clients {
       rules: this.#rulesFor(source),
       services: inspection.postgresClients,
       memory: this.#memory,
+      clock: inspection.clock,
       admit: (connection, login) => this.#admit(connection, login, source),
       linksOf: (database, role) =>
         new RoleLinks({ targets: inspection.postgresServers, database, role }),

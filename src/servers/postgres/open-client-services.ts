@@ -1,4 +1,5 @@
 /** Opens the parts of a PostgreSQL client's login and cancel request that need the whole mesh. */
+import { isDeepStrictEqual } from 'node:util'
 import type { PlaneDeps } from '../../base/plane.ts'
 import { Semaphore } from '../../base/semaphore.ts'
 import type { Databases } from '../../databases/databases.ts'
@@ -18,6 +19,7 @@ import {
   type PeerQuestion,
 } from './wire/peer-questions.ts'
 import type { ReportFields } from './wire/server-messages.ts'
+import { CodeVersions } from './relay/links/code-versions.ts'
 
 /** Copies that are asked about a role, one after the other. */
 const COPIES_ASKED_MAX = 3
@@ -36,6 +38,7 @@ export interface ClientServices {
   /** Puts a step of a role's SCRAM login to the primary's node, or else to a replica's. */
   askScram(question: ScramQuestion, signal: AbortSignal): Promise<PeerAnswer>
   readonly cancels: Pick<CancelRequests, 'keys' | 'deliver'>
+  readonly codeVersions: Pick<CodeVersions, 'at'>
   readonly roles: Pick<RoleWarnings, 'warningFor'>
   /** Returns why a login to the database is refused, or null. May wait for a node that restarts. */
   checkServed(database: string, signal: AbortSignal): Promise<ReportFields | null>
@@ -95,11 +98,25 @@ export async function openClientServices(deps: ClientServicesDeps): Promise<Clie
     const isHere = own?.isReady() === true && own.hasServerRoles === true
     const primary = copies.find(({ peerId }) => database.isPrimaryAt(peerId))
     const copy = isHere ? (own.role === 'primary' ? undefined : primary) : (primary ?? copies[0])
-    if (copy === undefined) return await answerScram(question)
-    return await scramSlots.run(async () =>
-      signal.aborted ? NO_ANSWER : await ask(copy.peerId, question),
+    const askAt = async (peerId?: string): Promise<PeerAnswer> =>
+      peerId === undefined
+        ? await answerScram(question)
+        : await scramSlots.run(async () =>
+            signal.aborted ? NO_ANSWER : await ask(peerId, question),
+          )
+    const answer = await askAt(copy?.peerId)
+    const { challenge = null } = answer
+    if (database.cluster === null || challenge === null) return answer
+    // Several writers have a salt each, unless one verifier was copied. Keys fit only one salt.
+    const writers = copies.filter((other) => other !== copy && database.isPrimaryAt(other.peerId))
+    const others = await Promise.all(writers.map(({ peerId }) => askAt(peerId)))
+    const isAlike = others.every(
+      (other) => other === NO_ANSWER || isDeepStrictEqual(other.challenge, challenge),
     )
+    return isAlike ? answer : NO_ANSWER
   }
+
+  const codeVersions = new CodeVersions({ databases, selfId: self.peerId, ask, clock })
   const cancels = new CancelRequests({ peerId: self.peerId, peers, ask, clock })
   await requests.serve(async (from, question) => {
     if (question?.ask === 'cancel') {
@@ -110,6 +127,8 @@ export async function openClientServices(deps: ClientServicesDeps): Promise<Clie
     if (question === null || !permissions.allows('queries', [from])) return NO_ANSWER
     // Listed servers are not offered to peers.
     if (databases.get(question.database).local === null) return NO_ANSWER
+    if (question.ask === 'code')
+      return { ...NO_ANSWER, codeVersion: await codeVersions.at(question.database, self.peerId) }
     if (question.ask !== 'role') return await answerScram(question)
     return { ...NO_ANSWER, role: await localRoleOf(question.database, question.name) }
   })
@@ -122,6 +141,7 @@ export async function openClientServices(deps: ClientServicesDeps): Promise<Clie
   }
   return {
     askScram,
+    codeVersions,
     cancels,
     roles: new RoleWarnings({ roleOf, clock }),
     checkServed: (database, signal) => checkServed(check, database, signal),

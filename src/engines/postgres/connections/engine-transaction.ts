@@ -69,8 +69,6 @@ export class PostgresTransaction implements EngineTransaction {
   #hasBegun = false
   #isBroken = false
   #wasInterrupted = false
-  /** A statement has left settings, locks or prepared statements on the connection. */
-  #hasSessionState = false
   readonly #savepoints = new Savepoints()
   #statement: TransactionStatement | null = null
   #ending: Promise<void> | null = null
@@ -149,7 +147,6 @@ export class PostgresTransaction implements EngineTransaction {
       this.#isBroken = true
       throw cancelledError()
     }
-    if (traits?.changesSession === true) this.#hasSessionState = true
     const statement = new TransactionStatement({
       client: on.client,
       signal: request.signal,
@@ -336,12 +333,7 @@ export class PostgresTransaction implements EngineTransaction {
     } = this.#deps
     // A cancel request may still be in flight, and would hit the connection's next user.
     const isClean =
-      !this.#wasInterrupted &&
-      // A read is expected to leave nothing behind, and its connection is not cleared.
-      (access === 'write' || !this.#hasSessionState) &&
-      (await succeedsInGrace(async () => {
-        if (access === 'write') await clearSession(client)
-      }, this.#lost))
+      !this.#wasInterrupted && (await succeedsInGrace(() => clearSession(client), this.#lost))
     this.#release(isClean ? 'clean' : 'broken')
   }
 

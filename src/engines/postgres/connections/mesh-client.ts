@@ -13,11 +13,12 @@ import type { SessionAttributes } from '../target/parameter-names.ts'
 import { addressOf, endpointsOf, type ServerEndpoint } from '../target/server-addresses.ts'
 import { guardLogin, keepServerName } from './connection-guard.ts'
 import type { ConnectionTarget, FoundServer } from './connection-target.ts'
-import { isFull } from './full-server-retry.ts'
 import { readPassFile } from './pass-file.ts'
 import { passwordOf, type RoleLogin, untrustedError, verdictOf } from './role-login.ts'
 import { useOwnProof } from './scram-client.ts'
 import { type Ask, checkRole, checkSettings, startupOptions } from './session-check.ts'
+import { isFull } from './role-login.ts'
+import { newSeed } from './reseed.ts'
 
 const CONNECT_TIMEOUT_MS = 5_000
 const PASSWORD_REQUESTS = [
@@ -142,6 +143,7 @@ function styleOf(dateOrder: string | null): string {
  */
 export async function clearSession(client: pg.ClientBase): Promise<void> {
   await client.query('DISCARD ALL')
+  await client.query(`SELECT pg_catalog.setseed(${newSeed()})`)
   if (client instanceof MeshClient && client.isPooled)
     await client.query(`SET DateStyle = '${client.dateStyle}'`)
 }

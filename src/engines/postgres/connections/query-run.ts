@@ -244,7 +244,7 @@ export class QueryRun {
         await this.#cursor?.close()
         if (this.#inTransaction) await client.query(commitsOnEnd ? 'COMMIT' : 'ROLLBACK')
         // A function may have left settings, locks or temporary tables.
-        if (access === 'write') await clearSession(client)
+        await clearSession(client)
       }))
     client.removeListener('end', this.#onLost)
     release(isClean && !this.#isBroken ? 'clean' : 'broken')

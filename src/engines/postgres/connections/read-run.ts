@@ -8,7 +8,7 @@ import { background, guarded } from '../../../base/background.ts'
 import type { ResultDescription } from '../wire/message-reader.ts'
 import type { RowReceiver, ServerStatement } from '../wire/server-session.ts'
 import { cut, GRACE_MS } from './query-run.ts'
-import type { PooledConnection } from './client-pool.ts'
+import type { PooledConnection } from '../pool/pooled-connection.ts'
 import { cancelledError } from '../../engine-errors.ts'
 
 export interface ReadRunDeps {

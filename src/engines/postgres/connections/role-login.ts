@@ -12,13 +12,19 @@ export interface RoleLogin {
   readonly keys?: () => ScramKeys
   /** Whether the client may enter if the server asks for no password (`trust`, `peer`). */
   readonly mayBeTrusted: boolean
-  /** A server has accepted this client. Until then, only a new login shows that it still may. */
+  /** A server has accepted this client. Until then, it must meet the present terms of a login. */
   readonly isAccepted?: boolean
 }
 
-/** Identifies a login. Only sessions that have proved the same secret share connections. */
-export function loginOf({ user, password, keys, mayBeTrusted }: RoleLogin): string {
-  return hash('sha256', JSON.stringify([user, password?.(), keys?.(), mayBeTrusted]))
+const hashes = new WeakMap<RoleLogin, string>()
+
+/** Identifies a login by its role and its secret. */
+export function loginOf(role: RoleLogin): string {
+  const { user, password, keys, mayBeTrusted } = role
+  const known =
+    hashes.get(role) ?? hash('sha256', JSON.stringify([user, password?.(), keys?.(), mayBeTrusted]))
+  hashes.set(role, known)
+  return known
 }
 
 export const INVALID_PASSWORD = '28P01'
@@ -41,6 +47,10 @@ export function roleRefusal(
     // A node of an older release shows only this to its client.
     ...(hint !== undefined && { nextStep: hint }),
   })
+}
+
+export function isFull(error: unknown): boolean {
+  return codeOf(error) === TOO_MANY_CONNECTIONS
 }
 
 export function isRoleRefusal(error: unknown): error is MeshError {

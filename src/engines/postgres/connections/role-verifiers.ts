@@ -1,76 +1,123 @@
-/** Reads the SCRAM verifiers of the server's roles, for clients that log in by SCRAM at a node. */
+/** Reads what the server checks when a role logs in, for clients that log in by SCRAM at a node. */
+import { hash } from 'node:crypto'
 import { RecentMap } from '../../../base/core/recent-map.ts'
 import { codeOf } from '../error-fields.ts'
 import type { ServerWatch } from '../server-watch.ts'
 import type { ConnectionTarget } from './connection-target.ts'
 import { MeshClient, roleConfig } from './mesh-client.ts'
 import { cut } from './query-run.ts'
+import { MeshError } from '../../../base/errors.ts'
+import { stopAtChallenge } from './scram-client.ts'
 
 /** Finds a catalog with verifiers that the node's role may read. */
 const SOURCE_QUERY = `SELECT CASE
   WHEN pg_catalog.has_column_privilege('pg_catalog.pg_authid', 'rolname', 'SELECT')
     AND pg_catalog.has_column_privilege('pg_catalog.pg_authid', 'rolpassword', 'SELECT') THEN 'pg_authid'
   WHEN pg_catalog.has_table_privilege('pg_catalog.pg_shadow', 'SELECT') THEN 'pg_shadow' END`
-const VERIFIER_QUERIES: Readonly<Record<string, string>> = {
+const VERIFIERS: Readonly<Record<string, string>> = {
   pg_authid: 'SELECT rolpassword FROM pg_catalog.pg_authid WHERE rolname = $1::pg_catalog.name',
   pg_shadow: 'SELECT passwd FROM pg_catalog.pg_shadow WHERE usename = $1::pg_catalog.name',
 }
-/** Logins of a role share one look at `pg_hba.conf` and the node's rights for this long. */
-const CACHED_MS = 1_000
-const CACHED_MAX = 1_000
+/**
+ * The version of all that chooses a line of `pg_hba.conf`, and the role's OID and limits if it may
+ * connect now.
+ */
+const TERMS = `pg_catalog.concat(pg_catalog.pg_conf_load_time(), ' ',
+    (SELECT pg_catalog.sum(xmin::pg_catalog.text::pg_catalog.int8) FROM pg_catalog.pg_auth_members)),
+  (SELECT pg_catalog.concat_ws(' ', role.oid, rolsuper, rolconnlimit, datconnlimit)
+    FROM pg_catalog.pg_roles AS role, pg_catalog.pg_database AS own
+    WHERE rolname = $1::pg_catalog.name AND datname = $2::pg_catalog.name AND rolcanlogin AND datallowconn
+      AND (rolvaliduntil > pg_catalog.now()) IS NOT FALSE
+      AND pg_catalog.has_database_privilege(role.oid, own.oid, 'CONNECT'))`
+/** Age of an answer that has no version: a pooler's, or that the node may read no verifier. */
+const UNVERSIONED_MS = 1_000
+const ROLES_MAX = 10_000
 
-interface Known {
-  /** Infinity until the server has answered. */
-  untilMs: number
-  /** The query for the role's verifier; null if the role cannot log in by its keys. */
-  readonly query: Promise<string | null>
+type Row = ReadonlyArray<string | null>
+type Source = (user: string) => Promise<Row | undefined>
+
+export interface RoleVerifiersDeps {
+  readonly target: ConnectionTarget
+  /** The places where the node's role may have the grant, which holds for one database. */
+  readonly queries: ReadonlyArray<ServerWatch['query']>
+  readonly pool: { readonly isDirect: boolean; readonly names: { readonly database: string } }
 }
 
 export class RoleVerifiers {
-  readonly #target: ConnectionTarget
-  readonly #query: ServerWatch['query']
-  readonly #known = new RecentMap<string, Known>(CACHED_MAX)
+  readonly #deps: RoleVerifiersDeps
+  #source: Promise<Source | null> | null = null
+  #sourceMs = 0
+  readonly #methods = new RecentMap<string, { version: string; fits: Promise<boolean | null> }>(
+    ROLES_MAX,
+  )
 
-  constructor(target: ConnectionTarget, query: ServerWatch['query']) {
-    this.#target = target
-    this.#query = query
+  constructor(deps: RoleVerifiersDeps) {
+    this.#deps = deps
   }
 
   /**
    * Returns the role's stored password; empty if there is no such role, or it has none. Null: the
-   * node may not read it, or the server checks this role in another way than SCRAM.
+   * node may not read it, or a login is checked against something else.
    */
   async find(user: string): Promise<string | null> {
-    if (this.#target.roles !== 'server') return null
-    let known = this.#known.get(user)
-    if (known === undefined || known.untilMs < performance.now()) {
-      known = { untilMs: Infinity, query: this.#queryFor(user) }
-      this.#known.set(user, known)
+    const [stored, rules] = (await this.#read(user)) ?? []
+    if (stored === undefined) return null
+    const verifier = stored ?? ''
+    const period = Math.floor(performance.now() / UNVERSIONED_MS)
+    const version = `${verifier} ${this.#deps.pool.isDirect ? rules : period}`
+    let method = this.#methods.get(user)
+    if (method?.version !== version) method = { version, fits: this.#asksFor(user, verifier) }
+    this.#methods.set(user, method)
+    const fits = await method.fits
+    if (fits === null) this.#methods.delete(user)
+    // A server that is too full to say must not make the client show its password.
+    return fits === false ? null : verifier
+  }
+
+  /** Identifies all that the server would check at the role's login. Null: ask it by a login. */
+  async termsOf(user: string): Promise<string | null> {
+    const row = this.#deps.pool.isDirect ? await this.#read(user) : undefined
+    return row === undefined || row.includes(null) ? null : hash('sha256', row.join('\0'))
+  }
+
+  async #read(user: string): Promise<Row | undefined> {
+    if (this.#deps.target.roles !== 'server') return undefined
+    const row = await (await (this.#source ??= this.#findSource()))?.(user)
+    if (row !== undefined || performance.now() - this.#sourceMs < UNVERSIONED_MS) return row
+    return await (
+      await (this.#source = this.#findSource())
+    )?.(user)
+  }
+
+  async #findSource(): Promise<Source | null> {
+    const { queries, pool } = this.#deps
+    this.#sourceMs = performance.now()
+    for (const query of queries) {
+      const verifier = VERIFIERS[(await query(SOURCE_QUERY, []))?.[0]?.[0] ?? '']
+      if (verifier === undefined) continue
+      const sql = `SELECT (${verifier}), ${TERMS}`
+      return async (user) => (await query(sql, [user, pool.names.database]))?.[0]
     }
-    const query = await known.query
-    known.untilMs = Math.min(known.untilMs, performance.now() + CACHED_MS)
-    const rows = query === null ? null : await this.#query(query, [user])
-    return rows === null ? null : (rows[0]?.[0] ?? '')
+    return null
   }
 
-  async #queryFor(user: string): Promise<string | null> {
-    const query = VERIFIER_QUERIES[(await this.#query(SOURCE_QUERY, []))?.[0]?.[0] ?? '']
-    return query !== undefined && (await this.#asksForScram(user)) ? query : null
-  }
-
-  /** Begins a login without a password, as psql does, to see which method the server asks for. */
-  async #asksForScram(user: string): Promise<boolean> {
+  /**
+   * Begins a login, and leaves before the proof. Returns whether the server asks for SCRAM with the
+   * verifier's salt, which a pooler may not; null if it cannot say.
+   */
+  async #asksFor(user: string, verifier: string): Promise<boolean | null> {
     const client = new MeshClient(
-      roleConfig(this.#target, { user, password: null, mayBeTrusted: false }),
+      roleConfig(this.#deps.target, { user, password: null, mayBeTrusted: false }),
     )
-    const { promise, resolve } = Promise.withResolvers<boolean>()
-    client.on('error', () => resolve(false))
-    client.connection.once('authenticationSASL', () => resolve(true))
-    client.connect().then(
-      () => resolve(false),
-      // A server that is too full to say must not make the client show its password.
-      (error: unknown) => resolve(codeOf(error).startsWith('53')),
-    )
+    const { promise, resolve } = Promise.withResolvers<boolean | null>()
+    const fail = (error: unknown): void =>
+      resolve(error instanceof MeshError || /^(?:28|08P01)/.test(codeOf(error)) ? false : null)
+    client.on('error', fail)
+    stopAtChallenge(client, ({ salt, iterations }) => {
+      const [, start] = /^SCRAM-SHA-256\$([^$]*)/.exec(verifier) ?? []
+      resolve(start === undefined || start === `${iterations}:${salt}`)
+    })
+    client.connect().then(() => resolve(false), fail)
     return await promise.finally(() => cut(client))
   }
 }

@@ -59,13 +59,28 @@ export function useOwnProof(
   if (keysOf !== undefined) connection.on('authenticationSASL', () => (client.password = 'unused'))
 }
 
+/** Makes a login stop where the server has sent its salt. Call it before connecting. */
+export function stopAtChallenge(
+  pgClient: pg.Client,
+  handle: (challenge: ReturnType<typeof readChallenge>) => void,
+): void {
+  const client = pgClient as unknown as Internals
+  client.connection.on('authenticationSASL', () => (client.password = 'unused'))
+  client._handleAuthSASLContinue = ({ data }) => Promise.resolve(handle(readChallenge(data)))
+}
+
+function readChallenge(challenge: string): { readonly salt: string; readonly iterations: number } {
+  const [, salt = '', iterations = '1'] = /,s=([^,]*),i=(\d+)/.exec(challenge) ?? []
+  return { salt, iterations: Number(iterations) }
+}
+
 async function deriveKeys(
   password: string,
   challenge: string,
   timeoutMs: number,
 ): Promise<ScramKeys> {
-  const [, salt = '', iterations = '1'] = /,s=([^,]*),i=(\d+)/.exec(challenge) ?? []
-  if (Number(iterations) > ITERATIONS_PER_MS * timeoutMs)
+  const { salt, iterations } = readChallenge(challenge)
+  if (iterations > ITERATIONS_PER_MS * timeoutMs)
     throw serverRefusal(
       `the password has ${iterations} SCRAM iterations, too many for a login within ${timeoutMs} ms`,
       'Raise connect_timeout in the URL, or set the password again with fewer scram_iterations.',
@@ -73,7 +88,7 @@ async function deriveKeys(
   const salted = await promisify(pbkdf2)(
     preparePassword(password),
     Buffer.from(salt, 'base64'),
-    Number(iterations),
+    iterations,
     KEY_BYTES,
     'sha256',
   )

@@ -8,7 +8,8 @@ import type { PostgresFailover } from '../failover.ts'
 import { replicaError } from '../../engine-errors.ts'
 import { codeOf } from '../error-fields.ts'
 import { TIMELINE_QUERY } from '../server-reading.ts'
-import type { ClientPool, PooledConnection, PoolUse } from './client-pool.ts'
+import type { ClientPool, PoolUse } from '../pool/client-pool.ts'
+import type { PooledConnection } from '../pool/pooled-connection.ts'
 
 /** A function is denied, not supported, or missing. */
 const UNAVAILABLE = /^(?:42501|0A000|42883)$/

@@ -25,11 +25,11 @@ export class ServerLife {
     return this.#watch().state.report?.startedUs
   }
 
-  readonly query: Watch['query'] = (text, values) => this.#watch().query(text, values)
+  readonly queryServer: Watch['query'] = (text, values) => this.#watch().query(text, values)
 
   /** Returns the server's processes that wait for a lock; none if it does not answer. */
   async lockWaits(): Promise<ReadonlySet<number>> {
-    return new Set((await this.query(LOCK_WAITS_QUERY, []))?.map(([pid]) => Number(pid)))
+    return new Set((await this.queryServer(LOCK_WAITS_QUERY, []))?.map(([pid]) => Number(pid)))
   }
 
   /** Whether the server does not answer. One that refuses a login still serves its sessions. */

@@ -23,10 +23,8 @@ export interface LinkState {
   readonly prepared: Map<string, PreparedStatement | null>
   /** SQL that gives the session its settings; empty for those of the login, null if unknown. */
   settings: string | null
-  /** Last user of the connection. */
+  /** Last user of the connection. The server resets it for any other. */
   user: object | null
-  /** All that has run is proved to leave nothing. If not, another user has the server reset it. */
-  isPlain: boolean
   /** Statements may have left what is not carried along, such as the values of sequences. */
   mayHaveTraces: boolean
   /** Settings that the server has reported by `ParameterStatus`. */
@@ -41,7 +39,6 @@ export function freshState(reported: Map<string, string>, processId = 0): LinkSt
     prepared: new Map(),
     settings: '',
     user: null,
-    isPlain: true,
     mayHaveTraces: false,
     reported,
     processId,
@@ -53,7 +50,6 @@ export function handleDiscarded(state: LinkState): void {
   state.prepared.clear()
   state.settings = ''
   state.user = null
-  state.isPlain = true
   state.mayHaveTraces = false
 }
 
@@ -144,8 +140,8 @@ export interface ServerLink {
   resume(): void
   /** Asks the server to cancel the running statement. */
   cancel(): void
-  /** The session is between two transactions, and may be without a link for now. */
-  park(): void
+  /** The session is between two transactions. After `graceMs`, others may have the connection. */
+  park(graceMs?: number): void
   /** Takes the parked connection back. Returns false if another caller has it. */
   unpark(): boolean
   /** Whether the next transaction may run here. Absent: always. */

@@ -1,7 +1,8 @@
 /** The connections of the role that a database's URL names for read-only clients. */
 import type { Log } from '../../../base/log.ts'
 import { cancelByKey } from '../connections/cancel-request.ts'
-import { ClientPool, type PooledConnection } from '../connections/client-pool.ts'
+import { ClientPool } from '../pool/client-pool.ts'
+import type { PooledConnection } from '../pool/pooled-connection.ts'
 import type { ConnectionTarget } from '../connections/connection-target.ts'
 import { ServerLinks, type ServerLinksDeps } from '../links/server-links.ts'
 import { Reads, type ReadsDeps } from '../reads.ts'

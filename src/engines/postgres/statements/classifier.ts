@@ -15,11 +15,16 @@ import { type StatementKind, WRITE } from './statement-kinds.ts'
 import { StatementParser } from './statement-parser.ts'
 import { checkStatement, hasFormOfRead, partOfSession } from './statement-policy.ts'
 import { type StatementTraits, traitsOf } from './statement-traits.ts'
+import { SharedQuestion } from '../../../base/time/shared-question.ts'
+import { systemClock } from '../../../base/time/system-clock.ts'
+import { VERSION_QUERY } from './stored-code.ts'
+import { dependsOnCode } from './code-catalog.ts'
 
 const CACHE_ENTRIES_MAX = 1024
 /** Longer statements are cached by their hash. */
 const KEY_CHARACTERS_MAX = 8192
 const MISJUDGED_MAX = 256
+const VERSION_TIMEOUT_MS = 5_000
 const EXPORTS_SNAPSHOT = /^(?:pg_catalog\.)?pg_export_snapshot$/
 
 export interface Inspection {
@@ -49,6 +54,9 @@ export class StatementClassifier {
   readonly #parser = new StatementParser()
   readonly #functions: FunctionCatalog
   readonly #code: CodeCatalog
+  /** The map of the code that `#functions` holds for. */
+  #functionsMap: CodeCatalog['map'] = null
+  readonly #version: SharedQuestion<string>
   readonly #facts = new LruMap<StatementFacts>(CACHE_ENTRIES_MAX)
   readonly #forms = new LruMap<readonly StatementKind[]>(CACHE_ENTRIES_MAX)
   /** Statements that look like reads but write, for example through a view. */
@@ -58,6 +66,12 @@ export class StatementClassifier {
   constructor(query: CatalogQuery, codeQuery: CodeQuery = () => Promise.resolve(null)) {
     this.#functions = new FunctionCatalog(query)
     this.#code = new CodeCatalog(codeQuery)
+    this.#version = new SharedQuestion({
+      ask: () => codeQuery(VERSION_QUERY),
+      defer: setImmediate,
+      timeoutMs: VERSION_TIMEOUT_MS,
+      clock: systemClock,
+    })
   }
 
   /**
@@ -70,8 +84,8 @@ export class StatementClassifier {
     const access =
       hasFormOfRead(facts) &&
       this.#misjudged.get(this.#keyOf(sql)) === undefined &&
-      (facts.functions.length === 0 || (await this.#functions.areReads(facts.functions))) &&
-      // A connection is reset only after a write.
+      (await this.#areReads(facts.functions)) &&
+      // A replica would grant a lock without asking the primary.
       ((await this.#code.effectsOf(facts)) & (Effect.leavesState | Effect.locks)) === 0
         ? 'read'
         : 'write'
@@ -80,13 +94,20 @@ export class StatementClassifier {
 
   /**
    * Returns the kind of each statement of a text, by the own server's catalog or by `elsewhere`.
+   * With a `version` of the stored code, none is harmless by an older one.
    * @throws MeshError when it does not parse
    */
-  async kindsOf(sql: string, elsewhere?: CodeCatalog): Promise<readonly StatementKind[]> {
+  async kindsOf(
+    sql: string,
+    version: string | null = null,
+    elsewhere?: CodeCatalog,
+  ): Promise<readonly StatementKind[]> {
+    const isCurrent = version === null || (await (elsewhere ?? this.#code).catchUp(version))
     const kinds: StatementKind[] = []
-    for (const kind of await this.#parser.kinds(sql)) {
+    for (const parsed of await this.#parser.kinds(sql)) {
+      const kind = isCurrent ? parsed : { ...parsed, harmless: undefined }
       const { functions, tables, uses } = kind
-      const isRead = await (elsewhere ?? this.#functions).areReads(functions)
+      const isRead = await (elsewhere?.areReads(functions) ?? this.#areReads(functions))
       const write = { ...WRITE, functions, tables, ...(uses && { uses }) }
       const placed = await (elsewhere ?? this.#code).place(isRead ? kind : write)
       // Only the server that has exported a snapshot knows it, and importers go to the primary.
@@ -99,11 +120,27 @@ export class StatementClassifier {
 
   /** Checks a statement of a read-only client. @throws MeshError ERR_FORBIDDEN */
   async checkHarmless(sql: string): Promise<void> {
-    for (const form of await this.formsOf(sql)) {
+    const forms = await this.formsOf(sql)
+    const version = forms.some(dependsOnCode) ? await this.codeVersion() : null
+    if (version !== null && !(await this.#code.catchUp(version))) throw notHarmless()
+    for (const form of forms) {
       const { harmless } = await this.#code.place(form)
-      if (harmless?.changesEncoding !== false || !(await this.#functions.areReads(form.functions)))
+      if (harmless?.changesEncoding !== false || !(await this.#areReads(form.functions)))
         throw notHarmless()
     }
+  }
+
+  /** Returns the version of the stored code at some moment after this call; null without a server. */
+  codeVersion(): Promise<string | null> {
+    return this.#version.ask()
+  }
+
+  async #areReads(functions: readonly string[]): Promise<boolean> {
+    if (functions.length === 0) return true
+    await this.#code.effectsOf({ functions, tables: [] })
+    if (this.#functionsMap !== this.#code.map) this.#functions.forget()
+    this.#functionsMap = this.#code.map
+    return await this.#functions.areReads(functions)
   }
 
   /** Returns the kinds by the parser alone, from a cache. @throws MeshError as `kindsOf` */

@@ -7,7 +7,10 @@ import type { StatementKind } from './statement-kinds.ts'
 import { KNOWN_READS } from './statement-policy.ts'
 import { CODE_QUERY, FULL_VERSION, StoredCode } from './stored-code.ts'
 
-/** After the first time the version is checked beside the statement, after the second before it. */
+/**
+ * For routing, an older map is checked in the background, and a much older one before its use.
+ * Verdicts about rights name their version instead.
+ */
 const RECHECK_MS = 2_000
 const VALID_MS = 5_000
 /** Pause after a server has not answered, so that not every statement waits for it. */
@@ -31,6 +34,21 @@ export class CodeCatalog {
   constructor(query: CodeQuery, mustKnow: () => boolean = () => false) {
     this.#query = query
     this.#mustKnow = mustKnow
+  }
+
+  /** Changes with the stored code. */
+  get map(): CodeMap | null {
+    return this.#code.map
+  }
+
+  /** Makes the map as new as a version that a server has just given. Returns false if it cannot. */
+  async catchUp(version: string): Promise<boolean> {
+    // The check under way may have begun before the change.
+    if (!this.#code.hasVersion(version)) await this.#checking
+    if (this.#code.hasVersion(version)) return true
+    this.#failedMs = -Infinity
+    await this.#check([])
+    return this.#failedMs === -Infinity
   }
 
   /** Returns the statement's effects, as a sum of `Effect`. */
@@ -119,6 +137,11 @@ export class CodeCatalog {
     this.#failedMs = value === null ? performance.now() : -Infinity
     return value
   }
+}
+
+/** Whether a change of the stored code can change the verdict on a statement. */
+export function dependsOnCode({ harmless, functions, tables }: StatementKind): boolean {
+  return harmless === undefined || harmless.names.length + functions.length + tables.length > 0
 }
 
 function namesOf({ functions, tables }: Used): string[] {

@@ -1,14 +1,11 @@
 /** The facts that a transaction needs about a statement before running it. */
 import type { StatementFacts } from './statement-facts.ts'
-import { traceOf } from './statement-policy.ts'
 
 export interface StatementTraits {
   readonly savepoint: {
     readonly step: 'set' | 'release' | 'return'
     readonly name: string
   } | null
-  /** The statement has an effect that outlasts the transaction. */
-  readonly changesSession: boolean
 }
 
 const STEPS = {
@@ -23,7 +20,6 @@ export function traitsOf(facts: StatementFacts): StatementTraits {
     (typeof STEPS)[keyof typeof STEPS] | undefined
   return {
     savepoint: step === undefined || savepoint === null ? null : { step, name: savepoint },
-    changesSession: traceOf(facts) !== null,
   }
 }
 

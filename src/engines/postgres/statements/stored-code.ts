@@ -40,6 +40,7 @@ export const CODE_VERSION = `pg_catalog.concat_ws('.', 'code',
   ${sumOf(RELATIONS_WITH_CODE)},
   ${sumOf(DOMAIN_CHECKS)},
   ${sumOf(USES_OF_FUNCTIONS)}, '')`
+export const VERSION_QUERY = `SELECT ${CODE_VERSION}`
 /** The same, followed by the version of sequences and unlogged tables. */
 export const FULL_VERSION = `pg_catalog.concat(${CODE_VERSION}, ${sumOf(ONLY_AT_PRIMARY)})`
 
@@ -129,7 +130,7 @@ export class StoredCode {
 
   /** Takes a version that the server gave after the names were used. Returns whether it is ours. */
   confirm(version: string, names: Iterable<string>): boolean {
-    if (this.#version?.startsWith(version) !== true) {
+    if (!this.hasVersion(version)) {
       this.#version = null
       return false
     }
@@ -149,8 +150,8 @@ export class StoredCode {
     this.confirm(version, names)
   }
 
-  /** Call it after anything that may have defined code. */
-  doubt(): void {
-    this.#confirmedMs = -Infinity
+  /** Takes the value of `CODE_VERSION` or `FULL_VERSION`. */
+  hasVersion(version: string): boolean {
+    return this.#version?.startsWith(version) === true
   }
 }

@@ -2,9 +2,8 @@
  * Runs reads on one connection, each in one round trip. The `pg` client has opened the connection
  * and logged in, and may use it between reads.
  *
- * A read cannot write: it runs in a read-only transaction, or the session has
- * `default_transaction_read_only` on. That setting needs a dedicated session, so it is not used
- * behind a pooler, and it is relied on only once the server has confirmed it.
+ * A read runs in a read-only transaction. The code behind it may still leave settings or locks, so
+ * the server resets the session in the same round trip. Only the node's prepared statements stay.
  */
 import type { Socket } from 'node:net'
 import type pg from 'pg'
@@ -19,6 +18,7 @@ import { type BoundValue, MessageWriter } from './message-writer.ts'
 import { type PreparedStatement, PreparedStatements } from './prepared-statements.ts'
 import { guarded } from '../../../base/background.ts'
 import { readFrom, writeTo } from '../../../base/streams/direct-socket.ts'
+import { newSeed } from '../connections/reseed.ts'
 
 export interface ServerStatement {
   readonly sql: string
@@ -38,10 +38,12 @@ export interface RowReceiver {
   handleEnd(error: Error | null): void
 }
 
-/** The server's timeout may exceed the deadline by this factor: the node enforces the deadline. */
-const TIMEOUT_SLACK = 1.25
-/** A new timeout lies in the middle of the slack, so that similar deadlines need no change. */
-const TIMEOUT_FACTOR = 1.1
+/** The parts of DISCARD ALL that a read can need. Behind a pooler, a rollback stands for them. */
+const RESETS = ['SET SESSION AUTHORIZATION DEFAULT', 'RESET ALL', 'CLOSE ALL', 'UNLISTEN *']
+/** Undoes what even outlasts a rollback. It returns a row if code has prepared a statement. */
+const CLEAN_UP = `SELECT WHERE CASE WHEN pg_catalog.num_nulls(pg_catalog.pg_advisory_unlock_all(), pg_catalog.setseed($1)) >= 0
+  THEN EXISTS (SELECT FROM pg_catalog.pg_prepared_statement() WHERE from_sql) END`
+const CLEAN_UP_NAME = 'reedbase_clean_up'
 const NOTHING: ResultDescription = { columns: [] }
 /** All sessions share one writer, because writing is synchronous. */
 const writer = new MessageWriter()
@@ -52,10 +54,8 @@ interface Run {
   readonly prepared: PreparedStatement | null
   /** An earlier run has prepared it, and the server may not know it any more. */
   wasPrepared: boolean
-  /** ReadyForQuery messages to come. */
-  syncs: number
-  /** `statement_timeout` of the session after the run, unless that fails. */
-  timeoutMs: number | null
+  /** Commands that have yet to complete before the reset begins. */
+  commands: number
   error: Error | null
 }
 
@@ -68,9 +68,9 @@ export class ServerSession implements MessageHandler {
   #run: Run | null = null
   /** Receives all data from the server while a link has borrowed the connection. */
   #borrower: ((chunk: Buffer) => void) | null = null
-  #isReadOnly = false
-  /** The session's `statement_timeout`; null: the server's default. */
-  #timeoutMs: number | null = null
+  #hasCleanUp = false
+  /** The last reset has left something, so that the connection needs DISCARD ALL. */
+  isDirty = false
   #isPaused = false
   #isClosed = false
   readonly #onClosed = guarded((): void => {
@@ -93,25 +93,14 @@ export class ServerSession implements MessageHandler {
     this.#socket.on('close', this.#onClosed)
   }
 
-  /** Whether the session has settings that are meant only for reads. */
-  get isSetForReads(): boolean {
-    return this.#isReadOnly || this.#timeoutMs !== null
-  }
-
-  /** Whether reads have left anything: settings or prepared statements. */
+  /** Whether reads have left prepared statements. */
   get isUsed(): boolean {
-    return this.isSetForReads || !this.#prepared.isEmpty
-  }
-
-  /** Records that the session's settings were reset. */
-  handleReset(): void {
-    this.#isReadOnly = false
-    this.#timeoutMs = null
+    return this.#hasCleanUp || !this.#prepared.isEmpty
   }
 
   /** Records that DISCARD ALL has cleared the session. */
   handleDiscarded(): void {
-    this.handleReset()
+    this.#hasCleanUp = this.isDirty = false
     this.#prepared.clear()
   }
 
@@ -128,8 +117,7 @@ export class ServerSession implements MessageHandler {
       receiver,
       prepared: this.#isOwn ? this.#prepared.get(statement.sql, statement.types) : null,
       wasPrepared: false,
-      syncs: 1,
-      timeoutMs: this.#timeoutMs,
+      commands: 0,
       error: null,
     }
     this.#run = run
@@ -153,25 +141,18 @@ export class ServerSession implements MessageHandler {
   #send(run: Run): void {
     const { timeoutMs } = run.statement
     for (const name of this.#prepared.takeForgotten()) writer.closeStatement(name)
-    if (this.#isReadOnly) {
-      if (!this.#timeoutFits(timeoutMs)) {
-        run.timeoutMs = timeoutMs === null ? null : limitOf(timeoutMs * TIMEOUT_FACTOR)
-        this.#command(`SET statement_timeout = ${run.timeoutMs ?? 'DEFAULT'}`)
-      }
-      this.#ask(run)
-      writer.sync()
-    } else {
-      this.#command('BEGIN READ ONLY')
-      if (timeoutMs !== null) this.#command(`SET LOCAL statement_timeout = ${limitOf(timeoutMs)}`)
-      this.#ask(run)
-      this.#command('COMMIT')
-      writer.sync()
-      if (this.#isOwn) {
-        writer.query('SET default_transaction_read_only = on')
-        run.syncs++
-      }
-    }
-    writeTo(this.#socket, writer.take())
+    this.#command('BEGIN READ ONLY')
+    if (timeoutMs !== null) this.#command(`SET LOCAL statement_timeout = ${limitOf(timeoutMs)}`)
+    this.#ask(run)
+    run.commands = timeoutMs === null ? 3 : 4
+    this.#sendEnd(this.#isOwn ? ['COMMIT', ...RESETS] : ['ROLLBACK'])
+  }
+
+  #sendEnd(commands: readonly string[]): void {
+    const name = this.#isOwn ? CLEAN_UP_NAME : ''
+    for (const command of commands) this.#command(command)
+    if (!this.#hasCleanUp) writer.closeStatement(name).parse(name, CLEAN_UP, [])
+    writeTo(this.#socket, writer.bind(name, [newSeed()]).execute().sync().take())
   }
 
   /** Writes a command. If it fails, the server skips everything up to the next Sync. */
@@ -194,12 +175,6 @@ export class ServerSession implements MessageHandler {
     writer.bind(prepared?.name ?? '', values).execute()
   }
 
-  #timeoutFits(timeoutMs: number | null): boolean {
-    const current = this.#timeoutMs
-    if (timeoutMs === null || current === null) return timeoutMs === current
-    return current >= timeoutMs && current <= limitOf(timeoutMs * TIMEOUT_SLACK)
-  }
-
   #receive(chunk: Buffer): void {
     try {
       this.#reader.push(chunk, this)
@@ -209,7 +184,8 @@ export class ServerSession implements MessageHandler {
   }
 
   handleRows(messages: Buffer, rows: number): void {
-    this.#run?.receiver.handleRows(messages, rows)
+    if (this.#run?.commands === 0) this.isDirty = this.#isOwn
+    else this.#run?.receiver.handleRows(messages, rows)
   }
 
   handleMessage(type: string, body: Buffer): void {
@@ -217,6 +193,8 @@ export class ServerSession implements MessageHandler {
     if (run === null) return
     if (type === 'T') this.#describe(run, { columns: readColumns(body) })
     else if (type === 'n') this.#describe(run, NOTHING)
+    else if (type === 'C' || type === 'I') run.commands = Math.max(0, run.commands - 1)
+    else if (type === 'E' && run.commands === 0) this.isDirty = true
     else if (type === 'E') run.error ??= readError(body)
     else if (type === 'Z') this.#handleReady(run, String.fromCharCode(body[0] as number))
   }
@@ -227,21 +205,19 @@ export class ServerSession implements MessageHandler {
   }
 
   #handleReady(run: Run, transaction: string): void {
-    if (--run.syncs > 0) return
     if (transaction !== 'I') {
-      run.syncs = 1
-      this.#socket.write(writer.query('ROLLBACK').take())
-      return
+      run.commands = 1
+      return this.#sendEnd(['ROLLBACK'])
     }
+    // A commit that fails skips the reset.
+    this.isDirty ||= run.commands > 0
+    this.#hasCleanUp = this.#isOwn && !this.isDirty
     const { error, prepared, wasPrepared } = run
-    if (error === null) {
-      this.#isReadOnly = this.#isOwn
-      this.#timeoutMs = run.timeoutMs
-    } else if (prepared !== null && prepared.name !== '') {
+    if (error !== null && prepared !== null && prepared.name !== '') {
       // The server may or may not still have the statement.
       this.#prepared.forget(prepared)
       if (wasPrepared && isOutdated(error)) {
-        Object.assign(run, { wasPrepared: false, syncs: 1, error: null })
+        Object.assign(run, { wasPrepared: false, error: null })
         this.#send(run)
         return
       }

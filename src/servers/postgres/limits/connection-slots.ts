@@ -13,6 +13,8 @@ const CHECK_INTERVAL_MS = 2_500
 
 export interface SlotHolder {
   readonly socket: ReadSocket
+  /** When the node last answered the client's login; Infinity while a server has yet to. */
+  readonly answeredMs?: number
   /** Closes the connection without sending an error. */
   drop(reason: 'refused' | 'unauthenticated' | 'stalled'): void
 }
@@ -90,7 +92,7 @@ export class ConnectionSlots {
     const nowMs = this.#deps.clock.nowMs()
     for (const [client, { sinceMs }] of this.#logins) {
       if (nowMs - sinceMs < LOGIN_MS) break
-      this.#drop(client, 'unauthenticated')
+      if (nowMs - (client.answeredMs ?? sinceMs) >= LOGIN_MS) this.#drop(client, 'unauthenticated')
     }
     for (const [client, { progress }] of this.#sessions)
       if (progress.check(client.socket, nowMs)) this.#drop(client, 'stalled')

@@ -66,6 +66,8 @@ export interface LinkSource {
   handleSettings?(settings: ReadonlyMap<string, string>): void
   /** Classifies statements. All sessions of the database share it. */
   readonly statements: StatementAccess
+  /** Asks the session's server for the version of its stored code; null if it does not say. */
+  codeVersion?(): Promise<string | null>
   /** Judges the statements of a read-only client. Absent: `statements`. */
   readonly readerStatements?: () => StatementAccess
 }
@@ -79,7 +81,7 @@ export function localLinks(engine: PostgresEngine): LinkSource {
   const source: LinkSource = {
     isSplit: () => engine.role !== 'primary',
     take: ({ access, receiver, signal }) => engine.borrow(receiver, signal, access),
-    statements: new StatementAccess((sql) => engine.kindsOf(sql)),
+    statements: new StatementAccess((sql, version) => engine.kindsOf(sql, version)),
   }
   sources.set(engine, source)
   return source

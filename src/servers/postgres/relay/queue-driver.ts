@@ -26,7 +26,6 @@ export class QueueDriver {
 
   async run(): Promise<void> {
     const { session, machine, link, output } = this.#parts
-    output.setReading(session.readsClient)
     while (session.hasSteps) {
       await this.#forwarder.untilReady()
       const step = session.takeStep(machine.isIdle)

@@ -21,6 +21,8 @@ import { SettingError } from '../settings/setting-error.ts'
 import { firstBatch } from './client-batches.ts'
 import { FORBIDDEN_TEXT } from './failures/server-errors.ts'
 import type { StatementAccess } from './statement-access.ts'
+import { dependsOnCode } from '../../../engines/postgres/statements/code-catalog.ts'
+import { type Kinds } from './statement-access.ts'
 
 type Settings = ReadonlyMap<string, string>
 
@@ -31,6 +33,8 @@ const NOT_UTF8 = '\ufffd'
 
 export interface ReadOnlyGuardDeps {
   readonly statements: Pick<StatementAccess, 'find'>
+  /** Asks for the present version of the stored code. A verdict holds only for its own. */
+  readonly codeVersion?: () => Promise<string | null>
   /** Returns the SQL of a statement that the client has prepared. */
   readonly textOf: (name: string) => string | undefined
   /** The settings of the client's startup packet. */
@@ -47,6 +51,8 @@ export class ReadOnlyGuard {
   #hasEnded = false
   #hasPreparedReset = false
   #hasOtherEncoding = false
+  /** The version for the current batch, once a statement has needed it. */
+  #version: Promise<string | null> | undefined
 
   /** @throws SettingError for a startup setting that the user may not change */
   constructor(deps: ReadOnlyGuardDeps) {
@@ -70,6 +76,7 @@ export class ReadOnlyGuard {
     this.#isReset = isUndone || (this.#isReset && !isIdle)
     if (isIdle) this.#hasEnded = isUndone
     if (!isUtf8(reported?.get('client_encoding') ?? 'UTF8')) this.#hasOtherEncoding = true
+    this.#version = undefined
     const batch = firstBatch(messages)
     const parsed = new Map<string, string>()
     const parts: Buffer[] = []
@@ -126,6 +133,13 @@ export class ReadOnlyGuard {
     return !this.#isReset || !this.#hasEnded || resets || ends
   }
 
+  async #kindsOf(sql: string): Promise<Kinds> {
+    const { statements, codeVersion } = this.#deps
+    const kinds = await statements.find([sql])
+    if (kinds === null || !kinds.some(dependsOnCode)) return kinds
+    return await statements.find([sql], await (this.#version ??= codeVersion?.()))
+  }
+
   /** Returns null unless all statements are harmless, and the server parses them alike. */
   async #statementsOf(sql: string): Promise<readonly Harmless[] | null> {
     const isForeign = this.#hasOtherEncoding ? NOT_ASCII.test(sql) : sql.includes(NOT_UTF8)
@@ -133,7 +147,7 @@ export class ReadOnlyGuard {
       return null
     // The catalog has the names in UTF-8, so it would not know these.
     if (isForeign && hasForeignName(sql)) return null
-    const kinds = await this.#deps.statements.find([sql])
+    const kinds = await this.#kindsOf(sql)
     const statements = kinds?.flatMap(({ harmless }) => harmless ?? []) ?? []
     return statements.length === kinds?.length ? statements : null
   }

@@ -132,16 +132,6 @@ export class RelayMachine {
     return this.#tracker.isAsking || (this.#tracker.mustAsk && !this.isInTransaction)
   }
 
-  /** Whether a client that leaves now has left nothing on its connection. */
-  get leavesNothing(): boolean {
-    return (
-      this.#link?.isPlain === true &&
-      this.#tracker.isKnown &&
-      !this.#statements.hasNamed &&
-      this.channels.length === 0
-    )
-  }
-
   /** Whether messages of the client wait for the check of a statement. */
   get isHolding(): boolean {
     return this.#checks.held.isHolding
@@ -253,7 +243,7 @@ export class RelayMachine {
     { steps, hasSettings }: ReopenedBlock,
     finish: (error: ReportFields | null) => void,
   ): Buffer {
-    if (hasSettings) this.#tracker.handleRepeated(this.#link as LinkState)
+    if (hasSettings) this.#tracker.handleRepeated()
     const finishStep: OwnBatch['finish'] = ({ error }) => finish(error)
     return Buffer.concat(
       steps.map((step) => {

@@ -68,6 +68,7 @@ export class RelaySession implements ClientSession, LinkReceiver {
       rights?.writes === false
         ? new ReadOnlyGuard({
             statements: source.readerStatements?.() ?? statements,
+            codeVersion: async () => (await source.codeVersion?.()) ?? null,
             textOf,
             settings,
           })
@@ -150,6 +151,8 @@ export class RelaySession implements ClientSession, LinkReceiver {
     if (isReady && isWhole && access.fits(messages, machine.isIdle))
       return this.#forwarder.toServer(messages)
     session.enqueue({ messages, hints })
+    // The first messages may wait while the client is read, so that its end is noticed.
+    if (session.state === 'queueing') this.#parts.output.setReading(false)
     this.#takeSteps()
   }
 
@@ -217,6 +220,10 @@ export class RelaySession implements ClientSession, LinkReceiver {
     this.#parts.link.current?.resume()
   }
 
+  get isWithinMessage(): boolean {
+    return this.#parts.machine.isWithinMessage
+  }
+
   cancel(): void {
     const { machine, link, session } = this.#parts
     const isRunning = !machine.isQuiet && machine.isReady
@@ -236,8 +243,7 @@ export class RelaySession implements ClientSession, LinkReceiver {
     link.stop()
     runs.handleLost(null)
     listening.close()
-    const isClean = !link.isPinned && machine.leavesNothing
-    link.release(machine.isIdle ? (isClean ? 'clean' : 'dirty') : 'broken')
+    link.release(machine.isIdle ? 'dirty' : 'broken')
     this.#parts.source.close?.()
     this.#forwarder.wake()
   }

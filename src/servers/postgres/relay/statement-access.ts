@@ -29,17 +29,23 @@ export type Kinds = readonly StatementKind[] | null
 interface Known {
   readonly kinds: readonly StatementKind[]
   readonly validUntilMs: number
+  /** The version of the stored code that the kinds hold for, if a caller has named one. */
+  readonly version: string | null
+  /** A replica has refused the text. */
+  readonly isRefused: boolean
 }
 
+type Parse = (sql: string, version: string | null) => Promise<readonly StatementKind[]>
+
 export class StatementAccess {
-  readonly #parse: (sql: string) => Promise<readonly StatementKind[]>
+  readonly #parse: Parse
   readonly #known = new LruMap<Known>(ENTRIES_MAX, CACHED_CHARACTERS_MAX)
   /** The database's stored code, as far as the sessions have read it from the catalog. */
   readonly code = new StoredCode()
   #isWarm = false
 
   /** `parse` throws a MeshError for a text that it cannot parse. */
-  constructor(parse: (sql: string) => Promise<readonly StatementKind[]>) {
+  constructor(parse: Parse) {
     this.#parse = parse
   }
 
@@ -72,23 +78,32 @@ export class StatementAccess {
     return all
   }
 
-  async find(texts: readonly string[] | null): Promise<Kinds> {
+  /** With a `version` of the stored code, the kinds hold for that or a later one. */
+  async find(texts: readonly string[] | null, version: string | null = null): Promise<Kinds> {
     if (texts === null) return null
     const all: Array<readonly StatementKind[]> = []
     for (const sql of texts) {
-      const kinds = this.valid([sql]) ?? (await this.#find(sql))
+      const isOutdated = version !== null && this.#known.get(sql)?.version !== version
+      const kinds = (isOutdated ? null : this.valid([sql])) ?? (await this.#find(sql, version))
       if (kinds === null) return null
       all.push(kinds)
     }
     return all.flat()
   }
 
-  async #find(sql: string): Promise<Kinds> {
+  async #find(sql: string, version: string | null): Promise<Kinds> {
     // The parser does not know the session's setting that decides where such statements end.
     if (dependsOnStringSetting(sql) && /;\s*\S/.test(sql)) return null
     try {
-      const kinds = (await this.#parse(sql)).map((kind) => withMarks(kind, sql))
-      this.#known.set(sql, { kinds, validUntilMs: performance.now() + VALID_MS })
+      const found = (await this.#parse(sql, version)).map((kind) => withMarks(kind, sql))
+      const isRefused = this.#known.get(sql)?.isRefused === true
+      const kinds = isRefused ? found.map(atPrimary) : found
+      this.#known.set(sql, {
+        kinds,
+        validUntilMs: performance.now() + VALID_MS,
+        version,
+        isRefused,
+      })
       return kinds
     } catch (error) {
       if (error instanceof MeshError) return null
@@ -98,11 +113,14 @@ export class StatementAccess {
 
   /** Remembers that a replica has refused the text, so that it goes to the primary from now on. */
   handleRefused(sql: string): void {
-    const kinds = this.known([sql])?.map((kind): StatementKind => {
-      return kind.effect === 'read' || kind.server === 'own' ? { ...kind, server: 'primary' } : kind
-    })
-    if (kinds !== undefined) this.#known.set(sql, { kinds, validUntilMs: Infinity })
+    const known = this.#known.get(sql)
+    if (known !== undefined)
+      this.#known.set(sql, { ...known, kinds: known.kinds.map(atPrimary), isRefused: true })
   }
+}
+
+function atPrimary(kind: StatementKind): StatementKind {
+  return kind.effect === 'read' || kind.server === 'own' ? { ...kind, server: 'primary' } : kind
 }
 
 /** Adds to a statement's kind what only its text shows. */

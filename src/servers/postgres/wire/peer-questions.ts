@@ -17,6 +17,8 @@ export type PeerQuestion =
   | { readonly ask: 'cancel'; readonly processId: number; readonly key: string }
   /** Asks whether the name is a role of the server behind the peer's copy. */
   | { readonly ask: 'role'; readonly database: string; readonly name: string }
+  /** Asks for the version of the database's stored code. */
+  | { readonly ask: 'code'; readonly database: string }
   /** Asks for the salt with which a role logs in by SCRAM. */
   | { readonly ask: 'challenge'; readonly database: string; readonly name: string }
   /** Has a client's answer to that checked. */
@@ -27,6 +29,7 @@ export interface PeerAnswer {
   readonly isCancelled: boolean | null
   readonly role: ServerRole | null
   readonly challenge?: ScramChallenge | null
+  readonly codeVersion?: string | null
   /** False for a wrong proof. */
   readonly keys?: ScramKeys | false | null
 }
@@ -47,6 +50,7 @@ export function decodeQuestion(bytes: Uint8Array): PeerQuestion | null {
   const { ask, processId, key, database, name, transcript, proof } = parseFields(bytes)
   if (ask === 'cancel' && typeof processId === 'number' && typeof key === 'string')
     return { ask, processId, key }
+  if (ask === 'code' && typeof database === 'string') return { ask, database }
   if (typeof database !== 'string' || typeof name !== 'string') return null
   if (ask === 'role') return { ask, database, name }
   // The name goes into a startup packet.
@@ -58,7 +62,7 @@ export function decodeQuestion(bytes: Uint8Array): PeerQuestion | null {
 }
 
 export function decodeAnswer(bytes: Uint8Array): PeerAnswer {
-  const { isCancelled, role, challenge, keys } = parseFields(bytes)
+  const { isCancelled, role, challenge, keys, codeVersion } = parseFields(bytes)
   const { nodeRole, isOtherRole } = fieldsOf(role)
   const hasRole = typeof nodeRole === 'string' && !nodeRole.includes('\0')
   return {
@@ -66,6 +70,7 @@ export function decodeAnswer(bytes: Uint8Array): PeerAnswer {
     role: hasRole ? { nodeRole, isOtherRole: isOtherRole === true } : null,
     ...(typeof challenge === 'object' &&
       challenge !== null && { challenge: readChallenge(challenge) }),
+    ...(typeof codeVersion === 'string' && { codeVersion }),
     ...(keys !== undefined && { keys: keys === false ? false : readKeys(fieldsOf(keys)) }),
   }
 }

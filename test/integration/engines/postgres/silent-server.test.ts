@@ -3,7 +3,7 @@
  */
 import { createServer, type AddressInfo, type Server, type Socket } from 'node:net'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
-import { ClientPool } from '../../../../src/engines/postgres/connections/client-pool.ts'
+import { ClientPool } from '../../../../src/engines/postgres/pool/client-pool.ts'
 import { parseConnectionTarget } from '../../../../src/engines/postgres/connections/connection-target.ts'
 import { PostgresTransaction } from '../../../../src/engines/postgres/connections/engine-transaction.ts'
 import { notStarted } from '../../../../src/base/errors.ts'

@@ -8,8 +8,8 @@ import {
 import type { Clock } from '../../../../base/time/clock.ts'
 import { queryOn } from './link-query.ts'
 
-export function isFresh({ prepared, settings, isPlain }: LinkState): boolean {
-  return prepared.size === 0 && settings === '' && isPlain
+export function isFresh({ user, settings }: LinkState): boolean {
+  return user === null && settings === ''
 }
 
 /**

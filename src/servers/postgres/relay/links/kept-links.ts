@@ -97,11 +97,9 @@ export class KeptLinks {
   }
 }
 
-function release(place: Place, how?: 'broken'): void {
+function release(place: Place, how: 'dirty' | 'broken' = 'dirty'): void {
   if (place.kept === null) return
   const { link } = place.kept
   place.kept = null
-  const { isPlain, prepared } = link.state
-  const hasNamed = prepared.size > Number(prepared.has(''))
-  link.release(how ?? (isPlain && !hasNamed ? 'clean' : 'dirty'))
+  link.release(how)
 }

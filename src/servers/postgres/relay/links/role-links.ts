@@ -7,9 +7,6 @@ import { NO_RECEIVER } from '../../../../engines/postgres/links/server-link.ts'
 import { ServerRefusal } from '../failures/report.ts'
 import type { ServerTargets, TakeRequest } from './server-targets.ts'
 
-/** Both tries of a login must end before the connection's own timeout of 10 s closes it. */
-const LOGIN_TIMEOUT_MS = { strong: 7_000, eventual: 2_500 } as const
-
 export interface RoleLinksDeps {
   readonly targets: Pick<ServerTargets, 'take' | 'isSplit' | 'ownerOf'>
   readonly database: string
@@ -54,7 +51,7 @@ export class RoleLinks {
     await this.#logIn('eventual', signal)
   }
 
-  async #logIn(consistency: keyof typeof LOGIN_TIMEOUT_MS, signal: AbortSignal): Promise<void> {
+  async #logIn(consistency: 'strong' | 'eventual', signal: AbortSignal): Promise<void> {
     const { targets, database } = this.#deps
     const { link } = await this.take({
       database,
@@ -62,7 +59,6 @@ export class RoleLinks {
       hints: { consistency },
       receiver: NO_RECEIVER,
       signal,
-      timeoutMs: LOGIN_TIMEOUT_MS[consistency],
     })
     link.release('clean')
     this.#role = { ...this.#role, isAccepted: true }

@@ -247,11 +247,13 @@ export class ServerTargets {
       () => !this.hasServerRoles(database) && this.ownerOf(database).local === null,
     )
     return {
-      kindsOf: (sql) => {
+      kindsOf: (sql, version) => {
         const primary = this.ownerOf(database).listed.find(
           (one) => one.ready && one.role === 'primary',
         )
-        return primary?.engine.kindsOf(sql) ?? this.#deps.classifier.kindsOf(sql, code)
+        return (
+          primary?.engine.kindsOf(sql, version) ?? this.#deps.classifier.kindsOf(sql, version, code)
+        )
       },
     }
   }

@@ -49,6 +49,9 @@ export class TunnelLink implements ServerLink {
   #parkedUntilMs: number | null = null
   /** Outlasts many transactions, since a timer for each would cost more than relaying it. */
   #timer: Timer | null = null
+  #timerMs = Infinity
+  /** Until then the parked connection stays, whoever waits. */
+  #keptUntilMs = 0
 
   constructor(deps: TunnelLinkDeps) {
     this.#deps = deps
@@ -84,16 +87,15 @@ export class TunnelLink implements ServerLink {
     this.#deps.stream.send(tunnelFrame(TunnelKind.cancel))
   }
 
-  park(): void {
-    const parkedMs = this.state.mayHaveTraces ? PARKED_WRITER_MS : PARKED_MS
-    if (this.isWanted || this.#isDue || this.wasPinned) this.#giveBack()
+  park(graceMs = 0): void {
+    const nowMs = this.#deps.clock.nowMs()
+    const unwantedMs = this.state.mayHaveTraces ? PARKED_WRITER_MS : PARKED_MS
+    const parkedMs = this.isWanted || this.#isWantedHere ? graceMs : unwantedMs
+    this.#keptUntilMs = nowMs + graceMs
+    if (this.#isDue || this.wasPinned) this.#giveBack()
     // Nobody else can use an unpooled connection, so it stays until the peer asks for it.
-    else if (this.#isUnpooled) this.#parkedUntilMs = Infinity
-    else if (this.#isWantedHere) this.#giveBack()
-    else {
-      this.#parkedUntilMs = this.#deps.clock.nowMs() + parkedMs
-      if (this.#timer === null) this.#checkAfter(parkedMs)
-    }
+    else if (this.#isUnpooled && !this.isWanted) this.#parkedUntilMs = Infinity
+    else this.#keepUntil(nowMs + parkedMs, nowMs)
   }
 
   /** A session that has written keeps its connection unless connections are scarce. */
@@ -107,16 +109,18 @@ export class TunnelLink implements ServerLink {
     return user !== undefined && isPooled !== true
   }
 
-  #checkAfter(delayMs: number): void {
+  #keepUntil(untilMs: number, nowMs = this.#deps.clock.nowMs()): void {
+    if (untilMs <= nowMs) return this.#giveBack()
+    this.#parkedUntilMs = untilMs
+    if (this.#timerMs <= untilMs) return
     const { clock, fail } = this.#deps
     const check = (): void => {
-      this.#timer = null
-      if (this.#parkedUntilMs === null) return
-      const leftMs = this.#parkedUntilMs - clock.nowMs()
-      if (leftMs > 0) this.#checkAfter(leftMs)
-      else this.#giveBack()
+      this.#timerMs = Infinity
+      if (this.#parkedUntilMs !== null) this.#keepUntil(this.#parkedUntilMs)
     }
-    this.#timer = clock.setTimer(delayMs, guarded(check, fail))
+    this.#timer?.cancel()
+    this.#timerMs = untilMs
+    this.#timer = clock.setTimer(untilMs - nowMs, guarded(check, fail))
   }
 
   unpark(): boolean {
@@ -146,8 +150,8 @@ export class TunnelLink implements ServerLink {
 
   reclaim(): boolean {
     if (this.#parkedUntilMs === null || (this.#isUnpooled && !this.isWanted)) return false
-    this.#giveBack()
-    return true
+    this.#keepUntil(this.#keptUntilMs)
+    return this.#isDue
   }
 
   handleLost(loss: LinkLoss): void {

@@ -155,6 +155,12 @@ export class MeshLinks implements LinkSource {
     this.#deps.handleSettings(settings)
   }
 
+  codeVersion(): Promise<string | null> {
+    const { inspection, database } = this.#deps
+    const peerId = this.servedBy ?? this.#owner.primary?.peerId ?? inspection.peerId
+    return inspection.postgresClients.codeVersions.at(database, peerId)
+  }
+
   handleSent(): void {
     this.consistency.handleSent(this.#isSplit)
   }

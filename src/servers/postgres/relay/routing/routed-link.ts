@@ -50,9 +50,9 @@ export class RoutedLink implements ServerLink {
     this.#link.cancel()
   }
 
-  park(): void {
+  park(graceMs?: number): void {
     this.#session.consistency.handleIdle()
-    this.#link.park()
+    this.#link.park(graceMs)
   }
 
   setAside(): void {

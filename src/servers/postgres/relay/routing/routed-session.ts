@@ -120,6 +120,10 @@ export class RoutedSession implements ClientSession, RelayedSession {
     this.#relay.handleDrained()
   }
 
+  get isWithinMessage(): boolean {
+    return this.#relay.isWithinMessage
+  }
+
   cancel(): void {
     this.#relay.cancel()
   }

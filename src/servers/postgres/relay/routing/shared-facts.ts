@@ -53,13 +53,16 @@ function createFacts(
   const isOfLocal = local !== null && role === undefined
   const statements = isOfLocal
     ? localLinks(local).statements
-    : new StatementAccess((sql) => (local ?? latest).kindsOf(sql))
+    : new StatementAccess((sql, version) => (local ?? latest).kindsOf(sql, version))
   const facts: SharedFacts = {
     statements,
     // A statement may run on the primary, and use code there that the local replica lacks.
-    readerStatements: isOfLocal
-      ? new StatementAccess((sql) => (local.role === 'replica' ? latest : local).kindsOf(sql))
-      : statements,
+    readerStatements:
+      local !== null
+        ? new StatementAccess((sql, version) =>
+            (local.role === 'primary' && local.isReady() ? local : latest).kindsOf(sql, version),
+          )
+        : statements,
     isolation: new PrimaryIsolation(
       (sql) => servers.ask(database, sql, { role: facts.role, access: 'write' }),
       inspection.clock,

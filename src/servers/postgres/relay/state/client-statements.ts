@@ -8,7 +8,6 @@
  * responses. Its acknowledgements show which statements to carry to the next connection.
  */
 import type { PreparedStatement } from '../../../../engines/postgres/links/server-link.ts'
-import { hasShape } from './statement-shape.ts'
 import { marksOf, type TextMarks } from './statement-text.ts'
 import { MessageWriter } from '../../../../engines/postgres/wire/message-writer.ts'
 import { MESSAGE_HEAD_BYTES } from '../../../../engines/postgres/wire/message-splitter.ts'
@@ -70,17 +69,12 @@ export class ClientStatements {
   closeForeign(): Buffer[] {
     const messages: Buffer[] = []
     for (const [name, present] of this.#prepared) {
-      if (name === '' || isSame(present, this.#known.get(name))) continue
+      if (name === '' || present === this.#known.get(name)) continue
       this.#prepared.delete(name)
       this.#synced.delete(name)
       messages.push(closeMessage(name))
     }
     return messages
-  }
-
-  /** Whether the connection has statements with names, which must end with the client. */
-  get hasNamed(): boolean {
-    return this.#prepared.size > Number(this.#prepared.has(''))
   }
 
   /** Returns the statement under a name; undefined if the name is not synced yet. */
@@ -128,7 +122,6 @@ export class ClientStatements {
       return [closeMessage(name)]
     }
     this.#prepared.set(name, wanted)
-    if (name !== '' && isSame(present, wanted)) return []
     return present === undefined || name === ''
       ? [wanted.message]
       : [closeMessage(name), wanted.message]
@@ -264,15 +257,6 @@ export class ClientStatements {
     if (name !== '') this.#savedBytes -= this.#known.get(name)?.message.length ?? 0
     this.#known.delete(name)
   }
-}
-
-/** Whether a statement that a plain session has left may stand for the client's. */
-function isSame(present: PreparedStatement | null | undefined, wanted?: Statement): boolean {
-  if (present === null || present === undefined || wanted === undefined) return false
-  if (present === wanted) return true
-  return (
-    wanted.columns !== null && present.message.equals(wanted.message) && hasShape(present, wanted)
-  )
 }
 
 export function closeMessage(name: string): Buffer {

@@ -23,7 +23,8 @@ import {
   UNREADABLE_VALUE,
   type SessionState,
 } from './session-state.ts'
-import { isDefinitionTag, isStateTag, type TextMarks } from './statement-text.ts'
+import { isStateTag, type TextMarks } from './statement-text.ts'
+import { VERSION_QUERY } from '../../../../engines/postgres/statements/stored-code.ts'
 
 /** A query of the relay's own. `finish` takes its value, or null if the server refused it. */
 export interface Question {
@@ -33,11 +34,6 @@ export interface Question {
 
 /** Limit for the names that are collected between two questions. */
 const NAMES_MAX = 4_000
-/**
- * A query that calls nothing new and reads no new relation is trusted for this long without any
- * question. All other statements are checked against the present version of the stored code.
- */
-const TRUSTED_MS = 5_000
 /** Limit for the settings that are tracked by name for a session. */
 const SETTING_NAMES_MAX = 512
 const UNREPORTED = 'state that the server does not report'
@@ -105,14 +101,11 @@ export class SessionTracker {
 
   /** Whether all that the session has left on its connection is known. */
   get isKnown(): boolean {
-    if (this.#mustAsk || this.#mayHaveState || this.#hasWritten) return false
-    return (
-      this.#names.size === 0 || (this.#code.isConfirmed(this.#names, TRUSTED_MS) && this.#isPlain)
-    )
+    return !this.#mustAsk && !this.#mayHaveState && !this.#hasWritten && this.#names.size === 0
   }
 
   /** Whether the statements since the last question have at most used sequences. */
-  get #isPlain(): boolean {
+  get #hasRunNoCode(): boolean {
     return !this.#mustAsk && !this.#mayHaveState && !this.#has(Effect.runs)
   }
 
@@ -147,7 +140,6 @@ export class SessionTracker {
 
   handleText(marks: TextMarks, link: LinkState): void {
     if (marks.changesState) this.#mustAsk = true
-    if (!marks.isPlain) link.isPlain = false
     if (marks.hasLocalSet) this.#hasLocalSet = true
     if (marks.hasLastingState) this.#hasLastingState = true
     if (marks.hasHiddenSetting) this.#hasHiddenSetting = true
@@ -168,19 +160,14 @@ export class SessionTracker {
   }
 
   #handleTraces(link: LinkState): void {
-    link.isPlain = false
     link.mayHaveTraces = true
     if (!isStandby(link)) this.#sequencesOn = link
   }
 
   /** Returns a query to run in place of one that only asks for an earlier `lastval()`, or null. */
   answerLastval(sql: string, link: LinkState): string | null {
-    const isEarlier = !link.mayHaveTraces && !this.#mayHaveUsedSequences
+    const isEarlier = !link.mayHaveTraces && this.#names.size === 0
     return isEarlier && this.#lastValue !== null ? lastvalAnswer(sql, this.#lastValue) : null
-  }
-
-  get #mayHaveUsedSequences(): boolean {
-    return this.#names.size > 0 && !this.isKnown
   }
 
   /** Returns a statement that brings `lastval()` to this connection; null if none is needed. */
@@ -192,7 +179,6 @@ export class SessionTracker {
   }
 
   handleTag(tag: string, isOutsideBlock: boolean): void {
-    if (isDefinitionTag(tag)) this.#code.doubt()
     if (!isStateTag(tag, this.#pin !== null)) return
     if (tag === 'DISCARD ALL' || tag === 'DISCARD SEQUENCES')
       this.#lastValue = this.#sequencesOn = null
@@ -210,8 +196,7 @@ export class SessionTracker {
   }
 
   /** Handles statements of the client that the relay has run again, and whose tags it hides. */
-  handleRepeated(link: LinkState): void {
-    link.isPlain = false
+  handleRepeated(): void {
     this.#mustAsk = true
   }
 
@@ -234,7 +219,8 @@ export class SessionTracker {
     }
     // Only a session that leaves reads the code: a migration changes it with each statement.
     if (this.#isLeaving && this.#needsCode) return this.#loadCode()
-    return this.#isPlain ? this.#askLastval() : this.#askState(link)
+    if (!this.#hasRunNoCode) return this.#askState(link)
+    return this.#hasWritten ? this.#askLastval() : this.#askVersion()
   }
 
   get #needsCode(): boolean {
@@ -281,6 +267,16 @@ export class SessionTracker {
     return isLost
   }
 
+  #askVersion(): Question {
+    const { map } = this.#code
+    return {
+      sql: VERSION_QUERY,
+      finish: (version) => {
+        if (version === null || this.#isBasedOn(version, map)) this.#forgetStatements()
+      },
+    }
+  }
+
   #askLastval(): Question {
     const { map } = this.#code
     return {
@@ -301,7 +297,6 @@ export class SessionTracker {
   #askState(link: LinkState): Question {
     const { map } = this.#code
     if (this.#has(Effect.runs)) this.#handleTraces(link)
-    link.isPlain = false
     this.#isAsking = true
     return {
       sql: stateQuery(new Set([...this.#settingNames, ...(map?.settingNames ?? [])])),
@@ -363,15 +358,15 @@ export class SessionTracker {
   }
 
   /**
-   * Returns the queries that make the connection this session's, often none. The server resets it,
-   * unless its last user has been plain, and has had the same settings.
+   * Returns the queries that make the connection this session's, often none. The server resets it
+   * after any other user.
    */
   setUp(link: LinkState): string[] {
     const isOwn = link.user === this
     const hasOwnSequences = isOwn && link === this.#sequencesOn
     const mustReset = isOwn
       ? link.mayHaveTraces && !hasOwnSequences && !isStandby(link)
-      : !link.isPlain || (link.user !== null && link.settings !== this.#settings)
+      : link.user !== null
     const mustSet = mustReset || link.settings !== this.#settings
     // The last user's timeouts must not end the reset.
     const queries = mustSet && link.settings !== '' ? [RESET_QUERY] : []
@@ -393,7 +388,7 @@ export class SessionTracker {
   }
 
   handleLost(): void {
-    this.#isInDoubt = (this.#mayHaveState || this.#names.size > 0) && !this.isKnown
+    this.#isInDoubt = this.#mayHaveState || this.#names.size > 0
     this.#isLeaving = false
     this.#hasLoadedCode = false
     // An INSERT may have changed the value unseen.

@@ -4,7 +4,6 @@
  */
 import {
   LASTING_FUNCTIONS,
-  MOMENT,
   namesIn,
   settingsIn,
 } from '../../../../engines/postgres/statements/code-text.ts'
@@ -15,8 +14,6 @@ import { withoutComments } from '../../../../sql/statements.ts'
 export interface TextMarks {
   /** Names as `namesIn` returns them. Any may be a function, a view or a table with triggers. */
   readonly names: readonly string[]
-  /** Whether the text leaves nothing on its connection, provided that its names run no code. */
-  readonly isPlain: boolean
   /** Whether the text may leave state even if none of its names runs code, as DO may. */
   readonly mayLeaveState: boolean
   /** Whether the text may change rows, which runs triggers and defaults. */
@@ -49,8 +46,8 @@ const SEARCHED_CHARACTERS_MAX = 64 << 10
 /** PostgreSQL truncates identifiers to this length. */
 const NAME_BYTES_MAX = 63
 const wordsOf = (text: string): ReadonlySet<string> => new Set(text.split(' '))
-/** The steps of a transaction, and SHOW. With reads they are all that a plain session may run. */
-const PLAIN_COMMANDS = wordsOf('begin start commit end rollback abort savepoint release show')
+/** The steps of a transaction, and SHOW. */
+const STEPS = wordsOf('begin start commit end rollback abort savepoint release show')
 const READS = wordsOf('select with values table')
 const WRITES = wordsOf('insert update delete merge')
 /** Commands that run no code of their own. Their tags show what they change. */
@@ -63,8 +60,6 @@ const SET_NAME =
 /** The forms of SET that have keywords in place of a name. */
 const KEYWORD_SET =
   /^set\s+(?:session\s+)?(?:time\s+zone|characteristics|names|role|authorization|schema|xml\s+option)\b(?!\s*\.)/i
-/** A literal with escapes, or one that goes on in another line, may hold such a word unseen. */
-const SPELLED_OTHERWISE = /\b(?:e|u&)'|'[ \t\f\v]*[\r\n]\s*'|'\s*--/i
 const ROUTINES = wordsOf('function procedure')
 const TEMPORARY = wordsOf('temp temporary')
 const BEFORE_TEMPORARY = wordsOf('create replace into local global')
@@ -81,7 +76,6 @@ type Marks = { -readonly [Key in keyof TextMarks]: TextMarks[Key] }
 /** Marks of a text that is not known, such as a function call by its OID. */
 export const UNKNOWN_TEXT: TextMarks = {
   names: [],
-  isPlain: false,
   mayLeaveState: true,
   writes: false,
   changesState: false,
@@ -106,7 +100,6 @@ export function marksOf(text: string): TextMarks {
     const names = namesIn([...new Set(text.match(CALL))].join(' '))
     return { ...marks, names, writes: true, changesState: true, mayReset: true }
   }
-  marks.isPlain = !mayHoldMoment(text)
   const lexer = new SqlLexer(text, 'postgres')
   while (lexer.next() !== null) {
     const { start } = lexer
@@ -127,7 +120,6 @@ export function marksOf(text: string): TextMarks {
   }
   marks.pins ||= marks.hasHiddenSetting || marks.hasLastingState
   marks.changesState ||= marks.pins
-  marks.isPlain &&= !marks.mayLeaveState && !marks.writes && !marks.changesState
   return marks
 }
 
@@ -139,8 +131,7 @@ function markStatement(
 ): void {
   const [command, second = ''] = words
   if (command === undefined) return
-  const runsNoCode = PLAIN_COMMANDS.has(command) || SESSION_COMMANDS.has(command)
-  if (!PLAIN_COMMANDS.has(command) && !READS.has(command)) marks.isPlain = false
+  const runsNoCode = STEPS.has(command) || SESSION_COMMANDS.has(command)
   if (!runsNoCode && !READS.has(command) && !WRITES.has(command)) marks.mayLeaveState = true
   // The body of a new function does not run yet, but may run and be dropped before it is read.
   if (command === 'create' && words.slice(1, 4).some((word) => ROUTINES.has(word))) {
@@ -214,25 +205,8 @@ function markSettings(marks: Marks, sql: string): void {
 const STATE_TAG =
   /^(?:SET|RESET|DISCARD|DEALLOCATE|DECLARE|DO$|LISTEN|UNLISTEN|LOAD|PREPARE$|CREATE|CALL)/
 const UNPIN_TAG = /^(?:DROP|CLOSE)/
-const DEFINITION_TAG = /^(?:CREATE|ALTER|DO$)/
 
 /** Whether a CommandComplete tag, such as `SET`, shows a possible change of the session. */
 export function isStateTag(tag: string, isPinned: boolean): boolean {
   return STATE_TAG.test(tag) || (isPinned && UNPIN_TAG.test(tag))
-}
-
-/** Whether the command may have defined a function, a view or a trigger. */
-export function isDefinitionTag(tag: string): boolean {
-  return DEFINITION_TAG.test(tag)
-}
-
-/** The server reads a literal such as 'now' when it prepares a statement. */
-function mayHoldMoment(text: string): boolean {
-  if (SPELLED_OTHERWISE.test(text)) return true
-  // Arrays, ranges and rows may escape or quote any letter.
-  const hasMoment = (part: string): boolean => MOMENT.test(part.replaceAll(/[\\"]/g, ''))
-  if (!hasMoment(text)) return false
-  const lexer = new SqlLexer(text, 'postgres')
-  while (lexer.next() !== null) if (lexer.kind !== 'word' && hasMoment(lexer.text)) return true
-  return false
 }

@@ -8,6 +8,7 @@ import {
   type RelayServer,
   startRelayServer,
 } from '../../../../support/processes/relay-server.ts'
+import { HeldReceiver } from '../../../../support/lent-server.ts'
 
 const hasLoginTriggers = postgresVersion() >= 17
 const PID = 'SELECT pg_backend_pid()'
@@ -74,22 +75,56 @@ describe.skipIf(postgresBin === null)('the pool of sessions', () => {
 
   it('grows to its share before any client loses its connection', async () => {
     await start()
-    // Three quarters of 40 connections, less 3 for superusers, 10 for queries and 1 for the watch.
-    const sessions = await openMany(19)
+    // Two thirds of 40 connections, less 3 for superusers, 1 for the watch and 1 that is closing.
+    const sessions = await openMany(23)
     const pids = await Promise.all(sessions.map((client) => valueOf(client, PID)))
     for (const client of sessions) await client.query('BEGIN')
     expect(await Promise.all(sessions.map((client) => valueOf(client, PID)))).toEqual(pids)
-    expect(new Set(pids).size).toBe(19)
+    expect(new Set(pids).size).toBe(23)
     for (const client of sessions) await client.query('COMMIT')
     for (const client of await openMany(10)) await client.query('SELECT 1')
-    expect(await connections()).toBeLessThanOrEqual(19 + 2)
+    expect(await connections()).toBeLessThanOrEqual(24 + 2)
   })
 
   it('leaves room when other programs have connections', async () => {
     await start()
     await openMany(20, server.port)
     for (const client of await openMany(20)) await client.query('SELECT 1')
-    expect(await connections()).toBeLessThanOrEqual(7 + 2)
+    expect(await connections()).toBeLessThanOrEqual(10 + 2)
+  })
+
+  /** Keeps its connection between transactions, as a session at another node does. */
+  class FarReceiver extends HeldReceiver {
+    wanted = 0
+    handleWanted = () => void this.wanted++
+  }
+  const borrow = (receiver: HeldReceiver) =>
+    relay.engine.borrow(receiver, new AbortController().signal, 'read')
+
+  it('asks sessions at other nodes for their connections', async () => {
+    await start('?connections=3')
+    const [one, two, three] = [new FarReceiver(), new FarReceiver(), new FarReceiver()]
+    const first = await borrow(one)
+    await borrow(two)
+    const third = borrow(three)
+    const fourth = borrow(new FarReceiver())
+    await until('both to be asked', () => one.wanted === 1 && two.wanted === 1)
+    first.release('clean')
+    const last = await third
+    // The fourth still waits, and the second session may be busy for long.
+    expect(three.wanted).toBe(1)
+    last.release('clean')
+    await fourth
+  })
+
+  it('takes a parked connection before it asks another node', async () => {
+    await start('?connections=3')
+    const [far, near] = [new FarReceiver(), new HeldReceiver()]
+    await borrow(far)
+    const parked = await borrow(near)
+    parked.park()
+    await borrow(new HeldReceiver())
+    expect([far.wanted, near.losses]).toEqual([0, ['taken']])
   })
 
   it('keeps a size that the URL names', async () => {
@@ -109,7 +144,7 @@ describe.skipIf(postgresBin === null)('the pool of sessions', () => {
   })
 
   it.each([
-    ['', 22],
+    ['', 27],
     ['?connections=4', 9],
   ])('lets the statement that frees a lock pass its waiters: %j', async (parameters, count) => {
     await start(parameters)
@@ -124,7 +159,7 @@ describe.skipIf(postgresBin === null)('the pool of sessions', () => {
     await start()
     const freeing = await open()
     const waits = await waitForLock(45)
-    await until('the waits', async () => (await backends("wait_event_type = 'Lock'")) >= 33)
+    await until('the waits', async () => (await backends("wait_event_type = 'Lock'")) >= 30)
     hurry(20)
     await freeing.query("COMMIT PREPARED 'held'")
     expect(new Set(await Promise.all(waits))).toEqual(new Set(['done', '57014']))

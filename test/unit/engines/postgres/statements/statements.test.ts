@@ -3,6 +3,7 @@ import { StatementClassifier } from '../../../../../src/engines/postgres/stateme
 import type { CatalogQuery } from '../../../../../src/engines/postgres/statements/function-catalog.ts'
 import { StatementParser } from '../../../../../src/engines/postgres/statements/statement-parser.ts'
 import { Savepoints } from '../../../../../src/engines/postgres/statements/statement-traits.ts'
+import { traceOf } from '../../../../../src/engines/postgres/statements/statement-policy.ts'
 
 const asked: string[][] = []
 const catalog: CatalogQuery = (_, [names]) => {
@@ -118,7 +119,7 @@ describe('statements for PostgreSQL', () => {
       'LISTEN x',
       'CREATE TEMP TABLE t (a int)',
     ])
-      expect([sql, await traits(sql)]).toEqual([sql, { savepoint: null, changesSession: true }])
+      expect([sql, traceOf((await known.inspect(sql, true)).facts) !== null]).toEqual([sql, true])
     for (const sql of [
       'SET LOCAL x = 1',
       'SET TRANSACTION ISOLATION LEVEL SERIALIZABLE',
@@ -128,7 +129,7 @@ describe('statements for PostgreSQL', () => {
       'CREATE TEMP TABLE t (a int) ON COMMIT DROP',
       'CREATE TEMP TABLE t ON COMMIT DROP AS SELECT 1',
     ])
-      expect([sql, await traits(sql)]).toEqual([sql, { savepoint: null, changesSession: false }])
+      expect([sql, traceOf((await known.inspect(sql, true)).facts) !== null]).toEqual([sql, false])
     expect(await traits('ROLLBACK TO SAVEPOINT "A"')).toMatchObject({
       savepoint: { step: 'return', name: 'A' },
     })

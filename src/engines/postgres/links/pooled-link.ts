@@ -1,0 +1,208 @@
+/** A session's use of one connection of the pool. */
+import type { Socket } from 'node:net'
+import { performance } from 'node:perf_hooks'
+import { background, guarded } from '../../../base/background.ts'
+import { writeTo } from '../../../base/streams/direct-socket.ts'
+import { cut } from '../connections/query-run.ts'
+import type { ClientPool } from '../pool/client-pool.ts'
+import type { PooledConnection } from '../pool/pooled-connection.ts'
+import type { Holder } from '../pool/server-budget.ts'
+import type { ServerLife } from './server-life.ts'
+import type { LinkLoss, LinkReceiver, LinkState, ServerLink } from './server-link.ts'
+
+export interface PooledLinkDeps {
+  readonly server: ServerLife
+  readonly pool: ClientPool
+  readonly isForSession: boolean
+  readonly cancel: (on: PooledConnection) => Promise<boolean>
+}
+
+export class PooledLink implements ServerLink, Holder {
+  readonly #deps: PooledLinkDeps
+  readonly on: PooledConnection
+  readonly #receiver: LinkReceiver
+  readonly #socket: Socket
+  readonly state: LinkState
+  readonly isForSession: boolean
+  isSingleUse = false
+  /** Until when a parked connection stays with its session, whoever waits; else Infinity. */
+  #keptUntilMs = Infinity
+  /** Runs while another caller waits for that time. It outlasts the session's transactions. */
+  #timer: NodeJS.Timeout | null = null
+  #isUsed = false
+  #isPinned = false
+  #isOver = false
+  #isAskedBack = false
+  /** The connection goes back the next time that it is parked. */
+  #isDue = false
+  /** The connection closes when the session gives it up. */
+  #isRetired = false
+  /** Cancel requests in flight, which would hit the connection's next user. */
+  #cancelling = 0
+  /** Time since which the server has been seen waiting for the client; null while it works. */
+  #quietSinceMs: number | null = null
+  readonly #onDrain = (): void => this.#receiver.handleDrained()
+  readonly #onClose: () => void
+
+  constructor(deps: PooledLinkDeps, on: PooledConnection, receiver: LinkReceiver) {
+    const { server, isForSession } = deps
+    const { run } = server
+    this.#onClose = () => {
+      const lost = server.hasStopped(run).then((is) => this.lose(is ? 'stopped' : 'failed'))
+      background(lost, () => this.lose('failed'))
+    }
+    this.#deps = deps
+    this.isForSession = isForSession
+    this.on = on
+    on.holder = this
+    this.#receiver = receiver
+    this.state = on.linkState as LinkState
+    this.#socket = on.session.handOver((chunk) => this.#receive(chunk))
+    this.#socket.on('drain', this.#onDrain)
+    this.#socket.on('close', this.#onClose)
+  }
+
+  #receive(chunk: Buffer): void {
+    try {
+      this.#receiver.handleData(chunk)
+    } catch (error) {
+      // The server sent a malformed message.
+      this.#socket.destroy(error as Error)
+    }
+  }
+
+  write(messages: Buffer): boolean {
+    this.#quietSinceMs = null
+    this.#isUsed = true
+    return writeTo(this.#socket, messages)
+  }
+
+  pause(): void {
+    this.#socket.pause()
+  }
+
+  resume(): void {
+    this.#socket.resume()
+  }
+
+  cancel(): void {
+    this.#cancelling++
+    background(this.#deps.cancel(this.on).finally(() => this.#cancelling--))
+  }
+
+  park(graceMs = 0): void {
+    this.#keptUntilMs = performance.now() + graceMs
+    // A connection that is no longer pinned returns to the pool.
+    if (this.#isDue || this.isDetached) this.take()
+    else if ((graceMs === 0 || this.#timer === null) && this.isWanted) this.reclaim()
+  }
+
+  unpark(): boolean {
+    const wasParked = this.#keptUntilMs !== Infinity
+    this.#keptUntilMs = Infinity
+    return wasParked
+  }
+
+  get dueMs(): number {
+    return this.#timer === null ? this.#keptUntilMs : Infinity
+  }
+
+  get isWanted(): boolean {
+    const { budget } = this.#deps.pool
+    return budget.hasWaiters && budget.wanting(this.on.slot).length > 0
+  }
+
+  reclaim(): void {
+    const leftMs = this.#keptUntilMs - performance.now()
+    if (leftMs <= 0) this.take()
+    // The client's next message may have come already, so the sockets are read first.
+    else if (leftMs !== Infinity) this.#timer ??= setTimeout(setImmediate, leftMs, this.#onDue)
+  }
+
+  readonly #onDue = guarded((): void => {
+    this.#timer = null
+    if (this.isWanted) this.reclaim()
+  })
+
+  /** Takes the parked connection from its session, as soon as that knows what it leaves. */
+  take(): void {
+    if (!this.unpark()) return
+    this.#isDue = true
+    if (this.#receiver.letGo?.() !== false) this.lose('taken')
+  }
+
+  /** Closes the connection as soon as its session can do without it. */
+  retire(): void {
+    this.#isRetired = this.#isDue = true
+    if (!this.askBack()) this.take()
+  }
+
+  askBack(): boolean {
+    if (this.#isAskedBack || this.#isPinned || this.#receiver.handleWanted === undefined)
+      return false
+    this.#isAskedBack = true
+    this.#receiver.handleWanted()
+    return true
+  }
+
+  mayPin(): boolean {
+    return this.#isPinned || this.isDetached || this.#deps.pool.limits.mayPin
+  }
+
+  pin(): void {
+    this.#isPinned = true
+    this.detach()
+  }
+
+  unpin(): void {
+    this.#isPinned = false
+  }
+
+  get isDetached(): boolean {
+    return this.#deps.pool.isDetached(this.on)
+  }
+
+  /** Takes the connection out of the pool. Returns false if the server has no room for another. */
+  detach(): boolean {
+    const { pool } = this.#deps
+    if (!this.#isOver && !this.isDetached && pool.limits.mayDetach) pool.detach(this.on)
+    return this.#isOver || this.isDetached
+  }
+
+  get isBusy(): boolean {
+    return !this.#receiver.isQuiet()
+  }
+
+  /** Returns how long the server has been seen waiting for the client. */
+  idleMs(nowMs: number): number {
+    if (this.isBusy) return 0
+    this.#quietSinceMs ??= nowMs
+    return nowMs - this.#quietSinceMs
+  }
+
+  lose(loss: LinkLoss): void {
+    if (this.#isOver) return
+    if (loss !== 'taken') cut(this.on.client)
+    this.release('clean')
+    this.#receiver.handleLost(loss)
+  }
+
+  release(state: Parameters<ServerLink['release']>[0]): void {
+    if (this.#isOver) return
+    const { on } = this
+    const { pool, cancel } = this.#deps
+    this.#isOver = true
+    this.unpark()
+    this.#socket.resume()
+    this.#socket.off('drain', this.#onDrain)
+    this.#socket.off('close', this.#onClose)
+    on.session.handOver(null)
+    on.holder = null
+    // A late cancel request or notification would reach the next user.
+    const isSpent = this.#cancelling > 0 || this.#isPinned || (this.isSingleUse && this.#isUsed)
+    if (state === 'broken') pool.abandon(on, this.isBusy, () => cancel(on))
+    else if (isSpent || this.#isRetired || this.#socket.destroyed) pool.release(on, 'broken')
+    else if (state === 'dirty') pool.discard(on)
+    else pool.release(on, 'clean')
+  }
+}

@@ -1,0 +1,390 @@
+/**
+ * The connections to one database. The server's budget decides whose turn it is; the pool knows
+ * which connection suits a caller, and opens new ones.
+ */
+import type pg from 'pg'
+import { background, guarded } from '../../../base/background.ts'
+import { type MeshError, notStarted } from '../../../base/errors.ts'
+import type { Log } from '../../../base/log.ts'
+import { cancelledError, closedError } from '../../engine-errors.ts'
+import type { ConnectionTarget } from '../connections/connection-target.ts'
+import { clientConfig, MeshClient, roleConfig, sessionConfig } from '../connections/mesh-client.ts'
+import { cut, type RunClient } from '../connections/query-run.ts'
+import { isFull, isRoleRefusal, verdictOf } from '../connections/role-login.ts'
+import { AcceptedLogins, type RoleUse } from './accepted-logins.ts'
+import type { Group, Limit, Slot, Waiter } from './core/connection-queue.ts'
+import { PoolLimits } from './pool-limits.ts'
+import {
+  abandon,
+  ask,
+  discardAll,
+  logIn,
+  logOut,
+  type PooledConnection,
+} from './pooled-connection.ts'
+import { type BudgetMember, SERVER, ServerBudget } from './server-budget.ts'
+
+/** An idle connection is closed after the first time if the pool has grown, else after the second. */
+const GROWN_IDLE_MS = 10_000
+const IDLE_MS = 60_000
+/** Above the node's concurrency limit: queries normally wait in admission, not here. */
+const WAITING_MAX = 10_000
+/**
+ * How long a caller tries a server that refuses it as full: while the node has connections that may
+ * become free; while others have them all; and the same at the limit of a role or database.
+ */
+const FULL_MS = { shared: 30_000, server: 10_000, limit: 2_000 } as const
+
+export interface SessionUse {
+  /** Absent if the session runs as the role of the URL. */
+  readonly role: RoleUse | undefined
+  /** Identifies the defaults that a login gets now. */
+  readonly defaults: () => string
+  /** The connection must have had no other user. */
+  readonly needsUnused: boolean
+}
+
+/** `any`: a query or a transaction of the mesh. */
+export type PoolUse = 'any' | SessionUse
+
+interface Grant {
+  readonly slot: Slot
+  /** The connections that close to make room for it. */
+  readonly closing: ReadonlyArray<Promise<void> | undefined>
+}
+
+export class ClientPool implements BudgetMember {
+  readonly #target: ConnectionTarget
+  readonly #log: Log
+  readonly budget: ServerBudget
+  readonly limits: PoolLimits
+  readonly asked: number
+  readonly #logins = new AcceptedLogins()
+  /** In the order of their last release. */
+  readonly #open = new Map<Slot, PooledConnection>()
+  readonly #connecting = new Set<pg.Client>()
+  readonly #closing = new Map<PooledConnection, Promise<void>>()
+  /** Ends the wait of each caller. */
+  readonly #waits = new Map<(error: MeshError) => void, PoolUse>()
+  #timer: NodeJS.Timeout | undefined
+  sessions: BudgetMember['sessions'] = null
+  /** Returns the `defaults` of a login, if they were read a moment ago. */
+  knownDefaults: () => string | null = () => null
+  /** The `defaults` that equal the node's formats, so that sessions can share its connections. */
+  #alikeDefaults: string | null = null
+  /** Set by `close`, and resolved when no connection is left. */
+  #closed: PromiseWithResolvers<void> | null = null
+
+  constructor(target: ConnectionTarget, log: Log) {
+    this.#target = target
+    this.#log = log
+    this.asked = target.grows === true ? 0 : target.connectionsMax
+    this.budget = ServerBudget.join(target, this)
+    this.limits = new PoolLimits(target, this.budget)
+  }
+
+  /** Queries of the mesh that have a connection. */
+  get running(): number {
+    return this.limits.queries.inUse
+  }
+
+  get waiting(): number {
+    return [...this.#waits.values()].filter((use) => typeof use !== 'object').length
+  }
+
+  /** Also those that are closing. */
+  get connections(): PooledConnection[] {
+    return [...this.#open.values(), ...this.#closing.keys()]
+  }
+
+  usesLimit(limit: Limit): boolean {
+    return this.limits.groups.some(({ group }) => group.limits.includes(limit))
+  }
+
+  /** @throws MeshError ERR_OVERLOADED, ERR_QUERY_CANCELLED, ERR_NOT_SERVING; the server's error */
+  async acquire(signal: AbortSignal, use: PoolUse = 'any'): Promise<PooledConnection> {
+    const on = await this.#find(use, signal)
+    try {
+      if (needsReset(on, use)) await discardAll(on, signal)
+    } catch (error) {
+      this.release(on, 'broken')
+      throw error
+    }
+    on.isUsed ||= typeof use !== 'object'
+    if (this.#closed === null && !signal.aborted) return on
+    this.release(on, 'clean')
+    throw signal.aborted ? cancelledError() : closedError()
+  }
+
+  async #find(use: PoolUse, signal: AbortSignal): Promise<PooledConnection> {
+    const sinceMs = performance.now()
+    const role = typeof use === 'object' ? use.role : undefined
+    const isLogin = role !== undefined && role.login.isAccepted !== true
+    const kind = typeof use !== 'object' ? 'query' : isLogin ? 'login' : 'session'
+    for (let refusedMs: number | undefined; ;) {
+      const user = role?.login.user ?? this.limits.names.user
+      const group = this.limits.groupOf(kind, user)
+      const grant = await this.#wait(group, use, sinceMs, signal)
+      const { slot } = grant
+      const open = this.#open.get(slot)
+      if (open !== undefined) return open
+      // The server has closed the idle connection meanwhile.
+      if (slot.state !== 'opening') continue
+      try {
+        return await this.#connect(grant, use, signal)
+      } catch (error) {
+        if (isFull(error)) {
+          const limit = this.limits.refusedBy(error as pg.DatabaseError, user, group)
+          this.budget.handleRefused(slot, limit)
+          refusedMs ??= performance.now()
+          if (performance.now() - refusedMs < this.#patienceMs(limit)) continue
+          throw role === undefined ? error : verdictOf(error)
+        }
+        this.budget.set(slot, 'gone')
+        if (!isRoleRefusal(error) || role === undefined || !this.#hasConnectionsFor(role))
+          throw error
+      }
+    }
+  }
+
+  #patienceMs(limit: Limit): number {
+    if (limit.slots.size > 0) return FULL_MS.shared
+    return limit === this.budget.limit(SERVER) ? FULL_MS.server : FULL_MS.limit
+  }
+
+  #wait(group: Group, use: PoolUse, sinceMs: number, signal: AbortSignal): Promise<Grant> {
+    if (this.#closed !== null) throw closedError()
+    if (signal.aborted) throw cancelledError()
+    if (this.#waits.size >= WAITING_MAX)
+      throw notStarted(
+        'ERR_OVERLOADED',
+        `All connections to the database server are in use, and ${this.#waits.size} callers wait for one.`,
+      )
+    return new Promise((resolve, reject) => {
+      const end = (): void => {
+        if (this.#waits.delete(refuse)) signal.removeEventListener('abort', onAbort)
+      }
+      const refuse = (error: MeshError): void => {
+        end()
+        this.budget.giveUp(group, waiter)
+        reject(error)
+      }
+      const onAbort = (): void => refuse(cancelledError())
+      const waiter: Waiter = {
+        sinceMs,
+        findIdle: () => this.#findIdle(use)?.slot,
+        mayOpen: () => typeof use !== 'object' || this.#mayLogIn(use.role),
+        grant: (slot, replaced) => {
+          end()
+          resolve({ slot, closing: replaced.map((one) => this.budget.occupants.get(one)?.close()) })
+        },
+      }
+      this.budget.wait(group, waiter)
+      if (!group.waiters.has(waiter)) return
+      this.#waits.set(refuse, use)
+      signal.addEventListener('abort', onAbort)
+    })
+  }
+
+  /** Open clients of a role whose password has changed share the connections that it still has. */
+  #mayLogIn(role: RoleUse | undefined): boolean {
+    if (role === undefined || !this.#logins.isRefused(role.login.user, performance.now()))
+      return true
+    return !this.#hasConnectionsFor(role)
+  }
+
+  #hasConnectionsFor(role: RoleUse): boolean {
+    const id = role.login.isAccepted === true ? this.#logins.find(role)?.id : undefined
+    return [...this.#open.values()].some((on) => on.roleId === id && !this.isDetached(on))
+  }
+
+  /** Returns the latest idle connection that serves the use, if possible without a reset. */
+  #findIdle(use: PoolUse): PooledConnection | undefined {
+    const serves = typeof use === 'object' ? this.#servesSession(use) : hasFormats
+    const idle = this.#idle.filter(
+      (on) => serves(on) && on.client.leadsTo(this.#target.choice.found),
+    )
+    return idle.findLast((on) => !needsReset(on, use)) ?? idle.at(-1)
+  }
+
+  #servesSession({ role, needsUnused, ...use }: SessionUse): (on: PooledConnection) => boolean {
+    const roleId = role === undefined ? null : this.#logins.find(role)?.id
+    const defaults = use.defaults()
+    const takesOldDefaults = !this.#mayLogIn(role)
+    return (on) =>
+      on.roleId === roleId &&
+      (on.defaults === defaults || takesOldDefaults) &&
+      !(needsUnused && on.isUsed) &&
+      (!on.hasFormats || defaults === this.#alikeDefaults)
+  }
+
+  get #idle(): PooledConnection[] {
+    return [...this.#open.values()].filter(({ slot }) => slot.state === 'idle')
+  }
+
+  async #connect(
+    { slot, closing }: Grant,
+    use: PoolUse,
+    signal: AbortSignal,
+  ): Promise<PooledConnection> {
+    for (const closed of closing) await closed
+    if (this.#closed !== null) throw closedError()
+    const session = typeof use === 'object' ? use : null
+    const role = session?.role
+    const login = role && this.#logins.loginFor(role)
+    const isCheck = role !== undefined && this.#logins.find(role) === null
+    const defaults = session?.defaults() ?? this.knownDefaults()
+    const hasFormats = session === null || (role === undefined && defaults === this.#alikeDefaults)
+    const client = new MeshClient(
+      login === undefined
+        ? (hasFormats ? clientConfig : sessionConfig)(this.#target)
+        : roleConfig(this.#target, login),
+    )
+    // The running query gets the error, too. Without a listener the process would crash.
+    client.on('error', (error: Error) => {
+      this.#log.debug({ err: error }, `A connection ended: ${error.message}`)
+    })
+    const loginMs = performance.now()
+    this.#connecting.add(client)
+    try {
+      const on: PooledConnection = {
+        // Finish connecting even if a session gives up, so that its retry reuses the connection.
+        ...(await logIn(client, login, session === null ? signal : undefined)),
+        ...{ slot, user: client.user ?? '', defaults, hasFormats, isUsed: false },
+        ...{ interrupt: null, linkState: null, holder: null, close: () => this.#close(on) },
+      }
+      if (login !== undefined)
+        this.#logins.handleAccepted(login, on.roleId as string, loginMs, role?.terms ?? null)
+      this.#add(on, isCheck)
+      return on
+    } catch (error) {
+      if (login !== undefined && isRoleRefusal(error))
+        this.#logins.handleRefused(login, performance.now())
+      throw error
+    } finally {
+      this.#connecting.delete(client)
+    }
+  }
+
+  /** `isCheck`: the connection was opened only to check a password, so it replaces an idle one. */
+  #add(on: PooledConnection, isCheck: boolean): void {
+    const { client, slot, user, roleId, defaults } = on
+    const alike = this.#idle.filter((idle) => idle.roleId === roleId && !idle.hasFormats)
+    for (const [at, idle] of alike.entries())
+      if ((defaults !== null && idle.defaults !== defaults) || (isCheck && at === 0))
+        background(idle.close())
+    if (roleId === null && !on.hasFormats && on.showsFormats) this.#alikeDefaults = defaults
+    if (roleId === null) this.limits.names = { user, database: client.database ?? '' }
+    this.limits.isDirect = on.isDirect
+    this.#open.set(slot, on)
+    client.on('end', () => background(on.close()))
+    this.budget.occupants.set(slot, on)
+    this.budget.set(slot, 'used')
+    this.budget.read()
+  }
+
+  /** Runs a query on an acquired connection, which is cut on a timeout or an abort. */
+  readonly ask = ask
+
+  /** Returns a connection to the pool. `isDiscarded`: its session was reset by DISCARD ALL. */
+  release(released: RunClient, state: 'clean' | 'broken', isDiscarded = false): void {
+    const on = released as PooledConnection
+    const { slot, client } = on
+    if (isDiscarded) on.session.handleDiscarded()
+    const isKept =
+      state === 'clean' && this.#closed === null && client.leadsTo(this.#target.choice.found)
+    if (!isKept || !this.#open.delete(slot)) return background(on.close())
+    this.#open.set(slot, on)
+    this.#timer ??= setInterval(
+      guarded(() => this.#expire()),
+      GROWN_IDLE_MS / 2,
+    ).unref()
+    const limits = this.isDetached(on) ? this.limits.groupOf('session', on.user).limits : undefined
+    this.budget.set(slot, 'idle', limits)
+  }
+
+  /** Removes at once all that a session has left on the connection, and then releases it. */
+  discard(on: PooledConnection): void {
+    const released = discardAll(on).then(
+      () => this.release(on, 'clean'),
+      () => this.release(on, 'broken'), // The state ends with the connection.
+    )
+    background(released, () => cut(on.client))
+  }
+
+  /** Closes a connection that may run a statement. It counts until the server has ended that. */
+  abandon(on: PooledConnection, isBusy: boolean, cancel: () => Promise<unknown>): void {
+    background(this.#close(on, () => abandon(on, isBusy, cancel)))
+  }
+
+  /** Takes a connection that stays in use out of the pool, so that another can be opened. */
+  detach({ slot }: PooledConnection): void {
+    this.budget.set(slot, 'used', [this.budget.detached])
+  }
+
+  isDetached({ slot }: PooledConnection): boolean {
+    return this.budget.detached.slots.has(slot)
+  }
+
+  closeIdle(): void {
+    for (const on of this.#idle) background(on.close())
+  }
+
+  #expire(): void {
+    for (const on of this.#idle) {
+      const idleMs = this.#open.size > this.#target.connectionsMax ? GROWN_IDLE_MS : IDLE_MS
+      if (performance.now() - on.slot.sinceMs >= idleMs) background(on.close())
+    }
+    if (this.#idle.length > 0) return
+    clearInterval(this.#timer)
+    this.#timer = undefined
+  }
+
+  async #close(on: PooledConnection, end = logOut): Promise<void> {
+    if (!this.#open.delete(on.slot)) return await this.#closing.get(on)
+    this.budget.set(on.slot, 'used')
+    const closing = end(on).finally(() => {
+      this.#closing.delete(on)
+      this.budget.set(on.slot, 'gone')
+      if (this.connections.length === 0) this.#closed?.resolve()
+    })
+    this.#closing.set(on, closing)
+    await closing
+  }
+
+  /**
+   * Handles the loss of the server: fails running reads and waiting queries, so that other copies
+   * can take them. A running write may still get its response.
+   */
+  handleServerLost(reason: MeshError): void {
+    for (const [refuse, use] of this.#waits) if (typeof use !== 'object') refuse(reason)
+    this.#cutUnused()
+    for (const { client, interrupt } of this.#open.values()) if (interrupt !== null) cut(client)
+  }
+
+  #cutUnused(): void {
+    for (const client of this.#connecting) cut(client)
+    for (const { client } of this.#closing.keys()) cut(client)
+  }
+
+  /** Ends the reads. Resolves when every connection has come back and is closed. */
+  async close(): Promise<void> {
+    this.#closed ??= Promise.withResolvers()
+    for (const refuse of this.#waits.keys()) refuse(closedError())
+    for (const on of this.#open.values()) on.interrupt?.()
+    clearInterval(this.#timer)
+    this.#cutUnused()
+    this.closeIdle()
+    if (this.connections.length > 0) await this.#closed.promise
+    this.budget.leave(this)
+  }
+}
+
+function hasFormats(on: PooledConnection): boolean {
+  return on.hasFormats
+}
+
+/** Whether the pool must reset the connection. Sessions do that themselves for one another. */
+function needsReset({ linkState, session }: PooledConnection, use: PoolUse): boolean {
+  return typeof use === 'object' ? linkState === null && session.isUsed : linkState !== null
+}

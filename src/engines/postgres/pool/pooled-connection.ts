@@ -1,0 +1,141 @@
+/** Opens, resets and closes one connection of a pool. */
+import type { Socket } from 'node:net'
+import type pg from 'pg'
+import { background, guarded } from '../../../base/background.ts'
+import { cancelledError } from '../../engine-errors.ts'
+import type { MeshClient } from '../connections/mesh-client.ts'
+import { cut, type RunClient } from '../connections/query-run.ts'
+import type { RoleLogin } from '../connections/role-login.ts'
+import { HAS_FORMATS } from '../connections/session-check.ts'
+import type { LinkState } from '../links/server-link.ts'
+import { ServerSession } from '../wire/server-session.ts'
+import type { Slot } from './core/connection-queue.ts'
+import type { Occupant } from './server-budget.ts'
+
+/** Timeout for the pool's own queries, such as the first on a new connection. */
+const ANSWER_TIMEOUT_MS = 5_000
+/** A statement without a client is cancelled this often, and its connection cut at last. */
+const CANCEL_MS = 1_000
+const ABANDONED_MS = 600_000
+const FIRST_QUERY = `SELECT pg_catalog.pg_backend_pid(), ${HAS_FORMATS},
+  (SELECT oid FROM pg_catalog.pg_roles WHERE rolname = session_user)`
+
+interface OpenConnection extends RunClient {
+  readonly client: MeshClient
+  readonly session: ServerSession
+  /** The connection has its own server session (no pooler), whose process is `backendPid`. */
+  readonly isDirect: boolean
+  /** Identifies the client's role that it is logged in as; null for the role of the URL. */
+  readonly roleId: string | null
+  /** Settings that the server has reported, as they are now. */
+  readonly reported: Map<string, string>
+  /** Whether its session shows the node's formats, be it by the server's defaults. */
+  readonly showsFormats: boolean
+}
+
+export interface PooledConnection extends OpenConnection, Occupant {
+  readonly slot: Slot
+  readonly user: string
+  /** Identifies the defaults that its login got; null if they are not known. */
+  readonly defaults: string | null
+  /** Its login has set the node's formats, without which it serves only sessions. */
+  readonly hasFormats: boolean
+  /** Whether a query of the mesh has run on it. */
+  isUsed: boolean
+  /** Interrupts the read that runs on the connection; null if there is none. */
+  interrupt: (() => void) | null
+  /** State that client sessions have left; null if none has used it since the last reset. */
+  linkState: LinkState | null
+}
+
+/** @throws the server's or the network's error; MeshError if a role is refused */
+export async function logIn(
+  client: MeshClient,
+  role: RoleLogin | undefined,
+  signal?: AbortSignal,
+): Promise<OpenConnection> {
+  const reported = new Map<string, string>()
+  client.connection.on(
+    'parameterStatus',
+    (status: { readonly parameterName: string; readonly parameterValue: string }) =>
+      reported.set(status.parameterName, status.parameterValue),
+  )
+  try {
+    await (role === undefined ? client.connectChecked() : client.connectAs(role))
+    const [[pid, showsFormats, roleId] = []] = await ask<string[]>(client, FIRST_QUERY, signal)
+    // A pooler reports a process ID of its own.
+    const isDirect = Number(pid) === client.processID
+    client.isPooled = !isDirect
+    return {
+      client,
+      session: new ServerSession(client, isDirect),
+      backendPid: Number(pid),
+      isDirect,
+      roleId: role === undefined ? null : `${roleId} ${role.user}`,
+      reported,
+      showsFormats: showsFormats === 't',
+    }
+  } catch (error) {
+    cut(client)
+    throw error
+  }
+}
+
+/**
+ * Runs a query. Cuts the connection on a timeout or an abort, so that nobody waits for a silent
+ * server.
+ */
+export async function ask<Row extends unknown[]>(
+  client: pg.ClientBase,
+  text: string,
+  signal?: AbortSignal,
+): Promise<readonly Row[]> {
+  const { promise: silence, reject } = Promise.withResolvers<never>()
+  const giveUp = (error: Error): void => {
+    cut(client)
+    reject(error)
+  }
+  const timer = setTimeout(() => {
+    giveUp(new Error(`no answer within ${ANSWER_TIMEOUT_MS} ms`))
+  }, ANSWER_TIMEOUT_MS)
+  const onAbort = (): void => giveUp(cancelledError())
+  if (signal?.aborted === true) onAbort()
+  signal?.addEventListener('abort', onAbort, { once: true })
+  const asking = client.query<Row>({ text, rowMode: 'array' })
+  const results = await Promise.race([asking, silence]).finally(() => {
+    clearTimeout(timer)
+    signal?.removeEventListener('abort', onAbort)
+  })
+  // Several statements have a result each.
+  return [results].flat().at(-1)?.rows ?? []
+}
+
+export async function discardAll(on: PooledConnection, signal?: AbortSignal): Promise<void> {
+  const { client, session, hasFormats } = on
+  await ask(client, 'DISCARD ALL', signal)
+  if (hasFormats && client.isPooled)
+    await ask(client, `SET DateStyle = '${client.dateStyle}'`, signal)
+  session.handleDiscarded()
+  on.linkState = null
+}
+
+/** Resolves when the server has closed its side, which it does as its process ends. */
+export async function logOut({ client }: PooledConnection): Promise<void> {
+  const timer = setTimeout(() => cut(client), ANSWER_TIMEOUT_MS)
+  await client.end().finally(() => clearTimeout(timer))
+}
+
+/** The same for a connection in any state. A running statement does not notice a closed socket. */
+export async function abandon(
+  on: PooledConnection,
+  isBusy: boolean,
+  cancel: () => Promise<unknown>,
+): Promise<void> {
+  const socket: Socket = on.session.handOver(() => undefined)
+  if (socket.destroyed) return
+  const ask = guarded(() => background(cancel()))
+  const timers = [setInterval(ask, CANCEL_MS), setTimeout(() => socket.destroy(), ABANDONED_MS)]
+  if (isBusy) ask()
+  await new Promise((resolve) => socket.once('close', resolve).resume().end())
+  timers.forEach(clearTimeout)
+}

@@ -1,0 +1,36 @@
+/**
+ * Decides how long a session keeps its connection while others wait for one. Passing it on costs
+ * about as much as five short statements, so a client that sends one after the other has a turn.
+ */
+
+const TRANSACTIONS_MAX = 64
+const TURN_MS = 200
+/** The wait for the client's next transaction. */
+const GRACE_MS = 2
+/** Nobody waits for a client whose last two pauses were this long. */
+const LONG_PAUSE_MS = 20
+
+export class Turn {
+  #beganMs = 0
+  #transactions = 0
+  #pausedMs = Infinity
+  #longPauses = 0
+
+  /** The session has got a connection. */
+  begin(nowMs: number): void {
+    this.#beganMs = nowMs
+    this.#transactions = 0
+  }
+
+  /** A transaction has ended. Returns how long the connection stays for the next. */
+  pause(nowMs: number): number {
+    this.#pausedMs = nowMs
+    const isOver = ++this.#transactions >= TRANSACTIONS_MAX || nowMs - this.#beganMs >= TURN_MS
+    return isOver || this.#longPauses >= 2 ? 0 : GRACE_MS
+  }
+
+  /** The client begins its next transaction. */
+  resume(nowMs: number): void {
+    this.#longPauses = nowMs - this.#pausedMs >= LONG_PAUSE_MS ? this.#longPauses + 1 : 0
+  }
+}
