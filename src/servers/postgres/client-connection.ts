@@ -205,7 +205,8 @@ export class ClientConnection implements ClientOutput, SlotHolder, MessageHolder
 
   /** PostgreSQL answers what the client has sent before its end, and then closes. */
   #handleHalfClosed(): void {
-    if (this.#isEnding) return void this.#socket.end()
+    if (this.#isEnding && !this.#socket.writableEnded) this.#socket.end()
+    if (this.#isEnding) return
     let waitedMs = 0
     const probe = (): void => {
       if ((waitedMs += PROBE_MS) >= HALF_CLOSED_MS) this.end()

@@ -9,6 +9,14 @@ import type { PooledConnection } from '../pool/pooled-connection.ts'
 import type { Holder } from '../pool/server-budget.ts'
 import type { ServerLife } from './server-life.ts'
 import type { LinkLoss, LinkReceiver, LinkState, ServerLink } from './server-link.ts'
+import { resetLink } from './reset-link.ts'
+
+/**
+ * A connection waits this long for its session's next transaction, times the size of the pool. So
+ * waiting never slows a pool down more than passing connections on would.
+ */
+const GRACE_MS_PER_CONNECTION = 0.3
+const GRACE_MS_MAX = 20
 
 export interface PooledLinkDeps {
   readonly server: ServerLife
@@ -90,11 +98,12 @@ export class PooledLink implements ServerLink, Holder {
     background(this.#deps.cancel(this.on).finally(() => this.#cancelling--))
   }
 
-  park(graceMs = 0): void {
-    this.#keptUntilMs = performance.now() + graceMs
+  park(hasTurn = false): void {
+    const graceMs = Math.min(GRACE_MS_MAX, GRACE_MS_PER_CONNECTION * this.#deps.pool.size)
+    this.#keptUntilMs = performance.now() + (hasTurn ? graceMs : 0)
     // A connection that is no longer pinned returns to the pool.
     if (this.#isDue || this.isDetached) this.take()
-    else if ((graceMs === 0 || this.#timer === null) && this.isWanted) this.reclaim()
+    else if ((!hasTurn || this.#timer === null) && this.isWanted) this.reclaim()
   }
 
   unpark(): boolean {
@@ -187,7 +196,7 @@ export class PooledLink implements ServerLink, Holder {
     this.#receiver.handleLost(loss)
   }
 
-  release(state: Parameters<ServerLink['release']>[0]): void {
+  release(state: Parameters<ServerLink['release']>[0], nextSettings = ''): void {
     if (this.#isOver) return
     const { on } = this
     const { pool, cancel } = this.#deps
@@ -202,7 +211,7 @@ export class PooledLink implements ServerLink, Holder {
     const isSpent = this.#cancelling > 0 || this.#isPinned || (this.isSingleUse && this.#isUsed)
     if (state === 'broken') pool.abandon(on, this.isBusy, () => cancel(on))
     else if (isSpent || this.#isRetired || this.#socket.destroyed) pool.release(on, 'broken')
-    else if (state === 'dirty') pool.discard(on)
+    else if (state === 'dirty') resetLink(on, nextSettings, (outcome) => pool.release(on, outcome))
     else pool.release(on, 'clean')
   }
 }

@@ -14,6 +14,9 @@ FROM (SELECT false AS dathasloginevt) AS older, LATERAL (
   ORDER BY datname = $1 DESC LIMIT 1) AS own`
 /** Callers wait this long for the watch, and then go by the reading before. */
 const ANSWER_MS = 1_000
+/** Beyond so many logins in a second, they share a reading of this age. */
+const MANY_LOGINS = 50
+const SHARED_MS = 50
 
 export interface ServerFacts {
   /** Changes with `ALTER DATABASE … SET` and `ALTER ROLE … SET`. */
@@ -30,12 +33,19 @@ export class ServerFactsReader {
   readonly #onFacts: (facts: ServerFacts) => void
   /** When the latest question that has ended was asked. */
   #askedMs = -Infinity
+  #logins = { count: 0, untilMs: 0 }
   /** The question under way, and the end of the wait for it. */
   #asking: Promise<void> | null = null
 
   constructor(query: Query, onFacts: (facts: ServerFacts) => void) {
     this.#query = query
     this.#onFacts = onFacts
+  }
+
+  /** Counts a login, and returns how old its facts may be. */
+  ageForLogin(nowMs: number): number {
+    if (nowMs >= this.#logins.untilMs) this.#logins = { count: 0, untilMs: nowMs + 1_000 }
+    return ++this.#logins.count > MANY_LOGINS ? SHARED_MS : 0
   }
 
   /** Whether the facts were read at that time or later, as far as the server answers. */

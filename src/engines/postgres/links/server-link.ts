@@ -17,6 +17,13 @@ export interface PreparedStatement extends StatementShape {
   readonly message: Buffer
 }
 
+/** The version of the stored code that a session has last read. A pool's connections share it. */
+export interface CodeReading {
+  /** Counts up to put the ends of statements and the readings in order. */
+  step: number
+  latest: { readonly version: string; readonly step: number } | null
+}
+
 /** Traces of earlier sessions on a connection. */
 export interface LinkState {
   /** Statements by name; null if the server's version of the statement is unknown. */
@@ -31,10 +38,15 @@ export interface LinkState {
   readonly reported: Map<string, string>
   /** The server's process, which notifications name as their sender; 0 if it is not known. */
   readonly processId: number
+  readonly code: CodeReading
 }
 
 /** The state of a connection on which nothing has run since its login or DISCARD ALL. */
-export function freshState(reported: Map<string, string>, processId = 0): LinkState {
+export function freshState(
+  reported: Map<string, string>,
+  processId = 0,
+  code: CodeReading = { step: 0, latest: null },
+): LinkState {
   return {
     prepared: new Map(),
     settings: '',
@@ -42,6 +54,7 @@ export function freshState(reported: Map<string, string>, processId = 0): LinkSt
     mayHaveTraces: false,
     reported,
     processId,
+    code,
   }
 }
 
@@ -140,8 +153,8 @@ export interface ServerLink {
   resume(): void
   /** Asks the server to cancel the running statement. */
   cancel(): void
-  /** The session is between two transactions. After `graceMs`, others may have the connection. */
-  park(graceMs?: number): void
+  /** The session is between two transactions. If it has the turn, others wait a moment for it. */
+  park(hasTurn?: boolean): void
   /** Takes the parked connection back. Returns false if another caller has it. */
   unpark(): boolean
   /** Whether the next transaction may run here. Absent: always. */
@@ -157,8 +170,8 @@ export interface ServerLink {
   pin(): void
   unpin(): void
   /**
-   * `dirty`: the session may leave state, which is removed at once.
-   `broken`: a query may still run.
+   * `dirty`: the session may leave state, which is removed at once. The connection may then get
+   * `nextSettings`, which the next client is likely to ask for. `broken`: a query may still run.
    */
-  release(state: 'clean' | 'dirty' | 'broken'): void
+  release(state: 'clean' | 'dirty' | 'broken', nextSettings?: string): void
 }

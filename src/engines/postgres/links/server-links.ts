@@ -10,6 +10,7 @@ import type { PooledConnection } from '../pool/pooled-connection.ts'
 import { PooledLink, type PooledLinkDeps } from './pooled-link.ts'
 import { type ServerFacts, ServerFactsReader } from './server-facts.ts'
 import { freshState, IN_HOT_STANDBY, type LinkReceiver, type ServerLink } from './server-link.ts'
+import { type CodeReading } from './server-link.ts'
 
 /** Age up to which the server's facts serve a session that is not new. */
 const FACTS_MS = 1_000
@@ -37,6 +38,7 @@ export class ServerLinks {
   #hasLoginTriggers = false
   #loadedAt: string | null = null
   #reloads = 0
+  readonly #code: CodeReading = { step: 0, latest: null }
   /** Sessions that have had a connection. */
   readonly #known = new WeakSet<LinkReceiver>()
   #isAskingForLocks = false
@@ -72,14 +74,14 @@ export class ServerLinks {
     const askedMs = performance.now()
     // A peer does not say which of its sessions are new.
     const isNew = receiver.handleWanted === undefined && !this.#known.has(receiver)
-    const sinceMs = isNew ? askedMs : askedMs - FACTS_MS
+    const sinceMs = askedMs - (isNew ? this.#facts.ageForLogin(askedMs) : FACTS_MS)
     if (!this.#facts.isReadSince(sinceMs)) await this.#facts.readSince(sinceMs)
     if (isNew) this.#known.add(receiver)
     const needsUnused = this.#hasLoginTriggers
     const isVerified = login?.keys !== undefined && login.isAccepted !== true && !needsUnused
     const role = login && { login, askedMs, terms: isVerified ? await termsOf(login.user) : null }
     const on = await acquire({ role, defaults: () => this.#defaults, needsUnused })
-    on.linkState ??= freshState(on.reported, on.backendPid)
+    on.linkState ??= freshState(on.reported, on.backendPid, this.#code)
     // PostgreSQL 13 does not report this, and an idle connection has not reported a promotion yet.
     if (!server.isStandby || !on.reported.has(IN_HOT_STANDBY))
       on.reported.set(IN_HOT_STANDBY, server.isStandby ? 'on' : 'off')

@@ -92,6 +92,10 @@ export class ClientPool implements BudgetMember {
     return [...this.#waits.values()].filter((use) => typeof use !== 'object').length
   }
 
+  get size(): number {
+    return this.#open.size
+  }
+
   /** Also those that are closing. */
   get connections(): PooledConnection[] {
     return [...this.#open.values(), ...this.#closing.keys()]
@@ -303,7 +307,7 @@ export class ClientPool implements BudgetMember {
     this.budget.set(slot, 'idle', limits)
   }
 
-  /** Removes at once all that a session has left on the connection, and then releases it. */
+  /** Removes at once all that a read has left on the connection, and then releases it. */
   discard(on: PooledConnection): void {
     const released = discardAll(on).then(
       () => this.release(on, 'clean'),

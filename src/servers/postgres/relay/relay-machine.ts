@@ -23,8 +23,12 @@ import { StatementRuns } from './statement-runs.ts'
 import { Requests } from './translation/requests.ts'
 import { Responses } from './translation/responses.ts'
 import { Restores } from './translation/restores.ts'
+import { settingsQuery } from './state/session-state.ts'
 
 const SYNC_MESSAGE = new MessageWriter().sync().take()
+/** Settings that drivers send, and that need no right. */
+const COMMON_SETTINGS =
+  /^(?:application_name|client_encoding|datestyle|timezone|extra_float_digits)$/i
 const STATE_LOST = lostWith('what a function may have left there')
 
 export interface RelayMachineDeps {
@@ -55,6 +59,8 @@ export class RelayMachine {
   readonly #checks = new StatementChecks(this.#statements, this.#batches, this.errors)
   #setUpError: ReportFields | null = null
   #isLeaving = false
+  /** The query for the startup settings, if any later client may find them applied. */
+  readonly commonSettings: string
 
   /** `startSettings` are the settings of the client's startup packet. */
   constructor(
@@ -68,6 +74,8 @@ export class RelayMachine {
     },
   ) {
     this.#deps = deps
+    const areCommon = [...startSettings.keys()].every((name) => COMMON_SETTINGS.test(name))
+    this.commonSettings = areCommon ? settingsQuery(startSettings) : ''
     this.#tracker = new SessionTracker(this.#statements, startSettings, deps.code)
     this.#tracker.onSettings = deps.onSettings ?? null
     this.#restores = new Restores(startSettings, this.#batches)
@@ -207,7 +215,7 @@ export class RelayMachine {
     const link = this.#link as LinkState
     const tracker = this.#tracker
     if (this.isInTransaction) return null
-    tracker.handleTransactionEnd()
+    tracker.handleTransactionEnd(link)
     const lookUp = this.#findLostState()
     if (lookUp !== null) return lookUp
     const { listening } = this.#deps

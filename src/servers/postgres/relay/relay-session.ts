@@ -243,7 +243,7 @@ export class RelaySession implements ClientSession, LinkReceiver {
     link.stop()
     runs.handleLost(null)
     listening.close()
-    link.release(machine.isIdle ? 'dirty' : 'broken')
+    link.release(machine.isIdle ? 'dirty' : 'broken', machine.commonSettings)
     this.#parts.source.close?.()
     this.#forwarder.wake()
   }

@@ -155,12 +155,12 @@ export class SessionLink {
 
   /** Offers the connection to others, unless the session needs it pinned. */
   park(): void {
-    const graceMs = this.isWanted ? 0 : this.#turn.pause(this.#deps.inspection.clock.nowMs())
+    const hasTurn = !this.isWanted && this.#turn.pause(this.#deps.inspection.clock.nowMs())
     if (!this.isWanted) this.#waits = null
     this.isWanted = false
     if (this.updatePin()) return
     this.#isParked = true
-    this.current?.park(graceMs)
+    this.current?.park(hasTurn)
   }
 
   /** Takes a parked connection back. Returns whether the client's messages may run on it. */
@@ -215,8 +215,8 @@ export class SessionLink {
     return link
   }
 
-  release(state: Parameters<ServerLink['release']>[0]): void {
-    this.current?.release(state)
+  release(state: Parameters<ServerLink['release']>[0], nextSettings?: string): void {
+    this.current?.release(state, nextSettings)
     this.forget()
   }
 

@@ -4,11 +4,9 @@
  */
 
 const TRANSACTIONS_MAX = 64
-const TURN_MS = 200
-/** The wait for the client's next transaction. */
-const GRACE_MS = 2
+const TURN_MS = 250
 /** Nobody waits for a client whose last two pauses were this long. */
-const LONG_PAUSE_MS = 20
+const LONG_PAUSE_MS = 200
 
 export class Turn {
   #beganMs = 0
@@ -22,11 +20,11 @@ export class Turn {
     this.#transactions = 0
   }
 
-  /** A transaction has ended. Returns how long the connection stays for the next. */
-  pause(nowMs: number): number {
+  /** A transaction has ended. Returns whether the connection waits a moment for the next. */
+  pause(nowMs: number): boolean {
     this.#pausedMs = nowMs
     const isOver = ++this.#transactions >= TRANSACTIONS_MAX || nowMs - this.#beganMs >= TURN_MS
-    return isOver || this.#longPauses >= 2 ? 0 : GRACE_MS
+    return !isOver && this.#longPauses < 2
   }
 
   /** The client begins its next transaction. */

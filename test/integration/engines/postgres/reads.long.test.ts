@@ -16,7 +16,8 @@ const rowsOf = async (
   parameters: readonly QueryValue[] = [],
 ): Promise<ResultValue[][]> => (await collect(await run(engine, sql, parameters))).rows
 
-const PREPARED = 'SELECT count(*)::int FROM pg_prepared_statements'
+const PREPARED =
+  "SELECT count(*)::int FROM pg_prepared_statements WHERE name <> 'reedbase_clean_up'"
 
 describe.skipIf(postgresBin === null)('reads of a PostgreSQL server', () => {
   let server: TestServer

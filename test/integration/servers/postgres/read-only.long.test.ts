@@ -125,6 +125,34 @@ describe.skipIf(postgresBin === null)('read-only clients', () => {
     })
   }
 
+  it('judges replaced code anew at once, by every way in', async () => {
+    const users = [await logIn(), await logIn({}, entry)]
+    const define = (value: string, volatility: string) =>
+      server.sql(`CREATE OR REPLACE VIEW changing AS SELECT ${value} AS b;
+        CREATE OR REPLACE FUNCTION changed() RETURNS int ${volatility} LANGUAGE sql AS 'SELECT 1'`)
+    const ways = [
+      ...users.map(
+        (user) => (sql: string) =>
+          user.query(sql).then(
+            () => true,
+            () => false,
+          ),
+      ),
+      async (sql: string) => (await post(sql)).ok,
+    ]
+    for (const passes of ways)
+      // Over HTTP, a node without a server takes any function of a user for a write.
+      for (const sql of [
+        'TABLE changing',
+        ...(passes === ways.at(-1) ? [] : ['SELECT changed()']),
+      ]) {
+        await define('true', 'STABLE')
+        expect(await passes(sql), sql).toBe(true)
+        await define('pg_try_advisory_lock(9)', 'VOLATILE')
+        expect(await passes(sql), sql).toBe(false)
+      }
+  })
+
   it('refuses a user what is not harmless, and lets it read', async () => {
     const ann = await logIn()
     for (const sql of [...QUERIES, ...COMMANDS])

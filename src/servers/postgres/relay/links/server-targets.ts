@@ -140,7 +140,8 @@ export class ServerTargets {
 
   /** Whether reads leave the local server because they queue there. Runs for each statement. */
   isSharing(database: string): boolean {
-    return this.#deps.balance.isSharing(database) && this.ownerOf(database).cluster === null
+    const owner = this.ownerOf(database)
+    return owner.hasOtherCopies && this.#deps.balance.isSharing(database) && owner.cluster === null
   }
 
   /** Whether a session's next read should leave the server at a node for a less busy one. */

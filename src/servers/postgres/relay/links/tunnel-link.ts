@@ -15,6 +15,8 @@ import type { TunnelStream } from './tunnel-streams.ts'
 const PARKED_MS = 1_000
 /** The same for a session that has written: `currval()` works only on the same connection. */
 const PARKED_WRITER_MS = 10_000
+/** The same while others wait, for a session that has the turn. */
+const GRACE_MS = 3
 
 interface TunnelLinkDeps extends TunnelStream {
   readonly receiver: LinkReceiver
@@ -87,7 +89,8 @@ export class TunnelLink implements ServerLink {
     this.#deps.stream.send(tunnelFrame(TunnelKind.cancel))
   }
 
-  park(graceMs = 0): void {
+  park(hasTurn = false): void {
+    const graceMs = hasTurn ? GRACE_MS : 0
     const nowMs = this.#deps.clock.nowMs()
     const unwantedMs = this.state.mayHaveTraces ? PARKED_WRITER_MS : PARKED_MS
     const parkedMs = this.isWanted || this.#isWantedHere ? graceMs : unwantedMs

@@ -50,9 +50,9 @@ export class RoutedLink implements ServerLink {
     this.#link.cancel()
   }
 
-  park(graceMs?: number): void {
+  park(hasTurn?: boolean): void {
     this.#session.consistency.handleIdle()
-    this.#link.park(graceMs)
+    this.#link.park(hasTurn)
   }
 
   setAside(): void {
@@ -76,10 +76,10 @@ export class RoutedLink implements ServerLink {
     this.#link.unpin()
   }
 
-  release(state: 'clean' | 'dirty' | 'broken'): void {
+  release(state: 'clean' | 'dirty' | 'broken', nextSettings?: string): void {
     // A statement that is cut off may still commit.
     if (state === 'broken') this.#session.consistency.handleAnswer()
     this.#session.consistency.handleIdle()
-    this.#link.release(state)
+    this.#link.release(state, nextSettings)
   }
 }

@@ -54,6 +54,8 @@ export class SessionTracker {
   #mayHaveState = false
   #hasWritten = false
   #hasLoadedCode = false
+  /** When the last of them ended, as a step of `CodeReading`. */
+  #endedStep = Infinity
   /** Whether those statements ran on a connection that is lost. */
   #isInDoubt = false
   /** The connection that has the session's latest values of sequences. */
@@ -139,6 +141,7 @@ export class SessionTracker {
   }
 
   handleText(marks: TextMarks, link: LinkState): void {
+    this.#endedStep = Infinity
     if (marks.changesState) this.#mustAsk = true
     if (marks.hasLocalSet) this.#hasLocalSet = true
     if (marks.hasLastingState) this.#hasLastingState = true
@@ -200,7 +203,8 @@ export class SessionTracker {
     this.#mustAsk = true
   }
 
-  handleTransactionEnd(): void {
+  handleTransactionEnd(link: LinkState): void {
+    if (this.#endedStep === Infinity) this.#endedStep = ++link.code.step
     this.#isHiddenSettingReset = false
     this.#hasLocalSet = false
   }
@@ -220,7 +224,7 @@ export class SessionTracker {
     // Only a session that leaves reads the code: a migration changes it with each statement.
     if (this.#isLeaving && this.#needsCode) return this.#loadCode()
     if (!this.#hasRunNoCode) return this.#askState(link)
-    return this.#hasWritten ? this.#askLastval() : this.#askVersion()
+    return this.#hasWritten ? this.#askLastval() : this.#askVersion(link)
   }
 
   get #needsCode(): boolean {
@@ -267,11 +271,19 @@ export class SessionTracker {
     return isLost
   }
 
-  #askVersion(): Question {
+  /** Returns null if another session has read the known version after these statements. */
+  #askVersion({ code }: LinkState): Question | null {
+    const { latest } = code
+    if (latest !== null && latest.step > this.#endedStep && this.#code.hasVersion(latest.version)) {
+      this.#forgetStatements()
+      return null
+    }
     const { map } = this.#code
+    const step = ++code.step
     return {
       sql: VERSION_QUERY,
       finish: (version) => {
+        if (version !== null) code.latest = { version, step }
         if (version === null || this.#isBasedOn(version, map)) this.#forgetStatements()
       },
     }
@@ -369,7 +381,10 @@ export class SessionTracker {
       : link.user !== null
     const mustSet = mustReset || link.settings !== this.#settings
     // The last user's timeouts must not end the reset.
-    const queries = mustSet && link.settings !== '' ? [RESET_QUERY] : []
+    const hasObstacles = mustReset
+      ? (link.settings?.includes('timeout') ?? true)
+      : link.settings !== ''
+    const queries = mustSet && hasObstacles ? [RESET_QUERY] : []
     if (mustReset) {
       queries.push('DISCARD ALL')
       handleDiscarded(link)

@@ -130,7 +130,7 @@ describe('a commit without a response', () => {
     expect([client.isCut, released, client.asked, vi.getTimerCount()]).toEqual([
       false,
       ['clean'],
-      ['BEGIN', 'COMMIT', 'DISCARD'],
+      ['BEGIN', 'COMMIT', 'DISCARD', 'SELECT'],
       0,
     ])
   })

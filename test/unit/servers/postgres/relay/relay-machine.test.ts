@@ -158,21 +158,9 @@ describe('prepared statements', () => {
     const link = newLink()
     attached(link).prepare('a').prepare('')
     const second = new Session()
-    expect(second.attach(link)).toEqual(['C S a', 'S'])
-    expect(second.server('3', 'Z I')).toEqual([])
-    expect(second.client('B ', 'S')).toEqual(['C S ', 'S', 'B ', 'S'])
-  })
-
-  it.each([
-    ['the same text and columns', 'SELECT 1', 'id', []],
-    ['another text', 'SELECT 2', 'id', ['C S a', 'S']],
-    ['other columns', 'SELECT 1', 'password', ['C S a', 'S']],
-  ])('of a plain session with %s', (_, sql, column, setUp) => {
-    const link = newLink()
-    attached(link).prepare('a', sql, column)
-    const second = attached().prepare('a')
-    expect(second.attach(link)).toEqual(setUp)
-    if (setUp.length === 0) expect(second.client(...RUN)).toEqual(RUN)
+    expect(second.attach(link)).toEqual(['Q DISCARD ALL'])
+    expect(second.server('C DISCARD ALL', 'Z I')).toEqual([])
+    expect(second.client('B ', 'S')).toEqual(['B ', 'S'])
   })
 
   it('without a name follow until the next simple query', () => {
@@ -228,18 +216,14 @@ describe('prepared statements', () => {
 })
 
 describe('the next session', () => {
-  it.each([
-    ['BEGIN; SELECT 1; COMMIT', false],
-    ['SHOW work_mem', false],
-    ['BEGIN; SET LOCAL a.b = 1; COMMIT', true],
-    ['WITH gone AS (DELETE FROM t) SELECT 1', true],
-    ["SELECT 'now'::timestamp", true],
-    ['FROBNICATE', true],
-  ])('after %s gets a connection that the server has reset: %s', (sql, isReset) => {
-    const link = newLink()
-    attached(link).client(`Q ${sql}`)
-    expect(new Session().attach(link)).toEqual(isReset ? ['Q DISCARD ALL'] : [])
-  })
+  it.each(['SELECT 1', 'SHOW work_mem', 'WITH gone AS (DELETE FROM t) SELECT 1'])(
+    'after %s gets a connection that the server has reset',
+    (sql) => {
+      const link = newLink()
+      attached(link).client(`Q ${sql}`)
+      expect(new Session().attach(link)).toEqual(['Q DISCARD ALL'])
+    },
+  )
 
   it('with other settings gets one, too', () => {
     const link = newLink()
@@ -318,10 +302,10 @@ describe('settings', () => {
   it('are removed for the next session, and asked of nobody else', () => {
     const link = newLink()
     const first = attached(link)
-    first.client('Q SET a.b = 1')
+    first.client('Q SET a.timeout = 1')
     first.server('C SET', 'Z I')
-    expect(first.next()[0]).toContain("ARRAY[E'a.b']")
-    first.answerState({ settings: { 'a.b': '1' } })
+    expect(first.next()[0]).toContain("ARRAY[E'a.timeout']")
+    first.answerState({ settings: { 'a.timeout': '1' } })
     expect(new Session().attach(link)).toEqual([
       'Q SET SESSION AUTHORIZATION DEFAULT; RESET ALL',
       'Q DISCARD ALL',
@@ -361,19 +345,23 @@ describe('settings', () => {
     expect(new Session().attach(link)).toEqual(['Q DISCARD ALL'])
   })
 
-  it('are not asked for after queries whose names run no code', () => {
-    const link = newLink()
-    const session = attached(link)
-    const questions = [1, 2].map((id) => {
-      session.client(`Q SELECT count(*) FROM t WHERE id = ${id}`)
+  it('are not asked for after queries whose names run no code, while that is unchanged', () => {
+    const session = attached()
+    const readAndLeave = () => {
+      session.client('Q SELECT count(*) FROM t')
       session.server('C SELECT 1', 'Z I')
       session.machine.leave()
-      const asked = session.next()
-      if (asked.length > 0) session.answerCatalog()
-      return asked.length + session.next().length
-    })
-    expect(questions).toEqual([1, 0])
-    expect(new Session().attach(link)).toEqual([])
+      return session.next()[0]
+    }
+    readAndLeave()
+    session.answerCatalog()
+    session.next()
+    session.server('D v1', 'C SELECT 1', 'Z I')
+    expect(session.next()).toEqual([])
+
+    expect(readAndLeave()).toMatch(/^(?!.*pg_settings).*pg_proc/s)
+    session.server('D v2', 'C SELECT 1', 'Z I')
+    expect(session.next()[0]).toContain('prosrc')
   })
 
   it('are not asked for after a write that runs no code, but lastval() is, and follows', () => {

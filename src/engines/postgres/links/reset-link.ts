@@ -1,0 +1,41 @@
+/** Resets the connection of a client that has left, so that the next one need not wait for that. */
+import { guarded } from '../../../base/background.ts'
+import { writeTo } from '../../../base/streams/direct-socket.ts'
+import type { PooledConnection } from '../pool/pooled-connection.ts'
+import { type MessageHandler, MessageReader } from '../wire/message-reader.ts'
+import { MessageWriter } from '../wire/message-writer.ts'
+import { handleDiscarded, type LinkState } from './server-link.ts'
+
+const ANSWER_MS = 5_000
+const writer = new MessageWriter()
+
+/** `settings` is a query to run after the reset, or empty. */
+export function resetLink(
+  { session, linkState, reported }: PooledConnection,
+  settings: string,
+  finish: (outcome: 'clean' | 'broken') => void,
+): void {
+  const state = linkState as LinkState
+  const queries = settings === '' ? ['DISCARD ALL'] : ['DISCARD ALL', settings]
+  const reader = new MessageReader()
+  let unanswered = queries.length
+  const fail = (): void => void socket.destroy()
+  const handler: MessageHandler = {
+    handleRows: () => undefined,
+    handleMessage: (type, body) => {
+      if (type === 'E') fail()
+      if (type === 'S') reported.set(...(body.toString().split('\0', 2) as [string, string]))
+      if (type !== 'Z' || --unanswered > 0) return
+      clearTimeout(timer)
+      session.handOver(null)
+      handleDiscarded(state)
+      state.settings = settings
+      finish(socket.destroyed ? 'broken' : 'clean')
+    },
+  }
+  // The pool forgets a connection when its socket closes.
+  const socket = session.handOver(guarded((chunk: Buffer) => reader.push(chunk, handler), fail))
+  const timer = setTimeout(fail, ANSWER_MS).unref()
+  for (const sql of queries) writer.query(sql)
+  writeTo(socket, writer.take())
+}
