@@ -10,13 +10,7 @@ import type { Holder } from '../pool/server-budget.ts'
 import type { ServerLife } from './server-life.ts'
 import type { LinkLoss, LinkReceiver, LinkState, ServerLink } from './server-link.ts'
 import { resetLink } from './reset-link.ts'
-
-/**
- * A connection waits this long for its session's next transaction, times the size of the pool. So
- * waiting never slows a pool down more than passing connections on would.
- */
-const GRACE_MS_PER_CONNECTION = 0.3
-const GRACE_MS_MAX = 20
+import { Turn } from '../pool/core/turn.ts'
 
 export interface PooledLinkDeps {
   readonly server: ServerLife
@@ -33,6 +27,7 @@ export class PooledLink implements ServerLink, Holder {
   readonly state: LinkState
   readonly isForSession: boolean
   isSingleUse = false
+  readonly #turn = new Turn(performance.now())
   /** Until when a parked connection stays with its session, whoever waits; else Infinity. */
   #keptUntilMs = Infinity
   /** Runs while another caller waits for that time. It outlasts the session's transactions. */
@@ -98,12 +93,13 @@ export class PooledLink implements ServerLink, Holder {
     background(this.#deps.cancel(this.on).finally(() => this.#cancelling--))
   }
 
-  park(hasTurn = false): void {
-    const graceMs = Math.min(GRACE_MS_MAX, GRACE_MS_PER_CONNECTION * this.#deps.pool.size)
-    this.#keptUntilMs = performance.now() + (hasTurn ? graceMs : 0)
+  park(): void {
+    const { size, budget } = this.#deps.pool
+    const nowMs = performance.now()
+    this.#keptUntilMs = this.#turn.keepUntilMs(nowMs, size, budget.waiters)
     // A connection that is no longer pinned returns to the pool.
     if (this.#isDue || this.isDetached) this.take()
-    else if ((!hasTurn || this.#timer === null) && this.isWanted) this.reclaim()
+    else if ((this.#keptUntilMs === nowMs || this.#timer === null) && this.isWanted) this.reclaim()
   }
 
   unpark(): boolean {

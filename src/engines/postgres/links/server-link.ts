@@ -153,8 +153,8 @@ export interface ServerLink {
   resume(): void
   /** Asks the server to cancel the running statement. */
   cancel(): void
-  /** The session is between two transactions. If it has the turn, others wait a moment for it. */
-  park(hasTurn?: boolean): void
+  /** The session is between two transactions. Others may have the connection after its turn. */
+  park(): void
   /** Takes the parked connection back. Returns false if another caller has it. */
   unpark(): boolean
   /** Whether the next transaction may run here. Absent: always. */

@@ -171,8 +171,12 @@ export class ServerBudget {
     return this.#queue.wanting(slot)
   }
 
+  get waiters(): number {
+    return this.#queue.waiters
+  }
+
   get hasWaiters(): boolean {
-    return this.#queue.waiting.size > 0
+    return this.waiters > 0
   }
 
   #serve(): void {

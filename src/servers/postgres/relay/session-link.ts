@@ -17,7 +17,6 @@ import type { LinkSource } from './link-source.ts'
 import type { Listening } from './listening/listening.ts'
 import type { RelayMachine } from './relay-machine.ts'
 import type { Need } from './session-access.ts'
-import { Turn } from './turn.ts'
 
 /** After a server has failed, a session waits this long for another one. */
 const RECOVERY_MS = 10_000
@@ -38,7 +37,6 @@ export class SessionLink {
   isOnReplica = false
   /** A Citus worker counts as a replica whose primary is the coordinator, but it takes writes. */
   isOnWorker = false
-  readonly #turn = new Turn()
   #isParked = false
   #isPinned = false
   /** Another caller waits for the connection while the server is asked for the session's state. */
@@ -106,7 +104,6 @@ export class SessionLink {
       throw cancelledError()
     }
     this.current = link
-    this.#turn.begin(inspection.clock.nowMs())
     this.updatePin()
     this.isOnWorker = this.#deps.source.isAtWorker === true
     this.isOnReplica = this.isOnWorker || (need !== 'write' && isStandby(link.state))
@@ -155,17 +152,15 @@ export class SessionLink {
 
   /** Offers the connection to others, unless the session needs it pinned. */
   park(): void {
-    const hasTurn = !this.isWanted && this.#turn.pause(this.#deps.inspection.clock.nowMs())
     if (!this.isWanted) this.#waits = null
     this.isWanted = false
     if (this.updatePin()) return
     this.#isParked = true
-    this.current?.park(hasTurn)
+    this.current?.park()
   }
 
   /** Takes a parked connection back. Returns whether the client's messages may run on it. */
   unpark(beginsTransaction: boolean): boolean {
-    if (beginsTransaction) this.#turn.resume(this.#deps.inspection.clock.nowMs())
     if (this.#isParked && this.current?.unpark() === false) this.current = null
     this.#isParked = false
     return this.current !== null && (!beginsTransaction || this.current.fits?.() !== false)

@@ -81,6 +81,7 @@ export class ConnectionQueue {
   readonly #loginsMax: () => number
   readonly #opening = new Set<Slot>()
   readonly waiting = new Set<Group>()
+  waiters = 0
 
   /** `loginsMax` limits the logins under way that add to the server's connections. */
   constructor(loginsMax: () => number) {
@@ -90,12 +91,13 @@ export class ConnectionQueue {
   add(nowMs: number, group: Group, waiter: Waiter): void {
     if (group.waiters.size === 0) group.servedMs = nowMs
     group.waiters.add(waiter)
+    this.waiters++
     this.waiting.add(group)
     this.serve(nowMs)
   }
 
   remove(group: Group, waiter: Waiter): void {
-    group.waiters.delete(waiter)
+    if (group.waiters.delete(waiter)) this.waiters--
     if (group.waiters.size === 0) this.waiting.delete(group)
   }
 

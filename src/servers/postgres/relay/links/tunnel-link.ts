@@ -15,8 +15,9 @@ import type { TunnelStream } from './tunnel-streams.ts'
 const PARKED_MS = 1_000
 /** The same for a session that has written: `currval()` works only on the same connection. */
 const PARKED_WRITER_MS = 10_000
-/** The same while others wait, for a session that has the turn. */
-const GRACE_MS = 3
+/** The same while others wait, during the session's turn. The peer's queue may be long. */
+const GRACE_MS = 2
+const TURN_MS = 50
 
 interface TunnelLinkDeps extends TunnelStream {
   readonly receiver: LinkReceiver
@@ -54,9 +55,11 @@ export class TunnelLink implements ServerLink {
   #timerMs = Infinity
   /** Until then the parked connection stays, whoever waits. */
   #keptUntilMs = 0
+  readonly #turnEndMs: number
 
   constructor(deps: TunnelLinkDeps) {
     this.#deps = deps
+    this.#turnEndMs = deps.clock.nowMs() + TURN_MS
     this.state = deps.state
     this.isForSession = deps.taken.isForSession === true
     this.receiver = deps.receiver
@@ -89,9 +92,9 @@ export class TunnelLink implements ServerLink {
     this.#deps.stream.send(tunnelFrame(TunnelKind.cancel))
   }
 
-  park(hasTurn = false): void {
-    const graceMs = hasTurn ? GRACE_MS : 0
+  park(): void {
     const nowMs = this.#deps.clock.nowMs()
+    const graceMs = nowMs < this.#turnEndMs ? GRACE_MS : 0
     const unwantedMs = this.state.mayHaveTraces ? PARKED_WRITER_MS : PARKED_MS
     const parkedMs = this.isWanted || this.#isWantedHere ? graceMs : unwantedMs
     this.#keptUntilMs = nowMs + graceMs

@@ -50,9 +50,9 @@ export class RoutedLink implements ServerLink {
     this.#link.cancel()
   }
 
-  park(hasTurn?: boolean): void {
+  park(): void {
     this.#session.consistency.handleIdle()
-    this.#link.park(hasTurn)
+    this.#link.park()
   }
 
   setAside(): void {

@@ -45,7 +45,9 @@ describe.skipIf(postgresBin === null)('callers on one connection', () => {
   })
 
   const inTransaction = (readOnly: boolean) => (sql: string) =>
-    library.transaction('shop', async (tx) => (await tx.query(sql)).rows(), { readOnly })
+    library.transaction('shop', async (tx) => Array.fromAsync((await tx.query(sql)).rows()), {
+      readOnly,
+    })
   const WAYS: Record<string, (sql: string) => Promise<unknown>> = {
     HTTP: async (sql) => {
       const response = await fetch(new URL('/api/v1/query', (await node.status()).http ?? ''), {
@@ -56,7 +58,8 @@ describe.skipIf(postgresBin === null)('callers on one connection', () => {
       return await response.text()
     },
     rdb: (sql) => node.rdb(['db:query', 'shop', sql]),
-    'the library': async (sql) => (await library.query(sql, { database: 'shop' })).rows(),
+    'the library': async (sql) =>
+      Array.fromAsync((await library.query(sql, { database: 'shop' })).rows()),
     'a transaction': inTransaction(false),
     'a read-only transaction': inTransaction(true),
     'the port': async (sql) => {

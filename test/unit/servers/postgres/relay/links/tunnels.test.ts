@@ -21,6 +21,8 @@ import {
 } from '../../../../../support/memory-byte-stream.ts'
 import { takeUnexpected } from '../../../../../support/unexpected-errors.ts'
 
+/** A session has this long for its next transaction, whoever waits. */
+const GRACE_MS = 2
 const READY = new ServerMessages().readyForQuery('I').take()
 
 const UNKNOWN_PROTOCOL = new MeshError('ERR_PEER_UNREACHABLE', 'no stream', {
@@ -206,6 +208,7 @@ describe('a session with the PostgreSQL server of a peer', () => {
     await settle()
     expect(two.receiver.losses).toEqual([])
     two.link.park()
+    clock.advance(GRACE_MS)
     expect(two.receiver.losses).toEqual(['taken'])
     await settle()
     expect([served.borrowed, two.server.calls]).toEqual([0, ['clean']])
@@ -213,16 +216,17 @@ describe('a session with the PostgreSQL server of a peer', () => {
   })
 
   it('gives an unused connection back without waiting for a timer, if the peer asks', async () => {
-    const { take } = open()
+    const { clock, take } = open()
     const { link, receiver, server } = await take()
     link.park()
+    clock.advance(GRACE_MS)
     server.receiver.handleWanted?.()
     await settle()
     expect([receiver.losses, server.calls]).toEqual([['taken'], ['clean']])
   })
 
   it('passes its connection on to a session here that waits, with what is on it', async () => {
-    const { take, engine, streams } = open()
+    const { clock, take, engine, streams } = open()
     const one = await take()
     one.link.state.prepared.set('a', null)
     const borrow = engine.borrow.bind(engine)
@@ -234,6 +238,7 @@ describe('a session with the PostgreSQL server of a peer', () => {
     const second = take()
     await settle()
     one.link.park()
+    clock.advance(GRACE_MS)
     const two = await second
     expect([one.receiver.losses, one.server.discards]).toEqual([['taken'], 0])
     expect(two.link.state.prepared.has('a')).toBe(true)
@@ -249,13 +254,14 @@ describe('a session with the PostgreSQL server of a peer', () => {
   })
 
   it('keeps the connection of its currval() while the peer has another for a newcomer', async () => {
-    const { take, engine } = open()
+    const { clock, take, engine } = open()
     const { link, receiver, server } = await take()
     link.state.mayHaveTraces = true
     vi.spyOn(engine, 'borrow').mockReturnValue(new Promise(() => undefined))
     const second = take()
     await settle()
     link.park()
+    clock.advance(GRACE_MS)
     expect(receiver.losses).toEqual([])
     server.receiver.handleWanted?.()
     expect((await second).link.state).toBe(link.state)
@@ -402,18 +408,20 @@ describe('a session that finds all slots in use', () => {
   }
 
   it.each(['park', 'pin'] as const)('waits until another one calls %s', async (method) => {
-    const { take, first, engine } = await crowded()
+    const { clock, take, first, engine } = await crowded()
     const waiting = take()
     await settle()
     expect(engine.links).toHaveLength(SLOTS)
     first.link[method]()
+    clock.advance(GRACE_MS)
     await waiting
     expect(first.receiver.losses).toEqual(method === 'park' ? ['taken'] : [])
   })
 
   it('gets the slot of one that is between transactions', async () => {
-    const { take, first } = await crowded()
+    const { clock, take, first } = await crowded()
     first.link.park()
+    clock.advance(GRACE_MS)
     await take()
     expect(first.receiver.losses).toEqual(['taken'])
   })
