@@ -13,6 +13,7 @@ import { waitAtMost } from '../../base/time/clock.ts'
 import type { QueryEngine } from '../../engines/engine.ts'
 import { isUrl } from '../../engines/postgres/connections/connection-target.ts'
 import { unlessList } from '../../engines/postgres/server-list.ts'
+import { WatchGroups } from '../../engines/postgres/watch/watch-group.ts'
 import { EngineProcesses } from '../../engines/processes/engine-processes.ts'
 import { RemoteEngine } from '../../engines/processes/remote-engine.ts'
 import type { DatabaseOffer } from '../../mesh/membership/core/types.ts'
@@ -51,9 +52,12 @@ export interface Engines extends Stoppable {
   readonly offers: readonly DatabaseOffer[]
   readonly uses: EngineUses
   readonly processes: EngineProcesses
+  readonly watches: WatchGroups
   /** @throws MeshError ERR_DATABASE_PATH, ERR_OPTION_INVALID */
   open(database: DatabaseOptions): Promise<QueryEngine>
 }
+
+type Shared = Pick<Engines, 'processes' | 'watches'>
 
 /** @throws MeshError ERR_DATABASE_PATH; whatever a plug-in throws */
 export async function openEngines(deps: EnginesDeps): Promise<Engines> {
@@ -65,22 +69,23 @@ export async function openEngines(deps: EnginesDeps): Promise<Engines> {
       log,
     })
     closers.add('engine processes', () => processes.stop())
-    const engines = await openConfigured(deps, processes, closers)
+    const shared: Shared = { processes, watches: new WatchGroups() }
+    const engines = await openConfigured(deps, shared, closers)
     return {
       engines,
       offers: [...engines.values()]
         .filter(unlessList)
         .flatMap((engine) => new LocalCopy(engine).offer(null) ?? []),
       uses: new EngineUses(),
-      processes,
-      open: (database) => openDatabase(database, deps, processes),
+      ...shared,
+      open: (database) => openDatabase(database, deps, shared),
     }
   })
 }
 
 async function openConfigured(
   deps: EnginesDeps,
-  processes: EngineProcesses,
+  shared: Shared,
   closers: Closers,
 ): Promise<Map<string, QueryEngine>> {
   const { options, plugins, clock, log } = deps
@@ -94,7 +99,7 @@ async function openConfigured(
   for (const database of options.databases) {
     const opening = openInTime({
       database: database.name,
-      open: () => openDatabase(database, deps, processes),
+      open: () => openDatabase(database, deps, shared),
       timeoutMs: START_OPEN_TIMEOUT_MS,
       signal: failure.signal,
       clock,
@@ -115,14 +120,14 @@ async function openConfigured(
 async function openDatabase(
   database: DatabaseOptions,
   deps: EnginesDeps,
-  processes: EngineProcesses,
+  { processes, watches }: Shared,
 ): Promise<QueryEngine> {
   const { name, path, role, tables, strict = false, follow, takeover } = database
   const { dataDir, log, clock } = deps
   if (isUrl(path)) {
     // The library is large, so load it only when a database needs it.
     const { openUrl } = await import('../../engines/postgres/open-postgres.ts')
-    return await openUrl({ database: name, url: path, writers: database.writers, log })
+    return await openUrl({ database: name, url: path, writers: database.writers, watches, log })
   }
   const replicaDeps: ReplicaDeps = {
     database: name,

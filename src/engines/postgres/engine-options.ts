@@ -6,6 +6,7 @@ import type { LinkReceiver, ServerLink } from './links/server-link.ts'
 import type { StatementKind } from './statements/statement-kinds.ts'
 import type { WorkerStatements } from './statements/worker-statements.ts'
 import { type PoolView } from './pool/pool-view.ts'
+import type { WatchGroups } from './watch/watch-group.ts'
 
 export interface PostgresOptions {
   readonly database: string
@@ -15,6 +16,8 @@ export interface PostgresOptions {
   readonly writers?: 'all' | undefined
   /** Interval for polling role and lag; default 1 s. */
   readonly pollIntervalMs?: number
+  /** Lets the databases of one server share a watch connection. */
+  readonly watches?: WatchGroups
   readonly log: Log
 }
 

@@ -72,7 +72,7 @@ export class PostgresFailover implements FailoverServer {
   async nextTransaction(): Promise<string | null> {
     const { report } = this.#watch().state
     if (report === null || this.role !== 'primary') return null
-    const id = (await this.#watch().query(NEXT_TRANSACTION_QUERY, []))?.[0]?.[0]
+    const id = (await this.#watch().queryServer(NEXT_TRANSACTION_QUERY, []))?.[0]?.[0]
     return typeof id === 'string' ? writePosition({ ...report, lsn: BigInt(id) }) : null
   }
 

@@ -7,7 +7,7 @@ import { HistoryProof } from './core/history-proof.ts'
 import type { ServerWatch } from './server-watch.ts'
 
 export interface HistoryCheckDeps {
-  readonly watch: () => Pick<ServerWatch, 'state' | 'query'>
+  readonly watch: () => Pick<ServerWatch, 'state' | 'queryServer'>
   /** PeerIds of the node of the primary in use, and then those of its twins. */
   readonly writers: () => readonly string[]
   readonly askPosition: (peerId: string) => Promise<AskedPosition | null>
@@ -71,7 +71,7 @@ export class HistoryCheck {
     const { watch, writers } = this.#deps
     const [pair, proof] = [this.#pair, this.#currentProof]
     for (let count = 0; count < COMPARISONS_MAX; count++) {
-      const [lsn, commit = null] = (await watch().query(REPLAYED_QUERY, []))?.[0] ?? []
+      const [lsn, commit = null] = (await watch().queryServer(REPLAYED_QUERY, []))?.[0] ?? []
       const replayed = parseLsn(lsn ?? '')
       const [primary = null, ...others] = await Promise.all(writers().map((id) => this.#ask(id)))
       if (replayed === null || pair !== this.#pair) return false

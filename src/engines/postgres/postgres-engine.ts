@@ -19,11 +19,9 @@ import { cancelByKey } from './connections/cancel-request.ts'
 import { ClientPool } from './pool/client-pool.ts'
 import type { PooledConnection } from './pool/pooled-connection.ts'
 import { readerTarget, type ConnectionTarget } from './connections/connection-target.ts'
-import { clientConfig, MeshClient } from './connections/mesh-client.ts'
 import { QueryRun, type StatementRun } from './connections/query-run.ts'
 import { rolesMismatch, type RoleLogin } from './connections/role-login.ts'
 import { RoleVerifiers } from './connections/role-verifiers.ts'
-import { ServerSearch } from './connections/server-search.ts'
 import { TimelineCheck } from './connections/timeline-check.ts'
 import type { PostgresEngine, PostgresOptions, ServerRole } from './engine-options.ts'
 import { codeOf } from './error-fields.ts'
@@ -40,7 +38,7 @@ import { startStatement } from './results/statement-start.ts'
 import { TypeCatalog } from './results/type-catalog.ts'
 import { isConnectionLost, isMisjudged, meshErrorOf, unreachableError } from './server-error.ts'
 import { ServerPositions } from './server-positions.ts'
-import { ServerWatch } from './server-watch.ts'
+import type { ServerWatch } from './server-watch.ts'
 import { StatementClassifier, type Inspection } from './statements/classifier.ts'
 import type { StatementKind } from './statements/statement-kinds.ts'
 import { isDoneByFirstRow } from './statements/statement-policy.ts'
@@ -49,9 +47,9 @@ import { WorkerStatements } from './statements/worker-statements.ts'
 import { Transactions, type TransactionsDeps } from './transactions.ts'
 import { type PoolView, viewsOf } from './pool/pool-view.ts'
 import { addressOf } from './target/server-addresses.ts'
+import { askCatalog } from './watch/catalog-connection.ts'
+import { createWatch } from './watch/create-watch.ts'
 
-const POLL_INTERVAL_MS = 1_000
-const WATCH_TIMEOUT_MS = 5_000
 /** Share of the connections that transactions may hold; the others are for queries. */
 const TRANSACTIONS_RATIO = 0.5
 const ROLE_QUERY = `SELECT current_user, EXISTS (
@@ -103,10 +101,8 @@ export class Engine implements PostgresEngine {
     },
   )
 
-  constructor(
-    { database, writers, log, pollIntervalMs = POLL_INTERVAL_MS }: PostgresOptions,
-    target: ConnectionTarget,
-  ) {
+  constructor(options: PostgresOptions, target: ConnectionTarget) {
+    const { database, writers, log } = options
     this.database = database
     this.hasServerRoles = target.roles === 'server'
     this.#log = log
@@ -125,24 +121,13 @@ export class Engine implements PostgresEngine {
     }
     this.#links = new ServerLinks(links)
     this.transactionsMax = Math.max(1, Math.floor(TRANSACTIONS_RATIO * target.connectionsMax))
-    this.#watch = new ServerWatch({
-      database,
-      ...(target.servers && { server: target.shown }),
-      pollIntervalMs,
-      log,
+    const catalogPool = new ClientPool({ ...target, connectionsMax: 1 }, log)
+    this.#watch = createWatch(options, target, {
+      askCatalog: (text, values) => askCatalog(catalogPool, text, values),
       citus: this.#citus,
       history: this.failover.history,
       primaryPosition: () => this.failover.askPosition(),
       isPrimaryMissing: () => this.failover.isPrimaryMissing,
-      createClient: (purpose) =>
-        purpose === 'login'
-          ? new MeshClient(clientConfig(target))
-          : new ServerSearch({
-              target,
-              answerTimeoutMs: WATCH_TIMEOUT_MS,
-              random: Math.random,
-              log,
-            }),
       onChange: () => {
         this.#forget()
         this.#positions.handleChange()
@@ -205,7 +190,13 @@ export class Engine implements PostgresEngine {
     const reader = readerTarget(target)
     this.#reader = reader && new ReaderRole(reader, { log, links, reads, transactions })
     const readerPools = this.#reader?.pools ?? []
-    this.#pools = new Set([this.#pool, this.#transactionPool, preparedPool, ...readerPools])
+    this.#pools = new Set([
+      this.#pool,
+      this.#transactionPool,
+      preparedPool,
+      catalogPool,
+      ...readerPools,
+    ])
   }
 
   start(): Promise<void> {
@@ -242,7 +233,7 @@ export class Engine implements PostgresEngine {
   }
 
   async ping(): Promise<boolean> {
-    return (await this.#watch.query('SELECT 1', [])) !== null
+    return (await this.#watch.queryServer('SELECT 1', [])) !== null
   }
 
   /** The reason why the server is unreachable; null while it responds. */
@@ -306,7 +297,7 @@ export class Engine implements PostgresEngine {
   }
 
   async roleOf(name: string): Promise<ServerRole | null> {
-    const [nodeRole, isOther] = (await this.#watch.query(ROLE_QUERY, [name]))?.[0] ?? []
+    const [nodeRole, isOther] = (await this.#watch.queryServer(ROLE_QUERY, [name]))?.[0] ?? []
     return typeof nodeRole === 'string' ? { nodeRole, isOtherRole: isOther === 't' } : null
   }
 

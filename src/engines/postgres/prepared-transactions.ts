@@ -12,7 +12,7 @@ import type { ServerWatch } from './server-watch.ts'
 
 interface PreparedDeps {
   readonly database: string
-  readonly watch: Pick<ServerWatch, 'query' | 'state'>
+  readonly watch: Pick<ServerWatch, 'query' | 'queryServer' | 'sharedName' | 'state'>
   /**
    * A pool of its own: the others may be full of statements that wait for a prepared one's locks.
    */
@@ -23,7 +23,9 @@ interface PreparedDeps {
 
 type Row = ReadonlyArray<string | null>
 
-const IDENTITY_QUERY = `SELECT current_setting('max_prepared_transactions'), current_database()`
+/** The parameter is `ServerWatch.sharedName`. */
+const DATABASE = 'COALESCE($1::name, current_database())'
+const IDENTITY_QUERY = `SELECT current_setting('max_prepared_transactions'), ${DATABASE}`
 
 /** Counts standbys without the rights of pg_monitor. Other receivers cannot be promoted. */
 const REPLICATION_QUERY = `SELECT current_setting('synchronous_standby_names'),
@@ -42,7 +44,7 @@ const LOCKS = `(SELECT json_agg(DISTINCT c.oid::regclass::text) FROM pg_catalog.
 const listQuery = (locks: string): string => `SELECT gid, extract(epoch FROM prepared) * 1000,
   extract(epoch FROM clock_timestamp() - prepared) * 1000, ${locks}
   FROM (SELECT WHERE NOT pg_catalog.pg_is_in_recovery()) AS server
-  LEFT JOIN pg_catalog.pg_prepared_xacts p ON database = current_database()`
+  LEFT JOIN pg_catalog.pg_prepared_xacts p ON database = ${DATABASE}`
 
 /** Time for which parts share one look at the settings of replication. */
 const REPLICATION_CACHED_MS = 1_000
@@ -62,15 +64,17 @@ export class PostgresPrepared implements PreparedTransactions {
   }
 
   async identify(): Promise<{ readonly store: string; readonly isEnabled: boolean }> {
-    const [max, name] = (this.#identity ??= await this.#askRow(IDENTITY_QUERY))
-    const system = this.#deps.watch.state.report?.system ?? ''
+    const { watch } = this.#deps
+    this.#identity ??= this.#rowOf(await watch.queryServer(IDENTITY_QUERY, [watch.sharedName]))
+    const [max, name] = this.#identity
+    const system = watch.state.report?.system ?? ''
     const store = createHash('sha256').update(`${system}/${name}`).digest('hex').slice(0, 12)
     return { store, isEnabled: Number(max) > 0 }
   }
 
   /** Implements `QueryEngine.partRefusal`. */
   async refusal(replicas: readonly string[]): Promise<MeshError | null> {
-    const { database } = this.#deps
+    const { database, watch } = this.#deps
     if (!(await this.identify()).isEnabled)
       return unsupported(
         `the server of ${database} has max_prepared_transactions = 0`,
@@ -78,7 +82,7 @@ export class PostgresPrepared implements PreparedTransactions {
       )
     const atMs = performance.now()
     if (this.#replication === null || atMs - this.#replication.atMs > REPLICATION_CACHED_MS)
-      this.#replication = { row: await this.#askRow(REPLICATION_QUERY), atMs }
+      this.#replication = { row: this.#rowOf(await watch.query(REPLICATION_QUERY, [])), atMs }
     const [standbyNames, level, standbys] = this.#replication.row
     const isSynchronous = standbyNames !== '' && level !== 'off' && level !== 'local'
     if (isSynchronous || (replicas.length === 0 && standbys === '0')) return null
@@ -90,7 +94,11 @@ export class PostgresPrepared implements PreparedTransactions {
   }
 
   async list({ withLocks = false } = {}): Promise<PreparedTransaction[]> {
-    const rows = await this.#deps.watch.query(listQuery(withLocks ? LOCKS : 'NULL'), [])
+    const { watch } = this.#deps
+    // Only the database itself knows the names of its tables.
+    const rows = withLocks
+      ? await watch.query(listQuery(LOCKS), [null])
+      : await watch.queryServer(listQuery('NULL'), [watch.sharedName])
     if (rows === null || rows.length === 0) throw this.#silentError()
     return rows.flatMap(([name, sinceWallMs, ageMs, locks]) =>
       typeof name === 'string'
@@ -125,8 +133,8 @@ export class PostgresPrepared implements PreparedTransactions {
     }
   }
 
-  async #askRow(sql: string): Promise<Row> {
-    const row = (await this.#deps.watch.query(sql, []))?.[0]
+  #rowOf(rows: readonly Row[] | null): Row {
+    const row = rows?.[0]
     if (row === undefined) throw this.#silentError()
     return row
   }

@@ -26,7 +26,7 @@ type Lineage = Pick<Position, 'system' | 'timeline'>
 
 export interface ServerPositionsDeps {
   readonly database: string
-  readonly watch: Pick<ServerWatch, 'state' | 'query' | 'poll'>
+  readonly watch: Pick<ServerWatch, 'state' | 'queryServer' | 'poll'>
   readonly failover: Pick<PostgresFailover, 'isReplaced' | 'inUse'>
   /** Asks the primary for `nextTransaction`. Never rejects. */
   readonly askNextTransaction?: () => Promise<string | null>
@@ -110,11 +110,12 @@ export class ServerPositions {
     if (lineage === null) return null
     const isPrimary = watch.state.role === 'primary'
     if (isPrimary && this.#isSnapshotSteady) {
-      const snapshot = (await watch.query(SNAPSHOT_QUERY, []))?.[0]?.[0]
+      const snapshot = (await watch.queryServer(SNAPSHOT_QUERY, []))?.[0]?.[0]
       if (this.#committed !== null && this.#committed.snapshot === snapshot)
         return this.#committed.position
     }
-    const row = (await watch.query(isPrimary ? COMMITTED_QUERY : REPLAYED_QUERY, []))?.[0] ?? []
+    const row =
+      (await watch.queryServer(isPrimary ? COMMITTED_QUERY : REPLAYED_QUERY, []))?.[0] ?? []
     const [lsnText, , , , snapshot] = row
     if (typeof snapshot !== 'string') {
       const lsn = parseLsn(lsnText ?? '')
@@ -219,7 +220,7 @@ export class ServerPositions {
   async #askReplayed(): Promise<void> {
     const { watch } = this.#deps
     const { state } = watch
-    const [[lsn, timeline, endedBelow] = []] = (await watch.query(REPLAYED_QUERY, [])) ?? []
+    const [[lsn, timeline, endedBelow] = []] = (await watch.queryServer(REPLAYED_QUERY, [])) ?? []
     // The replica has switched timelines since the watch last polled.
     if (typeof timeline === 'string' && Number(timeline) !== lineageOf(state)?.timeline) {
       await watch.poll()
@@ -272,7 +273,7 @@ export class ServerPositions {
     // After a crash it reports the end of crash recovery, which is later.
     const answer =
       watch.state.role === 'primary'
-        ? await watch.query('SELECT pg_catalog.pg_last_wal_replay_lsn()::text', [])
+        ? await watch.queryServer('SELECT pg_catalog.pg_last_wal_replay_lsn()::text', [])
         : []
     if (cacheKey !== this.#cacheKey) return
     if (answer === null) {
@@ -290,7 +291,7 @@ export class ServerPositions {
    */
   async #historyFile(timeline: number): Promise<string> {
     const ask = async (sql: string, values: readonly unknown[]): Promise<Rows> =>
-      (await this.#deps.watch.query(sql, values)) ?? []
+      (await this.#deps.watch.queryServer(sql, values)) ?? []
     const right = "SELECT has_function_privilege('pg_catalog.pg_read_file(text)', 'execute')"
     if ((await ask(right, []))[0]?.[0] !== 't') return ''
     const name = timeline.toString(16).toUpperCase().padStart(8, '0')

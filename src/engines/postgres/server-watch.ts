@@ -1,7 +1,7 @@
 /**
- * Polls the server's role and lag on one connection outside the pool, so that a promotion is
- * noticed, and reconnects with a growing delay. Cancel requests and catalog queries use this
- * connection, too, since the pool may be full of the queries to cancel.
+ * Follows the role and lag of a database's server, so that a promotion is noticed, and reconnects
+ * with a growing delay. The databases of a server share one connection for that (watch/). Cancel
+ * requests use it, too, since the pool may be full of the queries to cancel.
  */
 import { background } from '../../base/background.ts'
 import { MeshError } from '../../base/errors.ts'
@@ -12,28 +12,18 @@ import type { AskedPosition, DatabaseRole } from '../engine.ts'
 import { CITUS_QUERY, type CitusMember } from './citus.ts'
 import { Freshness } from './core/freshness.ts'
 import { codeOf } from './error-fields.ts'
-import { isConnectionLost, textOf } from './server-error.ts'
+import { textOf } from './server-error.ts'
+import { receivesOlderTimeline, type PrimaryReading, type ServerReading } from './server-reading.ts'
 import {
-  READING_QUERIES,
-  readServer,
-  receivesOlderTimeline,
-  type PrimaryReading,
-  type ServerReading,
-} from './server-reading.ts'
+  WatchConnection,
+  type Rows,
+  type WatchClient,
+  type Watcher,
+  type WatchLogin,
+} from './watch/watch-connection.ts'
+import { WatchGroup } from './watch/watch-group.ts'
 
-/** The part of a `pg` client that the watch uses. */
-export interface WatchClient {
-  connect(): Promise<unknown>
-  query(query: {
-    readonly text: string
-    readonly values: unknown[]
-    readonly rowMode: 'array'
-  }): Promise<{ readonly rows: unknown[] }>
-  end(): Promise<void>
-  on(event: 'error' | 'end', listener: (error?: Error) => void): unknown
-}
-
-export interface ServerWatchDeps {
+export interface ServerWatchDeps extends WatchOwner {
   readonly database: string
   /** Names the server in the log, where the node has several for the database. */
   readonly server?: string
@@ -41,13 +31,24 @@ export interface ServerWatchDeps {
   readonly createClient: (purpose: 'watch' | 'login') => WatchClient
   /** Maximum age of role and lag. Higher: a promotion is noticed later. Lower: more queries. */
   readonly pollIntervalMs: number
+  /** Absent: the watch shares nothing. */
+  readonly group?: WatchGroup | undefined
+  readonly log: Log
+}
+
+export interface WatchOwner {
   /** Position of the primary in use; null when it cannot be asked. */
   readonly primaryPosition: () => Promise<AskedPosition | null>
   /** The database has no primary that works, so that this server may be promoted any moment. */
   readonly isPrimaryMissing: () => boolean
   readonly citus?: Pick<CitusMember, 'membership' | 'handleRow'>
   readonly history?: { readonly isAstray: boolean; recheck(): Promise<void> }
-  readonly log: Log
+  /** Runs a query in the database, while the watch's connection is in another. */
+  readonly askCatalog?: (text: string, values: readonly unknown[]) => Promise<Rows>
+  /** Closes the database's unused connections, because a statement waits for that. */
+  readonly vacate?: () => void
+  /** Called after each successful poll. */
+  readonly onPoll?: () => void
   readonly onChange: () => void
 }
 
@@ -75,13 +76,8 @@ const SLOW_POLL_MS = 500
 const REFUSED_RETRY_MS = 5_000
 /** Poll interval for a replica's lag. */
 const REPLICA_POLL_MS = 500
-/** The primary's position is awaited this long before the replica is asked for its own. */
-const POSITION_WAIT_MS = 100
-/** The shortest round trip counts for one to two of these periods. */
-const ROUND_TRIP_PERIOD_MS = 15_000
-
-/** Classes of SQLSTATE for a failure that passes: a conflict, scarce resources, a cancellation. */
-const PASSING = /^(?:40|53|57)/
+/** The SQLSTATEs of a session that was terminated, or whose database was dropped. */
+const SESSION_ENDED = /^57P0[14]$/
 
 const DOWN: ServerState = {
   ready: false,
@@ -102,31 +98,37 @@ const VERSION_QUERY = `SELECT pg_catalog.pg_current_snapshot()::text, CASE WHEN 
 /** Without the replay position only a primary has a version. */
 const PRIMARY_VERSION_QUERY = `SELECT pg_catalog.pg_current_snapshot()::text, CASE WHEN NOT pg_catalog.pg_is_in_recovery() THEN '' END`
 
+interface ConnectionUse {
+  connection: WatchConnection
+  readonly watcher: Watcher
+}
+
 export class ServerWatch {
   readonly #deps: ServerWatchDeps
   #state = DOWN
   #freshness = new Freshness()
   /** The replica's position at the last poll. */
   #replayed = 0n
-  #client: WatchClient | null = null
+  readonly #group: WatchGroup
+  /** Null while the server is down, and while a lost connection is being replaced. */
+  #use: ConnectionUse | null = null
+  /** The timer for the next login. */
   #timer: NodeJS.Timeout | null = null
-  #polling: Promise<void> | null = null
+  #connecting: Promise<void> | null = null
   #loggingIn: Promise<unknown> | null = null
-  #asking: Promise<unknown> = Promise.resolve()
   /** Start of the quick polling; null while there is no reason for it. */
   #quickSinceMs: number | null = null
   #failure: string | null = null
   #cause: unknown = null
   #closed = false
-  /** The shortest round trips of this period and of the last one. */
-  #roundTrips = { currentMs: Infinity, lastMs: Infinity, untilMs: 0 }
+  #roundTripMs: number | null = null
+  #login: WatchLogin | undefined
   /** Counts connections. Each may lead to another server, such as one restored from a backup. */
   #connects = 0
-  /** The reading queries that the connected server has not refused, the fullest first. */
-  #queries: readonly string[] = READING_QUERIES
 
   constructor(deps: ServerWatchDeps) {
     this.#deps = deps
+    this.#group = deps.group ?? new WatchGroup()
   }
 
   get state(): ServerState {
@@ -142,20 +144,12 @@ export class ServerWatch {
 
   /** The shortest recent time of a query; null before the first answer. */
   get roundTripMs(): number | null {
-    const shortestMs = Math.min(this.#roundTrips.currentMs, this.#roundTrips.lastMs)
-    return shortestMs === Infinity ? null : shortestMs
+    return (this.#roundTripMs = this.#use?.connection.roundTripMs ?? this.#roundTripMs)
   }
 
-  #noteRoundTrip(sentMs: number): void {
-    const nowMs = performance.now()
-    const { currentMs, untilMs } = this.#roundTrips
-    if (nowMs < untilMs) this.#roundTrips.currentMs = Math.min(currentMs, nowMs - sentMs)
-    else
-      this.#roundTrips = {
-        currentMs: nowMs - sentMs,
-        lastMs: currentMs,
-        untilMs: nowMs + ROUND_TRIP_PERIOD_MS,
-      }
+  /** The database's name at the server; null if the watch cannot share its connection. */
+  get sharedName(): string | null {
+    return this.#login?.database ?? null
   }
 
   /** Returns the replication lag: 0 on a primary, null while unknown. */
@@ -188,12 +182,16 @@ export class ServerWatch {
 
   /** Polls now instead of at the next interval. Concurrent calls share one poll. */
   poll(): Promise<void> {
-    if (this.#closed) return Promise.resolve()
-    if (this.#timer !== null) clearTimeout(this.#timer)
-    this.#timer = null
-    return (this.#polling ??= this.#poll().finally(() => {
-      this.#polling = null
-    }))
+    if (this.#use === null || !this.#state.ready) return this.#connect()
+    // If the poll finds the connection terminated, a new login decides whether the server is down.
+    return this.#use.connection.poll().then(() => this.#untilReplaced())
+  }
+
+  /** Searches the server again, because a new session no longer meets the URL's demands. */
+  handleUnfit(error: unknown): void {
+    if (this.#use === null) return
+    this.#lose(error)
+    this.#schedule(0)
   }
 
   /** Returns the error of a new login, or null. Concurrent calls share one. */
@@ -219,30 +217,109 @@ export class ServerWatch {
       }))
   }
 
-  async #poll(): Promise<void> {
-    let client = this.#client
+  /** `isHost`: the new connection replaces the shared one. Concurrent calls share one login. */
+  #connect(isHost = false): Promise<void> {
+    if (this.#closed) return Promise.resolve()
+    clearTimeout(this.#timer ?? undefined)
+    this.#timer = null
+    return (this.#connecting ??= this.#group
+      .inTurn(this, () => this.#open(isHost))
+      .catch((error: unknown) => {
+        if (this.#closed || (isHost && this.#use !== null)) return
+        this.#lose(error)
+        const isRefused = codeOf(error).startsWith('28') || error instanceof MeshError
+        this.#schedule(isRefused ? REFUSED_RETRY_MS : this.#quickPollMs())
+      })
+      .finally(() => {
+        this.#connecting = null
+        if (this.#use === null) this.#schedule(QUICK_POLL_MS)
+      }))
+  }
+
+  async #open(isHost: boolean): Promise<void> {
+    const { database, createClient, log, onChange } = this.#deps
+    if (this.#closed) return
+    const opened = new WatchConnection(createClient('watch'), log, (missing, error) =>
+      log.info({ database }, `${this.#name} does not report its ${missing}: ${textOf(error)}`),
+    )
+    const reading = await opened.open()
+    if (this.#closed) return await opened.close()
+    if (opened.isClosed) throw new Error('the server closed the connection')
+    const connection = this.#group.share(opened, reading, isHost)
+    const isReplaced = this.#state.ready && this.#login?.oid !== opened.login?.oid
+    const use = this.#join(connection, opened.login)
     try {
-      client ??= await this.#connect()
-      const primary = await this.#askPrimary()
-      const reading = await this.#askServer(client)
-      await this.#askCitus(client, reading)
-      this.#failure = null
-      this.#setState(this.#read(reading, primary))
-      this.#schedule(this.#nextPollMs())
-    } catch (error) {
-      this.#lose(client, error)
-      const isRefused = codeOf(error).startsWith('28') || error instanceof MeshError
-      this.#schedule(isRefused ? REFUSED_RETRY_MS : this.#quickPollMs())
+      // A watch that is ready may have a later reading than that of its login.
+      if (this.#state.ready) background(connection.poll())
+      else await this.#handleReading(use, reading, null)
+      connection.schedule()
+      if (isReplaced) onChange()
+    } finally {
+      if (connection !== opened) await opened.close()
     }
   }
 
-  /** Runs before the server counts as ready, so that a worker never passes for a sole primary. */
-  async #askCitus(client: WatchClient, { hasCitus, lineage }: ServerReading): Promise<void> {
-    const { citus } = this.#deps
-    if (citus === undefined || (!hasCitus && citus.membership === null)) return
-    const rows = hasCitus ? await this.#ask(client, CITUS_QUERY, []) : []
-    await citus.handleRow(lineage?.system ?? '', rows[0])
-    if (this.#client !== client) throw new Error('the server closed the connection')
+  #join(connection: WatchConnection, login: WatchLogin | undefined): ConnectionUse {
+    const watcher: Watcher = {
+      login,
+      askPrimary: () => this.#askPrimary(),
+      handleReading: (reading, primary) => this.#handleReading(use, reading, primary),
+      nextPollMs: () => this.#nextPollMs(),
+      handleLost: (error) => this.#handleLost(error),
+      // The delay lets a node that serves all databases close this one without a warning.
+      handleMissing: () => this.#schedule(SLOW_POLL_MS),
+      vacate: () => this.#deps.vacate?.(),
+      host: () => background(this.#connect(true)),
+      handleMoved: (next) => (use.connection = next),
+    }
+    const use: ConnectionUse = { connection, watcher }
+    connection.add(watcher)
+    background(this.#leave())
+    this.#login = login
+    this.#connects++
+    return (this.#use = use)
+  }
+
+  async #leave(): Promise<void> {
+    const use = this.#use
+    this.#use = null
+    await use?.connection.remove(use.watcher)
+  }
+
+  get #isHost(): boolean {
+    return this.#use !== null && this.#use.connection.login?.oid === this.#login?.oid
+  }
+
+  #handleLost(error: unknown): void {
+    // The end of a session in another database says nothing about this one.
+    if (!this.#isHost && SESSION_ENDED.test(codeOf(error))) {
+      this.#use = null
+      background(this.#connect())
+      return
+    }
+    this.#lose(error)
+    this.#schedule(0)
+  }
+
+  async #untilReplaced(): Promise<void> {
+    if (this.#use === null && this.#state.ready) await this.#connecting
+  }
+
+  async #handleReading(
+    use: ConnectionUse,
+    reading: ServerReading,
+    primary: PrimaryReading | null,
+  ): Promise<void> {
+    const { citus, onPoll } = this.#deps
+    // Ask before the server counts as ready, so that a worker never passes for a sole primary.
+    if (citus !== undefined && (reading.hasCitus || citus.membership !== null)) {
+      const rows = reading.hasCitus ? await use.connection.ask(CITUS_QUERY, []) : []
+      await citus.handleRow(reading.lineage?.system ?? '', rows[0])
+    }
+    if (this.#use !== use) return
+    this.#failure = null
+    this.#setState(this.#read(reading, primary))
+    onPoll?.()
   }
 
   #nextPollMs(): number {
@@ -260,15 +337,9 @@ export class ServerWatch {
     return nowMs - this.#quickSinceMs < QUICK_FOR_MS ? QUICK_POLL_MS : SLOW_POLL_MS
   }
 
-  /**
-   * Asks for the primary's position with a timeout, so that a hung primary does not delay the poll.
-   */
   async #askPrimary(): Promise<PrimaryReading | null> {
     if (this.#state.role === 'primary') return null
-    const { promise: tooLate, resolve } = Promise.withResolvers<null>()
-    const timer = setTimeout(resolve, POSITION_WAIT_MS, null)
-    const asked = await Promise.race([this.#deps.primaryPosition(), tooLate])
-    clearTimeout(timer)
+    const asked = await this.#deps.primaryPosition()
     const position = asked === null ? null : readPosition(asked.position)
     return asked === null || position === null || position.system !== this.#state.report?.system
       ? null
@@ -309,49 +380,8 @@ export class ServerWatch {
     }
   }
 
-  async #askServer(client: WatchClient): Promise<ServerReading> {
-    const [query = '', ...lesser] = this.#queries
-    try {
-      return readServer((await this.#ask(client, query, []))[0] ?? [])
-    } catch (error) {
-      if (lesser.length === 0 || isConnectionLost(error) || PASSING.test(codeOf(error))) throw error
-      this.#queries = lesser
-      this.#deps.log.info(
-        { database: this.#deps.database },
-        `${this.#name} does not report its ${lesser.length > 1 ? 'timeline' : 'WAL positions or lag'}: ${textOf(error)}`,
-      )
-      return await this.#askServer(client)
-    }
-  }
-
-  async #connect(): Promise<WatchClient> {
-    const client = this.#deps.createClient('watch')
-    // Notice a closed connection at once, not at the next poll.
-    const onLost = (error?: Error): void => {
-      if (this.#client !== client) return
-      this.#lose(client, error ?? new Error('the server closed the connection'))
-      if (this.#polling === null) this.#schedule(0)
-    }
-    client.on('error', onLost)
-    client.on('end', () => {
-      onLost()
-    })
-    await client.connect()
-    if (this.#closed) {
-      await client.end()
-      throw new Error('closed')
-    }
-    this.#client = client
-    this.#connects++
-    this.#queries = READING_QUERIES
-    return client
-  }
-
-  #lose(client: WatchClient | null, error: unknown): void {
-    this.#client = null
-    client?.end().catch((failure: unknown) => {
-      this.#deps.log.debug({ err: failure }, 'A lost connection could not be ended.')
-    })
+  #lose(error: unknown): void {
+    background(this.#leave())
     const failure = textOf(error)
     const message = `${this.#name} ${this.#state.ready ? 'is lost' : 'does not answer'}: ${failure}`
     // Warn once for each reason, since the retries never end.
@@ -365,12 +395,8 @@ export class ServerWatch {
   }
 
   #schedule(delayMs: number): void {
-    if (this.#closed) return
-    if (this.#timer !== null) clearTimeout(this.#timer)
-    this.#timer = setTimeout(() => {
-      background(this.poll())
-    }, delayMs)
-    this.#timer.unref()
+    if (!this.#closed)
+      this.#timer ??= setTimeout(() => background(this.#connect()), delayMs).unref()
   }
 
   #setState(state: ServerState): void {
@@ -386,15 +412,21 @@ export class ServerWatch {
     this.#deps.onChange()
   }
 
-  /** Runs a query and returns its rows as text; null if the server is unavailable. */
-  async query(
-    text: string,
-    values: readonly unknown[],
-  ): Promise<ReadonlyArray<ReadonlyArray<string | null>> | null> {
-    const client = this.#client
-    if (client === null) return null
+  /** Runs a query in the database, and returns its rows as text; null without an answer. */
+  query(text: string, values: readonly unknown[]): Promise<Rows | null> {
+    if (this.#isHost) return this.queryServer(text, values)
+    return this.#rowsOf(this.#state.ready ? this.#deps.askCatalog?.(text, values) : undefined)
+  }
+
+  /** Runs a query whose answer is the same in all databases of the server. Returns as `query`. */
+  async queryServer(text: string, values: readonly unknown[]): Promise<Rows | null> {
+    if (this.#use === null) await this.#untilReplaced()
+    return await this.#rowsOf(this.#use?.connection.ask(text, values))
+  }
+
+  async #rowsOf(answer: Promise<Rows> | undefined): Promise<Rows | null> {
     try {
-      return await this.#ask(client, text, values)
+      return (await answer) ?? null
     } catch (error) {
       this.#deps.log.debug(
         { database: this.#deps.database, err: error },
@@ -407,8 +439,9 @@ export class ServerWatch {
   /** Implements `QueryEngine.dataVersion`. */
   async dataVersion(): Promise<string | null> {
     const connection = this.#connects
-    const query = this.#queries.length > 1 ? VERSION_QUERY : PRIMARY_VERSION_QUERY
-    const [snapshot, replayed] = (await this.query(query, []))?.[0] ?? []
+    const query =
+      this.#use?.connection.hasPositions === true ? VERSION_QUERY : PRIMARY_VERSION_QUERY
+    const [snapshot, replayed] = (await this.queryServer(query, []))?.[0] ?? []
     // Discard the result if the watch has reconnected meanwhile.
     return typeof snapshot === 'string' &&
       typeof replayed === 'string' &&
@@ -417,46 +450,26 @@ export class ServerWatch {
       : null
   }
 
-  /** Runs queries one at a time, because the queue of `pg` is deprecated. */
-  #ask(
-    client: WatchClient,
-    text: string,
-    values: readonly unknown[],
-  ): Promise<Array<Array<string | null>>> {
-    const answer = this.#asking.then(async () => {
-      const sentMs = performance.now()
-      const { rows } = await client.query({ text, values: [...values], rowMode: 'array' })
-      this.#noteRoundTrip(sentMs)
-      return rows as Array<Array<string | null>>
-    })
-    this.#asking = answer.catch(() => undefined)
-    return answer
-  }
-
   /** Position up to which a primary has written its log: `SYSTEM/TIMELINE/LSN`. */
   async position(): Promise<string | null> {
     const { history, role } = this.#state
     if (history === null || role !== 'primary') return null
-    const lsn = (await this.query('SELECT pg_catalog.pg_current_wal_lsn()', []))?.[0]?.[0]
+    const lsn = (await this.queryServer('SELECT pg_catalog.pg_current_wal_lsn()', []))?.[0]?.[0]
     return typeof lsn === 'string' ? `${history}/${lsn}` : null
   }
 
   /** Cancels the backend's running statement. Returns whether the server sent the signal. */
   async cancel(backendPid: number): Promise<boolean> {
-    return (await this.query('SELECT pg_cancel_backend($1)', [backendPid]))?.[0]?.[0] === 't'
+    return (await this.queryServer('SELECT pg_cancel_backend($1)', [backendPid]))?.[0]?.[0] === 't'
   }
 
   async close(): Promise<void> {
     if (this.#closed) return
     this.#closed = true
     if (this.#timer !== null) clearTimeout(this.#timer)
-    const client = this.#client
-    this.#client = null
     this.#state = { ...this.#state, ready: false, report: null }
-    await client?.end().catch((error: unknown) => {
-      this.#deps.log.debug({ err: error }, 'The watching connection could not be ended.')
-    })
-    await this.#polling
+    await this.#leave()
+    await this.#connecting
   }
 }
 

@@ -6,12 +6,13 @@
 import pg from 'pg'
 import type { Log } from '../../../base/log.ts'
 import { codeOf } from '../error-fields.ts'
-import { textOf } from '../server-error.ts'
-import type { WatchClient } from '../server-watch.ts'
+import { isConnectionLost, textOf } from '../server-error.ts'
 import { parametersOf } from '../target/connection-parameters.ts'
 import { serverRefusal } from '../target/login-rules.ts'
 import type { SessionAttributes } from '../target/parameter-names.ts'
 import { addressOf, endpointsOf, type ServerEndpoint } from '../target/server-addresses.ts'
+import { StatementNames } from '../watch/statement-names.ts'
+import type { WatchClient, WatchLogin } from '../watch/watch-connection.ts'
 import type { ConnectionTarget, FoundServer } from './connection-target.ts'
 import { clientConfig, MeshClient } from './mesh-client.ts'
 import { checkRole, checkSettings } from './session-check.ts'
@@ -19,9 +20,14 @@ import { checkRole, checkSettings } from './session-check.ts'
 type Listener = (error?: Error) => void
 
 const SESSION_QUERY = `SELECT pg_catalog.current_setting('DateStyle'), pg_catalog.pg_backend_pid()`
-const PREPARED_MAX = 32
-/** A text that a prepared statement can hold, because it is a single query. */
-const ONE_QUERY = /^SELECT\s[^;]*$/
+/**
+ * The right to read timeline histories is granted in each database. A server with Citus returns no
+ * row: any of its databases may join a cluster, which only a poll in that database shows.
+ */
+const LOGIN_QUERY = `SELECT datname, oid, current_user,
+    pg_catalog.has_function_privilege('pg_catalog.pg_read_file(text)', 'execute')
+  FROM pg_catalog.pg_database WHERE datname = pg_catalog.current_database()
+    AND pg_catalog.current_setting('citus.version', true) IS NULL`
 /**
  * Classes of SQLSTATE that never refuse startup options: the login, the database, and a server that
  * is full or starting. Proxies use all sorts of others, such as 0A000 and 08P01.
@@ -33,6 +39,7 @@ export interface ServerSearchDeps {
   readonly target: ConnectionTarget
   /** Timeout for each query on the connection. */
   readonly answerTimeoutMs: number
+  readonly onUnfit: (error: unknown) => void
   readonly random: () => number
   readonly log: Log
 }
@@ -42,8 +49,9 @@ export class ServerSearch implements WatchClient {
   readonly #deps: ServerSearchDeps
   readonly #listeners: Array<readonly ['error' | 'end', Listener]> = []
   #client: pg.Client | null = null
-  /** Names of prepared statements by their texts; null behind a pooler, which may lose them. */
-  #prepared: Map<string, string> | null = null
+  /** Null behind a pooler, which may lose prepared statements. */
+  #prepared: StatementNames | null = null
+  login: WatchLogin | undefined
 
   constructor(deps: ServerSearchDeps) {
     this.#deps = deps
@@ -97,12 +105,17 @@ export class ServerSearch implements WatchClient {
         )
       const [dateStyle, pid] = (await client.ask(SESSION_QUERY))[0] ?? []
       // A pooler reports a process ID of its own.
-      this.#prepared = Number(pid) === client.processID ? new Map() : null
-      target.choice.found = {
+      const isDirect = Number(pid) === client.processID
+      this.#prepared = isDirect ? new StatementNames() : null
+      this.login = isDirect ? await loginOf(client, endpoint) : undefined
+      const found: FoundServer = {
         ...opened.found,
         dateOrder: /(?:MDY|DMY|YMD)/.exec(dateStyle ?? '')?.[0] ?? null,
-        onUnfit: (error) => opened.client.emit('error', error),
+        onUnfit: (error) => {
+          if (target.choice.found === found) this.#deps.onUnfit(error)
+        },
       }
+      target.choice.found = found
       this.#client = client
       for (const [event, listener] of this.#listeners) client.on(event, listener)
       return null
@@ -152,20 +165,22 @@ export class ServerSearch implements WatchClient {
 
   query(query: Parameters<WatchClient['query']>[0]): ReturnType<WatchClient['query']> {
     if (this.#client === null) return Promise.reject(new Error('not connected'))
-    const name = this.#nameOf(query.text)
-    return this.#client.query(name === undefined ? query : { ...query, name })
-  }
-
-  /** The watch repeats a few queries, some for each read. Planning is most of their cost. */
-  #nameOf(text: string): string | undefined {
-    const prepared = this.#prepared
-    if (prepared?.has(text) === false && prepared.size < PREPARED_MAX && ONE_QUERY.test(text))
-      prepared.set(text, `reedbase_watch_${prepared.size}`)
-    return prepared?.get(text)
+    return this.#client.query(this.#prepared?.named(query) ?? query)
   }
 
   async end(): Promise<void> {
     await this.#client?.end()
+  }
+}
+
+async function loginOf(client: MeshClient, at: ServerEndpoint): Promise<WatchLogin | undefined> {
+  try {
+    const [database, oid, ...rights] = (await client.ask(LOGIN_QUERY))[0] ?? []
+    return database && oid ? { database, oid, key: [addressOf(at), ...rights].join() } : undefined
+  } catch (error) {
+    // Other products that speak the protocol may lack these functions.
+    if (isConnectionLost(error)) throw error
+    return undefined
   }
 }
 

@@ -20,7 +20,7 @@ class FakeServer {
   /** The state that the watch finds at its next poll. */
   next: ServerState | null = null
 
-  query(text: string): Promise<Array<Array<string | null>>> {
+  queryServer(text: string): Promise<Array<Array<string | null>>> {
     this.questions++
     if (text.includes('has_function_privilege'))
       return Promise.resolve([[this.historyFile === null ? 'f' : 't']])
@@ -190,7 +190,7 @@ it('asks a primary only for its snapshot while that stays the same', async () =>
   const log = { lsn: '0/B0', snapshot: '5:5:' }
   const columns: number[] = []
   server.state = { ...server.state, role: 'primary' }
-  server.query = (text) => {
+  server.queryServer = (text) => {
     const row = text.includes('insert_lsn')
       ? [log.lsn, '000000010000000000000001', '16777216', '8192', log.snapshot]
       : [log.snapshot]

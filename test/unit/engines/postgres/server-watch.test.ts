@@ -1,7 +1,8 @@
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
-import { ServerWatch, type WatchClient } from '../../../../src/engines/postgres/server-watch.ts'
+import { ServerWatch } from '../../../../src/engines/postgres/server-watch.ts'
 import type { AskedPosition } from '../../../../src/engines/engine.ts'
 import { silentLog } from '../../../support/log.ts'
+import type { WatchClient } from '../../../../src/engines/postgres/watch/watch-connection.ts'
 
 /** A fake server whose responses the test sets. */
 class FakeServer {
