@@ -25,6 +25,8 @@ export interface DatabaseDeps extends RemoteCopiesDeps {
   readonly askReached: (peerId: string, database: string, position: string) => Promise<boolean>
   /** Asks a peer for `nextTransaction` of its primary. Never rejects. */
   readonly askNextTransaction?: (peerId: string, database: string) => Promise<string | null>
+  /** Whether the node has the entry `*`, and so may open a database after its start. */
+  readonly discovers?: boolean
   /** Time between two load reports. */
   readonly reportIntervalMs: number
   /** End of the start-up phase, in which this node measures the members that it has met. */

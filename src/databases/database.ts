@@ -474,9 +474,9 @@ export class Database {
     return this.#writer.memory
   }
 
-  /** True when no node has a copy and nothing needs to be remembered. */
-  get isUnused(): boolean {
-    return this.catalogEngine === undefined && this.#holders.size === 0 && this.primary === null
+  /** True when no node has a copy. */
+  get isUnserved(): boolean {
+    return this.catalogEngine === undefined && this.#holders.size === 0
   }
 
   // The inputs, from `Databases`
@@ -503,7 +503,9 @@ export class Database {
     const { self } = this.#deps
     for (const id of [self.peerId, ...this.#listed.map(({ address }) => address)])
       this.reads.progress.forget(id)
-    this.#writer.handleListed(this.#listed)
+    // Without its list the database would forget which listed server was its primary.
+    const mayOpen = this.#deps.discovers === true && this.#localSinceMs === -Infinity
+    if (!mayOpen) this.#writer.handleListed(this.#listed)
     this.#writer.handleOffer(self, this.offer)
     this.#writer.settle(this.#local?.engine.failover)
     this.#writer.checkRivals(self, this.offer)

@@ -55,6 +55,9 @@ export class Databases {
   readonly #byName = new Map<string, Database>()
   /** The databases with a local copy or listed servers, in the order in which they opened. */
   readonly #served = new Set<Database>()
+  /** The systems whose databases are all served: by this node, and by members. */
+  #listedSystem = ''
+  readonly #listedAt = new Map<string, string>()
   #hasJoined = false
   #isStopped = false
   #isRefusing = false
@@ -160,9 +163,18 @@ export class Databases {
     this.#settle()
   }
 
+  /** This node serves all databases that a PostgreSQL server of the system has. */
+  handleListed(system: string): void {
+    if (system === this.#listedSystem) return
+    this.#listedSystem = system
+    this.#settle()
+  }
+
   /** A member joined, returned or changed its record. */
   handleRecord(record: MemberRecord): void {
     if (record.peerId === this.#deps.self.peerId) return
+    if (record.allDatabasesOf === undefined) this.#listedAt.delete(record.peerId)
+    else this.#listedAt.set(record.peerId, record.allDatabasesOf)
     const offers = new Map(record.databases.map((offer) => [offer.name, offer]))
     for (const name of offers.keys()) this.#stored(name)
     const concerned = this.all().filter((database) =>
@@ -181,6 +193,7 @@ export class Databases {
   /** A member failed or left. */
   handleGone(peerId: string): void {
     if (peerId === this.#deps.self.peerId) return
+    this.#listedAt.delete(peerId)
     const concerned = this.all().filter((database) => database.handleGone(peerId))
     if (concerned.length > 0) this.#settle()
   }
@@ -250,9 +263,15 @@ export class Databases {
     this.#served.add(database)
   }
 
+  /** Whether a node serves all databases of the system, so that any other one was dropped. */
+  #isListed(system: string): boolean {
+    return system === this.#listedSystem || [...this.#listedAt.values()].includes(system)
+  }
+
   #dropUnused(): void {
     for (const [name, database] of this.#byName) {
-      if (!database.isUnused) continue
+      const { isUnserved, primary } = database
+      if (!isUnserved || (primary !== null && !this.#isListed(primary.system))) continue
       database.stop()
       this.#byName.delete(name)
     }

@@ -31,7 +31,8 @@ const WITH_NEW_RECORD: ReadonlySet<MemberEvent['type']> = new Set([
 ])
 
 export interface OpenDatabasesDeps extends PlaneDeps {
-  readonly options: Pick<OverloadOptions, 'loadIntervalMs'> & Pick<DatabasesOptions, 'databases'>
+  readonly options: Pick<OverloadOptions, 'loadIntervalMs'> &
+    Pick<DatabasesOptions, 'databases' | 'allDatabases'>
   readonly engines: Pick<Engines, 'engines'>
   readonly membership: MembershipPlane
   readonly messages: Pick<MessagesPlane, 'product'>
@@ -55,6 +56,7 @@ export async function openDatabases(deps: OpenDatabasesDeps): Promise<Databases>
     isAllowed: membership.access.isAllowed,
     engines: engines.engines.values(),
     consistencies: new Map(options.databases.map(({ name, consistency }) => [name, consistency])),
+    discovers: options.allDatabases !== undefined,
     monitor: load.monitor,
     loads: load.peers,
     defer: deps.defer,

@@ -26,6 +26,9 @@ import type { Policy } from './replication/takeover/core/record.ts'
 import { policyOf, TAKEOVER_FORMS, takeoverProblem } from './replication/takeover/options.ts'
 import type { FollowSettings } from './replication/types.ts'
 
+/** The name of the entry that stands for all databases of a PostgreSQL server. */
+export const ALL_DATABASES = '*'
+
 export interface DatabaseOptions {
   readonly name: string
   /** An absolute path, or the URL of a PostgreSQL database without a password. */
@@ -135,7 +138,7 @@ export const DATABASES_OPTION_SPECS = {
     listMax: 256,
     fromText: databaseOfText,
     fromMapping: databasesOfMapping,
-    help: 'Database to serve, as name=path: a .duckdb file, a folder of data files (CSV, JSON, Excel, Parquet), one such file, or a postgres:// URL, which with ?servers=all lists a primary and its replicas. Repeat it for each database. Settings follow after commas, such as role=primary to accept writes, writers=all for PostgreSQL servers that all take writes, threads=2 or memory=1GB; cpuThreshold and strategy replace those of the node.',
+    help: 'Database to serve, as name=path: a .duckdb file, a folder of data files (CSV, JSON, Excel, Parquet), one such file, or a postgres:// URL, which with ?servers=all lists a primary and its replicas. Repeat it for each database; the name * with a URL serves all databases of that server. Settings follow after commas, such as role=primary to accept writes, writers=all for PostgreSQL servers that all take writes, threads=2 or memory=1GB; cpuThreshold and strategy replace those of the node.',
   },
   follow: {
     form: { ...database, placeholder: 'name', allowed: followLine },
@@ -157,7 +160,10 @@ export const DATABASES_OPTION_SPECS = {
   },
 } as const satisfies OptionSpecs
 
-export type DatabasesOptions = Omit<Fields<typeof DATABASES_OPTION_SPECS>, 'follow'>
+export type DatabasesOptions = Omit<Fields<typeof DATABASES_OPTION_SPECS>, 'follow'> & {
+  /** The entry `*`, which is not among `databases`. */
+  readonly allDatabases?: DatabaseOptions
+}
 
 /** Adds the databases of `--follow` to the others. @throws MeshError ERR_OPTION_INVALID */
 export function databasesOptionsOf(values: ValuesByKey): DatabasesOptions {
@@ -169,7 +175,17 @@ export function databasesOptionsOf(values: ValuesByKey): DatabasesOptions {
       `follow (${twice.name}) and databases (${twice.name}) name the same database`,
       { nextStep: 'Leave one out: a node either follows a database or has files of its own.' },
     )
-  return { ...others, databases: [...databases, ...follow] }
+  const allDatabases = databases.find(({ name }) => name === ALL_DATABASES)
+  const named = databases.filter((one) => one !== allDatabases)
+  return { ...others, databases: [...named, ...follow], ...(allDatabases && { allDatabases }) }
+}
+
+/** The configured databases, with the entry `*`. */
+export function entriesOf({
+  databases,
+  allDatabases,
+}: DatabasesOptions): readonly DatabaseOptions[] {
+  return allDatabases === undefined ? databases : [...databases, allDatabases]
 }
 
 /** Writes the settings of a follower as the configuration file has them; null for a default. */
@@ -242,15 +258,22 @@ function readDatabase(
   )
   const misplaced =
     followProblem(values) ?? takeoverProblem(values, isUrl(location)) ?? writersProblem(options)
-  const problem = !databaseNameForm.test(options.name)
-    ? `is ${JSON.stringify(name)}; it takes a database name: a letter or underscore, then up to 62 letters, digits, underscores and hyphens`
-    : (given['path'] ?? '') === '' && (values.follow ?? given['follow'] ?? false) === false
-      ? `gives ${options.name} no path; add one, such as ./${options.name}`
-      : problems.length > 0 || misplaced !== null
-        ? `for ${options.name}: ${misplaced ?? problems.join(', and ')}`
-        : isUrl(location) && serverOwned.length > 0
-          ? `for ${options.name}: remove ${serverOwned.join(', ')}, which a PostgreSQL server does not take`
-          : null
+  const isAll = name === ALL_DATABASES
+  if (isAll && !isUrl(location))
+    return {
+      options,
+      problem: 'gives * no PostgreSQL server; add a URL such as postgres://user@host/postgres',
+    }
+  const problem =
+    !isAll && !databaseNameForm.test(options.name)
+      ? `is ${JSON.stringify(name)}; it takes a database name: a letter or underscore, then up to 62 letters, digits, underscores and hyphens`
+      : (given['path'] ?? '') === '' && (values.follow ?? given['follow'] ?? false) === false
+        ? `gives ${options.name} no path; add one, such as ./${options.name}`
+        : problems.length > 0 || misplaced !== null
+          ? `for ${options.name}: ${misplaced ?? problems.join(', and ')}`
+          : isUrl(location) && serverOwned.length > 0
+            ? `for ${options.name}: remove ${serverOwned.join(', ')}, which a PostgreSQL server does not take`
+            : null
   return { options, problem }
 }
 

@@ -5,7 +5,7 @@
 import { MeshError } from '../base/errors.ts'
 import type { Log } from '../base/log.ts'
 import { checkFileOwners } from '../databases/local/configured-files.ts'
-import type { DatabaseOptions } from '../databases/options.ts'
+import { entriesOf, type DatabaseOptions } from '../databases/options.ts'
 import { loadPrimaryMemories } from '../databases/writer/primaries-file.ts'
 import { inspectDatabasePath } from '../engines/duckdb/database-path.ts'
 import { isUrl } from '../engines/postgres/connections/connection-target.ts'
@@ -41,11 +41,11 @@ export async function checkStart(
   options: NodeOptions,
   { connects }: { readonly connects: boolean },
 ): Promise<readonly StartProblem[]> {
-  const { dataDir, databases } = options
+  const { dataDir } = options
   const checks: readonly Check[] = [
     { area: 'http', run: (log) => checkHttp(options, log) },
     { area: 'postgres', run: (log) => checkPostgres(options, log) },
-    ...databases.map((database): Check => ({
+    ...entriesOf(options).map((database): Check => ({
       area: 'databases',
       run: (log) => checkDatabase(database, { log, connects }),
     })),

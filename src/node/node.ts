@@ -27,6 +27,7 @@ import { openLatency } from '../mesh/latency/open-latency.ts'
 import { PeerClocks } from '../mesh/peer-clocks.ts'
 import { MemberViews } from '../mesh/member-views.ts'
 import { openDatabases } from '../databases/open-databases.ts'
+import { openDiscovery } from '../databases/discovery/open-discovery.ts'
 import { openReplication } from '../databases/replication/open-replication.ts'
 import { openPolicyChanges } from '../databases/replication/takeover/open-policy-changes.ts'
 import { openTakeover } from '../databases/replication/takeover/open-takeover.ts'
@@ -97,6 +98,8 @@ export async function startNode(given: NodeOptions, deps: StartDeps): Promise<In
       'databases',
       await openDatabases({ ...mesh, engines, messages, defer: setImmediate }),
     )
+    const discovery = openDiscovery({ ...mesh, engines, databases, messages })
+    closers.keep('discovery of databases', discovery)
     const replication = closers.keep('replication', await openReplication({ ...mesh, databases }))
     const takeover = await openTakeover({ ...mesh, databases, coordination })
     closers.keep('takeover', takeover)
@@ -119,7 +122,7 @@ export async function startNode(given: NodeOptions, deps: StartDeps): Promise<In
       readTimes,
       readShares,
     })
-    const routed = { ...mesh, engines, databases, databaseViews, copyWatch, routing }
+    const routed = { ...mesh, engines, databases, discovery, databaseViews, copyWatch, routing }
     const forecast = closers.keep('forecast', openForecast(routed))
     serveDailyLoad(messages, forecast)
     const queries = closers.keep('queries', await openQueries({ ...routed, ...measurements }))
@@ -157,6 +160,7 @@ export async function startNode(given: NodeOptions, deps: StartDeps): Promise<In
     control.shutdown.onDrain((boundMs) => messages.drain(boundMs))
     control.shutdown.onDrain(() => coordination.retire())
     await control.meshSettings.start()
+    await discovery.start(control.registry)
     await membership.join()
     await hideFromGit(folder.path, log)
     isStarted = true

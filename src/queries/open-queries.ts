@@ -39,6 +39,7 @@ import { PriceRouting } from './routing/price-routing.ts'
 import { ReadBalance } from './routing/read-balance.ts'
 import type { ReadShares } from './routing/read-shares.ts'
 import { ServiceWatch } from './routing/service-times.ts'
+import type { Discovery } from '../databases/discovery/open-discovery.ts'
 
 const REPLACED_PING_MS = 250
 
@@ -56,6 +57,7 @@ export interface QueriesDeps extends Omit<RoutingDeps, 'options' | 'memberViews'
     readonly tracing?: Tracing | undefined
   }
   readonly engines: Engines
+  readonly discovery?: Pick<Discovery, 'lookup'>
   readonly routing: RoutingPlane
   /** Called when a query has ended. */
   readonly onQuery: (query: QueryRecord) => void
@@ -272,6 +274,7 @@ function openPlacement(
   })
   closers.add('queries of listed servers', () => listed.stop())
   const service = new QueryService({
+    lookup: deps.discovery?.lookup,
     readShares,
     readTimes: deps.routing.readTimes,
     databases,

@@ -37,6 +37,7 @@ import { refuseDoubts, withStrictTables } from './strict.ts'
 import type { AcrossDatabases } from './transactions/across-databases.ts'
 import type { TransactionOptions } from './transactions/core/transaction-table.ts'
 import { Transactions } from './transactions/transactions.ts'
+import type { Discovery } from '../databases/discovery/open-discovery.ts'
 
 export interface QueryServiceDeps extends PlacementDeps, LocalRunDeps {
   /** The open engines, on which transactions begin. */
@@ -50,6 +51,7 @@ export interface QueryServiceDeps extends PlacementDeps, LocalRunDeps {
   readonly admission: AdmissionDriver
   /** Needed where databases can be unregistered while the node runs. */
   readonly uses?: EngineUses
+  readonly lookup?: Discovery['lookup'] | undefined
   /** Bounds of open transactions. */
   readonly transactions?: Readonly<Partial<TransactionOptions>>
 }
@@ -173,6 +175,9 @@ export class QueryService {
     if (transaction?.scope === 'across')
       return await this.#across().begin(request, transaction.id, { remote, signal, rights })
     const mayWait = isEntry && (transaction === undefined || transaction.step === 'begin')
+    const { databases, lookup } = this.#deps
+    if (mayWait && databases.get(database).isUnserved && lookup?.covers(database) === true)
+      await lookup.find(database, asked.timeoutMs)
     const held = mayWait ? this.across?.untilVisible(request, signal) : null
     if (held) await held
     if (transaction !== undefined)

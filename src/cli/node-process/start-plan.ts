@@ -68,7 +68,7 @@ export async function planStart(
 
 /** Turns `./data` into `data=./data`. Settings may follow after a comma, as in `--db`. */
 function databaseOf(source: string, cwd: string): string {
-  if (/^[A-Za-z_][\w-]*=/.test(source)) return source
+  if (/^(?:[A-Za-z_][\w-]*|\*)=/.test(source)) return source
   const name = isUrl(source) ? nameOfUrl(source) : nameOfPath(source.split(',')[0] ?? '', cwd)
   if (!databaseNameForm.test(name))
     throw new MeshError('ERR_OPTION_INVALID', `${source} gives no name for its database`, {

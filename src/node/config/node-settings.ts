@@ -173,7 +173,7 @@ export interface NodeSettings {
   }
   readonly connectionsMax?: number
   readonly seedRetryMax?: Duration
-  /** Databases by name; a text is a path. */
+  /** Databases by name; a text is a path. `*` stands for all databases of a PostgreSQL server. */
   readonly databases?: Readonly<
     Record<string, string | DatabaseSettings | FollowedDatabaseSettings | EngineDatabaseSettings>
   >

@@ -11,7 +11,7 @@ import { type Form, path, problemWith } from '../../base/options/forms.ts'
 import { fieldsOf, type ValuesByKey } from '../../base/options/specs.ts'
 import { maskPasswords } from '../../base/options/values.ts'
 import { COORDINATION_OPTION_SPECS } from '../../coordination/options.ts'
-import { checkDatabases, databasesOptionsOf } from '../../databases/options.ts'
+import { checkDatabases, databasesOptionsOf, entriesOf } from '../../databases/options.ts'
 import { pingOptionsOf } from '../../mesh/latency/options.ts'
 import { overloadOptionsOf, thresholdsOf } from '../../mesh/load/options.ts'
 import { ACCESS_OPTION_SPECS } from '../../mesh/membership/access/options.ts'
@@ -194,7 +194,7 @@ function complete(given: SourcedOptions, cwd: string): Pick<OwnOptions, 'options
     throw new MeshError('ERR_OPTION_INVALID', maskPasswords(problems.join('. ')))
   const options = nodeOptionsOf(values, given)
   checkDatabases(
-    options.databases,
+    entriesOf(options),
     thresholdsOf(options),
     ['databases', 'follow'].flatMap((key) => given.get(key)?.source ?? []).join(' or '),
   )

@@ -16,7 +16,7 @@ import type { Databases } from '../../databases/databases.ts'
 import type { PriceRouting } from '../../queries/routing/price-routing.ts'
 import type { SlowQueries } from '../../queries/log/slow-queries.ts'
 import type { EngineUses } from '../../databases/local/uses.ts'
-import type { DatabaseOptions } from '../../databases/options.ts'
+import { ALL_DATABASES, type DatabaseOptions } from '../../databases/options.ts'
 import { copyFolderOf } from '../../databases/replication/paths.ts'
 import { ReplicatedEngine } from '../../databases/replication/replicated-engine.ts'
 import type { Takeover } from '../../databases/replication/takeover/open-takeover.ts'
@@ -82,6 +82,8 @@ interface Closing {
 export class DatabaseRegistry {
   readonly #deps: DatabaseRegistryDeps
   readonly #databases: Map<string, DatabaseOptions>
+  /** The databases that are served because of the entry `*`. */
+  readonly discovered = new Set<string>()
   readonly #opening = new Set<string>()
   readonly #closing = new Map<string, Closing>()
   #stop = Promise.withResolvers<void>()
@@ -105,13 +107,41 @@ export class DatabaseRegistry {
     return this.#databases.get(name)
   }
 
+  has(name: string): boolean {
+    return this.#deps.engines.has(name) || this.#opening.has(name) || this.#closing.has(name)
+  }
+
+  get isFull(): boolean {
+    return this.#deps.engines.size + this.#opening.size >= databasesMax
+  }
+
+  /** Serves a database of the entry `*`, unless the node shuts down. */
+  async addDiscovered(database: DatabaseOptions): Promise<void> {
+    const { open, isDraining } = this.#deps
+    if (this.isStopped || isDraining()) return
+    this.#opening.add(database.name)
+    try {
+      const engine = await open(database)
+      if (this.isStopped || isDraining()) return await engine.close()
+      this.discovered.add(database.name)
+      this.#adopt(database, engine)
+    } finally {
+      this.#opening.delete(database.name)
+    }
+  }
+
+  async removeDiscovered(name: string): Promise<void> {
+    const engine = this.#deps.engines.get(name)
+    if (this.discovered.delete(name) && engine !== undefined) await this.#close(name, engine).done
+  }
+
   /**
    * Returns the options with which a database would be registered now.
    * @throws MeshError ERR_DATABASE_IN_USE, ERR_OPTION_INVALID, ERR_OPTION_UNKNOWN, ERR_DRAINING
    */
   check(name: string, entry: DatabaseEntry): DatabaseOptions {
     const database = this.parse(name, entry)
-    this.#checkFree(name)
+    if (!this.discovered.has(name)) this.#checkFree(name)
     if (database.takeover !== undefined) this.#deps.takeover.check(name, database.takeover)
     return database
   }
@@ -132,6 +162,7 @@ export class DatabaseRegistry {
     const database = this.check(name, entry)
     this.#opening.add(name)
     try {
+      if (this.discovered.has(name)) await this.removeDiscovered(name)
       const isSaved = save && config !== null
       const signal =
         caller === undefined ? this.#stopping.signal : anySignal([caller, this.#stopping.signal])
@@ -181,6 +212,13 @@ export class DatabaseRegistry {
   }: Unregistration): AsyncGenerator<RegistryProgress, void, void> {
     const { config, nextStart, engines, uses, clock, log, nodeName } = this.#deps
     const engine = engines.get(name)
+    if (name === ALL_DATABASES) throw fixedEntryError()
+    if (this.discovered.has(name))
+      throw new MeshError(
+        'ERR_OPTION_INVALID',
+        `${name} is served because the entry * stands for all databases of its server`,
+        { nextStep: 'Drop it at the server, or replace * by the databases that you want.' },
+      )
     if (engine !== undefined && !this.#databases.has(name))
       throw new MeshError(
         'ERR_OPTION_INVALID',
@@ -256,6 +294,7 @@ export class DatabaseRegistry {
 
   /** @throws MeshError ERR_OPTION_INVALID, ERR_OPTION_UNKNOWN */
   parse(name: string, entry: DatabaseEntry): DatabaseOptions {
+    if (name === ALL_DATABASES) throw fixedEntryError()
     const { cpuThresholdPercent, memoryThresholdPercent, overloadLeaveMarginPercent } =
       this.#deps.options
     const tree = {
@@ -408,6 +447,12 @@ export class DatabaseRegistry {
             : [`${config.path} is unchanged and applies at the next start.`],
     }
   }
+}
+
+function fixedEntryError(): MeshError {
+  return new MeshError('ERR_OPTION_INVALID', 'the entry * cannot change while the node runs', {
+    nextStep: 'Change --db or the configuration file, and restart the node.',
+  })
 }
 
 /** Writes an entry that only has a path as that path. */

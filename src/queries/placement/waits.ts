@@ -146,6 +146,8 @@ export class Waits {
         if (isLast) throw afterWait(error, clock.nowMs() - startedMs)
         const stopsAtMs = startedMs + this.#stoppingWaitMs
         if (clock.nowMs() >= stopsAtMs) throw stoppingError(request, error)
+        // A database that was dropped gets no primary again.
+        if (databases.get(request.database).primary === null) return await attempt(hints, true)
         await this.#untilWriter(request.database, Math.min(untilMs, stopsAtMs), signal)
       }
     }

@@ -23,6 +23,7 @@ import { type LoginEffect, LoginMachine, type LoginRules } from './login/login-m
 import type { ClientOutput, ClientSession, Login, SessionDeps } from './session.ts'
 import { MESSAGE_HEAD_BYTES } from '../../engines/postgres/wire/message-splitter.ts'
 import { type Clock } from '../../base/time/clock.ts'
+import { reportOfAbsence } from './login/database-check.ts'
 
 /** Size limit of a message before the login, when the sender is not authenticated. */
 const LOGIN_MESSAGE_BYTES_MAX = 10_000
@@ -74,6 +75,8 @@ export class ClientConnection implements ClientOutput, SlotHolder, MessageHolder
   readonly #messages = new ClientMessages(LOGIN_MESSAGE_BYTES_MAX)
   /** Ends the waits of the login; null after it. */
   #loginWaits: AbortController | null = new AbortController()
+  /** The refusal that follows the authentication, if no server has the database. */
+  #absence: ReportFields | null = null
   #socket: Socket
   #stopReading: () => void
   /** Runs the login; null once the login has ended. */
@@ -272,6 +275,9 @@ export class ClientConnection implements ClientOutput, SlotHolder, MessageHolder
         this.#machine = null
         background(this.#begin(effect.login, effect.minor), this.#fail)
         break
+      case 'find':
+        background(this.#find(effect.database), this.#fail)
+        break
       case 'challenge':
       case 'proof':
         background(this.#askScram(effect), this.#fail)
@@ -322,6 +328,19 @@ export class ClientConnection implements ClientOutput, SlotHolder, MessageHolder
     this.setReading(true)
   }
 
+  /** Looks for the database at the servers. The client is not read meanwhile. */
+  async #find(database: string): Promise<void> {
+    const machine = this.#suspendLogin()
+    const absent = await this.#deps.services.lookup.find(database)
+    if (this.#isEnding) return
+    this.#absence = absent && reportOfAbsence(database, absent.absence)
+    this.#resumeLogin(machine)
+    // No server can check a role without its database.
+    const refusal = absent?.hasServerRoles === true ? this.#absence : null
+    const effects = refusal === null ? machine.handleFound() : machine.handleRefused(refusal)
+    for (const effect of effects) this.#perform(effect)
+  }
+
   /** Runs a step of a role's SCRAM login. The client is not read meanwhile. */
   async #askScram(effect: Extract<LoginEffect, { kind: 'challenge' | 'proof' }>): Promise<void> {
     const machine = this.#suspendLogin()
@@ -367,7 +386,7 @@ export class ClientConnection implements ClientOutput, SlotHolder, MessageHolder
     this.#login = login
     this.setReading(false)
     const { signal } = this.#loginWaits as AbortController
-    const unserved = await services.checkServed(login.database, signal)
+    const unserved = this.#absence ?? (await services.checkServed(login.database, signal))
     this.#loginWaits = null
     if (unserved !== null) this.#refuse('refused', unserved)
     if (this.#isEnding) return

@@ -174,6 +174,7 @@ export class Clients {
       offersTls: this.#tls !== null,
       needsTls: !isLocal,
       verifierOf: isLocal && users.isEmpty ? null : (user) => users.verifierOf(user),
+      mustFind: (database) => inspection.postgresClients.lookup.covers(database),
       roleLoginAt: (database) => {
         if (!inspection.postgresServers.hasServerRoles(database)) return null
         // A server that asks for no password trusts the node. That extends only to the clients

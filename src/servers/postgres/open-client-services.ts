@@ -20,6 +20,7 @@ import {
 } from './wire/peer-questions.ts'
 import type { ReportFields } from './wire/server-messages.ts'
 import { CodeVersions } from './relay/links/code-versions.ts'
+import type { Discovery } from '../../databases/discovery/open-discovery.ts'
 
 /** Copies that are asked about a role, one after the other. */
 const COPIES_ASKED_MAX = 3
@@ -30,6 +31,7 @@ export interface ClientServicesDeps extends PlaneDeps {
   readonly options: { readonly seeds: readonly unknown[]; readonly join: unknown }
   readonly membership: MembershipPlane
   readonly databases: Databases
+  readonly discovery: Pick<Discovery, 'lookup'>
 }
 
 type ScramQuestion = Extract<PeerQuestion, { ask: 'challenge' | 'proof' }>
@@ -37,6 +39,7 @@ type ScramQuestion = Extract<PeerQuestion, { ask: 'challenge' | 'proof' }>
 export interface ClientServices {
   /** Puts a step of a role's SCRAM login to the primary's node, or else to a replica's. */
   askScram(question: ScramQuestion, signal: AbortSignal): Promise<PeerAnswer>
+  readonly lookup: Discovery['lookup']
   readonly cancels: Pick<CancelRequests, 'keys' | 'deliver'>
   readonly codeVersions: Pick<CodeVersions, 'at'>
   readonly roles: Pick<RoleWarnings, 'warningFor'>
@@ -142,6 +145,7 @@ export async function openClientServices(deps: ClientServicesDeps): Promise<Clie
   return {
     askScram,
     codeVersions,
+    lookup: deps.discovery.lookup,
     cancels,
     roles: new RoleWarnings({ roleOf, clock }),
     checkServed: (database, signal) => checkServed(check, database, signal),

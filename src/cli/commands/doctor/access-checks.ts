@@ -10,6 +10,7 @@ import type { LocalNode } from '../../local-node.ts'
 import { OPEN_HTTP_REMEDY, OPEN_HTTP_RISK } from '../access/open-http.ts'
 import { READER_ROLE_REMEDY } from '../access/reader-role.ts'
 import { type Finding, ok, warn } from './finding.ts'
+import { entriesOf } from '../../../databases/options.ts'
 
 /**
  * Asks the running node, or else reads the options of its next start. Open HTTP is the default, and
@@ -23,7 +24,7 @@ export async function httpAccessFindings(
     const isOpen = (await running?.ask('status'))?.isHttpOpen ?? (await wouldBeOpen(options))
     if (!isOpen) return []
     const hasUsers = presentUsers(await loadUsers(options.dataDir)).length > 0
-    if (!hasUsers && !options.databases.some(({ path }) => /[?&]roles=server\b/.test(path)))
+    if (!hasUsers && !entriesOf(options).some(({ path }) => /[?&]roles=server\b/.test(path)))
       return [ok('http', 'HTTP is open to this host without a token; http.requireToken closes it')]
     const text = `PostgreSQL clients need a password, but HTTP needs no token: ${OPEN_HTTP_RISK}`
     return [warn('http', text, OPEN_HTTP_REMEDY)]

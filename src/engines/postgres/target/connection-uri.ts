@@ -41,6 +41,13 @@ export function parseConnectionUri(uri: string): ConnectionParameters {
   return parameters
 }
 
+/** Returns the URI of another database at the same server. The name must need no encoding. */
+export function withDatabase(uri: string, name: string): string {
+  return uri
+    .replace(/^([^/]*\/\/[^/?]*)[^?]*/, `$1/${name}`)
+    .replace(/(?<=[?&]dbname=)[^&]*/g, name)
+}
+
 function decode(text: string): string {
   try {
     return decodeURIComponent(text)

@@ -66,6 +66,11 @@ export interface MemberRecord {
   /** Promotions that the member has seen among its listed servers. Absent without any. */
   readonly promotions?: readonly SeenPromotion[]
   /**
+   * Present if the member serves all databases of a PostgreSQL server: its system identifier, or
+   * empty while `databases` may lack some.
+   */
+  readonly allDatabasesOf?: string
+  /**
    * The node's coordination backend: the first 8 digits of its coordination group, or `etcd`.
    * Absent without either, and in records of version 0.2.
    */

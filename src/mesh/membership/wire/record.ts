@@ -107,6 +107,7 @@ export function findFault(record: MemberRecord): string | null {
     return 'the coordination group is malformed'
   if (record.prices !== undefined && !arePrices(record.prices)) return 'a price is malformed'
   if (record.promotions?.every(isPromotion) === false) return 'a promotion is malformed'
+  if (!/^-?\d{0,20}$/.test(record.allDatabasesOf ?? '')) return 'a system identifier is malformed'
   const names = record.databases.map(({ name }) => name)
   return (
     labelsFault(Object.entries(record.labels)) ??

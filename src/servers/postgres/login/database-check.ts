@@ -7,10 +7,13 @@ import { ERRORS } from '../../../base/errors.ts'
 import { type Clock, pause } from '../../../base/time/clock.ts'
 import type { Database } from '../../../databases/database.ts'
 import type { ReportFields } from '../wire/server-messages.ts'
+import { OBSTACLES } from '../../../databases/discovery/server-databases.ts'
+import type { Absence } from '../../../databases/discovery/wire.ts'
 
 /** Longest wait for a copy whose node restarts. */
 const RETURN_MS = 30_000
 const POLL_MS = 50
+const OBSTACLE_STATES = { misnamed: '42602', closed: '42501', surplus: '53400' } as const
 
 export interface DatabaseCheckDeps {
   readonly databases: {
@@ -45,13 +48,25 @@ export async function checkServed(
       database.remoteCopies().length > 0 || (primary !== null && !isInTouch(primary.peerId))
     if (isKnown) return unavailable(name, 'none of its nodes can serve it')
     if (isUnjoined()) return unavailable(name, 'this node has not reached its mesh yet')
+    return reportOfAbsence(name, 'missing')
+  }
+  return null
+}
+
+export function reportOfAbsence(name: string, absence: Absence): ReportFields {
+  if (absence === 'unknown') return unavailable(name, 'its server does not answer')
+  if (absence === 'missing')
     return {
       C: '3D000',
       M: `database "${name}" does not exist`,
       H: ERRORS.ERR_DATABASE_UNKNOWN.nextStep,
     }
+  const [reason, nextStep] = OBSTACLES[absence]
+  return {
+    C: OBSTACLE_STATES[absence],
+    M: `database "${name}" is not served: ${reason}`,
+    H: nextStep,
   }
-  return null
 }
 
 function unavailable(name: string, reason: string): ReportFields {

@@ -34,6 +34,8 @@ export type LoginEffect =
   | { readonly kind: 'cancel'; readonly processId: number; readonly key: Buffer }
   /** Opens a session, and sends its parameters. */
   | { readonly kind: 'logged-in'; readonly login: Login; readonly minor: number }
+  /** Looks for the database at its server. `handleFound` or `handleRefused` must follow. */
+  | { readonly kind: 'find'; readonly database: string }
   /** Asks whether the role can log in by SCRAM. `handleChallenge` must follow. */
   | { readonly kind: 'challenge'; readonly database: string; readonly name: string }
   /** Has the role's proof checked. `handleKeys` must follow. */
@@ -61,6 +63,8 @@ export interface LoginRules {
    * `trust`: it needs a password only if the server asks for one. Absent: always null.
    */
   readonly roleLoginAt?: (database: string) => 'password' | 'trust' | null
+  /** Whether the database may have been created or dropped unnoticed. Absent: never. */
+  readonly mustFind?: (database: string) => boolean
   /** Time until the client's address may try a password again; null if it may now. */
   readonly waitMs: () => number | null
   /** Returns the fake salt of an unknown user, derived from a secret. */
@@ -229,7 +233,7 @@ export class LoginMachine {
           `unsupported frontend protocol ${major}.${minor}: server supports 3.0 to 3.${MINOR_MAX}`,
         ),
       ]
-    const { needsTls, verifierOf } = this.#rules
+    const { needsTls, mustFind } = this.#rules
     if (needsTls && !this.#isSecure)
       return [
         refuse('28000', 'this node takes clients of other hosts only with TLS', undefined, {
@@ -241,6 +245,15 @@ export class LoginMachine {
     if (!['', 'false', 'off', 'no', '0'].includes(parameters.get('replication') ?? ''))
       return [refuse('0A000', 'replication connections are not supported: ask the server itself')]
     this.#request = request
+    const database = databaseOf(request)
+    return mustFind?.(database) === true ? [{ kind: 'find', database }] : this.handleFound()
+  }
+
+  /** Begins the authentication, whose method depends on the database. */
+  handleFound(): LoginEffect[] {
+    const request = this.#request as StartupRequest
+    const { parameters } = request
+    const { verifierOf } = this.#rules
     const negotiated = negotiate(request)
     const database = databaseOf(request)
     const roleLogin = this.#rules.roleLoginAt?.(database) ?? null

@@ -379,6 +379,7 @@ export interface MemberRecord {
   pricesTo: PriceTo[]
   pricePerSecond?: number
   promotions: SeenPromotion[]
+  allDatabasesOf?: string
 }
 
 export namespace MemberRecord {
@@ -523,6 +524,11 @@ export namespace MemberRecord {
             w.uint32(346)
             SeenPromotion.codec().encode(value, w)
           }
+        }
+
+        if (obj.allDatabasesOf != null) {
+          w.uint32(354)
+          w.string(obj.allDatabasesOf)
         }
 
         if (opts.lengthDelimited !== false) {
@@ -690,6 +696,10 @@ export namespace MemberRecord {
               obj.promotions.push(SeenPromotion.codec().decode(reader, reader.uint32(), {
                 limits: opts.limits?.promotions$
               } as object))
+              break
+            }
+            case 44: {
+              obj.allDatabasesOf = reader.string()
               break
             }
             default: {

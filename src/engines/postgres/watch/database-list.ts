@@ -1,0 +1,82 @@
+/** Asks the server of a URL which databases it has. With `servers=all`, the primary answers. */
+import { splitTarget, type ConnectionTarget } from '../connections/connection-target.ts'
+import type { PostgresOptions } from '../engine-options.ts'
+import type { ServerWatch } from '../server-watch.ts'
+import { createWatch } from './create-watch.ts'
+
+/** An interrupted drop leaves a connection limit of -2. */
+const QUERY = `SELECT datname, datistemplate,
+    datallowconn AND datconnlimit <> -2 AND pg_catalog.has_database_privilege(oid, 'CONNECT')
+  FROM pg_catalog.pg_database WHERE $1::text IS NULL OR datname = $1::text ORDER BY oid`
+
+export interface Listing {
+  /** Whether the node may connect, by the name of each database. */
+  readonly databases: ReadonlyMap<string, boolean>
+  /** False if a listed server that does not answer may have further databases. */
+  readonly isComplete: boolean
+  readonly isOfPrimary: boolean
+  /** The server's system identifier; empty if it reports none. */
+  readonly system: string
+}
+
+export class DatabaseList {
+  readonly #watches: readonly ServerWatch[]
+
+  /** `onPoll` is called each time that a server which answers for the list has been polled. */
+  constructor(options: PostgresOptions, target: ConnectionTarget, onPoll: () => void) {
+    const targets = target.servers === undefined ? [target] : [...splitTarget(target).values()]
+    this.#watches = targets.map((one) => {
+      const watch: ServerWatch = createWatch(options, one, {
+        primaryPosition: () => Promise.resolve(null),
+        isPrimaryMissing: () => false,
+        onChange: () => undefined,
+        onPoll: () => {
+          if (this.#sources()[0] === watch) onPoll()
+        },
+      })
+      return watch
+    })
+  }
+
+  /** Resolves after the first login, whether or not it succeeded. */
+  async start(): Promise<void> {
+    await Promise.all(this.#watches.map((watch) => watch.start()))
+  }
+
+  /** Lists all databases, or only the one with this name. Null if the server does not answer. */
+  async read(only: string | null): Promise<Listing | null> {
+    const sources = this.#sources()
+    const databases = new Map<string, boolean>()
+    for (const watch of sources) {
+      const rows = await watch.queryServer(QUERY, [only])
+      if (rows === null) return null
+      // A watch with a connection of its own would keep a template from being copied.
+      for (const [name, isTemplate, isOpen] of rows)
+        databases.set(
+          name ?? '',
+          isOpen === 't' && (isTemplate === 'f' || watch.sharedName !== null),
+        )
+    }
+    if (sources[0] === undefined) return null
+    const { role, report } = sources[0].state
+    const isOfPrimary = role === 'primary' && timelineOf(sources) === timelineOf(this.#watches)
+    const isComplete = isOfPrimary || this.#watches.length === 1
+    return { databases, isComplete, isOfPrimary, system: report?.system ?? '' }
+  }
+
+  /** The servers that call themselves primary, or else a replica. */
+  #sources(): ServerWatch[] {
+    const ready = this.#watches.filter(({ state }) => state.ready)
+    const primaries = ready.filter(({ state }) => state.role === 'primary')
+    return primaries.length > 0 ? primaries : ready.slice(0, 1)
+  }
+
+  async close(): Promise<void> {
+    await Promise.all(this.#watches.map((watch) => watch.close()))
+  }
+}
+
+/** The latest timeline that any of the servers has reported. */
+function timelineOf(watches: readonly ServerWatch[]): number {
+  return Math.max(...watches.map(({ state }) => Number(state.history?.split('/')[1] ?? 0)))
+}
