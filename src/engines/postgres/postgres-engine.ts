@@ -461,9 +461,10 @@ export class Engine implements PostgresEngine {
     background(run.end())
   }
 
-  /** The watch answers the question for a version. Reading all code would hold it up. */
+  /** The watch answers the question for a version. Reading all code would hold up its polls. */
   async #askCode(sql: string): Promise<string | null> {
-    if (sql !== CODE_QUERY) return (await this.#watch.query(sql, []))?.[0]?.[0] ?? null
+    if (sql !== CODE_QUERY || !this.#watch.isHost)
+      return (await this.#watch.query(sql, []))?.[0]?.[0] ?? null
     return this.refusal() === null ? await this.#askPool(sql) : null
   }
 

@@ -47,6 +47,8 @@ export interface WatchOwner {
   readonly askCatalog?: (text: string, values: readonly unknown[]) => Promise<Rows>
   /** Closes the database's unused connections, because a statement waits for that. */
   readonly vacate?: () => void
+  /** Each login of this watch brings the shared connection into its database. */
+  readonly isHome?: boolean
   /** Called after each successful poll. */
   readonly onPoll?: () => void
   readonly onChange: () => void
@@ -245,7 +247,7 @@ export class ServerWatch {
     const reading = await opened.open()
     if (this.#closed) return await opened.close()
     if (opened.isClosed) throw new Error('the server closed the connection')
-    const connection = this.#group.share(opened, reading, isHost)
+    const connection = this.#group.share(opened, reading, isHost || this.#deps.isHome === true)
     const isReplaced = this.#state.ready && this.#login?.oid !== opened.login?.oid
     const use = this.#join(connection, opened.login)
     try {
@@ -286,13 +288,14 @@ export class ServerWatch {
     await use?.connection.remove(use.watcher)
   }
 
-  get #isHost(): boolean {
+  /** Whether the watch's connection is in this database. */
+  get isHost(): boolean {
     return this.#use !== null && this.#use.connection.login?.oid === this.#login?.oid
   }
 
   #handleLost(error: unknown): void {
     // The end of a session in another database says nothing about this one.
-    if (!this.#isHost && SESSION_ENDED.test(codeOf(error))) {
+    if (!this.isHost && SESSION_ENDED.test(codeOf(error))) {
       this.#use = null
       background(this.#connect())
       return
@@ -414,7 +417,7 @@ export class ServerWatch {
 
   /** Runs a query in the database, and returns its rows as text; null without an answer. */
   query(text: string, values: readonly unknown[]): Promise<Rows | null> {
-    if (this.#isHost) return this.queryServer(text, values)
+    if (this.isHost) return this.queryServer(text, values)
     return this.#rowsOf(this.#state.ready ? this.#deps.askCatalog?.(text, values) : undefined)
   }
 

@@ -21,9 +21,10 @@ export async function askCatalog(
   statements.set(on.client, names)
   const query = { text, values: [...values], rowMode: 'array' as const, query_timeout: TIMEOUT_MS }
   try {
-    const { rows } = await on.client.query<Array<string | null>>(names.named(query))
+    const results = await on.client.query<Array<string | null>>(names.named(query))
     pool.release(on, 'clean')
-    return rows
+    // Several statements have a result each.
+    return [results].flat().at(-1)?.rows ?? []
   } catch (error) {
     const isUsable = error instanceof pg.DatabaseError && !isConnectionLost(error)
     pool.release(on, isUsable ? 'clean' : 'broken')

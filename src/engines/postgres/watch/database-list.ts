@@ -27,6 +27,7 @@ export class DatabaseList {
     const targets = target.servers === undefined ? [target] : [...splitTarget(target).values()]
     this.#watches = targets.map((one) => {
       const watch: ServerWatch = createWatch(options, one, {
+        isHome: true,
         primaryPosition: () => Promise.resolve(null),
         isPrimaryMissing: () => false,
         onChange: () => undefined,

@@ -206,11 +206,8 @@ describe.skipIf(postgresBin === null)('50 databases, three nodes and max_connect
 
   beforeAll(async () => {
     server = await createServer()
-    await server.sql('CREATE ROLE node LOGIN IN ROLE pg_monitor')
-    await server.sql(
-      'CREATE TABLE t (n int); GRANT ALL ON t TO PUBLIC; GRANT SELECT ON pg_shadow TO node',
-      'template1',
-    )
+    await server.sql('CREATE ROLE node LOGIN IN ROLE pg_monitor; GRANT SELECT ON pg_shadow TO node')
+    await server.sql('CREATE TABLE t (n int); GRANT ALL ON t TO PUBLIC', 'template1')
     for (const name of names) await server.sql(`CREATE DATABASE ${name} STRATEGY file_copy`)
   })
   afterAll(() => server.remove())
