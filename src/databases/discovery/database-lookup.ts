@@ -88,15 +88,15 @@ export class DatabaseLookup {
     return !isUnserved || mayBeElsewhere ? null : absence
   }
 
-  /** Asks the local server, or else the primary's node. Only if that fails does it ask all. */
+  /** Asks the local server and the primary's node. Only if that fails does it ask all. */
   async #ask(name: string, findings: Finding[]): Promise<void> {
     const { databases, findHere, findAt, peers, clock } = this.#deps
     const hasWriter = (): boolean => databases.get(name).hasWriter()
     const isPrimary = (peer: MemberRecord): boolean => offerIn(peer, name)?.role === 'primary'
-    const primary = findHere === null ? peers().find(isPrimary) : undefined
-    const first = await (primary === undefined ? findHere?.(name) : findAt(primary, name))
-    if (first !== undefined) findings.push(first)
-    if (first?.state === 'served' && hasWriter()) return
+    if (findHere !== null) findings.push(await findHere(name))
+    const primary = findings.some(isServedByPrimary) ? undefined : peers().find(isPrimary)
+    if (primary !== undefined) findings.push(await findAt(primary, name))
+    if (findings.at(-1)?.state === 'served' && hasWriter()) return
     const writes = ({ databases: offers }: MemberRecord): number =>
       Number(offers.some(({ role }) => role === 'primary'))
     const others = peers()
@@ -104,8 +104,12 @@ export class DatabaseLookup {
       .sort((one, other) => writes(other) - writes(one))
       .slice(0, PEERS_ASKED_MAX)
     await Promise.all(others.map(async (peer) => findings.push(await findAt(peer, name))))
-    if (!findings.some(({ state, isOfPrimary }) => state === 'served' && isOfPrimary)) return
+    if (!findings.some(isServedByPrimary)) return
     const untilMs = clock.nowMs() + READY_WAIT_MS
     while (!hasWriter() && clock.nowMs() < untilMs) await pause(clock, READY_POLL_MS)
   }
+}
+
+function isServedByPrimary({ state, isOfPrimary }: Finding): boolean {
+  return state === 'served' && isOfPrimary
 }

@@ -23,7 +23,7 @@ import { DATABASE_TYPE, readFinding, type Finding } from './wire.ts'
 const START_WAIT_MS = 10_000
 /** Clients ask before their login, and must not crowd the polls out of the watch's connection. */
 const QUESTIONS = { slots: 16, waitingMax: 4_096 }
-/** PostgreSQL's names have at most 63 bytes, so no database has a name that is cut to this length. */
+/** PostgreSQL's names have at most 63 bytes, so a name that is cut to this length matches none. */
 const NAME_CHARACTERS_MAX = 64
 /** A sync that is under way may have missed the change. */
 const SYNCS_MAX = 2

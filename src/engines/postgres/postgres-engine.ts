@@ -40,6 +40,7 @@ import { isConnectionLost, isMisjudged, meshErrorOf, unreachableError } from './
 import { ServerPositions } from './server-positions.ts'
 import type { ServerWatch } from './server-watch.ts'
 import { StatementClassifier, type Inspection } from './statements/classifier.ts'
+import { shareParser } from './statements/shared-parsers.ts'
 import type { StatementKind } from './statements/statement-kinds.ts'
 import { isDoneByFirstRow } from './statements/statement-policy.ts'
 import { CODE_QUERY } from './statements/stored-code.ts'
@@ -124,6 +125,7 @@ export class Engine implements PostgresEngine {
     const catalogPool = new ClientPool({ ...target, connectionsMax: 1 }, log)
     this.#watch = createWatch(options, target, {
       askCatalog: (text, values) => askCatalog(catalogPool, text, values),
+      vacate: () => this.vacate(),
       citus: this.#citus,
       history: this.failover.history,
       primaryPosition: () => this.failover.askPosition(),
@@ -154,7 +156,7 @@ export class Engine implements PostgresEngine {
       history: this.failover.history,
     })
     const query = this.#watch.query.bind(this.#watch)
-    this.#classifier = new StatementClassifier(query, (sql) => this.#askCode(sql))
+    this.#classifier = new StatementClassifier(query, (sql) => this.#askCode(sql), shareParser())
     this.#types = new TypeCatalog(query)
     this.#verifiers = new RoleVerifiers({
       target,

@@ -7,7 +7,7 @@ const CANNOT_CONNECT_NOW = '57P03'
 /** `pg_stat_activity` would hide the waits of other roles. */
 const LOCK_WAITS_QUERY = `SELECT pid FROM pg_catalog.pg_locks WHERE NOT granted`
 
-type Watch = Pick<ServerWatch, 'state' | 'cause' | 'poll' | 'query' | 'tryLogin'>
+type Watch = Pick<ServerWatch, 'state' | 'cause' | 'poll' | 'queryServer' | 'tryLogin'>
 
 export class ServerLife {
   readonly #watch: () => Watch
@@ -25,7 +25,8 @@ export class ServerLife {
     return this.#watch().state.report?.startedUs
   }
 
-  readonly queryServer: Watch['query'] = (text, values) => this.#watch().query(text, values)
+  readonly queryServer: Watch['queryServer'] = (text, values) =>
+    this.#watch().queryServer(text, values)
 
   /** Returns the server's processes that wait for a lock; none if it does not answer. */
   async lockWaits(): Promise<ReadonlySet<number>> {

@@ -10,6 +10,7 @@ import { LruMap } from '../../../base/core/lru-map.ts'
 import { FunctionCatalog, type CatalogQuery } from './function-catalog.ts'
 import { CodeCatalog, type CodeQuery } from './code-catalog.ts'
 import { Effect } from './code-map.ts'
+import type { SharedParser } from './shared-parsers.ts'
 import type { StatementFacts } from './statement-facts.ts'
 import { type StatementKind, WRITE } from './statement-kinds.ts'
 import { StatementParser } from './statement-parser.ts'
@@ -51,7 +52,7 @@ function notHarmless(): Error {
 }
 
 export class StatementClassifier {
-  readonly #parser = new StatementParser()
+  readonly #parser: SharedParser
   readonly #functions: FunctionCatalog
   readonly #code: CodeCatalog
   /** The map of the code that `#functions` holds for. */
@@ -63,7 +64,12 @@ export class StatementClassifier {
   readonly #misjudged = new LruMap<true>(MISJUDGED_MAX)
   #long: { readonly sql: string; readonly key: string } | null = null
 
-  constructor(query: CatalogQuery, codeQuery: CodeQuery = () => Promise.resolve(null)) {
+  constructor(
+    query: CatalogQuery,
+    codeQuery: CodeQuery = () => Promise.resolve(null),
+    parser: SharedParser = new StatementParser(),
+  ) {
+    this.#parser = parser
     this.#functions = new FunctionCatalog(query)
     this.#code = new CodeCatalog(codeQuery)
     this.#version = new SharedQuestion({

@@ -1,6 +1,6 @@
 /** Runs queries on the catalog of a database whose watch is connected to another database. */
 import pg from 'pg'
-import type { ClientPool } from '../connections/client-pool.ts'
+import type { ClientPool } from '../pool/client-pool.ts'
 import { isConnectionLost } from '../server-error.ts'
 import { StatementNames } from './statement-names.ts'
 import type { Rows } from './watch-connection.ts'

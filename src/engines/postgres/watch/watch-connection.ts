@@ -62,10 +62,10 @@ const ROUND_TRIP_PERIOD_MS = 15_000
 /** Classes of SQLSTATE for a failure that passes: a conflict, scarce resources, a cancellation. */
 const PASSING = /^(?:40|53|57)/
 /** A drop, a rename and a copy lock the database, and then wait 5 s for its sessions to end. */
-const DATABASES_QUERY = `SELECT oid, datname, oid IN (SELECT objid FROM pg_catalog.pg_locks
+const DATABASES_QUERY = `SELECT datname, oid, oid IN (SELECT objid FROM pg_catalog.pg_locks
     WHERE locktype = 'object' AND classid = 'pg_catalog.pg_database'::pg_catalog.regclass
       AND mode IN ('ShareLock', 'AccessExclusiveLock'))
-  FROM pg_catalog.pg_database WHERE oid = ANY($1)`
+  FROM pg_catalog.pg_database WHERE datname = ANY($1)`
 
 export class WatchConnection {
   readonly #client: WatchClient
@@ -75,6 +75,7 @@ export class WatchConnection {
   /** Queries without parameters that wait for their turn. Later callers share their answers. */
   readonly #queued = new Map<string, Promise<Rows>>()
   #asking: Promise<unknown> = Promise.resolve()
+  #entering: Promise<unknown> = Promise.resolve()
   #polling: Promise<void> | null = null
   #timer: NodeJS.Timeout | null = null
   #isClosed = false
@@ -141,7 +142,7 @@ export class WatchConnection {
     }
     this.#watchers.clear()
     next.schedule()
-    background(this.#asking.then(() => this.close()))
+    background(Promise.all([this.#asking, this.#entering]).then(() => this.close()))
   }
 
   /** Polls now instead of at the next interval. Concurrent calls share one poll. */
@@ -197,27 +198,38 @@ export class WatchConnection {
     if (!this.#seesLocks || watchers.every(isHost)) return
     let rows: Rows
     try {
-      rows = await this.ask(DATABASES_QUERY, [watchers.map(({ login }) => login?.oid)])
+      rows = await this.#enqueue(DATABASES_QUERY, [watchers.map(({ login }) => login?.database)])
     } catch (error) {
       if (!isRefusal(error)) throw error
       this.#seesLocks = false
       this.#onLesser('locks', error)
       return
     }
-    const byOid = new Map(rows.map((row) => [row[0], row]))
+    const byName = new Map(rows.map((row) => [row[0], row]))
     const usable: Watcher[] = []
     for (const watcher of watchers.filter((one) => this.#watchers.has(one))) {
-      const [, name, isLocked] = byOid.get(watcher.login?.oid) ?? []
-      if (name !== watcher.login?.database) watcher.handleMissing()
-      else if (isLocked === 't') watcher.vacate()
+      const [, oid, isLocked] = byName.get(watcher.login?.database) ?? []
+      if (isLocked === 't') watcher.vacate()
+      else if (oid !== watcher.login?.oid) watcher.handleMissing()
       else usable.push(watcher)
     }
     // The databases take turns, because one may refuse new logins.
     if (!usable.some(isHost)) usable[this.#moves++ % usable.length]?.host()
   }
 
-  /** Runs queries one at a time, because the queue of `pg` is deprecated. */
+  /**
+   * Queries with parameters, which come in bursts with logins, enter the queue one by one. So
+   * polls, positions and the count of connections wait for at most one of them.
+   */
   ask(text: string, values: readonly unknown[]): Promise<Rows> {
+    if (values.length === 0) return this.#enqueue(text, values)
+    const answer = this.#entering.then(() => this.#enqueue(text, values))
+    this.#entering = answer.catch(() => undefined)
+    return answer
+  }
+
+  /** Runs queries one at a time, because the queue of `pg` is deprecated. */
+  #enqueue(text: string, values: readonly unknown[]): Promise<Rows> {
     const queued = this.#queued.get(text)
     if (queued !== undefined) return queued
     const answer = this.#asking.then(async () => {

@@ -5,6 +5,7 @@ import { openPostgres } from '../../../../src/engines/postgres/open-postgres.ts'
 import { WatchGroups } from '../../../../src/engines/postgres/watch/watch-group.ts'
 import { silentLog } from '../../../support/log.ts'
 import { postgresBin, TestServer } from '../../../support/processes/postgres.ts'
+import { pgbouncerBin, TestBouncer } from '../../../support/processes/pgbouncer.ts'
 
 describe.skipIf(postgresBin === null)('a shared watch', () => {
   let server: TestServer
@@ -78,6 +79,19 @@ describe.skipIf(postgresBin === null)('a shared watch', () => {
     await open(['a', 'b'])
     await engines[0]?.close()
     await expect.poll(connected).toBe('b')
+  })
+
+  it.skipIf(pgbouncerBin === null)('shares nothing behind a pooler', async () => {
+    const bouncer = await TestBouncer.start(server)
+    try {
+      const options = { watches: new WatchGroups(), log: silentLog }
+      for (const database of ['a', 'b'])
+        engines.push(await openPostgres({ ...options, database, url: bouncer.url(database) }))
+      const pinged = "SELECT datname FROM pg_stat_activity WHERE query = 'SELECT 1'"
+      await expect.poll(() => engines[1]?.ping().then(() => server.sql(pinged))).toBe('b')
+    } finally {
+      await bouncer.remove()
+    }
   })
 
   it('has one connection again after a restart of the server', async () => {

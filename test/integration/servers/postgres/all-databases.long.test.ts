@@ -62,7 +62,10 @@ async function tool({ port }: Node, name: string, ...args: string[]): Promise<st
 
 async function createServer(): Promise<TestServer> {
   const server = await TestServer.create(['max_connections = 100'])
-  await server.sql("CREATE ROLE app LOGIN CREATEDB PASSWORD 'pw'")
+  await server.sql("CREATE ROLE app LOGIN CREATEDB PASSWORD 'pw' IN ROLE pg_signal_backend")
+  await server.sql(
+    'CREATE ROLE node LOGIN CREATEDB IN ROLE pg_monitor; GRANT SELECT ON pg_shadow TO node',
+  )
   await server.allow([
     'host all app 127.0.0.1/32 scram-sha-256',
     'host all,replication all 127.0.0.1/32 trust',
@@ -80,7 +83,7 @@ describe.skipIf(postgresBin === null).each(['node', 'server'])('* with roles=%s'
   let nodes: Record<(typeof places)[number], Node>
   const all = (server: TestServer): string[] => [
     '--db',
-    `*=${server.url('postgres', `?roles=${roles}`)}`,
+    `*=postgres://node@127.0.0.1:${server.port}/postgres?roles=${roles}`,
   ]
   const startList = (): Promise<Node> =>
     start(mesh, 'list', ['--config', join(mesh.folder, 'list.yaml')])
@@ -92,7 +95,7 @@ describe.skipIf(postgresBin === null).each(['node', 'server'])('* with roles=%s'
     for (const name of ['shop', 'alias', '"my.app"']) await primary.sql(`CREATE DATABASE ${name}`)
     replica = await TestServer.replicaOf(primary)
     mesh = await TestMesh.create()
-    const url = `postgres://mesh@127.0.0.1:${replica.port},127.0.0.1:${primary.port}/postgres?servers=all&roles=${roles}`
+    const url = `postgres://node@127.0.0.1:${replica.port},127.0.0.1:${primary.port}/postgres?servers=all&roles=${roles}`
     await writeFile(
       join(mesh.folder, 'list.yaml'),
       `databases:\n  '*': ${url}\n  alias: ${primary.url('shop')}\n`,
@@ -142,7 +145,8 @@ describe.skipIf(postgresBin === null).each(['node', 'server'])('* with roles=%s'
         .catch(({ code }: pg.DatabaseError) => code)
         .finally(() => client.end()),
     )
-    expect(await Promise.all(codes)).toEqual(places.map(() => '3D000'))
+    // A replica ends the sessions of a dropped database with 57P04.
+    for (const code of await Promise.all(codes)) expect(['3D000', '57P04']).toContain(code)
     expect(performance.now() - startedMs).toBeLessThan(15_000)
   })
 
@@ -206,7 +210,6 @@ describe.skipIf(postgresBin === null)('50 databases, three nodes and max_connect
 
   beforeAll(async () => {
     server = await createServer()
-    await server.sql('CREATE ROLE node LOGIN IN ROLE pg_monitor; GRANT SELECT ON pg_shadow TO node')
     await server.sql('CREATE TABLE t (n int); GRANT ALL ON t TO PUBLIC', 'template1')
     for (const name of names) await server.sql(`CREATE DATABASE ${name} STRATEGY file_copy`)
   })
@@ -229,7 +232,7 @@ describe.skipIf(postgresBin === null)('50 databases, three nodes and max_connect
         while (!isDone) {
           await run(server, 'postgres', 'SELECT pg_sleep(0.05)', CONNECTIONS).then(
             (count) => (peak = Math.max(peak, Number(count))),
-            fail,
+            (error: Error) => failures.push(`directly: ${error.message}`),
           )
         }
       })()
