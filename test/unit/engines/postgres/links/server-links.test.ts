@@ -25,7 +25,7 @@ function open() {
     cause: null as unknown,
     tryLogin: () => Promise.resolve<unknown>(null),
     poll: () => Promise.resolve(),
-    query: () => Promise.resolve(null),
+    queryServer: () => Promise.resolve(null),
   }
   const links = new ServerLinks({
     server: new ServerLife(() => watch),
