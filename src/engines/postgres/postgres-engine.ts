@@ -161,6 +161,7 @@ export class Engine implements PostgresEngine {
     this.#verifiers = new RoleVerifiers({
       target,
       queries: [links.server.queryServer, query],
+      probes: this.#pool.budget.probes,
       pool: this.#pool.limits,
     })
     this.#headers = new ServerRowsHeaders(this.#types)

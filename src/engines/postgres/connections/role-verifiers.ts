@@ -8,6 +8,7 @@ import { MeshClient, roleConfig } from './mesh-client.ts'
 import { cut } from './query-run.ts'
 import { MeshError } from '../../../base/errors.ts'
 import { stopAtChallenge } from './scram-client.ts'
+import type { Semaphore } from '../../../base/semaphore.ts'
 
 /** Finds a catalog with verifiers that the node's role may read. */
 const SOURCE_QUERY = `SELECT CASE
@@ -38,6 +39,7 @@ type Source = (user: string) => Promise<Row | undefined>
 
 export interface RoleVerifiersDeps {
   readonly target: ConnectionTarget
+  readonly probes: Semaphore
   /** The places where the node's role may have the grant, which holds for one database. */
   readonly queries: ReadonlyArray<ServerWatch['query']>
   readonly pool: { readonly isDirect: boolean; readonly names: { readonly database: string } }
@@ -66,7 +68,8 @@ export class RoleVerifiers {
     const period = Math.floor(performance.now() / UNVERSIONED_MS)
     const version = `${verifier} ${this.#deps.pool.isDirect ? rules : period}`
     let method = this.#methods.get(user)
-    if (method?.version !== version) method = { version, fits: this.#asksFor(user, verifier) }
+    if (method?.version !== version)
+      method = { version, fits: this.#deps.probes.run(() => this.#asksFor(user, verifier)) }
     this.#methods.set(user, method)
     const fits = await method.fits
     if (fits === null) this.#methods.delete(user)

@@ -14,6 +14,7 @@ import {
   type Waiter,
 } from './core/connection-queue.ts'
 import { type Room, shareOfLimit, shareOfServer } from './core/shares.ts'
+import { Semaphore } from '../../../base/semaphore.ts'
 
 export const SERVER = 'server'
 export type LimitName = typeof SERVER | `role ${string}` | `database ${string}`
@@ -74,6 +75,8 @@ export class ServerBudget {
   readonly occupants = new WeakMap<Slot, Occupant>()
   /** Connections that sessions keep outside the pools. They count like those of other programs. */
   readonly detached = new Limit()
+  /** Logins that only ask for the method take a connection, too. Each has a client waiting. */
+  readonly probes = new Semaphore({ slots: 1, waitingMax: Infinity })
   #detachedAtReading = 0
   #asked = 0
   #readMs = -Infinity

@@ -83,7 +83,7 @@ export class ConnectionQueue {
   readonly waiting = new Set<Group>()
   waiters = 0
 
-  /** `loginsMax` limits the logins under way that add to the server's connections. */
+  /** `loginsMax` limits the logins under way, which other nodes cannot count yet. */
   constructor(loginsMax: () => number) {
     this.#loginsMax = loginsMax
   }
@@ -146,12 +146,11 @@ export class ConnectionQueue {
       group.blockedBy = group.own
       return false
     }
+    if (idle === undefined && this.#logins(nowMs) >= this.#loginsMax()) return false
     const replaced = idle === undefined ? this.#makeRoom(nowMs, limits) : []
-    const isAdded = idle === undefined && replaced.length === 0
-    if (isAdded && this.#logins(nowMs) >= this.#loginsMax()) return false
     const slot = idle ?? { limits: [], state: 'opening', sinceMs: nowMs }
     this.set(nowMs, slot, idle === undefined ? 'opening' : 'used', limits)
-    if (isAdded) this.#opening.add(slot)
+    if (idle === undefined) this.#opening.add(slot)
     group.servedMs = nowMs
     this.remove(group, waiter)
     waiter.grant(slot, replaced)
