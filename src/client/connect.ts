@@ -26,6 +26,7 @@ import type {
   Transaction,
   TransactionOptions,
 } from './types.ts'
+import { isHandedBack } from '../query-protocol/paused.ts'
 
 /**
  * Finds the node, and resolves when it has answered.
@@ -141,6 +142,7 @@ class NodeClient implements Client {
         this.#sender.send(positioned, signal),
       )
     } catch (error) {
+      if (isHandedBack(error, request)) return await this.#send(request, signal)
       const isInDoubt = error instanceof MeshError && isUnanswered(error) && mayCommit(request)
       throw isInDoubt ? unknownOutcome(error) : error
     }

@@ -9,6 +9,7 @@ import type { QueryRequest } from '../query-protocol/wire/types.ts'
 import { POSITION_CHARACTERS_MAX } from '../query-protocol/wire/messages.ts'
 import { checkHints, decodeHints } from '../sql/hints.ts'
 import type { QueryOptions, RouteWishes } from './types.ts'
+import { IS_DEFAULT_TIMEOUT } from '../query-protocol/paused.ts'
 
 const timeoutMsDefault = 30_000
 /** The longest delay of a timer, about 24 days. */
@@ -27,7 +28,10 @@ const wishNames = Object.keys({
 } satisfies Record<keyof RouteWishes, 0>)
 
 /** @throws MeshError ERR_OPTION_INVALID */
-export function toRequest(sql: string, options: QueryOptions = {}): QueryRequest {
+export function toRequest(
+  sql: string,
+  options: QueryOptions & { readonly [IS_DEFAULT_TIMEOUT]?: boolean } = {},
+): QueryRequest {
   const timeoutMs = options.timeoutMs ?? timeoutMsDefault
   checkTimeout(timeoutMs)
   const priority = options.priority ?? 'normal'
@@ -51,6 +55,7 @@ export function toRequest(sql: string, options: QueryOptions = {}): QueryRequest
     access: 'unknown',
     priority,
     timeoutMs,
+    outwaitsPause: (options[IS_DEFAULT_TIMEOUT] ?? options.timeoutMs === undefined) || undefined,
     visited: [],
     explain: options.explain ?? false,
     lastResort: false,

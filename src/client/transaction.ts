@@ -23,6 +23,7 @@ import type {
   TransactionOptions,
   TransactionQueryOptions,
 } from './types.ts'
+import { IS_DEFAULT_TIMEOUT } from '../query-protocol/paused.ts'
 
 /** Sends a request to the node. Its errors explain the loss of the connection. */
 export type SendRequest = (
@@ -112,13 +113,7 @@ class OpenTransaction implements Transaction {
   static async begin(
     send: SendRequest,
     databases: readonly string[],
-    {
-      readOnly = false,
-      timeoutMs = timeoutMsDefault,
-      signal,
-      isolation,
-      ...rest
-    }: TransactionOptions,
+    { readOnly = false, timeoutMs, signal, isolation, ...rest }: TransactionOptions,
   ): Promise<OpenTransaction> {
     const [database] = databases
     if (databases.length === 0 || (databases.length > 1 && !databases.every(isDatabaseName)))
@@ -133,7 +128,12 @@ class OpenTransaction implements Transaction {
     // A node without support for transactions refuses this statement.
     const sql = readOnly ? 'BEGIN READ ONLY' : 'BEGIN'
     const request: QueryRequest = {
-      ...toRequest(sql, { ...rest, ...(database === undefined ? {} : { database }), timeoutMs }),
+      ...toRequest(sql, {
+        [IS_DEFAULT_TIMEOUT]: timeoutMs === undefined,
+        ...rest,
+        ...(database === undefined ? {} : { database }),
+        timeoutMs: timeoutMs ?? timeoutMsDefault,
+      }),
       access: readOnly ? 'read' : 'write',
     }
     signal?.throwIfAborted()

@@ -34,6 +34,7 @@ import type { PrimaryMemory } from './writer/core/primary-choice.ts'
 import type { RefusedPrimary } from './writer/refused-primary.ts'
 import { WaitingWrites } from './writer/waiting-writes.ts'
 import { Writer } from './writer/writer.ts'
+import type { PostgresEngine } from '../engines/postgres/engine-options.ts'
 
 /** A database that is down may be asked for by thousands of queries a second. */
 const UNREADY_REASONS_CACHED_MS = 1_000
@@ -105,6 +106,19 @@ export class Database {
 
   listedAt(address: string): ListedServer | undefined {
     return this.#listed.find((server) => server.address === address)
+  }
+
+  /** The engines of the PostgreSQL servers to which this node connects. */
+  get postgresEngines(): PostgresEngine[] {
+    const engine = this.#local?.engine
+    if (engine?.kind === 'postgres') return [engine as PostgresEngine]
+    return this.#listed.map((server) => server.engine)
+  }
+
+  /** Whether PostgreSQL servers have the database, up or not. */
+  get isPostgres(): boolean {
+    if (this.catalogEngine !== undefined) return this.catalogEngine.kind === 'postgres'
+    return [...this.#holders].some((peerId) => this.engineKindAt(peerId) === 'postgres')
   }
 
   /** Whether a peer has or had a copy, or this node lists servers. */

@@ -18,6 +18,7 @@ import type { CostView } from './cost/views.ts'
 import type { EventView } from './events/views.ts'
 import type { MonitoringOptions } from './options.ts'
 import type { MonitoredStatus } from './status-view.ts'
+import type { PoolingSource } from './clients/views.ts'
 
 /** Called synchronously as things happen, so every method must be short. */
 export interface NodeListener {
@@ -45,6 +46,7 @@ export interface NodeInspection extends Configured<
   readonly clock: Clock
   readonly log: Log
   readonly engineProcesses: EngineProcesses
+  readonly pooling: PoolingSource
 
   status(): MonitoredStatus
   /** This node first. */

@@ -6,6 +6,7 @@ import type { LocalHealthView } from '../mesh/membership/views.ts'
 import type { EtcdView, GroupView } from '../coordination/views.ts'
 import type { ListedServerView, LocalCopyView, RefusedPrimaryView } from '../databases/views.ts'
 import type { LocalDoubtView } from '../queries/two-phase/views.ts'
+import type { PauseView } from '../databases/pauses/views.ts'
 
 export interface MonitoredStatus {
   readonly state: MemberState
@@ -17,6 +18,8 @@ export interface MonitoredStatus {
   readonly refusedPrimaries?: readonly RefusedPrimaryView[]
   /** Prepared transactions that recovery cannot finish, by database. Older nodes omit it. */
   readonly transactionsInDoubt?: readonly LocalDoubtView[]
+  /** Databases that `rdb db:pause` holds. Older nodes omit it. */
+  readonly pauses?: readonly PauseView[]
   readonly load: LoadView
   readonly members: Readonly<Record<MemberState, number>>
   readonly localHealth: LocalHealthView

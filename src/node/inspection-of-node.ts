@@ -21,10 +21,12 @@ import type { NodeOptions } from './config/options.ts'
 import type { Control } from './control/open-control.ts'
 import type { NodeStatusView } from './status-view.ts'
 import type { StatusDeps } from './status.ts'
+import type { Steering } from '../servers/postgres/steering/open-steering.ts'
 
 export interface NodePlanes extends StatusDeps {
   readonly control: Control
   readonly cost: CostPlane
+  readonly steering: Steering
   readonly closers: Closers
   readonly serverLinks: ServerLinksPlane
   readonly postgresClients: ClientServices
@@ -111,6 +113,8 @@ function inspectMesh({
   cost,
   serverLinks,
   postgresClients,
+  pauses,
+  steering,
   advisoryLocks,
   forecast,
   control,
@@ -130,6 +134,9 @@ function inspectMesh({
     engineOf: (database) => unlessList(engines.get(database)),
     postgresServers: serverLinks.targets,
     postgresClients,
+    pauses: pauses.gate,
+    listedClients: steering.clients,
+    pooling: steering,
     advisoryLocks,
     distances,
     status: control.status,

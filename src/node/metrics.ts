@@ -50,9 +50,10 @@ import type { Inspection } from './inspection-of-node.ts'
 import { settingsMetrics } from './mesh-settings/metrics.ts'
 import { restartMetrics } from './restarts/metrics.ts'
 import type { NodeStatusView } from './status-view.ts'
+import { poolingMetrics, type PoolingSnapshot } from '../monitoring/clients/metrics.ts'
 
 /** Everything that metrics are read from. Each feature declares the part that it reads. */
-interface Snapshot extends NodeStatusView {
+interface Snapshot extends NodeStatusView, PoolingSnapshot {
   readonly startedWallMs: number
   readonly self: MemberView
   readonly memberViews: readonly MemberView[]
@@ -126,7 +127,7 @@ export const METRIC_GROUPS: Readonly<Record<string, Metrics<Snapshot>>> = {
   Transactions: [...transactionMetrics, ...twoPhaseMetrics],
   Monitoring: [...eventMetrics, ...alertMetrics, ...historyMetrics, ...applicationMetrics],
   HTTP: httpMetrics,
-  'PostgreSQL clients': postgresMetrics,
+  'PostgreSQL clients': [...postgresMetrics, ...poolingMetrics],
 }
 
 export const readMetrics = Object.values(METRIC_GROUPS)
@@ -143,6 +144,7 @@ interface NodeMetricsDeps {
     | 'members'
     | 'differences'
     | 'ownCosts'
+    | 'pooling'
     | 'readTotals'
     | 'latencyTo'
     | 'traffic'
@@ -236,6 +238,8 @@ export class NodeMetrics {
       alerts: this.alerts?.list() ?? [],
       differences: inspection.differences(),
       reads: inspection.readTotals(),
+      waits: inspection.pooling.waits(),
+      pools: inspection.pooling.pools(),
       costs: inspection.ownCosts(),
       recording: this.recording,
       seriesDropped: this.application.seriesDropped,

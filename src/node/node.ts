@@ -41,6 +41,8 @@ import { openRestarts } from './restarts/open-restarts.ts'
 import { openAdvisoryLocks } from '../servers/postgres/stand-in/advisory-locks/open-advisory-locks.ts'
 import { openServerLinks } from '../servers/postgres/relay/links/open-server-links.ts'
 import { openClientServices } from '../servers/postgres/open-client-services.ts'
+import { openPauses } from '../databases/pauses/open-pauses.ts'
+import { openSteering } from '../servers/postgres/steering/open-steering.ts'
 
 interface StartDeps {
   readonly log: Log
@@ -119,7 +121,8 @@ export async function startNode(given: NodeOptions, deps: StartDeps): Promise<In
       readTimes,
       readShares,
     })
-    const routed = { ...mesh, engines, databases, databaseViews, copyWatch, routing }
+    const pauses = closers.keep('pauses', await openPauses({ ...context, databases }))
+    const routed = { ...mesh, engines, pauses, databases, databaseViews, copyWatch, routing }
     const forecast = closers.keep('forecast', openForecast(routed))
     serveDailyLoad(messages, forecast)
     const queries = closers.keep('queries', await openQueries({ ...routed, ...measurements }))
@@ -129,6 +132,7 @@ export async function startNode(given: NodeOptions, deps: StartDeps): Promise<In
     const serverLinks = await openServerLinks({ ...routed, queries })
     closers.keep('server links', serverLinks)
     const postgresClients = await openClientServices(routed)
+    const steering = await openSteering(routed)
     const advisoryLocks = closers.keep('advisory locks', await openAdvisoryLocks(routed))
     await load.start()
     await membership.start()
@@ -147,6 +151,7 @@ export async function startNode(given: NodeOptions, deps: StartDeps): Promise<In
       queries,
       twoPhase,
       serverLinks,
+      steering,
       forecast,
     }
     const restarts = closers.keep('restarts', await openRestarts({ ...planes, identity, origin }))

@@ -22,6 +22,7 @@ import type { UsersPlane } from '../servers/access/users/open-users.ts'
 import type { ServerLinksPlane } from '../servers/postgres/relay/links/open-server-links.ts'
 import type { DatabaseViews } from '../databases/database-views.ts'
 import type { CopyWatch } from '../databases/replication/watch/open-watch.ts'
+import type { PausesPlane } from '../databases/pauses/open-pauses.ts'
 
 export interface StatusDeps extends NodeContext {
   readonly engines: Engines
@@ -37,6 +38,7 @@ export interface StatusDeps extends NodeContext {
   readonly coordination: CoordinationPlane
   readonly messages: Pick<MessagesPlane, 'counters'>
   readonly queries: Queries
+  readonly pauses: PausesPlane
   readonly twoPhase: TwoPhasePlane
   readonly forecast: ForecastPlane
   readonly serverLinks: Pick<ServerLinksPlane, 'counters'>
@@ -66,6 +68,7 @@ export function nodeStatus(
     routing,
     queries,
     twoPhase,
+    pauses,
     serverLinks,
     observation,
     startedWallMs,
@@ -104,6 +107,7 @@ export function nodeStatus(
     etcd: coordination.etcd?.status ?? null,
     ...(coordination.fencing.problem !== null && { tokenProblem: coordination.fencing.problem }),
     transactionsInDoubt: twoPhase.doubts(),
+    pauses: pauses.gate.views(),
     localHealth: { score: members.localHealth, max: options.membership.localHealthMax },
     counters: flattenCounters({
       ...observation.counters(),

@@ -39,6 +39,8 @@ import { PriceRouting } from './routing/price-routing.ts'
 import { ReadBalance } from './routing/read-balance.ts'
 import type { ReadShares } from './routing/read-shares.ts'
 import { ServiceWatch } from './routing/service-times.ts'
+import type { PausesPlane } from '../databases/pauses/open-pauses.ts'
+import { withPauses } from './paused-queries.ts'
 
 const REPLACED_PING_MS = 250
 
@@ -56,6 +58,7 @@ export interface QueriesDeps extends Omit<RoutingDeps, 'options' | 'memberViews'
     readonly tracing?: Tracing | undefined
   }
   readonly engines: Engines
+  readonly pauses: Pick<PausesPlane, 'gate'>
   readonly routing: RoutingPlane
   /** Called when a query has ended. */
   readonly onQuery: (query: QueryRecord) => void
@@ -138,7 +141,8 @@ export async function openQueries(deps: QueriesDeps): Promise<Queries> {
       inFlightChanged: (inFlight) => load.monitor.setRelayed(inFlight),
     })
     load.listeners.add({ handleReading: () => relayed.flush() })
-    const handler = withOnlyDatabase(queryLog.watched(service.handle), () => databases.names())
+    const pausable = withPauses(queryLog.watched(service.handle), deps.pauses.gate, clock)
+    const handler = withOnlyDatabase(pausable, () => databases.names())
     const server = new QueryServer({
       handler,
       compression: routing.compression,

@@ -19,6 +19,7 @@ import { encodeValue } from '../query-protocol/wire/values.ts'
 import { guarded } from '../base/background.ts'
 import { loggedError } from '../query-protocol/logged-error.ts'
 import { PendingWrite } from '../query-protocol/write-outcome.ts'
+import { isHandedBack } from '../query-protocol/paused.ts'
 
 export interface OwnQueriesDeps {
   readonly handler: QueryHandler
@@ -61,7 +62,12 @@ export class OwnQueries {
     rights: ClientRights | null = null,
   ): Promise<QueryResponse> {
     if (signal.aborted) throw notStarted('ERR_QUERY_CANCELLED', 'the caller cancelled the query')
-    return await this.#admit(request, signal, this.#servesSessions).start(rights)
+    try {
+      return await this.#admit(request, signal, this.#servesSessions).start(rights)
+    } catch (error) {
+      if (!isHandedBack(error, request)) throw error
+      return await this.stream(request, signal, rights)
+    }
   }
 
   /** @throws MeshError; what `work` throws */
@@ -75,9 +81,14 @@ export class OwnQueries {
   }
 
   async #send(request: QueryRequest, signal: AbortSignal | undefined): Promise<QueryResponse> {
-    return await withClientSpan(request, async (spanned) =>
-      this.#admit(spanned, signal, !this.#isDraining).start(),
-    )
+    try {
+      return await withClientSpan(request, async (spanned) =>
+        this.#admit(spanned, signal, !this.#isDraining).start(),
+      )
+    } catch (error) {
+      if (!isHandedBack(error, request)) throw error
+      return await this.#send(request, signal)
+    }
   }
 
   #admit(request: QueryRequest, signal: AbortSignal | undefined, isOpen: boolean): OwnQuery {

@@ -239,6 +239,23 @@ export const commandGroups: Readonly<Record<string, readonly CommandEntry[]>> = 
       load: async () => (await import('./databases/failover.ts')).configureFailover,
     },
     {
+      name: 'db:pause',
+      summary: 'hold the clients of a PostgreSQL database for maintenance',
+      isDestructive: true,
+      load: async () => (await import('./databases/steering.ts')).configurePause,
+    },
+    {
+      name: 'db:resume',
+      summary: 'let the clients of a paused database go on',
+      load: async () => (await import('./databases/steering.ts')).configureResume,
+    },
+    {
+      name: 'clients:end',
+      summary: 'disconnect a PostgreSQL client',
+      isDestructive: true,
+      load: async () => (await import('./databases/steering.ts')).configureEndClient,
+    },
+    {
       name: 'db:routing:config',
       summary: 'show or change the thresholds and strategy of a database',
       load: async () => (await import('./databases/routing-config.ts')).configureRouting,

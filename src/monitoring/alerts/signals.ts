@@ -17,6 +17,7 @@ import { primarySignals } from './primary-signals.ts'
 import { listOfNames } from './advice.ts'
 import { outageSignals } from './outage-signals.ts'
 import { PrimaryDisks } from './primary-disks.ts'
+import { clientSignals } from './client-signals.ts'
 
 /** Window for readings of CPU and memory. */
 const readingsWindowMs = 10_000
@@ -113,6 +114,7 @@ export class AlertSignals implements NodeListener {
       ...primarySignals(members, status),
       ...this.#copySignals(),
       ...followerSignals(this.#inspection.name, status),
+      ...clientSignals(this.#inspection.name, this.#inspection.pooling.waits(), status),
       ...peerSignals(members),
       ...this.#meshSignals(status, members),
     ]

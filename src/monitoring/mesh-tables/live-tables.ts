@@ -15,6 +15,8 @@ import type { AlertsSource } from '../alerts/alerts.ts'
 import { summariseRoutes } from './route-summary.ts'
 import type { ClientRights } from '../../query-protocol/core/client-rights.ts'
 import { seesStatement } from '../../queries/log/recorded-statement.ts'
+import { seenClients, seenPools } from '../clients/seen-rows.ts'
+import type { MemberPoolingView } from '../clients/views.ts'
 
 export interface LiveSources {
   readonly inspection: Pick<
@@ -27,6 +29,8 @@ export interface LiveSources {
   readonly copies?: readonly ReplicatedCopyView[]
   /** The counts of all members, read before a query of the table `cost`. */
   readonly cost?: CostView | undefined
+  /** Read before a query of the table `clients` or `pools`. */
+  readonly pooling?: readonly MemberPoolingView[]
   readonly alerts: Pick<AlertsSource, 'list'> | null
   /** The client whose statements the tables show; absent for those of all clients. */
   readonly reader?: ClientRights | undefined
@@ -299,6 +303,30 @@ export const LIVE_TABLES: readonly LiveTable[] = [
     ['query_seconds', 'DOUBLE', ({ seconds }) => seconds],
     ['money', 'DOUBLE', ({ money }) => money],
     ['missing_nodes', 'VARCHAR[]', ({ cost }) => cost.silent.map(({ name }) => name)],
+  ]),
+  liveTable('clients', ({ pooling = [], reader = null }) => seenClients(pooling, reader), [
+    ['id', 'VARCHAR', ({ id }) => id],
+    ['node', 'VARCHAR', ({ node }) => node],
+    ['address', 'VARCHAR', ({ address }) => address],
+    ['database', 'VARCHAR', ({ database }) => database],
+    ['role', 'VARCHAR', ({ role }) => role],
+    ['application', 'VARCHAR', ({ application }) => application],
+    ['state', 'VARCHAR', ({ state }) => state],
+    ['waiting_ms', 'DOUBLE', ({ waitingMs }) => waitingMs],
+    ['is_pinned', 'BOOLEAN', ({ isPinned }) => isPinned],
+    ['connected_at', 'TIMESTAMPTZ', ({ connectedWallMs }) => connectedWallMs],
+  ]),
+  liveTable('pools', ({ pooling = [], reader = null }) => seenPools(pooling, reader), [
+    ['node', 'VARCHAR', ({ node }) => node],
+    ['database', 'VARCHAR', ({ database }) => database],
+    ['server', 'VARCHAR', ({ server }) => server],
+    ['role', 'VARCHAR', ({ role }) => role],
+    ['active', 'BIGINT', ({ active }) => active],
+    ['idle', 'BIGINT', ({ idle }) => idle],
+    ['pinned', 'BIGINT', ({ pinned }) => pinned],
+    ['waiting', 'BIGINT', ({ waiting }) => waiting],
+    ['longest_wait_ms', 'DOUBLE', ({ longestWaitMs }) => longestWaitMs],
+    ['budget', 'BIGINT', ({ budget }) => budget],
   ]),
   liveTable('alerts', ({ alerts }) => alerts?.list() ?? [], [
     ['rule', 'VARCHAR', ({ rule }) => rule],

@@ -31,7 +31,7 @@ import { audienceOf } from '../../queries/log/recorded-statement.ts'
 /** Sources of the tables; available once the node runs. */
 export interface MeshSources extends LiveSources {
   readonly inspection: LiveSources['inspection'] &
-    Pick<NodeInspection, 'askMember' | 'leases' | 'copies' | 'cost'>
+    Pick<NodeInspection, 'askMember' | 'leases' | 'copies' | 'cost' | 'pooling'>
   readonly clock: Clock
   readonly dataDir: string
   readonly processes: EngineProcesses
@@ -202,7 +202,9 @@ export class MeshEngine implements QueryEngine {
     const leases = tables.includes('leases') ? await sources.inspection.leases() : []
     const copies = tables.includes('copies') ? await sources.inspection.copies() : []
     const cost = tables.includes('cost') ? await sources.inspection.cost() : undefined
-    const statements = liveStatements(tables, { ...sources, leases, copies, cost })
+    const readsPooling = tables.includes('clients') || tables.includes('pools')
+    const pooling = readsPooling ? await sources.inspection.pooling.ofMembers() : []
+    const statements = liveStatements(tables, { ...sources, leases, copies, cost, pooling })
     if (readsHistory(tables)) {
       await this.#flushed(sources)
       statements.push(...(await currentHistoryStatements(sources.dataDir, this.#nodeName(sources))))

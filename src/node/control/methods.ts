@@ -20,6 +20,7 @@ import { registryMethods } from '../databases/control.ts'
 import { settingsMethods } from '../mesh-settings/control.ts'
 import { restartMethods } from '../restarts/control.ts'
 import { nodeMethods } from './control.ts'
+import { steeringMethods } from '../../servers/postgres/steering/control.ts'
 
 export const controlMethods = {
   ...membershipMethods,
@@ -38,6 +39,7 @@ export const controlMethods = {
   ...costMethods,
   ...quietHourMethods,
   ...userMethods,
+  ...steeringMethods,
   ...nodeMethods,
   ...registryMethods,
   ...backupMethods,

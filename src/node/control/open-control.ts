@@ -55,6 +55,7 @@ import { type MeshSettingsPlane, openMeshSettings } from '../mesh-settings/open-
 import type { CostPlane } from '../../monitoring/cost/open-cost.ts'
 import { Reloading } from './reloading.ts'
 import { Shutdown } from './shutdown.ts'
+import type { Steering } from '../../servers/postgres/steering/open-steering.ts'
 
 /** Sockets of local clients, some of which have several for large results. */
 const LOCAL_CONNECTIONS_MAX = 1_024
@@ -75,6 +76,7 @@ export interface NodeOrigin {
 
 interface ControlDeps extends StatusDeps, SettingsAtStart {
   readonly cost: CostPlane
+  readonly steering: Steering
   readonly replication: Replication
   readonly takeover: Takeover
   readonly changePolicy: ChangePolicy

@@ -159,6 +159,9 @@ function readRequest(): Request {
       case 22:
         request.isReadOnly = reader.bool()
         break
+      case 23:
+        request.outwaitsPause = reader.bool()
+        break
       default:
         reader.skip(tag)
     }

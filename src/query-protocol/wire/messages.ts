@@ -130,6 +130,7 @@ export function encodeRequest(
   if (request.timeZone !== undefined) writer.string(20, request.timeZone)
   if (request.dividesIntegers === true) writer.uint32(21, 1)
   if (request.isReadOnly === true) writer.uint32(22, 1)
+  if (request.outwaitsPause === true) writer.uint32(23, 1)
   const bytes = writer.finishAs(field.request)
   if (bytes.length > frameBytesMax) {
     throw new MeshError(
@@ -179,6 +180,7 @@ export function decodeRequest(wire: Request): QueryRequest | null {
     timeZone: wire.timeZone,
     dividesIntegers: wire.dividesIntegers,
     isReadOnly: wire.isReadOnly,
+    outwaitsPause: wire.outwaitsPause,
     transaction:
       step === undefined
         ? undefined

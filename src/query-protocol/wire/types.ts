@@ -60,6 +60,8 @@ export interface QueryRequest {
   readonly dividesIntegers?: boolean | undefined
   /** The client, or a node on the way, may only read. Nodes before version 0.4 ignore it. */
   readonly isReadOnly?: boolean | undefined
+  /** The timeout is a default, which a pause of the database does not use up (../paused.ts). */
+  readonly outwaitsPause?: boolean | undefined
   /**
    * Number of rows after which the client stops reading on purpose, so that the query log does not
    * call the query cancelled. Not sent to other nodes.

@@ -20,6 +20,7 @@ import type { Login, ClientSession, SessionDeps } from './session.ts'
 import { RoutedSession } from './relay/routing/routed-session.ts'
 import { TlsUpgrade } from './tls-upgrade.ts'
 import type { ReportFields } from './wire/server-messages.ts'
+import { ListedClient } from './steering/listed-client.ts'
 
 const NONCE_BYTES = 18
 
@@ -72,26 +73,30 @@ export class Clients {
     const { inspection } = this.#deps
     const source = sourceOf(socket.remoteAddress)
     const tls = this.#tls
-    const deps: ConnectionDeps = {
+    const deps: Omit<ConnectionDeps, 'services'> = {
       rules: this.#rulesFor(source),
-      services: inspection.postgresClients,
       memory: this.#memory,
       clock: inspection.clock,
       admit: (connection, login) => this.#admit(connection, login, source),
       linksOf: (database, role) =>
         new RoleLinks({ targets: inspection.postgresServers, database, role }),
-      openSession: (deps) =>
-        openSession({
-          ...deps,
-          inspection,
-          rights: this.#rightsOf(deps.login, deps.role !== undefined),
-        }),
+      openSession: (deps) => {
+        const rights = this.#rightsOf(deps.login, deps.role !== undefined)
+        listed.isProved = rights.credential !== undefined
+        listed.session = openSession({ ...deps, inspection, rights })
+        return listed.session
+      },
       secure: async (plain, isDirect) => await (tls as TlsUpgrade).secure(plain, isDirect),
       handleEnd: (reason, text) => this.#handleEnd(reason, text, source),
       handleWrongPassword: () => this.#guesses.handleWrong(source),
-      handleClosed: (connection) => this.#forget(connection),
+      handleClosed: () => this.#forget(listed),
     }
-    const connection = new ClientConnection(socket, deps)
+    const listed: ListedClient = new ListedClient(
+      inspection,
+      (services) => new ClientConnection(socket, { ...deps, services }),
+    )
+    const { connection } = listed
+    inspection.listedClients.add(listed)
     this.#connections.add(connection)
     this.#slots.add(connection)
   }
@@ -129,7 +134,9 @@ export class Clients {
     return null
   }
 
-  #forget(connection: ClientConnection): void {
+  #forget(listed: ListedClient): void {
+    const { connection } = listed
+    this.#deps.inspection.listedClients.delete(listed)
     this.#connections.delete(connection)
     this.#slots.delete(connection)
     if (connection.login !== null) this.#deps.observer.handleLogout(applicationOf(connection.login))

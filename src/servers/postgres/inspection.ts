@@ -9,6 +9,8 @@ import type { ServerInspection } from '../inspection.ts'
 import type { AdvisoryLocks } from './stand-in/advisory-locks/open-advisory-locks.ts'
 import type { ServerTargets } from './relay/links/server-targets.ts'
 import type { TlsOptions } from './protection.ts'
+import type { Pauses } from '../../databases/pauses/pauses.ts'
+import type { ListedClient } from './steering/listed-client.ts'
 
 interface Options extends TlsOptions {
   /** The server only checks whether seeds or `join` are set: peers may then supply the users. */
@@ -25,6 +27,9 @@ export interface PostgresInspection
   /** Connections to PostgreSQL servers of the mesh, for sessions that speak the protocol. */
   readonly postgresServers: ServerTargets
   readonly postgresClients: ClientServices
+  readonly pauses: Pick<Pauses, 'has' | 'wait' | 'onResume'>
+  /** The clients that operators see. */
+  readonly listedClients: Set<ListedClient>
   readonly advisoryLocks: Pick<AdvisoryLocks, 'linkFor'>
   /** Returns the local engine of a database. */
   engineOf(database: string): QueryEngine | undefined

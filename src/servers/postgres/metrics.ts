@@ -27,7 +27,7 @@ const definitions = {
   ends: tallied(
     'postgres_connections_closed',
     ['reason'],
-    'Connections of PostgreSQL clients closed by this node. reason: refused (no free slot, or the session could not begin), unauthenticated (a wrong password, or no login in time), junk (another protocol), stalled (the client stopped reading), memory (too many unfinished large messages) or stopped (with the node, or for changed rights).',
+    'Connections of PostgreSQL clients closed by this node. reason: refused (no free slot, or the session could not begin), unauthenticated (a wrong password, or no login in time), junk (another protocol), stalled (the client stopped reading), memory (too many unfinished large messages) or stopped (with the node, by rdb clients:end, or for changed rights).',
     CLOSE_REASONS,
   ),
 } satisfies Readonly<Record<string, ObservedDefinition>>

@@ -6,6 +6,7 @@
 import type { ClientRights } from '../../query-protocol/core/client-rights.ts'
 import type { PostgresInspection } from './inspection.ts'
 import type { RoleLinks } from './relay/links/role-links.ts'
+import type { ClientState } from '../../monitoring/clients/views.ts'
 
 export interface ClientOutput {
   /**
@@ -37,7 +38,17 @@ export interface SessionDeps {
   readonly inspection: PostgresInspection
 }
 
+export interface Activity {
+  readonly state: ClientState
+  /** The start of the wait, in the states `waiting` and `paused`. */
+  readonly sinceMs?: number
+  readonly isPinned?: boolean
+}
+
 export interface ClientSession {
+  readonly activity: Activity
+  /** The current `application_name`. Absent: that of the login. */
+  readonly application?: string
   /**
    * Begins the session, and returns the settings to report to the client (`ParameterStatus`). The
    * client sends nothing until then.

@@ -67,6 +67,10 @@ function nodeFields(status: NodeStatusView, output: TextOutput): Field[] {
     ...status.databases.flatMap(({ handover }) =>
       handover === undefined ? [] : [['Handover', handover] as const],
     ),
+    ...(status.pauses ?? []).map(({ database, untilWallMs, waiting }): Field => [
+      'Paused',
+      `${output.style('yellow', database)} until ${formatTime(untilWallMs)}, ${waiting} waiting here; end it with rdb db:resume ${database}`,
+    ]),
     [
       'Load',
       `CPU ${formatPercent(load.cpuPercent)}, memory ${formatPercent(load.memoryPercent)}, ${load.inFlight} in flight${drillMark(load.drill)}${overload}`,

@@ -38,6 +38,7 @@ import {
 import { addressed } from '../../query/several-databases.ts'
 import { sqlExcerpt } from '../../query/sql-excerpt.ts'
 import { warningsText } from '../../query/warnings-text.ts'
+import { IS_DEFAULT_TIMEOUT } from '../../../query-protocol/paused.ts'
 
 interface Flags extends QueryFlags, AddressFlags {
   readonly format?: OutputFormat
@@ -108,7 +109,11 @@ export function configureQuery(command: Command, context: CliContext): void {
       const database = isRemote ? (named ?? '') : await node.databaseOf(named)
       const [first = ''] = database.split(',')
       const reason = isRemote ? undefined : () => readingText(node, first)
-      const run = new QueryRun({ flags, format, timeoutMs, signal, reason }, context)
+      const isDefaultTimeout = command.getOptionValueSource('timeout') === 'default'
+      const run = new QueryRun(
+        { flags, format, timeoutMs, isDefaultTimeout, signal, reason },
+        context,
+      )
       const client = await run.connect(dataDir)
       if (flags.verbose === true && !isRemote) run.askThresholds(node, first)
       try {
@@ -138,6 +143,9 @@ class QueryRun {
   readonly #flags: Flags
   readonly #format: OutputFormat
   readonly #timeoutMs: number
+  readonly #isDefaultTimeout: boolean
+  /** The time from which the time limit counts. */
+  #limitFromMs: number
   readonly #signal: AbortSignal
   readonly #context: CliContext
   readonly #progress: Progress
@@ -150,6 +158,7 @@ class QueryRun {
     {
       flags,
       format,
+      isDefaultTimeout,
       timeoutMs,
       signal,
       reason,
@@ -157,6 +166,7 @@ class QueryRun {
       readonly flags: Flags
       readonly format: OutputFormat
       readonly timeoutMs: number
+      readonly isDefaultTimeout: boolean
       readonly signal: AbortSignal
       readonly reason: (() => Promise<string | null>) | undefined
     },
@@ -168,6 +178,8 @@ class QueryRun {
     this.#signal = signal
     this.#context = context
     this.#startedMs = context.nowMs()
+    this.#limitFromMs = this.#startedMs
+    this.#isDefaultTimeout = isDefaultTimeout
     this.#progress = new Progress(context, reason)
   }
 
@@ -216,6 +228,8 @@ class QueryRun {
       databases.length === 1 ? database : databases,
       async (transaction) => {
         this.#isInTransaction = true
+        // The begin may have waited for a pause. The node still limits the whole transaction.
+        if (this.#isDefaultTimeout) this.#limitFromMs = nowMs()
         await this.#reportRoute(transaction.route)
         if (isArray) await stdout.write('[')
         for (const [index, { sql, database }] of steps.entries()) {
@@ -271,6 +285,7 @@ class QueryRun {
     return {
       priority,
       signal: this.#signal,
+      ...(this.#isDefaultTimeout && { [IS_DEFAULT_TIMEOUT]: true }),
       explain: verbose === true || explain === true,
       ...(route === undefined ? {} : { route }),
       ...(session === undefined ? {} : { session }),
@@ -280,7 +295,7 @@ class QueryRun {
 
   /** The time limit includes connecting, so that a node that hangs cannot exceed it. */
   #leftMs(): number {
-    const passedMs = this.#context.nowMs() - this.#startedMs
+    const passedMs = this.#context.nowMs() - this.#limitFromMs
     return Math.max(1, Math.round(this.#timeoutMs - passedMs))
   }
 
@@ -330,6 +345,7 @@ class QueryRun {
   }
 
   #inContext(error: MeshError): MeshError {
+    if ('paused' in error.details) return error
     if (error.code === 'ERR_QUERY_TIMEOUT') return this.#timeoutError(error)
     // A single write has committed before its rows are printed.
     const isKept =

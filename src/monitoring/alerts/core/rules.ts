@@ -345,6 +345,26 @@ const SPECS = {
     remedy:
       'End its long transactions and queries. If there are none, look at the log of the node.',
   },
+  clientWait: {
+    ...RISK,
+    unit: 'ms',
+    above: 1_000,
+    marginRatio: 0.5,
+    /** Shorter than the 30 s after which a client's wait fails. */
+    forMs: 15_000,
+    title: 'Wait for a connection',
+    remedy:
+      'See who holds the connections in the tables clients and pools of the database reedbase. End long transactions, or allow more connections.',
+  },
+  databasePaused: {
+    ...RISK,
+    scope: 'mesh',
+    forMs: 5 * minuteMs,
+    title: 'Paused database',
+    fired: (database) => `${database} is paused, and its clients wait`,
+    resolved: (database) => `${database} is resumed`,
+    remedy: 'Resume it if the maintenance is over.',
+  },
 } as const satisfies Readonly<Record<string, RuleSpec>>
 
 export type AlertRuleName = keyof typeof SPECS

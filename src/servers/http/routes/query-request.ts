@@ -75,7 +75,7 @@ export function readQuery(
       `timeoutMs is ${timeoutMs}; this node allows at most ${timeoutMsMax} over HTTP`,
       { nextStep: 'Send a smaller timeoutMs, or raise http.timeoutMax.' },
     )
-  return createRequest({ ...fields, timeoutMs })
+  return { ...createRequest(fields), timeoutMs }
 }
 
 /** Returns the requested form of DECIMAL values. `readQuery` must have accepted the body. */

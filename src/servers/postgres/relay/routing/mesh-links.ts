@@ -21,6 +21,8 @@ import type { StatementAccess } from '../statement-access.ts'
 import { RoutedLink } from './routed-link.ts'
 import { SessionConsistency } from './session-consistency.ts'
 import { sharedFactsOf, type SessionLogin } from './shared-facts.ts'
+import { cancelledError } from '../../../../engines/engine-errors.ts'
+import type { Activity } from '../../session.ts'
 
 export interface MeshLinksDeps extends SessionLogin {
   /** Present if the client may only read. */
@@ -29,6 +31,8 @@ export interface MeshLinksDeps extends SessionLogin {
   readonly hints: () => Partial<RouteHints>
   /** Whether each transaction must be routed anew, and its route reported. */
   readonly isExplaining: () => boolean
+  /** An open transaction may change its server during a pause. */
+  readonly isInTransaction: () => boolean
   readonly handleRoute: (route: RouteReport) => void
   readonly handleSettings: (settings: ReadonlyMap<string, string>) => void
 }
@@ -49,6 +53,8 @@ const DETOUR_MS = 1_000
 export class MeshLinks implements LinkSource {
   servedBy: string | undefined
   isAtWorker = false
+  /** Null unless the session waits for a connection. */
+  wait: Activity | null = null
   readonly #home: Home = { peerId: null }
   readonly #deps: MeshLinksDeps
   readonly statements: StatementAccess
@@ -170,7 +176,23 @@ export class MeshLinks implements LinkSource {
   }
 
   /** @throws MeshError */
-  async take({ access, about, fitsWorker, receiver, signal }: LinkRequest): Promise<ServerLink> {
+  async take(request: LinkRequest): Promise<ServerLink> {
+    const { inspection, database, isInTransaction } = this.#deps
+    const { clock, pauses } = inspection
+    try {
+      if (pauses.has(database) && !isInTransaction()) {
+        this.wait = { state: 'paused', sinceMs: clock.nowMs() }
+        await pauses.wait(database, request.signal)
+        if (request.signal.aborted) throw cancelledError()
+      }
+      this.wait = { state: 'waiting', sinceMs: clock.nowMs() }
+      return await this.#take(request)
+    } finally {
+      this.wait = null
+    }
+  }
+
+  async #take({ access, about, fitsWorker, receiver, signal }: LinkRequest): Promise<ServerLink> {
     const { inspection, database, role, isExplaining, handleRoute } = this.#deps
     const hints = this.#deps.hints()
     const isSplit = this.isSplit()
@@ -234,6 +256,7 @@ export class MeshLinks implements LinkSource {
     return new RoutedLink(connection, this, () => {
       if (isExplaining() || hints !== this.#deps.hints() || cluster !== owner.cluster) return false
       if (!inspection.postgresServers.partitions.allows(access)) return false
+      if (inspection.pauses.has(database)) return false
       // Once the split ends, statements are not classified, so writes would reach this server.
       if ((isSplit && !this.isSplit()) || wasPrimary !== owner.isPrimaryAt(peerId)) return false
       if (isOutdone !== null) return !isOutdone()

@@ -2,7 +2,7 @@
  * A session on PostgreSQL servers of the mesh. It handles the `reedbase.…` settings and hints in
  * comments; the relay does the rest.
  */
-import { BackendMessage } from '../../../../engines/postgres/wire/message-types.ts'
+import { BackendMessage, FrontendMessage } from '../../../../engines/postgres/wire/message-types.ts'
 import type { RelayedSession } from '../../../../queries/log/relayed-queries.ts'
 import type { StayReason } from '../../../../queries/routing/core/stay-reasons.ts'
 import type { RouteReport } from '../../../../query-protocol/wire/types.ts'
@@ -10,7 +10,7 @@ import { findHintComments } from '../../../../sql/hint-comments.ts'
 import type { RouteHints } from '../../../../sql/hints.ts'
 import { carriesSql, endsBatch, firstBatch, lastTypeIn } from '../client-batches.ts'
 import { RelaySession } from '../relay-session.ts'
-import type { ClientOutput, ClientSession, SessionDeps } from '../../session.ts'
+import type { Activity, ClientOutput, ClientSession, SessionDeps } from '../../session.ts'
 import { ServerMessages } from '../../wire/server-messages.ts'
 import { MeshLinks } from './mesh-links.ts'
 import { MESH_PREFIX } from '../../settings/mesh-settings.ts'
@@ -25,6 +25,7 @@ import {
 import { SessionSettings } from '../../settings/session-settings.ts'
 import { SettingError } from '../../settings/setting-error.ts'
 import { startSettings } from '../../settings/start-settings.ts'
+import { PausedMessages } from './paused-messages.ts'
 
 const HINT = Buffer.from('/*+')
 const READY_BYTES = 6
@@ -41,6 +42,7 @@ export class RoutedSession implements ClientSession, RelayedSession {
   /** Hints of prepared statements by name. They apply when the statement runs. */
   readonly #hinted = new Map<string, Partial<RouteHints>>()
   #isInTransaction = false
+  #paused: PausedMessages | null = null
   #route: RouteReport | null = null
 
   /** @throws SettingError */
@@ -62,6 +64,7 @@ export class RoutedSession implements ClientSession, RelayedSession {
       hints: () => this.#relay.hints ?? this.#settings.hints,
       handleSettings: (settings) => adoptMeshSettings(settings, this.#settings),
       isExplaining: () => this.#settings.isExplaining,
+      isInTransaction: () => this.#isInTransaction,
       handleRoute: (route) => this.#handleRoute(route),
     })
     this.#links = links
@@ -79,6 +82,11 @@ export class RoutedSession implements ClientSession, RelayedSession {
 
   get application(): string {
     return this.#relay.application
+  }
+
+  get activity(): Activity {
+    if (this.#paused !== null) return { state: 'paused', sinceMs: this.#paused.sinceMs }
+    return this.#links.wait ?? this.#relay.activity
   }
 
   /** The route of the current transaction. */
@@ -101,6 +109,23 @@ export class RoutedSession implements ClientSession, RelayedSession {
   }
 
   receive(messages: Buffer): void {
+    if (this.#deps.inspection.pauses.has(this.database)) this.#paused ??= this.#holdFrom(messages)
+    if (this.#paused === null) this.#pass(messages)
+    else this.#paused.add(messages)
+  }
+
+  /** A pinned session goes on during a pause, or it could never give up its connection. */
+  #holdFrom(messages: Buffer): PausedMessages | null {
+    const { state, isPinned } = this.activity
+    if (state !== 'idle' || isPinned === true || messages[0] === FrontendMessage.terminate)
+      return null
+    return new PausedMessages(this.#deps, (held) => {
+      this.#paused = null
+      this.#pass(held)
+    })
+  }
+
+  #pass(messages: Buffer): void {
     if (this.#commented === null && this.#hinted.size === 0 && !this.#concernsMesh(messages)) {
       this.#relay.receive(messages)
       return
@@ -125,6 +150,8 @@ export class RoutedSession implements ClientSession, RelayedSession {
   }
 
   cancel(): void {
+    // The relay fails the first batch. Further ones wait for their connection.
+    this.#paused?.release()
     this.#relay.cancel()
   }
 
@@ -133,6 +160,7 @@ export class RoutedSession implements ClientSession, RelayedSession {
   }
 
   close(): void {
+    this.#paused?.close()
     this.#relay.close()
   }
 

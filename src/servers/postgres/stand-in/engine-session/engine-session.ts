@@ -7,7 +7,7 @@ import { waitAtMost } from '../../../../base/time/clock.ts'
 import { OUTCOME_WAIT_MS } from '../../../../query-protocol/write-outcome.ts'
 import { UNEXPECTED } from '../../unexpected.ts'
 import { ServerMessages } from '../../wire/server-messages.ts'
-import type { ClientSession, SessionDeps } from '../../session.ts'
+import type { Activity, ClientSession, SessionDeps } from '../../session.ts'
 import { SessionSettings } from '../../settings/session-settings.ts'
 import { MeshWork } from './mesh/mesh-work.ts'
 import { type SessionEffect, SessionMachine } from './machine/session-machine.ts'
@@ -44,6 +44,11 @@ export class EngineSession implements ClientSession {
     })
     this.#machine = new SessionMachine(this.#settings)
     this.#work = new MeshWork(deps, this.#settings)
+  }
+
+  get activity(): Activity {
+    if (!this.#machine.isQuiet) return { state: 'active' }
+    return { state: this.#machine.isIdle ? 'idle' : 'idle in transaction' }
   }
 
   begin(): Promise<Readonly<Record<string, string>>> {

@@ -52,7 +52,12 @@ export class SessionMachine {
 
   /** True when nothing runs and no transaction is open. */
   get isIdle(): boolean {
-    return this.#awaited !== null && this.#queuedBytes === 0 && this.#state.block.isNone
+    return this.isQuiet && this.#state.block.isNone
+  }
+
+  /** True when the session waits for its client. */
+  get isQuiet(): boolean {
+    return this.#awaited !== null && this.#queuedBytes === 0
   }
 
   /** Takes whole messages. The bytes are copied if they have to wait. */

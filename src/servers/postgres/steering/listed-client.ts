@@ -1,0 +1,94 @@
+/** A client as operators see it. Its state is computed only when somebody asks. */
+import { randomBytes } from 'node:crypto'
+import { writeHostPort } from '../../../base/options/values.ts'
+import type { ClientView } from '../../../monitoring/clients/views.ts'
+import type { ClientConnection } from '../client-connection.ts'
+import type { PostgresInspection } from '../inspection.ts'
+import type { ClientServices } from '../open-client-services.ts'
+import type { Activity, ClientSession } from '../session.ts'
+import { NO_ANSWER } from '../wire/peer-questions.ts'
+
+const ID_BYTES = 6
+/** Clients choose their names, before any password. PostgreSQL cuts them at about this length. */
+const NAME_CHARACTERS_MAX = 64
+
+type Deps = Pick<PostgresInspection, 'clock' | 'pauses' | 'postgresClients'>
+
+export class ListedClient {
+  readonly connection: ClientConnection
+  session: ClientSession | null = null
+  isProved: boolean | null = null
+  readonly #deps: Deps
+  readonly #connectedWallMs: number
+  #id: string | null = null
+  #isHeld = false
+  /** The start of the login's last step that may have to wait. */
+  #stepMs: number | null = null
+
+  /** `open` gets the services for a login that waits while its database is paused. */
+  constructor(deps: Deps, open: (services: ClientServices) => ClientConnection) {
+    const services = deps.postgresClients
+    this.#deps = deps
+    this.#connectedWallMs = deps.clock.wallMs()
+    this.connection = open({
+      ...services,
+      askScram: async (question, signal) => {
+        await this.#untilResumed(question.database, signal)
+        return signal.aborted ? NO_ANSWER : await services.askScram(question, signal)
+      },
+      checkServed: async (database, signal) => {
+        await this.#untilResumed(database, signal)
+        return await services.checkServed(database, signal)
+      },
+    })
+  }
+
+  /** Random, so that a stale ID cannot name another client, at any node. */
+  get id(): string {
+    return (this.#id ??= randomBytes(ID_BYTES).toString('hex'))
+  }
+
+  get activity(): Activity {
+    if (this.session !== null) return this.session.activity
+    if (this.#stepMs === null || !this.connection.isLoginWaiting) return { state: 'login' }
+    return { state: this.#isHeld ? 'paused' : 'waiting', sinceMs: this.#stepMs }
+  }
+
+  view(): ClientView {
+    const { socket, claimedLogin: login } = this.connection
+    const { state, sinceMs, isPinned = false } = this.activity
+    const application = this.session?.application ?? login?.settings.get('application_name') ?? ''
+    return {
+      id: this.id,
+      address: writeHostPort({ host: socket.remoteAddress ?? '', port: socket.remotePort ?? 0 }),
+      database: login === null ? null : cut(login.database),
+      role: login === null ? null : cut(login.user),
+      application: cut(application),
+      state,
+      waitingMs: sinceMs === undefined ? null : this.#deps.clock.nowMs() - sinceMs,
+      isPinned,
+      connectedWallMs: this.#connectedWallMs,
+      isProved: this.isProved,
+    }
+  }
+
+  end(): void {
+    this.connection.stop({ C: '57P01', M: 'terminating connection due to administrator command' })
+    // The transaction and its locks must not wait for a client that hangs.
+    setImmediate(() => this.connection.socket.destroy())
+  }
+
+  async #untilResumed(database: string, signal: AbortSignal): Promise<void> {
+    const { clock, pauses } = this.#deps
+    this.#stepMs = clock.nowMs()
+    if (!pauses.has(database)) return
+    this.#isHeld = true
+    await pauses.wait(database, signal)
+    this.#isHeld = false
+    this.#stepMs = clock.nowMs()
+  }
+}
+
+function cut(name: string): string {
+  return name.slice(0, NAME_CHARACTERS_MAX).toWellFormed()
+}
