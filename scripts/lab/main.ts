@@ -49,7 +49,10 @@ try {
     postgres: ['PostgreSQL servers fail', lab('./postgres/main.ts')],
     patroni: ['primaries under Patroni fail', lab('./patroni/main.ts')],
     writers: ['servers that all take writes fail', lab('./writers/main.ts')],
-    applications: ['Redmine, PostGraphile and sysbench on replicas', lab('./applications/main.ts')],
+    applications: [
+      'Redmine, MediaWiki, PostGraphile and sysbench on replicas',
+      lab('./applications/main.ts'),
+    ],
     kills: ['a DuckDB primary is killed', lab('./kills/main.ts')],
     copies: ['a DuckDB primary and its followers fail', lab('./copies/main.ts')],
     takeover: ['a follower replaces its primary', lab('./takeover/main.ts')],

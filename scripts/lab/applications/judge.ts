@@ -12,6 +12,8 @@ export interface Result {
   readonly phase: Phase
   /** Null in the promotion, where the old primary takes its counts with it. */
   readonly reads: { readonly all: number; readonly atReplicas: number } | null
+  /** Logins of the application's role at all servers. Absent in the promotion. */
+  readonly serverLogins?: number
   readonly writes: number
   readonly missedWrites: number
   readonly errors: readonly string[]
@@ -37,7 +39,7 @@ export function violationsOf(result: Result): string[] {
 }
 
 export function drawResults(results: readonly Result[]): string {
-  const figures = ['reads', 'on replicas', 'writes', 'missed', 'errors']
+  const figures = ['reads', 'on replicas', 'writes', 'missed', 'errors', 'server logins']
   const columns = [
     ...['phase', 'application'].map((title) => ({ title })),
     ...figures.map((title) => ({ title, align: 'right' as const })),
@@ -48,6 +50,7 @@ export function drawResults(results: readonly Result[]): string {
     result.application,
     ...(result.reads === null ? ['', ''] : [String(result.reads.all), `${movedPercent(result)} %`]),
     ...[result.writes, result.missedWrites, result.errors.length].map(String),
+    String(result.serverLogins ?? ''),
     violationsOf(result).length === 0 ? 'met' : 'MISSED',
   ])
   return drawTable(columns, rows, plainOutput)

@@ -10,6 +10,7 @@ import { LabError } from '../lab-error.ts'
 import { enterFolder } from '../postgres/folder.ts'
 import type { Application } from './application.ts'
 import { drawResults, MOVED_PERCENT_MIN, violationsOf } from './judge.ts'
+import { MediaWiki } from './mediawiki.ts'
 import { type Running, runPhases } from './phases.ts'
 import { PostGraphile } from './postgraphile.ts'
 import { Redmine } from './redmine.ts'
@@ -21,9 +22,9 @@ const SHORT_MS = 4000
 
 const usage = `npm run lab -- applications [flags]
 
-Runs Redmine, PostGraphile and sysbench, each as two instances at two nodes, on an overloaded PostgreSQL primary and two replicas. At least ${MOVED_PERCENT_MIN} % of each one's reads must run on replicas, also after a promotion, and no instance may miss a write. Installs what is missing, which needs root for Debian's packages.
+Runs Redmine, MediaWiki, PostGraphile and sysbench, each as two instances at two nodes, on an overloaded PostgreSQL primary and two replicas. At least ${MOVED_PERCENT_MIN} % of each one's reads must run on replicas, also after a promotion, and no instance may miss a write. Installs what is missing, which needs root for Debian's packages.
 
-  --only NAME        redmine, postgraphile or sysbench
+  --only NAME        redmine, mediawiki, postgraphile or sysbench
   --tunnels          reach the servers through their nodes, not by direct connections
   --short            measure each share for ${SHORT_MS / 1000} s instead of ${FULL_MS / 1000} s
   --statements       print how often each statement ran at the primary and at the replicas
@@ -78,7 +79,7 @@ export async function runLab(args: readonly string[]): Promise<number> {
 }
 
 function choose(only: string | undefined): Application[] {
-  const all = [new Redmine(), new PostGraphile(), new Sysbench()]
+  const all = [new Redmine(), new MediaWiki(), new PostGraphile(), new Sysbench()]
   const chosen = all.filter(({ name }) => name === (only ?? name))
   if (chosen.length > 0) return chosen
   const names = all.map(({ name }) => name).join(', ')

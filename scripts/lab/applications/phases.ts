@@ -52,6 +52,7 @@ async function measure(
     process.stderr.write(`${phase}: ${application.name}\n`)
     const visitors = new Visitors(instances)
     await site.resetCalls()
+    const loginsBefore = await site.logins(application.name)
     for (const endMs = performance.now() + forMs; performance.now() < endMs;)
       await (phase === 'lag'
         ? visitors.exchangeWrites(() => delay(1.5 * LAG_MS))
@@ -68,7 +69,16 @@ async function measure(
       process.stderr.write(`  ${counts}: ${query.replaceAll(/\s+/g, ' ')}\n`)
     }
     const { writes, missedWrites, errors } = visitors
-    results.push({ application: application.name, phase, reads, writes, missedWrites, errors })
+    const serverLogins = (await site.logins(application.name)) - loginsBefore
+    results.push({
+      application: application.name,
+      phase,
+      reads,
+      serverLogins,
+      writes,
+      missedWrites,
+      errors,
+    })
   }
   stop.abort()
   await writing

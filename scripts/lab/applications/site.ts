@@ -1,5 +1,5 @@
 /** A primary and two streaming replicas with a node beside each, and two application nodes. */
-import { copyFile, mkdir, readdir, writeFile } from 'node:fs/promises'
+import { copyFile, mkdir, readdir, readFile, writeFile } from 'node:fs/promises'
 import { join, resolve } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import pg from 'pg'
@@ -8,7 +8,11 @@ import { type NodeProcess, TestMesh } from '../../../test/support/processes/node
 import { TestServer } from '../../../test/support/processes/postgres.ts'
 import { type Application, PASSWORD } from './application.ts'
 
-const SETTINGS = ['max_connections = 200', "shared_preload_libraries = 'pg_stat_statements'"]
+const SETTINGS = [
+  'max_connections = 200',
+  'log_connections = on',
+  "shared_preload_libraries = 'pg_stat_statements'",
+]
 const NODE_ROLE = 'reedbase'
 const PASSFILE = 'pgpass'
 const WRITES_PER_SECOND = 10
@@ -133,6 +137,14 @@ export class Site {
       await replica.sql(`ALTER SYSTEM SET ${setting}`)
       await replica.sql('SELECT pg_reload_conf()')
     }
+  }
+
+  /** Counts the logins of a role so far, in the logs of the running servers. */
+  async logins(role: string): Promise<number> {
+    const logs = await Promise.all(
+      this.#servers.map(({ folder }) => readFile(join(folder, 'log'), 'utf8')),
+    )
+    return logs.join('').split(`connection authorized: user=${role} `).length - 1
   }
 
   async resetCalls(): Promise<void> {
