@@ -265,3 +265,17 @@ groups:
         labels: { severity: warning, rule: certificate }
         annotations:
           { summary: 'The certificate {{ $labels.subject }} of {{ $labels.node }} must be renewed' }
+      - alert: ReedbaseClientWait
+        expr: reedbase_postgres_longest_wait_seconds > 1
+        for: 15s
+        labels: { severity: warning, rule: clientWait }
+        annotations:
+          {
+            summary:
+              'Clients of {{ $labels.database }} wait for a connection at {{ $labels.instance }}',
+          }
+      - alert: ReedbaseDatabasePaused
+        expr: sum without (instance) (reedbase_postgres_paused_clients) >= 0
+        for: 5m
+        labels: { severity: warning, rule: databasePaused }
+        annotations: { summary: '{{ $labels.database }} is paused, and its clients wait' }

@@ -52,6 +52,7 @@ export const FOLDER_CONTENTS: Readonly<Record<string, FileClass>> = {
   'copies/*/synced.log': 'recreated',
   'copies/*/*/': 'recreated',
   'addresses.json': 'recreated',
+  'pauses.json': 'recreated',
   'nodes.csv': 'recreated',
   '.gitignore': 'recreated',
   'coordination/log.damaged': 'recreated',

@@ -94,7 +94,7 @@ export const ACCESS_OPTION_SPECS = {
   'peers.settings': {
     form: allowedPeers,
     default: 'all',
-    help: 'Which nodes may restart this one, remove members from the mesh for it, and change settings of the whole mesh that it takes. Set the PeerIds of the nodes where operators work.',
+    help: 'Which nodes may restart this one, see, end and pause its PostgreSQL clients, remove members from the mesh for it, and change settings of the whole mesh that it takes. Set the PeerIds of the nodes where operators work.',
   },
   'peers.messages': {
     form: messageRules,

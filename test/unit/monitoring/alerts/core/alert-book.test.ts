@@ -213,6 +213,8 @@ describe('the rules', () => {
       ['takeoverRefused', 0, 1, 'warning'],
       ['unmerged', 0, 0, 'warning'],
       ['longLog', 0, 1, 'warning'],
+      ['clientWait', 1_000, 0.25, 'warning'],
+      ['databasePaused', 0, 5, 'warning'],
     ])
   })
 })
