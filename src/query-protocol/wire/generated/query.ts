@@ -403,6 +403,7 @@ export interface Request {
   timeZone?: string
   dividesIntegers?: boolean
   isReadOnly?: boolean
+  outwaitsPause?: boolean
 }
 
 export namespace Request {
@@ -529,6 +530,11 @@ export namespace Request {
           w.bool(obj.isReadOnly)
         }
 
+        if (obj.outwaitsPause != null) {
+          w.uint32(184)
+          w.bool(obj.outwaitsPause)
+        }
+
         if (opts.lengthDelimited !== false) {
           w.ldelim()
         }
@@ -653,6 +659,10 @@ export namespace Request {
             }
             case 22: {
               obj.isReadOnly = reader.bool()
+              break
+            }
+            case 23: {
+              obj.outwaitsPause = reader.bool()
               break
             }
             default: {
