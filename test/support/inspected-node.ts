@@ -13,6 +13,7 @@ import { differingOrders } from './differing-copies.ts'
 import { createTestRecord } from './member-records.ts'
 import { costView } from './cost-view.ts'
 import { createRecordingLog } from './log.ts'
+import { NO_POOLING } from './no-pooling.ts'
 
 export function member(
   peerId: string,
@@ -131,6 +132,7 @@ export class InspectedNode {
             stays: new Map([['has-room', 3] as const]),
           },
         ],
+        pooling: NO_POOLING,
         ownCosts: () => costView.rows,
         reading: () => this.reading,
         connectedPeers: () => ['b'],

@@ -79,6 +79,8 @@ export class ClientConnection implements ClientOutput, SlotHolder, MessageHolder
   /** Runs the login; null once the login has ended. */
   #machine: LoginMachine | null
   #login: Login | null = null
+  /** The names that the client gave, once its login has reached a server or succeeded. */
+  claimedLogin: Login | null = null
   /** The connections of the client's own role, once a server has accepted it. */
   #role: RoleLinks | undefined
   #session: ClientSession | null = null
@@ -113,6 +115,11 @@ export class ClientConnection implements ClientOutput, SlotHolder, MessageHolder
   /** Null until the client has logged in. */
   get login(): Login | null {
     return this.#login
+  }
+
+  /** Whether the login waits for the node or a server, and not for the client. */
+  get isLoginWaiting(): boolean {
+    return this.#machine === null && !this.#isEnding
   }
 
   /** Whether a server has accepted the client as one of its roles. */
@@ -312,6 +319,7 @@ export class ClientConnection implements ClientOutput, SlotHolder, MessageHolder
     const machine = this.#machine as LoginMachine
     this.#machine = null
     this.answeredMs = Infinity
+    this.claimedLogin ??= machine.claimedLogin
     this.setReading(false)
     return machine
   }
@@ -365,6 +373,7 @@ export class ClientConnection implements ClientOutput, SlotHolder, MessageHolder
       return
     }
     this.#login = login
+    this.claimedLogin = login
     this.setReading(false)
     const { signal } = this.#loginWaits as AbortController
     const unserved = await services.checkServed(login.database, signal)

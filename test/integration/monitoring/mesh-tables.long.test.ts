@@ -24,6 +24,7 @@ import { VirtualClock } from '../../support/clock.ts'
 import { silentLog } from '../../support/log.ts'
 import { costView } from '../../support/cost-view.ts'
 import { memberView } from '../../unit/monitoring/history/recording/measured-node.ts'
+import { NO_POOLING } from '../../support/no-pooling.ts'
 
 type Row = Record<string, unknown>
 
@@ -356,6 +357,7 @@ describe('the engine of reedbase', () => {
         recentEvents: () => [],
         recentQueries: () => [],
         slowQueries: () => [],
+        pooling: NO_POOLING,
         status: () => ({ coordination: null }),
         leases: () => Promise.resolve([]),
         copies: () => Promise.resolve([]),
@@ -512,6 +514,7 @@ describe('the engine of reedbase', () => {
         recentEvents: () => [],
         recentQueries: () => [],
         slowQueries: () => [],
+        pooling: NO_POOLING,
         status: () => ({ coordination: null }),
         leases: () => Promise.resolve([]),
         copies: () => Promise.resolve([]),

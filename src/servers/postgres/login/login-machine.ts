@@ -148,6 +148,11 @@ export class LoginMachine {
     return role.mayBeTrusted ? [{ kind: 'verify', database, role }] : this.#askPassword()
   }
 
+  /** The names in the startup packet, which nothing has proved yet. */
+  get claimedLogin(): Login | null {
+    return this.#request === null ? null : loggedIn(this.#request).login
+  }
+
   /** Continues after `proof`. False: the proof is wrong. Null: no server could check it. */
   handleKeys(keys: ScramKeys | false | null): LoginEffect[] {
     const request = this.#request as StartupRequest
@@ -316,7 +321,7 @@ function wrongPassword({ parameters }: StartupRequest, reason: string): LoginEff
   return [{ kind: 'wrong-password' }, refuse('28P01', message, reason)]
 }
 
-function loggedIn(request: StartupRequest): LoginEffect {
+function loggedIn(request: StartupRequest): Extract<LoginEffect, { kind: 'logged-in' }> {
   const { minor, parameters } = request
   const settings = new Map(parameters)
   const user = settings.get('user') as string

@@ -7,7 +7,7 @@ import { background, guarded } from '../../../base/background.ts'
 import type { LinkLoss, LinkReceiver } from '../../../engines/postgres/links/server-link.ts'
 import type { StayReason } from '../../../queries/routing/core/stay-reasons.ts'
 import { writeForbidden } from '../../../query-protocol/core/client-rights.ts'
-import type { ClientSession, SessionDeps } from '../session.ts'
+import type { Activity, ClientSession, SessionDeps } from '../session.ts'
 import { guardedReceiver, UNEXPECTED } from '../unexpected.ts'
 import { firstBatch, NO_BYTES } from './client-batches.ts'
 import { endOfSession, lostWith } from './failures/lost-work.ts'
@@ -112,6 +112,13 @@ export class RelaySession implements ClientSession, LinkReceiver {
   /** The client's `application_name`. */
   get application(): string {
     return this.#parts.machine.reportedSettings.application
+  }
+
+  get activity(): Activity {
+    const { machine, session, link } = this.#parts
+    const { isPinned } = link
+    if (!machine.isQuiet || session.needsLink) return { state: 'active', isPinned }
+    return { state: machine.isInTransaction ? 'idle in transaction' : 'idle', isPinned }
   }
 
   /** The hints that came with the messages of the current transaction. */
