@@ -70,11 +70,16 @@ describe.skipIf(postgresBin === null)('seeing and steering clients', () => {
     return Number(address.split(':')[1])
   }
 
-  async function logIn(node: NodeProcess, name: string, database = 'shop'): Promise<pg.Client> {
+  async function logIn(
+    node: NodeProcess,
+    name: string,
+    database = 'shop',
+    user = 'ann',
+  ): Promise<pg.Client> {
     const address = { host: '127.0.0.1', port: await portOf(node), database }
     const client = new pg.Client({
       ...address,
-      user: 'ann',
+      user,
       password: 'secret',
       application_name: name,
     })
@@ -128,6 +133,30 @@ describe.skipIf(postgresBin === null)('seeing and steering clients', () => {
     await answer
     expect(await count()).toBe('0')
     expect((await beside.rdb(['clients:end', id])).stderr).toContain(`no client has the ID ${id}`)
+  })
+
+  it('stops the running statement of a client that it ends', async () => {
+    const answer = (await logIn(entry, 'asleep')).query('SELECT pg_sleep(100)').catch(String)
+    const asleep = () =>
+      server.sql("SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'PgSleep'")
+    await expect.poll(asleep, SOON).toBe('1')
+    const [{ id } = {}] = await rows("FROM clients WHERE state = 'active'")
+    const { stdout } = await beside.rdb(['clients:end', String(id), '--json'])
+    expect(JSON.parse(stdout)).toMatchObject({ id, node: 'entry', application: 'asleep' })
+    expect(await answer).toContain('administrator command')
+    await expect.poll(asleep, SOON).toBe('0')
+  })
+
+  it('shows a login that waits for the limit of its role', async () => {
+    await server.sql("CREATE ROLE bob LOGIN CONNECTION LIMIT 1 PASSWORD 'secret'")
+    const holder = await logIn(beside, 'holder', 'shop', 'bob')
+    await holder.query('BEGIN')
+    const late = logIn(entry, 'late', 'shop', 'bob').then((client) => client.query('SELECT 1'))
+    await expect
+      .poll(() => rows("SELECT role, application FROM clients WHERE state = 'waiting'"), SOON)
+      .toEqual([{ role: 'bob', application: 'late' }])
+    await holder.query('COMMIT')
+    await late
   })
 
   it('hides the clients and roles of others from a client that may not monitor', async () => {
@@ -185,7 +214,7 @@ describe.skipIf(postgresBin === null)('seeing and steering clients', () => {
     expect(code).toBe(1)
     expect(stdout).toMatch(/idle, pinned[^]*busy.*idle in transaction/)
     expect(stdout).not.toContain('\u001b')
-    expect((await entry.rdb(['status'])).stdout).toMatch(/Paused +shop/)
+    expect((await entry.rdb(['status'])).stdout).toMatch(/Paused: +shop/)
     await busy.query('COMMIT')
     await pinned.query('SELECT FROM mine')
     await pinned.end()
@@ -218,6 +247,8 @@ describe.skipIf(postgresBin === null)('seeing and steering clients', () => {
     const before = await count()
     for (const node of [beside, entry]) await untilWaiting(node, 2)
     expect(await count()).toBe(before)
+    await server.stop('fast')
+    await server.start()
     stop.abort()
     await beside.rdb(['db:resume', 'shop'])
     await Promise.all(runs)
@@ -250,7 +281,8 @@ describe.skipIf(postgresBin === null)('seeing and steering clients', () => {
   })
 
   it('refuses other databases', async () => {
-    expect((await beside.rdb(['db:pause', 'reedbase'])).code).not.toBe(0)
+    await beside.rdb(['db:create', 'duck'])
+    expect((await beside.rdb(['db:pause', 'duck'])).stderr).toContain('is no PostgreSQL database')
     expect((await beside.rdb(['db:pause', 'shp'])).stderr).toContain('shp')
     expect(await isPaused(beside)).toBe(false)
   })
