@@ -46,7 +46,7 @@ export interface QueryOptions {
    * get a position without a session.
    */
   readonly after?: string
-  /** Default 30,000. */
+  /** Default 30,000, not counting the wait for a paused database. */
   readonly timeoutMs?: number
   readonly signal?: AbortSignal
   /** Lists every candidate in `route.candidates`. */

@@ -10,7 +10,7 @@ import type { AdvisoryLocks } from './stand-in/advisory-locks/open-advisory-lock
 import type { ServerTargets } from './relay/links/server-targets.ts'
 import type { TlsOptions } from './protection.ts'
 import type { Pauses } from '../../databases/pauses/pauses.ts'
-import type { ListedClient } from './steering/listed-client.ts'
+import type { SteeredClient } from './steering/local-steering.ts'
 
 interface Options extends TlsOptions {
   /** The server only checks whether seeds or `join` are set: peers may then supply the users. */
@@ -29,7 +29,7 @@ export interface PostgresInspection
   readonly postgresClients: ClientServices
   readonly pauses: Pick<Pauses, 'has' | 'wait' | 'onResume'>
   /** The clients that operators see. */
-  readonly listedClients: Set<ListedClient>
+  readonly listedClients: Set<SteeredClient>
   readonly advisoryLocks: Pick<AdvisoryLocks, 'linkFor'>
   /** Returns the local engine of a database. */
   engineOf(database: string): QueryEngine | undefined

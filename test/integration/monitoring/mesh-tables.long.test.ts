@@ -299,7 +299,7 @@ describe('the database reedbase', () => {
     [
       'SELECT * FROM nope',
       'ERR_SQL',
-      /nodes, members, events, voters, leases, queries, slow_queries, routes, databases, copies, cost, alerts, latency, load, metrics/,
+      /nodes, members, events, voters, leases, queries, slow_queries, routes, databases, copies, cost, clients, pools, alerts, latency, load, metrics/,
     ],
     ['SELECT nope FROM nodes', 'ERR_SQL', /DESCRIBE/],
     ['SELEC', 'ERR_SQL', /./],

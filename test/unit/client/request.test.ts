@@ -12,6 +12,7 @@ describe('the options of a query', () => {
       access: 'unknown',
       priority: 'normal',
       timeoutMs: 30_000,
+      outwaitsPause: true,
       visited: [],
       explain: false,
       lastResort: false,

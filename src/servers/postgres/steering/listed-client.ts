@@ -7,6 +7,7 @@ import type { PostgresInspection } from '../inspection.ts'
 import type { ClientServices } from '../open-client-services.ts'
 import type { Activity, ClientSession } from '../session.ts'
 import { NO_ANSWER } from '../wire/peer-questions.ts'
+import type { SteeredClient } from './local-steering.ts'
 
 const ID_BYTES = 6
 /** Clients choose their names, before any password. PostgreSQL cuts them at about this length. */
@@ -14,7 +15,7 @@ const NAME_CHARACTERS_MAX = 64
 
 type Deps = Pick<PostgresInspection, 'clock' | 'pauses' | 'postgresClients'>
 
-export class ListedClient {
+export class ListedClient implements SteeredClient {
   readonly connection: ClientConnection
   session: ClientSession | null = null
   isProved: boolean | null = null

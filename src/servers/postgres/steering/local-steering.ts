@@ -3,11 +3,17 @@ import type { Log } from '../../../base/log.ts'
 import type { Databases } from '../../../databases/databases.ts'
 import type { PausesPlane } from '../../../databases/pauses/open-pauses.ts'
 import type { ClientView, DatabasePoolView, WaitView } from '../../../monitoring/clients/views.ts'
-import type { ListedClient } from './listed-client.ts'
 import { type Answer, EMPTY_ANSWER, type Question, ROWS_MAX } from './wire.ts'
 
 /** Limit for the clients that a node names as holding up a pause. */
 const HOLDERS_MAX = 20
+
+export interface SteeredClient {
+  readonly id: string
+  readonly activity: Pick<ClientView, 'state'>
+  view(): ClientView
+  end(): void
+}
 
 export interface LocalSteeringDeps {
   readonly databases: Pick<Databases, 'all'>
@@ -17,7 +23,7 @@ export interface LocalSteeringDeps {
 
 export class LocalSteering {
   /** The PostgreSQL server adds and deletes its clients. */
-  readonly clients = new Set<ListedClient>()
+  readonly clients = new Set<SteeredClient>()
   readonly #deps: LocalSteeringDeps
 
   constructor(deps: LocalSteeringDeps) {

@@ -52,6 +52,8 @@ beforeEach(async () => {
       roles: { warningFor: () => Promise.resolve(null) },
       checkServed: () => Promise.resolve(null),
     },
+    listedClients: new Set(),
+    pauses: { has: () => false },
   } as unknown as PostgresInspection
   clients = new Clients({
     inspection,

@@ -11,6 +11,7 @@ import type { QueryRecord } from '../../../../src/queries/log/views.ts'
 import type { DatabaseView, TableDifferenceView } from '../../../../src/databases/views.ts'
 import { VirtualClock } from '../../../support/clock.ts'
 import { createRecordingLog } from '../../../support/log.ts'
+import { NO_POOLING } from '../../../support/no-pooling.ts'
 
 export interface Peer {
   readonly name: string
@@ -91,6 +92,7 @@ export function inspected(settings: object = {}) {
     peerId: '12D3KooWself',
     name: 'self',
     options: parseNodeOptions(settings, '/'),
+    pooling: NO_POOLING,
     clockOffsets: () =>
       figures.offsetsMs.map((aheadMs, index) => ({ peerId: String(index), aheadMs })),
     observe: (listener: NodeListener) => listeners.add(listener),
