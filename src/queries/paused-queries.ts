@@ -1,4 +1,4 @@
-/** Holds the queries and new transactions that enter the mesh here while their database is paused. */
+/** Holds queries and new transactions that enter the mesh here while their database is paused. */
 import { isAllowed } from '../base/core/allowed.ts'
 import type { Clock } from '../base/time/clock.ts'
 import type { Pauses } from '../databases/pauses/pauses.ts'

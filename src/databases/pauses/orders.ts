@@ -1,4 +1,4 @@
-/** An operator's order to pause or resume a database, as peers send it and the data folder has it. */
+/** An order to pause or resume a database, as peers send it and the data folder has it. */
 import { fieldsOf } from '../../base/json-fields.ts'
 
 export const PAUSE_MS_MAX = 24 * 3_600_000

@@ -1,4 +1,4 @@
-/** The clients at the PostgreSQL port, and the pools behind it. docs/guides/sql.md explains them. */
+/** PostgreSQL clients and pools. docs/guides/sql.md explains them. */
 import type { PoolView } from '../../engines/postgres/pool/pool-view.ts'
 
 export type ClientState = 'login' | 'idle' | 'active' | 'idle in transaction' | 'waiting' | 'paused'

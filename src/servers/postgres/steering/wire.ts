@@ -1,4 +1,4 @@
-/** `/reedbase/steering/1.0`: an operator's questions and orders to a peer, as one JSON object each. */
+/** `/reedbase/steering/1.0`: an operator's questions and orders to a peer, in JSON. */
 import { encodeJson, fieldsOf, isListOf, parseFields } from '../../../base/json-fields.ts'
 import { isOrder, ORDERS_MAX, type PauseOrder } from '../../../databases/pauses/orders.ts'
 import type { RequestProtocol } from '../../../mesh/membership/wire/decoding.ts'
