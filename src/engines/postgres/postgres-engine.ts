@@ -1,4 +1,5 @@
 /** The engine for a database of a PostgreSQL server. The server stores and replicates the data. */
+import { randomUUID } from 'node:crypto'
 import { anySignal } from '../../base/any-signal.ts'
 import { background } from '../../base/background.ts'
 import { ALL_WRITERS, type ClusterMembership } from '../../base/core/clusters.ts'
@@ -50,6 +51,7 @@ import { type PoolView, viewsOf } from './pool/pool-view.ts'
 import { addressOf } from './target/server-addresses.ts'
 import { askCatalog } from './watch/catalog-connection.ts'
 import { createWatch } from './watch/create-watch.ts'
+import { VERSION_QUERY } from './statements/stored-code.ts'
 
 /** Share of the connections that transactions may hold; the others are for queries. */
 const TRANSACTIONS_RATIO = 0.5
@@ -466,9 +468,11 @@ export class Engine implements PostgresEngine {
 
   /** The watch answers the question for a version. Reading all code would hold up its polls. */
   async #askCode(sql: string): Promise<string | null> {
-    if (sql !== CODE_QUERY || !this.#watch.isHost)
-      return (await this.#watch.query(sql, []))?.[0]?.[0] ?? null
-    return this.refusal() === null ? await this.#askPool(sql) : null
+    const { isHost } = this.#watch
+    if (sql === CODE_QUERY && isHost) return this.isReady() ? await this.#askPool(sql) : null
+    const value = (await this.#watch.query(sql, []))?.[0]?.[0]
+    // A full budget must not keep old verdicts alive, so it yields a version that none has.
+    return value ?? (sql === VERSION_QUERY && !isHost && this.isReady() ? randomUUID() : null)
   }
 
   /** Returns the first value of a query on the catalog; null if the server does not answer. */

@@ -25,7 +25,8 @@ const CACHE_ENTRIES_MAX = 1024
 /** Longer statements are cached by their hash. */
 const KEY_CHARACTERS_MAX = 8192
 const MISJUDGED_MAX = 256
-const VERSION_TIMEOUT_MS = 5_000
+/** Longer than the query's own timeouts. */
+const VERSION_TIMEOUT_MS = 15_000
 const EXPORTS_SNAPSHOT = /^(?:pg_catalog\.)?pg_export_snapshot$/
 
 export interface Inspection {
@@ -136,7 +137,7 @@ export class StatementClassifier {
     }
   }
 
-  /** Returns the version of the stored code at some moment after this call; null without a server. */
+  /** The version of the stored code at some moment after this call; null without a server. */
   codeVersion(): Promise<string | null> {
     return this.#version.ask()
   }
