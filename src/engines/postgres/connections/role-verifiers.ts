@@ -24,7 +24,7 @@ const VERIFIERS: Readonly<Record<string, string>> = {
  * connect now.
  */
 const TERMS = `pg_catalog.concat(pg_catalog.pg_conf_load_time(), ' ',
-    (SELECT pg_catalog.sum(xmin::pg_catalog.text::pg_catalog.int8) FROM pg_catalog.pg_auth_members)),
+    (SELECT pg_catalog.sum(pg_catalog.hashtextextended(member || ' ' || roleid::pg_catalog.regrole, 0)) FROM pg_catalog.pg_auth_members)),
   (SELECT pg_catalog.concat_ws(' ', role.oid, rolsuper, rolconnlimit, datconnlimit)
     FROM pg_catalog.pg_roles AS role, pg_catalog.pg_database AS own
     WHERE rolname = $1::pg_catalog.name AND datname = $2::pg_catalog.name AND rolcanlogin AND datallowconn

@@ -51,6 +51,7 @@ beforeEach(async () => {
       }),
       roles: { warningFor: () => Promise.resolve(null) },
       checkServed: () => Promise.resolve(null),
+      lookup: { covers: () => false },
     },
     listedClients: new Set(),
     pauses: { has: () => false },
