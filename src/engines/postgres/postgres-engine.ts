@@ -59,6 +59,7 @@ const ROLE_QUERY = `SELECT current_user, EXISTS (
   SELECT FROM pg_catalog.pg_roles WHERE rolname = $1::pg_catalog.name AND rolname <> current_user)`
 
 const CODE_WAIT_MS = 1_000
+const NEEDED_CODE_WAIT_MS = 30_000
 
 export class Engine implements PostgresEngine {
   readonly kind = 'postgres'
@@ -158,7 +159,11 @@ export class Engine implements PostgresEngine {
       history: this.failover.history,
     })
     const query = this.#watch.query.bind(this.#watch)
-    this.#classifier = new StatementClassifier(query, (sql) => this.#askCode(sql), shareParser())
+    this.#classifier = new StatementClassifier(
+      query,
+      (sql, isNeeded) => this.#askCode(sql, isNeeded),
+      shareParser(),
+    )
     this.#types = new TypeCatalog(query)
     this.#verifiers = new RoleVerifiers({
       target,
@@ -467,18 +472,21 @@ export class Engine implements PostgresEngine {
   }
 
   /** The watch answers the question for a version. Reading all code would hold up its polls. */
-  async #askCode(sql: string): Promise<string | null> {
+  async #askCode(sql: string, isNeeded = false): Promise<string | null> {
     const { isHost } = this.#watch
-    if (sql === CODE_QUERY && isHost) return this.isReady() ? await this.#askPool(sql) : null
+    if (sql === CODE_QUERY && isHost)
+      return this.isReady() ? await this.#askPool(sql, isNeeded) : null
     const value = (await this.#watch.query(sql, []))?.[0]?.[0]
     // A full budget must not keep old verdicts alive, so it yields a version that none has.
     return value ?? (sql === VERSION_QUERY && !isHost && this.isReady() ? randomUUID() : null)
   }
 
   /** Returns the first value of a query on the catalog; null if the server does not answer. */
-  async #askPool(sql: string): Promise<string | null> {
+  async #askPool(sql: string, isNeeded = false): Promise<string | null> {
     try {
-      const on = await this.#pool.acquire(AbortSignal.timeout(CODE_WAIT_MS))
+      const on = await this.#pool.acquire(
+        AbortSignal.timeout(isNeeded ? NEEDED_CODE_WAIT_MS : CODE_WAIT_MS),
+      )
       const rows = await this.#pool
         .ask<[string]>(on.client, sql, this.#closing.signal)
         .finally(() => this.#pool.release(on, 'clean'))

@@ -50,7 +50,9 @@ export function configureResume(command: Command, context: CliContext): void {
     text: (outcome) =>
       outcomeText(
         outcome,
-        outcome.pending.length === 0 ? 'Its clients go on.' : 'Repeat the command at these nodes.',
+        outcome.pending.length === 0
+          ? 'Its clients go on.'
+          : 'Repeat the command at those that rdb status shows as paused.',
       ),
     exitCode,
   })

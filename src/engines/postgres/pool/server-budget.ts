@@ -108,7 +108,8 @@ export class ServerBudget {
 
   limit(name: LimitName): Limit {
     const limit =
-      this.#limits.get(name) ?? new Limit((withReserve) => this.#share(name, withReserve))
+      this.#limits.get(name) ??
+      new Limit((withReserve, isStalled) => this.#share(name, withReserve, isStalled))
     this.#limits.set(name, limit)
     return limit
   }
@@ -133,10 +134,10 @@ export class ServerBudget {
     return { max: room.max, foreign: room.foreign + this.detached.inUse - this.#detachedAtReading }
   }
 
-  #share(name: LimitName, withReserve: boolean): number {
+  #share(name: LimitName, withReserve: boolean, isStalled = true): number {
     const room = this.roomOf(name)
     if (name === SERVER) return shareOfServer(room ?? UNKNOWN_ROOM, this.#asked, withReserve)
-    return room === undefined ? Infinity : shareOfLimit(room, this.#asked)
+    return room === undefined ? Infinity : shareOfLimit(room, this.#asked, isStalled)
   }
 
   get #loginsMax(): number {

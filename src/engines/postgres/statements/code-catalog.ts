@@ -18,8 +18,11 @@ const RETRY_MS = 2_000
 const AFTER_DOT = /\.\s*"?([\p{L}_][\p{L}\p{N}_$]*)/gu
 const ONLY_BUILT_IN = new CodeMap([])
 
-/** Runs SQL, and returns the value of its last statement; null if the server is unavailable. */
-export type CodeQuery = (sql: string) => Promise<string | null>
+/**
+ * Runs SQL, and returns the value of its last statement; null if the server is unavailable.
+ * `isNeeded`: a statement cannot go on without it, so it waits for a connection as that would.
+ */
+export type CodeQuery = (sql: string, isNeeded?: boolean) => Promise<string | null>
 
 type Used = Pick<StatementFacts, 'functions' | 'tables'>
 
@@ -47,7 +50,7 @@ export class CodeCatalog {
     if (!this.#code.hasVersion(version)) await this.#checking
     if (this.#code.hasVersion(version)) return true
     this.#failedMs = -Infinity
-    await this.#check([])
+    await this.#check([], true)
     return this.#failedMs === -Infinity
   }
 
@@ -117,23 +120,23 @@ export class CodeCatalog {
     return written.tie ?? (leavesState || isUnchecked ? 'state' : undefined)
   }
 
-  #check(names: readonly string[]): Promise<void> {
+  #check(names: readonly string[], isNeeded = false): Promise<void> {
     if (performance.now() - this.#failedMs < RETRY_MS) return Promise.resolve()
-    return (this.#checking ??= this.#ask(names).finally(() => {
+    return (this.#checking ??= this.#ask(names, isNeeded).finally(() => {
       this.#checking = null
     }))
   }
 
-  async #ask(names: readonly string[]): Promise<void> {
+  async #ask(names: readonly string[], isNeeded: boolean): Promise<void> {
     const code = this.#code
-    const version = code.mustLoad ? '' : await this.#valueOf(`SELECT ${FULL_VERSION}`)
+    const version = code.mustLoad ? '' : await this.#valueOf(`SELECT ${FULL_VERSION}`, isNeeded)
     if (version === null || code.confirm(version, names)) return
-    const value = await this.#valueOf(CODE_QUERY)
+    const value = await this.#valueOf(CODE_QUERY, isNeeded)
     if (value !== null) code.load(value, names)
   }
 
-  async #valueOf(sql: string): Promise<string | null> {
-    const value = await this.#query(sql)
+  async #valueOf(sql: string, isNeeded: boolean): Promise<string | null> {
+    const value = await this.#query(sql, isNeeded)
     this.#failedMs = value === null ? performance.now() : -Infinity
     return value
   }

@@ -101,7 +101,8 @@ export class StatementAccess {
       this.#known.set(sql, {
         kinds,
         validUntilMs: performance.now() + VALID_MS,
-        version,
+        // A refusal may only mean that the catalog could not be read.
+        version: kinds.every(({ harmless }) => harmless !== undefined) ? version : null,
         isRefused,
       })
       return kinds

@@ -201,8 +201,7 @@ export class StatementRuns {
     this.#ended = 0
     this.#isCopyIn = false
     this.#portals.clear()
-    if (run === undefined) return
-    if (code !== undefined) {
+    if (run !== undefined && code !== undefined) {
       run.outcome = code === null ? 'cancelled' : 'error'
       run.code = code
       this.#end(run)

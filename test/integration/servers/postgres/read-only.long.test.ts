@@ -84,10 +84,12 @@ describe.skipIf(postgresBin === null)('read-only clients', () => {
   beforeAll(async () => {
     server = await TestServer.create()
     await server.sql(SCHEMA)
+    await server.sql('CREATE DATABASE closed')
     mesh = await TestMesh.create()
     const args = ['--postgres-listen', '127.0.0.1:0', '--http-listen', '127.0.0.1:0']
     const two = server.url('postgres', '?reader=looker')
     const databaseArgs = ['--db', `one=${server.url()}`, '--db', `two=${two}`]
+    databaseArgs.push('--db', `closed=${server.url('closed')}`)
     home = await mesh.start('home', { args, databaseArgs })
     const seeds = (await home.ready()).tcpMultiaddrs.slice(0, 1)
     entry = await mesh.start('entry', { seeds, args, databaseArgs: [] })
@@ -151,6 +153,14 @@ describe.skipIf(postgresBin === null)('read-only clients', () => {
         await define('pg_try_advisory_lock(9)', 'VOLATILE')
         expect(await passes(sql), sql).toBe(false)
       }
+  })
+
+  it('refuses what it cannot judge, because the catalog is out of reach', async () => {
+    const ann = await logIn({ database: 'closed' })
+    await ann.query('BEGIN')
+    await server.sql('CREATE VIEW locking AS SELECT pg_try_advisory_lock(9)', 'closed')
+    await server.sql('ALTER DATABASE closed ALLOW_CONNECTIONS off')
+    await expect(ann.query('TABLE locking')).rejects.toMatchObject(REFUSED)
   })
 
   it('refuses a user what is not harmless, and lets it read', async () => {

@@ -17,19 +17,19 @@ const REFUSED_MS = 200
 const LOGIN_MS = 1_000
 
 export class Limit {
-  readonly #max: (withReserve: boolean) => number
+  readonly #max: (withReserve: boolean, isStalled: boolean) => number
   readonly slots = new Set<Slot>()
   /** The slots that are not idle. */
   inUse = 0
   #refusal = { size: 0, untilMs: -Infinity }
 
-  constructor(max: (withReserve: boolean) => number = () => Infinity) {
+  constructor(max: (withReserve: boolean, isStalled: boolean) => number = () => Infinity) {
     this.#max = max
   }
 
-  max(nowMs: number, withReserve: boolean): number {
+  max(nowMs: number, withReserve: boolean, isStalled = false): number {
     const { size, untilMs } = this.#refusal
-    return Math.min(this.#max(withReserve), nowMs < untilMs ? size : Infinity)
+    return Math.min(this.#max(withReserve, isStalled), nowMs < untilMs ? size : Infinity)
   }
 
   handleRefused(nowMs: number): void {
@@ -139,7 +139,9 @@ export class ConnectionQueue {
   #serveFirst(nowMs: number, group: Group): boolean {
     const { limits, usesReserve } = group
     const waiter = group.first as Waiter
-    group.blockedBy = limits.find((one) => one.inUse >= one.max(nowMs, usesReserve)) ?? null
+    const isStalled = nowMs - group.servedMs >= PASSED_OVER_MS
+    group.blockedBy =
+      limits.find((one) => one.inUse >= one.max(nowMs, usesReserve, isStalled)) ?? null
     if (group.blockedBy !== null) return false
     const idle = waiter.findIdle()
     if (idle === undefined && !waiter.mayOpen()) {

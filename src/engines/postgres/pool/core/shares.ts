@@ -25,9 +25,13 @@ export function shareOfServer({ max, foreign }: Room, asked: number, withReserve
   return Math.max(least, Math.min(share, free - Math.ceil(KEPT_FREE * max)))
 }
 
-/** The same for a CONNECTION LIMIT. It is at least 1, so that a refusal comes from the server. */
-export function shareOfLimit({ max, foreign }: Room, asked: number): number {
+/**
+ * The same for a CONNECTION LIMIT. Its last connection is for other nodes, unless the queue has
+ * stalled. The share is at least 1, so that a refusal comes from the server.
+ */
+export function shareOfLimit({ max, foreign }: Room, asked: number, isStalled: boolean): number {
   const free = max - foreign
-  const least = Math.min(free, Math.max(SMALL_ROOM, asked))
+  const usable = isStalled || max <= SHARE_MIN ? free : free - 1
+  const least = Math.min(usable, Math.max(SMALL_ROOM, asked))
   return Math.max(1, least, Math.floor(SHARE_WITH_RESERVE * free))
 }

@@ -1,9 +1,10 @@
 /** Asks the server of a session for the version of its stored code, without a pooled connection. */
+import { randomUUID } from 'node:crypto'
 import { RecentMap } from '../../../../base/core/recent-map.ts'
 import type { Clock } from '../../../../base/time/clock.ts'
 import { SharedQuestion } from '../../../../base/time/shared-question.ts'
 import type { PostgresEngine } from '../../../../engines/postgres/engine-options.ts'
-import type { AskPeer } from '../../wire/peer-questions.ts'
+import { type AskPeer, NO_ANSWER, type PeerAnswer } from '../../wire/peer-questions.ts'
 import { type Databases } from '../../../../databases/databases.ts'
 
 const QUESTIONS_MAX = 1_000
@@ -18,7 +19,7 @@ export interface CodeVersionsDeps {
 
 export class CodeVersions {
   readonly #deps: CodeVersionsDeps
-  readonly #questions = new RecentMap<string, SharedQuestion<string>>(QUESTIONS_MAX)
+  readonly #questions = new RecentMap<string, SharedQuestion<PeerAnswer>>(QUESTIONS_MAX)
 
   constructor(deps: CodeVersionsDeps) {
     this.#deps = deps
@@ -35,11 +36,13 @@ export class CodeVersions {
     const question =
       this.#questions.get(key) ??
       new SharedQuestion({
-        ask: async () => (await ask(peerId, { ask: 'code', database })).codeVersion ?? null,
+        ask: () => ask(peerId, { ask: 'code', database }),
         timeoutMs: ANSWER_MS,
         clock,
       })
     this.#questions.set(key, question)
-    return await question.ask()
+    const answer = (await question.ask()) ?? NO_ANSWER
+    // A silent peer must not keep old verdicts alive, so it yields a version that none has.
+    return answer === NO_ANSWER ? randomUUID() : (answer.codeVersion ?? null)
   }
 }

@@ -244,7 +244,7 @@ export class ServerTargets {
     role: () => SessionRole | undefined = () => undefined,
   ): Pick<StatementClassifier, 'kindsOf'> {
     const code = new CodeCatalog(
-      (sql) => this.ask(database, sql, { role: role() }),
+      (sql, isNeeded = false) => this.ask(database, sql, { role: role(), isNeeded }),
       () => !this.hasServerRoles(database) && this.ownerOf(database).local === null,
     )
     return {
@@ -278,7 +278,12 @@ export class ServerTargets {
     {
       role,
       access = 'read',
-    }: { readonly role?: SessionRole | undefined; readonly access?: Access } = {},
+      isNeeded = false,
+    }: {
+      readonly role?: SessionRole | undefined
+      readonly access?: Access
+      readonly isNeeded?: boolean
+    } = {},
   ): Promise<string | null> {
     if (role === undefined && this.hasServerRoles(database)) return null
     const receiver = new ReplaceableReceiver(NO_RECEIVER)
@@ -290,7 +295,7 @@ export class ServerTargets {
         hints: { consistency: this.ownerOf(database).hasWriter() ? 'strong' : 'eventual' },
         receiver,
         signal: new AbortController().signal,
-        timeoutMs: CATALOG_TIMEOUT_MS,
+        timeoutMs: isNeeded ? TAKE_TIMEOUT_MS : CATALOG_TIMEOUT_MS,
       }))
       // The connection may come straight from a session, with its role and its search path.
       if (!isFresh(link.state))

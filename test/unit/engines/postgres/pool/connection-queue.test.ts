@@ -112,6 +112,9 @@ it.each([1, 2, 3, 10])('%i busy nodes settle on shares that leave room', (count)
   expect(total()).toBeGreaterThan(70)
 })
 
-it('fills a small CONNECTION LIMIT, and leaves a part of a large one', () => {
-  expect([0, 5, 40].map((max) => shareOfLimit({ max, foreign: 0 }, 0))).toEqual([1, 5, 30])
+it('leaves a part of a CONNECTION LIMIT, but fills a small one for a stalled queue', () => {
+  const shares = (isStalled: boolean) =>
+    [0, 2, 5, 40].map((max) => shareOfLimit({ max, foreign: 0 }, 0, isStalled))
+  expect(shares(false)).toEqual([1, 2, 4, 30])
+  expect(shares(true)).toEqual([1, 2, 5, 30])
 })
