@@ -339,7 +339,8 @@ export class ClientConnection implements ClientOutput, SlotHolder, MessageHolder
   /** Looks for the database at the servers. The client is not read meanwhile. */
   async #find(database: string): Promise<void> {
     const machine = this.#suspendLogin()
-    const absent = await this.#deps.services.lookup.find(database)
+    const { signal } = this.#loginWaits as AbortController
+    const absent = await this.#deps.services.find(database, signal)
     if (this.#isEnding) return
     this.#absence = absent && reportOfAbsence(database, absent.absence)
     this.#resumeLogin(machine)

@@ -181,7 +181,10 @@ export class Clients {
       offersTls: this.#tls !== null,
       needsTls: !isLocal,
       verifierOf: isLocal && users.isEmpty ? null : (user) => users.verifierOf(user),
-      mustFind: (database) => inspection.postgresClients.lookup.covers(database),
+      // While a paused database has no node, nobody knows how its clients log in.
+      mustFind: (database) =>
+        inspection.postgresClients.lookup.covers(database) ||
+        (inspection.pauses.has(database) && !inspection.postgresServers.serves(database)),
       roleLoginAt: (database) => {
         if (!inspection.postgresServers.hasServerRoles(database)) return null
         // A server that asks for no password trusts the node. That extends only to the clients

@@ -21,6 +21,7 @@ import {
 import type { ReportFields } from './wire/server-messages.ts'
 import { CodeVersions } from './relay/links/code-versions.ts'
 import type { Discovery } from '../../databases/discovery/open-discovery.ts'
+import { type AbsentDatabase } from '../../databases/discovery/database-lookup.ts'
 
 /** Copies that are asked about a role, one after the other. */
 const COPIES_ASKED_MAX = 3
@@ -42,6 +43,8 @@ export interface ClientServices {
   readonly lookup: Discovery['lookup']
   readonly cancels: Pick<CancelRequests, 'keys' | 'deliver'>
   readonly codeVersions: Pick<CodeVersions, 'at'>
+  /** Looks for the database at its server, if an entry `*` decides whether it exists. */
+  find(database: string, signal: AbortSignal): Promise<AbsentDatabase | null>
   readonly roles: Pick<RoleWarnings, 'warningFor'>
   /** Returns why a login to the database is refused, or null. May wait for a node that restarts. */
   checkServed(database: string, signal: AbortSignal): Promise<ReportFields | null>
@@ -49,6 +52,7 @@ export interface ClientServices {
 
 export async function openClientServices(deps: ClientServicesDeps): Promise<ClientServices> {
   const { options, membership, databases, clock, log } = deps
+  const { lookup } = deps.discovery
   const { mesh, members, permissions, self } = membership
   const peers = (): string[] =>
     members
@@ -144,8 +148,9 @@ export async function openClientServices(deps: ClientServicesDeps): Promise<Clie
   }
   return {
     askScram,
+    find: async (database) => (lookup.covers(database) ? await lookup.find(database) : null),
     codeVersions,
-    lookup: deps.discovery.lookup,
+    lookup,
     cancels,
     roles: new RoleWarnings({ roleOf, clock }),
     checkServed: (database, signal) => checkServed(check, database, signal),

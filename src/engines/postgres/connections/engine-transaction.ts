@@ -329,7 +329,6 @@ export class PostgresTransaction implements EngineTransaction {
   async #clearAndRelease(): Promise<void> {
     const {
       on: { client },
-      access,
     } = this.#deps
     // A cancel request may still be in flight, and would hit the connection's next user.
     const isClean =

@@ -231,7 +231,6 @@ export class QueryRun {
     const {
       signal,
       release,
-      access,
       on: { client },
     } = this.#deps
     signal.removeEventListener('abort', this.#onAbort)

@@ -5,13 +5,14 @@ import type { PooledConnection } from '../pool/pooled-connection.ts'
 import { type MessageHandler, MessageReader } from '../wire/message-reader.ts'
 import { MessageWriter } from '../wire/message-writer.ts'
 import { handleDiscarded, type LinkState } from './server-link.ts'
+import { cut } from '../connections/query-run.ts'
 
 const ANSWER_MS = 5_000
 const writer = new MessageWriter()
 
 /** `settings` is a query to run after the reset, or empty. */
 export function resetLink(
-  { session, linkState, reported }: PooledConnection,
+  { client, session, linkState, reported }: PooledConnection,
   settings: string,
   finish: (outcome: 'clean' | 'broken') => void,
 ): void {
@@ -19,7 +20,7 @@ export function resetLink(
   const queries = settings === '' ? ['DISCARD ALL'] : ['DISCARD ALL', settings]
   const reader = new MessageReader()
   let unanswered = queries.length
-  const fail = (): void => void socket.destroy()
+  const fail = (): void => cut(client)
   const handler: MessageHandler = {
     handleRows: () => undefined,
     handleMessage: (type, body) => {

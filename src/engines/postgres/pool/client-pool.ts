@@ -24,7 +24,7 @@ import {
 } from './pooled-connection.ts'
 import { type BudgetMember, SERVER, ServerBudget } from './server-budget.ts'
 
-/** An idle connection is closed after the first time if the pool has grown, else after the second. */
+/** The life of an idle connection in a pool that has grown, and in any other. */
 const GROWN_IDLE_MS = 10_000
 const IDLE_MS = 60_000
 /** Above the node's concurrency limit: queries normally wait in admission, not here. */

@@ -33,6 +33,10 @@ export class ListedClient implements SteeredClient {
     this.#connectedWallMs = deps.clock.wallMs()
     this.connection = open({
       ...services,
+      find: async (database, signal) => {
+        await this.#untilResumed(database, signal)
+        return await services.find(database, signal)
+      },
       askScram: async (question, signal) => {
         await this.#untilResumed(question.database, signal)
         return signal.aborted ? NO_ANSWER : await services.askScram(question, signal)

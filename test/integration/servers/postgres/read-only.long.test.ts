@@ -89,7 +89,7 @@ describe.skipIf(postgresBin === null)('read-only clients', () => {
     const args = ['--postgres-listen', '127.0.0.1:0', '--http-listen', '127.0.0.1:0']
     const two = server.url('postgres', '?reader=looker')
     const databaseArgs = ['--db', `one=${server.url()}`, '--db', `two=${two}`]
-    databaseArgs.push('--db', `closed=${server.url('closed')}`)
+    databaseArgs.push('--db', `closed=${server.url('closed', '?reader=looker')}`)
     home = await mesh.start('home', { args, databaseArgs })
     const seeds = (await home.ready()).tcpMultiaddrs.slice(0, 1)
     entry = await mesh.start('entry', { seeds, args, databaseArgs: [] })
@@ -158,7 +158,10 @@ describe.skipIf(postgresBin === null)('read-only clients', () => {
   it('refuses what it cannot judge, because the catalog is out of reach', async () => {
     const ann = await logIn({ database: 'closed' })
     await ann.query('BEGIN')
-    await server.sql('CREATE VIEW locking AS SELECT pg_try_advisory_lock(9)', 'closed')
+    await server.sql(
+      'CREATE VIEW locking AS SELECT pg_try_advisory_lock(9); GRANT SELECT ON locking TO looker',
+      'closed',
+    )
     await server.sql('ALTER DATABASE closed ALLOW_CONNECTIONS off')
     await expect(ann.query('TABLE locking')).rejects.toMatchObject(REFUSED)
   })

@@ -175,7 +175,10 @@ describe.skipIf(postgresBin === null).each(['in clear', 'by SCRAM'])('roles=serv
           session_user: 'ann',
         })
       }
-      await expect(logIn(node, 'ann', { options: '-c role=app' })).rejects.toMatchObject({
+      // A login that has to wait for a connection gets the refusal with its first statement.
+      await expect(
+        logIn(node, 'ann', { options: '-c role=app' }).then(({ row }) => row('SELECT 1')),
+      ).rejects.toMatchObject({
         code: '42501',
       })
     })

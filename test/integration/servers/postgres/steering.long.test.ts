@@ -298,6 +298,21 @@ describe.skipIf(postgresBin === null)('seeing and steering clients', () => {
     await late.rdb(['leave'])
   })
 
+  it("holds a login while the database's only node is away", async () => {
+    const flags = ['--db', `lone=postgres://mesh@127.0.0.1:${server.port}/postgres?roles=server`]
+    const lone = await start('lone', flags)
+    await mesh.untilAllSee([beside, entry, lone])
+    await lone.rdb(['db:pause', 'lone'])
+    await lone.rdb(['leave'])
+    const late = logIn(entry, 'late', 'lone')
+    await untilWaiting(entry, 1)
+    const back = await start('lone', flags)
+    await mesh.untilAllSee([beside, entry, back])
+    await back.rdb(['db:resume', 'lone'])
+    expect((await (await late).query('SELECT user')).rows).toEqual([{ user: 'ann' }])
+    await back.rdb(['leave'])
+  })
+
   it('obeys only peers.settings, and keeps its own pause over a restart', async () => {
     const flags = ['--peers-settings', 'none']
     let closed = await start('closed', flags)

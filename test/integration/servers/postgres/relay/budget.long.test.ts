@@ -37,10 +37,11 @@ describe.skipIf(postgresBin === null)('with roles=server and SCRAM', () => {
   async function start(name: string, databases: string[], seed?: NodeProcess) {
     const node = await mesh.start(name, {
       seeds: (await seed?.ready())?.tcpMultiaddrs.slice(0, 1) ?? [],
-      args: ['--postgres-listen', '127.0.0.1:0'],
+      args: ['--postgres-listen', '127.0.0.1:0', '--latency-threshold', '60s'],
       databaseArgs: databases.flatMap((database) => ['--db', database]),
     })
     await node.ready()
+    await node.drill(10, 10)
     if (seed) await mesh.untilAllSee([seed, node])
     const address = await until('the port', async () => (await node.status()).postgres)
     return { node, port: Number(address.split(':').at(-1)) }
@@ -105,6 +106,17 @@ describe.skipIf(postgresBin === null)('with roles=server and SCRAM', () => {
     expect(
       await until('room', () => visit({ port: server.port }, 'SELECT 1').catch(() => null)),
     ).toBe(1)
+  })
+
+  it('a busy role leaves others a connection within its limit', async () => {
+    await server.sql(`ALTER ROLE ${role} CONNECTION LIMIT 3`)
+    const done = new AbortController()
+    const work = (await many(8, () => open())).map(async (client) => {
+      while (!done.signal.aborted) await client.query('SELECT pg_sleep(0.01)')
+    })
+    const direct = until('room', () => visit({ port: server.port }, 'SELECT 1').catch(() => null))
+    expect(await direct.finally(() => done.abort())).toBe(1)
+    await Promise.all(work)
   })
 
   it('a role that fills the budget starves no other', async () => {

@@ -2,6 +2,7 @@
  * Callers by every way in share one server connection. Each leaves state through code that nothing
  * in its statement reveals, and the next must find none.
  */
+import { Readable } from 'node:stream'
 import pg from 'pg'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { connect } from '../../../../../src/index.ts'
@@ -45,9 +46,13 @@ describe.skipIf(postgresBin === null)('callers on one connection', () => {
   })
 
   const inTransaction = (readOnly: boolean) => (sql: string) =>
-    library.transaction('shop', async (tx) => Array.fromAsync((await tx.query(sql)).rows()), {
-      readOnly,
-    })
+    library.transaction(
+      'shop',
+      async (tx) => Readable.from((await tx.query(sql)).rows()).toArray(),
+      {
+        readOnly,
+      },
+    )
   const WAYS: Record<string, (sql: string) => Promise<unknown>> = {
     HTTP: async (sql) => {
       const response = await fetch(new URL('/api/v1/query', (await node.status()).http ?? ''), {
@@ -59,7 +64,7 @@ describe.skipIf(postgresBin === null)('callers on one connection', () => {
     },
     rdb: (sql) => node.rdb(['db:query', 'shop', sql]),
     'the library': async (sql) =>
-      Array.fromAsync((await library.query(sql, { database: 'shop' })).rows()),
+      Readable.from((await library.query(sql, { database: 'shop' })).rows()).toArray(),
     'a transaction': inTransaction(false),
     'a read-only transaction': inTransaction(true),
     'the port': async (sql) => {
