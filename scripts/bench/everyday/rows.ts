@@ -42,7 +42,8 @@ export const ROWS: readonly Row[] = [
   server('writes with literals, 16 clients', '-N -M simple -c 16'),
   server('writes with parameters, 16 clients', '-N -M extended -c 16'),
   server('a connection for each read, 4 clients', '-S -C -c 4'),
-  server('reads with parameters, 400 clients', '-S -M extended -c 400'),
+  // The logins count towards pgbench's time, and may take over a second.
+  server('reads with parameters, 400 clients', '-S -M extended -c 400 --time 4'),
   duck('reads with literals, 1 client', '-M simple', ANY_ITEM, READ),
   duck('reads with parameters, 1 client', '-M extended', ANY_ITEM, READ),
   duck('reads with parameters, 16 clients', '-M extended -c 16', ANY_ITEM, READ),

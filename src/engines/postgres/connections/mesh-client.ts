@@ -233,7 +233,8 @@ export class MeshClient extends pg.Client {
 
   /** Whether it is connected to the server that the watch has found last. */
   leadsTo(found: FoundServer | null): boolean {
-    return found === null || addressOf(found.endpoint) === addressOf(this.#config.found.endpoint)
+    if (found === null || found === this.#config.found) return true
+    return addressOf(found.endpoint) === addressOf(this.#config.found.endpoint)
   }
 
   get dateStyle(): string {

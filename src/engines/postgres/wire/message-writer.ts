@@ -75,6 +75,17 @@ export class MessageWriter extends MessageBuffer {
     return this.end(start)
   }
 
+  /** Writes a command. If it fails, the server skips everything up to the next Sync. */
+  command(sql: string): this {
+    return this.parse('', sql, []).bind('', []).execute()
+  }
+
+  /** Appends messages that were written earlier. */
+  append(messages: Buffer): this {
+    this.out.append(messages)
+    return this
+  }
+
   flush(): this {
     return this.end(this.begin('H'))
   }

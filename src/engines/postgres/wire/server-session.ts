@@ -47,6 +47,11 @@ const CLEAN_UP_NAME = 'reedbase_clean_up'
 const NOTHING: ResultDescription = { columns: [] }
 /** All sessions share one writer, because writing is synchronous. */
 const writer = new MessageWriter()
+const BEGIN = writer.command('BEGIN READ ONLY').take()
+const ROLLBACK = writer.command('ROLLBACK').take()
+const COMMIT_AND_RESET = Buffer.concat(
+  ['COMMIT', ...RESETS].map((sql) => writer.command(sql).take()),
+)
 
 interface Run {
   readonly statement: ServerStatement
@@ -141,23 +146,18 @@ export class ServerSession implements MessageHandler {
   #send(run: Run): void {
     const { timeoutMs } = run.statement
     for (const name of this.#prepared.takeForgotten()) writer.closeStatement(name)
-    this.#command('BEGIN READ ONLY')
-    if (timeoutMs !== null) this.#command(`SET LOCAL statement_timeout = ${limitOf(timeoutMs)}`)
+    writer.append(BEGIN)
+    if (timeoutMs !== null) writer.command(`SET LOCAL statement_timeout = ${limitOf(timeoutMs)}`)
     this.#ask(run)
     run.commands = timeoutMs === null ? 3 : 4
-    this.#sendEnd(this.#isOwn ? ['COMMIT', ...RESETS] : ['ROLLBACK'])
+    this.#sendEnd(this.#isOwn ? COMMIT_AND_RESET : ROLLBACK)
   }
 
-  #sendEnd(commands: readonly string[]): void {
+  #sendEnd(commands: Buffer): void {
     const name = this.#isOwn ? CLEAN_UP_NAME : ''
-    for (const command of commands) this.#command(command)
+    writer.append(commands)
     if (!this.#hasCleanUp) writer.closeStatement(name).parse(name, CLEAN_UP, [])
     writeTo(this.#socket, writer.bind(name, [newSeed()]).execute().sync().take())
-  }
-
-  /** Writes a command. If it fails, the server skips everything up to the next Sync. */
-  #command(sql: string): void {
-    writer.parse('', sql, []).bind('', []).execute()
   }
 
   #ask(run: Run): void {
@@ -207,7 +207,7 @@ export class ServerSession implements MessageHandler {
   #handleReady(run: Run, transaction: string): void {
     if (transaction !== 'I') {
       run.commands = 1
-      return this.#sendEnd(['ROLLBACK'])
+      return this.#sendEnd(ROLLBACK)
     }
     // A commit that fails skips the reset.
     this.isDirty ||= run.commands > 0
