@@ -35,7 +35,7 @@ const TLS_HANDSHAKE = 0x16
 const CLOSE_MS = 5_000
 /** Time for the last statements of a client that sends no more. It may be gone altogether. */
 const HALF_CLOSED_MS = 5_000
-/** Only writing shows whether such a client has gone. It is told what it knows, this often. */
+/** A half-closed client gets a harmless message this often. The write fails if it has gone. */
 const PROBE_MS = 250
 const PROBE = Buffer.from(new ServerMessages().parameterStatus('integer_datetimes', 'on').take())
 const TERMINATE = Buffer.from('X\0\0\0\x04')

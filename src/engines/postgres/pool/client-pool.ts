@@ -96,7 +96,7 @@ export class ClientPool implements BudgetMember {
     return this.#open.size
   }
 
-  /** Also those that are closing. */
+  /** The pool's connections, including those that are closing. */
   get connections(): PooledConnection[] {
     return [...this.#open.values(), ...this.#closing.keys()]
   }

@@ -29,7 +29,7 @@ interface OpenConnection extends RunClient {
   readonly roleId: string | null
   /** Settings that the server has reported, as they are now. */
   readonly reported: Map<string, string>
-  /** Whether its session shows the node's formats, be it by the server's defaults. */
+  /** Whether the session prints values in the node's formats, by its login or by default. */
   readonly showsFormats: boolean
 }
 
@@ -125,7 +125,7 @@ export async function logOut({ client }: PooledConnection): Promise<void> {
   await client.end().finally(() => clearTimeout(timer))
 }
 
-/** The same for a connection in any state. A running statement does not notice a closed socket. */
+/** Closes a connection and cancels its statement, which would not notice a closed socket. */
 export async function abandon(
   on: PooledConnection,
   isBusy: boolean,

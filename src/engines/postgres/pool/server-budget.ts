@@ -32,7 +32,7 @@ UNION ALL SELECT 'role ' || rolname, rolconnlimit, COALESCE(used, 0) FROM pg_cat
 
 const CHECK_MS = 250
 const READING_MS = 1_000
-/** So few connections are in nobody's way, and need no checks. */
+/** With at most this many connections and no waiters, the server's counts are not polled. */
 const UNCHECKED_MAX = 7
 /** Stands for a server that has not reported its limits. */
 const UNKNOWN_ROOM: Room = { max: 30, foreign: 0 }
@@ -241,7 +241,7 @@ export class ServerBudget {
       const room = this.roomOf(name)
       if (room === undefined) continue
       this.#trim(limit, this.#share(name, true), nowMs)
-      // Nobody else could tell this node that they need the last connection.
+      // Free the last connection when it is idle, because other programs cannot ask for it.
       this.#trim(limit, room.max - room.foreign - 1, nowMs - CHECK_MS)
       isInTheWay ||= limit.slots.size > (name === SERVER ? UNCHECKED_MAX : 0)
     }

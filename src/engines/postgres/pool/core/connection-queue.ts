@@ -13,7 +13,7 @@ const PASSED_OVER_MS = 250
 const FEW = 2
 /** After the server has refused a connection, no further one is tried for this long. */
 const REFUSED_MS = 200
-/** A slower login no longer holds up others. */
+/** A login that takes longer than this does not count towards `loginsMax`. */
 const LOGIN_MS = 1_000
 
 export class Limit {
@@ -39,7 +39,7 @@ export class Limit {
 
 export class Group {
   readonly own = new Limit()
-  /** From the narrowest to the widest. */
+  /** The limits that bind the group, from the narrowest to the widest. */
   readonly limits: readonly Limit[]
   readonly #alwaysUsesReserve: boolean
   readonly waiters = new Set<Waiter>()

@@ -26,8 +26,8 @@ export function shareOfServer({ max, foreign }: Room, asked: number, withReserve
 }
 
 /**
- * The same for a CONNECTION LIMIT. Its last connection is for other nodes, unless the queue has
- * stalled. The share is at least 1, so that a refusal comes from the server.
+ * The node's share of a CONNECTION LIMIT. The last connection is left to others, unless the queue
+ * has stalled. The share is at least 1, so that a refusal comes from the server.
  */
 export function shareOfLimit({ max, foreign }: Room, asked: number, isStalled: boolean): number {
   const free = max - foreign

@@ -15,7 +15,7 @@ import type { TunnelStream } from './tunnel-streams.ts'
 const PARKED_MS = 1_000
 /** The same for a session that has written: `currval()` works only on the same connection. */
 const PARKED_WRITER_MS = 10_000
-/** The same while others wait, during the session's turn. The peer's queue may be long. */
+/** While others wait, a session has this long for its next transaction, until its turn ends. */
 const GRACE_MS = 2
 const TURN_MS = 50
 
