@@ -315,9 +315,9 @@ export class ClientConnection implements QueryConnection {
     if (failure.id !== 0)
       return this.#queries.get(failure.id)?.handleFailure(decodeFailure(failure))
     // The server is closing the stream. It has not started any query that has no response yet. The
-    // next query opens another stream.
+    // next query opens another stream. Queries still wait if this came together with the Hello.
     this.#deps.onClosed()
-    for (const query of this.#queries.values())
+    for (const query of [...this.#waiting, ...this.#queries.values()])
       if (!query.hasResponse) query.fail(decodeFailure(failure))
   }
 

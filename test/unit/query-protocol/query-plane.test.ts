@@ -595,6 +595,18 @@ describe('draining', () => {
     })
   })
 
+  it('tells so a client that reads the greeting and the farewell at once', async () => {
+    const { client, server, streams } = createPlane(() => Promise.resolve(respond([])))
+    const asked = failure(client.query('t', request({ access: 'write' })))
+    streams[0]?.pause()
+    await settle(20)
+    const drained = server.drain(500)
+    await settle(20)
+    streams[0]?.resume()
+    await drained
+    expect(await asked).toMatchObject({ code: 'ERR_DRAINING', details: { started: 'no' } })
+  })
+
   it('ends queries that still run at the time limit', async () => {
     const { client, server, clock } = createPlane(async (_asked, { signal }) => await never(signal))
     const running = failure(client.query('t', request({ timeoutMs: 60_000 })))
