@@ -161,7 +161,7 @@ describe.skipIf(postgresBin === null)('transactions of a PostgreSQL server', () 
     await expect(committed).rejects.toMatchObject({ code: 'ERR_QUERY_AMBIGUOUS' })
     await until('the engine to be ready', () => engine.isReady())
     expect(await amounts()).toBe('100,100')
-    expect(engine.counts()).toMatchObject({ running: 0 })
+    await until('the connection to be closed', () => engine.counts().running === 0)
   })
 
   it('are reported as lost at once when the server ends an idle one', async () => {
@@ -175,7 +175,7 @@ describe.skipIf(postgresBin === null)('transactions of a PostgreSQL server', () 
     await server.sql(`SELECT pg_terminate_backend(${String(pid)})`)
     expect(await lost.promise).toMatchObject({ code: 'ERR_TRANSACTION_LOST' })
     await transaction.rollback()
-    expect(engine.counts()).toMatchObject({ running: 0 })
+    await until('the connection to be closed', () => engine.counts().running === 0)
   })
 
   it('have timeouts at the server, too', async () => {
