@@ -42,6 +42,8 @@ export interface EngineRequest {
   readonly wantsPosition?: boolean
   /** The caller's rights, for a private engine, whose rows may depend on them. Absent: all. */
   readonly reader?: ClientRights | undefined
+  /** The same object for all queries of one client's connection. Absent: a client of its own. */
+  readonly client?: object | undefined
   /** The node itself wrote the statement, which may use the tables of the mesh. */
   readonly isOwn?: boolean
 }

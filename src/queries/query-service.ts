@@ -56,6 +56,12 @@ export interface QueryServiceDeps extends PlacementDeps, LocalRunDeps {
   readonly transactions?: Readonly<Partial<TransactionOptions>>
 }
 
+interface Caller {
+  readonly placed: PlacedRequest
+  readonly rights: ClientRights | null
+  readonly client: object | undefined
+}
+
 export class QueryService {
   /** Set when transactions across databases have opened, which is before any request. */
   across: AcrossDatabases | null = null
@@ -197,6 +203,8 @@ export class QueryService {
       this.#deps.hotspots.handleQuery(database, tables) &&
       !hints.localOnly &&
       this.#deps.databases.get(database).cluster !== ALL_WRITERS
+    // The stream of a peer carries the queries of all its clients.
+    const client = isEntry ? context.session : undefined
     const placed: PlacedRequest = {
       request: { ...request, access, priority },
       hints: isMoved ? { ...hints, preferRemote: true } : hints,
@@ -206,7 +214,7 @@ export class QueryService {
       deadlineMs,
       watch,
       runHere: (covered, route, position) =>
-        this.#runHere(covered, { placed, rights }, route, position),
+        this.#runHere(covered, { placed, rights, client }, route, position),
     }
     let response: QueryResponse
     let ranAs = access
@@ -345,7 +353,7 @@ export class QueryService {
 
   async #runHere(
     request: QueryRequest,
-    { placed, rights }: { readonly placed: PlacedRequest; readonly rights: ClientRights | null },
+    { placed, rights, client }: Caller,
     route: RouteReport,
     position: string | undefined,
   ): Promise<QueryResponse> {
@@ -362,7 +370,14 @@ export class QueryService {
     }
     const reader = engine.isPrivate === true ? readerOf(request, rights) : undefined
     const start = (own: AbortSignal): Promise<EngineResult> =>
-      executeAdmitted(this.#deps, engine, { ...request, deadlineMs, signal: own, watch, reader })
+      executeAdmitted(this.#deps, engine, {
+        ...request,
+        deadlineMs,
+        signal: own,
+        watch,
+        reader,
+        client,
+      })
     noteWrite()
     this.#countRunning(1)
     return await runLocally(this.#deps, {

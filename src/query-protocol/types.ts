@@ -54,6 +54,8 @@ export interface QueryWatch {
 export interface QueryContext {
   readonly remote: StreamRemote
   readonly signal: AbortSignal
+  /** The same object for all queries of one stream. */
+  readonly session?: object | undefined
   readonly watch?: QueryWatch
   /** Rights of a client with credentials. Null or absent allows everything. */
   readonly rights?: ClientRights | null

@@ -21,6 +21,7 @@ import {
 import { checkStrings } from './statements/classifier.ts'
 import type { TypeCatalog } from './results/type-catalog.ts'
 import { cancelledError } from '../engine-errors.ts'
+import { type Loan, ReadTurns, singleLoan } from './connections/read-turns.ts'
 
 export interface ReadsDeps {
   readonly pool: ClientPool
@@ -46,6 +47,7 @@ const noPosition = (): null => null
 
 export class Reads {
   readonly #deps: ReadsDeps
+  readonly #turns = new WeakMap<object, ReadTurns>()
 
   constructor(deps: ReadsDeps) {
     this.#deps = deps
@@ -86,32 +88,37 @@ export class Reads {
     }
   }
 
+  async #borrow({ client, signal }: EngineRequest): Promise<Loan> {
+    const { pool } = this.#deps
+    if (client === undefined) return singleLoan(pool, await pool.acquire(signal))
+    const turns = this.#turns.get(client) ?? new ReadTurns(pool)
+    this.#turns.set(client, turns)
+    return await turns.borrow(signal)
+  }
+
   async #start(request: EngineRequest): Promise<ReadRun> {
     const { sql, parameters, signal, timeoutMs, isReadOnly = false } = request
-    const { pool, cancel } = this.#deps
+    const { cancel } = this.#deps
     const statement = {
       sql,
       values: parameterValues(parameters),
       types: parameterTypes(parameters),
       timeoutMs: timeoutMs ?? null,
     }
-    const on = await pool.acquire(signal)
+    const { on, isKept, release } = await this.#borrow(request)
     try {
       if (signal.aborted) throw cancelledError()
       if (isReadOnly) checkStrings(sql, on.reported)
     } catch (error) {
-      pool.release(on, 'clean')
+      release('clean')
       throw error
     }
     return new ReadRun({
       on,
-      statement,
+      statement: { isKept, ...statement },
       signal,
       cancel: () => cancel(on),
-      release: (state) => {
-        if (state === 'clean' && on.session.isDirty) pool.discard(on)
-        else pool.release(on, state)
-      },
+      release,
     })
   }
 

@@ -40,6 +40,7 @@ export interface AdmittedRequest extends Pick<
   readonly signal: AbortSignal
   readonly watch?: QueryWatch | undefined
   readonly reader?: EngineRequest['reader']
+  readonly client?: EngineRequest['client']
 }
 
 /** An engine, or one of its transactions. */
@@ -58,7 +59,7 @@ export async function executeAdmitted(
   request: AdmittedRequest,
 ): Promise<EngineResult> {
   const { sql, parameters, deadlineMs, signal, formats, after, transaction, timeZone } = request
-  const { dividesIntegers, isReadOnly, reader } = request
+  const { dividesIntegers, isReadOnly, reader, client } = request
   const run = new EngineRun(deps, engine, request)
   try {
     if (!run.tryEnter()) await run.enter()
@@ -71,6 +72,7 @@ export async function executeAdmitted(
       dividesIntegers,
       isReadOnly,
       reader,
+      client,
       isWrite: request.access === 'write',
       wantsPosition: after !== undefined && transaction === undefined,
       timeoutMs: Math.max(1, deadlineMs - deps.clock.nowMs()),

@@ -358,12 +358,14 @@ function startSpan(tracing: Tracing, request: QueryRequest, mode: QueryLogDeps['
  */
 class WatchedContext implements QueryContext {
   readonly remote: QueryContext['remote']
+  readonly session: QueryContext['session']
   readonly watch: QueryWatch
   readonly rights: ClientRights | null
   readonly #context: QueryContext
 
   constructor(context: QueryContext, watch: QueryWatch) {
     this.remote = context.remote
+    this.session = context.session
     this.watch = watch
     this.rights = context.rights ?? null
     this.#context = context

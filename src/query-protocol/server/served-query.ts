@@ -137,7 +137,7 @@ export class ServedQuery {
   async #run(): Promise<void> {
     let batches: AsyncIterator<EngineBatch> | null = null
     try {
-      const context = new HandlerContext(this.#host.remote, this)
+      const context = new HandlerContext(this.#host, this)
       const response = await this.#context.handler(this.#request, context)
       this.#write?.handleAnswer()
       this.#chooseCompression(response)
@@ -341,10 +341,12 @@ export class ServedQuery {
  */
 class HandlerContext {
   readonly remote: StreamRemote
+  readonly session: object
   readonly #query: ServedQuery
 
-  constructor(remote: StreamRemote, query: ServedQuery) {
-    this.remote = remote
+  constructor(host: QueryHost, query: ServedQuery) {
+    this.remote = host.remote
+    this.session = host
     this.#query = query
   }
 

@@ -3,7 +3,8 @@
  * and logged in, and may use it between reads.
  *
  * A read runs in a read-only transaction. The code behind it may still leave settings or locks, so
- * the server resets the session in the same round trip. Only the node's prepared statements stay.
+ * the server resets the session in the same round trip, unless the client keeps the connection.
+ * Only the node's prepared statements stay.
  */
 import type { Socket } from 'node:net'
 import type pg from 'pg'
@@ -27,6 +28,8 @@ export interface ServerStatement {
   readonly types: readonly number[]
   /** The server's `statement_timeout`; null: its own setting. */
   readonly timeoutMs: number | null
+  /** The client keeps the connection, and leaves the reset to a later read. */
+  readonly isKept?: boolean
 }
 
 export interface RowReceiver {
@@ -48,6 +51,7 @@ const NOTHING: ResultDescription = { columns: [] }
 /** All sessions share one writer, because writing is synchronous. */
 const writer = new MessageWriter()
 const BEGIN = writer.command('BEGIN READ ONLY').take()
+const COMMIT = writer.command('COMMIT').sync().take()
 const ROLLBACK = writer.command('ROLLBACK').take()
 const COMMIT_AND_RESET = Buffer.concat(
   ['COMMIT', ...RESETS].map((sql) => writer.command(sql).take()),
@@ -74,12 +78,14 @@ export class ServerSession implements MessageHandler {
   /** Receives all data from the server while a link has borrowed the connection. */
   #borrower: ((chunk: Buffer) => void) | null = null
   #hasCleanUp = false
-  /** The last reset has left something, so that the connection needs DISCARD ALL. */
+  /** A read has left something that the next must not meet: the connection needs DISCARD ALL. */
   isDirty = false
+  /** Reads have run since the last reset. */
+  owesReset = false
   #isPaused = false
   #isClosed = false
   readonly #onClosed = guarded((): void => {
-    this.#isClosed = true
+    this.#isClosed = this.isDirty = true
     this.#end(this.#run?.error ?? new Error('the server closed the connection'))
   })
 
@@ -105,7 +111,7 @@ export class ServerSession implements MessageHandler {
 
   /** Records that DISCARD ALL has cleared the session. */
   handleDiscarded(): void {
-    this.#hasCleanUp = this.isDirty = false
+    this.#hasCleanUp = this.isDirty = this.owesReset = false
     this.#prepared.clear()
   }
 
@@ -144,13 +150,15 @@ export class ServerSession implements MessageHandler {
   }
 
   #send(run: Run): void {
-    const { timeoutMs } = run.statement
+    const { timeoutMs, isKept = false } = run.statement
     for (const name of this.#prepared.takeForgotten()) writer.closeStatement(name)
     writer.append(BEGIN)
     if (timeoutMs !== null) writer.command(`SET LOCAL statement_timeout = ${limitOf(timeoutMs)}`)
     this.#ask(run)
     run.commands = timeoutMs === null ? 3 : 4
-    this.#sendEnd(this.#isOwn ? COMMIT_AND_RESET : ROLLBACK)
+    this.owesReset ||= isKept
+    if (isKept) writeTo(this.#socket, writer.append(COMMIT).take())
+    else this.#sendEnd(this.#isOwn ? COMMIT_AND_RESET : ROLLBACK)
   }
 
   #sendEnd(commands: Buffer): void {
@@ -196,6 +204,8 @@ export class ServerSession implements MessageHandler {
     else if (type === 'C' || type === 'I') run.commands = Math.max(0, run.commands - 1)
     else if (type === 'E' && run.commands === 0) this.isDirty = true
     else if (type === 'E') run.error ??= readError(body)
+    // A changed DateStyle, for example, would change how the next rows must be read.
+    else if (type === 'S') this.isDirty ||= this.owesReset
     else if (type === 'Z') this.#handleReady(run, String.fromCharCode(body[0] as number))
   }
 
@@ -211,8 +221,11 @@ export class ServerSession implements MessageHandler {
     }
     // A commit that fails skips the reset.
     this.isDirty ||= run.commands > 0
-    this.#hasCleanUp = this.#isOwn && !this.isDirty
-    const { error, prepared, wasPrepared } = run
+    const { error, prepared, wasPrepared, statement } = run
+    if (statement.isKept !== true) {
+      this.#hasCleanUp = this.#isOwn && !this.isDirty
+      if (error === null) this.owesReset = false
+    }
     if (error !== null && prepared !== null && prepared.name !== '') {
       // The server may or may not still have the statement.
       this.#prepared.forget(prepared)

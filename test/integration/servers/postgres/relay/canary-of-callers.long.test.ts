@@ -85,6 +85,27 @@ describe.skipIf(postgresBin === null)('callers on one connection', () => {
       }
   })
 
+  it.each([1, 64])('a program with %i reads in flight leaves nothing', async (length) => {
+    const busy = await connect({ dataDir: node.dataDir })
+    let isOver = false
+    const loops = Array.from({ length }, async (_, key) => {
+      const sql = hidden(`SET work_mem = 77; SELECT pg_advisory_lock(${key})`)
+      while (!isOver)
+        await Readable.from((await busy.query(sql, { database: 'shop' })).rows()).toArray()
+    })
+    try {
+      for (let round = 0; round < 3; round++)
+        for (const next of Object.keys(WAYS))
+          expect(await ask(next, STATE), next).toContain('mesh4MBoff0000')
+    } finally {
+      isOver = true
+      await Promise.all(loops)
+    }
+    const locks = "SELECT count(*) FROM pg_locks WHERE locktype = 'advisory'"
+    await until('its locks to end', async () => (await server.sql(locks)) === '0')
+    await busy.close()
+  })
+
   it.each(Object.keys(WAYS))('%s leaves no seed', async (way) => {
     const [, seeded = ''] = (await server.sql('SELECT setseed(0.5), random()')).split('|')
     // Sessions keep the server's own seed, so their connection closes only if they name `setseed`.
