@@ -313,6 +313,7 @@ async function openTable(
       rack: options.rack,
       capacity: options.capacity,
       labels: options.labels,
+      ...(options.role !== 'auto' && { role: options.role }),
       ...(options.prices && { prices: options.prices }),
       alertReceivers,
       databases: offers,

@@ -24,6 +24,7 @@ import {
 } from './core/options.ts'
 import { isMapping } from '../../base/json-fields.ts'
 import { pricesOf } from './price-options.ts'
+import { NODE_ROLES } from './core/types.ts'
 
 /** `gpu=a100` in a flag; a mapping or a list in the configuration file. */
 const memberLabel: Form<Label> = {
@@ -38,6 +39,11 @@ export const MEMBER_OPTION_SPECS = {
     form: label,
     default: null,
     help: 'Name of this node in the mesh; the default is the host name. Set it if two hosts share a name, or to show a friendlier one.',
+  },
+  role: {
+    form: choice(['auto', ...NODE_ROLES]),
+    default: 'auto',
+    help: 'What the mesh expects of this node; with auto, one that has no copy of a database is an application node. Set witness for a node that votes without data, application for one that never votes or fetches a database, and data for one that is yet to get its copies.',
   },
   datacenter: {
     form: label,

@@ -43,6 +43,7 @@ import type {
   SyncEntry,
   Update,
 } from './types.ts'
+import type { Roles } from './members/roles.ts'
 
 export type RecordPatch = Partial<Omit<MemberRecord, 'peerId' | 'incarnation'>>
 
@@ -80,6 +81,11 @@ export class Membership {
   member(peerId: string): Member | undefined {
     const entry = this.#shared.table.get(peerId)
     return entry === undefined ? undefined : this.#shared.table.view(entry)
+  }
+
+  /** Says which members are application nodes. */
+  get roles(): Roles {
+    return this.#shared.roles
   }
 
   /** The state alone, without building the member's view. */
@@ -208,6 +214,12 @@ export class Membership {
   /** Called at each interval of push-pull exchanges. Returns false if this exchange is skipped. */
   takeSyncTurn(nowMs: number): boolean {
     return this.#components.pushPull.takeTurn(nowMs)
+  }
+
+  /** Names the voters of the coordination group, which are never forgotten. */
+  setVoters(peerIds: readonly string[]): MembershipEffect[] {
+    this.#shared.setVoters(peerIds)
+    return []
   }
 
   /** Sets the load that the next packets report. */

@@ -16,6 +16,7 @@ import type {
   SignedLeave,
   SignedRecord,
 } from './types.ts'
+import { Roles } from './members/roles.ts'
 
 /** See membership.ts for the transitions. */
 export type Phase = 'created' | 'joining' | 'alive' | 'left' | 'stopped'
@@ -66,6 +67,8 @@ export class SharedState {
   /** Rises with each change that a sync would carry. */
   version = 0
   #effects: MembershipEffect[] = []
+  #voters: ReadonlySet<string> = new Set()
+  #roles: { readonly version: number; readonly roles: Roles } | null = null
 
   constructor(deps: {
     readonly options: MembershipOptions
@@ -83,6 +86,21 @@ export class SharedState {
       delayStepMs: deps.options.ackTimeoutFloorMs,
     })
     this.isolation = new IsolationDetector(deps.options)
+  }
+
+  /** O(N) after a change of the table, else O(1). */
+  get roles(): Roles {
+    const { version, self, table } = this
+    if (this.#roles?.version !== version) {
+      const own = { signed: self, state: 'alive', removedBy: null } as const
+      this.#roles = { version, roles: new Roles([own, ...table.entries()], this.#voters) }
+    }
+    return this.#roles.roles
+  }
+
+  setVoters(peerIds: readonly string[]): void {
+    this.#voters = new Set(peerIds)
+    this.#roles = null
   }
 
   /** False while joining and after leaving: then this node accuses nobody and passes nothing on. */

@@ -6,6 +6,9 @@ import type { Prices } from './prices.ts'
 
 export type MemberState = 'joining' | 'alive' | 'suspect' | 'failed' | 'left'
 
+export const NODE_ROLES = ['data', 'witness', 'application'] as const
+export type NodeRole = (typeof NODE_ROLES)[number]
+
 export interface DatabaseOffer {
   readonly name: string
   /** `primary`: the copy takes writes. */
@@ -70,6 +73,8 @@ export interface MemberRecord {
    * empty while `databases` may lack some.
    */
   readonly allDatabasesOf?: string
+  /** Absent if the node's databases decide; see members/roles.ts. */
+  readonly role?: NodeRole
   /**
    * The node's coordination backend: the first 8 digits of its coordination group, or `etcd`.
    * Absent without either, and in records of version 0.2.

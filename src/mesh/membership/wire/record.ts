@@ -18,7 +18,7 @@ import {
   softwareVersionForm,
 } from '../../../base/name-forms.ts'
 import { isPrice, PRICED_DATACENTERS_MAX, type Prices } from '../core/prices.ts'
-import type { MemberRecord, SeenPromotion } from '../core/types.ts'
+import { type MemberRecord, NODE_ROLES, type SeenPromotion } from '../core/types.ts'
 import { copyServerFromWire, copyServerToWire, isValidTimeline } from './copy-server.ts'
 import { contain, isCount, refuse, type Decoded } from './decoding.ts'
 import { peerIdOfPublicKey, publicKeyBytes, publicKeyOfPeerId } from './peer-id.ts'
@@ -215,8 +215,10 @@ export function decodeRecord(bytes: Uint8Array): Decoded<MemberRecord> {
     pricePerGb: perGb = null,
     pricesTo: perGbTo,
     pricePerSecond: perSecond = null,
+    role: statedRole,
     ...fields
   } = message.value
+  const role = NODE_ROLES.find((known) => known === statedRole)
   const peerId = peerIdOfPublicKey(publicKey)
   if (peerId === null) return refuse('the public key is not 32 bytes')
   const labels = labelled.map(readLabel)
@@ -228,6 +230,7 @@ export function decodeRecord(bytes: Uint8Array): Decoded<MemberRecord> {
   const record: MemberRecord = {
     peerId,
     ...fields,
+    ...(role && { role }),
     databases: [...databases, ...moreDatabases].map(
       ({ name, primary, engine, server: sent, serverRoles, strongReads }) => {
         const server =

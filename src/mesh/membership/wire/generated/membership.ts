@@ -380,6 +380,7 @@ export interface MemberRecord {
   pricePerSecond?: number
   promotions: SeenPromotion[]
   allDatabasesOf?: string
+  role: string
 }
 
 export namespace MemberRecord {
@@ -531,6 +532,11 @@ export namespace MemberRecord {
           w.string(obj.allDatabasesOf)
         }
 
+        if ((obj.role != null && obj.role !== '')) {
+          w.uint32(362)
+          w.string(obj.role)
+        }
+
         if (opts.lengthDelimited !== false) {
           w.ldelim()
         }
@@ -557,7 +563,8 @@ export namespace MemberRecord {
           coordination: '',
           softwareBuild: '',
           pricesTo: [],
-          promotions: []
+          promotions: [],
+          role: ''
         }
 
         const end = length == null ? reader.len : reader.pos + length
@@ -700,6 +707,10 @@ export namespace MemberRecord {
             }
             case 44: {
               obj.allDatabasesOf = reader.string()
+              break
+            }
+            case 45: {
+              obj.role = reader.string()
               break
             }
             default: {
