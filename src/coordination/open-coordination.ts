@@ -18,7 +18,7 @@ import { Agreement } from './agreement.ts'
 import { CoordinationEvents } from './events.ts'
 import type { Fencing } from './fencing/fencing.ts'
 import { openFencing } from './fencing/open-fencing.ts'
-import { localMember, managedMember } from './voters/managed-member.ts'
+import { managedMembers } from './voters/managed-member.ts'
 import { MeshGroup } from './group/mesh-group.ts'
 import { markOf } from './group/foreign-groups.ts'
 import { retire, RETIRE_MS } from './voters/retirement.ts'
@@ -183,10 +183,8 @@ function openGroup(
     probePort,
     addressesOf: (peerId) => membership.addresses.listenerOf(peerId),
     listeners: new Listeners<CoordinationListener>(log),
-    members: () => [
-      localMember(members.self.record, nameOf),
-      ...members.members().map((member) => managedMember(member, nameOf, clock.nowMs())),
-    ],
+    members: () => managedMembers(members, nameOf, clock.nowMs()),
+    onVoters: (peerIds) => members.setVoters(peerIds),
     onGroup: (event, { id }) => {
       agreement.use(group.client)
       driver.updateSelf({ coordination: markOf(id) })

@@ -41,6 +41,7 @@ export interface DatabasesDeps extends Omit<
   readonly monitor: Pick<LoadMonitor, 'setReadyDatabases'>
   /** Changes the record of this node. */
   readonly announce: (offers: readonly DatabaseOffer[]) => void
+  readonly announceListing?: (listsServers: boolean) => void
   readonly announcePromotions?: (promotions: readonly SeenPromotion[]) => void
   /** The primaries that the last run of this node knew. */
   readonly memories: PrimaryMemories
@@ -290,6 +291,9 @@ export class Databases {
   }
 
   #announce(): void {
+    const listsServers = [...this.#served].some(({ listed }) => listed.length > 0)
+    if (listsServers !== (this.#deps.members.self.record.listsServers ?? false))
+      this.#deps.announceListing?.(listsServers)
     const offers = this.served().flatMap(({ offer }) => offer ?? [])
     const text = JSON.stringify(offers)
     if (text === this.#announced) return

@@ -71,6 +71,7 @@ export async function openDatabases(deps: OpenDatabasesDeps): Promise<Databases>
     askNextTransaction: (peerId, database) => positions.askNextTransaction(peerId, database),
     askReached: (peerId, database, position) => positions.askReached(peerId, database, position),
     announce: (offers) => membership.driver.updateSelf({ databases: offers }),
+    announceListing: (listsServers) => membership.driver.updateSelf({ listsServers }),
     announcePromotions: (promotions) => membership.driver.updateSelf({ promotions }),
     memories,
     save: (changed) => savePrimaryMemories(dataDir, changed),

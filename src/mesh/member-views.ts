@@ -8,6 +8,7 @@ import type { MembershipPlane } from './membership/open-membership.ts'
 import { recordView } from './membership/to-views.ts'
 import type { MemberView } from './membership/views.ts'
 import type { PeerClocks } from './peer-clocks.ts'
+import { isExpected } from './membership/core/members/member-table.ts'
 
 export interface MemberViewsDeps {
   readonly membership: Pick<MembershipPlane, 'members' | 'names' | 'nameOf'> & {
@@ -51,7 +52,9 @@ export class MemberViews {
     const { members } = this.#deps.membership
     const counts = { joining: 0, alive: 0, suspect: 0, failed: 0, left: 0 }
     counts[members.selfState]++
-    for (const { state, removedBy } of members.members()) if (removedBy === null) counts[state]++
+    // Operators alert on the failed, so a failed application node counts as left.
+    for (const member of members.members())
+      if (member.removedBy === null) counts[isExpected(member) ? member.state : 'left']++
     return counts
   }
 
@@ -100,6 +103,7 @@ export class MemberViews {
       state,
       stateSinceWallMs: wallOf(clock, stateSinceMs),
       suspectedBy: suspectedBy.map(nameOf),
+      ...(member.isDispensable && { isDispensable: true }),
       status: health.assess(member).status,
       latency: latency !== null && latency.samples > 0 ? latency : null,
       nameConflict: names.isContested(record.name),

@@ -38,11 +38,13 @@ export class Announcements {
     const { members, notice, selfPeerId } = this.#deps
     const current = notice()
     if (current === null) this.#uninformed.clear()
-    else if (this.#uninformed.size > 0)
-      for (const { peerId, awayMs } of members())
-        if (awayMs === 0 && this.#uninformed.has(peerId))
-          if (peerId === selfPeerId || this.#deps.send(peerId, current))
-            this.#uninformed.delete(peerId)
+    if (current === null || this.#uninformed.size === 0) return
+    const due = members().filter(({ peerId }) => this.#uninformed.has(peerId))
+    // This also drops those that the mesh has forgotten.
+    this.#uninformed.clear()
+    for (const { peerId, awayMs } of due)
+      if (awayMs > 0 || (peerId !== selfPeerId && !this.#deps.send(peerId, current)))
+        this.#uninformed.add(peerId)
   }
 
   /**

@@ -23,6 +23,7 @@ export interface BelongingDeps {
   readonly log: Log
   readonly createVoter: (own: Pick<VoterDeps, 'id' | 'saved' | 'disk'>) => Voter
   readonly onGroup: GroupHandler
+  readonly onVoters?: (peerIds: readonly string[]) => void
 }
 
 /** Called when the node belongs to another group. The event is null after a restart. */
@@ -210,6 +211,7 @@ export class Belonging {
     const group = this.#group
     if (group === null || voters.length === 0 || group.voters.join() === voters.join()) return false
     this.#group = { ...group, voters }
+    this.#deps.onVoters?.(voters)
     this.#inTurn(async () => {
       if (this.#group !== null) await writeGroup(dataDir, this.#group)
     }).catch((error: unknown) =>
@@ -273,6 +275,7 @@ export class Belonging {
   #use(event: Parameters<GroupHandler>[0], group: KnownGroup): void {
     const isNew = this.#group?.id !== group.id
     this.#group = group
+    this.#deps.onVoters?.(group.voters)
     if (isNew) this.#deps.onGroup(event, group)
   }
 

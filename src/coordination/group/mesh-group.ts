@@ -42,6 +42,7 @@ export interface MeshGroupDeps extends Pick<
   /** Returns all members, including this node. */
   readonly members: () => readonly ManagedMember[]
   readonly onGroup: GroupHandler
+  readonly onVoters?: (peerIds: readonly string[]) => void
 }
 
 type LeaderSeen = Pick<Leader, 'peerId' | 'term'>

@@ -1,8 +1,26 @@
 /** Converts members of the mesh for the choice of voters. */
 import type { Member, MemberRecord } from '../../mesh/membership/core/types.ts'
 import type { ManagedMember } from './voter-manager.ts'
+import { holdsCopy } from '../../mesh/membership/core/members/member-table.ts'
+import type { Membership } from '../../mesh/membership/core/membership.ts'
 
 type NameOf = (peerId: string) => string
+
+/** Returns all members, this node first. */
+export function managedMembers(
+  table: Pick<Membership, 'self' | 'members' | 'roles'>,
+  nameOf: NameOf,
+  nowMs: number,
+): ManagedMember[] {
+  const { self, roles } = table
+  return [
+    { ...localMember(self.record, nameOf), standing: roles.standingOf(self.record) },
+    ...table.members().map((member) => ({
+      ...managedMember(member, nameOf, nowMs),
+      standing: roles.standingOf(member.signed.record),
+    })),
+  ]
+}
 
 export function localMember(record: MemberRecord, nameOf: NameOf): ManagedMember {
   return {
@@ -34,5 +52,13 @@ export function managedMember(
 
 function candidateOf(record: MemberRecord, nameOf: NameOf) {
   const { peerId, datacenter, rack, capacity, coordination = null } = record
-  return { peerId, name: nameOf(peerId), datacenter, rack, capacity, coordination }
+  return {
+    peerId,
+    name: nameOf(peerId),
+    datacenter,
+    rack,
+    capacity,
+    coordination,
+    holdsCopy: holdsCopy(record),
+  }
 }

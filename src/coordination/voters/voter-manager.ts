@@ -7,16 +7,21 @@ import {
   type CurrentVoter,
   nextVoterStep,
   type VoterCandidate,
+  FILLED_COUNT,
+  isPermanent,
   voterCountOf,
 } from './core/voter-choice.ts'
 import { type Clock, type Timer, pause } from '../../base/time/clock.ts'
 import type { Log } from '../../base/log.ts'
+import type { Standing } from '../../mesh/membership/core/members/roles.ts'
 
 const STEP_INTERVAL_MS = 1_000
 /** Time between two steps while a voter waits to leave. */
 const RETIRE_INTERVAL_MS = 20
 /** Maximum absence of a voter, for example for a restart, before another member replaces it. */
 export const ABSENCE_MS_MAX = 60_000
+/** A group of five waits this long before it shrinks: a voter may be about to open its copy. */
+const SHRINK_AFTER_MS = 15_000
 /** Time after which a member is asked again to create a copy of the log. */
 const ENLIST_INTERVAL_MS = 10_000
 
@@ -27,6 +32,7 @@ export interface ManagedMember extends VoterCandidate {
   /** True if the member left or an operator removed it, `awayMs` ago. */
   readonly isGone: boolean
   readonly wasRemoved: boolean
+  readonly holdsCopy?: boolean
   /** Time since the member left or failed; 0 while it is up. */
   readonly awayMs: number
   /** The group that the member's record names, or `etcd`; see `MemberRecord`. */
@@ -59,6 +65,7 @@ export class VoterManager {
   readonly #removing = new Set<string>()
   /** Time at which this node began to lead. */
   #startedMs: number | null = null
+  #surplusSinceMs: number | null = null
   #timer: Timer | null = null
 
   constructor(deps: VoterManagerDeps) {
@@ -78,7 +85,7 @@ export class VoterManager {
   stop(): void {
     this.#timer?.cancel()
     this.#timer = null
-    this.#startedMs = null
+    this.#startedMs = this.#surplusSinceMs = null
     this.#askedMs.clear()
     this.#retiring.clear()
   }
@@ -126,41 +133,69 @@ export class VoterManager {
   /** Returns whether the other voters are a quorum, or too few members stay to make one. */
   #isSpared(peerId: string, { voters }: Configuration): boolean {
     if (!voters.some((voter) => voter.peerId === peerId)) return true
-    const staying = this.#deps
-      .members()
+    const all = this.#deps.members()
+    const votes = (member: ManagedMember) => voters.some((voter) => voter.peerId === member.peerId)
+    const hasSpareSeat = all.filter(votes).filter(isPermanent).length < FILLED_COUNT
+    const staying = all
       .filter((member) => member.peerId !== peerId && member.awayMs === 0)
+      .filter((one) => isPermanent(one) || votes(one) || (hasSpareSeat && one.standing === 'spare'))
     return staying.length < voterCountOf(voters.length) / 2 || isQuorumAmong(staying, voters)
   }
 
   /** Takes the next step, if one is needed. */
   step(): void {
-    const { configuration, members, log } = this.#deps
+    const { configuration, members } = this.#deps
     const current = configuration()
     if (current === null) return
     const all = members()
-    const names = new Map(all.map(({ peerId, name }) => [peerId, name]))
+    const known = new Map(all.map((member) => [member.peerId, member]))
+    // The mesh never forgets a member that has a copy.
+    const forgotten: Standing = all.some(({ holdsCopy }) => holdsCopy) ? 'spare' : 'permanent'
     // Replace voters that are gone before those that wait to leave, which still answer.
     const states = current.voters
       .toSorted((one, other) => this.#waits(one) - this.#waits(other))
-      .map((voter) => this.#stateOf(voter, all))
+      .map((voter) => ({
+        ...this.#stateOf(voter, all),
+        standing: known.has(voter.peerId) ? known.get(voter.peerId)?.standing : forgotten,
+      }))
     // After a reboot, membership may not know a voter yet. It gets the usual time to return.
-    const isAwaited = states.some(({ peerId, state }) => state === 'present' && !names.has(peerId))
+    const isAwaited = states.some(({ peerId, state }) => state === 'present' && !known.has(peerId))
     if (isAwaited && states.every(({ state }) => state !== 'removed' && state !== 'lost')) return
     const learners = current.learners.filter(({ peerId }) => !this.#wasRemoved(peerId, all))
     const step = nextVoterStep(states, this.#candidates(all, states), learners.length)
+    if (step?.kind !== 'remove') this.#surplusSinceMs = null
     if (step === null) return
-    if (step.kind === 'add') return this.#add(step.peerId)
-    const leaving = current.voters.find(({ id }) => id === step.voterId)
+    if (step.kind === 'remove') {
+      if (!this.#delaysRemoval(step.voterId, states)) this.#dismiss(step.voterId, current, all)
+      return
+    }
+    // A departed application node goes first. If its successor went too, no quorum would be left.
+    const departed = states.find((voter) => voter.state === 'absent' && !isPermanent(voter))
+    if (departed === undefined || !this.#dismiss(departed.id, current, all)) this.#add(step.peerId)
+  }
+
+  #delaysRemoval(voterId: string, voters: readonly CurrentVoter[]): boolean {
+    const voter = voters.find(({ id }) => id === voterId)
+    if (voter?.state !== 'present' || voter.standing !== 'spare' || voters.length !== 5)
+      return false
+    const nowMs = this.#deps.clock.nowMs()
+    this.#surplusSinceMs ??= nowMs
+    return nowMs - this.#surplusSinceMs < SHRINK_AFTER_MS
+  }
+
+  /** Returns whether the group has taken the change. */
+  #dismiss(voterId: string, current: Configuration, all: readonly ManagedMember[]): boolean {
+    const leaving = current.voters.find(({ id }) => id === voterId)
     const voters = current.voters.filter((voter) => voter !== leaving)
     // Without a quorum that is up, the group would stop until a voter returns. Nodes that wait to
     // leave have announced their departure, but still answer.
     const answering = all.filter(({ peerId, awayMs }) => awayMs === 0 || this.#retiring.has(peerId))
-    const isQuorumUp = isQuorumAmong(answering, voters)
-    if (leaving !== undefined && isQuorumUp && this.#deps.change({ ...current, voters }))
-      log.info(
-        { peerId: leaving.peerId },
-        `${names.get(leaving.peerId) ?? leaving.peerId} does not vote any more`,
-      )
+    if (leaving === undefined || !isQuorumAmong(answering, voters)) return false
+    if (!this.#deps.change({ ...current, voters })) return false
+    const { peerId } = leaving
+    const name = all.find((member) => member.peerId === peerId)?.name ?? peerId
+    this.#deps.log.info({ peerId }, `${name} does not vote any more`)
+    return true
   }
 
   /** Adds a member as a learner after it has created a copy of the log. */
@@ -187,7 +222,8 @@ export class VoterManager {
     const nowMs = this.#deps.clock.nowMs()
     const awayMs = member?.awayMs ?? Math.max(1, nowMs - (this.#startedMs ?? nowMs))
     // While a voter waits to leave, there is no time to wait for those that are away.
-    const patienceMs = this.#retiring.size > 0 ? 1 : ABSENCE_MS_MAX
+    const isHurried = this.#retiring.size > 0 || (member !== undefined && !isPermanent(member))
+    const patienceMs = isHurried ? 1 : ABSENCE_MS_MAX
     if (awayMs >= patienceMs || this.#retiring.has(peerId)) return { id, peerId, state: 'absent' }
     const known = this.#deps.voterIdOf(peerId)
     const isLost = awayMs === 0 && known !== undefined && known !== id

@@ -49,7 +49,7 @@ export interface MemberListener {
   /** A member failed, left or was forgotten. */
   handleGone?(peerId: string): void
   /** A member was removed, or the member table dropped it. */
-  handleForgotten?(peerId: string): void
+  handleForgotten?(peerId: string, isApplication?: true): void
   /** A sync or an earlier run has changed the member table. Tombstones arrive without an event. */
   handleTable?(): void
   /** A datagram was acknowledged. `coordinate`: the sender's, if it sent one. */
@@ -314,7 +314,9 @@ export class MembershipDriver {
         case 'forgotten':
           addresses.forget(effect.peerId)
           listeners.notify((listener) => listener.handleGone?.(effect.peerId))
-          listeners.notify((listener) => listener.handleForgotten?.(effect.peerId))
+          listeners.notify((listener) =>
+            listener.handleForgotten?.(effect.peerId, effect.isApplication),
+          )
           break
         case 'twin':
           this.#warnOfTwin(effect.record)

@@ -25,7 +25,7 @@ export const membershipMetrics: Metrics<MembershipSnapshot> = [
   gaugeBy(
     'members',
     ['state'],
-    'Members known to this node, itself included. state: joining, alive, suspect, failed or left.',
+    'Members known to this node, itself included. state: joining, alive, suspect, failed or left. A failed application node counts as left.',
     ({ members }) => Object.entries(members).map(([state, count]) => [{ state }, count] as const),
   ),
   ofPeers(

@@ -20,7 +20,7 @@ import { hostAddresses, isLoopback } from '../transport/host-addresses.ts'
 import { ownAddressTowards } from '../transport/udp/own-address.ts'
 import { MemberAddresses } from './addresses/member-addresses.ts'
 import { OwnAddresses } from './addresses/own-addresses.ts'
-import { holdsCopy } from './core/members/member-table.ts'
+import { holdsCopy, isExpected } from './core/members/member-table.ts'
 import { NameRegistry } from './core/members/names.ts'
 import { PartitionMonitor } from './partitions/core/partition.ts'
 import { QuorumWatch } from './partitions/core/quorum.ts'
@@ -233,7 +233,10 @@ export async function openMembership(given: MembershipDeps): Promise<MembershipP
       mesh,
       clock,
       paths: () => members.paths(),
-      members: () => reachedMembers(table).filter(({ removedBy }) => removedBy === null),
+      members: () =>
+        reachedMembers(table).filter(
+          (member) => member.removedBy === null && (isExpected(member) || !member.isDispensable),
+        ),
       isAllowed: access.isAllowed,
       nameOf: table.nameOf,
     })
@@ -398,9 +401,11 @@ function watchMembers(
       if (hasJoined && (event.type === 'member-joined' || event.type === 'member-left'))
         snapshots.handleUrgentChange(members.aliveCount)
       else snapshots.handleChange()
-      const partition = partitions.handleEvent(event)
+      const isApplication = members.roles.isApplication(event.record)
+      const partition = partitions.handleEvent(event, isApplication)
       const record = addresses.reached(event.record)
-      publish(memberEventView({ ...event, record }, { clock, nameOf }), partition)
+      const view = memberEventView({ ...event, record }, { clock, nameOf })
+      publish(isApplication ? { ...view, isApplication } : view, partition)
       if (event.type === 'member-left') coordinates.forget(event.record.peerId)
     },
     handleTable: () => {
@@ -409,7 +414,9 @@ function watchMembers(
           nameWatch.handleAbsent(signed.record)
       snapshots.handleChange()
     },
-    handleForgotten: (peerId) => {
+    handleForgotten: (peerId, isApplication) => {
+      if (isApplication) memory.forget(peerId)
+      snapshots.handleChange()
       nameWatch.forget(peerId)
       coordinates.forget(peerId)
     },
@@ -443,6 +450,9 @@ function createPartitions(
   { members, driver, listeners }: Pick<MembershipPlane, 'members' | 'driver' | 'listeners'>,
 ): PartitionDriver {
   const { probeIntervalMs, tombstoneRetentionMs } = options.membership
+  // A fixed number was chosen with all nodes in mind, and departed ones cannot raise it.
+  const counts = (record: MemberRecord): boolean =>
+    options.quorumMin !== null || members.roles.countsForMajority(record)
   return new PartitionDriver({
     monitor: new PartitionMonitor({
       windowMs: 10 * probeIntervalMs,
@@ -455,7 +465,8 @@ function createPartitions(
     selfName: options.name,
     clock,
     log,
-    members: () => expectedMembers(members, clock.nowMs()),
+    members: () => expectedMembers(members, clock.nowMs(), counts),
+    isSelfCounted: () => counts(members.self.record),
     publish,
     onSpreading: (isSpreading) => {
       driver.handlePartition(isSpreading)

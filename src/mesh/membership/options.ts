@@ -135,6 +135,22 @@ export function memberOptionsOf(values: ValuesByKey) {
   }
 }
 
+export function keepsCopies(role: MemberOptions['role']): boolean {
+  return role === 'auto' || role === 'data'
+}
+
+/** @throws MeshError ERR_OPTION_INVALID */
+export function checkMayFollow(role: MemberOptions['role'], database: string): void {
+  if (role === 'application' || role === 'witness')
+    throw new MeshError(
+      'ERR_OPTION_INVALID',
+      `a node with the role ${role} fetches no database, so it cannot follow ${database}`,
+      {
+        nextStep: 'Its clients reach the copies of other nodes. For a copy here, use --role data.',
+      },
+    )
+}
+
 /** The host name as a valid node name: other characters become hyphens. */
 export function hostName(): string {
   const name = hostname()

@@ -29,6 +29,8 @@ export interface NameConflictEventView {
 
 export interface MemberEventView {
   readonly type: MemberEventType
+  /** Present for an application node, whose coming and going is routine. */
+  readonly isApplication?: true
   readonly atWallMs: number
   readonly record: MemberRecordView
   /** See `MemberView.name`. */
@@ -77,6 +79,8 @@ export interface MemberView {
   readonly state: MemberState
   readonly stateSinceWallMs: number
   readonly suspectedBy: readonly string[]
+  /** Present for an application node that does not answer. The mesh soon forgets it. */
+  readonly isDispensable?: true
   readonly status: PeerStatus
   readonly latency: LatencySummary | null
   readonly load: (LoadView & { readonly ageMs: number }) | null

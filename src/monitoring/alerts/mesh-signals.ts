@@ -5,7 +5,7 @@
  */
 import type { Signal } from './core/alert-book.ts'
 import { ALERT_RULES } from './core/rules.ts'
-import { holdsCopy } from '../../mesh/membership/core/members/member-table.ts'
+import { holdsCopy, isExpected } from '../../mesh/membership/core/members/member-table.ts'
 import type { PartitionStatusView } from '../../mesh/membership/partitions/views.ts'
 import type { MonitoredStatus } from '../status-view.ts'
 import { listOfNames, startAdvice, startOrRemoveAdvice } from './advice.ts'
@@ -28,7 +28,8 @@ export interface MeshFacts {
 }
 
 export function meshSignals(facts: MeshFacts): Signal[] {
-  return [...groupSignals(facts.members), ...lossSignals(facts)]
+  const members = facts.members.filter(({ isDispensable }) => isDispensable !== true)
+  return [...groupSignals(facts.members), ...lossSignals({ ...facts, members })]
 }
 
 /** Reports nodes that agree through different coordination groups, or some through etcd. */
@@ -72,6 +73,7 @@ export function membersAway({
 }: Pick<MeshFacts, 'members' | 'partition'>): MemberView[] {
   if (partition === null) return []
   return members
+    .filter(isExpected)
     .filter(
       ({ state, stateSinceWallMs }) =>
         state === 'failed' && stateSinceWallMs >= partition.sinceWallMs,
@@ -82,7 +84,10 @@ export function membersAway({
 
 /** Says how the mesh gets its quorum back. */
 export function quorumAdvice(members: readonly MemberView[]): string {
-  const down = members.filter(isDown).map(({ name }) => name)
+  const down = members
+    .filter(isExpected)
+    .filter(isDown)
+    .map(({ name }) => name)
   return down.length === 0 ? ALERT_RULES.quorum.remedy : startOrRemoveAdvice(down)
 }
 

@@ -20,7 +20,8 @@ const warnings: ReadonlySet<EventView['type']> = new Set([
 
 /** Events of a network partition are logged as details: the partition itself is the warning. */
 export function logEvent(log: Log, event: EventView, partition: string | null = null): void {
-  const level = warnings.has(event.type) && partition === null ? 'warn' : 'info'
+  const isRoutine = isMemberEvent(event) && event.isApplication === true
+  const level = warnings.has(event.type) && partition === null && !isRoutine ? 'warn' : 'info'
   log[level]({ event, ...(partition === null ? {} : { partition }) }, eventText(event))
 }
 

@@ -20,6 +20,7 @@ import {
   type Tree,
 } from './member-conditions.ts'
 import type { Semaphore } from '../../base/semaphore.ts'
+import { isExpected } from '../../mesh/membership/core/members/member-table.ts'
 
 export interface MemberTablesDeps {
   readonly inspection: Pick<NodeInspection, 'clock' | 'members' | 'askMember'>
@@ -110,7 +111,7 @@ export class MemberTables {
     )
     const members = this.#deps.inspection
       .members()
-      .filter(({ state, record }) => state !== 'left' && wanted.has(record.peerId))
+      .filter((member) => isExpected(member) && wanted.has(member.record.peerId))
     if (members.length === 0)
       throw notStarted('ERR_MEMBER_UNKNOWN', 'the condition on node fits the name of no member')
     const columns = COLUMNS.get(asked.table) ?? []

@@ -159,6 +159,7 @@ export interface NodeSettings {
   readonly insecure?: boolean
   readonly datacenter?: string
   readonly rack?: string
+  readonly role?: 'auto' | 'data' | 'witness' | 'application'
   /** Values by key; an empty text for a label without value. */
   readonly labels?: Readonly<Record<string, string | number | boolean>> | readonly string[]
   readonly capacity?: number

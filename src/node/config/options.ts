@@ -35,6 +35,7 @@ import { queriesOptionsOf } from '../../queries/options.ts'
 import { ROUTING_OPTION_TABLE } from '../../queries/routing/options.ts'
 import { HTTP_OPTION_SPECS } from '../../servers/http/options.ts'
 import { POSTGRES_OPTION_SPECS } from '../../servers/postgres/options.ts'
+import { checkMayFollow } from '../../mesh/membership/options.ts'
 
 /** A node's options, checked and frozen. Paths are absolute. */
 export type NodeOptions = Readonly<ReturnType<typeof nodeOptionsOf>>
@@ -198,6 +199,8 @@ function complete(given: SourcedOptions, cwd: string): Pick<OwnOptions, 'options
     thresholdsOf(options),
     ['databases', 'follow'].flatMap((key) => given.get(key)?.source ?? []).join(' or '),
   )
+  for (const { name, follow } of options.databases)
+    if (follow !== undefined) checkMayFollow(options.role, name)
   return { options: freeze(options), values }
 }
 

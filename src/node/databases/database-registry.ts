@@ -24,6 +24,7 @@ import { type NodeOptions, parseNodeOptions } from '../config/options.ts'
 import { didYouMean } from '../../base/options/suggestion.ts'
 import { type DatabaseRouting, UNSAVED_NOTE } from './database-routing.ts'
 import type { NextStart } from '../restarts/next-start.ts'
+import { checkMayFollow } from '../../mesh/membership/options.ts'
 
 const progressMs = 500
 const databasesMax = 256
@@ -33,6 +34,7 @@ export interface DatabaseRegistryDeps {
     NodeOptions,
     | 'databases'
     | 'dataDir'
+    | 'role'
     | 'drainMs'
     | 'cpuThresholdPercent'
     | 'memoryThresholdPercent'
@@ -142,6 +144,7 @@ export class DatabaseRegistry {
   check(name: string, entry: DatabaseEntry): DatabaseOptions {
     const database = this.parse(name, entry)
     if (!this.discovered.has(name)) this.#checkFree(name)
+    if (database.follow !== undefined) checkMayFollow(this.#deps.options.role, name)
     if (database.takeover !== undefined) this.#deps.takeover.check(name, database.takeover)
     return database
   }

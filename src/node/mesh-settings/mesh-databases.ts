@@ -13,11 +13,15 @@ import { DATABASE_PREFIX } from './apply-settings.ts'
 import type { DatabaseRegistry } from '../databases/database-registry.ts'
 import { type Following, untilDone } from '../databases/following.ts'
 import type { DatabaseRouting } from '../databases/database-routing.ts'
+import { keepsCopies, type MemberOptions } from '../../mesh/membership/options.ts'
+import { isUrl } from '../../engines/postgres/connections/connection-target.ts'
 
 export interface MeshDatabasesDeps {
   readonly registry: Pick<DatabaseRegistry, 'get' | 'register' | 'unregister'>
   readonly following: Pick<Following, 'unfollow'>
   readonly databaseRouting: Pick<DatabaseRouting, 'ownOf' | 'share'>
+  /** Absent: `auto`. */
+  readonly role?: MemberOptions['role'] | undefined
   /** Returns whether an engine of this name is running here. */
   readonly isServed: (name: string) => boolean
 }
@@ -105,6 +109,8 @@ export class MeshDatabases {
     const failed = this.#failures.get(name)
     if (failed !== undefined) return failed
     if (this.#settling.has(name)) return { kind: 'pending' }
+    if (entry !== null && !this.#takes(entry))
+      return { kind: 'overridden', by: `the node's role ${this.#deps.role ?? ''}` }
     const own = this.#deps.databaseRouting.ownOf(name)
     const opened = this.#opened.get(name)
     const path = this.#deps.registry.get(name)?.path
@@ -138,13 +144,19 @@ export class MeshDatabases {
       if (this.#opened.has(name) && !this.#isWanted(name)) await this.#close(name)
       const setting = this.#wanted.get(name)
       databaseRouting.share(name, setting?.routing ?? null)
-      if (setting !== undefined && setting.entry !== null && !this.#deps.isServed(name))
-        await this.#open(name, setting.entry)
+      const entry = setting?.entry ?? null
+      if (entry !== null && this.#takes(entry) && !this.#deps.isServed(name))
+        await this.#open(name, entry)
       this.#failures.delete(name)
     } catch (error) {
       if (this.#stopping.signal.aborted) return
       this.#failures.set(name, failure(error))
     }
+  }
+
+  /** A node that keeps no copies still connects to the servers that the mesh names. */
+  #takes({ path }: DatabaseEntry): boolean {
+    return keepsCopies(this.#deps.role ?? 'auto') || (path !== undefined && isUrl(path))
   }
 
   #isWanted(name: string): boolean {

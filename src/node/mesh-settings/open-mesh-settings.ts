@@ -33,9 +33,9 @@ interface MeshSettingsDeps
   extends
     Pick<NodeContext, 'dataDir' | 'clock' | 'random' | 'log'>,
     Pick<SettingsAtStart, 'knownSettings'>,
-    Pick<SourceDeps, 'options'>,
     Pick<SettingsServiceDeps, 'checkDatabase'>,
     Pick<MeshDatabasesDeps, 'registry' | 'databaseRouting' | 'following'> {
+  readonly options: SourceDeps['options'] & Pick<MeshDatabasesDeps, 'role'>
   readonly identity: Ed25519PrivateKey
   readonly engines: { readonly engines: Pick<Engines['engines'], 'has'> }
   readonly membership: Pick<MembershipPlane, 'self' | 'nameOf'> & {
@@ -67,6 +67,7 @@ export async function openMeshSettings(deps: MeshSettingsDeps): Promise<MeshSett
     const problems = new ProblemLog(log)
     const databases = new MeshDatabases({
       ...deps,
+      role: deps.options.role,
       isServed: (name) => deps.engines.engines.has(name),
     })
     closers.keep('databases of the mesh', databases)

@@ -35,6 +35,8 @@ export interface ConductorDeps {
   readonly look: (peerId: string, plan: RestartPlan) => Promise<NodeReport | null>
   readonly restart: (peerId: string, plan: RestartPlan) => void
   readonly isAlive: (peerId: string) => boolean
+  /** Whether the member is an application node that has gone. */
+  readonly hasDeparted?: (peerId: string) => boolean
   readonly clock: Clock
   readonly log: Log
 }
@@ -121,7 +123,7 @@ export class Conductor {
 
   #perform(machine: RestartMachine, timer: MachineTimer, effects: readonly RestartEffect[]): void {
     if (this.#machine !== machine) return
-    const { look, restart, isAlive, clock } = this.#deps
+    const { look, restart, isAlive, hasDeparted = () => false, clock } = this.#deps
     for (const effect of effects) {
       if (effect.kind === 'restart') restart(effect.peerId, machine.plan)
       else if (effect.kind === 'store') background(this.#store(machine, timer, effect.plan))
@@ -129,9 +131,17 @@ export class Conductor {
         background(
           look(effect.peerId, machine.plan).then((report) => {
             const othersDown = machine.plan.nodes
-              .filter(({ peerId }) => peerId !== effect.peerId && !isAlive(peerId))
+              .filter(
+                ({ peerId }) =>
+                  peerId !== effect.peerId && !isAlive(peerId) && !hasDeparted(peerId),
+              )
               .map(({ name }) => name)
-            const finding = { report, isAlive: isAlive(effect.peerId), othersDown }
+            const finding = {
+              report,
+              isAlive: isAlive(effect.peerId),
+              hasDeparted: hasDeparted(effect.peerId),
+              othersDown,
+            }
             this.#perform(
               machine,
               timer,

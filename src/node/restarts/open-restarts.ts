@@ -19,6 +19,7 @@ import { planEvents } from './plan-events.ts'
 import { RestartPeers } from './restart-peers.ts'
 import { type RestartMember, RollingRestarts } from './rolling-restarts.ts'
 import { waitAtMost } from '../../base/time/clock.ts'
+import { isActive, isExpected } from '../../mesh/membership/core/members/member-table.ts'
 
 /** Maximum time for the announcement that this node will return. */
 const announceMsMax = 1_000
@@ -124,6 +125,13 @@ function openPlan(
     },
     isAlive: (peerId) =>
       (peerId === membership.self.peerId ? members.selfState : members.stateOf(peerId)) === 'alive',
+    hasDeparted: (peerId) => {
+      const member = members.member(peerId)
+      if (member !== undefined)
+        return !isActive(member) && members.roles.isApplication(member.signed.record)
+      // Only application nodes are forgotten so soon.
+      return peerId !== membership.self.peerId && members.selfState === 'alive'
+    },
     clock,
     log,
   })
@@ -138,7 +146,7 @@ function membersOf(
 ): RestartMember[] {
   const others = members
     .members()
-    .filter(({ state }) => state !== 'left')
+    .filter(isExpected)
     .map(({ state, signed: { record } }) => ({ state, record }))
   return [{ state: members.selfState, record: members.self.record }, ...others]
     .filter(({ record }, index) => index === 0 || record.peerId !== self.peerId)

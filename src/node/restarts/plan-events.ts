@@ -9,8 +9,8 @@ export function planEvents(plan: RestartPlan, before: RestartPlan | null): Resta
     const isNew = plan.outcome === 'running' && plan.nodes.every(({ state }) => state === 'waiting')
     return isNew ? [eventOf(plan, began(plan))] : []
   }
-  const steps = plan.nodes.flatMap((node, index) => {
-    const earlier = before.nodes[index]
+  const steps = plan.nodes.flatMap((node) => {
+    const earlier = before.nodes.find(({ peerId }) => peerId === node.peerId)
     const text = earlier?.state === node.state ? null : stepText(node, earlier, plan)
     return text === null ? [] : [eventOf(plan, { ...text, peerId: node.peerId })]
   })

@@ -46,6 +46,12 @@ export function membersTable(
       text: ({ record }) => zoneOf(record),
     },
     {
+      title: 'Role',
+      priority: 4,
+      isShownFor: ({ record }) => record.role !== undefined,
+      text: ({ record }) => record.role ?? 'auto',
+    },
+    {
       title: 'Labels',
       priority: 4,
       isShownFor: ({ record }) => labelTexts(record.labels).length > 0,

@@ -6,6 +6,7 @@ import type { MemberView } from '../../../mesh/membership/views.ts'
 import type { ListedServerView } from '../../../databases/views.ts'
 import { listed } from '../../output/format.ts'
 import { withRole } from '../../output/state-text.ts'
+import { isExpected } from '../../../mesh/membership/core/members/member-table.ts'
 
 export interface TopNode {
   readonly name: string
@@ -63,7 +64,7 @@ export interface TopSample {
 export function toSnapshot(sample: TopSample, before: TopSample | null): TopSnapshot {
   const { status, members, atWallMs } = sample
   const { name, version, build = null, uptimeMs, http, quorum, partition } = status
-  const nodes = members.filter(({ state }) => state !== 'left').map(toNode)
+  const nodes = members.filter(isExpected).map(toNode)
   return {
     atWallMs,
     name,

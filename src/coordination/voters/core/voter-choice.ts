@@ -5,11 +5,21 @@
  *
  * A mesh of two nodes has one voter: two would stop when either of them fails.
  *
- * A voter is only ever replaced by another member. The group shrinks only when an operator removes
- * one, so that any majority of the same hosts can go on after a reboot.
+ * Only permanent members vote (mesh/membership/core/members/roles.ts). Where fewer than three are
+ * permanent, spare ones fill the group up to three.
+ *
+ * A permanent voter is only ever replaced by another permanent member, or removed by an operator,
+ * so that any majority of the same hosts can go on after a reboot.
  */
 
-export interface VoterCandidate {
+import type { Standing } from '../../../mesh/membership/core/members/roles.ts'
+
+interface WithStanding {
+  /** Absent: permanent. */
+  readonly standing?: Standing | undefined
+}
+
+export interface VoterCandidate extends WithStanding {
   readonly peerId: string
   readonly datacenter: string
   readonly rack: string
@@ -19,7 +29,7 @@ export interface VoterCandidate {
   readonly isSteady: boolean
 }
 
-export interface CurrentVoter {
+export interface CurrentVoter extends WithStanding {
   readonly id: string
   readonly peerId: string
   /**
@@ -36,6 +46,12 @@ export type VoterStep =
   | { readonly kind: 'remove'; readonly voterId: string }
 
 const COUNTS = [5, 3, 1] as const
+/** The smallest group that survives a failure. */
+export const FILLED_COUNT = 3
+
+export function isPermanent({ standing = 'permanent' }: WithStanding): boolean {
+  return standing === 'permanent'
+}
 
 /** Returns the number of voters that so many nodes have. */
 export function voterCountOf(nodes: number): number {
@@ -61,35 +77,50 @@ export function nextVoterStep(
     voters.filter(({ state }) => state === 'present').map(({ peerId }) => peerId),
   )
   const able = members.filter(({ isSteady, peerId }) => isSteady || present.has(peerId))
+  const permanent = able.filter(isPermanent)
+  const spare = able.filter(({ standing }) => standing === 'spare')
+  const permanentVoters = voters.filter(isPermanent).length
   // Members that are down do not make a group grow: it would stop at an even size, which needs one
   // more voter for a quorum and survives no more failures.
-  const count = voterCountOf(Math.max(able.length, voters.length + learners))
-  const wanted = chooseVoters(count, able, present)
+  const count = voterCountOf(
+    Math.max(
+      permanent.length,
+      permanentVoters + learners,
+      Math.min(FILLED_COUNT, Math.max(permanent.length + spare.length, voters.length + learners)),
+    ),
+  )
+  const first = chooseVoters(count, permanent, present)
+  const spareSeats = Math.min(count, FILLED_COUNT) - Math.max(first.length, permanentVoters)
+  const chosen = chooseVoters(first.length + spareSeats, spare, present, first)
+  const wanted = chosen.map(({ peerId }) => peerId)
   if (voters.length <= count) {
     // Add before removing, so that the group never has too few voters.
     const missing = wanted.find((peerId) => !present.has(peerId))
     return missing === undefined ? null : { kind: 'add', peerId: missing }
   }
   const surplus = voters.filter(({ peerId }) => !wanted.includes(peerId))
-  const leaving = surplus.find(({ state }) => state === 'absent') ?? surplus[0]
+  const applications = surplus.filter((voter) => !isPermanent(voter))
+  const dispensable = applications.length > 0 ? applications : surplus
+  const leaving = dispensable.find(({ state }) => state === 'absent') ?? dispensable[0]
   return leaving === undefined ? null : { kind: 'remove', voterId: leaving.id }
 }
 
-/** Returns the PeerIds of the best members, best first. */
+/** Returns `first` and then the best members, up to `count` in all. */
 function chooseVoters(
   count: number,
   members: readonly VoterCandidate[],
   present: ReadonlySet<string>,
-): string[] {
+  first: readonly VoterCandidate[] = [],
+): VoterCandidate[] {
   const rest = [...members]
-  const chosen: VoterCandidate[] = []
+  const chosen = [...first]
   while (chosen.length < count) {
     const [best] = rest.toSorted((one, other) => compare(one, other, chosen, present))
     if (best === undefined) break
     chosen.push(best)
     rest.splice(rest.indexOf(best), 1)
   }
-  return chosen.map(({ peerId }) => peerId)
+  return chosen
 }
 
 function compare(

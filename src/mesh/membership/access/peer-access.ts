@@ -12,6 +12,7 @@ import type { Datagrams } from '../../transport/datagrams.ts'
 import type { Log } from '../../../base/log.ts'
 import type { PeersView } from './views.ts'
 import type { PeerPermissions } from './peer-permissions.ts'
+import { isExpected } from '../core/members/member-table.ts'
 
 interface PeerAccessDeps {
   readonly folderPath: string
@@ -167,7 +168,7 @@ export function allowedMembers({
 }): AllowedMember[] {
   return members
     .members()
-    .filter(({ state, signed }) => state !== 'left' && access.isAllowed(signed.record.peerId))
+    .filter((member) => isExpected(member) && access.isAllowed(member.signed.record.peerId))
     .map(({ signed: { record }, state }) => ({
       peerId: record.peerId,
       name: nameOf(record.peerId),

@@ -75,7 +75,11 @@ export class Membership {
   /** The known members without this node, the failed and the left included. O(N). */
   members(): Member[] {
     const { table } = this.#shared
-    return Array.from(table.entries(), (entry) => table.view(entry))
+    return Array.from(table.entries(), (entry) =>
+      entry.state !== 'alive' && this.roles.isApplication(entry.signed.record)
+        ? { ...table.view(entry), isDispensable: true }
+        : table.view(entry),
+    )
   }
 
   member(peerId: string): Member | undefined {

@@ -60,6 +60,7 @@ export class Timeouts {
         const periodMs = this.#inPhase(nowMs, Math.round)
         deadlines.set('period', periodMs + options.probeIntervalMs * health.intervalMultiplier)
         prober.probeNext(nowMs, periodMs + this.#wallOffsetMs)
+        lifecycle.forgetApplications(nowMs)
         break
       }
       case 'gossip':

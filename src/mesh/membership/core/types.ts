@@ -75,6 +75,8 @@ export interface MemberRecord {
   readonly allDatabasesOf?: string
   /** Absent if the node's databases decide; see members/roles.ts. */
   readonly role?: NodeRole
+  /** True if the node reaches the servers of a database directly, without a copy of its own. */
+  readonly listsServers?: boolean
   /**
    * The node's coordination backend: the first 8 digits of its coordination group, or `etcd`.
    * Absent without either, and in records of version 0.2.
@@ -228,6 +230,8 @@ export interface Member {
   readonly removedBy: string | null
   /** True if the member has been alive here, and is not known from tombstones alone. */
   readonly wasMet?: boolean
+  /** Present for an application node that does not answer. Nothing waits for it or warns of it. */
+  readonly isDispensable?: true
   /** Present if the member has left, and was not removed. */
   readonly leave?: SignedLeave
 }
@@ -343,7 +347,7 @@ export type MembershipEffect =
    */
   | { readonly kind: 'sync'; readonly peerId: string }
   /** The member has left the table: drop all state about it. */
-  | { readonly kind: 'forgotten'; readonly peerId: string }
+  | { readonly kind: 'forgotten'; readonly peerId: string; readonly isApplication?: true }
   /**
    * Another process with this node's identity signed a later record: the data folder was copied, or
    * the clock went back between two starts.

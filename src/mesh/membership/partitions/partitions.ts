@@ -11,7 +11,7 @@ import type {
   QuorumWatch,
 } from './core/quorum.ts'
 import type { Membership } from '../core/membership.ts'
-import type { MemberEvent } from '../core/types.ts'
+import type { MemberEvent, MemberRecord } from '../core/types.ts'
 import { MeshError } from '../../../base/errors.ts'
 import { type Clock, type Timer, wallOf } from '../../../base/time/clock.ts'
 import type { Log } from '../../../base/log.ts'
@@ -39,6 +39,8 @@ export interface PartitionDriverDeps {
   readonly selfName: string
   /** All members but this node. */
   readonly members: () => readonly Expected[]
+  /** Absent: this node counts for the majority. */
+  readonly isSelfCounted?: () => boolean
   readonly clock: Clock
   readonly log: Log
   readonly publish: (event: PartitionEventView | QuorumEventView) => void
@@ -95,10 +97,16 @@ export class PartitionDriver {
   }
 
   /** Returns the partition that the event belongs to; null when it stands alone. */
-  handleEvent({ type, record: { peerId } }: MemberEvent): string | null {
+  handleEvent({ type, record: { peerId } }: MemberEvent, isApplication = false): string | null {
     const { monitor, clock } = this.#deps
     const nowMs = clock.nowMs()
-    this.#performPartition(monitor.handleEvent(nowMs, { type, peerId }))
+    // Application nodes go in groups when their hosts are scaled in. An update may change the role.
+    const counted = isApplication
+      ? 'member-left'
+      : type === 'member-updated'
+        ? 'member-joined'
+        : type
+    this.#performPartition(monitor.handleEvent(nowMs, { type: counted, peerId }))
     if (this.#isStarted && !this.#isCensusSoon) {
       this.#isCensusSoon = true
       this.#armCensus(censusDelayMs)
@@ -202,7 +210,9 @@ export class PartitionDriver {
     const { quorum, clock, members, selfName } = this.#deps
     this.#isCensusSoon = false
     this.#reportSpreading()
-    this.#performQuorum(quorum.handleCensus(clock.nowMs(), { selfName, members: members() }))
+    const isSelfCounted = this.#deps.isSelfCounted?.() ?? true
+    const census = { selfName, isSelfCounted, members: members() }
+    this.#performQuorum(quorum.handleCensus(clock.nowMs(), census))
     this.#armCensus(censusIntervalMs)
   }
 
@@ -226,13 +236,14 @@ export class PartitionDriver {
 export function expectedMembers(
   members: Pick<Membership, 'members' | 'isIsolated'>,
   nowMs: number,
+  counts: (record: MemberRecord) => boolean = () => true,
 ): Expected[] {
   const isAlone = members.isIsolated(nowMs)
   return members.members().map(({ state, wasMet = false, signed: { record } }) => ({
     peerId: record.peerId,
     name: record.name,
     wasMet,
-    state: isAlone && state !== 'left' ? 'failed' : state,
+    state: !counts(record) ? 'left' : isAlone && state !== 'left' ? 'failed' : state,
   }))
 }
 
@@ -243,7 +254,7 @@ const consequences: Readonly<Record<MinorityPolicy, string>> = {
 }
 
 function describeCount({ reachable, known, needed }: QuorumCount): string {
-  return `sees ${reachable} of ${known} expected members, itself included, and needs ${needed}`
+  return `sees ${reachable} of ${known} expected members and needs ${needed}`
 }
 
 function describeEnd({

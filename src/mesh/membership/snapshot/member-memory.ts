@@ -25,7 +25,7 @@ export class MemberMemory {
   /** Members known to earlier runs, the latest seen first. */
   readonly remembered: readonly SnapshotMember[]
   /** Members of this run and of earlier ones, by PeerId. */
-  #known: ReadonlyMap<string, SnapshotMember>
+  #known: Map<string, SnapshotMember>
   /** Monotonic time up to which `#known` counts the absence of members. */
   #countedMs: number
 
@@ -45,14 +45,18 @@ export class MemberMemory {
   expected(ageMs: number): SnapshotMember[] {
     const sinceMs = this.#deps.clock.wallMs() - ageMs
     return this.remembered.filter(
-      ({ hasLeft, lastSeenWallMs, absentMs = 0 }) =>
-        !hasLeft && lastSeenWallMs >= sinceMs && absentMs <= ageMs,
+      ({ peerId, hasLeft, lastSeenWallMs, absentMs = 0 }) =>
+        this.#known.has(peerId) && !hasLeft && lastSeenWallMs >= sinceMs && absentMs <= ageMs,
     )
   }
 
   /** Returns the last known name and addresses of a member that the member table has forgotten. */
   lastKnown(peerId: string): SnapshotMember | undefined {
     return this.#known.get(peerId)
+  }
+
+  forget(peerId: string): void {
+    this.#known.delete(peerId)
   }
 
   collect(members: readonly Member[]): MemberSnapshot {

@@ -41,6 +41,8 @@ export interface NodeFinding {
   readonly report: NodeReport | null
   /** The mesh sees the node as alive. */
   readonly isAlive: boolean
+  /** It is an application node that has gone, and so needs no turn. */
+  readonly hasDeparted?: boolean
   /** Names of the other nodes of the plan that the mesh does not see as alive. */
   readonly othersDown: readonly string[]
 }
@@ -145,7 +147,14 @@ export class RestartMachine {
     return isBetween ? this.#plan.pauseMs : 0
   }
 
-  #begin(nowMs: number, node: NodeRestart, { report, othersDown }: NodeFinding): RestartEffect[] {
+  #begin(
+    nowMs: number,
+    node: NodeRestart,
+    { report, othersDown, hasDeparted }: NodeFinding,
+  ): RestartEffect[] {
+    const others = this.#plan.nodes.filter((other) => other !== node)
+    if (report === null && hasDeparted === true && others.length > 0)
+      return this.#store(nowMs, others)
     if (report === null || othersDown.length > 0) {
       if (nowMs - this.#sinceMs - this.#pauseMs < SILENT_MS_MAX) return []
       const reason =
@@ -219,12 +228,16 @@ export class RestartMachine {
     const nodes = this.#plan.nodes.map((other) =>
       other === node ? { ...node, ...change, sinceWallMs: nowWallMs } : other,
     )
+    return this.#store(nowMs, nodes)
+  }
+
+  #store(nowMs: number, nodes: readonly NodeRestart[]): RestartEffect[] {
     const outcome = nodes.some(({ state }) => state === 'failed')
       ? 'stopped'
       : nodes.every(({ state }) => state === 'restarted')
         ? 'done'
         : 'running'
-    const endedWallMs = outcome === 'running' ? null : nowWallMs
+    const endedWallMs = outcome === 'running' ? null : Math.round(nowMs + this.#wallOffsetMs)
     this.#next = { ...this.#plan, nodes, outcome, endedWallMs }
     return [{ kind: 'store', plan: this.#next }]
   }

@@ -17,6 +17,7 @@ import type { QueryRecord } from '../../../queries/log/views.ts'
 import type { TableDifferenceView } from '../../../databases/views.ts'
 import { MESH_DATABASE } from '../../../base/name-forms.ts'
 import type { AlertsSource } from '../../../monitoring/alerts/alerts.ts'
+import { isExpected } from '../../../mesh/membership/core/members/member-table.ts'
 
 /** Estimated distances shown for each member. */
 const nearestShown = 4
@@ -83,7 +84,9 @@ export class LiveState {
 
   #createView(nowMs: number): LiveStateView {
     const { clock, peerId, members, differences, status } = this.#inspection
-    const all = members()
+    const all = members().map((member): MemberView =>
+      isExpected(member) ? member : { ...member, state: 'left' },
+    )
     const found = differences()
     const { partition, quorum, postgres = null, restart = null, coordination = null } = status()
     const votes = new Map(

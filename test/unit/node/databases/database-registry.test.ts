@@ -62,6 +62,7 @@ function setUp({
   const parts: DatabaseRegistryDeps = {
     options: {
       databases: [users],
+      role: 'auto',
       dataDir: '/data',
       drainMs: 10_000,
       cpuThresholdPercent: 80,

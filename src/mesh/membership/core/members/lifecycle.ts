@@ -21,7 +21,8 @@
  * `tombstoneRetentionMs`, so that old gossip revives nobody: syncs offer it for the first half, and
  * in the second half it is stored but not offered, so that no two nodes renew one another's
  * (extension). In a full table the oldest tombstone makes room for a newcomer, and without one the
- * newcomer is refused.
+ * newcomer is refused. An application node (roles.ts) is remembered in the same two halves, but
+ * only for APPLICATION_RETENTION_MS, however it went. If it still runs, it joins anew.
  */
 import type { DirectPings } from '../detection/direct-pings.ts'
 import { FlapDamping, probationMs } from '../detection/flap-damping.ts'
@@ -46,6 +47,7 @@ import { failureReason, REASONS } from './event-reasons.ts'
 import { holdsCopy, isActive, type MemberEntry } from './member-table.ts'
 
 export const PARTITION_LOOKBACK_MS = 60_000
+export const APPLICATION_RETENTION_MS = 60_000
 /**
  * The shortest probation. It leaves the observers time to measure loss (watch.ts), and keeps nodes
  * that heard late of the failure, and so think the member was away for less, from taking it back
@@ -178,7 +180,7 @@ export class Lifecycle {
       !features.probation ||
       !isJudging ||
       entry.cutOff ||
-      (restarted && !entry.flapping)
+      (!entry.flapping && (restarted || this.#shared.roles.isApplication(entry.signed.record)))
     ) {
       deadlines.delete(`probation:${peerId}`)
       this.#readmit(nowMs, entry)
@@ -246,15 +248,33 @@ export class Lifecycle {
     if (entry === undefined || isActive(entry) || entry.probationUntilMs !== null) return
     this.#shared.version++
     if (entry.silent) {
-      this.#remove(entry)
+      this.#remove(nowMs, entry)
       return
     }
     entry.silent = true
     deadlines.set(`forget:${peerId}`, nowMs + options.tombstoneRetentionMs / 2)
   }
 
+  /** Call it regularly: a member may become an application node after it has gone. */
+  forgetApplications(nowMs: number): void {
+    const shared = this.#shared
+    const due = shared.table
+      .tombstones()
+      .filter(
+        ({ stateSinceMs, probationUntilMs, silent, signed }) =>
+          nowMs - stateSinceMs >= APPLICATION_RETENTION_MS / (silent ? 1 : 2) &&
+          probationUntilMs === null &&
+          shared.roles.mayForget(signed.record),
+      )
+    for (const entry of due) {
+      shared.version++
+      if (entry.silent) this.#remove(nowMs, entry, { isApplication: true })
+      entry.silent = true
+    }
+  }
+
   #makeRoom(nowMs: number): boolean {
-    const { table, options, counters, deadlines } = this.#shared
+    const { table, options, counters } = this.#shared
     if (table.size + 1 < options.membersMax) return true
     const oldest = table.oldestTombstone()
     if (oldest === null) {
@@ -262,18 +282,18 @@ export class Lifecycle {
       return false
     }
     counters.tombstonesEvicted++
-    this.#remove(oldest)
-    this.#watches.drop(nowMs, oldest.peerId)
-    for (const name of ['forget', 'probation', 'settle'] as const)
-      deadlines.delete(`${name}:${oldest.peerId}`)
+    this.#remove(nowMs, oldest)
     return true
   }
 
-  #remove(entry: MemberEntry): void {
+  #remove(nowMs: number, entry: MemberEntry, facts: { isApplication?: true } = {}): void {
     const { peerId } = entry
     this.#shared.table.remove(entry)
     this.#pings.paths.forget(peerId)
-    this.#shared.emit({ kind: 'forgotten', peerId })
+    this.#shared.emit({ kind: 'forgotten', peerId, ...facts })
+    this.#watches.drop(nowMs, peerId)
+    for (const name of ['forget', 'probation', 'settle'] as const)
+      this.#shared.deadlines.delete(`${name}:${peerId}`)
   }
 
   #readmit(nowMs: number, entry: MemberEntry): void {

@@ -69,6 +69,14 @@ export function isActive({ state }: { readonly state: MemberState | undefined })
   return state === 'alive' || state === 'suspect'
 }
 
+/** Whether a member is up, or has failed and is missed. */
+export function isExpected({
+  state,
+  isDispensable,
+}: Pick<Member, 'state' | 'isDispensable'>): boolean {
+  return state !== 'left' && (state !== 'failed' || isDispensable !== true)
+}
+
 /** A member with a copy of a database is expected back after it has left. */
 export function holdsCopy({ databases }: Pick<MemberRecord, 'databases'>): boolean {
   return databases.length > 0
@@ -168,6 +176,10 @@ export class MemberTable {
 
   entries(): IterableIterator<MemberEntry> {
     return this.#entries.values()
+  }
+
+  tombstones(): MemberEntry[] {
+    return [...this.#tombstones]
   }
 
   oldestTombstone(): MemberEntry | null {

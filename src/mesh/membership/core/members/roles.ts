@@ -2,8 +2,8 @@
  * Says which members the mesh relies on. Application nodes come and go with their hosts, so they
  * count for no majority, raise no alert and are soon forgotten.
  *
- * A node may state its role. Otherwise it is permanent if it holds a copy of a database, or if no
- * member does. Nodes of all versions are judged by their records, so every member finds the same.
+ * A node may state its role. Otherwise it is permanent if it holds a copy of a database, or if the
+ * mesh has no database. Nodes of all versions are judged by their records, so all find the same.
  */
 import type { MemberRecord, MemberState } from '../types.ts'
 
@@ -23,7 +23,7 @@ export interface RoleRow {
 }
 
 export class Roles {
-  readonly #hasDataNodes: boolean
+  readonly #hasDatabase: boolean
   readonly #voters: ReadonlySet<string>
   /**
    * The spare member that counts beside an even number of permanent ones. It lets one half of a
@@ -36,26 +36,33 @@ export class Roles {
   /** `rows` are all members, this node included. `voters` are those of its coordination group. */
   constructor(rows: readonly RoleRow[], voters: ReadonlySet<string>) {
     this.#voters = voters
-    this.#hasDataNodes = rows.some((row) => row.removedBy === null && isDataNode(row.signed.record))
+    this.#hasDatabase = rows.some(
+      ({ removedBy, signed: { record } }) =>
+        removedBy === null && (isDataNode(record) || record.listsServers === true),
+    )
     const expected = rows.filter(({ state }) => state !== 'left')
     const { permanent = [], spare = [] } = Object.groupBy(expected, ({ signed }) =>
       this.standingOf(signed.record),
     )
     const answering = permanent.filter(({ state }) => state !== 'failed')
     this.hasPermanentMajority = answering.length > permanent.length / 2
-    if (permanent.length % 2 === 0)
+    if (permanent.length > 0 && permanent.length % 2 === 0)
       this.tieBreaker = spare.map(({ signed }) => signed.record).sort(byAge)[0]?.peerId ?? null
   }
 
   standingOf(record: RoleRecord): Standing {
     if (isDataNode(record) || record.role === 'witness') return 'permanent'
     if (record.role === 'application') return 'passing'
-    return this.#hasDataNodes ? 'spare' : 'permanent'
+    return this.#hasDatabase ? 'spare' : 'permanent'
   }
 
   /** Whether the mesh can do without the member. It needs a spare one for as long as that votes. */
   isApplication(record: RoleRecord): boolean {
     return this.standingOf(record) !== 'permanent' && !this.#voters.has(record.peerId)
+  }
+
+  countsForMajority(record: RoleRecord): boolean {
+    return this.standingOf(record) === 'permanent' || record.peerId === this.tieBreaker
   }
 
   /** A half of the mesh that forgot the tie-breaker would choose its own, and both would win. */

@@ -23,7 +23,7 @@ import type { SharedState } from '../shared-state.ts'
 import type { SavedMember, SyncEntry } from '../types.ts'
 import type { Beliefs } from './beliefs.ts'
 import { EVIDENCE_REASONS } from './event-reasons.ts'
-import type { Lifecycle } from './lifecycle.ts'
+import { APPLICATION_RETENTION_MS, type Lifecycle } from './lifecycle.ts'
 import { holdsCopy, type MemberEntry } from './member-table.ts'
 import { isIncarnation, judge } from './precedence.ts'
 
@@ -52,7 +52,10 @@ export class TableMerge {
     const isTombstone = state === 'failed' || state === 'left'
     const held = table.get(peerId)
     if (isTombstone && held === undefined && peerId !== selfId) {
-      this.#addTombstone(nowMs, entry, from)
+      // Earlier versions go on offering application nodes that this node has forgotten.
+      const isOld = (entry.ageMs ?? Infinity) >= APPLICATION_RETENTION_MS / 2
+      if (!isOld || !this.#deps.shared.roles.isApplication(signed.record))
+        this.#addTombstone(nowMs, entry, from)
       return
     }
     if (isTombstone && from !== peerId && held !== undefined && staysAway(nowMs, held, entry)) {

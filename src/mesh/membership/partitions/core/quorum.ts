@@ -9,6 +9,9 @@
  * that left or were removed by an operator are not expected, nor are failed ones whose name a
  * living member has: a node that lost its data folder returns with a new identity.
  *
+ * The census lists application nodes (members/roles.ts) as left. Such a node does not count itself
+ * either: it has a quorum while it sees most of the others.
+ *
  * Two rules keep a minority from calling itself the whole: a failed member that membership forgets,
  * and one remembered from an earlier run that the table does not list, stay expected until there is
  * a quorum even with them.
@@ -37,6 +40,13 @@ export interface Expected {
   readonly state: MemberState
   /** True if the member has been alive here, possibly between two censuses. */
   readonly wasMet?: boolean
+}
+
+interface Census {
+  readonly selfName: string
+  /** Default: true. */
+  readonly isSelfCounted?: boolean
+  readonly members: Iterable<Expected>
 }
 
 export interface QuorumCount {
@@ -91,15 +101,12 @@ export class QuorumWatch {
   }
 
   /** Takes all members other than this node, the failed and the left included. O(N). */
-  handleCensus(
-    nowMs: number,
-    { selfName, members }: { readonly selfName: string; readonly members: Iterable<Expected> },
-  ): QuorumEffect[] {
+  handleCensus(nowMs: number, { selfName, isSelfCounted = true, members }: Census): QuorumEffect[] {
     const unlisted = new Map([...this.#unlisted, ...this.#failed])
     const failed = new Map<string, string>()
     const met = new Set<string>()
     const livingNames = new Set([selfName])
-    let reachable = 1
+    let reachable = Number(isSelfCounted)
     for (const { peerId, name, state, wasMet = false } of members) {
       const isLiving = state !== 'failed' && state !== 'left'
       if (unlisted.delete(peerId) || isLiving || wasMet || this.#met.has(peerId)) met.add(peerId)
@@ -132,7 +139,8 @@ export class QuorumWatch {
 
   #recount(reachable: number): void {
     const known = reachable + this.#failed.size + this.#unlisted.size
-    this.#count = { reachable, known, needed: this.#options.quorumMin ?? Math.floor(known / 2) + 1 }
+    const majority = known === 0 ? 0 : Math.floor(known / 2) + 1
+    this.#count = { reachable, known, needed: this.#options.quorumMin ?? majority }
   }
 
   #suffices(): boolean {

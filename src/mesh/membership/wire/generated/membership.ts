@@ -381,6 +381,7 @@ export interface MemberRecord {
   promotions: SeenPromotion[]
   allDatabasesOf?: string
   role: string
+  listsServers?: boolean
 }
 
 export namespace MemberRecord {
@@ -535,6 +536,11 @@ export namespace MemberRecord {
         if ((obj.role != null && obj.role !== '')) {
           w.uint32(362)
           w.string(obj.role)
+        }
+
+        if (obj.listsServers != null) {
+          w.uint32(368)
+          w.bool(obj.listsServers)
         }
 
         if (opts.lengthDelimited !== false) {
@@ -711,6 +717,10 @@ export namespace MemberRecord {
             }
             case 45: {
               obj.role = reader.string()
+              break
+            }
+            case 46: {
+              obj.listsServers = reader.bool()
               break
             }
             default: {

@@ -26,7 +26,11 @@ function settle(
   let group = voters
   const sizes = [group.length]
   for (let step = 0; step < 20; step++) {
-    const next = nextVoterStep(group, members)
+    const standingOf = (id: string) => members.find(({ peerId }) => peerId === id)?.standing
+    const next = nextVoterStep(
+      group.map((one) => ({ ...one, standing: standingOf(one.peerId) })),
+      members,
+    )
     if (next === null) return { voters: group.map(({ peerId }) => peerId).toSorted(), sizes }
     group =
       next.kind === 'add'
@@ -116,4 +120,31 @@ it('a replaced voter is removed although another member is down, too', () => {
   const members = [member('a'), member('b'), member('d'), ...down]
   const voters = [voter('a'), voter('b'), voter('c', 'absent')]
   expect(settle(voters, members).voters).toEqual(['a', 'b', 'd'])
+})
+
+// d: a data node; s: a node without a copy; p: one with the role application. Capitals are away.
+it.each([
+  ['d1 d2 d3', 's1 s2 p1', 'd1 d2 d3'],
+  ['d1 d2 D3', 's1 s2', 'D3 d1 d2'],
+  ['d1 d2 d3 s1 s2', '', 'd1 d2 d3'],
+  ['d1 d2 d3 S1 S2', 's3', 'd1 d2 d3'],
+  ['d1 d2 D3 s1 s2', '', 'D3 d1 d2'],
+  ['d1 s1 s2 s3 s4', 'd2 d3', 'd1 d2 d3'],
+  ['d1', 'd2 s1 s2 s3', 'd1 d2 s1'],
+  ['d1 d2 S1', 's2', 'd1 d2 s2'],
+  ['d1 d2 S1', 'p1', 'S1 d1 d2'],
+  ['d1', 'd2 p1 p2', 'd1'],
+  ['p1', 'd1 d2 d3', 'd1 d2 d3'],
+  ['p1', 'p2 p3', 'p1'],
+  ['d1 d2 d3', 'd4 d5 s1', 'd1 d2 d3 d4 d5'],
+])('the voters %s beside %j become %s', (voting, others, expected) => {
+  const standingOf = (name: string) =>
+    /d/i.test(name) ? 'permanent' : /s/i.test(name) ? 'spare' : 'passing'
+  const isUp = (name: string) => name === name.toLowerCase()
+  const members = `${voting} ${others}`
+    .trim()
+    .split(' ')
+    .map((name) => member(name, 'one', { standing: standingOf(name), isSteady: isUp(name) }))
+  const voters = voting.split(' ').map((name) => voter(name, isUp(name) ? 'present' : 'absent'))
+  expect(settle(voters, members).voters.join(' ')).toBe(expected)
 })

@@ -180,9 +180,7 @@ describe('quorum', () => {
     expect([refusals(), refusing]).toEqual([codes, reported])
     expect(
       log.lines.some((line) =>
-        line.startsWith(
-          'warn this node sees 1 of 3 expected members, itself included, and needs 2',
-        ),
+        line.startsWith('warn this node sees 1 of 3 expected members and needs 2'),
       ),
     ).toBe(true)
     expect(driver.quorumStatus()).toEqual({
@@ -206,7 +204,7 @@ describe('quorum', () => {
     driver.start()
     expect(driver.refusalOf('read')).toMatchObject({
       message:
-        'local1 sees 1 of 2 expected members, itself included, and needs 2; its minority policy "refuse" refuses queries',
+        'local1 sees 1 of 2 expected members and needs 2; its minority policy "refuse" refuses queries',
       details: { started: 'no', reachable: 1, known: 2, needed: 2, policy: 'refuse' },
     })
   })

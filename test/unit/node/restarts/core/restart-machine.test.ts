@@ -261,3 +261,12 @@ describe('a rolling restart', () => {
     expect([asked, mesh.plan.outcome]).toEqual([3, 'done'])
   })
 })
+
+it('leaves out an application node that has gone before its turn', () => {
+  const plan = planOf(['app', 'db'])
+  const machine = new RestartMachine({ plan, nowMs: 0, wallOffsetMs: 0 })
+  const finding = { report: null, isAlive: false, othersDown: [], hasDeparted: true }
+  expect(machine.handleReport(0, plan.nodes[0]?.peerId ?? '', finding)).toMatchObject([
+    { kind: 'store', plan: { outcome: 'running', nodes: [{ name: 'db' }] } },
+  ])
+})
