@@ -1,10 +1,11 @@
 /** `npm run lab -- visitors`: application nodes come and go. docs/LAB.md has the rules. */
+import { cp } from 'node:fs/promises'
 import { resolve } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import type pg from 'pg'
 import { APPLICATION_RETENTION_MS } from '../../../src/mesh/membership/core/members/lifecycle.ts'
 import type { AlertView } from '../../../src/monitoring/alerts/views.ts'
-import { TestMesh } from '../../../test/support/processes/nodes.ts'
+import { TestMesh, until } from '../../../test/support/processes/nodes.ts'
 import { readFlags } from '../../flags.ts'
 import { DATA_NODES, Site, type Sizes, withClient } from './site.ts'
 
@@ -24,7 +25,8 @@ Three data nodes take writes, while 100 application nodes start in groups of ${G
 
   --short            20 application nodes
   --checkout FOLDER  run the nodes of another built checkout, without stating roles
-  --check            end with code 1 on a violation`
+  --logs FOLDER      keep the logs of the data nodes
+--check            end with code 1 on a violation`
 
 class Ledger {
   readonly confirmed: string[] = []
@@ -33,6 +35,8 @@ class Ledger {
   isOver = false
 
   async write(client: pg.Client): Promise<void> {
+    // The first statement starts the parser.
+    await client.query('INSERT INTO ledger VALUES ($1)', ['first'])
     let lastMs = performance.now()
     for (let count = 0; !this.isOver; count++) {
       await delay(100)
@@ -60,6 +64,7 @@ export async function runLab(args: readonly string[]): Promise<number> {
     options: {
       short: { type: 'boolean', default: false },
       checkout: { type: 'string' },
+      logs: { type: 'string' },
       check: { type: 'boolean', default: false },
     },
   })
@@ -74,6 +79,9 @@ export async function runLab(args: readonly string[]): Promise<number> {
     if (violations.length === 0) console.log('No violation.')
     return values.check && violations.length > 0 ? 1 : 0
   } finally {
+    if (values.logs !== undefined)
+      for (const name of DATA_NODES)
+        await cp(site.node(name).logPath, resolve(values.logs, `${name}.log`))
     await site.mesh.stop()
   }
 }
@@ -102,6 +110,7 @@ async function run(site: Site, groups: number, statesRoles: boolean): Promise<st
     console.table(Object.fromEntries(DATA_NODES.map((name, at) => [name, sizes[at]])))
     return sizes
   }
+  await until('the first write', () => ledger.confirmed.length)
   await visitUntil(1)
   site.node('db1').child.kill('SIGKILL')
   await visitUntil(1 + Math.round(groups / 3))

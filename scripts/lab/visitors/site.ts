@@ -10,7 +10,8 @@ export const DATA_NODES = ['db1', 'db2', 'db3'] as const
 export type DataNode = (typeof DATA_NODES)[number]
 
 /** They grow with writes and with time, up to limits of their own. */
-const GROWING_FOLDERS = /^(?:databases|copies|history|coordination|builds|logs?)\b/
+const DATA_AND_LOGS =
+  /^(?:databases|copies|history|metrics|coordination|node\.log|slow-queries|load|latency)\b/
 
 export interface Sizes {
   readonly members: number
@@ -78,7 +79,7 @@ export class Site {
     const metrics = await (await this.get(name, '/metrics')).text()
     let bytes = 0
     for (const file of await readdir(dataDir, { recursive: true }))
-      if (!GROWING_FOLDERS.test(file)) bytes += (await stat(join(dataDir, file))).size
+      if (!DATA_AND_LOGS.test(file)) bytes += (await stat(join(dataDir, file))).size
     return {
       members: (await this.node(name).members()).length,
       metrics: metrics.split('\n').filter((line) => /^\w/.test(line)).length,
