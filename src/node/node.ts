@@ -1,5 +1,9 @@
 /** Opens the planes of a node in order. Each uses only those before it. */
-import { type DataFolder, openDataFolder } from '../base/files/data-folder.ts'
+import { join } from 'node:path'
+import { type DataFolder, IDENTITY_FILE, openDataFolder } from '../base/files/data-folder.ts'
+import { removeLeftovers } from '../base/files/leftovers.ts'
+import { warnIfModesIgnored } from '../base/files/private-file.ts'
+import { tolerateHiddenInterfaces } from '../base/process/network-interfaces.ts'
 import { hideFromGit } from './git-ignore.ts'
 import { loadOrCreateIdentity } from '../mesh/identity.ts'
 import { systemClock } from '../base/time/system-clock.ts'
@@ -63,6 +67,7 @@ export async function startNode(given: NodeOptions, deps: StartDeps): Promise<In
   const { log } = observation
   const closers = new Closers(log)
   closers.keep('observation', observation)
+  tolerateHiddenInterfaces()
   let isStarted = false
   try {
     const folder = await openDataFolder(given.dataDir)
@@ -198,7 +203,9 @@ async function readFolder(
   }: StartDeps & Pick<NodeContext, 'observation'>,
 ) {
   await checkAtStart(folder.path, observation.log)
+  await removeLeftovers(folder.path, observation.log)
   const identity = await loadOrCreateIdentity(folder)
+  await warnIfModesIgnored(join(folder.path, IDENTITY_FILE), observation.log)
   const { options, ...settings } = await optionsAtStart(own, folder.path)
   const startedWallMs = systemClock.wallMs()
   const context: NodeContext = {

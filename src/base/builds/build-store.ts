@@ -3,12 +3,14 @@
  *
  * Each process that runs from a copy has a file in its folder `users`. A copy is deleted only
  * after `rmdir` of that folder has succeeded, and a process joins only by creating its file there.
- * The file system orders the two, so no process loses its copy.
+ * The file system orders the two, so no process loses its copy. A kernel lock on the file shows
+ * other containers whether the process still runs.
  */
-import { createHash } from 'node:crypto'
+import { createHash, randomBytes } from 'node:crypto'
 import * as fs from 'node:fs'
 import { hostname } from 'node:os'
-import { dirname, join } from 'node:path'
+import { basename, dirname, join } from 'node:path'
+import { isFileLocked, lockFile } from '../files/file-lock.ts'
 import { identifyProcess, isRunning } from '../process/process-identity.ts'
 import { type BuildFile, CHILD_PROGRAMS, listBuildFiles } from './build-files.ts'
 
@@ -16,6 +18,8 @@ import { type BuildFile, CHILD_PROGRAMS, listBuildFiles } from './build-files.ts
 const FREE_BYTES_MIN = 256 << 20
 /** A younger copy may not have its first user yet. */
 const UNUSED_AGE_MS_MIN = 60_000
+/** Ends the name of a user's file once its process has locked it. */
+const LOCKED_SUFFIX = '@locked'
 const copyName = /^[0-9a-f]{16}(-\w{6})?$/
 
 /**
@@ -39,7 +43,8 @@ export function holdCopy(installation: string, store: string): string {
     fillCopy(own, files)
     if (nameOf(listBuildFiles(installation)) !== name)
       throw new Error(`${installation} changed while it was copied`)
-    if (succeeds(() => fs.renameSync(own, shared), 'ENOTEMPTY', 'EEXIST')) return shared
+    // EACCES: a Windows drive in WSL cannot rename a folder with an open file.
+    if (succeeds(() => fs.renameSync(own, shared), 'ENOTEMPTY', 'EEXIST', 'EACCES')) return shared
     if (!joinCopy(shared, files)) return own
   } catch (error) {
     deleteFolder(own)
@@ -89,22 +94,29 @@ function fillCopy(copy: string, files: readonly BuildFile[]): void {
 /** The file is empty, so that a process can join on a full disk. */
 function addUser(copy: string): string {
   const { pid, startTicks, boot } = identifyProcess(process.pid)
-  const path = join(copy, 'users', [pid, startTicks, boot, pidNamespace(), hostname()].join('@'))
+  const fields = [pid, startTicks, boot, pidNamespace(), hostname(), randomBytes(4).toString('hex')]
+  const path = join(copy, 'users', fields.join('@'))
   fs.writeFileSync(path, '', { mode: 0o700 })
-  return path
+  if (lockFile(path) === null) return path
+  fs.renameSync(path, path + LOCKED_SUFFIX)
+  return path + LOCKED_SUFFIX
 }
 
-/** A process of another host or container cannot be seen from here, so it counts as running. */
-function hasEnded(user: string): boolean {
-  const [pid, startTicks, boot = '', namespace, host] = user.split('@')
-  if (host !== hostname()) return false
-  if (boot !== identifyProcess(process.pid).boot) return true
+/** Without a lock, a process of another host or container is invisible and counts as running. */
+function hasEnded(userFile: string): boolean {
+  const isLocked = userFile.endsWith(LOCKED_SUFFIX) ? isFileLocked(userFile) : null
+  if (isLocked !== null) return !isLocked
+  const [pid, startTicks, boot = '', namespace, host] = basename(userFile).split('@')
   const identity = { pid: Number(pid), startTicks: Number(startTicks), boot }
+  if (boot !== identifyProcess(process.pid).boot) return host === hostname()
+  // Without a start time there is no /proc, so equal boots and namespaces prove nothing.
+  if (identity.startTicks === 0 && host !== hostname()) return false
   return namespace === pidNamespace() && !isRunning(identity)
 }
 
 function pidNamespace(): string {
-  return String(fs.statSync('/proc/self/ns/pid', { throwIfNoEntry: false })?.ino ?? 0)
+  const path = '/proc/self/ns/pid'
+  return String(fs.existsSync(path) ? fs.statSync(path).ino : 0)
 }
 
 function deleteUnusedCopies(store: string): void {
@@ -114,12 +126,13 @@ function deleteUnusedCopies(store: string): void {
 }
 
 function deleteIfUnused(copy: string): void {
-  if (Math.abs(Date.now() - fs.statSync(copy).mtimeMs) < UNUSED_AGE_MS_MIN) return
   const users = join(copy, 'users')
-  if (fs.existsSync(users)) {
-    for (const user of fs.readdirSync(users).filter(hasEnded)) fs.unlinkSync(join(users, user))
-    fs.rmdirSync(users)
-  }
+  const hasFolder = fs.existsSync(users)
+  const userFiles = hasFolder ? fs.readdirSync(users).map((user) => join(users, user)) : []
+  const isYoung = Math.abs(Date.now() - fs.statSync(copy).mtimeMs) < UNUSED_AGE_MS_MIN
+  if (userFiles.length === 0 && isYoung) return
+  for (const userFile of userFiles.filter(hasEnded)) fs.unlinkSync(userFile)
+  if (hasFolder) fs.rmdirSync(users)
   // Move it away first, so that a new copy of the same build can take the name meanwhile.
   const aside = fs.mkdtempSync(`${copy.replace(/-\w{6}$/, '')}-`)
   fs.renameSync(copy, join(aside, 'deleted'))

@@ -62,8 +62,8 @@ export function keptPath(file: URL): string {
 
 /** Returns a path of the running Node. On Linux it works even after that Node was uninstalled. */
 export function runningNodePath(): string {
-  const [running, installed] = ['/proc/self/exe', process.execPath].map(
-    (path) => statSync(path, { throwIfNoEntry: false })?.ino,
+  const [running, installed] = ['/proc/self/exe', process.execPath].map((path) =>
+    existsSync(path) ? statSync(path).ino : undefined,
   )
   return running === undefined || running === installed ? process.execPath : '/proc/self/exe'
 }

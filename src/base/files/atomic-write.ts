@@ -43,8 +43,7 @@ export async function writeFileAtomically(
       await file.close()
     }
     if (mode === 'replace') await rename(temporary, path)
-    // Unlike `rename`, `link` fails when the file exists.
-    else await link(temporary, path)
+    else await placeNewFile(temporary, path)
     isRenamed = mode === 'replace'
     await syncFolder(dirname(path))
   } catch (error) {
@@ -58,12 +57,31 @@ export async function writeFileAtomically(
   }
 }
 
+/** Gives a file a name that must not exist yet. Unlike `rename`, `link` fails if it does. */
+async function placeNewFile(temporary: string, path: string): Promise<void> {
+  try {
+    await link(temporary, path)
+  } catch (error) {
+    if (!isUnsupported(error)) throw error
+    await writeFile(path, '', { flag: 'wx', mode: 0o600 })
+    await rename(temporary, path)
+  }
+}
+
+/** Some folders that are shared into a virtual machine have no hard links, or cannot be synced. */
+function isUnsupported(error: unknown): boolean {
+  const { code = '' } = error as NodeJS.ErrnoException
+  return ['EINVAL', 'ENOSYS', 'ENOTSUP', 'EPERM'].includes(code)
+}
+
 /** Syncs a folder, except on Windows: it cannot open folders, and NTFS journals names. */
 export async function syncFolder(path: string): Promise<void> {
   if (process.platform === 'win32') return
   const folder = await open(path, 'r')
   try {
     await folder.sync()
+  } catch (error) {
+    if (!isUnsupported(error)) throw error
   } finally {
     await folder.close()
   }

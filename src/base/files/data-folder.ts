@@ -7,24 +7,33 @@
  * never two holders. Anyone may remove the claims of dead processes, because a claim is never
  * created again. Two processes that saw each other wait for random times and try again.
  *
- * Alternatives fail: a lock file can be taken over twice when its holder dies; a listening socket
- * looks dead between bind and listen, and its path may be too long; process ids are reused. The
- * lock works between processes of one host that see each other's ids, not between containers with
- * separate ids.
+ * A process holds a kernel lock on its claim, because its id means nothing in another container and
+ * is reused. The id decides for claims of earlier releases, and on file systems without locks.
  */
 import { randomBytes, randomInt } from 'node:crypto'
-import { constants } from 'node:fs'
-import { access, mkdir, open, readdir, realpath, rmdir, unlink } from 'node:fs/promises'
+import { accessSync, constants, renameSync, writeFileSync } from 'node:fs'
+import { access, mkdir, readdir, realpath, rmdir, unlink } from 'node:fs/promises'
 import { join, resolve } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import { MeshError } from '../errors.ts'
 import { ignoreMissing, isMissing } from './atomic-write.ts'
+import { isFileLocked, lockFile } from './file-lock.ts'
 import { identifyProcess, isRunning, type ProcessIdentity } from '../process/process-identity.ts'
 
-const claimForm = /^lock\.([0-9a-f]{8})\.(\d+)\.(\d+)\.[0-9a-f]{12}$/
+const claimForm = /^lock\.([0-9a-f]{8})\.(\d+)\.(\d+)\.([0-9a-f]{12})$/
+/** Starts the random part of a claim with a kernel lock. Earlier releases read such a name too. */
+const LOCKED_PREFIX = 'f10c'
 export const IDENTITY_FILE = 'identity.key'
 const attemptsMax = 6
 const delayMsMax = 40
+
+/** The names of this process's claims. */
+const ownClaims = new Set<string>()
+
+interface Claim extends ProcessIdentity {
+  readonly name: string
+  readonly hasKernelLock: boolean
+}
 
 export interface DataFolder {
   /** Absolute path with symbolic links resolved. */
@@ -46,10 +55,9 @@ export interface DataFolder {
 export async function openDataFolder(path: string): Promise<DataFolder> {
   const { folder, isNew } = await prepareFolder(path)
   for (let attempt = 1; ; attempt++) {
-    const claim = await putClaim(folder)
+    const { claim, release } = await putClaim(folder)
     const holder = await findOtherHolder(folder, claim)
     if (holder === null) {
-      const release = (): Promise<void> => unlink(join(folder, claim)).catch(ignoreMissing)
       return {
         path: folder,
         release,
@@ -62,11 +70,12 @@ export async function openDataFolder(path: string): Promise<DataFolder> {
         },
       }
     }
-    await unlink(join(folder, claim)).catch(ignoreMissing)
+    await release()
     if (attempt === attemptsMax) {
+      const place = isRunning(holder) ? '' : ' of another container or host'
       throw new MeshError(
         'ERR_DATA_DIR_LOCKED',
-        `The data folder ${folder} is used by the process ${holder.pid}.`,
+        `The data folder ${folder} is used by the process ${holder.pid}${place}.`,
         {
           details: { path: folder, pid: holder.pid },
         },
@@ -85,7 +94,7 @@ export async function isDataFolderLocked(path: string): Promise<boolean> {
     const names = await readdir(resolve(path))
     return names.some((name) => {
       const claimant = readClaim(name)
-      return claimant !== null && isRunning(claimant)
+      return claimant !== null && isHeld(resolve(path), claimant)
     })
   } catch (error) {
     if (isMissing(error)) return false
@@ -93,11 +102,19 @@ export async function isDataFolderLocked(path: string): Promise<boolean> {
   }
 }
 
-function readClaim(name: string): ProcessIdentity | null {
-  const parts = claimForm.exec(name)
-  return parts === null
-    ? null
-    : { boot: parts[1] as string, pid: Number(parts[2]), startTicks: Number(parts[3]) }
+function readClaim(name: string): Claim | null {
+  const [, boot, pid, startTicks, random = ''] = claimForm.exec(name) ?? []
+  if (boot === undefined) return null
+  const hasKernelLock = random.startsWith(LOCKED_PREFIX)
+  return { name, boot, pid: Number(pid), startTicks: Number(startTicks), hasKernelLock }
+}
+
+/** Whether the process that made the claim still runs. */
+function isHeld(folder: string, claim: Claim): boolean {
+  if (ownClaims.has(claim.name) || (claim.startTicks > 0 && isRunning(claim))) return true
+  const isLocked = claim.hasKernelLock ? isFileLocked(join(folder, claim.name)) : null
+  // A restarted container gives its node the same id as before.
+  return isLocked ?? (claim.pid !== process.pid && isRunning(claim))
 }
 
 /** Another node may have chosen the folder as soon as its lock was free. */
@@ -118,15 +135,38 @@ async function prepareFolder(
   }
 }
 
-async function putClaim(folder: string): Promise<string> {
-  const self = identifyProcess(process.pid)
-  const claim = `lock.${self.boot}.${self.pid}.${self.startTicks}.${randomBytes(6).toString('hex')}`
+/** Creates a claim, and renames it once it is locked: others trust the lock only from then on. */
+async function putClaim(
+  folder: string,
+  attempt = 1,
+): Promise<{ readonly claim: string; readonly release: () => Promise<void> }> {
+  const { boot, pid, startTicks } = identifyProcess(process.pid)
+  const random = randomBytes(4).toString('hex')
+  const nameWith = (prefix: string): string =>
+    `lock.${boot}.${pid}.${startTicks}.${prefix}${random}`
+  let claim = nameWith('0000')
+  let unlock: (() => void) | null = null
+  const release = async (): Promise<void> => {
+    unlock?.()
+    ownClaims.delete(claim)
+    await unlink(join(folder, claim)).catch(ignoreMissing)
+  }
   try {
-    await (await open(join(folder, claim), 'wx', 0o600)).close()
+    writeFileSync(join(folder, claim), '', { flag: 'wx', mode: 0o600 })
+    unlock = lockFile(join(folder, claim))
+    if (unlock === null) accessSync(join(folder, claim))
+    else {
+      renameSync(join(folder, claim), join(folder, nameWith(LOCKED_PREFIX)))
+      claim = nameWith(LOCKED_PREFIX)
+    }
   } catch (error) {
+    unlock?.()
+    // A node that starts in another container may have removed the claim before it was locked.
+    if (isMissing(error) && attempt < attemptsMax) return await putClaim(folder, attempt + 1)
     throw unusable(folder, error)
   }
-  return claim
+  ownClaims.add(claim)
+  return { claim, release }
 }
 
 /**
@@ -137,7 +177,7 @@ async function findOtherHolder(folder: string, own: string): Promise<ProcessIden
   for (const name of await readdir(folder)) {
     const claimant = readClaim(name)
     if (claimant === null || name === own) continue
-    if (isRunning(claimant)) holder = claimant
+    if (isHeld(folder, claimant)) holder = claimant
     else await unlink(join(folder, name)).catch(ignoreMissing)
   }
   return holder

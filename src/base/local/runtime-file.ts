@@ -5,12 +5,13 @@
 import { createHash } from 'node:crypto'
 import { constants } from 'node:fs'
 import { access, lstat, mkdir, realpath } from 'node:fs/promises'
-import { tmpdir, userInfo } from 'node:os'
+import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { MeshError } from '../errors.ts'
 import { openToOthers, pipePath } from '../process/platform.ts'
 import { removeKeepingSpace, writeReusingSpace } from '../files/full-disk.ts'
 import { areTexts, readJsonFile } from '../files/json-file.ts'
+import { canHoldSocket } from './socket-support.ts'
 
 const fileName = 'node.json'
 const bytesMax = 64 << 10
@@ -83,9 +84,9 @@ function isRuntimeFile(fields: object): fields is RuntimeFile {
 }
 
 /**
- * The path of the local socket for an existing data folder: `node.sock` in it. When that is too
- * long for a socket, a hash of the path in a folder that only this user can enter. On Windows, a
- * named pipe, which only this user and administrators can write to.
+ * The path of the local socket for a data folder that the caller has locked: `node.sock` in it. If
+ * that is too long or the folder cannot hold a socket, a hash of the path in a folder that only
+ * this user can enter. On Windows, a named pipe, writable only by this user and administrators.
  * @throws MeshError ERR_DATA_DIR_UNUSABLE when another user owns that folder
  */
 export async function socketPathFor(
@@ -95,7 +96,9 @@ export async function socketPathFor(
   const path = await realpath(folderPath)
   if (platform === 'win32') return pipePath(`reedbase-mesh-${hashOf(path)}.sock`)
   const inside = join(path, 'node.sock')
-  if (Buffer.byteLength(inside) <= socketPathBytesMax) return inside
+  const isShort = Buffer.byteLength(inside) <= socketPathBytesMax
+  // The test uses the name of an engine's socket. Engines count from 1.
+  if (isShort && (await canHoldSocket(socketPathBeside(inside, 'e0')))) return inside
   return join(await openUserFolder(), `${hashOf(path)}.sock`)
 }
 
@@ -114,7 +117,8 @@ export function socketPathBeside(nodeSocketPath: string, name: string): string {
  * @throws MeshError ERR_DATA_DIR_UNUSABLE when another user has taken its name
  */
 export async function openUserFolder(): Promise<string> {
-  const { uid } = userInfo()
+  // `os.userInfo()` fails for a user that /etc/passwd lacks, as under `docker run --user`.
+  const uid = process.geteuid?.() ?? -1
   const path = join(await runtimeBase(uid), `reedbase-mesh-${uid}`)
   try {
     await mkdir(path, { recursive: true, mode: 0o700 })
@@ -130,7 +134,7 @@ export async function openUserFolder(): Promise<string> {
       {
         cause: error,
         details: { path },
-        nextStep: `Remove ${path}, or give the node a --data-dir with a shorter path.`,
+        nextStep: `Remove ${path}, or set XDG_RUNTIME_DIR to a writable folder with a short path.`,
       },
     )
   }
@@ -139,7 +143,13 @@ export async function openUserFolder(): Promise<string> {
 
 /** The first folder that this user can write to, with a path short enough for sockets. */
 async function runtimeBase(uid: number): Promise<string> {
-  for (const base of [process.env.XDG_RUNTIME_DIR, `/run/user/${uid}`, '/tmp', tmpdir()]) {
+  for (const base of [
+    process.env.XDG_RUNTIME_DIR,
+    `/run/user/${uid}`,
+    '/tmp',
+    tmpdir(),
+    '/dev/shm',
+  ]) {
     if (base === undefined || base === '' || Buffer.byteLength(base) > 30) continue
     const isUsable = await access(base, constants.W_OK | constants.X_OK).then(
       () => true,

@@ -2,7 +2,7 @@
  * Identifies a process uniquely by id, start time and boot. Ids are reused, and start times count
  * from boot. Without /proc only the id is known.
  */
-import { readFileSync } from 'node:fs'
+import { readPseudoFile } from './pseudo-file.ts'
 
 export interface ProcessIdentity {
   readonly pid: number
@@ -30,30 +30,23 @@ export function isRunning(identity: ProcessIdentity): boolean {
 }
 
 function readProcess(pid: number): { readonly state: string; readonly startTicks: number } | null {
-  const fields = readStatFields(`/proc/${pid}/stat`)
-  return fields && { state: fields[0] ?? '', startTicks: Number(fields[19] ?? 0) }
+  // A sandbox with its own process ids may show the host's /proc, where they mean other processes.
+  if (readPseudoFile('/proc/self/stat')?.startsWith(`${process.pid} `) !== true) return null
+  const fields = readStatFields(`/proc/${pid}/stat`) ?? []
+  const startTicks = Number(fields[19])
+  return startTicks >= 0 ? { state: fields[0] ?? '', startTicks } : null
 }
 
 /** Returns the fields of a `stat` file of /proc from the third on, which is the state. */
 export function readStatFields(path: string): readonly string[] | null {
-  const stat = readKernelFile(path)
+  const stat = readPseudoFile(path)
   // The second field is the program's name in parentheses, and may contain spaces and parentheses.
   return stat === null ? null : stat.slice(stat.lastIndexOf(')') + 2).split(' ')
 }
 
 function readBoot(): string {
-  return readKernelFile('/proc/sys/kernel/random/boot_id')?.slice(0, 8) ?? '00000000'
-}
-
-/** Reads a file of /proc; null without such a process, or without /proc. */
-function readKernelFile(path: string): string | null {
-  try {
-    return readFileSync(path, 'utf8')
-  } catch (error) {
-    const { code } = error as NodeJS.ErrnoException
-    if (code === 'ENOENT' || code === 'ESRCH' || code === 'EACCES') return null
-    throw error
-  }
+  const bootId = readPseudoFile('/proc/sys/kernel/random/boot_id') ?? ''
+  return /^[0-9a-f]{8}/.exec(bootId)?.[0] ?? '00000000'
 }
 
 function answersSignals(pid: number): boolean {

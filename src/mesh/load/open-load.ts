@@ -98,7 +98,7 @@ export async function openLoad(deps: LoadDeps): Promise<LoadPlane> {
       monitor,
       clock,
       log,
-      probe: createSystemLoadProbe(),
+      probe: createSystemLoadProbe({ log }),
       publish,
       serviceTimesMs: () => sources.serviceTimesMs(),
       overloadConsequence: (database) => sources.overloadConsequence(database),

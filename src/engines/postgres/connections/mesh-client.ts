@@ -3,7 +3,6 @@
  * settings. The time zone stays the server's, since it decides what a local time means.
  */
 import { existsSync } from 'node:fs'
-import { homedir, userInfo } from 'node:os'
 import { join } from 'node:path'
 import pg from 'pg'
 import type { ConnectionParameters } from '../target/connection-uri.ts'
@@ -19,6 +18,7 @@ import { useOwnProof } from './scram-client.ts'
 import { type Ask, checkRole, checkSettings, startupOptions } from './session-check.ts'
 import { isFull } from './role-login.ts'
 import { newSeed } from './reseed.ts'
+import { homeFolder, systemUserName } from '../target/system-user.ts'
 
 const CONNECT_TIMEOUT_MS = 5_000
 const PASSWORD_REQUESTS = [
@@ -55,7 +55,7 @@ export function clientConfig(
   const parameters = parametersOf(target)
   const { host, address, port, tls } =
     found?.endpoint ?? (endpointsOf(parameters)[0] as ServerEndpoint)
-  const user = parameters['user'] ?? userInfo().username
+  const user = parameters['user'] ?? systemUserName()
   const database = parameters['dbname'] ?? user
   const binding = parameters['channel_binding']
   return {
@@ -111,7 +111,7 @@ export function roleConfig(target: ConnectionTarget, role: RoleLogin): MeshClien
 function defaultPassFile(): string | null {
   const { PGPASSFILE } = process.env
   if (PGPASSFILE !== undefined && PGPASSFILE !== '') return PGPASSFILE
-  const path = join(homedir(), '.pgpass')
+  const path = join(homeFolder(), '.pgpass')
   return existsSync(path) ? path : null
 }
 

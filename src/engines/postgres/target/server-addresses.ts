@@ -4,12 +4,12 @@
  */
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { isIP } from 'node:net'
-import { homedir } from 'node:os'
 import { join } from 'node:path'
 import type { ConnectionOptions } from 'node:tls'
 import { MeshError } from '../../../base/errors.ts'
 import type { ConnectionParameters } from './connection-uri.ts'
 import { TLS_VERSIONS, type SslMode } from './parameter-names.ts'
+import { homeFolder } from './system-user.ts'
 
 export interface ServerEndpoint {
   /** A name, an address, or the folder of a Unix socket. */
@@ -140,7 +140,7 @@ function fileOf(
   defaultName: string,
 ): string | null {
   const given = parameters[name] ?? ''
-  const path = given === '' ? join(homedir(), '.postgresql', defaultName) : given
+  const path = given === '' ? join(homeFolder(), '.postgresql', defaultName) : given
   return given === '' && !existsSync(path) ? null : textIn(name, path)
 }
 

@@ -1,10 +1,10 @@
 /** Named groups of connection parameters (libpq manual, "The Connection Service File"). */
 import { existsSync, readFileSync } from 'node:fs'
-import { homedir } from 'node:os'
 import { join } from 'node:path'
 import { MeshError } from '../../../base/errors.ts'
 import type { ConnectionParameters } from './connection-uri.ts'
 import { decodeSettings } from '../../../base/files/text-encoding.ts'
+import { homeFolder } from './system-user.ts'
 
 /** The folder of the system's service file in Debian's libpq, unless PGSYSCONFDIR is set. */
 const SYSTEM_FOLDER = '/etc/postgresql-common'
@@ -15,7 +15,7 @@ export function readService(
   env: Readonly<NodeJS.ProcessEnv>,
 ): ConnectionParameters {
   const files = [
-    env['PGSERVICEFILE'] ?? join(homedir(), '.pg_service.conf'),
+    env['PGSERVICEFILE'] ?? join(homeFolder(), '.pg_service.conf'),
     join(env['PGSYSCONFDIR'] ?? SYSTEM_FOLDER, 'pg_service.conf'),
   ]
   for (const path of files) {

@@ -5,7 +5,7 @@
  * Documentation/admin-guide/cgroup-v2.rst and cgroup-v1/.)
  */
 import { join, posix } from 'node:path'
-import { fieldOf, readNumberFile, readPseudoFile } from './pseudo-file.ts'
+import { fieldOf, readNumberFile, readPseudoFile } from '../../../base/process/pseudo-file.ts'
 
 export interface CpuQuota {
   /** Identifies the level. */
@@ -19,7 +19,7 @@ export interface CpuQuota {
 export interface MemoryLimit {
   readonly path: string
   readonly limitBytes: number
-  /** Memory in use, except file cache that the kernel can drop. */
+  /** Memory in use, except caches that the kernel can reclaim. */
   readonly usedBytes: number
 }
 
@@ -40,17 +40,13 @@ const levelsMax = 16
 /** Version 1 writes "no limit" as a number above this. */
 const unlimitedBytes = 2 ** 60
 
-/**
- * Both lists are empty without limits and on other systems.
- * @throws Error when an existing file cannot be read
- */
+/** Omits limits that cannot be read. Both lists are empty without limits and on other systems. */
 export function readCgroup({
   cgroupRoot = '/sys/fs/cgroup',
   procRoot = '/proc',
 }: CgroupFolders = {}): CgroupReading {
-  const membership = readPseudoFile(join(procRoot, 'self/cgroup'))
-  if (membership === null) return { cpu: [], memory: [] }
-  const groups = parseMembership(membership)
+  // Without /proc only the root is read, which in a container is the container's group.
+  const groups = parseMembership(readPseudoFile(join(procRoot, 'self/cgroup')) ?? '')
   // Hybrid hosts mount version 2 without controllers. Only an active version 2 has this file.
   if (readPseudoFile(join(cgroupRoot, 'cgroup.controllers')) !== null) {
     const folders = levels(cgroupRoot, groups.get('') ?? '/')
@@ -98,9 +94,10 @@ function levels(root: string, path: string): string[] {
 
 function cpuQuota2(folder: string): CpuQuota[] {
   const [quota, period] = readPseudoFile(join(folder, 'cpu.max'))?.trim().split(' ') ?? []
-  if (quota === undefined || period === undefined || quota === 'max') return []
+  const cores = Number(quota) / Number(period)
+  if (!Number.isFinite(cores) || cores <= 0) return []
   const usedUs = fieldOf(readPseudoFile(join(folder, 'cpu.stat')) ?? '', 'usage_usec')
-  return usedUs === null ? [] : [{ path: folder, cores: Number(quota) / Number(period), usedUs }]
+  return usedUs === null ? [] : [{ path: folder, cores, usedUs }]
 }
 
 function memoryLimit2(folder: string): MemoryLimit[] {
@@ -109,18 +106,18 @@ function memoryLimit2(folder: string): MemoryLimit[] {
     readNumberFile(join(folder, 'memory.high')) ?? Infinity,
     readNumberFile(join(folder, 'memory.max')) ?? Infinity,
   )
-  if (limitBytes === Infinity) return []
+  if (limitBytes === Infinity || limitBytes === 0) return []
   const currentBytes = readNumberFile(join(folder, 'memory.current'))
   if (currentBytes === null) return []
-  const reclaimableBytes =
-    fieldOf(readPseudoFile(join(folder, 'memory.stat')) ?? '', 'inactive_file') ?? 0
+  const stat = readPseudoFile(join(folder, 'memory.stat')) ?? ''
+  const reclaimableBytes = fileCacheBytes(stat) + (fieldOf(stat, 'slab_reclaimable') ?? 0)
   return [{ path: folder, limitBytes, usedBytes: Math.max(0, currentBytes - reclaimableBytes) }]
 }
 
 function cpuQuota1(folder: string, cgroupRoot: string): CpuQuota[] {
   const quotaUs = readNumberFile(join(folder, 'cpu.cfs_quota_us'))
   const periodUs = readNumberFile(join(folder, 'cpu.cfs_period_us'))
-  if (quotaUs === null || periodUs === null || quotaUs <= 0) return []
+  if (quotaUs === null || periodUs === null || quotaUs === 0 || periodUs === 0) return []
   // The accounting controller may be mounted with the cpu controller or beside it.
   const besideFolder = join(cgroupRoot, 'cpuacct', folder.slice(join(cgroupRoot, 'cpu').length))
   const usedNs =
@@ -131,10 +128,21 @@ function cpuQuota1(folder: string, cgroupRoot: string): CpuQuota[] {
 
 function memoryLimit1(folder: string): MemoryLimit[] {
   const limitBytes = readNumberFile(join(folder, 'memory.limit_in_bytes'))
-  if (limitBytes === null || limitBytes >= unlimitedBytes) return []
+  if (limitBytes === null || limitBytes === 0 || limitBytes >= unlimitedBytes) return []
   const usageBytes = readNumberFile(join(folder, 'memory.usage_in_bytes'))
   if (usageBytes === null) return []
+  // Version 1 has one figure for all kernel memory. Caches of inodes and names make it large.
   const reclaimableBytes =
-    fieldOf(readPseudoFile(join(folder, 'memory.stat')) ?? '', 'total_inactive_file') ?? 0
+    fileCacheBytes(readPseudoFile(join(folder, 'memory.stat')) ?? '') +
+    (readNumberFile(join(folder, 'memory.kmem.usage_in_bytes')) ?? 0)
   return [{ path: folder, limitBytes, usedBytes: Math.max(0, usageBytes - reclaimableBytes) }]
+}
+
+/**
+ * Sums the two lists of file pages in `memory.stat`. Unlike `file` and `cache`, they exclude shared
+ * memory, tmpfs and locked pages. In version 1 only the `total_` fields include child groups.
+ */
+function fileCacheBytes(stat: string): number {
+  const bytesOf = (key: string): number => fieldOf(stat, `total_${key}`) ?? fieldOf(stat, key) ?? 0
+  return bytesOf('active_file') + bytesOf('inactive_file')
 }

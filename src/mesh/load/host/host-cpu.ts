@@ -5,7 +5,7 @@
  */
 import { join } from 'node:path'
 import { cpus } from 'node:os'
-import { readPseudoFile } from './pseudo-file.ts'
+import { readPseudoFile } from '../../../base/process/pseudo-file.ts'
 
 /** Counters since boot, in any unit. */
 export interface CpuTicks {
@@ -13,52 +13,66 @@ export interface CpuTicks {
   readonly idle: number
 }
 
-/** @throws Error when /proc/stat has no CPU lines */
+/** Highest number of CPUs that Linux supports. */
+const CPUS_MAX = 8_192
+
+/** Returns zeros when the system offers no counters. */
 export function readHostCpu(procRoot = '/proc'): CpuTicks {
   const stat = readPseudoFile(join(procRoot, 'stat'))
-  if (stat === null) return fromOperatingSystem()
-  const allowed = parseCpuList(
-    /^Cpus_allowed_list:\s*(\S+)/m.exec(readPseudoFile(join(procRoot, 'self/status')) ?? '')?.[1],
-  )
-  let total = 0
-  let idle = 0
-  let count = 0
-  for (const line of stat.split('\n')) {
-    if (!line.startsWith('cpu')) break
-    const [name = '', ...fields] = line.trim().split(/\s+/)
-    // Skip the sum of all CPUs, and CPUs that this process may not use.
-    if (name === 'cpu' || (allowed !== null && !allowed.has(Number(name.slice(3))))) continue
-    // user nice system idle iowait irq softirq steal. Guest time, which follows, is part of user.
-    // Stolen time counts as busy: it was needed here and not granted.
-    const ticks = fields.slice(0, 8).map(Number)
-    total += ticks.reduce((sum, value) => sum + value, 0)
-    idle += (ticks[3] ?? 0) + (ticks[4] ?? 0)
-    count++
-  }
-  if (count === 0 || !Number.isFinite(total))
-    throw new Error(`${join(procRoot, 'stat')} has no usable CPU lines`)
-  return { total, idle }
+  // `os.cpus()` cannot replace a damaged /proc/stat, because it reads the same file.
+  if (stat === null) return sumOf(fromOperatingSystem())
+  const listed = parseStat(stat)
+  const whole = listed.get('cpu')
+  listed.delete('cpu')
+  if (listed.size === 0 && whole !== undefined) return whole
+  const allowed = allowedCpus(procRoot).map((cpu) => listed.get(`cpu${cpu}`))
+  // LXC lists only the container's CPUs, from 0 on, while the affinity keeps the host's numbers.
+  return allowed.length > 0 && allowed.every((ticks) => ticks !== undefined)
+    ? sumOf(allowed)
+    : sumOf([...listed.values()])
 }
 
-function fromOperatingSystem(): CpuTicks {
-  let total = 0
-  let idle = 0
-  for (const { times } of cpus()) {
-    total += times.user + times.nice + times.sys + times.idle + times.irq
-    idle += times.idle
+/** Returns the well-formed lines by name: `cpu` for the whole host, then `cpu0` and so on. */
+function parseStat(stat: string): Map<string, CpuTicks> {
+  const listed = new Map<string, CpuTicks>()
+  // user nice system idle iowait irq softirq steal. Guest time, which follows, is part of user.
+  // Stolen time counts as busy: it was needed here and not granted.
+  for (const [, name = '', fields = ''] of stat.matchAll(/^(cpu\d*)((?: +\d{1,20}){4,8})/gm)) {
+    const ticks = fields.trim().split(/ +/).map(Number)
+    const total = ticks.reduce((sum, value) => sum + value, 0)
+    listed.set(name, { total, idle: (ticks[3] ?? 0) + (ticks[4] ?? 0) })
   }
-  return { total, idle }
+  return listed
 }
 
-/** "0-3,8" → {0, 1, 2, 3, 8}; null without a list. */
-function parseCpuList(text: string | undefined): ReadonlySet<number> | null {
-  if (text === undefined) return null
-  const cpuNumbers = new Set<number>()
-  for (const range of text.split(',')) {
+function fromOperatingSystem(): CpuTicks[] {
+  try {
+    return cpus().map(({ times: { user, nice, sys, idle, irq } }) => ({
+      total: user + nice + sys + idle + irq,
+      idle,
+    }))
+  } catch {
+    // A sandbox forbids the call. The probe then uses the CPU time of this process.
+    return []
+  }
+}
+
+function sumOf(counters: readonly CpuTicks[]): CpuTicks {
+  return {
+    total: counters.reduce((sum, { total }) => sum + total, 0),
+    idle: counters.reduce((sum, { idle }) => sum + idle, 0),
+  }
+}
+
+/** Reads the affinity of this process: "0-3,8" → [0, 1, 2, 3, 8]; empty when unknown. */
+function allowedCpus(procRoot: string): number[] {
+  const status = readPseudoFile(join(procRoot, 'self/status')) ?? ''
+  const numbers: number[] = []
+  for (const range of /^Cpus_allowed_list:\s*(\S+)/m.exec(status)?.[1]?.split(',') ?? []) {
     const [first = NaN, last = first] = range.split('-').map(Number)
-    for (let cpu = first; cpu <= last; cpu++) cpuNumbers.add(cpu)
+    for (let cpu = first; cpu <= Math.min(last, CPUS_MAX); cpu++) numbers.push(cpu)
   }
-  return cpuNumbers.size === 0 ? null : cpuNumbers
+  return numbers
 }
 
 /** CPU usage between two readings, 0 to 100; null when no tick has passed. */

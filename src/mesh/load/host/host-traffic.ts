@@ -3,10 +3,11 @@
  * Linux it reads /proc in 0.2 ms. systeminformation starts `lsblk`, `cat` and shells for the same
  * files, which takes 20 to 200 ms.
  */
-import { readdirSync } from 'node:fs'
+import { existsSync } from 'node:fs'
 import { statfs } from 'node:fs/promises'
 import { join } from 'node:path'
-import { readPseudoFile } from './pseudo-file.ts'
+import { readPseudoFile } from '../../../base/process/pseudo-file.ts'
+import { readMacDisks, readMacInterfaces, type RunTool, runTool } from './macos.ts'
 
 /** Maximum network interfaces that are reported. */
 export const INTERFACES_MAX = 16
@@ -32,56 +33,71 @@ export interface HostTraffic {
   readonly folder: { readonly sizeBytes: number; readonly availableBytes: number } | null
 }
 
+/** Default: this system. */
+export interface HostTrafficSources {
+  readonly procRoot?: string
+  readonly sysRoot?: string
+  readonly platform?: NodeJS.Platform
+  readonly run?: RunTool
+}
+
 /**
  * Unknown values are null or empty.
- * @throws Error when an existing file cannot be read
+ * @throws Error when the folder's file system cannot be read
  */
 export async function readHostTraffic(
   folder: string,
-  {
-    procRoot = '/proc',
-    sysRoot = '/sys',
-  }: { readonly procRoot?: string; readonly sysRoot?: string } = {},
+  sources: HostTrafficSources = {},
 ): Promise<HostTraffic> {
-  const disks = readPseudoFile(join(procRoot, 'diskstats'))
-  const network = readPseudoFile(join(procRoot, 'net/dev'))
   const { blocks, bsize, bavail } = await statfs(folder)
+  const { disk, interfaces } = await readCounters(sources)
   return {
-    ...(disks === null || network === null
-      ? await fromSystemInformation()
-      : { disk: diskTotals(disks, wholeDisks(sysRoot)), interfaces: parseInterfaces(network) }),
+    disk,
+    interfaces: interfaces.slice(0, INTERFACES_MAX),
     folder: blocks > 0 ? { sizeBytes: blocks * bsize, availableBytes: bavail * bsize } : null,
   }
 }
 
-function wholeDisks(sysRoot: string): ReadonlySet<string> {
-  return new Set(readdirSync(join(sysRoot, 'block')).filter((name) => !stackedDisk.test(name)))
+async function readCounters({
+  procRoot = '/proc',
+  sysRoot = '/sys',
+  platform = process.platform,
+  run = runTool,
+}: HostTrafficSources): Promise<Omit<HostTraffic, 'folder'>> {
+  if (platform === 'darwin')
+    return { disk: await readMacDisks(run), interfaces: await readMacInterfaces(run) }
+  if (platform !== 'linux') return await fromSystemInformation()
+  return {
+    disk: diskTotals(readPseudoFile(join(procRoot, 'diskstats')), join(sysRoot, 'block')),
+    interfaces: parseInterfaces(readPseudoFile(join(procRoot, 'net/dev')) ?? ''),
+  }
 }
 
-/** The fields are described in Linux, Documentation/admin-guide/iostats.rst. */
-function diskTotals(text: string, disks: ReadonlySet<string>): HostTraffic['disk'] {
+/**
+ * The fields are described in Linux, Documentation/admin-guide/iostats.rst.
+ * @param disksFolder has an entry for each whole disk, and none for partitions
+ */
+function diskTotals(text: string | null, disksFolder: string): HostTraffic['disk'] {
+  if (text === null || !existsSync(disksFolder)) return null
   let readBytes = 0
   let writtenBytes = 0
   for (const line of text.split('\n')) {
     const [, , name = '', , , sectorsRead, , , , sectorsWritten] = line.trim().split(/\s+/)
-    if (!disks.has(name)) continue
+    if (name === '' || stackedDisk.test(name) || !existsSync(join(disksFolder, name))) continue
     readBytes += Number(sectorsRead) * sectorBytes
     writtenBytes += Number(sectorsWritten) * sectorBytes
   }
-  return { readBytes, writtenBytes }
+  return readBytes >= 0 && writtenBytes >= 0 ? { readBytes, writtenBytes } : null
 }
 
 function parseInterfaces(text: string): HostTraffic['interfaces'] {
-  return text
-    .split('\n')
-    .flatMap((line) => {
-      const [, name, figures] = /^\s*([^\s:]+):\s*(.*)$/.exec(line) ?? []
-      if (name === undefined || figures === undefined || name === 'lo') return []
-      const [receivedBytes = 0, , receiveErrors = 0, , , , , , sentBytes = 0, , sendErrors = 0] =
-        figures.trim().split(/\s+/).map(Number)
-      return [{ name, receivedBytes, sentBytes, errors: receiveErrors + sendErrors }]
-    })
-    .slice(0, INTERFACES_MAX)
+  return text.split('\n').flatMap((line) => {
+    const [, name, figures] = /^\s*([^\s:]+):([\s\d]+)$/.exec(line) ?? []
+    if (name === undefined || figures === undefined || name === 'lo') return []
+    const [receivedBytes = 0, , receiveErrors = 0, , , , , , sentBytes = 0, , sendErrors = 0] =
+      figures.trim().split(/\s+/).map(Number)
+    return [{ name, receivedBytes, sentBytes, errors: receiveErrors + sendErrors }]
+  })
 }
 
 async function fromSystemInformation(): Promise<Omit<HostTraffic, 'folder'>> {
@@ -91,7 +107,6 @@ async function fromSystemInformation(): Promise<Omit<HostTraffic, 'folder'>> {
     disk: disk === null ? null : { readBytes: disk.rx, writtenBytes: disk.wx },
     interfaces: interfaces
       .filter(({ iface }) => iface !== 'lo' && iface !== 'lo0')
-      .slice(0, INTERFACES_MAX)
       .map(({ iface, rx_bytes, tx_bytes, rx_errors, tx_errors }) => ({
         name: iface,
         receivedBytes: rx_bytes,

@@ -4,11 +4,12 @@
  * and one below its quota is loaded on a busy host.
  */
 import { availableParallelism } from 'node:os'
+import { type Log, silentLog } from '../../../base/log.ts'
 import type { LoadReading } from '../core/types.ts'
 import { type TimerDelays, watchTimerDelays } from '../../../base/time/system-clock.ts'
 import { readCgroup, type CgroupReading } from './cgroup.ts'
 import { busyPercent, readHostCpu, type CpuTicks } from './host-cpu.ts'
-import { type HostMemory, readHostMemory } from './host-memory.ts'
+import { type HostMemory, hostMemoryReader } from './host-memory.ts'
 
 /**
  * Shortest time between two readings. CPU counters tick every 10 ms, so a percentage over less is
@@ -26,12 +27,13 @@ export interface LoadProbe {
 /** Sources of the figures. Default: this system. */
 export interface SystemLoadSources {
   readonly hostCpu?: () => CpuTicks
-  readonly hostMemory?: () => Promise<HostMemory>
+  readonly hostMemory?: () => HostMemory | Promise<HostMemory>
   readonly cgroup?: () => CgroupReading
   /** CPU time of this process, in core-microseconds. */
   readonly processCpuUs?: () => number
   readonly nowMs?: () => number
   readonly delays?: TimerDelays
+  readonly log?: Log
 }
 
 /** Counters at one moment. A reading is the difference of two. */
@@ -43,15 +45,15 @@ interface Counters {
 }
 
 /**
- * `read()` rejects when a source cannot be read, and works again later. Overlapping calls share one
- * reading.
- * @throws Error when the sources cannot be read at first
+ * `read()` rejects while the process is out of file descriptors, and works again later. Overlapping
+ * calls share one reading.
  */
 export function createSystemLoadProbe(sources: SystemLoadSources = {}): LoadProbe {
   const {
+    log = silentLog,
     hostCpu = () => readHostCpu(),
     cgroup = () => readCgroup(),
-    hostMemory = () => readHostMemory(),
+    hostMemory = hostMemoryReader({ log }),
     processCpuUs = readProcessCpuUs,
     nowMs = () => performance.now(),
     delays = watchTimerDelays(),
@@ -72,6 +74,12 @@ export function createSystemLoadProbe(sources: SystemLoadSources = {}): LoadProb
     processCpuUs: processCpuUs(),
   })
   let before = count()
+  if (before.hostCpu.total === 0)
+    log.info(
+      {},
+      'This system hides its CPU usage; the load covers only this process and its control group',
+    )
+  let hostPercent: number | null = null
   let last: LoadReading | null = null
   let reading: Promise<LoadReading> | null = null
 
@@ -80,8 +88,15 @@ export function createSystemLoadProbe(sources: SystemLoadSources = {}): LoadProb
     const after = count()
     const elapsedUs = (after.atMs - before.atMs) * 1000
     if (last !== null && elapsedUs < windowMsMin * 1000) return last
+    const processCpuPercent =
+      elapsedUs > 0
+        ? Math.max(0, (100 * (after.processCpuUs - before.processCpuUs)) / elapsedUs)
+        : 0
+    hostPercent = busyPercent(before.hostCpu, after.hostCpu) ?? hostPercent
+    // Without counters that tick, the host is taken to be as busy as this process.
+    const ownPercent = elapsedUs < windowMsMin * 1000 ? 0 : processCpuPercent / hostCores
     const cpuPercents = [
-      busyPercent(before.hostCpu, after.hostCpu) ?? last?.cpuPercent ?? 0,
+      hostPercent ?? ownPercent,
       ...quotaPercents(before.cgroup, after.cgroup, elapsedUs),
     ]
     const tightest = [
@@ -96,10 +111,7 @@ export function createSystemLoadProbe(sources: SystemLoadSources = {}): LoadProb
       cores: Math.min(hostCores, ...after.cgroup.cpu.map(({ cores }) => cores)),
       memoryPercent: Math.min(100, Math.max(0, (100 * tightest.usedBytes) / tightest.limitBytes)),
       memoryBytes: Math.max(0, tightest.usedBytes),
-      processCpuPercent:
-        elapsedUs > 0
-          ? Math.max(0, (100 * (after.processCpuUs - before.processCpuUs)) / elapsedUs)
-          : 0,
+      processCpuPercent,
       eventLoopDelayMs: delays.takeLongestMs(),
     }
     before = after

@@ -3,9 +3,8 @@
  * aggregates for three months. One chain of writes, some seconds apart, does all of it, and
  * nothing waits for it: a full, read-only or slow disk costs samples, never a query.
  */
-import { readdir, unlink } from 'node:fs/promises'
 import { join } from 'node:path'
-import { ignoreMissing, writeFileAtomically } from '../../../base/files/atomic-write.ts'
+import { writeFileAtomically } from '../../../base/files/atomic-write.ts'
 import { background } from '../../../base/background.ts'
 import { type TableFileSystem, tableFileSystem } from './csv-table.ts'
 import { LatencyThinning } from '../core/latency-thinning.ts'
@@ -71,7 +70,6 @@ const HUNG_AFTER_MS = 30_000
 const PEERS_MAX = 20_000
 const SERIES_MAX = 20_000
 const tableNames = Object.keys(TABLE_FILES) as TableName[]
-const nodesLeftover = /^nodes\.csv\.[0-9a-f]{12}\.tmp$/
 
 export function startRecording(deps: RecordingDeps): Recording {
   const recorder = new Recorder(deps)
@@ -108,7 +106,6 @@ class Recorder implements Recording {
   #endedAtLastPrune = 0
   #nodesAtMs = -Infinity
   #nodesBytes = 0
-  #isFirst = true
   #isEnded = false
   #samplingFailed = false
   readonly #timers = new Map<'flush' | 'metrics', Timer>()
@@ -336,7 +333,7 @@ class Recorder implements Recording {
   }
 
   async #prune(): Promise<void> {
-    const { clock, dataDir } = this.#deps.inspection
+    const { clock } = this.#deps.inspection
     this.#nextPruneMs = clock.nowMs() + PRUNE_INTERVAL_MS
     this.#endedAtLastPrune = this.#endedFiles()
     const openNames = new Set(
@@ -354,11 +351,6 @@ class Recorder implements Recording {
         if (packed > 0) this.#nextPruneMs = 0
       }),
     )
-    if (!this.#isFirst) return
-    this.#isFirst = false
-    // Remove temporary files of a process that ended while writing.
-    for (const name of await readdir(dataDir))
-      if (nodesLeftover.test(name)) await unlink(join(dataDir, name)).catch(ignoreMissing)
   }
 
   #openBytes(): number {

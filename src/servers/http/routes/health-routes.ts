@@ -4,6 +4,7 @@
 import type { FastifyInstance, FastifyReply } from 'fastify'
 import * as z from 'zod'
 import { MeshError } from '../../../base/errors.ts'
+import { residentBytes } from '../../../base/process/resident-memory.ts'
 import {
   type HealthFacts,
   type HealthVerdict,
@@ -82,7 +83,7 @@ export function addHealthRoutes(
       load,
       members,
       rates: live.rates(),
-      rssBytes: process.memoryUsage.rss(),
+      rssBytes: residentBytes(),
       processCpuPercent: reading?.processCpuPercent ?? null,
       eventLoopDelayMs: reading?.eventLoopDelayMs ?? null,
       alerts: { warning: firing('warning'), critical: firing('critical') },

@@ -52,16 +52,32 @@ it.each([
   ['has ended', { 1: '1' }, false],
   ['ran before the last boot', { 2: 'earlier', 3: '1' }, false],
   ['is in another container', { 1: '1', 3: '1' }, true],
+  ['has ended under another host name', { 1: '1', 4: 'before' }, false],
   ['is on another host', { 2: 'other', 4: 'elsewhere' }, true],
-])('deletes an old copy only if nobody uses it: its user %s', (_, fields, isKept) => {
-  const old = hold()
-  const [user = ''] = fs.readdirSync(join(old, 'users'))
-  const changed = Object.assign(user.split('@'), fields).join('@')
-  fs.renameSync(join(old, 'users', user), join(old, 'users', changed))
-  fs.utimesSync(old, 0, 0)
+])(
+  'deletes an old copy only if nobody uses it: its user without a lock %s',
+  (_, fields, isKept) => {
+    const old = hold()
+    const [user = ''] = fs.readdirSync(join(old, 'users'))
+    const changed = Object.assign(user.split('@').slice(0, 5), fields).join('@')
+    fs.renameSync(join(old, 'users', user), join(old, 'users', changed))
+    fs.utimesSync(old, 0, 0)
+    write(MAIN, 'second')
+    hold()
+    expect(fs.readdirSync(dirname(old))).toHaveLength(isKept ? 2 : 1)
+  },
+)
+
+it.each([
+  ['keeps the copy of a running', fs.linkSync, 2],
+  ['deletes the copy of an ended', (_: string, path: string) => fs.writeFileSync(path, ''), 1],
+])('%s container', (_, createUser, copies) => {
+  const users = join(hold(), 'users')
+  const own = join(users, fs.readdirSync(users)[0] ?? '')
+  createUser(own, join(users, '1@1@earlier@1@elsewhere@0@locked'))
+  fs.unlinkSync(own)
   write(MAIN, 'second')
-  hold()
-  expect(fs.readdirSync(dirname(old))).toHaveLength(isKept ? 2 : 1)
+  expect(fs.readdirSync(dirname(hold()))).toHaveLength(copies)
 })
 
 it('keeps a native library that an installation overwrites in place', () => {

@@ -6,6 +6,7 @@ import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 import { isDataFolderLocked, openDataFolder } from '../../../../src/base/files/data-folder.ts'
 import { loadOrCreateIdentity } from '../../../../src/mesh/identity.ts'
+import { lockFile } from '../../../../src/base/files/file-lock.ts'
 import { identifyProcess, isRunning } from '../../../../src/base/process/process-identity.ts'
 import { hasProc } from '../../../support/system.ts'
 
@@ -127,6 +128,24 @@ describe('openDataFolder', () => {
       await folder.release()
     },
   )
+
+  it('honours the claim of another container for as long as it is locked', async () => {
+    const claim = join(base, 'lock.deadbeef.1.5.f10c01234567')
+    await writeFile(claim, '')
+    const unlock = lockFile(claim)
+    await expect(openDataFolder(base)).rejects.toThrow('process 1 of another container')
+    unlock?.()
+    await (await openDataFolder(base)).release()
+    expect(await claims(base)).toEqual([])
+  })
+
+  it('replaces claims without a start time whose ids are in use again', async () => {
+    const { boot } = identifyProcess(process.pid)
+    await writeFile(join(base, `lock.${boot}.${process.pid}.0.0123456789ab`), '')
+    await writeFile(join(base, `lock.${boot}.${process.ppid}.0.f10c01234567`), '')
+    await (await openDataFolder(base)).release()
+    expect(await claims(base)).toEqual([])
+  })
 
   it('ignores files that only resemble a lock', async () => {
     await writeFile(join(base, 'lock.txt'), '')

@@ -33,7 +33,7 @@ describe('version 2', () => {
       'memory.stat': 'anon 100\ninactive_file 50000000\nactive_file 7\n',
     })
     expect(reading.cpu).toEqual([{ path: '/', cores: 1.5, usedUs: 1_234_567 }])
-    expect(reading.memory).toEqual([{ path: '/', limitBytes: 536_870_912, usedBytes: 250_000_000 }])
+    expect(reading.memory).toEqual([{ path: '/', limitBytes: 536_870_912, usedBytes: 249_999_993 }])
   })
 
   it.each([
@@ -154,8 +154,36 @@ it('finds nothing on a system without control groups', () => {
   })
 })
 
-it('reports a file that it cannot make sense of, by name', () => {
-  expect(() =>
-    read('0::/\n', { ...v2, 'memory.max': 'plenty\n', 'memory.current': '1\n' }),
-  ).toThrow(/memory\.max holds no number/)
+it.each(['', 'plenty', '0', '0 0', '-5'])('passes over a limit that reads "%s"', (text) => {
+  const used = { 'memory.current': '1', 'cpu.stat': 'usage_usec 4' }
+  const files = {
+    ...v2,
+    ...used,
+    'memory.max': text,
+    'cpu.max': text,
+    'memory.high/unreadable': '',
+  }
+  expect(read('0::/\n', files)).toEqual({ cpu: [], memory: [] })
 })
+
+it.each([
+  {
+    ...v2,
+    'memory.max': '1000',
+    'memory.current': '1000',
+    'memory.stat':
+      'anon 100\nfile 850\nshmem 200\nactive_file 600\ninactive_file 50\nslab_reclaimable 50',
+  },
+  {
+    'memory/memory.limit_in_bytes': '1000',
+    'memory/memory.usage_in_bytes': '1000',
+    'memory/memory.kmem.usage_in_bytes': '50',
+    'memory/memory.stat':
+      'active_file 1\ntotal_cache 850\ntotal_shmem 200\ntotal_active_file 600\ntotal_inactive_file 50',
+  },
+] as Array<Record<string, string>>)(
+  'counts shared memory, but no reclaimable cache: %#',
+  (files) => {
+    expect(read('', files).memory).toMatchObject([{ usedBytes: 300 }])
+  },
+)

@@ -25,8 +25,20 @@ describe('/proc/stat', () => {
     ).toEqual({ total: 1571, idle: 1405 })
   })
 
-  it('is reported when it makes no sense', () => {
-    expect(() => readHostCpu(fixtureFolder({ stat: 'intr 1\n' }))).toThrow(/no usable CPU lines/)
+  it.each(['6-7', '1,5', 'garbled', '0-99999999999'])(
+    'counts all CPUs if the affinity %s has other numbers',
+    (list) => {
+      const procRoot = fixtureFolder({ stat, 'self/status': `Cpus_allowed_list:\t${list}\n` })
+      expect(readHostCpu(procRoot)).toEqual({ total: 1571, idle: 1405 })
+    },
+  )
+
+  it.each([
+    ['', 0],
+    ['cpu0 a b c d', 0],
+    ['cpu  1 2 3 4', 10],
+  ])('takes what is usable of "%s"', (stat, total) => {
+    expect(readHostCpu(fixtureFolder({ stat })).total).toBe(total)
   })
 
   it('is not needed: other systems have counters too', () => {

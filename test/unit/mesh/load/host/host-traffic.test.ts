@@ -26,7 +26,9 @@ const blocks = {
 describe('the traffic of a host', () => {
   it('is that of its whole disks, in bytes, and of its interfaces but loopback', async () => {
     const root = fixtureFolder({ diskstats, 'net/dev': network, ...blocks })
-    expect(await readHostTraffic(root, { procRoot: root, sysRoot: root })).toMatchObject({
+    expect(
+      await readHostTraffic(root, { procRoot: root, sysRoot: root, platform: 'linux' }),
+    ).toMatchObject({
       disk: { readBytes: 2008 * 512, writtenBytes: 4016 * 512 },
       interfaces: [
         { name: 'eth0', receivedBytes: 1000, sentBytes: 2000, errors: 7 },
@@ -42,14 +44,42 @@ describe('the traffic of a host', () => {
     ).join('\n')
     const root = fixtureFolder({ diskstats, 'net/dev': many, ...blocks })
     expect(
-      (await readHostTraffic(root, { procRoot: root, sysRoot: root })).interfaces,
+      (await readHostTraffic(root, { procRoot: root, sysRoot: root, platform: 'linux' }))
+        .interfaces,
     ).toHaveLength(INTERFACES_MAX)
   })
 
   it('comes with the room on the disk of the folder', async () => {
     const root = fixtureFolder({ diskstats, 'net/dev': network, ...blocks })
-    const { folder } = await readHostTraffic(root, { procRoot: root, sysRoot: root })
+    const { folder } = await readHostTraffic(root, {
+      procRoot: root,
+      sysRoot: root,
+      platform: 'linux',
+    })
     expect(folder?.sizeBytes).toBeGreaterThan(folder?.availableBytes ?? Infinity)
     expect(folder?.availableBytes).toBeGreaterThan(0)
+  })
+})
+
+it('omits what Linux does not offer', async () => {
+  const root = fixtureFolder({ diskstats, 'net/dev': 'eth0: garbled' })
+  expect(
+    await readHostTraffic(root, { procRoot: root, sysRoot: root, platform: 'linux' }),
+  ).toMatchObject({ disk: null, interfaces: [] })
+})
+
+it('reads the tools of macOS', async () => {
+  const netstat = [
+    'Name  Mtu   Network     Address            Ipkts Ierrs Ibytes Opkts Oerrs Obytes Coll',
+    'lo0   16384 <Link#1>                           9     0    900     9     0    900    0',
+    'gif0* 1280  <Link#2>                           0     0      0     0     0      0    0',
+    'en0   1500  <Link#4>    02:00:00:00:00:11     10     1   1000    20     2   2000    0',
+    'en0   1500  192.0.2     192.0.2.5             10     -   1000    20     -   2000    -',
+  ].join('\n')
+  const ioreg = '"Statistics" = {"Bytes (Read)"=5,"Errors (Read)"=1,"Bytes (Write)"=7}\n'.repeat(2)
+  const run = (tool: string) => Promise.resolve(tool === 'netstat' ? netstat : ioreg)
+  expect(await readHostTraffic('.', { platform: 'darwin', run })).toMatchObject({
+    disk: { readBytes: 10, writtenBytes: 14 },
+    interfaces: [{ name: 'en0', receivedBytes: 1000, sentBytes: 2000, errors: 3 }],
   })
 })

@@ -68,6 +68,15 @@ describe('a reading', () => {
     expect(await probe.read()).toMatchObject({ cpuPercent: 90, processCpuPercent: 0 })
   })
 
+  it('uses the CPU time of the process where the host has no counters', async () => {
+    const system = new FakeSystem()
+    const probe = system.createProbe()
+    system.nowMs += 1_000
+    system.processCpuUs += 500_000
+    const { cpuPercent, cores = NaN } = await probe.read()
+    expect(cpuPercent).toBe(50 / cores)
+  })
+
   it('has the longest delay of a timer', async () => {
     const system = new FakeSystem()
     const probe = system.createProbe()

@@ -413,15 +413,6 @@ describe('the history', () => {
       bytes += (await fs.stat(join(node.dataDir, name))).size
     expect(recording.bytes).toBe(bytes)
   })
-
-  it('ignores temporary files that a crash left', async () => {
-    const { node } = await start('2026-11-20T12:00:00.000Z', {
-      before: write('nodes.csv.0123456789ab.tmp', 'half'),
-    })
-    expect((await fs.readdir(node.dataDir)).filter((name) => name.startsWith('nodes.csv'))).toEqual(
-      ['nodes.csv'],
-    )
-  })
 })
 
 describe('a disk that cannot be written', () => {

@@ -4,35 +4,37 @@
  */
 import { readFileSync } from 'node:fs'
 
-/** Error codes for a missing file or controller. */
-const absentCodes: ReadonlySet<string> = new Set(['ENOENT', 'ENOTDIR', 'ENODEV', 'EOPNOTSUPP'])
+/** Error codes of a passing shortage, which says nothing about the file. */
+const shortageCodes: ReadonlySet<string> = new Set(['EMFILE', 'ENFILE', 'ENOMEM'])
 
-/** Null when the file does not exist. Throws any other error. */
+/**
+ * Returns null when the system does not offer the file: it is missing, forbidden or broken.
+ * @throws Error when this process is out of file descriptors or memory
+ */
 export function readPseudoFile(path: string): string | null {
   try {
     // With this encoding, Node reads the file in one native call.
     return readFileSync(path, 'utf8')
   } catch (error) {
-    if (error instanceof Error && 'code' in error && absentCodes.has(String(error.code)))
-      return null
-    throw error
+    if (shortageCodes.has((error as NodeJS.ErrnoException).code ?? '')) throw error
+    return null
   }
 }
 
-/** Reads a file with one number. Null when it does not exist or contains `max`. */
+/** Reads a file with one number. Returns null for any other content, such as `max` or -1. */
 export function readNumberFile(path: string): number | null {
-  const text = readPseudoFile(path)?.trim()
-  if (text === undefined || text === 'max') return null
-  const value = Number(text)
-  if (text === '' || !Number.isFinite(value)) throw new Error(`${path} holds no number`)
-  return value
+  return parseCount(readPseudoFile(path) ?? '')
 }
 
 /** Finds the number after a key in lines of `key number`; null without the key. */
 export function fieldOf(text: string, key: string): number | null {
   for (const line of text.split('\n')) {
     if (line.startsWith(key) && line.charCodeAt(key.length) === 32)
-      return Number(line.slice(key.length + 1))
+      return parseCount(line.slice(key.length + 1))
   }
   return null
+}
+
+function parseCount(text: string): number | null {
+  return /^\s*\d{1,20}\s*$/.test(text) ? Number(text) : null
 }

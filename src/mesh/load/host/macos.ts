@@ -1,0 +1,67 @@
+/**
+ * Reads the figures that macOS offers only through its tools. They run asynchronously and without a
+ * shell. systeminformation runs several shells for each figure, and blocks on some of them.
+ */
+import { execFile } from 'node:child_process'
+
+const TOOL_TIMEOUT_MS = 3_000
+
+/** Resolves with the output of a tool, or with an empty text if the tool fails. */
+export type RunTool = (tool: string, ...args: string[]) => Promise<string>
+
+export const runTool: RunTool = (tool, ...args) =>
+  new Promise<string>((resolve) => {
+    // Jobs of cron have no /usr/sbin on their PATH.
+    const env = { ...process.env, PATH: `${process.env['PATH'] || '/bin'}:/usr/bin:/usr/sbin` }
+    execFile(
+      tool,
+      args,
+      { env, timeout: TOOL_TIMEOUT_MS, killSignal: 'SIGKILL' },
+      (error, output) => resolve(error === null ? output : ''),
+    )
+    // `execFile` itself throws in a sandbox that forbids new processes.
+  }).catch(() => '')
+
+/** Returns the memory of applications, the kernel and the compressor; null when unknown. */
+export async function readMacUsedBytes(run: RunTool): Promise<number | null> {
+  const output = await run('vm_stat')
+  const pages = (key: string): number => sumOfMatches(output, new RegExp(`^${key}: +(\\d+)`, 'gm'))
+  const usedPages =
+    pages('Anonymous pages') -
+    pages('Pages purgeable') +
+    pages('Pages wired down') +
+    pages('Pages occupied by compressor')
+  const usedBytes = usedPages * sumOfMatches(output, /page size of (\d+) bytes/g)
+  return usedBytes > 0 ? usedBytes : null
+}
+
+/** Returns the totals of all disks since boot; null when unknown. */
+export async function readMacDisks(
+  run: RunTool,
+): Promise<{ readonly readBytes: number; readonly writtenBytes: number } | null> {
+  const output = await run('ioreg', '-r', '-c', 'IOBlockStorageDriver', '-d', '1', '-w', '0')
+  const readBytes = sumOfMatches(output, /"Bytes \(Read\)"=(\d+)/g)
+  const writtenBytes = sumOfMatches(output, /"Bytes \(Write\)"=(\d+)/g)
+  return readBytes > 0 ? { readBytes, writtenBytes } : null
+}
+
+/** Returns the interfaces that have carried traffic, except loopback. */
+export async function readMacInterfaces(
+  run: RunTool,
+): Promise<Array<{ name: string; receivedBytes: number; sentBytes: number; errors: number }>> {
+  const output = await run('netstat', '-ibn')
+  // A line ends with Ipkts Ierrs Ibytes Opkts Oerrs Obytes Coll. The address before may be absent.
+  const lines = output.matchAll(/^(\w+).*<Link#.*?((?: +\d+){7}) *$/gm)
+  return [...lines].flatMap(([, name = '', figures = '']) => {
+    const [, receiveErrors = 0, receivedBytes = 0, , sendErrors = 0, sentBytes = 0] = figures
+      .trim()
+      .split(/ +/)
+      .map(Number)
+    if (name === 'lo0' || receivedBytes + sentBytes === 0) return []
+    return [{ name, receivedBytes, sentBytes, errors: receiveErrors + sendErrors }]
+  })
+}
+
+function sumOfMatches(text: string, pattern: RegExp): number {
+  return [...text.matchAll(pattern)].reduce((sum, [, digits]) => sum + Number(digits), 0)
+}
