@@ -101,6 +101,8 @@ const RECORD_ASPECTS: Readonly<Record<string, (record: MemberRecord) => string>>
       .join(', ') || 'none',
   datacenter: ({ datacenter }) => datacenter,
   rack: ({ rack }) => rack,
+  role: ({ role }) => role ?? 'auto',
+  coordination: ({ coordination }) => coordination ?? 'none',
   capacity: ({ capacity }) => String(capacity),
   labels: ({ labels }) => labelTexts(labels).join(', ') || 'none',
   'price of a GB': ({ prices }) =>
