@@ -31,12 +31,12 @@ export function pathProblem(
     case 'indirect-only':
       return {
         text: `Other members reach ${name}, but ${here} does not`,
-        remedy: `Check routes and firewalls between ${here} and ${udp}.`,
+        remedy: `Check routes and firewalls between ${here} and ${udp}. Behind NAT, ${name} needs --advertise.`,
       }
     case 'none':
       return {
         text: `Nothing arrives from ${name}, over UDP (${udp}) or TCP (${tcp ?? 'no address'})`,
-        remedy: `Check that it is running and that ${here} has a route to it.`,
+        remedy: `Check that it is running and that ${here} has a route to it. Behind NAT, it needs --advertise.`,
       }
   }
 }

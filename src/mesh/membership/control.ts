@@ -20,6 +20,7 @@ export const memberName = nameOf('member', 128)
 
 export const membershipMethods = {
   members: method({}, ({ memberViews }: Deps) => memberViews.list()),
+  'path-checks': method({}, ({ membership }: Deps) => membership.pathChecks.run()),
   /** With `mesh`, the node also asks every member for its paths. */
   reachability: method(
     { mesh: flag },

@@ -82,6 +82,8 @@ export interface MembershipDriverDeps extends Omit<SyncDriverDeps, 'perform'> {
   >
   readonly addresses: MemberAddresses
   readonly probePort: PortProbe
+  /** Receives every ack, also for pings that the failure detector did not send. */
+  readonly onAck?: (sequence: number) => void
   readonly listeners: Listeners<MemberListener>
 }
 
@@ -137,6 +139,7 @@ export class MembershipDriver {
       if (!decoded.ok) return false
       this.#counters.updatesUnverified += decoded.unverified
       const { updates, ...packet } = decoded.value
+      if (packet.probe?.kind === 'ack') this.#deps.onAck?.(packet.probe.sequence)
       const permitted = permittedUpdates(updates, from, this.#deps.mayRemove)
       this.#perform(
         this.#membership.handlePacket(this.#nowMs, from, { ...packet, updates: permitted }),

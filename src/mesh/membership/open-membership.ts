@@ -30,6 +30,8 @@ import type { Datagrams } from '../transport/datagrams.ts'
 import { createRecordSigner, createRecordVerifier } from './wire/signatures.ts'
 import { type Closers, openPlane, type Stoppable } from '../../base/closers.ts'
 import type { DatabaseOffer, Member, MemberRecord } from './core/types.ts'
+import { LargeDatagrams } from './reachability/large-datagrams.ts'
+import { PathChecks } from './reachability/path-checks.ts'
 import { ReachabilityService } from './reachability/reachability.ts'
 import { writeHostPort } from '../../base/options/values.ts'
 import { Listeners } from '../../base/listeners.ts'
@@ -89,6 +91,7 @@ export interface MembershipPlane extends AccessControl, Stoppable, Omit<Joining,
   readonly names: NameRegistry
   readonly partitions: PartitionDriver
   readonly reachability: ReachabilityService
+  readonly pathChecks: PathChecks
   /** The name shown to operators. It ends with part of the PeerId where members share a name. */
   nameOf(peerId: string): string
   /** The last known TCP addresses of a member, also if it was last seen in an earlier run. */
@@ -159,6 +162,7 @@ export async function openMembership(given: MembershipDeps): Promise<MembershipP
       clock,
       log,
     })
+    mesh.setMemberHosts((host) => addresses.hasMemberAt(host))
     const resolved = advertise && { ...advertise, host: (await advertised?.()) ?? advertise.host }
     const udp = await reachableUdp({ advertise: resolved }, datagrams.local)
     const table = await openTable(deps, { mesh, datagrams, addresses }, udp)
@@ -176,12 +180,14 @@ export async function openMembership(given: MembershipDeps): Promise<MembershipP
       clock,
       log,
     })
+    const largeDatagrams = new LargeDatagrams(datagrams, clock)
     const driver = new MembershipDriver({
       membership: members,
       datagrams,
       mesh,
       addresses,
       probePort,
+      onAck: (sequence) => largeDatagrams.handleAck(sequence),
       verifier,
       clock,
       random,
@@ -240,8 +246,11 @@ export async function openMembership(given: MembershipDeps): Promise<MembershipP
       isAllowed: access.isAllowed,
       nameOf: table.nameOf,
     })
+    const pathChecks = new PathChecks({
+      mesh, addresses, largeDatagrams, members: () => members.members(), isAllowed: access.isAllowed, nameOf: table.nameOf, log })
     return {
       reachability,
+      pathChecks,
       self: { peerId, name: options.name },
       ...table,
       ...watches,
@@ -254,6 +263,7 @@ export async function openMembership(given: MembershipDeps): Promise<MembershipP
         mesh.onGossip('members', (from, bytes) => driver.handleAnnouncement(from, bytes))
         driver.restore(saved.filter(({ removedBy }) => removedBy !== null))
         await reachability.start()
+        await pathChecks.start()
         await driver.start()
         await keys.start()
       },

@@ -69,6 +69,12 @@ describe.skipIf(!hasLabHosts('tests of addresses'))('nodes on separate hosts', (
       .toEqual([address, by === host ? null : 'direct'])
   }
 
+  /** The findings of `rdb doctor` about the network, each with its remedy. */
+  function doctor(host: number): string {
+    const command = `'${process.execPath}' '${rdbPath}' doctor --data-dir '${folder}/host${host}'`
+    return shell(host, `${command} | grep -A1 ' reachability '`)
+  }
+
   async function expectCrashFound(host: number, observers: readonly number[]): Promise<void> {
     nodes.get(host)?.child.kill('SIGKILL')
     for (const by of observers) {
@@ -147,6 +153,38 @@ describe.skipIf(!hasLabHosts('tests of addresses'))('nodes on separate hosts', (
     await untilReached(2, 0, `${addressOf(0)}:7400`)
     // A closed port proves a crash only after the node has once been reached there.
     await untilLogged(0, `host2 accepts connections at ${addressOf(1)}:7400`)
+    expect(doctor(2)).toMatch(/ok .* this node is behind NAT: host0 sees it .* --advertise/)
     await expectCrashFound(2, [0])
+
+    shell(1, 'nft flush chain ip nat inward')
+    start(2, '0.0.0.0:7401', `${addressOf(0)}:7400`)
+    await untilReached(2, 0, `${addressOf(0)}:7400`)
+    for (const host of [0, 2])
+      expect(doctor(host)).toMatch(
+        new RegExp(`warn .* is behind NAT.*\\n.* --advertise ${addressOf(1)}:PORT`),
+      )
+  })
+
+  it('learn from rdb doctor that a path drops large packets, in either direction', async () => {
+    // Without this, the kernel passes many segments through the filter as one packet.
+    for (const host of [0, 1]) shell(host, 'ip link set eth0 gso_max_segs 1')
+    start(0, '0.0.0.0:7400', null)
+    await untilLogged(0, 'host0 listens')
+    start(1, '0.0.0.0:7400', `${addressOf(0)}:7400`)
+    await untilReached(1, 0, `${addressOf(0)}:7400`)
+    expect(doctor(1)).toContain('reach each other over UDP and TCP')
+    shell(
+      1,
+      `nft 'add table ip narrow
+        add chain ip narrow inward { type filter hook input priority 0; }
+        add rule ip narrow inward meta l4proto udp meta length > 1300 drop'`,
+    )
+    expect(doctor(1).match(/large packets over \w+/g)).toEqual(['large packets over UDP'])
+    shell(1, `nft 'add rule ip narrow inward meta length > 1450 drop'`)
+    expect(doctor(0)).toContain('host1 drops large packets over TCP')
+    for (const { log } of nodes.values()) expect(log).not.toContain('Refused inbound')
+    nodes.get(1)?.child.kill('SIGKILL')
+    await untilLogged(0, 'host1 failed')
+    expect(doctor(1)).toContain(`the seed ${addressOf(0)}:7400 drops large packets over TCP`)
   })
 })

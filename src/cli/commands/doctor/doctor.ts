@@ -217,22 +217,29 @@ async function meshFindings(node: LocalNode, options: NodeOptions | null): Promi
   const checks = await import('./mesh-checks.ts')
   let answers: MeshAnswers
   try {
-    const [status, members, databases, keys, reachability] = await Promise.all([
+    const [status, members, databases, keys, reachability, pathChecks] = await Promise.all([
       node.ask('status'),
       node.ask('members'),
       node.ask('databases'),
       node.ask('keys-list', { mesh: true }),
       node.ask('reachability', { mesh: true }),
+      node.ask('path-checks').catch((error: unknown) => {
+        // A node before version 0.5 lacks the method. The check of versions reports that node.
+        if (error instanceof MeshError && error.code === 'ERR_PROTOCOL') return []
+        throw error
+      }),
     ])
-    answers = { status, members, databases, keys, reachability }
+    answers = { status, members, databases, keys, reachability, pathChecks }
   } catch (error) {
     if (!(error instanceof MeshError) || node.signal.aborted) throw error
     return [fail('node', error.message, error.nextStep)]
   }
-  const { lostAddressFinding } = await import('./network-checks.ts')
+  const { lostAddressFinding, seedPacketFindings } = await import('./network-checks.ts')
   const lost = options && (await lostAddressFinding(options.listen, answers.status.listen.udp))
   const version = versionText(softwareVersion, softwareBuild)
-  return [...(lost === null ? [] : [lost]), ...checks.meshFindings(answers, { version })]
+  // A node may be alone because the member table does not get through to it.
+  const seeds = answers.pathChecks.length === 0 ? (options?.seeds ?? []) : []
+  return [...(lost === null ? [] : [lost]), ...checks.meshFindings(answers, { version }), ...(await seedPacketFindings(seeds))]
 }
 
 function reportText({ findings, counts }: Report, output: TextOutput): string {

@@ -16,6 +16,8 @@ import { isOnLoopback, pathProblem } from '../../output/path-problem.ts'
 import { activityText } from '../../output/replication-text.ts'
 import { isUp } from '../../output/state-text.ts'
 import { fail, type Finding, ok, warn } from './finding.ts'
+import type { PathCheckView } from '../../../mesh/membership/reachability/path-checks.ts'
+import { pathCheckFindings } from './path-checks.ts'
 
 /** Network delay alone can explain a smaller clock difference. */
 const skewMsNoted = 2_000
@@ -28,6 +30,7 @@ export interface MeshAnswers {
   readonly databases: readonly DatabaseView[]
   readonly keys: KeysView
   readonly reachability: ReachabilityView
+  readonly pathChecks: readonly PathCheckView[]
 }
 
 /** @param options.version the version and build of this command */
@@ -35,7 +38,7 @@ export function meshFindings(
   answers: MeshAnswers,
   { version }: { readonly version: string },
 ): Finding[] {
-  const { status, members, keys, reachability } = answers
+  const { status, members, keys, reachability, pathChecks } = answers
   const loopback = loopbackFinding(answers)
   const up = members.filter(isUp)
   return [
@@ -44,7 +47,7 @@ export function meshFindings(
     versionFinding(up),
     ...clockFindings(members),
     ...keyFindings(keys),
-    ...(loopback === null ? pathFindings(reachability) : [loopback]),
+    ...(loopback === null ? pathFindings(reachability, pathChecks) : [loopback]),
   ]
 }
 
@@ -351,13 +354,14 @@ function loopbackFinding({ status: { listen }, reachability }: MeshAnswers): Fin
   )
 }
 
-function pathFindings({ name: here, paths, mesh }: ReachabilityView): Finding[] {
+function pathFindings({ name: here, paths, mesh }: ReachabilityView, checks: readonly PathCheckView[]): Finding[] {
   const up = paths.filter((path) => isUp(path) && !path.denied)
   const findings = up
     .map((path) => pathProblem(path, here))
     .filter((problem) => problem !== null)
     .slice(0, listedMax)
     .map(({ text, remedy }) => fail('reachability', text, remedy))
+  findings.push(...pathCheckFindings(checks))
   if (mesh !== null && mesh.degraded.length > 0) {
     const count = mesh.degraded.length + mesh.omitted
     const pairs = mesh.degraded.map(({ from, to, finding }) => `${from} → ${to} ${finding}`)
@@ -380,7 +384,7 @@ function pathFindings({ name: here, paths, mesh }: ReachabilityView): Finding[] 
         'Ask again: rdb reachability --mesh',
       ),
     )
-  if (findings.length > 0) return findings
+  if (findings.some(({ level }) => level !== 'ok')) return findings
   // Failed members have findings of their own.
   if (up.length === 0 && paths.some(({ state }) => state === 'failed')) return []
   if (up.length === 0)
@@ -395,5 +399,5 @@ function pathFindings({ name: here, paths, mesh }: ReachabilityView): Finding[] 
     up.length === 1
       ? 'the other member and this node'
       : `all ${up.length} other members and this node`
-  return [ok('reachability', `${others} reach each other over UDP and TCP`)]
+  return [ok('reachability', `${others} reach each other over UDP and TCP`), ...findings]
 }

@@ -10,6 +10,8 @@ import type { NodeOptions } from '../../../node/config/options.ts'
 import { type HostPort, writeHostPort } from '../../../base/options/values.ts'
 import { isLoopback, isWildcard } from '../../../mesh/transport/host-addresses.ts'
 import { fail, type Finding, ok, warn } from './finding.ts'
+import { checkLargeSegments } from '../../../mesh/transport/large-segments.ts'
+import { largePacketFinding } from './path-checks.ts'
 
 const dialMs = 2_000
 const handshakeMs = 5_000
@@ -25,6 +27,7 @@ export async function networkFindings(options: NodeOptions): Promise<Finding[]> 
     isFree ? await advertiseFinding(options) : null,
     await loopbackFinding(options),
     ...(await seedFindings(seeds, (seed) => handshakeWithSeed(seed, options))),
+    ...(await seedPacketFindings(seeds)),
   ].filter((finding) => finding !== null)
 }
 
@@ -171,6 +174,16 @@ export async function seedFindings(
   handshake: Handshake,
 ): Promise<Finding[]> {
   return await Promise.all(seeds.slice(0, seedsMax).map((seed) => seedFinding(seed, handshake)))
+}
+
+/** Reports the seeds whose path drops large packets. */
+export async function seedPacketFindings(seeds: readonly string[]): Promise<Finding[]> {
+  const findings = seeds.slice(0, seedsMax).map(async (seed) => {
+    const target = seedTarget(seed)
+    const isDropping = target !== null && (await checkLargeSegments(target)) === 'dropped'
+    return isDropping ? [largePacketFinding('TCP', `the seed ${seed}`)] : []
+  })
+  return (await Promise.all(findings)).flat()
 }
 
 /** Proves the cluster key and label to the seed, with the identity that the node will have. */

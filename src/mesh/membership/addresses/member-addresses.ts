@@ -54,6 +54,13 @@ interface Entry {
   nextSearchMs: number
 }
 
+export interface ObservedAddresses {
+  readonly announcedHosts: readonly string[]
+  /** The host that the member's packets come from; null until one has arrived. */
+  readonly sourceHost: string | null
+  readonly listener: HostPort | null
+}
+
 export class MemberAddresses {
   readonly #deps: MemberAddressesDeps
   /** One entry for each member of the member table. */
@@ -85,6 +92,19 @@ export class MemberAddresses {
   listenerOf(peerId: string): string[] {
     const listener = this.#entries.get(peerId)?.routes.listener ?? null
     return listener === null ? [] : [multiaddrOf(listener, peerId)]
+  }
+
+  /** Returns null for a peer that is not a member. */
+  observed(peerId: string): ObservedAddresses | null {
+    const entry = this.#entries.get(peerId)
+    return entry === undefined ? null : observedIn(entry)
+  }
+
+  /** Whether a member announces this IP address, or sends from it. */
+  hasMemberAt(host: string): boolean {
+    return [...this.#entries.values()]
+      .map(observedIn)
+      .some(({ sourceHost, announcedHosts }) => sourceHost === host || announcedHosts.includes(host))
   }
 
   /** Takes a member's latest record. Call `handleTable` after a batch of changes. */
@@ -234,6 +254,14 @@ export class MemberAddresses {
     if (readMs - this.#ownHosts.readMs > ownHostsAgeMsMax)
       this.#ownHosts = { hosts: new Set(hostAddresses().map(({ host }) => host)), readMs }
     return this.#ownHosts.hosts
+  }
+}
+
+function observedIn({ announced, evidence, routes }: Entry): ObservedAddresses {
+  return {
+    announcedHosts: [announced.udp, ...announced.tcp].map(({ host }) => host),
+    sourceHost: evidence.datagramFrom?.host ?? evidence.connectionFrom,
+    listener: routes.listener,
   }
 }
 

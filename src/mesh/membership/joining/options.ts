@@ -6,13 +6,17 @@ import type { Fields, OptionSpecs } from '../../../base/options/specs.ts'
 import { readHostPort } from '../../../base/options/values.ts'
 import { isInvitation, readInvitation } from './wire/invitation.ts'
 
-/** Accepts a multiaddr, `host:port` with a port above 0, or `dns:host:port`. */
+const seedMultiaddr = /^(\/(?:ip[46]|dns[46]?)\/[^/\s]+)\/(?:tcp|udp)\/(\d+)(\/p2p\/[^/\s]+)?$/
+
+/**
+ * Accepts a multiaddr, `host:port` with a port above 0, or `dns:host:port`. Returns `/udp/` as
+ * `/tcp/`: a node has one port number for both, and a join begins with a connection.
+ */
 export function readSeed(value: unknown): string | null {
   if (typeof value !== 'string') return null
   if (value.startsWith('/')) {
-    const port = Number(/\/tcp\/(\d+)/.exec(value)?.[1] ?? 1)
-    const isAddress = /^\/(ip4|ip6|dns|dns4|dns6|dnsaddr)\/[^/\s]+(\/[^\s/]+)+$/.test(value)
-    return isAddress && port >= 1 && port <= 65_535 ? value : null
+    const [, host, port, peer = ''] = seedMultiaddr.exec(value) ?? []
+    return Number(port) >= 1 && Number(port) <= 65_535 ? `${host}/tcp/${port}${peer}` : null
   }
   const address = readHostPort(value.replace(/^dns:/, ''))
   if (address === null || address.port === 0) return null

@@ -68,6 +68,14 @@ export function encodePacket(packet: Packet): Uint8Array {
   return wire.Packet.encode(message)
 }
 
+/** Fills a short packet up to `bytes` with field 15, which receivers skip. */
+export function padPacket(packet: Uint8Array, bytes: number): Uint8Array {
+  // The field's tag takes one byte, and its length two.
+  const length = bytes - packet.length - 3
+  const head = Uint8Array.of((15 << 3) | 2, 0x80 | (length & 0x7f), length >> 7)
+  return Buffer.concat([packet, head], bytes)
+}
+
 export function decodePacket(
   bytes: Uint8Array,
   verifier: RecordVerifier,

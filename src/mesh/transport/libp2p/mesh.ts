@@ -359,6 +359,11 @@ export class Mesh implements PeerStreams {
     this.#connections.setAllowed(isAllowed)
   }
 
+  /** Sets the hosts whose unfinished handshakes get no warning. */
+  setMemberHosts(isMemberHost: (host: string) => boolean): void {
+    this.#deps.admission.isMemberHost = isMemberHost
+  }
+
   counters() {
     const { counters } = this.#deps
     return {

@@ -14,6 +14,7 @@ import { tcpMultiaddr } from './connections/address.ts'
 import { createGossipService } from './gossip.ts'
 import type { EncrypterFactory } from './handshake/invitations.ts'
 import type { PeerAdmission } from './handshake/admission.ts'
+import { watchCaller } from './handshake/caller.ts'
 import { type MeshLimits, STREAM_OPTIONS } from './limits.ts'
 import { silentLogger } from './silent-logger.ts'
 import { closeWithMuxer } from './transport/close-with-muxer.ts'
@@ -104,10 +105,12 @@ export async function createNetwork(
     connection: joinWrites,
     inbound: async (connection, upgrade) => {
       const release = pending.admit(connection)
+      const upgraded = upgradeUnlessDirect(connection, upgrade, acceptDirect)
+      const caller = watchCaller(connection)
       try {
-        await upgradeUnlessDirect(connection, upgrade, acceptDirect)
+        await upgraded
       } catch (error) {
-        admission.handleFailedHandshake(error)
+        admission.handleFailedHandshake(error, caller)
         throw error
       } finally {
         release()

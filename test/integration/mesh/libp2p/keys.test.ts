@@ -253,6 +253,25 @@ describe('peers outside the mesh', () => {
     },
   )
 
+  it.each([
+    ['a check of the port', '', false, false],
+    ['a handshake that a member gives up', '\x13/multistream/1.0.0\n', true, false],
+    ['a handshake that another host gives up', '\x13/multistream/1.0.0\n', false, true],
+    ["another protocol from a member's host", 'GET / HTTP/1.1\r\n\r\n', true, true],
+  ])('are told from members in the log: %s', async (_case, text, isMemberHost, isLogged) => {
+    const warnings: string[] = []
+    const to = await rig.mesh({
+      log: { ...silentLog, warn: (_fields, line) => void warnings.push(line) },
+      limits: { handshakeTimeoutMs: 1_000 },
+    })
+    to.setMemberHosts(() => isMemberHost)
+    const socket = connect(to.port, '127.0.0.1').on('error', () => undefined)
+    socket.resume().end(text)
+    await until(() => to.counters().refused.junk === 1)
+    socket.destroy()
+    expect(warnings).toEqual(isLogged ? [expect.stringContaining('came from 127.0.0.1.')] : [])
+  })
+
   it('are refused for another wire version', async () => {
     const to = await rig.mesh({ clusterKeys: [A] })
     const socket = connect(to.port, '127.0.0.1')

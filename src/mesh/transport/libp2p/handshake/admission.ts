@@ -4,6 +4,7 @@ import type { Log } from '../../../../base/log.ts'
 import type { MeshCounters } from '../counters.ts'
 import { isSettledInvitation } from './invitations.ts'
 import { type Knock, strangerReason } from './stranger.ts'
+import type { Caller } from './caller.ts'
 
 /**
  * Time between two warnings: a caller that fails a hundred times a second must not fill the log.
@@ -28,9 +29,11 @@ export interface PeerAdmissionDeps {
 
 export class PeerAdmission {
   isAllowed: (peerId: string) => boolean = () => true
+  isMemberHost: (host: string) => boolean = () => false
   readonly #deps: PeerAdmissionDeps
   #warnedAtMs = -Infinity
-  #warned: Partial<Record<RefusalReason, number>> = {}
+  /** Refusals since the last warning. */
+  readonly #unreported = new Map<RefusalReason, number>()
   #lastKnock: Knock | null = null
 
   constructor(deps: PeerAdmissionDeps) {
@@ -50,17 +53,17 @@ export class PeerAdmission {
   }
 
   /** Counts a failed handshake. Warns at once, then at most once a minute, with the sums since. */
-  handleFailedHandshake(error: unknown): void {
-    if (isSettledInvitation(error)) return
+  handleFailedHandshake(error: unknown, caller: Caller): void {
+    if (isSettledInvitation(error) || caller.sent === 'packet-check') return
     const { clock, log, counters } = this.#deps
-    const { refused } = counters
+    const refusal = reasonOf(error)
     counters.handshakesFailed++
-    refused[reasonOf(error)]++
+    counters.refused[refusal]++
+    if (refusal === 'junk' && this.#isRoutine(caller)) return
+    this.#unreported.set(refusal, (this.#unreported.get(refusal) ?? 0) + 1)
     const nowMs = clock.nowMs()
     if (nowMs - this.#warnedAtMs < warningIntervalMs) return
-    const since = (Object.keys(texts) as RefusalReason[])
-      .map((reason) => [reason, refused[reason] - (this.#warned[reason] ?? 0)] as const)
-      .filter(([, count]) => count !== 0)
+    const since = [...this.#unreported]
     log.warn(
       {
         err: error,
@@ -68,10 +71,18 @@ export class PeerAdmission {
         since: Object.fromEntries(since),
         lastKnock: this.#lastKnock,
       },
-      `Refused inbound connections: ${since.map(([reason, count]) => `${count} ${texts[reason]}`).join('; ')}.`,
+      `Refused inbound connections: ${since.map(([reason, count]) => `${count} ${texts[reason]}`).join('; ')}. The last came from ${caller.host ?? 'an unknown address'}.`,
     )
     this.#warnedAtMs = nowMs
-    this.#warned = { ...refused }
+    this.#unreported.clear()
+  }
+
+  /**
+   * Members and load balancers check the port without sending anything. A member also gives up its
+   * handshake when it stops, or when this node answers late.
+   */
+  #isRoutine({ sent, host }: Caller): boolean {
+    return sent === 'nothing' || (sent === 'handshake' && host !== null && this.isMemberHost(host))
   }
 }
 

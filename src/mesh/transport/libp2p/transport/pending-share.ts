@@ -64,7 +64,7 @@ function isSilent(connection: MultiaddrConnection): boolean {
   return socketOf(connection)?.bytesRead === 0
 }
 
-function socketOf(connection: MultiaddrConnection): Socket | null {
+export function socketOf(connection: MultiaddrConnection): Socket | null {
   const { socket } = connection as MultiaddrConnection & { readonly socket?: unknown }
   return socket instanceof Socket ? socket : null
 }

@@ -248,6 +248,7 @@ const answers = (changes: Partial<MeshAnswers> = {}): MeshAnswers => ({
   databases: [],
   members: [member('local1', null), member('b', 3), member('c', -4)],
   keys: { fingerprints: ['a'], removed: [], members: [key('b'), key('c')] },
+  pathChecks: [],
   reachability: {
     name: 'local1',
     peerId: 'a',
