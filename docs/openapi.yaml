@@ -1373,6 +1373,7 @@ components:
           memoryPercent: { type: number },
           inFlight: { type: integer },
           overloaded: { type: boolean },
+          isRecovering: { type: boolean },
           drill: { type: boolean },
         }
     AgedLoad:

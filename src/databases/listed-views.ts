@@ -9,6 +9,7 @@ import type { RemoteCopy } from './copies/remote-copies.ts'
 import type { Database } from './database.ts'
 import type { ListedServer } from './listed/listed-server.ts'
 import type { CopyProblemView, ListedServerView } from './views.ts'
+import { peerLoadText } from '../mesh/load/core/overload-text.ts'
 
 export interface ListedViewsDeps {
   readonly membership: Pick<MembershipPlane, 'nameOf'>
@@ -107,7 +108,7 @@ export class ListedViews {
     const load = this.#deps.load.peers.get(peer.peerId)
     if (load !== null && this.#deps.latency.health.isOverloaded(load, name))
       return {
-        reason: `its host is overloaded: CPU ${Math.round(load.cpuPercent)}%, memory ${Math.round(load.memoryPercent)}%`,
+        reason: `its host is overloaded: ${peerLoadText(load, this.#deps.latency.health.thresholds(name))}`,
         nextStep: `See why reads stay there: rdb db:nodes ${name}.`,
       }
     if (peer.member.state !== 'suspect') return null

@@ -96,7 +96,7 @@ export function nodeStatus(
     databases: databaseViews.localCopies(),
     listedServers: databaseViews.listedServers(),
     refusedPrimaries: databaseViews.refusedPrimaries(),
-    load: memberViews.localLoad(),
+    load: { ...memberViews.localLoad(), ...(load.monitor.isRecovering && { isRecovering: true }) },
     members: memberViews.countByState(),
     partition: partitions.partitionStatus(),
     quorum: partitions.quorumStatus(),

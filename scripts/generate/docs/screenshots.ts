@@ -410,7 +410,7 @@ async function drill(page: Page, server: DashboardServer): Promise<void> {
   mesh.change('lyon-1', { cpuPercent: 97, overloaded: true, isDrill: true, status: 'degraded' })
   mesh.alerts = [alertOf({ rule: 'cpu', node: 'lyon-1', isDrill: true, summary: cpuSummary })]
   server.sendState()
-  await page.getByText('Drill', { exact: true }).first().waitFor()
+  await page.getByText('Overloaded (drill)', { exact: true }).first().waitFor()
 }
 
 async function part(page: Page, server: DashboardServer): Promise<void> {

@@ -1,4 +1,3 @@
-import type { PeerStatus } from '../../mesh/latency/core/peer-status.ts'
 import { writeDuration } from '../../base/options/core/quantity.ts'
 import type { NodesView } from '../../databases/views.ts'
 import type { CliContext } from '../context.ts'
@@ -10,7 +9,8 @@ import { withPeer } from './servers-text.ts'
 import { drillMark, statusName, statusText, withRole } from './state-text.ts'
 import { drawTable } from './table.ts'
 
-const statuses: readonly PeerStatus[] = ['healthy', 'degraded', 'unhealthy']
+/** The summary counts these even if no node has them. */
+const usualStatuses = ['Healthy', 'Degraded', 'Unhealthy']
 
 /** The nodes that serve a database, with their load and latency. */
 export function nodesTable(
@@ -28,7 +28,7 @@ export function nodesTable(
   const rows = nodes.map((node) => [
     withPeer(withRole(node), node.beside),
     node.isListed === true ? 'listed' : node.type,
-    `${statusText(node.status, output)}${drillMark(node.drill)}`,
+    `${statusText(node, output)}${drillMark(node.drill)}`,
     formatPercent(node.cpuPercent),
     ...(hasForecasts ? [expectedText(node)] : []),
     formatPercent(node.memoryPercent),
@@ -54,15 +54,15 @@ export function nodesTable(
     output,
   )
   const noun = nodes.some(({ isListed }) => isListed) ? 'server' : 'node'
-  const counts = statuses.map((status) => {
-    const { length } = nodes.filter((node) => node.status === status)
-    return `${statusName(status)}: ${formatShare(length, nodes.length)}`
+  const counts = [...new Set([...usualStatuses, ...nodes.map(statusName)])].map((status) => {
+    const { length } = nodes.filter((node) => statusName(node) === status)
+    return `${status}: ${formatShare(length, nodes.length)}`
   })
   return `${header.join('\n')}\n${table}${statusReasons(nodes)}${replicationTable(nodes, output)}${readsText(reads)}Summary: ${counted(nodes.length, noun)}. ${counts.join(', ')}\n`
 }
 
 function expectedText({ expected }: NodesView['nodes'][number]): string {
-  return `${formatPercent(expected?.cpuPercent ?? null)}${expected?.overloaded === true ? ' (overload)' : ''}`
+  return `${formatPercent(expected?.cpuPercent ?? null)}${expected?.overloaded === true ? ` (overload, up to ${formatPercent(expected.highPercent)})` : ''}`
 }
 
 function latencyText(

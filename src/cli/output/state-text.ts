@@ -3,6 +3,8 @@ import type { PeerStatus } from '../../mesh/latency/core/peer-status.ts'
 import type { MemberState } from '../../mesh/membership/core/types.ts'
 import type { MemberView } from '../../mesh/membership/views.ts'
 import type { Style, TextOutput } from '../context.ts'
+import { isLoadReason } from '../../mesh/load/core/overload-text.ts'
+import { shownRole } from '../../databases/writer/rival-primaries.ts'
 
 export const stateStyles: Readonly<Record<MemberState, Style>> = {
   joining: 'cyan',
@@ -50,10 +52,30 @@ export function withRole({
   return role === 'primary' ? `${name} (${citus ?? role})` : name
 }
 
-export function statusName(status: PeerStatus): string {
-  return `${status.charAt(0).toUpperCase()}${status.slice(1)}`
+/** Lists the databases of a member, and marks its primaries and former primaries. */
+export function databaseTexts(member: MemberView, members: readonly MemberView[]): string[] {
+  return member.record.databases.map((offer) => {
+    const role = shownRole(offer, member, members)
+    return role === 'replica' ? offer.name : `${offer.name} (${role})`
+  })
 }
 
-export function statusText(status: PeerStatus, { style }: TextOutput): string {
-  return style(statusStyles[status], statusName(status))
+interface RatedNode {
+  readonly state: MemberState
+  readonly status: PeerStatus
+  readonly overloaded?: boolean
+  /** Shows an overload by the thresholds of one database, which `overloaded` ignores. */
+  readonly statusReason?: string | null
+}
+
+/** The word for a node's status. The dashboard uses the same words (state/condition.ts). */
+export function statusName({ state, status, overloaded, statusReason }: RatedNode): string {
+  if (status !== 'degraded') return status === 'healthy' ? 'Healthy' : 'Unhealthy'
+  if (state === 'suspect') return 'Suspect'
+  if (state === 'joining') return 'Joining'
+  return overloaded === true || isLoadReason(statusReason ?? '') ? 'Overloaded' : 'Degraded'
+}
+
+export function statusText(node: RatedNode, { style }: TextOutput): string {
+  return style(statusStyles[node.status], statusName(node))
 }

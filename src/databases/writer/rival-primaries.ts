@@ -2,6 +2,7 @@
 import type { DatabaseOffer } from '../../mesh/membership/core/types.ts'
 import type { MemberView } from '../../mesh/membership/views.ts'
 import { copyRoleOf } from '../replication/core/offered-role.ts'
+import { isActive } from '../../mesh/membership/core/members/member-table.ts'
 
 export interface RivalPrimaries {
   readonly database: string
@@ -40,4 +41,32 @@ export function isFormerSource(offer: DatabaseOffer, members: readonly MemberVie
     const inUse = record.databases.find(({ name }) => name === offer.name)?.server?.inUse
     return inUse?.system === report.system && inUse.timeline > report.timeline
   })
+}
+
+/**
+ * The role of a member's copy, for people. Only the member can change its record, so a primary that
+ * is down or cut off keeps that role there after a failover.
+ */
+export function shownRole(
+  offer: DatabaseOffer,
+  member: Pick<MemberView, 'state'>,
+  members: readonly MemberView[],
+): DatabaseOffer['role'] | 'former primary' {
+  if (offer.role !== 'primary') return offer.role
+  const hasSuccessor = members.some((other) => {
+    const rival = other.record.databases.find(({ name }) => name === offer.name)
+    if (rival?.role !== 'primary') return false
+    const lead = leadOver(rival, offer)
+    if (lead !== 0) return lead > 0
+    // All servers of a cluster take writes, so one that is up does not replace one that is down.
+    return offer.server?.cluster === undefined && isActive(other) && !isActive(member)
+  })
+  return hasSuccessor || isFormerSource(offer, members) ? 'former primary' : 'primary'
+}
+
+/** Positive if the first primary came later; 0 if their servers do not show an order. */
+function leadOver({ server: one }: DatabaseOffer, { server: other }: DatabaseOffer): number {
+  if (!one?.report || one.report.system !== other?.report?.system) return 0
+  const terms = (one.inUse?.term ?? 0) - (other.inUse?.term ?? 0)
+  return terms === 0 ? one.report.timeline - other.report.timeline : terms
 }

@@ -167,6 +167,7 @@ export class PeerDirectory {
       isOrphaned,
       state: 'alive',
       status: isFar || host.overloaded || peer?.member.state === 'suspect' ? 'degraded' : 'healthy',
+      ...(isFar && { statusReason: null }),
       latencyMs:
         engine.roundTripMs === null ? null : Math.max(ROUND_TRIP_MS_MIN, engine.roundTripMs),
       // The primary also has the writes, so an equally near replica comes first.
@@ -184,6 +185,7 @@ export class PeerDirectory {
     const { datacenter, rack, labels, prices, capacity } = signed.record
     const load = loads.get(peerId)
     const route = routeTo(peerId)
+    const { status, reason } = health.assess({ state, signed }, { route, database })
     return {
       peerId,
       name: membership.nameOf(peerId),
@@ -198,7 +200,8 @@ export class PeerDirectory {
       refusal: refusals.of(peerId),
       lagMs: copy.lagMs,
       state,
-      status: health.assess({ state, signed }, { route, database }).status,
+      status,
+      statusReason: reason,
       ready: copy.ready,
       latencyMs: route?.totalMs ?? health.latencyTo(peerId),
       overloaded: load !== null && health.isOverloaded(load, database),

@@ -23,6 +23,7 @@ import type { RankContext, Ranking, RoutingStrategy } from './core/strategies/st
 import type { Decision, LocalView, PeerView, Site } from './core/types.ts'
 import type { HotspotDriver } from './hotspots.ts'
 import type { ExplainCandidateView, ExplainView } from './views.ts'
+import { isLoadReason } from '../../mesh/load/core/overload-text.ts'
 
 export interface RouteExplainerDeps extends Pick<
   PlacementDeps,
@@ -274,7 +275,10 @@ function reasonOf(
     case 'unhealthy':
       return 'It is unhealthy; rdb db:nodes says why'
     case 'overloaded':
-      return `It is overloaded: CPU ${percentText(cpuPercent)}, memory ${percentText(memoryPercent)}`
+      return (
+        overloadOf(peer) ??
+        `It is overloaded: CPU ${percentText(cpuPercent)}, memory ${percentText(memoryPercent)}`
+      )
     case 'stale-load':
       return peer.loadAgeMs === null
         ? 'It has not reported its load yet'
@@ -291,7 +295,8 @@ function reasonOf(
     case 'degraded':
       return peer.state === 'suspect'
         ? 'It is suspected to have failed'
-        : `It is degraded${peer.latencyMs === null ? '' : `: latency ${formatDuration(peer.latencyMs)}`}`
+        : (overloadOf(peer) ??
+            `It is degraded${peer.latencyMs === null ? '' : `: latency ${formatDuration(peer.latencyMs)}`}`)
     case 'ejected':
       return `It is kept out for its errors, for another ${formatDuration(peer.feedback?.ejectedForMs ?? 0)}`
     case 'orphaned':
@@ -308,6 +313,13 @@ function reasonOf(
     case 'pinned-elsewhere':
       return `Its session wrote at ${hints.pinnedTo === null ? 'another node' : deps.peerName(hints.pinnedTo)}`
   }
+}
+
+/** Explains an overload as `rdb db:nodes` does; null if the peer's status has another cause. */
+function overloadOf({ statusReason = null }: PeerView): string | null {
+  return statusReason !== null && isLoadReason(statusReason)
+    ? `It is overloaded: ${statusReason}`
+    : null
 }
 
 /** Says why a fallback comes late although its score may be the best. */

@@ -9,6 +9,7 @@ import type { MemberView } from '../../mesh/membership/views.ts'
 import type { AlertView } from '../../monitoring/alerts/views.ts'
 import type { DatabaseView } from '../../databases/views.ts'
 import type { RecordingState } from '../../monitoring/history/recording/disk-health.ts'
+import { recoveryNote } from '../../mesh/load/core/overload-text.ts'
 
 export type HealthStatus = 'pass' | 'warn' | 'fail'
 
@@ -138,7 +139,7 @@ function resourceReasons({
 }: HealthFacts): HealthReason[] {
   const reasons: HealthReason[] = []
   if (load.overloaded) {
-    const usage = `overloaded: CPU ${Math.round(load.cpuPercent)} %, memory ${Math.round(load.memoryPercent)} %`
+    const usage = `overloaded: CPU ${Math.round(load.cpuPercent)} %, memory ${Math.round(load.memoryPercent)} %${recoveryNote(load)}`
     const consequence = overloadConsequence(members())
     reasons.push(warn('load', consequence === null ? usage : `${usage}; ${consequence}`))
   }

@@ -52,7 +52,7 @@ describe('db:latency', () => {
     const { code, stdout, stderr } = await one.rdb(['db:latency', 'numbers', '--hours', '1'])
     expect([code, stderr]).toEqual([0, ''])
     expect(stdout).toMatch(
-      /│ db2 +│ (?:Healthy|Degraded) +│ +[\d.]+m?s │ +[\d.]+m?s │ +[\d.]+m?s at \d\d:\d\d:\d\d │ +[\d.]+m?s at \d\d:\d\d:\d\d │ +[\d,]+ │ +[01]\.\d\d │/,
+      /│ db2 +│ (?:Healthy|Degraded|Overloaded|Suspect) +│ +[\d.]+m?s │ +[\d.]+m?s │ +[\d.]+m?s at \d\d:\d\d:\d\d │ +[\d.]+m?s at \d\d:\d\d:\d\d │ +[\d,]+ │ +[01]\.\d\d │/,
     )
   })
 

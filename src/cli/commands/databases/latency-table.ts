@@ -43,7 +43,7 @@ export function latencyTable(
     const { currentMs, roundTrips, quality } = node
     return [
       withRole(node),
-      statusText(node.status, output),
+      statusText(node, output),
       formatLatency(currentMs),
       formatLatency(roundTrips?.meanMs ?? null),
       roundTrips === null ? '–' : extreme(roundTrips.minMs, roundTrips.minAtWallMs),

@@ -18,6 +18,7 @@ import { isUp } from '../../output/state-text.ts'
 import { fail, type Finding, ok, warn } from './finding.ts'
 import type { PathCheckView } from '../../../mesh/membership/reachability/path-checks.ts'
 import { pathCheckFindings } from './path-checks.ts'
+import { recoveryNote } from '../../../mesh/load/core/overload-text.ts'
 
 /** Network delay alone can explain a smaller clock difference. */
 const skewMsNoted = 2_000
@@ -218,9 +219,13 @@ function followerFinding(name: string, follower: ReplicationView): Finding {
 
 function overloadFinding({ load }: NodeStatusView, members: readonly MemberView[]): Finding | null {
   if (!load.overloaded) return null
-  const figures = `CPU ${Math.round(load.cpuPercent)}%, memory ${Math.round(load.memoryPercent)}%`
+  const figures = `CPU ${Math.round(load.cpuPercent)}%, memory ${Math.round(load.memoryPercent)}%${recoveryNote(load)}`
   if (load.drill)
-    return warn('mesh', `a drill overloads this node (${figures})`, 'End it: rdb drill --end')
+    return warn(
+      'mesh',
+      `this node is overloaded during a drill (${figures})`,
+      'End it: rdb drill --end',
+    )
   const consequence = overloadConsequence(members)
   return warn(
     'mesh',
@@ -354,7 +359,10 @@ function loopbackFinding({ status: { listen }, reachability }: MeshAnswers): Fin
   )
 }
 
-function pathFindings({ name: here, paths, mesh }: ReachabilityView, checks: readonly PathCheckView[]): Finding[] {
+function pathFindings(
+  { name: here, paths, mesh }: ReachabilityView,
+  checks: readonly PathCheckView[],
+): Finding[] {
   const up = paths.filter((path) => isUp(path) && !path.denied)
   const findings = up
     .map((path) => pathProblem(path, here))

@@ -11,7 +11,7 @@ import {
   formatLatency,
   formatPercent,
 } from '../../output/format.ts'
-import { drillMark, isUp, memberStateText, withRole } from '../../output/state-text.ts'
+import { databaseTexts, drillMark, isUp, memberStateText } from '../../output/state-text.ts'
 import { drawTable, type TableColumn } from '../../output/table.ts'
 
 interface MemberColumn extends TableColumn {
@@ -20,9 +20,15 @@ interface MemberColumn extends TableColumn {
   readonly text: (member: MemberView) => string
 }
 
+interface TableOptions {
+  readonly isWide: boolean
+  /** The members before any filter, which show whether a primary has a successor. */
+  readonly all?: readonly MemberView[]
+}
+
 export function membersTable(
   members: readonly MemberView[],
-  { isWide }: { readonly isWide: boolean },
+  { isWide, all = members }: TableOptions,
   { stdout: output, wallMs }: Pick<CliContext, 'stdout' | 'wallMs'>,
 ): string {
   const versions = new Set(members.filter(isUp).map(versionOf))
@@ -77,7 +83,7 @@ export function membersTable(
     {
       title: 'Databases',
       priority: 5,
-      text: ({ record }) => record.databases.map(withRole).join(', ') || '–',
+      text: (member) => databaseTexts(member, all).join(', ') || '–',
     },
     ...(['cpuPercent', 'memoryPercent'] as const).map((figure): MemberColumn => ({
       title: figure === 'cpuPercent' ? 'CPU' : 'Mem',

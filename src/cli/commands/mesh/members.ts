@@ -31,7 +31,7 @@ export function configureMembers(command: Command, context: CliContext): void {
         return await stdout.write(
           isJson
             ? jsonText(members)
-            : membersTable(members, { isWide: flags.wide === true }, context),
+            : membersTable(members, { isWide: flags.wide === true, all }, context),
         )
       }
       for await (const event of node.follow('events', { snapshot: true }))

@@ -17,6 +17,7 @@ import { activityText } from '../../output/replication-text.ts'
 import { listedDatabases, serverProblems } from '../../output/servers-text.ts'
 import { drillMark } from '../../output/state-text.ts'
 import { drawFields } from '../../output/table.ts'
+import { recoveryNote } from '../../../mesh/load/core/overload-text.ts'
 
 type Field = readonly [title: string, text: string]
 
@@ -59,7 +60,9 @@ function nodeFields(status: NodeStatusView, output: TextOutput): Field[] {
     const reason = problem.reason.replace(/\.$/, '')
     return `\n${output.style('yellow', database.name)}: ${reason}. ${problem.nextStep}`
   })
-  const overload = load.overloaded ? `, ${output.style('yellow', 'overloaded')}` : ''
+  const overload = load.overloaded
+    ? `, ${output.style('yellow', 'overloaded')}${recoveryNote(load)}`
+    : ''
   return [
     ['Name', `${name}, ${state}${conflict}`],
     ['Members', members.join(', ')],

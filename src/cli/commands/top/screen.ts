@@ -69,7 +69,7 @@ const nodeColumns: readonly NodeColumn[] = [
     span: (node) =>
       isUp(node)
         ? {
-            text: node.overloaded ? 'Overloaded' : statusName(node.status),
+            text: statusName(node),
             style: statusStyles[node.status],
           }
         : { text: '–' },

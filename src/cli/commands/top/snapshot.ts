@@ -5,7 +5,7 @@ import type { NodeStatusView } from '../../../node/status-view.ts'
 import type { MemberView } from '../../../mesh/membership/views.ts'
 import type { ListedServerView } from '../../../databases/views.ts'
 import { listed } from '../../output/format.ts'
-import { withRole } from '../../output/state-text.ts'
+import { databaseTexts, statusName, withRole } from '../../output/state-text.ts'
 import { isExpected } from '../../../mesh/membership/core/members/member-table.ts'
 
 export interface TopNode {
@@ -64,7 +64,7 @@ export interface TopSample {
 export function toSnapshot(sample: TopSample, before: TopSample | null): TopSnapshot {
   const { status, members, atWallMs } = sample
   const { name, version, build = null, uptimeMs, http, quorum, partition } = status
-  const nodes = members.filter(isExpected).map(toNode)
+  const nodes = members.filter(isExpected).map((member) => toNode(member, members))
   return {
     atWallMs,
     name,
@@ -108,7 +108,8 @@ function serverRows(all: readonly ListedServerView[]): TopNode[] {
   })
 }
 
-function toNode({ record, name, local, state, status, latency, load }: MemberView): TopNode {
+function toNode(member: MemberView, members: readonly MemberView[]): TopNode {
+  const { record, name, local, state, status, latency, load } = member
   const measured = local ? null : latency
   return {
     name,
@@ -125,7 +126,7 @@ function toNode({ record, name, local, state, status, latency, load }: MemberVie
     p99Ms: measured?.p99Ms ?? null,
     lossPercent: measured === null ? null : measured.lossRatio * 100,
     place: `${record.datacenter}/${record.rack}`,
-    databases: record.databases.map(withRole),
+    databases: databaseTexts(member, members),
   }
 }
 
@@ -202,15 +203,11 @@ function attentionTo(status: NodeStatusView, nodes: readonly TopNode[]): string[
       servers.filter((server) => server.status === 'degraded' && !server.overloaded),
       'degraded',
     ),
-    ...sentence(
-      nodes.filter(({ overloaded }) => overloaded),
-      'overloaded',
-    ),
-    ...sentence(
-      nodes.filter(
-        (node) => node.state === 'alive' && node.status !== 'healthy' && !node.overloaded,
+    ...['Unhealthy', 'Overloaded', 'Degraded'].flatMap((word) =>
+      sentence(
+        nodes.filter((node) => node.state === 'alive' && statusName(node) === word),
+        word.toLowerCase(),
       ),
-      'degraded',
     ),
     ...(localHealth.score > 0
       ? [`this node runs late (local health ${localHealth.score} of ${localHealth.max})`]

@@ -1,6 +1,7 @@
 /** One verdict on a peer, healthy, degraded or unhealthy, with its reason. */
 import type { MemberState } from '../../membership/core/types.ts'
 import type { LatencySummary } from './latency-window.ts'
+import { excessText, peerLoadText } from '../../load/core/overload-text.ts'
 
 export type PeerStatus = 'healthy' | 'degraded' | 'unhealthy'
 
@@ -65,12 +66,9 @@ function describeLoad(
   { cpuPercent, memoryPercent, overloaded }: NonNullable<PeerStatusInput['load']>,
   thresholds: StatusThresholds,
 ): string | null {
-  const compare = (measure: string, percent: number, thresholdPercent: number): string =>
-    `${measure} ${Math.round(percent)}% ${Math.round(percent) > thresholdPercent ? 'exceeds' : 'has reached'} threshold ${thresholdPercent}%`
-  if (cpuPercent >= thresholds.cpuPercent) return compare('CPU', cpuPercent, thresholds.cpuPercent)
+  if (cpuPercent >= thresholds.cpuPercent)
+    return excessText('CPU', cpuPercent, thresholds.cpuPercent)
   if (memoryPercent >= thresholds.memoryPercent)
-    return compare('memory', memoryPercent, thresholds.memoryPercent)
-  return overloaded
-    ? `says that it is overloaded (CPU ${Math.round(cpuPercent)}%, memory ${Math.round(memoryPercent)}%)`
-    : null
+    return excessText('memory', memoryPercent, thresholds.memoryPercent)
+  return overloaded ? peerLoadText({ cpuPercent, memoryPercent }, thresholds) : null
 }

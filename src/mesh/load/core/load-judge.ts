@@ -12,6 +12,7 @@
  * keep following the measured load.
  */
 import type { LoadThresholds } from './types.ts'
+import { excessText, roundBeside } from './overload-text.ts'
 
 /** A load pinned by a fire drill; null leaves a measure as it is. */
 export interface PinnedLoad {
@@ -52,12 +53,15 @@ export class LoadJudge {
     drill: PinnedLoad | null,
   ): string | null {
     if (!this.isOverloaded(drill)) return null
+    const mark = (pinned: number | null = null): string => (pinned === null ? '' : ' (fire drill)')
     const reasons: string[] = []
     if (this.#isCpuOverloaded(drill))
-      reasons.push(this.#cpuWatch.describe('CPU', reported.cpuPercent))
+      reasons.push(this.#cpuWatch.describe('CPU', reported.cpuPercent) + mark(drill?.cpuPercent))
     if (this.#isMemoryOverloaded(drill))
-      reasons.push(this.#memoryWatch.describe('memory', reported.memoryPercent))
-    return reasons.join(' and ') + (drill === null ? '' : ' (fire drill)')
+      reasons.push(
+        this.#memoryWatch.describe('memory', reported.memoryPercent) + mark(drill?.memoryPercent),
+      )
+    return reasons.join(' and ')
   }
 
   #isCpuOverloaded(drill: PinnedLoad | null): boolean {
@@ -102,13 +106,8 @@ class OverloadWatch {
   }
 
   describe(measure: string, percent: number): string {
-    const shown = Math.round(percent)
-    if (percent >= this.#enterPercent)
-      return `${measure} ${shown}% ${shown > this.#enterPercent ? 'exceeds' : 'has reached'} threshold ${this.#enterPercent}%`
-    const recovery =
-      this.#overloaded && this.#lowSinceMs !== null
-        ? `has been back at ${this.#leavePercent}% for less than ${this.#dwellMs / 1000} s`
-        : `is not back at ${this.#leavePercent}% yet`
-    return `${measure} ${shown}% exceeded threshold ${this.#enterPercent}% and ${recovery}`
+    if (percent >= this.#enterPercent) return excessText(measure, percent, this.#enterPercent)
+    const shown = roundBeside(percent, this.#enterPercent)
+    return `${measure} is down to ${shown}% after a peak, and must stay at or below ${Number(this.#leavePercent.toFixed(2))}% for ${this.#dwellMs / 1000} s`
   }
 }

@@ -24,6 +24,7 @@ import type {
   LoadThresholds,
   ReportedForecast,
 } from './types.ts'
+import { reachesThreshold, roundBeside } from './overload-text.ts'
 
 const smoothingReadings = 3
 /** Delay of the first snapshot, so that it rests on three readings. */
@@ -170,6 +171,11 @@ export class LoadMonitor {
     const expected = this.#expected
     if (expected === null || expected.highPercent < cpuPercent) return null
     return expected.cpuPercent >= cpuPercent - leaveMarginPercent ? expected : null
+  }
+
+  /** True while the node is still overloaded, but back below its thresholds. */
+  get isRecovering(): boolean {
+    return this.#overloaded && !reachesThreshold(this, this.options)
   }
 
   /** A text such as "CPU 85% exceeds threshold 80%"; null if not overloaded. */
@@ -466,7 +472,7 @@ export class LoadMonitor {
   }
 
   #describeRelief({ cpuPercent, memoryPercent }: LoadThresholds): string {
-    return `CPU ${Math.round(this.#cpuPercent)}% is below threshold ${cpuPercent}%, memory ${Math.round(this.#memoryPercent)}% below ${memoryPercent}%`
+    return `CPU ${roundBeside(this.#cpuPercent, cpuPercent)}% is below threshold ${cpuPercent}%, memory ${roundBeside(this.#memoryPercent, memoryPercent)}% below ${memoryPercent}%`
   }
 }
 

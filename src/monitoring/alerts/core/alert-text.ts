@@ -34,6 +34,7 @@ function comparison(
   { value, threshold }: Pick<Alert, 'value' | 'threshold'>,
   unit: 'percent' | 'ms',
 ): string {
+  if (figure(value, unit) === figure(threshold, unit)) return ` has reached ${figure(value, unit)}`
   return value > threshold
     ? ` is ${figure(value, unit)}, above ${figure(threshold, unit)}`
     : ` was above ${figure(threshold, unit)} and is ${figure(value, unit)}`

@@ -118,6 +118,8 @@ export interface PeerView {
   readonly hasPositions?: boolean
   readonly state: MemberState
   readonly status: PeerStatus
+  /** Why the peer is not healthy, for explanations. */
+  readonly statusReason?: string | null
   /** Null if the peer does not serve the database. */
   readonly role: 'primary' | 'replica' | null
   readonly ready: boolean

@@ -1,7 +1,7 @@
 /** The mesh as the dashboard shows it. However many clients watch, it is computed once a second. */
 import { Ring } from '../../../base/core/ring.ts'
 import { differencesOf } from '../../../databases/copies/difference-views.ts'
-import { isFormerSource } from '../../../databases/writer/rival-primaries.ts'
+import { shownRole } from '../../../databases/writer/rival-primaries.ts'
 import type { HttpInspection, RestartProgress } from '../inspection.ts'
 import type { RttView } from '../../../mesh/latency/views.ts'
 import type { MemberView } from '../../../mesh/membership/views.ts'
@@ -181,8 +181,7 @@ function liveMember(
     ...vote,
     databases: record.databases.map((offer) => {
       const { name: database } = offer
-      const isFormer = offer.role === 'primary' && isFormerSource(offer, members)
-      const role = isFormer ? 'former primary' : offer.role
+      const role = shownRole(offer, { state }, members)
       const { nodes } = differencesOf(name, database, differences)
       return { name: database, role, ...(nodes.length === 0 ? {} : { differsFrom: nodes }) }
     }),

@@ -375,6 +375,12 @@ describe('an explained decision', () => {
       'It is overloaded: CPU 93%, memory 5%',
       { local: { ...overloaded, excessRatio: 1 } },
     ],
+    [
+      'degraded',
+      { status: 'degraded', statusReason: 'CPU 85% exceeds threshold 80%' },
+      'It is overloaded: CPU 85% exceeds threshold 80%',
+      { local: {} },
+    ],
     ['stale-load', { loadAgeMs: null }, 'It has not reported its load yet', { local: {} }],
     ['stale-load', { loadAgeMs: 600_000 }, 'Its load figures are 10m 0s old', { local: {} }],
     [

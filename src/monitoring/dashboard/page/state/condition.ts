@@ -23,14 +23,17 @@ export function conditionOf({
   return state === 'alive' ? status : state
 }
 
-/** Returns "Drill" or "Overloaded" in place of the condition that results from them. */
-export function conditionWord(
-  member: Pick<LiveMemberView, 'state' | 'status' | 'overloaded' | 'isDrill'>,
-): string {
-  if (member.isDrill === true && member.state === 'alive') return 'Drill'
-  return member.overloaded && member.state === 'alive'
-    ? 'Overloaded'
-    : CONDITION_WORDS[conditionOf(member)]
+type Rated = Pick<LiveMemberView, 'state' | 'status' | 'overloaded'>
+
+/** The word for a member's condition, as in the tables of `rdb`. */
+export function conditionName(member: Rated): string {
+  const condition = conditionOf(member)
+  return condition === 'degraded' && member.overloaded ? 'Overloaded' : CONDITION_WORDS[condition]
+}
+
+/** The word for a member's condition, marked during a drill. */
+export function conditionWord(member: Rated & Pick<LiveMemberView, 'isDrill'>): string {
+  return `${conditionName(member)}${member.isDrill && member.state === 'alive' ? ' (drill)' : ''}`
 }
 
 export function isUp({ state }: Pick<LiveMemberView, 'state'>): boolean {

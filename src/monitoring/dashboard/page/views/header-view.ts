@@ -21,7 +21,7 @@ import {
   shortPeerId,
   UNKNOWN,
 } from './format.ts'
-import { overviewOf, quorumPill, type Weight } from './summaries.ts'
+import { healthSummary, overviewOf, quorumPill, type Weight } from './summaries.ts'
 
 interface Figure {
   readonly label: string
@@ -89,10 +89,7 @@ function figuresOf(state: DashboardState): Figure[] {
     {
       label: 'Nodes up',
       value: `${up} / ${known}`,
-      detail:
-        attention === 0
-          ? 'all healthy'
-          : `${attention} ${attention === 1 ? 'needs' : 'need'} attention`,
+      detail: healthSummary(live),
       weight: up < known ? 'bad' : attention > 0 ? 'warning' : 'plain',
     },
     {

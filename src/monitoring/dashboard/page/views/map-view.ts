@@ -1,6 +1,6 @@
 /** Draws the mesh as an SVG map. The table of nodes shows the same as text. */
 import type { LiveMemberView, LiveStateView } from '../../../live-views.ts'
-import { CONDITION_WORDS, type Condition, conditionOf } from '../state/condition.ts'
+import { CONDITION_WORDS, type Condition, conditionName, conditionOf } from '../state/condition.ts'
 import { endedWallMs, type ShownQuery } from '../state/dashboard-state.ts'
 import { MeshLayout, type Point } from '../state/mesh-layout.ts'
 import { ringsOf } from '../state/rtt-scale.ts'
@@ -69,8 +69,8 @@ function createLegend(list: HTMLElement): (members: readonly LiveMemberView[]) =
   }))
   list.append(...items.map(({ item }) => item), overloaded)
   return (members) => {
-    const shown = new Set<Condition>(['healthy', ...members.map(conditionOf)])
-    for (const { condition, item } of items) item.hidden = !shown.has(condition)
+    const shown = new Set([CONDITION_WORDS.healthy, ...members.map(conditionName)])
+    for (const { condition, item } of items) item.hidden = !shown.has(CONDITION_WORDS[condition])
     overloaded.hidden = !members.some((member) => member.overloaded)
   }
 }

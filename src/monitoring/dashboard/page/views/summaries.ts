@@ -3,7 +3,7 @@ import type { EventView } from '../../../events/views.ts'
 import type { LiveStateView } from '../../../live-views.ts'
 import type { AlertView } from '../../../alerts/views.ts'
 import type { QueryRecord } from '../../../../queries/log/views.ts'
-import { CONDITION_WORDS, CONDITIONS, conditionOf, isUp } from '../state/condition.ts'
+import { CONDITIONS, conditionName, conditionOf, conditionWord, isUp } from '../state/condition.ts'
 import {
   type DashboardState,
   localMember,
@@ -37,16 +37,23 @@ export function overviewOf({ members }: LiveStateView): Overview {
   }
 }
 
+/** Returns "all healthy", "1 overloaded (drill)" or, for mixed conditions, "3 need attention". */
+export function healthSummary({ members }: LiveStateView): string {
+  const words = members
+    .filter((member) => member.state !== 'left' && conditionOf(member) !== 'healthy')
+    .map((member) => conditionWord(member).toLowerCase())
+  if (words.length === 0) return 'all healthy'
+  return `${words.length} ${new Set(words).size === 1 ? words[0] : 'need attention'}`
+}
+
 /** Returns "3 nodes: 2 healthy, 1 failed. Round trips from here: 0.31 ms to 12.4 ms." */
 export function meshSentence({ members }: LiveStateView): string {
-  const conditions = members.map(conditionOf)
-  const counts = CONDITIONS.toReversed()
-    .map((condition) => ({
-      word: CONDITION_WORDS[condition].toLowerCase(),
-      count: conditions.filter((other) => other === condition).length,
-    }))
-    .filter(({ count }) => count > 0)
-    .map(({ word, count }) => `${count} ${word}`)
+  const words = CONDITIONS.toReversed()
+    .flatMap((condition) => members.filter((member) => conditionOf(member) === condition))
+    .map((member) => conditionName(member).toLowerCase())
+  const counts = [...new Set(words)].map(
+    (word) => `${words.filter((other) => other === word).length} ${word}`,
+  )
   const rtts = members.flatMap(({ latencyMs, isLocal }) => (isLocal ? [] : (latencyMs ?? [])))
   const range =
     rtts.length === 0

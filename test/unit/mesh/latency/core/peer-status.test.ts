@@ -88,7 +88,7 @@ describe('status', () => {
       title: 'dwelling',
       input: { load: { cpuPercent: 70, memoryPercent: 20, overloaded: true } },
       status: 'degraded',
-      reason: 'says that it is overloaded (CPU 70%, memory 20%)',
+      reason: 'CPU 70%, memory 20% now; it is recovering from a peak, or has lower thresholds',
     },
   ])('$title: $status', ({ input, status, reason }) => {
     expect(

@@ -77,12 +77,12 @@ describe('hysteresis', () => {
     bench.reads(85, 85, 85)
     expect(bench.reads(76, 76, 76, 76)).toEqual([])
     expect(bench.monitor.overloadReason).toBe(
-      'CPU 76% exceeded threshold 80% and is not back at 75% yet',
+      'CPU is down to 76% after a peak, and must stay at or below 75% for 10 s',
     )
     // Low from the second of these on (the median), and for ten seconds.
     expect(bench.reads(75, 75, 75, 75, 75, 75, 75, 75, 75, 75, 75)).toEqual([])
     expect(bench.monitor.overloadReason).toBe(
-      'CPU 75% exceeded threshold 80% and has been back at 75% for less than 10 s',
+      'CPU is down to 75% after a peak, and must stay at or below 75% for 10 s',
     )
     expect(bench.reads(75)).toEqual(['overload-left', 'publish'])
     expect(bench.monitor.overloadReason).toBeNull()
@@ -323,7 +323,7 @@ describe('a database with thresholds of its own', () => {
     bench.reads(100, 100, 100, 44, 44, 44)
     expect(bench.monitor.loadFor('signups')).toMatchObject({
       overloaded: true,
-      reason: 'CPU 44% exceeded threshold 50% and has been back at 45% for less than 2 s',
+      reason: 'CPU is down to 44% after a peak, and must stay at or below 45% for 2 s',
     })
     expect(bench.read(44)).toEqual([
       {

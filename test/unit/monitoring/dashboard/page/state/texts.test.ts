@@ -26,6 +26,7 @@ import {
   describeEvent,
   meshSentence,
   noAlerts,
+  healthSummary,
   overviewOf,
   quorumPill,
   routePhrase,
@@ -108,6 +109,15 @@ describe('summaries', () => {
     expect(meshSentence(new SimulatedMesh({ nodes: 1 }).state(0))).toBe(
       '1 node: 1 healthy. No round trip is measured yet.',
     )
+  })
+
+  it('do not call a mesh healthy while a drill overloads a node', () => {
+    const state = new SimulatedMesh({ nodes: 1 }).state(0)
+    const drill = { status: 'degraded', overloaded: true, isDrill: true } as const
+    const members = state.members.map((member) => ({ ...member, ...drill }))
+    expect(healthSummary(state)).toBe('all healthy')
+    expect(healthSummary({ ...state, members })).toBe('1 overloaded (drill)')
+    expect(meshSentence({ ...state, members })).toContain('1 node: 1 overloaded.')
   })
 
   it('describe events, also of unknown types', () => {
