@@ -264,11 +264,11 @@ describe('reachability', () => {
     ],
     [
       'indirect-only',
-      'Other members reach db3, but db1 does not. Check routes and firewalls between db1 and 10.0.0.2:7400.',
+      'Other members reach db3, but db1 does not. Check routes and firewalls between db1 and 10.0.0.2:7400. Behind NAT, db3 needs --advertise.',
     ],
     [
       'none',
-      'Nothing arrives from db3, over UDP (10.0.0.2:7400) or TCP (/ip4/10.0.0.2/tcp/7400). Check that it is running and that db1 has a route to it.',
+      'Nothing arrives from db3, over UDP (10.0.0.2:7400) or TCP (/ip4/10.0.0.2/tcp/7400). Check that it is running and that db1 has a route to it. Behind NAT, it needs --advertise.',
     ],
   ] as const)('explains %s', async (finding, advice) => {
     expect(await text(view([path('db3', { finding })]))).toContain(

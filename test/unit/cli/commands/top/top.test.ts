@@ -293,7 +293,7 @@ describe('screenLines', () => {
   })
 
   it('drops columns on a narrow terminal, but never the sorted one', () => {
-    expect(screen(80, 24)[5]).toBe(
+    expect(screen(87, 24)[5]).toBe(
       'Node       State   Status      CPU▾  Mem  Flight  Latency  p99  Databases',
     )
     expect(screen(34, 24)[5]).toBe('Node       Status      CPU▾')

@@ -96,9 +96,7 @@ describe('summaries', () => {
   const mesh = new SimulatedMesh({ nodes: 3, seed: 7 })
 
   it('describe the mesh', () => {
-    expect(meshSentence(mesh.state(0))).toMatch(
-      /^3 nodes: 1 degraded, 1 healthy, 1 failed|^3 nodes: 1 healthy, 1 degraded, 1 failed/,
-    )
+    expect(meshSentence(mesh.state(0))).toMatch(/^3 nodes: 1 healthy, 1 overloaded, 1 failed/)
     expect(overviewOf(mesh.state(0))).toMatchObject({
       up: 2,
       known: 3,
