@@ -168,7 +168,7 @@ describe('README.md', () => {
 
   it('the table shows both nodes and the drill', () => {
     const [nodes] = ran('db:nodes') as [CommandResult]
-    expect(nodes.stdout).toMatch(/local.*degraded.*95/is)
+    expect(nodes.stdout).toMatch(/local.*overloaded.*95/is)
     expect(nodes.stdout).toMatch(/two.*remote.*healthy/is)
   })
 

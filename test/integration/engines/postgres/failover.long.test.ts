@@ -70,6 +70,7 @@ describe.skipIf(postgresBin === null)('PostgreSQL that fails over', () => {
         async () => (await seen(node, 'pg2'))?.role === 'primary',
       )
     expect(await warnings()).toEqual([false, false, false])
+    expect((await entry.rdb(['members'])).stdout.match(/\(primary\)/g)).toHaveLength(1)
     await primary.start()
     await until('the warning', async () => (await warnings())[0])
     expect(await pg1.log()).toContain(
