@@ -117,7 +117,8 @@ function printColumns(header: Uint8Array, data: Uint8Array): void {
     const [name, sqlType, read] = [fields.string(), fields.string(), layouts[fields.uint32()]]
     if (read === undefined) throw new Error(`Cast ${name} from ${sqlType} to VARCHAR.`)
     const validity = batch.bool() ? take(Math.ceil(rows.length / 8)) : null
-    const isNull = (row: number): boolean => ((validity?.[row >> 3] ?? 255) & (1 << (row % 8))) === 0
+    const isNull = (row: number): boolean =>
+      ((validity?.[row >> 3] ?? 255) & (1 << (row % 8))) === 0
     const values = read().map((value, row) => (isNull(row) ? 'NULL' : String(value)))
     console.log(`${name}: ${values.join(', ')}`)
   }

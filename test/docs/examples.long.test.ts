@@ -69,24 +69,27 @@ describe('the stock libp2p peer', () => {
     expect(await readFile(join(folder, stockPeer), 'utf8')).not.toMatch(/from '(\.|reedbase)/)
   })
 
-  it.each(['none', 'shared'] as const)('pings, queries and hears load, with key: %s', async (key) => {
-    const mesh = await TestMesh.create()
-    onTestFinished(() => mesh.stop())
-    const node = await mesh.start('db1', { key, args: ['--load-interval', '200ms'] })
-    const [seed = ''] = (await node.ready()).tcpMultiaddrs
-    await node.drill(12, 34)
-    const sql = `SELECT n::INTEGER AS n, nullif(prime, 3)::BIGINT AS prime, n / 2 AS half,
+  it.each(['none', 'shared'] as const)(
+    'pings, queries and hears load, with key: %s',
+    async (key) => {
+      const mesh = await TestMesh.create()
+      onTestFinished(() => mesh.stop())
+      const node = await mesh.start('db1', { key, args: ['--load-interval', '200ms'] })
+      const [seed = ''] = (await node.ready()).tcpMultiaddrs
+      await node.drill(12, 34)
+      const sql = `SELECT n::INTEGER AS n, nullif(prime, 3)::BIGINT AS prime, n / 2 AS half,
       nullif('é' || n, 'é1') AS text FROM primes ORDER BY n`
-    const keyring = key === 'none' ? [] : [join(node.dataDir, 'keyring')]
-    const { stdout, ...end } = await run(stockPeer, [seed, 'numbers', sql, ...keyring])
-    expect(end).toEqual({ code: 0, stderr: '' })
-    expect(stdout.trim().split('\n')).toEqual([
-      expect.stringMatching(/^ping: \d+ ms$/),
-      'n: 1, 2, 3, 4',
-      'prime: 2, NULL, 5, 7',
-      'half: 0.5, 1, 1.5, 2',
-      'text: NULL, é2, é3, é4',
-      'load: CPU 12%, memory 34%',
-    ])
-  })
+      const keyring = key === 'none' ? [] : [join(node.dataDir, 'keyring')]
+      const { stdout, ...end } = await run(stockPeer, [seed, 'numbers', sql, ...keyring])
+      expect(end).toEqual({ code: 0, stderr: '' })
+      expect(stdout.trim().split('\n')).toEqual([
+        expect.stringMatching(/^ping: \d+ ms$/),
+        'n: 1, 2, 3, 4',
+        'prime: 2, NULL, 5, 7',
+        'half: 0.5, 1, 1.5, 2',
+        'text: NULL, é2, é3, é4',
+        'load: CPU 12%, memory 34%',
+      ])
+    },
+  )
 })

@@ -247,7 +247,14 @@ export async function openMembership(given: MembershipDeps): Promise<MembershipP
       nameOf: table.nameOf,
     })
     const pathChecks = new PathChecks({
-      mesh, addresses, largeDatagrams, members: () => members.members(), isAllowed: access.isAllowed, nameOf: table.nameOf, log })
+      mesh,
+      addresses,
+      largeDatagrams,
+      members: () => members.members(),
+      isAllowed: access.isAllowed,
+      nameOf: table.nameOf,
+      log,
+    })
     return {
       reachability,
       pathChecks,

@@ -239,7 +239,11 @@ async function meshFindings(node: LocalNode, options: NodeOptions | null): Promi
   const version = versionText(softwareVersion, softwareBuild)
   // A node may be alone because the member table does not get through to it.
   const seeds = answers.pathChecks.length === 0 ? (options?.seeds ?? []) : []
-  return [...(lost === null ? [] : [lost]), ...checks.meshFindings(answers, { version }), ...(await seedPacketFindings(seeds))]
+  return [
+    ...(lost === null ? [] : [lost]),
+    ...checks.meshFindings(answers, { version }),
+    ...(await seedPacketFindings(seeds)),
+  ]
 }
 
 function reportText({ findings, counts }: Report, output: TextOutput): string {

@@ -59,5 +59,7 @@ function addressFindings(
 }
 
 function worstFirst(findings: readonly Finding[]): Finding[] {
-  return findings.toSorted((one, other) => Number(one.level === 'ok') - Number(other.level === 'ok'))
+  return findings.toSorted(
+    (one, other) => Number(one.level === 'ok') - Number(other.level === 'ok'),
+  )
 }

@@ -104,7 +104,9 @@ export class MemberAddresses {
   hasMemberAt(host: string): boolean {
     return [...this.#entries.values()]
       .map(observedIn)
-      .some(({ sourceHost, announcedHosts }) => sourceHost === host || announcedHosts.includes(host))
+      .some(
+        ({ sourceHost, announcedHosts }) => sourceHost === host || announcedHosts.includes(host),
+      )
   }
 
   /** Takes a member's latest record. Call `handleTable` after a batch of changes. */

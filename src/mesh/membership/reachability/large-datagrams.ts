@@ -1,4 +1,4 @@
-/** Finds a path that carries small datagrams and drops full ones, by sending pings of both sizes. */
+/** Finds a path that carries small datagrams and drops full ones, with pings of both sizes. */
 import { type Clock, pause } from '../../../base/time/clock.ts'
 import type { Datagrams } from '../../transport/datagrams.ts'
 import { encodePacket, padPacket } from '../wire/codec.ts'
