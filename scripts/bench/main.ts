@@ -33,6 +33,7 @@ process.exitCode = await runMenu('bench', {
   processes: ['routing and admission with real processes', built('processes/main.mjs')],
 
   node: ['a whole node: memory, joining, noticing a crash', built('node.mjs')],
+  churn: ['CPU time of a join, a leave and a crash, beside the last release', built('churn.ts')],
   idle: ['an idle node', built('idle.mjs')],
   startup: ['the start of commands', built('startup.mjs')],
   load: ['reading the load of the host', built('load.mjs')],

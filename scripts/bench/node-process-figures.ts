@@ -2,7 +2,7 @@
  * What the kernel counts for another process: CPU time, resident memory and its peak. Linux only,
  * as the figures come from /proc.
  */
-import { existsSync, readFileSync, writeFileSync } from 'node:fs'
+import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 
 export const hasProcessFigures = existsSync('/proc/self/stat')
 
@@ -18,6 +18,13 @@ export function cpuSeconds(pid: number): number {
     .replace(/^.*\) /s, '')
     .split(' ')
   return (Number(fields[11]) + Number(fields[12])) / ticksPerSecond
+}
+
+/** CPU time of the threads that the process has now. `cpuSeconds` counts in steps of 10 ms. */
+export function threadsCpuMs(pid: number): number {
+  return readdirSync(`/proc/${pid}/task`)
+    .map((thread) => parseInt(readFileSync(`/proc/${pid}/task/${thread}/schedstat`, 'utf8')))
+    .reduce((sumMs, nanoseconds) => sumMs + nanoseconds / 1e6, 0)
 }
 
 export function rssBytes(pid: number): number {

@@ -36,6 +36,7 @@ interface Lab {
   readonly logFolder: string | null
   /** True if the hosts have a Docker bridge, and the nodes the configuration of docs/deploy. */
   readonly isDeployed: boolean
+  readonly dataNodes: number
 }
 
 const settleMs = 10_000
@@ -47,6 +48,7 @@ const usage = `npm run lab -- <${Object.keys(experiments).join('|')}|report|smok
 Runs real processes in network namespaces: this project's and serf's. Needs root and: apt-get install -y iproute2 nftables serf
 
   --nodes N        hosts, 3 to 60 (default 10; report 30; smoke ${smokeNodes}; deployed 3)
+  --data-nodes N   hosts with a database, which makes the others application nodes (default 0)
   --runs R         repetitions of kill, cut, hang, kill-third, spread and join (default 5; in a report kill-third 3, join 50) and of deployed (20)
   --short          one run
   --seconds S      how long loss, pause, idle and heal last (default 60; heal 120)
@@ -66,6 +68,7 @@ function readArguments(args: string[]) {
     allowPositionals: true,
     options: {
       nodes: { type: 'string' },
+      'data-nodes': { type: 'string' },
       runs: { type: 'string' },
       seconds: { type: 'string' },
       percent: { type: 'string' },
@@ -123,6 +126,7 @@ export async function runLab(args: string[]): Promise<number> {
     },
     logFolder: values.logs ?? null,
     isDeployed,
+    dataNodes: whole(values['data-nodes'], 0, 0, nodes),
   }
   const systems: readonly System[] =
     values.only === undefined
@@ -200,9 +204,9 @@ async function measure(system: System, parts: readonly Part[], lab: Lab): Promis
   return figures
 }
 
-function createProgram(system: System, folder: string, { isDeployed }: Lab): Program {
+function createProgram(system: System, folder: string, { isDeployed, dataNodes }: Lab): Program {
   if (system === 'serf') return createSerfProgram(folder)
-  return isDeployed ? createDeployedProgram(folder) : createMeshProgram(folder)
+  return isDeployed ? createDeployedProgram(folder) : createMeshProgram(folder, dataNodes)
 }
 
 /** Adds to `figures`; returns the steps that are left when one failed. */

@@ -49,7 +49,16 @@ export function prepareDataDir(folder: string, host: number, isNew: boolean): st
   return dataDir
 }
 
-export function createMeshProgram(folder: string): Program {
+/** Creates a host's copy of a small database, and returns its path. */
+export function prepareDatabase(folder: string, host: number): string {
+  const path = join(folder, `${nameOf(host)}-numbers`)
+  mkdirSync(path, { recursive: true })
+  writeFileSync(join(path, 'primes.csv'), 'n,prime\n1,2\n2,3\n')
+  return path
+}
+
+/** The first `dataNodes` hosts get a database, which makes the others application nodes. */
+export function createMeshProgram(folder: string, dataNodes = 0): Program {
   createMeshKey(folder)
   return {
     system: 'mesh',
@@ -70,6 +79,7 @@ export function createMeshProgram(folder: string): Program {
       'lan',
       '--log-format',
       'json',
+      ...(host < dataNodes ? ['--db', `numbers=${prepareDatabase(folder, host)}`] : []),
       ...(seed === null ? [] : ['--seed', `${seed}:7400`]),
     ],
   }

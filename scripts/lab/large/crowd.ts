@@ -10,7 +10,13 @@ import { cpuSeconds } from '../../bench/node-process-figures.ts'
 import { addressOf } from '../addresses.ts'
 import { LabError } from '../lab-error.ts'
 import type { LabNetwork } from '../network.ts'
-import { createMeshKey, nameOf, prepareDataDir, readMeshLine } from '../programs.ts'
+import {
+  createMeshKey,
+  nameOf,
+  prepareDatabase,
+  prepareDataDir,
+  readMeshLine,
+} from '../programs.ts'
 import { Sightings } from '../sightings.ts'
 import type { NodeOrder } from './worker.ts'
 
@@ -44,6 +50,8 @@ interface CrowdDeps {
   readonly logFolder: string | null
   /** Options of every node. */
   readonly settings: NodeSettings
+  /** The nodes that have a database. */
+  readonly dataNodes: readonly number[]
 }
 
 export class Crowd {
@@ -52,9 +60,11 @@ export class Crowd {
   readonly #folder: string
   readonly #logFolder: string | null
   readonly #settings: NodeSettings
+  readonly #dataNodes: readonly number[]
   readonly #workers = new Map<number, Worker>()
 
-  constructor({ network, folder, logFolder, settings }: CrowdDeps) {
+  constructor({ network, folder, logFolder, settings, dataNodes }: CrowdDeps) {
+    this.#dataNodes = dataNodes
     this.#settings = settings
     this.#network = network
     this.#folder = folder
@@ -85,6 +95,9 @@ export class Crowd {
         listen: `0.0.0.0:${firstPort + node}`,
         seeds: node === 0 ? [] : [`${addressOf(0)}:${firstPort}`],
         membership: { preset: 'lan' },
+        ...(this.#dataNodes.includes(node) && {
+          databases: { numbers: prepareDatabase(this.#folder, node) },
+        }),
       },
     }
     nodes.push(node)

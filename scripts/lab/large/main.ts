@@ -23,6 +23,8 @@ const usage = `npm run lab -- large [flags]
 Grows a mesh of real nodes, several in a process, and measures what an idle node costs at each size. Then it kills single nodes, and at last a third of all. Needs root and: apt-get install -y iproute2 nftables
 
   --nodes N,N,…    the sizes, rising, from 3 to 200 (default 10,30,60,100)
+  --data-nodes N   nodes with a database, none of which is killed; the others are application
+                   nodes (default 3). With 0, all nodes connect to one another
   --per-process N  nodes in one process (default 34)
   --connections N  the option connectionsMax of every node (default: that of a node)
   --seconds S      how long each size is idle (default 30); 0 leaves that out
@@ -44,6 +46,7 @@ export async function runLab(args: readonly string[]): Promise<number> {
     options: {
       nodes: { type: 'string', default: '10,30,60,100' },
       'per-process': { type: 'string', default: '34' },
+      'data-nodes': { type: 'string', default: '3' },
       seconds: { type: 'string', default: '30' },
       runs: { type: 'string', default: '5' },
       connections: { type: 'string' },
@@ -57,6 +60,10 @@ export async function runLab(args: readonly string[]): Promise<number> {
   const runs = whole('--runs', values.runs, 0, 1000)
   const perProcess = whole('--per-process', values['per-process'], 1, 200)
   const layout = layOut(Math.max(...sizes), perProcess)
+  const dataNodes = layout.starts
+    .filter(({ host }) => host < layout.thirdFrom)
+    .slice(0, whole('--data-nodes', values['data-nodes'], 0, 200))
+    .map(({ node }) => node)
   const settings =
     values.connections === undefined
       ? {}
@@ -77,6 +84,7 @@ export async function runLab(args: readonly string[]): Promise<number> {
       folder,
       logFolder: values.logs ?? null,
       settings,
+      dataNodes,
     })
     for (const size of sizes.toSorted((a, b) => a - b)) {
       figures.push(await grow(crowd, layout, size))
@@ -127,7 +135,7 @@ async function grow(crowd: Crowd, { starts }: Layout, size: number): Promise<Fig
 }
 
 /**
- * Each join causes a handshake with every member. If joins come faster than the cores do that work,
+ * Each join causes a handshake with every hub. If joins come faster than the cores do that work,
  * handshakes time out and are repeated, and the mesh takes minutes to calm down.
  */
 async function untilCoresHaveTime(): Promise<void> {

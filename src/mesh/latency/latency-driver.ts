@@ -8,6 +8,8 @@ import { MachineTimer } from '../../base/time/machine-timer.ts'
 
 /** Time within which the mesh dials a new member (redial.ts). */
 const connectionWaitMs = 3_000
+/** Time within which a new member and all others learn of each other, and accept datagrams. */
+const introductionWaitMs = 300
 
 export interface LatencyDriverDeps {
   readonly latencies: PeerLatencies
@@ -38,10 +40,12 @@ export class LatencyDriver {
   /**
    * Starts to measure a new member. A ping dials if it must, and both sides would do so at the same
    * moment, so the first one waits for the connection that the mesh is about to open.
+   * A member that is dialled only on demand gets a datagram instead.
    */
-  addPeer(peerId: string): void {
+  addPeer(peerId: string, { isOnDemand = false } = {}): void {
     const { latencies, clock, isConnected } = this.#deps
-    const waitMs = isConnected(peerId) ? 0 : connectionWaitMs
+    const unconnectedMs = isOnDemand ? introductionWaitMs : connectionWaitMs
+    const waitMs = isConnected(peerId) ? 0 : unconnectedMs
     this.#perform(latencies.addPeer(clock.nowMs(), peerId, waitMs))
   }
 

@@ -142,7 +142,8 @@ function followMembers(
   })
   listeners.add({
     handleEvent: ({ type, record: { peerId } }) => {
-      if (type === 'member-joined') driver.addPeer(peerId)
+      if (type === 'member-joined')
+        driver.addPeer(peerId, { isOnDemand: members.topology.isFellowLeaf(peerId) })
       if (type === 'path-restored') twoHop.handlePathUp(peerId)
       if (type === 'path-restored' || type === 'path-degraded') twoHop.handlePathChange()
       if (type === 'member-suspected') twoHop.handleSuspected(peerId)

@@ -24,6 +24,8 @@ import { MachineTimer } from '../../base/time/machine-timer.ts'
 import { withoutDeniedInPacket, withoutDeniedUpdates } from './access/denied-peer-filter.ts'
 import type { MemberAddresses } from './addresses/member-addresses.ts'
 import { comparesOnConnect } from './comparisons.ts'
+import { PACKET_OVERHEAD_BYTES, updateBytes } from './core/gossip/dissemination.ts'
+import { BrokenLeaves } from './broken-leaves.ts'
 import { countRecipients, relayVerdict } from './relaying.ts'
 import { permittedUpdates } from './access/removals.ts'
 import { SyncDriver, type SyncDriverDeps } from './sync.ts'
@@ -92,6 +94,7 @@ export class MembershipDriver {
   readonly #membership: Membership
   readonly #timer: MachineTimer
   readonly #syncs: SyncDriver
+  readonly #brokenLeaves: BrokenLeaves
   #isStopped = false
   #reportedTombstones = '0 0'
   #clockWarnedAtMs = -Infinity
@@ -114,6 +117,7 @@ export class MembershipDriver {
     this.#timer = new MachineTimer(deps.clock, deps.membership, (nowMs) => {
       perform(deps.membership.handleTimeout(nowMs))
     })
+    this.#brokenLeaves = new BrokenLeaves(deps)
     this.#syncs = new SyncDriver({
       ...deps,
       perform: (effects) => {
@@ -138,12 +142,14 @@ export class MembershipDriver {
       const decoded = decodePacket(payload, verifier)
       if (!decoded.ok) return false
       this.#counters.updatesUnverified += decoded.unverified
-      const { updates, ...packet } = decoded.value
+      const { updates, broken = [], ...packet } = decoded.value
       if (packet.probe?.kind === 'ack') this.#deps.onAck?.(packet.probe.sequence)
       const permitted = permittedUpdates(updates, from, this.#deps.mayRemove)
       this.#perform(
         this.#membership.handlePacket(this.#nowMs, from, { ...packet, updates: permitted }),
       )
+      for (const peerId of broken)
+        this.#perform(this.#membership.handleEvidence(this.#nowMs, peerId, 'closed'))
       return true
     })
     await this.#syncs.start()
@@ -151,6 +157,7 @@ export class MembershipDriver {
     mesh.onConnection(({ peerId, kind, clean }) => {
       if (this.#isStopped) return
       if (kind === 'opened') addresses.handleConnection(peerId)
+      if (kind === 'closed' && !clean) this.#brokenLeaves.handleBroken(peerId)
       if (kind === 'refused' || (kind === 'closed' && !clean))
         this.#perform(this.#membership.handleEvidence(this.#nowMs, peerId, kind))
       // After a partition heals, a new connection is the moment to exchange what each side missed.
@@ -168,6 +175,7 @@ export class MembershipDriver {
   /** Changes this node's own record, under a higher incarnation. */
   updateSelf(patch: RecordPatch): void {
     this.#perform(this.#membership.updateSelf(this.#nowMs, patch))
+    this.#renewLinks()
   }
 
   /** Removes a member that an operator does not expect back. */
@@ -205,6 +213,7 @@ export class MembershipDriver {
     this.#isStopped = true
     this.#timer.stop()
     this.#syncs.stop()
+    this.#brokenLeaves.stop()
   }
 
   /** Exchanges member tables with a peer. Returns false when it did not answer; never rejects. */
@@ -242,14 +251,22 @@ export class MembershipDriver {
     this.#counters.announcementsReceived++
     const permitted = permittedUpdates(updates, from, this.#deps.mayRemove)
     this.#perform(this.#membership.handleUpdates(this.#nowMs, { from, updates: permitted }))
+    // A record that fits into no datagram has not reached the other leaves.
+    const roomBytes = this.#deps.datagrams.payloadBytesMax - PACKET_OVERHEAD_BYTES
+    const isOversized = updates.some((update) => updateBytes(update) > roomBytes)
+    if (isOversized && this.#membership.topology.leaves.has(from)) return 'accept'
     return relayVerdict(this.#membership, from, recipients)
+  }
+
+  #renewLinks(): void {
+    this.#deps.addresses.handleTable(this.#membership.members(), this.#membership.renewTopology())
   }
 
   #reportTombstones(): void {
     const counts = `${this.#membership.countOf('failed')} ${this.#membership.countOf('left')}`
     if (counts === this.#reportedTombstones) return
     this.#reportedTombstones = counts
-    this.#deps.addresses.handleTable(this.#membership.members())
+    this.#renewLinks()
     this.#deps.listeners.notify((listener) => listener.handleTable?.())
   }
 
@@ -273,7 +290,8 @@ export class MembershipDriver {
 
   #perform(effects: readonly MembershipEffect[]): void {
     const { listeners, datagrams, addresses } = this.#deps
-    let isTableChanged = false
+    const isTableChanged = effects.some(({ kind }) => kind === 'event' || kind === 'forgotten')
+    if (isTableChanged) this.#membership.renewTopology()
     // Urgent news is one packet for many members, so it is encoded once.
     let packet: Packet | null = null
     let payload: Uint8Array = new Uint8Array(0)
@@ -288,7 +306,6 @@ export class MembershipDriver {
           break
         case 'event':
           this.#handleEvent(effect.event)
-          isTableChanged = true
           break
         case 'announce':
           this.#announce(withoutDeniedUpdates(effect.updates, this.#deps.isAllowed))
@@ -326,11 +343,11 @@ export class MembershipDriver {
           break
       }
     }
-    if (isTableChanged) addresses.handleTable(this.#membership.members())
+    if (isTableChanged) addresses.handleTable(this.#membership.members(), this.#membership.topology)
     this.#timer.rearm()
   }
 
-  /** Pings over the open connection. Does not dial, because the question is whether it works. */
+  /** Pings over the open connection, to see whether it works. Dials only from leaf to leaf. */
   async #streamPing({
     peerId,
     sequence,
@@ -339,7 +356,10 @@ export class MembershipDriver {
     const { mesh, log } = this.#deps
     let answered = false
     try {
-      if (mesh.connectedPeers().includes(peerId)) {
+      if (
+        mesh.connectedPeers().includes(peerId) ||
+        (await this.#isSilentLeaf(peerId, timeoutMs / 2))
+      ) {
         await mesh.ping(peerId, AbortSignal.timeout(Math.ceil(timeoutMs)))
         answered = true
       }
@@ -348,6 +368,19 @@ export class MembershipDriver {
     }
     if (!this.#isStopped)
       this.#perform(this.#membership.handleStreamPing(this.#nowMs, { peerId, sequence, answered }))
+  }
+
+  /**
+   * Whether another leaf sends no datagram within `waitMs`, not even through a helper. Its UDP may
+   * be blocked, which only a connection can show. A dial for each late ack would cost too much.
+   */
+  async #isSilentLeaf(peerId: string, waitMs: number): Promise<boolean> {
+    if (!this.#membership.topology.isFellowLeaf(peerId)) return false
+    const sinceMs = this.#nowMs
+    await pause(this.#deps.clock, waitMs)
+    const path = this.#membership.paths().find((one) => one.peerId === peerId)
+    const heardMs = Math.max(path?.lastHeardMs ?? -Infinity, path?.lastIndirectMs ?? -Infinity)
+    return heardMs < sinceMs && this.#membership.topology.isFellowLeaf(peerId)
   }
 
   async #connect({

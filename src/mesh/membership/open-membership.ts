@@ -415,7 +415,8 @@ function watchMembers(
   listeners.add({
     handleEvent: (event) => {
       nameWatch.handleEvent(event)
-      if (hasJoined && (event.type === 'member-joined' || event.type === 'member-left'))
+      const isJoinOrLeave = event.type === 'member-joined' || event.type === 'member-left'
+      if (hasJoined && isJoinOrLeave && !members.topology.isLeaf(event.record))
         snapshots.handleUrgentChange(members.aliveCount)
       else snapshots.handleChange()
       const isApplication = members.roles.isApplication(event.record)

@@ -49,6 +49,7 @@ export interface SyncDriverDeps {
     | 'takeSyncTurn'
     | 'members'
     | 'countOf'
+    | 'topology'
   >
   readonly mesh: Pick<Mesh, 'request' | 'onRequest'>
   /** This node accuses no peer that it refuses itself. */
@@ -223,7 +224,12 @@ export class SyncDriver {
       const members = membership.countOf('alive') + membership.countOf('suspect') + 1
       this.#arm(nextSyncMs(afterMs, members))
       if (!membership.takeSyncTurn(clock.nowMs())) return
-      const alive = membership.members().filter(({ state }) => state === 'alive')
+      const alive = membership
+        .members()
+        .filter(
+          ({ state, signed }) =>
+            state === 'alive' && !membership.topology.isFellowLeaf(signed.record.peerId),
+        )
       const chosen = alive[randomInteger(random, alive.length)]
       if (chosen !== undefined) background(this.sync(chosen.signed.record.peerId))
     })

@@ -26,7 +26,7 @@ export const TRANSPORT_OPTION_SPECS = {
   connectionsMax: {
     form: inRange({ unit: 'count', min: 4, max: 4096 }),
     default: '128',
-    help: 'Maximum number of nodes that this one stays connected to. Raise it in larger meshes, where gossip is otherwise relayed and arrives several times; each takes memory and a file descriptor.',
+    help: 'Maximum number of nodes that this one stays connected to; connections of application nodes do not count. Raise it in larger meshes, where gossip is otherwise relayed and arrives several times; each takes memory and a file descriptor.',
   },
 } as const satisfies OptionSpecs
 

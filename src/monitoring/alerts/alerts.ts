@@ -48,7 +48,10 @@ export class Alerts implements AlertsSource {
     this.#unobserve = inspection.observe(this.#signals)
     // Evaluate events of the mesh at once, without waiting for the next interval.
     this.#unlisten = inspection.observe({
-      handleEvent: ({ type }) => {
+      handleEvent: (event) => {
+        // Application nodes come and go all day, and each evaluation reads every member.
+        if ('isApplication' in event) return
+        const { type } = event
         if (type.startsWith('quorum-') || type.startsWith('partition-')) this.#evaluate()
         else if (type === 'member-suspected') this.#arm(suspicionMs)
         else if (type.startsWith('member-')) this.#arm(burstMs)

@@ -65,7 +65,7 @@ export class PeerLatencies {
   #pinging = 0
 
   /**
-   * @param isLeftOut whether a ping would open a connection beyond the bound of the node. Datagrams
+   * @param isLeftOut whether a ping would open a connection that the node does not keep. Datagrams
    * alone measure such a peer, unless its pings were failing.
    * @param hasCopy whether a peer serves any database. A large mesh pings the others less often.
    * @throws MeshError ERR_OPTION_UNKNOWN, ERR_OPTION_INVALID

@@ -12,6 +12,7 @@ import type { Datagrams } from '../../transport/datagrams.ts'
 import { type HostAddress, isLoopback } from '../../transport/host-addresses.ts'
 import { hostPort, parseAddress, tcpMultiaddr } from '../../transport/libp2p/connections/address.ts'
 import type { Mesh } from '../../transport/libp2p/mesh.ts'
+import type { Link, Topology } from '../core/topology.ts'
 import type { Member, MemberRecord } from '../core/types.ts'
 import { recordBounds } from '../wire/record.ts'
 import {
@@ -46,6 +47,7 @@ interface Entry {
   /** `routes.dial` as multiaddrs. */
   multiaddrs: readonly string[]
   hasLeft: boolean
+  link: Link
   /**
    * True from a change of the datagrams' source until the next dial. The open connection may run
    * over a network that has failed, and a newer one replaces it.
@@ -122,6 +124,7 @@ export class MemberAddresses {
       routes: routesOf(announced, NO_EVIDENCE, this.#local),
       evidence: NO_EVIDENCE,
       multiaddrs: [],
+      link: 'hubs',
       hasMoved: false,
       nextSearchMs: -Infinity,
       ...kept,
@@ -145,12 +148,17 @@ export class MemberAddresses {
   }
 
   /** Catches up with the member table, which also changes without events, and updates the mesh. */
-  handleTable(members: ReadonlyArray<Pick<Member, 'signed' | 'state'>>): void {
+  handleTable(members: ReadonlyArray<Pick<Member, 'signed' | 'state'>>, topology?: Topology): void {
     for (const { signed, state } of members) {
       const entry = this.#entries.get(signed.record.peerId)
       const hasLeft = state === 'left'
       if (entry?.record !== signed.record || entry.hasLeft !== hasLeft)
         this.handleRecord(signed.record, { hasLeft })
+    }
+    for (const entry of this.#entries.values()) {
+      const link = topology?.linkTo(entry.record) ?? 'hubs'
+      this.#isMeshOutdated ||= link !== entry.link
+      entry.link = link
     }
     if (this.#isMeshOutdated) this.#updateMesh()
   }
@@ -188,7 +196,7 @@ export class MemberAddresses {
     this.#deps.mesh.setMembers(
       [...this.#entries]
         .filter(([, { hasLeft }]) => !hasLeft)
-        .map(([peerId, { multiaddrs }]) => ({ peerId, multiaddrs })),
+        .map(([peerId, { multiaddrs, link }]) => ({ peerId, multiaddrs, link })),
     )
   }
 

@@ -20,6 +20,7 @@
  * `detection/` finds out who answers, `members/` decides what to believe and keeps the table, and
  * `gossip/` spreads news and repairs tables.
  */
+import { Topology } from './topology.ts'
 import type { Coordinate } from '../../latency/core/coordinate.ts'
 import type { MembershipCounters } from './counters.ts'
 import type { ConnectResult } from './detection/watch.ts'
@@ -111,6 +112,11 @@ export class Membership {
     const { table, selfId } = this.#shared
     for (const { tombstoneOf } of table.entries()) if (tombstoneOf !== selfId) return true
     return false
+  }
+
+  /** Which members stay connected, as of the last `renewTopology`. */
+  get topology(): Topology {
+    return this.#components.outbox.topology ?? this.renewTopology()
   }
 
   /** How each member is reached from here. */
@@ -224,6 +230,13 @@ export class Membership {
   setVoters(peerIds: readonly string[]): MembershipEffect[] {
     this.#shared.setVoters(peerIds)
     return []
+  }
+
+  /** Computes the topology after a batch of changes to the table. O(N). */
+  renewTopology(): Topology {
+    const topology = new Topology(this.self.record, this.members())
+    this.#components.outbox.topology = topology
+    return topology
   }
 
   /** Sets the load that the next packets report. */

@@ -122,7 +122,7 @@ export class Timeouts {
     this.#lastGossipMs = nowMs
     if (!this.#holdsFollowUps(nowMs)) outbox.announceFollowUps()
     for (const { peerId } of table.active.sample(random, options.gossipFanout)) {
-      if (outbox.queue.size === 0) break
+      if (!outbox.queue.hasPressing) break
       counters.gossipPacketsSent++
       outbox.send(peerId, null)
     }

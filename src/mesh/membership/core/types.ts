@@ -197,6 +197,8 @@ export interface Packet {
   readonly reports: readonly Report[]
   /** The sender's network coordinate; only on acks. */
   readonly coordinate: Coordinate | null
+  /** Members whose connection to the sender has just broken. */
+  readonly broken?: readonly string[]
 }
 
 /** One row of a member table in a push-pull sync. */

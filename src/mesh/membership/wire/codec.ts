@@ -31,6 +31,8 @@ export const announcementBytesMax = 64 << 10
 const updatesMax = 64
 /** Reports in a packet. */
 const reportsMax = 16
+/** Broken connections in a packet. */
+export const BROKEN_MAX = 16
 
 const updateKinds = { record: 1, suspect: 2, failed: 3, left: 4, removed: 5 } as const
 const evidences: readonly (Evidence | null)[] = [
@@ -65,6 +67,8 @@ export function encodePacket(packet: Packet): Uint8Array {
   if (packet.load !== null) message.load = loadDigestToWire(packet.load)
   if (packet.reports.length > 0) message.reports = packet.reports.map(reportToWire)
   if (packet.coordinate !== null) message.coordinate = coordinateToWire(packet.coordinate)
+  if (packet.broken !== undefined)
+    message.broken = packet.broken.map((peerId) => toWire(publicKeyOfPeerId(peerId)))
   return wire.Packet.encode(message)
 }
 
@@ -82,7 +86,9 @@ export function decodePacket(
 ): DecodedFromOthers<Packet> {
   if (bytes.length > packetBytesMax) return refuse('the packet is longer than a datagram')
   const message = contain(() =>
-    wire.Packet.decode(bytes, { limits: { updates: updatesMax, reports: reportsMax } }),
+    wire.Packet.decode(bytes, {
+      limits: { updates: updatesMax, reports: reportsMax, broken: BROKEN_MAX },
+    }),
   )
   if (!message.ok) return message
   const { probe, load, coordinate } = message.value
@@ -97,6 +103,7 @@ export function decodePacket(
   const readCoordinate = coordinate === undefined ? null : coordinateFromWire(coordinate)
   if (coordinate !== undefined && readCoordinate === null)
     return refuse('the coordinate is out of range')
+  const broken = message.value.broken.flatMap((key) => peerIdOfPublicKey(key) ?? [])
   return {
     ...updates,
     value: {
@@ -105,6 +112,7 @@ export function decodePacket(
       load: readLoad,
       reports,
       coordinate: readCoordinate,
+      ...(broken.length > 0 && { broken }),
     },
   }
 }

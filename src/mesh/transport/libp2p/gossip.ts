@@ -136,6 +136,18 @@ export class Gossip {
     }
   }
 
+  /**
+   * Sets gossipsub's explicit peers, which get every relayed message. Otherwise a hub would relay
+   * to five of its leaves, and the others have nobody else to hear it from.
+   */
+  setExplicitPeers(peerIds: readonly string[]): void {
+    if (this.#deps.service === null) return
+    // The class has this field in public, but its interface lacks it.
+    const { direct } = this.#deps.service as GossipSub & { readonly direct: Set<string> }
+    direct.clear()
+    for (const peerId of peerIds) direct.add(peerId)
+  }
+
   /** The peers that get a message directly from `publish`. */
   subscribers(topic: GossipTopic): string[] {
     return this.#deps.service?.getSubscribers(GOSSIP_TOPICS[topic]).map(String) ?? []

@@ -111,6 +111,7 @@ export class Mesh implements PeerStreams {
       admission,
       bytesMax: limits.gossipBytesMax,
     })
+    this.onConnection(() => this.#gossip.setExplicitPeers(this.#connections.forwardingPeers))
     this.#pings = new PingClient({
       clock: options.clock,
       timeoutMs: limits.pingTimeoutMs,
@@ -275,18 +276,19 @@ export class Mesh implements PeerStreams {
   }
 
   /**
-   * Sets the members to stay connected to. Above `limits.connectionsMax`, every node chooses a
-   * subset by the same rule.
+   * Sets the members to stay connected to. Above `limits.connectionsMax`, every hub chooses a
+   * subset of the hubs by the same rule.
    */
   setMembers(members: readonly PeerAddresses[]): void {
     this.#connections.setMembers(members)
+    this.#gossip.setExplicitPeers(this.#connections.forwardingPeers)
   }
 
   connectedPeers(): string[] {
     return this.#connections.peers
   }
 
-  /** Whether the peer is a member beyond `limits.connectionsMax`, and not connected. */
+  /** Whether the peer is a member that is dialled only on demand, and not connected. */
   isLeftOut(peerId: string): boolean {
     return this.#connections.isLeftOut(peerId)
   }

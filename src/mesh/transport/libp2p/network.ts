@@ -20,6 +20,7 @@ import { silentLogger } from './silent-logger.ts'
 import { closeWithMuxer } from './transport/close-with-muxer.ts'
 import { joinWrites } from './transport/joined-writes.ts'
 import { keepAlive } from './transport/keep-alive.ts'
+import { storeOnlySelf } from './transport/lean-peer-store.ts'
 import { type ListenerMover, listenerMover } from './transport/move-listener.ts'
 import { readLengthsQuietly } from './transport/noise-lengths.ts'
 import { PendingShare } from './transport/pending-share.ts'
@@ -126,7 +127,7 @@ export async function createNetwork(
     keepAliveInterval: isClient ? clientKeepAliveMs : nodeKeepAliveMs,
     streamOptions: STREAM_OPTIONS,
   })
-  return await createLibp2p<Services>({
+  const network = await createLibp2p<Services>({
     start: false,
     privateKey: options.privateKey,
     nodeInfo: { name: 'reedbase-mesh', userAgent: 'reedbase-mesh' },
@@ -166,6 +167,8 @@ export async function createNetwork(
       ...(isClient ? {} : { gossip: createGossipService() }),
     },
   })
+  storeOnlySelf(network)
+  return network
 }
 
 /** `::` means both IP versions, as for the datagram socket. libp2p binds it for IPv6 alone. */

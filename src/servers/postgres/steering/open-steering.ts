@@ -47,7 +47,8 @@ export async function openSteering(deps: SteeringDeps): Promise<Steering> {
   membership.listeners.add({
     handleEvent: ({ type, record: { peerId } }) => {
       const orders = RETURNS.includes(type) && peerId !== self.peerId ? pauses.gate.orders() : []
-      if (orders.length === 0) return
+      // A leaf gets the orders from the hubs, without a dial from each other leaf.
+      if (orders.length === 0 || membership.members.topology.isFellowLeaf(peerId)) return
       background(
         requests.ask(peerId, { ask: 'orders', orders }).catch((error: unknown) => {
           log.debug({ peerId, err: error }, 'a peer did not take the list of paused databases')

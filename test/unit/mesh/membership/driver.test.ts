@@ -43,9 +43,12 @@ class Node {
 
   /** The peers whose connections were checked for a stall. */
   readonly checked: string[] = []
+  readonly pinged: string[] = []
+  readonly blockUdp: () => unknown
 
-  constructor(world: World, signer: RecordSigner, name: string) {
+  constructor(world: World, signer: RecordSigner, name: string, fields: Partial<MemberRecord>) {
     const datagrams = world.datagrams.open({ peerId: signer.peerId })
+    this.blockUdp = () => datagrams.close()
     const { host, port, publicKey, epoch } = datagrams.local
     this.record = createTestRecord(signer.peerId, {
       name,
@@ -54,6 +57,7 @@ class Node {
       datagramPublicKey: publicKey,
       datagramEpoch: epoch,
       incarnation: 100,
+      ...fields,
     })
     this.membership = new Membership({
       record: this.record,
@@ -111,7 +115,10 @@ class Node {
           this.handleConnection = handler
         },
         connectedPeers: () => [],
-        ping: () => Promise.reject(new Error('no connection')),
+        ping: (peerId) => {
+          this.pinged.push(peerId)
+          return Promise.resolve(1)
+        },
         hangUp: () => Promise.resolve(),
         replaceStalled: (peerId) => {
           this.checked.push(peerId)
@@ -141,14 +148,18 @@ interface World {
 let world: World
 let signers: RecordSigner[]
 beforeEach(async () => {
-  signers = await Promise.all([1, 2, 3].map((seed) => createTestSigner(seed)))
+  signers = await Promise.all([1, 2, 3, 4].map((seed) => createTestSigner(seed)))
   world = { clock: new VirtualClock(), datagrams: new MemoryDatagramNetwork(), nodes: [] }
   // Wall time zero would make every announcement as old as the epoch.
   world.clock.advance(1_000_000)
 })
 
-async function startNode(index: number, name: string): Promise<Node> {
-  const node = new Node(world, signers[index] as RecordSigner, name)
+async function startNode(
+  index: number,
+  name: string,
+  fields: Partial<MemberRecord> = {},
+): Promise<Node> {
+  const node = new Node(world, signers[index] as RecordSigner, name, fields)
   world.nodes.push(node)
   await node.driver.start()
   return node
@@ -170,6 +181,57 @@ async function run(seconds: number): Promise<void> {
     await settle(1)
   }
 }
+
+describe('two leaves', () => {
+  let hub: Node, a: Node, b: Node
+  beforeEach(async () => {
+    for (const [index, name] of ['hub', 'a', 'b', 'hub2'].entries())
+      await startNode(index, name, {
+        databases: [],
+        role: name.startsWith('hub') ? 'data' : 'application',
+      })
+    ;[hub, a, b] = world.nodes as [Node, Node, Node]
+    for (const node of world.nodes) {
+      if (node !== hub) await node.driver.sync(hub.record.peerId)
+      node.driver.becomeAlive()
+    }
+    await run(10)
+  })
+
+  it('check each other as soon as a hub reports a broken connection', async () => {
+    hub.handleConnection({ peerId: b.record.peerId, kind: 'closed', clean: false })
+    await run(0.1)
+    expect(a.membership.counters.watches).toBe(1)
+    expect(a.states()).toContain('b alive')
+  })
+
+  it('spend no gossip tick on a leave', async () => {
+    const before = a.membership.counters.gossipPacketsSent
+    b.driver.leave()
+    await run(2)
+    expect(a.states()).toContain('b left')
+    expect(a.membership.counters.gossipPacketsSent).toBe(before)
+  })
+
+  it('dial each other only when datagrams fail', async () => {
+    expect(a.pinged).toEqual([])
+    b.blockUdp()
+    a.driver.probe(b.record.peerId)
+    await run(1)
+    expect(a.pinged).toContain(b.record.peerId)
+  })
+
+  it('make no hub relay a message that has reached all hubs', () => {
+    b.subscribers = world.nodes.map(({ record }) => record.peerId)
+    const verdict = (): string => {
+      b.driver.updateSelf({ capacity: b.subscribers.length })
+      return hub.driver.handleAnnouncement(b.record.peerId, b.published.at(-1) as Uint8Array)
+    }
+    expect(verdict()).toBe('keep')
+    b.subscribers.pop()
+    expect(verdict()).toBe('accept')
+  })
+})
 
 describe('joining', () => {
   it('exchanges tables, so that both sides know each other and stay connected', async () => {

@@ -81,6 +81,13 @@ export class BroadcastQueue {
    */
   readonly #buckets: Broadcast[][] = []
 
+  /** Subjects whose updates must not wait for packets that are sent anyway. */
+  readonly #pressing = new Set<string>()
+
+  get hasPressing(): boolean {
+    return this.#pressing.size > 0
+  }
+
   get size(): number {
     return this.#bySubject.size
   }
@@ -90,7 +97,7 @@ export class BroadcastQueue {
   }
 
   /** Replaces any queued update about the same member. */
-  push(update: Update): void {
+  push(update: Update, isPressing = true): void {
     const subject = updateSubject(update)
     this.delete(subject)
     const broadcast: Broadcast = {
@@ -101,6 +108,7 @@ export class BroadcastQueue {
       isDone: false,
     }
     this.#bySubject.set(subject, broadcast)
+    if (isPressing) this.#pressing.add(subject)
     this.#put(broadcast)
   }
 
@@ -108,11 +116,13 @@ export class BroadcastQueue {
     const held = this.#bySubject.get(subject)
     if (held === undefined) return
     this.#bySubject.delete(subject)
+    this.#pressing.delete(subject)
     held.isDone = true
   }
 
   clear(): void {
     this.#bySubject.clear()
+    this.#pressing.clear()
     this.#buckets.length = 0
   }
 

@@ -14,6 +14,7 @@
  * mesh that is everybody. There gossipsub only makes up for lost datagrams, so it follows with the
  * next gossip tick, when members have dealt with the news.
  */
+import type { Topology } from '../topology.ts'
 import type { Coordinate } from '../../../latency/core/coordinate.ts'
 import type { MemberEntry } from '../members/member-table.ts'
 import type { SharedState } from '../shared-state.ts'
@@ -46,6 +47,8 @@ export class Outbox {
   readonly batches: Batches
   load: LoadDigest | null = null
   coordinate: Coordinate | null = null
+  /** Without a topology, every member counts as a hub. */
+  topology: Topology | null = null
   readonly #shared: SharedState
   readonly #roomBytes: number
   /** The latest news by subject that the next gossip tick publishes. */
@@ -66,19 +69,39 @@ export class Outbox {
 
   /** True if a gossip tick has something to send. */
   get hasNews(): boolean {
-    return this.queue.size > 0 || this.#followUps.size > 0
+    return this.queue.hasPressing || this.#followUps.size > 0
   }
 
-  /** Queues news for the packets to come. */
-  enqueue(update: Update): void {
+  /** Queues news for the packets to come. `isJoin` marks the record of a member that arrives. */
+  enqueue(update: Update, isJoin = false): void {
     const room = this.#roomBytes - PING_REQUEST_BYTES - LOAD_BYTES - COORDINATE_BYTES
     if (updateBytes(update) > room) this.#shared.counters.updatesOversized++
-    else this.queue.push(update)
+    else this.queue.push(update, this.#isPressing(update, isJoin))
   }
 
-  /** Publishes news over gossipsub. */
+  /**
+   * Whether news is worth gossip ticks, in which each member sends and receives it about eight
+   * times. The arrival or end of a leaf has gone to all by datagram, and no query depends on it. So
+   * probes alone carry it to a member that has lost that datagram, usually within a period.
+   */
+  #isPressing(update: Update, isJoin: boolean): boolean {
+    // The verdict on a member whose port refuses follows within milliseconds.
+    const isCrash = update.kind === 'suspect' && update.evidence === 'refused'
+    const goesToAll = isJoin || isCrash || update.kind === 'left' || update.kind === 'failed'
+    if (!goesToAll || !this.reachesAllAtOnce) return true
+    const { table } = this.#shared
+    // A verdict needs two sources. When several members die, its announcers may be among them.
+    if (update.kind === 'failed' && table.active.items.some(({ state }) => state === 'suspect'))
+      return true
+    const subject = table.get(updateSubject(update))
+    return subject === undefined || this.topology?.isLeaf(subject.signed.record) !== true
+  }
+
+  /** Publishes news over gossipsub. A leaf reaches the other leaves by datagram instead. */
   announce(update: Update): void {
     this.#shared.emit({ kind: 'announce', updates: [update] })
+    if (this.topology?.isSelfLeaf === true && this.reachesAllAtOnce)
+      this.#sendToEach([...this.topology.leaves], update)
   }
 
   /**
@@ -93,13 +116,21 @@ export class Outbox {
 
   /** Publishes news over gossipsub and, at once, by datagrams of its own. */
   announceUrgently(update: Update): void {
-    const { features, table, random, counters } = this.#shared
+    const { features, table, random } = this.#shared
     if (!features.observers || updateBytes(update) > this.#roomBytes) return this.announce(update)
     this.announceSoon(update)
     const recipients = table.active.sample(random, URGENT_FANOUT_MAX)
-    counters.updatesSent += recipients.length
+    this.#sendToEach(
+      recipients.map(({ peerId }) => peerId),
+      update,
+    )
+  }
+
+  #sendToEach(recipients: readonly string[], update: Update): void {
+    if (updateBytes(update) > this.#roomBytes) return
+    this.#shared.counters.updatesSent += recipients.length
     const packet = { probe: null, updates: [update], load: null, reports: [], coordinate: null }
-    for (const { peerId } of recipients) this.#shared.emit({ kind: 'send', to: peerId, packet })
+    for (const to of recipients) this.#shared.emit({ kind: 'send', to, packet })
   }
 
   /** Announces a verdict urgently, or in a mass failure with the next batch. */

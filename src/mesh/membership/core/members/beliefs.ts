@@ -96,7 +96,7 @@ export class Beliefs {
     if (entry === undefined) {
       const joined = this.#deps.lifecycle.join(nowMs, signed)
       if (joined === null) return
-      this.#accepted({ kind: 'record', signed })
+      this.#accepted({ kind: 'record', signed }, true)
       this.#deps.shared.emitEvent(nowMs, 'member-joined', joined, {
         from: via,
         reason: REASONS.joined,
@@ -297,7 +297,7 @@ export class Beliefs {
       )
     if (state === 'suspect') table.setState(nowMs, entry, 'alive')
     if (state !== 'failed' || isBack) entry.accusers = []
-    this.#accepted({ kind: 'record', signed })
+    this.#accepted({ kind: 'record', signed }, isBack && hasRestarted)
     const changes = describeChanges(before, signed.record)
     if (state === 'alive')
       this.#deps.shared.emitEvent(nowMs, 'member-updated', entry, {
@@ -373,9 +373,9 @@ export class Beliefs {
   }
 
   /** Passes an accepted update on, unless this node is still joining and hears old news only. */
-  #accepted(update: Update): void {
+  #accepted(update: Update, isJoin = false): void {
     this.#deps.shared.counters.updatesAccepted++
     this.#deps.shared.version++
-    if (this.#deps.shared.isJudging) this.#deps.outbox.enqueue(update)
+    if (this.#deps.shared.isJudging) this.#deps.outbox.enqueue(update, isJoin)
   }
 }

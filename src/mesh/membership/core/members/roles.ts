@@ -79,6 +79,6 @@ function isDataNode({ role, databases, allDatabasesOf }: RoleRecord): boolean {
   return role === 'data' || databases.length > 0 || allDatabasesOf !== undefined
 }
 
-function byAge(one: MemberRecord, other: MemberRecord): number {
+export function byAge(one: MemberRecord, other: MemberRecord): number {
   return one.nameSinceMs - other.nameSinceMs || (one.peerId < other.peerId ? -1 : 1)
 }

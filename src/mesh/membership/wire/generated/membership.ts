@@ -1580,6 +1580,7 @@ export interface Packet {
   load?: LoadDigest
   reports: Report[]
   coordinate?: Coordinate
+  broken: Uint8Array<ArrayBuffer>[]
 }
 
 export namespace Packet {
@@ -1621,13 +1622,21 @@ export namespace Packet {
           Coordinate.codec().encode(obj.coordinate, w)
         }
 
+        if (obj.broken != null && obj.broken.length > 0) {
+          for (const value of obj.broken) {
+            w.uint32(50)
+            w.bytes(value)
+          }
+        }
+
         if (opts.lengthDelimited !== false) {
           w.ldelim()
         }
       }, (reader, length, opts = {}) => {
         const obj: any = {
           updates: [],
-          reports: []
+          reports: [],
+          broken: []
         }
 
         const end = length == null ? reader.len : reader.pos + length
@@ -1672,6 +1681,14 @@ export namespace Packet {
               obj.coordinate = Coordinate.codec().decode(reader, reader.uint32(), {
                 limits: opts.limits?.coordinate
               } as object)
+              break
+            }
+            case 6: {
+              if (opts.limits?.broken != null && obj.broken.length === opts.limits.broken) {
+                throw new MaxLengthError('Decode error - repeated field "broken" had too many elements')
+              }
+
+              obj.broken.push(reader.bytes())
               break
             }
             default: {

@@ -173,6 +173,11 @@ export class Connections {
     return isMember && !this.#redial.isChosen(peerId) && this.#table.best(peerId) === null
   }
 
+  /** The connected peers that get every gossip message which this node relays. */
+  get forwardingPeers(): string[] {
+    return this.peers.filter((peerId) => this.#redial.addresses(peerId)?.link === 'forwarding')
+  }
+
   handleGoodbye(peerId: string): void {
     this.#table.handleGoodbye(peerId)
   }

@@ -8,11 +8,14 @@ import { background } from '../../../../base/background.ts'
 import type { Clock, Timer } from '../../../../base/time/clock.ts'
 import type { Log } from '../../../../base/log.ts'
 import { toError } from '../../../../base/errors.ts'
+import type { Link } from '../../../membership/core/topology.ts'
 import { choosePeers } from './choose-peers.ts'
 
 export interface PeerAddresses {
   readonly peerId: string
   readonly multiaddrs: readonly string[]
+  /** Default `hubs`. */
+  readonly link?: Link
 }
 
 export interface RedialDeps {
@@ -38,6 +41,8 @@ interface Target {
 }
 
 const parallelDialsMax = 16
+/** Failed dials in a row after which a member counts as out of reach. */
+const outOfReachFailures = 3
 
 /**
  * First dials in a large mesh are spread over this time per member, at most over two seconds. A new
@@ -55,6 +60,8 @@ export class Redial {
   readonly #deps: RedialDeps
   readonly #targets = new Map<string, Target>()
   #known = new Map<string, PeerAddresses>()
+  /** The number of members, without those that are dialled only on demand. */
+  #linked = 0
   #dialling = 0
   /** Redials wait until then, because a dial has just found another member gone. */
   #pausedUntilMs = -Infinity
@@ -76,11 +83,27 @@ export class Redial {
 
   setMembers(members: readonly PeerAddresses[]): void {
     if (this.#stopped) return
-    const { self, connectionsMax } = this.#deps
+    const { self } = this.#deps
     this.#known = new Map(
       members.filter(({ peerId }) => peerId !== self).map((member) => [member.peerId, member]),
     )
-    const chosen = new Set(choosePeers(self, [...this.#known.keys()], connectionsMax))
+    this.#choose()
+  }
+
+  #choose(): void {
+    const { self, connectionsMax } = this.#deps
+    const linkedBy = (...links: Link[]): string[] =>
+      [...this.#known.values()]
+        .filter(({ link = 'hubs' }) => links.includes(link))
+        .map(({ peerId }) => peerId)
+    const [hubs, spokes] = [linkedBy('hubs'), linkedBy('spoke', 'forwarding')]
+    // A leaf that reaches no hub turns to the other leaves, which may relay its queries.
+    const isCutOff =
+      hubs.length === 0 &&
+      spokes.every((peerId) => (this.#targets.get(peerId)?.failures ?? 0) >= outOfReachFailures)
+    this.#linked = isCutOff ? this.#known.size : hubs.length + spokes.length
+    const bounded = choosePeers(self, isCutOff ? linkedBy('on-demand') : hubs, connectionsMax)
+    const chosen = new Set([...spokes, ...bounded])
     for (const [peerId, target] of this.#targets) {
       if (chosen.has(peerId)) continue
       target.timer?.cancel()
@@ -97,9 +120,11 @@ export class Redial {
   handleOpened(peerId: string): void {
     const target = this.#targets.get(peerId)
     if (target === undefined) return
+    const wasOutOfReach = target.failures >= outOfReachFailures
     target.failures = 0
     target.timer?.cancel()
     target.timer = null
+    if (wasOutOfReach) this.#choose()
   }
 
   handleClosed(peerId: string): void {
@@ -116,7 +141,7 @@ export class Redial {
   }
 
   get #spreadMs(): number {
-    const members = this.#known.size
+    const members = this.#linked
     return members <= dialledAtOnceMax
       ? 0
       : Math.min(firstDialSpreadMsMax, firstDialSpreadMsPerMember * members)
@@ -204,6 +229,7 @@ export class Redial {
         'Dial failed; waiting before the next.',
       )
     this.#schedule(target, delayMs)
+    if (target.failures === outOfReachFailures) this.#choose()
   }
 }
 

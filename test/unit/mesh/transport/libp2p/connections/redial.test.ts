@@ -47,6 +47,19 @@ function setUp(options: { self?: string; connectionsMax?: number } = {}) {
 }
 
 describe('redial', () => {
+  it('dials other leaves only while no hub is within reach', async () => {
+    const { clock, dials, redial, connected } = setUp()
+    redial.setMembers([
+      { ...peer('hub'), link: 'spoke' },
+      { ...peer('leaf'), link: 'on-demand' },
+    ])
+    await clock.pass(10_000)
+    expect(dials.slice(0, 4).map(({ peerId }) => peerId)).toEqual(['hub', 'hub', 'hub', 'leaf'])
+    connected.add('hub')
+    redial.handleOpened('hub')
+    expect(redial.isChosen('leaf')).toBe(false)
+  })
+
   it('waits longer after each failure, up to its limit', async () => {
     const { clock, dials, redial } = setUp()
     redial.setMembers([peer('b')])
