@@ -12,6 +12,8 @@ import { nodeLogName, rotatedLogName } from '../node-process/start-file.ts'
 export const LOG_COPY_BYTES_MAX = 8 << 20
 const waitingCharactersMax = 1 << 20
 const flushMs = 1_000
+/** Lines of this time share a write, which costs more than most events that are logged. */
+const gatherMs = 100
 
 export class LogCopy {
   readonly #dataDir: string
@@ -19,6 +21,7 @@ export class LogCopy {
   #waiting = ''
   #dropped = 0
   #hasFailed = false
+  #gathering: NodeJS.Timeout | undefined
   #writing: Promise<void> | null = null
 
   constructor(dataDir: string) {
@@ -28,7 +31,7 @@ export class LogCopy {
   add(line: string): void {
     if (this.#waiting.length < waitingCharactersMax) this.#waiting += line
     else this.#dropped++
-    if (this.#log !== null) this.#writing ??= this.#drain(this.#log)
+    this.#gathering ??= setTimeout(() => this.#write(), gatherMs)
   }
 
   /** Begins to write. Until the node has started, the folder may belong to another node. */
@@ -39,7 +42,14 @@ export class LogCopy {
   }
 
   async flush(): Promise<void> {
+    this.#write()
     if (this.#writing !== null) await waitAtMost(systemClock, flushMs, this.#writing)
+  }
+
+  #write(): void {
+    clearTimeout(this.#gathering)
+    this.#gathering = undefined
+    if (this.#log !== null && this.#waiting !== '') this.#writing ??= this.#drain(this.#log)
   }
 
   async #drain(log: Pick<Log, 'warn'>): Promise<void> {

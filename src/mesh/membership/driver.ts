@@ -148,7 +148,7 @@ export class MembershipDriver {
       this.#perform(
         this.#membership.handlePacket(this.#nowMs, from, { ...packet, updates: permitted }),
       )
-      for (const peerId of broken)
+      for (const peerId of broken.filter((one) => this.#membership.stateOf(one) === 'alive'))
         this.#perform(this.#membership.handleEvidence(this.#nowMs, peerId, 'closed'))
       return true
     })
