@@ -24,7 +24,7 @@ const LAST_RELEASE = RELEASED_VERSIONS.at(-1) ?? ''
 const usage = `npm run bench -- churn [flags]
 
 Measures the CPU time that a member spends when an application node joins, leaves or crashes.
-A mesh of this checkout and one of the last release run at the same time. Needs Linux.
+A mesh of this checkout and one of the last release run at the same time. Needs a quiet machine.
 
   --against BUILD  a built checkout, or one of ${RELEASED_VERSIONS.join(', ')} (default ${LAST_RELEASE})
   --nodes N        members of each mesh, of which ${DATA_NODES} have a database (default 10)
@@ -72,20 +72,30 @@ class Site {
     return this.#mesh.nodes.slice(0, size)
   }
 
-  async startNode(): Promise<void> {
+  async startNode(): Promise<NodeProcess> {
     const { nodes } = this.#mesh
-    const node = await this.#mesh.start(`n${nodes.length}`, {
+    return await this.#mesh.start(`n${nodes.length}`, {
       checkout: this.#checkout,
       seeds: nodes[0]?.runtime?.tcpMultiaddrs ?? [],
       args: ['--membership-preset', 'lan', '--postgres-listen', 'off'],
       ...(nodes.length >= DATA_NODES && { databaseArgs: [] }),
     })
-    await node.ready()
   }
 
   async measure(phase: Phase): Promise<void> {
     const read = (): number[] => this.#members.map(({ child }) => threadsCpuMs(child.pid ?? 0))
-    const [before, sinceMs] = [read(), performance.now()]
+    let [before, sinceMs] = [read(), performance.now()]
+    if (phase === 'join') {
+      const newcomer = await this.startNode()
+      // The time in which the newcomer loads its modules would add only noise.
+      await until('the newcomer to listen', async () => {
+        const [reading, readMs] = [read(), performance.now()]
+        if ((await newcomer.log()).includes(' listens on ')) return true
+        before = reading
+        sinceMs = readMs
+        return false
+      })
+    }
     await this.#run(phase)
     const cpuMs = read().map((totalMs, index) => totalMs - (before[index] ?? 0))
     this.#samples.push({ phase, tookMs: performance.now() - sinceMs, cpuMs })
@@ -102,9 +112,9 @@ class Site {
 
   async #run(phase: Phase): Promise<void> {
     if (phase === 'idle') return await delay(IDLE_MS)
-    if (phase === 'join') await this.startNode()
     const visitor = this.#mesh.nodes.at(-1)
-    if (phase !== 'join') visitor?.child.kill(phase === 'leave' ? 'SIGTERM' : 'SIGKILL')
+    if (phase === 'join') await visitor?.ready()
+    else visitor?.child.kill(phase === 'leave' ? 'SIGTERM' : 'SIGKILL')
     await delay(phase === 'join' ? AFTER_JOIN_MS : AFTER_DEPARTURE_MS)
     const expected = { join: 'member-joined', leave: 'member-left', crash: 'member-failed' }[phase]
     for (const member of this.#members)
@@ -148,14 +158,15 @@ async function compare(otherBuild: string): Promise<void> {
       checkout,
     )
   const [release, current] = [await open(otherBuild), await open(CHECKOUT)]
-  const atBoth = async (step: (site: Site) => Promise<void>): Promise<void> => {
+  const atBoth = async (step: (site: Site) => Promise<unknown>): Promise<void> => {
     interrupt.signal.throwIfAborted()
     await Promise.all([step(release), step(current)])
   }
-  for (let started = 0; started < size; started++) await atBoth((site) => site.startNode())
+  for (let started = 0; started < size; started++)
+    await atBoth(async (site) => await (await site.startNode()).ready())
   await delay(AFTER_START_MS)
   for (let round = 0; round < rounds; round++)
-    for (const phase of ['join', 'crash', 'join', 'leave', 'idle'] as const)
+    for (const phase of ['idle', 'join', 'crash', 'join', 'leave'] as const)
       await atBoth((site) => site.measure(phase))
   report(release, current)
 }

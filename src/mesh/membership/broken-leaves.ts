@@ -1,6 +1,6 @@
 /**
  * Tells the leaves when the connection of another leaf has broken. That is the first sign of a
- * crash, and most observers of a leaf are leaves, which have no connection to it (core/topology.ts).
+ * crash, and most observers of a leaf are leaves, without a connection to it (core/topology.ts).
  */
 import type { Clock, Timer } from '../../base/time/clock.ts'
 import type { Datagrams } from '../transport/datagrams.ts'
