@@ -33,6 +33,9 @@ export async function openFencing(
     const other = members.member(peerId)?.signed.record.coordination
     return access.isAllowed(peerId) && (own === undefined || other === undefined || own === other)
   }
+  // A leaf leaves its record with the hubs. Asking other leaves would keep them all connected.
+  const isAsked = (peerId: string): boolean =>
+    sharesLeases(peerId) && !members.topology.isFellowLeaf(peerId)
   const file = new RecordFile(dataDir)
   const stored = await file.read()
   if (stored?.isRestored === true)
@@ -50,7 +53,7 @@ export async function openFencing(
         // A member on probation after a failure answers, although it takes no queries yet.
         .filter((member) => isActive(member) || member.probationUntilMs !== null)
         .map(({ signed }) => signed.record.peerId)
-        .filter(sharesLeases),
+        .filter(isAsked),
     ask: (peerId, record) =>
       messages.product.request({ peerId, name: nameOf(peerId) }, RECORD_TYPE, record, {
         timeoutMs: REPLY_MS_MAX,
@@ -62,7 +65,7 @@ export async function openFencing(
   )
   listeners.add({
     handleEvent: ({ type, record: { peerId } }) => {
-      if ((type === 'member-joined' || type === 'member-returning') && sharesLeases(peerId))
+      if ((type === 'member-joined' || type === 'member-returning') && isAsked(peerId))
         shared.handleJoined(peerId)
       else if (type === 'member-failed' || type === 'member-left') shared.handleGone(peerId)
     },

@@ -434,6 +434,7 @@ function watchMembers(
     },
     handleForgotten: (peerId, isApplication) => {
       if (isApplication) memory.forget(peerId)
+      partitions.giveUp(peerId)
       snapshots.handleChange()
       nameWatch.forget(peerId)
       coordinates.forget(peerId)

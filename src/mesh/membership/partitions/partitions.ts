@@ -118,6 +118,13 @@ export class PartitionDriver {
     return isPart && monitor.open !== null ? partitionName(monitor.open.id) : null
   }
 
+  /** Ends the wait for a lost member that the mesh no longer needs, such as a former voter. */
+  giveUp(peerId: string): void {
+    const { monitor, clock } = this.#deps
+    if (monitor.partitionOf(peerId) !== null)
+      this.#performPartition(monitor.handleEvent(clock.nowMs(), { type: 'member-left', peerId }))
+  }
+
   partitionStatus(): PartitionStatusView | null {
     const { open } = this.#deps.monitor
     if (open === null) return null
@@ -213,6 +220,7 @@ export class PartitionDriver {
     const isSelfCounted = this.#deps.isSelfCounted?.() ?? true
     const census = { selfName, isSelfCounted, members: members() }
     this.#performQuorum(quorum.handleCensus(clock.nowMs(), census))
+    for (const { peerId, state } of census.members) if (state === 'left') this.giveUp(peerId)
     this.#armCensus(censusIntervalMs)
   }
 
