@@ -347,6 +347,7 @@ async function openTable(
     packetBudgetBytes: datagrams.payloadBytesMax,
     wallOffsetMs: clock.wallMs() - clock.nowMs(),
     probePhaseMs: AFTER_BEAT_MS,
+    needsMajority: options.minorityPolicy !== 'serve',
     signRecord: (unsigned) => signer.signRecord(unsigned),
     signLeave: (_peerId, incarnation) => signer.signLeave(incarnation),
   })

@@ -23,6 +23,8 @@ export interface MembershipMachineDeps extends Signer {
   readonly random: Random
   /** Bytes that one datagram carries beside header and seal. */
   readonly packetBudgetBytes: number
+  /** See `RoleFacts`. */
+  readonly needsMajority?: boolean
   /**
    * Unix milliseconds at time 0 of the machine's clock. Members agree by it on who probes whom, so
    * 0 is right when all machines share one clock.

@@ -40,6 +40,8 @@ export type DeadlineName =
 
 /** Ping periods for which a member counts as busy after an overload or a refuted suspicion. */
 const BUSY_PERIODS = 60
+/** Longer than it takes to notice a cut. */
+const STEADY_MS = 30_000
 
 const TOPOLOGY_CHANGES: ReadonlySet<MemberEventType> = new Set([
   'member-joined',
@@ -68,6 +70,8 @@ export class SharedState {
   version = 0
   #effects: MembershipEffect[] = []
   #voters: ReadonlySet<string> = new Set()
+  readonly #needsMajority: boolean
+  #standIns: readonly string[] = []
   #roles: { readonly version: number; readonly roles: Roles } | null = null
 
   constructor(deps: {
@@ -75,7 +79,9 @@ export class SharedState {
     readonly features?: Partial<MembershipFeatures>
     readonly random: Random
     readonly self: SignedRecord
+    readonly needsMajority?: boolean
   }) {
+    this.#needsMajority = deps.needsMajority ?? false
     this.options = deps.options
     this.features = { ...ALL_FEATURES, ...deps.features }
     this.random = deps.random
@@ -90,12 +96,37 @@ export class SharedState {
 
   /** O(N) after a change of the table, else O(1). */
   get roles(): Roles {
-    const { version, self, table } = this
-    if (this.#roles?.version !== version) {
-      const own = { signed: self, state: 'alive', removedBy: null } as const
-      this.#roles = { version, roles: new Roles([own, ...table.entries()], this.#voters) }
+    if (this.#roles?.version !== this.version) {
+      // A node that joins has yet to learn of the oldest members.
+      const roles = this.#findRoles(this.isJudging ? this.#standIns : [])
+      this.#roles = { version: this.version, roles }
+      this.#standIns = roles.standIns
     }
     return this.#roles.roles
+  }
+
+  /**
+   * Lets the oldest spare members replace the stand-ins, so that all nodes end up with the same.
+   * One that has just returned may be the first sign of a new cut, so it has to stay a while.
+   */
+  reviewStandIns(nowMs: number): void {
+    if (this.#standIns.length === 0 || !this.roles.hasMajority) return
+    const { standIns } = this.#findRoles([])
+    const isSteady = (peerId: string): boolean => {
+      const entry = this.table.get(peerId)
+      return (
+        entry === undefined || (entry.state === 'alive' && nowMs - entry.stateSinceMs > STEADY_MS)
+      )
+    }
+    if (!standIns.every(isSteady)) return
+    this.#standIns = standIns
+    this.#roles = null
+  }
+
+  #findRoles(incumbents: readonly string[]): Roles {
+    const own = { signed: this.self, state: 'alive', removedBy: null } as const
+    const facts = { voters: this.#voters, needsMajority: this.#needsMajority, incumbents }
+    return new Roles([own, ...this.table.entries()], facts)
   }
 
   setVoters(peerIds: readonly string[]): void {

@@ -61,6 +61,7 @@ export class Timeouts {
         deadlines.set('period', periodMs + options.probeIntervalMs * health.intervalMultiplier)
         prober.probeNext(nowMs, periodMs + this.#wallOffsetMs)
         lifecycle.forgetApplications(nowMs)
+        shared.reviewStandIns(nowMs)
         break
       }
       case 'gossip':

@@ -36,7 +36,7 @@ export class Topology {
       ...others,
     ]
     // Voters need no exception: their streams keep the connections between them in use.
-    this.#roles = new Roles(rows, new Set())
+    this.#roles = new Roles(rows)
     const active = rows.filter(isActive).map(({ signed }) => signed.record)
     const hubs = active.filter((record) => !this.#mayBeLeaf(record)).sort(byAge)
     const standIns =

@@ -22,19 +22,35 @@ export interface RoleRow {
   readonly removedBy: string | null
 }
 
+export interface RoleFacts {
+  /** Those of this node's coordination group. */
+  readonly voters?: ReadonlySet<string>
+  /** The stand-ins so far. They keep their places, so that both sides of a cut count the same. */
+  readonly incumbents?: readonly string[]
+  /** Whether this node refuses queries without a majority. */
+  readonly needsMajority?: boolean
+}
+
+/** The fewest members whose majority survives a failure. */
+const COUNTED_MIN = 3
+
 export class Roles {
   readonly #hasDatabase: boolean
-  readonly #voters: ReadonlySet<string>
+  readonly #voters: RoleFacts['voters']
   /**
-   * The spare member that counts beside an even number of permanent ones. It lets one half of a
-   * cut mesh keep the majority, and never raises the number that a majority needs.
+   * The spare members that count for the majority, the oldest by preference. One breaks the tie of
+   * an even number, which never raises what a majority needs. Nodes that list servers also fill the
+   * count up to three, if a minority policy guards those servers.
    */
-  readonly tieBreaker: string | null = null
-  /** Whether most permanent members answer, so that no other part of the mesh has a majority. */
-  readonly hasPermanentMajority: boolean
+  readonly standIns: readonly string[]
+  /** Whether most of the counted members answer. */
+  readonly hasMajority: boolean
 
-  /** `rows` are all members, this node included. `voters` are those of its coordination group. */
-  constructor(rows: readonly RoleRow[], voters: ReadonlySet<string>) {
+  /** `rows` are all members, this node included. */
+  constructor(
+    rows: readonly RoleRow[],
+    { voters, incumbents = [], needsMajority }: RoleFacts = {},
+  ) {
     this.#voters = voters
     this.#hasDatabase = rows.some(
       ({ removedBy, signed: { record } }) =>
@@ -44,10 +60,18 @@ export class Roles {
     const { permanent = [], spare = [] } = Object.groupBy(expected, ({ signed }) =>
       this.standingOf(signed.record),
     )
-    const answering = permanent.filter(({ state }) => state !== 'failed')
-    this.hasPermanentMajority = answering.length > permanent.length / 2
-    if (permanent.length > 0 && permanent.length % 2 === 0)
-      this.tieBreaker = spare.map(({ signed }) => signed.record).sort(byAge)[0]?.peerId ?? null
+    const rank = ({ peerId }: MemberRecord): number => Number(!incumbents.includes(peerId))
+    const candidates = spare
+      .map(({ signed }) => signed.record)
+      .sort((one, other) => rank(one) - rank(other) || byAge(one, other))
+    const listing = needsMajority === true ? candidates.filter((one) => one.listsServers) : []
+    const chosen = listing.slice(0, Math.max(0, COUNTED_MIN - permanent.length))
+    const count = permanent.length + chosen.length
+    const tieBreaker = candidates.find((record) => !chosen.includes(record))
+    if (count > 0 && count % 2 === 0 && tieBreaker !== undefined) chosen.push(tieBreaker)
+    this.standIns = chosen.map(({ peerId }) => peerId)
+    const counted = expected.filter(({ signed }) => this.countsForMajority(signed.record))
+    this.hasMajority = counted.filter(({ state }) => state !== 'failed').length > counted.length / 2
   }
 
   standingOf(record: RoleRecord): Standing {
@@ -58,24 +82,27 @@ export class Roles {
 
   /** Whether the mesh can do without the member. It needs a spare one for as long as that votes. */
   isApplication(record: RoleRecord): boolean {
-    return this.standingOf(record) !== 'permanent' && !this.#voters.has(record.peerId)
+    return this.standingOf(record) !== 'permanent' && this.#voters?.has(record.peerId) !== true
   }
 
   countsForMajority(record: RoleRecord): boolean {
-    return this.standingOf(record) === 'permanent' || record.peerId === this.tieBreaker
+    return this.standingOf(record) === 'permanent' || this.standIns.includes(record.peerId)
   }
 
-  /** A half of the mesh that forgot the tie-breaker would choose its own, and both would win. */
+  /** A minority that forgot a stand-in would choose its own, and both sides would win. */
   mayForget(record: RoleRecord): boolean {
-    if (record.peerId === this.tieBreaker && !this.hasPermanentMajority) return false
+    if (this.standIns.includes(record.peerId) && !this.hasMajority) return false
     return this.isApplication(record)
   }
 }
 
 function isDataNode({ role, databases, allDatabasesOf }: RoleRecord): boolean {
-  // Whatever its role, the node that writes a DuckDB file may have the only copy of the data.
+  // Whatever its role, a primary or follower of a DuckDB file may have the only copy of a write.
   if (role === 'application')
-    return databases.some((offer) => offer.engine === 'duckdb' && offer.role === 'primary')
+    return databases.some(
+      (offer) =>
+        offer.engine === 'duckdb' && (offer.role === 'primary' || offer.server !== undefined),
+    )
   return role === 'data' || databases.length > 0 || allDatabasesOf !== undefined
 }
 

@@ -16,8 +16,12 @@ import {
 const COPY = { databases: [{ name: 'shop', role: 'replica', engine: 'duckdb' }] } as const
 const THREE = { db2: COPY, db3: COPY }
 
-function meshOf(others: Record<string, Partial<MemberRecord>>, self: Partial<MemberRecord> = COPY) {
-  const machine = createAlive([], {}, { record: record('self', 100, self) })
+function meshOf(
+  others: Record<string, Partial<MemberRecord>>,
+  self: Partial<MemberRecord> = COPY,
+  needsMajority = false,
+) {
+  const machine = createAlive([], {}, { record: record('self', 100, self), needsMajority })
   for (const [from, patch] of Object.entries(others))
     machine.handleUpdates(0, { from, updates: [recordUpdate(from, 1, patch)] })
   return {
@@ -101,6 +105,26 @@ describe('application nodes', () => {
 
   it('are all that a mesh has whose nodes only list servers', () => {
     expect(meshOf({ a: { listsServers: true }, b: {} }, {}).counted()).toEqual([])
+  })
+
+  it('fill the count up to three where a minority policy guards the servers that they list', () => {
+    const listing = { listsServers: true }
+    expect(meshOf({ files: COPY, a: listing, b: listing, c: listing }, {}, true).counted()).toEqual(
+      ['files', 'a', 'b'],
+    )
+  })
+
+  it.each([
+    [true, 'a'],
+    [false, 'old'],
+  ])('an older one that returns, with a cut: %s, leaves the tie to %s', (isCut, standIn) => {
+    const young = { nameSinceMs: 9 }
+    const { machine, fail, listedAt, counted } = meshOf({ b: young, c: young, a: young, db2: COPY })
+    expect(counted()).toContain('a')
+    machine.handleUpdates(0, { from: 'old', updates: [recordUpdate('old', 1)] })
+    if (isCut) for (const peerId of ['a', 'db2']) fail(peerId)
+    listedAt(120_000)
+    expect(counted().filter((peerId) => peerId !== 'db2')).toEqual([standIn])
   })
 
   it('count for no majority', () => {
