@@ -11,6 +11,7 @@ import { Handlers } from './handlers.ts'
 import { serveProgram } from './local-programs.ts'
 import { MessageService, type Receiver } from './message-service.ts'
 import { pause } from '../../base/time/clock.ts'
+import { isExpected } from '../membership/core/members/member-table.ts'
 
 const FOUND_MAX = 1_024
 const DRAIN_CHECK_MS = 10
@@ -110,11 +111,12 @@ function programMessages(
   service: MessageService,
 ): NodeMessages {
   const known = () => [
-    { peerId: self.peerId, name: nameOf(self.peerId), state: 'alive' as const },
-    ...members.members().map(({ signed: { record }, state }) => ({
-      peerId: record.peerId,
-      name: nameOf(record.peerId),
-      state,
+    { peerId: self.peerId, name: nameOf(self.peerId), state: 'alive' as const, isExpected: true },
+    ...members.members().map((member) => ({
+      peerId: member.signed.record.peerId,
+      name: nameOf(member.signed.record.peerId),
+      state: member.state,
+      isExpected: isExpected(member),
     })),
   ]
   /** Members by the names that programs have used. Any change of the members clears it. */
@@ -136,7 +138,7 @@ function programMessages(
       (await service.request(find(to), type, body, options)) as Reply,
     broadcast: async (type, body, options) =>
       await service.broadcast(
-        known().filter(({ state }) => state !== 'left'),
+        known().filter((member) => member.isExpected),
         type,
         body,
         options,

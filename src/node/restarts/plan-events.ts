@@ -9,8 +9,8 @@ export function planEvents(plan: RestartPlan, before: RestartPlan | null): Resta
     const isNew = plan.outcome === 'running' && plan.nodes.every(({ state }) => state === 'waiting')
     return isNew ? [eventOf(plan, began(plan))] : []
   }
-  const steps = plan.nodes.flatMap((node) => {
-    const earlier = before.nodes.find(({ peerId }) => peerId === node.peerId)
+  const steps = plan.nodes.flatMap((node, index) => {
+    const earlier = before.nodes[index]
     const text = earlier?.state === node.state ? null : stepText(node, earlier, plan)
     return text === null ? [] : [eventOf(plan, { ...text, peerId: node.peerId })]
   })
@@ -53,6 +53,7 @@ function stepText(
   const position = `${countOf(plan) + (state === 'restarted' ? 0 : 1)} of ${plan.nodes.length}`
   if (state === 'restarting')
     return { type: 'node-restarting', reason: `${name} restarts, ${position}` }
+  if (state === 'restarted' && problem !== null) return null
   if (state === 'restarted') {
     const tookMs = (sinceWallMs ?? 0) - (before?.sinceWallMs ?? sinceWallMs ?? 0)
     const took = before?.state === 'restarting' ? ` after ${formatDuration(tookMs)}` : ''

@@ -117,7 +117,7 @@ class ConnectionReporter {
 }
 
 function stepText(
-  { name, state, sinceWallMs }: NodeView,
+  { name, state, sinceWallMs, problem }: NodeView,
   before: NodeView | undefined,
   position: string,
   { style }: Pick<TextOutput, 'style'>,
@@ -134,6 +134,7 @@ function stepText(
     case 'restarting':
       return `${position} ${name} restarts…\n`
     case 'restarted':
+      if (problem !== null) return `${position} ${name} is skipped: ${problem}\n`
       return `${position} ${name} ${style('green', 'is back')}${took}\n`
     case 'failed':
       return `${position} ${name} ${style('red', 'failed')}${took}\n`
@@ -141,7 +142,7 @@ function stepText(
 }
 
 function endText({ outcome, nodes, startedWallMs, endedWallMs }: RollingRestartView): string {
-  const back = nodes.filter(({ state }) => state === 'restarted').length
+  const back = nodes.filter(({ state, problem }) => state === 'restarted' && !problem).length
   const took = formatDuration((endedWallMs ?? startedWallMs) - startedWallMs)
   if (outcome === 'done') return `Restarted ${counted(back, 'node')} in ${took}.\n`
   return outcome === 'cancelled'

@@ -122,10 +122,10 @@ const policyTexts = {
 } as const
 
 function quorumText(
-  { quorum: { hasQuorum, reachable, known, needed, policy } }: NodeStatusView,
+  { members, quorum: { hasQuorum, reachable, known, needed, policy } }: NodeStatusView,
   output: TextOutput,
 ): string {
-  const count = `${reachable} of ${known} members here, ${needed} needed`
+  const count = `${reachable} of ${known} members here, ${needed} needed${members.alive > known ? '; application nodes do not count' : ''}`
   return hasQuorum
     ? `yes, ${count}`
     : `${output.style('red', 'lost')}, ${count}; this node ${policyTexts[policy]}`

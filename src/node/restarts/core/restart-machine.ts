@@ -152,9 +152,9 @@ export class RestartMachine {
     node: NodeRestart,
     { report, othersDown, hasDeparted }: NodeFinding,
   ): RestartEffect[] {
-    const others = this.#plan.nodes.filter((other) => other !== node)
-    if (report === null && hasDeparted === true && others.length > 0)
-      return this.#store(nowMs, others)
+    // The plan's signature covers its nodes, and earlier versions know no other state that is done.
+    if (report === null && hasDeparted === true)
+      return this.#change(nowMs, node, { state: 'restarted', problem: 'it left before its turn' })
     if (report === null || othersDown.length > 0) {
       if (nowMs - this.#sinceMs - this.#pauseMs < SILENT_MS_MAX) return []
       const reason =
@@ -228,16 +228,12 @@ export class RestartMachine {
     const nodes = this.#plan.nodes.map((other) =>
       other === node ? { ...node, ...change, sinceWallMs: nowWallMs } : other,
     )
-    return this.#store(nowMs, nodes)
-  }
-
-  #store(nowMs: number, nodes: readonly NodeRestart[]): RestartEffect[] {
     const outcome = nodes.some(({ state }) => state === 'failed')
       ? 'stopped'
       : nodes.every(({ state }) => state === 'restarted')
         ? 'done'
         : 'running'
-    const endedWallMs = outcome === 'running' ? null : Math.round(nowMs + this.#wallOffsetMs)
+    const endedWallMs = outcome === 'running' ? null : nowWallMs
     this.#next = { ...this.#plan, nodes, outcome, endedWallMs }
     return [{ kind: 'store', plan: this.#next }]
   }

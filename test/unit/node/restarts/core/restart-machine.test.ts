@@ -267,6 +267,12 @@ it('leaves out an application node that has gone before its turn', () => {
   const machine = new RestartMachine({ plan, nowMs: 0, wallOffsetMs: 0 })
   const finding = { report: null, isAlive: false, othersDown: [], hasDeparted: true }
   expect(machine.handleReport(0, plan.nodes[0]?.peerId ?? '', finding)).toMatchObject([
-    { kind: 'store', plan: { outcome: 'running', nodes: [{ name: 'db' }] } },
+    {
+      kind: 'store',
+      plan: {
+        outcome: 'running',
+        nodes: [{ problem: 'it left before its turn' }, { state: 'waiting' }],
+      },
+    },
   ])
 })
