@@ -244,6 +244,10 @@ groups:
         labels: { severity: warning, rule: unmerged }
         annotations:
           { summary: '{{ $labels.instance }} keeps unmerged commits of {{ $labels.database }}' }
+      - alert: ReedbaseArchiveBehind
+        expr: reedbase_alert_active{rule="archiveBehind"} == 1
+        labels: { severity: warning, rule: archiveBehind }
+        annotations: { summary: 'An archive of {{ $labels.instance }} is behind or fails' }
       - alert: ReedbaseLongLog
         expr: reedbase_alert_active{rule="longLog"} == 1
         labels: { severity: warning, rule: longLog }

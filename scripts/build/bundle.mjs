@@ -84,6 +84,8 @@ const preloading = {
       paths.push(relative(dist, id).split(sep).join('/'))
       const code = await readFile(id, 'utf8')
       const imports = new Set(code.match(/\bimport\((['"])[^'"]+\1\)/g))
+      // It is large, few nodes need it, and any version of it will do.
+      for (const one of imports) if (one.includes('@aws-sdk/')) imports.delete(one)
       const line = `\nexport const preload = () => Promise.all([${[...imports].join(', ')}])\n`
       if (!code.endsWith(line)) await writeFile(id, code + line)
     }

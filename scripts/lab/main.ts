@@ -57,6 +57,7 @@ try {
     kills: ['a DuckDB primary is killed', lab('./kills/main.ts')],
     copies: ['a DuckDB primary and its followers fail', lab('./copies/main.ts')],
     takeover: ['a follower replaces its primary', lab('./takeover/main.ts')],
+    archive: ['an archive meets faults, and all nodes are lost', lab('./archive/main.ts')],
     counters: ['a primary with concurrent writers fails', lab('./counters/main.ts')],
     transfers: ['transactions across databases meet faults', lab('./transfers/main.ts')],
 

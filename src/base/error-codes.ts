@@ -265,6 +265,10 @@ export const ERRORS = {
     'A copy cannot be made equal to its source; the message says why.',
     'See rdb db:nodes for the state of each copy.',
   ),
+  ERR_ARCHIVE: transient(
+    'An archive cannot be reached, is damaged, or lacks what was asked for; the message says which.',
+    'Check it with rdb archive:verify.',
+  ),
   ERR_HANDOVER: transient(
     'The writes of a database cannot be moved to another copy; the message says why.',
     'See rdb db:nodes for the primary and its followers.',

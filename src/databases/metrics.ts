@@ -172,6 +172,12 @@ export const databaseMetrics: Metrics<DatabasesSnapshot> = [
     ofCopies(({ unmerged = [] }) => unmerged.length),
   ),
   gaugeBy(
+    'archive_age_seconds',
+    ['database'],
+    `Time since the archive last had every commit, at the primary. ${DATABASE_LABEL}`,
+    ofCopies(({ archive }) => (archive ? archive.ageMs / 1000 : null)),
+  ),
+  gaugeBy(
     'copy_missing_bytes',
     ['database'],
     `Bytes that a follower lacks of the state that it is putting together. ${DATABASE_LABEL}`,

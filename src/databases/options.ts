@@ -25,6 +25,8 @@ import { STRATEGY_NAMES, type StrategyName } from '../query-protocol/core/strate
 import type { Policy } from './replication/takeover/core/record.ts'
 import { policyOf, TAKEOVER_FORMS, takeoverProblem } from './replication/takeover/options.ts'
 import type { FollowSettings } from './replication/types.ts'
+import { ARCHIVE_FORMS, archiveOf, archiveProblem } from './archive/options.ts'
+import type { ArchiveSettings } from './replication/core/state.ts'
 
 /** The name of the entry that stands for all databases of a PostgreSQL server. */
 export const ALL_DATABASES = '*'
@@ -37,6 +39,8 @@ export interface DatabaseOptions {
   readonly follow?: FollowSettings
   /** Present if a follower takes over from this primary, or has its writes before they count. */
   readonly takeover?: Policy
+  /** At a follower it applies once that has the writes, in place of the former primary's. */
+  readonly archive?: ArchiveSettings
   /** Always `replica` for PostgreSQL, whose server knows its role. */
   readonly role: 'primary' | 'replica'
   /** Null leaves the number of threads to the engine. */
@@ -94,6 +98,7 @@ const settingForms = {
   keep: inRange({ unit: 'ms', min: 1000, max: 366 * 86_400_000 }),
   keepSize: inRange({ unit: 'bytes', min: 1_000_000, max: 1e15 }),
   ...TAKEOVER_FORMS,
+  ...ARCHIVE_FORMS,
   threads: inRange({ unit: 'count', min: 1, max: 256 }),
   memory: inRange({ unit: 'bytes', min: 16_000_000, max: 16_000_000_000_000 }),
   strategy: choice(STRATEGY_NAMES),
@@ -111,7 +116,7 @@ const settingForms = {
 export const DATABASE_SETTINGS = Object.keys(settingForms)
 
 const oneLine =
-  'name=path[,role=primary|replica][,failover=auto][,sync=1][,withoutFollower=continue|block][,threads=2][,memory=1GB][,strategy=nearest][,consistency=strong|node|eventual][,writers=all][,within=20ms][,cheapest=true][,serveStale=10m][,strict=true][,cpuThreshold=70][,memoryThreshold=85][,overloadLeaveMargin=5][,overloadDwell=10s][,slowAfter=5s][,slowRows=1000000]'
+  'name=path[,role=primary|replica][,failover=auto][,sync=1][,withoutFollower=continue|block][,archive=s3://bucket/prefix][,archiveKeep=168h][,threads=2][,memory=1GB][,strategy=nearest][,consistency=strong|node|eventual][,writers=all][,within=20ms][,cheapest=true][,serveStale=10m][,strict=true][,cpuThreshold=70][,memoryThreshold=85][,overloadLeaveMargin=5][,overloadDwell=10s][,slowAfter=5s][,slowRows=1000000]'
 
 const database: Form<DatabaseOptions> = {
   placeholder: 'name=path',
@@ -220,6 +225,7 @@ function readDatabase(
     slowRows,
   } = values
   const takeover = policyOf(values)
+  const archive = archiveOf(values)
   const options: DatabaseOptions = {
     name: String(name),
     path: location,
@@ -232,6 +238,7 @@ function readDatabase(
       },
     }),
     ...(takeover !== null && { takeover }),
+    ...(archive && { archive }),
     role: role ?? 'replica',
     threads: threads ?? null,
     memoryBytes: memory ?? null,
@@ -257,7 +264,10 @@ function readDatabase(
     (key) => key in values,
   )
   const misplaced =
-    followProblem(values) ?? takeoverProblem(values, isUrl(location)) ?? writersProblem(options)
+    followProblem(values) ??
+    takeoverProblem(values, isUrl(location)) ??
+    archiveProblem(values) ??
+    writersProblem(options)
   const isAll = name === ALL_DATABASES
   if (isAll && !isUrl(location))
     return {

@@ -49,6 +49,19 @@ export interface ReplicationView {
   readonly takeover?: TakeoverView | undefined
   /** Paths of the files with commits that a takeover has left behind; absent without any. */
   readonly unmerged?: readonly string[] | undefined
+  /** Present at a source with the setting `archive`. */
+  readonly archive?: ArchiveView | undefined
+}
+
+export interface ArchiveView {
+  readonly url: string
+  /** False until this node has found or written a state there. */
+  readonly hasState: boolean
+  /** Time since the archive last had every commit; without a state, since this node began. */
+  readonly ageMs: number
+  /** Bytes of blocks that this node has uploaded since it became the source. */
+  readonly sentBytes: number
+  readonly problem: { readonly reason: string; readonly nextStep: string } | null
 }
 
 /** The takeover of a database's writes, as one of its copies knows it. */

@@ -69,9 +69,6 @@ export async function runLab(args: readonly string[]): Promise<number> {
     },
   })
   const site = new Site(await TestMesh.create(), values.checkout && resolve(values.checkout))
-  process.on('exit', () => {
-    for (const { child } of site.mesh.nodes) child.kill('SIGKILL')
-  })
   try {
     await site.setUp()
     const violations = await run(site, (values.short ? 20 : 100) / GROUP, !values.checkout)

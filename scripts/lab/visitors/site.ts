@@ -28,16 +28,19 @@ export class Site {
   constructor(mesh: TestMesh, checkout: string | undefined) {
     this.mesh = mesh
     this.#checkout = checkout
+    process.on('exit', () => {
+      for (const { child } of mesh.nodes) child.kill('SIGKILL')
+    })
   }
 
   node(name: DataNode): NodeProcess {
     return this.#data.get(name) as NodeProcess
   }
 
-  async setUp(): Promise<void> {
+  async setUp(...settings: string[]): Promise<void> {
     for (const name of DATA_NODES) await this.startData(name)
     await this.#rdb('db1', 'coordination:init')
-    await this.#rdb('db1', 'db:create', 'shop', '--failover', 'auto', '--sync', '1')
+    await this.#rdb('db1', 'db:create', 'shop', '--failover', 'auto', '--sync', '1', ...settings)
     for (const name of ['db2', 'db3'] as const) await this.#rdb(name, 'db:follow', 'shop')
     await this.#rdb('db1', 'db:query', 'shop', 'CREATE TABLE ledger (entry TEXT)')
   }
@@ -46,7 +49,7 @@ export class Site {
     const address = this.#data.get(name)?.runtime?.udp ?? '127.0.0.1:0'
     this.#data.set(
       name,
-      await this.#start(name, ['--http-listen', '127.0.0.1:0', '--listen', address]),
+      await this.start(name, ['--http-listen', '127.0.0.1:0', '--listen', address]),
     )
   }
 
@@ -55,7 +58,7 @@ export class Site {
     name: string,
     { args, stayMs, signal }: { args: string[]; stayMs: number; signal: NodeJS.Signals },
   ): Promise<void> {
-    const node = await this.#start(name, args)
+    const node = await this.start(name, args)
     try {
       await withClient(node, async (client) => {
         await client.query('INSERT INTO ledger VALUES ($1)', [name])
@@ -90,7 +93,7 @@ export class Site {
     }
   }
 
-  async #start(name: string, args: readonly string[]): Promise<NodeProcess> {
+  async start(name: string, args: readonly string[]): Promise<NodeProcess> {
     const node = await this.mesh.start(name, {
       seeds: [...this.#data.values()].flatMap(({ runtime }) => runtime?.udp ?? []),
       args: ['--postgres-listen', '127.0.0.1:0', ...args],

@@ -207,6 +207,16 @@ export const commandGroups: Readonly<Record<string, readonly CommandEntry[]>> = 
       load: async () => (await import('./databases/backups.ts')).configureRecover,
     },
     {
+      name: 'archive:restore',
+      summary: 'write a state of an archive as a DuckDB file',
+      load: async () => (await import('./backup/archive.ts')).configureArchiveRestore,
+    },
+    {
+      name: 'archive:verify',
+      summary: 'check an archive, and show the times that it covers',
+      load: async () => (await import('./backup/archive.ts')).configureArchiveVerify,
+    },
+    {
       name: 'db:register',
       summary: 'start serving a database on the local node',
       load: async () => (await import('./databases/registry.ts')).configureRegister,

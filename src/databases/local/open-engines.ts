@@ -122,7 +122,7 @@ async function openDatabase(
   deps: EnginesDeps,
   { processes, watches }: Shared,
 ): Promise<QueryEngine> {
-  const { name, path, role, tables, strict = false, follow, takeover } = database
+  const { name, path, role, tables, strict = false, follow, takeover, archive } = database
   const { dataDir, log, clock } = deps
   if (isUrl(path)) {
     // The library is large, so load it only when a database needs it.
@@ -142,7 +142,10 @@ async function openDatabase(
     clock,
     log,
   }
-  const replica = await Replica.open({ path, role, tables, strict, follow, takeover }, replicaDeps)
+  const replica = await Replica.open(
+    { path, role, tables, strict, follow, takeover, archive },
+    replicaDeps,
+  )
   // The process starts while coordination confirms the writer. The file stays closed, because its
   // recovery would hide whether a replaced primary has unmerged commits.
   if (replica.source?.history.isAgreed === true) processes.startAhead()

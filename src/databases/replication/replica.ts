@@ -43,9 +43,12 @@ import type {
   Traffic,
 } from './types.ts'
 import { WriteGate } from './write-gate.ts'
+import { unarchivableError } from '../archive/archive-error.ts'
+import type { Archiver } from '../archive/archiver.ts'
+import type { ArchiveView } from '../views.ts'
 
 /** Files for an engine to serve. */
-export interface ServedFiles extends Pick<Description, 'kind' | 'tables' | 'strict'> {
+export interface ServedFiles extends Pick<Description, 'kind' | 'tables' | 'strict' | 'archive'> {
   readonly path: string
   readonly role: DatabaseRole
   readonly bytes: number
@@ -59,7 +62,10 @@ export interface ServedFiles extends Pick<Description, 'kind' | 'tables' | 'stri
 }
 
 /** The settings of a database. With `follow`, the others do not count. */
-export interface CopySettings extends Pick<ServedFiles, 'path' | 'role' | 'tables' | 'strict'> {
+export interface CopySettings extends Pick<
+  ServedFiles,
+  'path' | 'role' | 'tables' | 'strict' | 'archive'
+> {
   readonly follow: FollowSettings | undefined
   readonly takeover?: Policy | undefined
 }
@@ -108,6 +114,7 @@ export class Replica implements Publisher {
   #peers: Peers | null = null
   #founding: Promise<Source> | null = null
   #savedRole: SavedRole | null = null
+  #archiver: Archiver | null = null
   #generation = 0
   /** The engine of the former role, until its queries have ended. */
   #retiring: { readonly engine: RemoteEngine | null; readonly done: Promise<void> } | null = null
@@ -168,7 +175,8 @@ export class Replica implements Publisher {
       (await (
         await import('./source/history-file.ts')
       ).checkHistory(deps.database, deps.folder, deps.log))
-    if (hasHistory || settings.takeover !== undefined) this.#copyRole = await this.#openSource(own)
+    if (hasHistory || (settings.takeover ?? own.archive) !== undefined)
+      this.#copyRole = await this.#openSource(own)
     await this.#serve(own)
   }
 
@@ -273,6 +281,25 @@ export class Replica implements Publisher {
   start(peers: Peers): void {
     this.#peers ??= peers
     this.follower?.start(this.#peers)
+    background(this.#startArchiver())
+  }
+
+  /** Null unless this is a source with an archive. */
+  get archive(): ArchiveView | null {
+    return this.#archiver?.view ?? null
+  }
+
+  async #startArchiver(): Promise<void> {
+    const { source } = this
+    const settings = source?.description.archive
+    if (source === null || settings === undefined) return
+    const { Archiver } = await import('../archive/archiver.ts')
+    if (this.source !== source || this.closing.aborted) return
+    const isPrimary = (): boolean => this.source === source && this.role === 'primary'
+    const confirm = async (): Promise<boolean> =>
+      (this.lease?.isReleased !== false || (await this.lease.confirmRead(this.closing))) &&
+      isPrimary()
+    this.#archiver ??= new Archiver({ ...this.#deps, settings, source, isPrimary, confirm })
   }
 
   async answerState(question: StateQuestion, signal: AbortSignal): Promise<StateAnswer> {
@@ -415,6 +442,7 @@ export class Replica implements Publisher {
   }
 
   async close(): Promise<void> {
+    if (this.#archiver !== null) await this.#archiver.close()
     this.#closing.abort()
     await Promise.all([this.lease?.close(), ...this.#beforeClose.map((wait) => wait())])
     await this.#changing
@@ -463,7 +491,9 @@ export class Replica implements Publisher {
     const owners = (): FileOwners => ({ inode, others: this.#otherFiles() })
     const hasLease = (): boolean => this.lease?.isReleased === false
     const checkpointRecord = (): string | null => this.source?.checkpointRecord ?? null
-    const files = { ...found, path, role, tables, strict }
+    const archive = this.#settings.archive ?? taken?.archive
+    if (archive !== undefined && found.kind !== 'duckdb') throw unarchivableError(this.database)
+    const files = { ...found, path, role, tables, strict, archive }
     return { ...files, isFollowed: false, owners, hasLease, checkpointRecord }
   }
 
@@ -483,6 +513,9 @@ export class Replica implements Publisher {
     this.#generation++
     this.#engine = null
     if (files !== null) this.#openEngine(files)
+    this.#archiver?.stop()
+    this.#archiver = null
+    background(this.#startArchiver())
     this.#notify()
   }
 
@@ -505,12 +538,19 @@ export class Replica implements Publisher {
   }
 
   async #openSource(own: ServedFiles): Promise<SourceRole> {
-    const { path, kind, role, tables, strict } = own
+    const { path, kind, role, tables, strict, archive } = own
     const { openSource } = await import('./source/open-source.ts')
     const source = await openSource({
       ...this.#deps,
       path,
-      description: { kind, root: basename(path), tables, strict, duckdb: DUCKDB_VERSION },
+      description: {
+        kind,
+        root: basename(path),
+        tables,
+        strict,
+        duckdb: DUCKDB_VERSION,
+        ...(archive && { archive }),
+      },
       isWritable: kind === 'duckdb' && role === 'primary',
       engine: () => (this.#own === own ? this.engine : null),
       isWriting: () => this.gate.running > 0,

@@ -1,7 +1,10 @@
-/** Signals about the takeover of local primaries, and about unmerged files. */
-import type { TakeoverView } from '../../databases/views.ts'
+/** Signals about the takeover and the archive of local primaries, and about unmerged files. */
+import type { ArchiveView, TakeoverView } from '../../databases/views.ts'
 import type { MonitoredStatus } from '../status-view.ts'
 import type { Signal } from './core/alert-book.ts'
+import { archiveText } from '../../databases/archive/archive-text.ts'
+
+const ARCHIVE_AGE_MS_MAX = 30_000
 
 export function takeoverSignals(
   node: string,
@@ -15,9 +18,17 @@ export function takeoverSignals(
     return [
       ...signal('takeoverRefused', takeover?.refusal).map((one) => ({ ...one, ...founding })),
       ...signal('noSuccessor', takeover?.refusal === null ? lackOf(takeover) : null),
+      ...signal('archiveBehind', troubleOf(replication?.archive)),
       ...signal('unmerged', replication?.unmerged?.join(', ')),
     ]
   })
+}
+
+function troubleOf(archive: ArchiveView | undefined): string | null {
+  if (archive === undefined) return null
+  return archive.problem !== null || archive.ageMs > ARCHIVE_AGE_MS_MAX
+    ? archiveText(archive)
+    : null
 }
 
 /** With `failover=manual` nobody takes over by itself, but a follower must have the writes. */

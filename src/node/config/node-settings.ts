@@ -41,6 +41,10 @@ export interface DatabaseSettings {
   readonly sync?: 0 | 1
   /** Whether writes go on or wait while `sync: 1` has no follower. Default `continue`. */
   readonly withoutFollower?: 'continue' | 'block'
+  /** A folder, or `s3://bucket/prefix`, to which the primary sends its changes every 10 s. */
+  readonly archive?: string
+  /** How long archived states stay. Default `168h`. */
+  readonly archiveKeep?: string
   readonly threads?: number
   /** Memory of its engine, such as `1GB`. */
   readonly memory?: string

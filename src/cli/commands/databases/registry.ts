@@ -18,6 +18,7 @@ import { changeDatabaseEverywhere, refuseWithEverywhere } from '../settings/ever
 import { thresholdFlag } from '../../flag-values.ts'
 import { counted } from '../../output/format.ts'
 import { changedSettingExitCode, changedSettingText } from '../settings/settings-text.ts'
+import { archiveUrl } from '../../../databases/archive/options.ts'
 
 export interface RegistryFlags extends ViewFlags {
   readonly save: boolean
@@ -25,13 +26,14 @@ export interface RegistryFlags extends ViewFlags {
   readonly everywhere?: true
 }
 
-interface TakeoverFlags {
+interface PrimaryFlags {
   readonly failover?: string
   readonly sync?: string
   readonly withoutFollower?: string
+  readonly archive?: string
 }
 
-interface RegisterFlags extends RegistryFlags, TakeoverFlags {
+interface RegisterFlags extends RegistryFlags, PrimaryFlags {
   readonly role?: string
   readonly writers?: string
   readonly threads?: string
@@ -41,22 +43,28 @@ interface RegisterFlags extends RegistryFlags, TakeoverFlags {
   readonly memoryThreshold?: string
 }
 
+const ARCHIVE_OPTION = [
+  '--archive <url>',
+  'send the changes of this DuckDB primary to a folder or to s3://bucket/prefix',
+] as const
+
 export function configureCreate(command: Command, context: CliContext): void {
   command
     .argument('<database>', 'name of the new database')
     .argument('[path]', 'its .duckdb file (default: in the folder databases of the data folder)')
+    .option(...ARCHIVE_OPTION)
   addTakeoverOptions(command)
   viewCommand(command, context, {
     notes: `The running node makes the file, serves it as primary, and adds it to its configuration file. It never overwrites a file, and refuses a name that the mesh has already. rdb backup saves a file in the data folder, and rdb db:unregister does not delete it.`,
     examples: ['rdb db:create shop', 'rdb db:create shop /srv/shop.duckdb'],
     look: async (
       node,
-      flags: ViewFlags & TakeoverFlags,
+      flags: ViewFlags & PrimaryFlags,
       name: string,
       given: string | undefined,
     ) => {
       const path = given === undefined ? null : resolve(context.cwd, given)
-      const settings = takeoverSettingsOf(flags)
+      const settings = primarySettingsOf(flags, context.cwd)
       return await untilDone(node.stream('database-create', { name, path, settings }), context)
     },
     text: (view) => `${registeredText(view)}${savedText(view, context.stdout)}`,
@@ -82,6 +90,7 @@ export function configureRegister(command: Command, context: CliContext): void {
         'all: every PostgreSQL server takes writes, as under pglogical (default one)',
       ).choices(['one', 'all']),
     )
+    .option(...ARCHIVE_OPTION)
     .option('--threads <n>', 'threads of its engine')
     .option('--memory <size>', 'memory of its engine, such as 1GB')
     .addOption(
@@ -182,8 +191,12 @@ export function addTakeoverOptions(command: Command): void {
     command.addOption(new Option(flags, help).choices(choices))
 }
 
-function takeoverSettingsOf({ failover, sync, withoutFollower }: TakeoverFlags): DatabaseFields {
+function primarySettingsOf(
+  { failover, sync, withoutFollower, archive }: PrimaryFlags,
+  cwd: string,
+): DatabaseFields {
   return {
+    ...(archive !== undefined && { archive: archiveUrl.read(archive, cwd) ?? archive }),
     ...(failover !== undefined && { failover }),
     ...(sync !== undefined && { sync: Number(sync) }),
     ...(withoutFollower !== undefined && { withoutFollower }),
@@ -228,7 +241,7 @@ function entryOf(path: string, flags: RegisterFlags, cwd: string): DatabaseEntry
   const settings = {
     role,
     writers,
-    ...takeoverSettingsOf(flags),
+    ...primarySettingsOf(flags, cwd),
     threads: threads === undefined ? undefined : (readNumber(threads) ?? threads),
     memory,
     strategy,

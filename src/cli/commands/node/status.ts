@@ -18,6 +18,7 @@ import { listedDatabases, serverProblems } from '../../output/servers-text.ts'
 import { drillMark } from '../../output/state-text.ts'
 import { drawFields } from '../../output/table.ts'
 import { recoveryNote } from '../../../mesh/load/core/overload-text.ts'
+import { archiveText } from '../../../databases/archive/archive-text.ts'
 
 type Field = readonly [title: string, text: string]
 
@@ -69,6 +70,9 @@ function nodeFields(status: NodeStatusView, output: TextOutput): Field[] {
     ['Databases', databases.length === 0 ? 'none' : databases.join(', ') + problems.join('')],
     ...status.databases.flatMap(({ handover }) =>
       handover === undefined ? [] : [['Handover', handover] as const],
+    ),
+    ...status.databases.flatMap(({ name: database, replication }): Field[] =>
+      replication?.archive ? [['Archive', `${database}: ${archiveText(replication.archive)}`]] : [],
     ),
     ...(status.pauses ?? []).map(({ database, untilWallMs, waiting }): Field => [
       'Paused',

@@ -43,6 +43,14 @@ export interface Description {
   readonly strict: boolean
   /** The source's version of DuckDB. */
   readonly duckdb: string
+  /** A follower that takes the writes goes on archiving there. */
+  readonly archive?: ArchiveSettings | undefined
+}
+
+export interface ArchiveSettings {
+  /** An absolute path, or `s3://bucket/prefix`. */
+  readonly url: string
+  readonly keepMs: number
 }
 
 export interface State {

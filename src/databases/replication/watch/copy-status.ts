@@ -54,6 +54,7 @@ export function replicationView(
     ...replica.traffic,
     diskBytes: state && bytesOf(state.files),
     problem: refused && { reason: refused.reason, nextStep: refused.nextStep },
+    ...(replica.archive && { archive: replica.archive }),
     ...extras,
   }
 }

@@ -1,5 +1,6 @@
-/** The sentences about takeover that `rdb db:nodes` and the dashboard show for a database. */
+/** The sentences about takeover and archive that `rdb db:nodes` and the dashboard show. */
 import type { NodeView, TakeoverView } from '../../views.ts'
+import { archiveText } from '../../archive/archive-text.ts'
 
 export function withTakeoverNotes(nodes: readonly NodeView[]): NodeView[] {
   const rank = ({ replication }: NodeView): number =>
@@ -9,12 +10,16 @@ export function withTakeoverNotes(nodes: readonly NodeView[]): NodeView[] {
     .filter((node) => node.replication?.takeover)
     .sort((a, b) => rank(b) - rank(a))
   return nodes.map((node) => {
-    const { takeover, unmerged = [] } = node.replication ?? {}
+    const { takeover, archive, unmerged = [] } = node.replication ?? {}
     const kept = unmerged.map(
       (path) =>
         `${node.name} keeps commits that a takeover has left behind in ${path}. Compare that file with the database, then delete it.`,
     )
-    const notes = [...(node === best && takeover ? sentencesOf(takeover) : []), ...kept]
+    const notes = [
+      ...(node === best && takeover ? sentencesOf(takeover) : []),
+      ...(archive ? [`The archive ${archiveText(archive)}.`] : []),
+      ...kept,
+    ]
     return notes.length === 0 ? node : { ...node, notes }
   })
 }

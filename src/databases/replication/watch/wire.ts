@@ -42,6 +42,15 @@ const statusSchema = z.object({
     })
     .optional(),
   unmerged: z.array(text).readonly().optional(),
+  archive: z
+    .object({
+      url: text,
+      hasState: z.boolean(),
+      ageMs: count,
+      sentBytes: count,
+      problem: z.object({ reason: text, nextStep: text }).nullable(),
+    })
+    .optional(),
 })
 
 const findingsSchema = z.object({

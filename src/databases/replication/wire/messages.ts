@@ -39,6 +39,7 @@ export const descriptionSchema = z.object({
   }),
   strict: z.boolean(),
   duckdb: z.string().max(40),
+  archive: z.object({ url: z.string().max(4_096), keepMs: z.number().positive() }).optional(),
 })
 
 const request = { id: count, database: z.string().regex(databaseNameForm) }

@@ -337,6 +337,13 @@ const SPECS = {
     resolved: (database) => `The unmerged files of ${database} are gone`,
     remedy: 'Compare each file with the database, and delete it when you are done.',
   },
+  archiveBehind: {
+    ...RISK,
+    title: 'Archive behind',
+    fired: (database) => `The archive of ${database} is behind or fails`,
+    resolved: (database) => `The archive of ${database} is current again`,
+    remedy: 'Check the bucket or folder, and the AWS_* variables of the primary.',
+  },
   longLog: {
     ...RISK,
     title: 'Long log',

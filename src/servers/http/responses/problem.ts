@@ -59,6 +59,7 @@ export const STATUS_OF: Readonly<Record<ErrorCode, number>> = {
   // Not 503, because a client must not just repeat the request.
   ERR_FOLLOW: 503,
   ERR_HANDOVER: 503,
+  ERR_ARCHIVE: 503,
   ERR_WRITE_LOST: 409,
   ERR_DRAINING: 503,
   ERR_QUORUM_LOST: 503,

@@ -212,6 +212,7 @@ describe('the rules', () => {
       ['noSuccessor', 0, 1, 'warning'],
       ['takeoverRefused', 0, 1, 'warning'],
       ['unmerged', 0, 0, 'warning'],
+      ['archiveBehind', 0, 1, 'warning'],
       ['longLog', 0, 1, 'warning'],
       ['clientWait', 1_000, 0.25, 'warning'],
       ['databasePaused', 0, 5, 'warning'],

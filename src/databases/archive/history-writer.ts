@@ -1,0 +1,228 @@
+/** Adds the states of a primary to the history that they continue, or else to a new one. */
+import { randomBytes } from 'node:crypto'
+import { inParallel } from '../../base/in-parallel.ts'
+import { type History as Lineage, relationTo } from '../replication/core/lineage.ts'
+import type { BlockPlace, State } from '../replication/core/state.ts'
+import { hashOf } from '../replication/hashes.ts'
+import { archiveError, nullIfDamaged } from './archive-error.ts'
+import {
+  ArchivedHistory,
+  blockName,
+  COVERED_MS,
+  hashIn,
+  isBlockName,
+  type Manifest,
+  OBJECTS_AT_ONCE,
+} from './history.ts'
+import { Spool, SPOOL_BLOCKS_MAX } from './spool.ts'
+import type { ObjectStore } from './stores/object-store.ts'
+
+const NAMES_PER_PAGE = 256
+
+export interface TakenState {
+  readonly state: State
+  /** It has every commit before this time. */
+  readonly currentMs: number
+  /** It has no commit after this time. */
+  readonly wallMs: number
+  /** May return nothing or other bytes, once the database has overwritten the block. */
+  readonly read: (place: BlockPlace, hash: string) => Promise<Uint8Array | null>
+}
+
+export interface WriterDeps {
+  readonly store: ObjectStore
+  readonly database: string
+  readonly lineage: Lineage
+  readonly spoolFolder: string
+  readonly onSent: (bytes: number) => void
+}
+
+/** The end of a history. */
+interface Tip {
+  readonly history: ArchivedHistory
+  readonly newest: Manifest | null
+  readonly currentMs: number
+}
+
+export class HistoryWriter {
+  readonly history: ArchivedHistory
+  readonly #deps: WriterDeps
+  #newest: Manifest | null
+  #currentMs: number
+  /** The blocks that the next state may use, by hash: the newest state's, and its own so far. */
+  #names = new Map<string, string>()
+  #isNewestWhole = true
+
+  private constructor(deps: WriterDeps, { history, newest, currentMs }: Tip) {
+    this.#deps = deps
+    this.history = history
+    this.#newest = newest
+    this.#currentMs = currentMs
+  }
+
+  /** @throws MeshError ERR_ARCHIVE */
+  static async open(deps: WriterDeps, nowMs: number): Promise<HistoryWriter> {
+    const tip = (await findTip(deps)) ?? (await beginHistory(deps, nowMs))
+    const { history, newest } = tip
+    const writer = new HistoryWriter(deps, tip)
+    const contents = newest && (await history.contents(newest).catch(nullIfDamaged))
+    writer.#isNewestWhole = contents !== null
+    // An upload that was cut off goes on where it stopped.
+    for await (const name of history.list('blocks', writer.number + 1))
+      if (isBlockName(name)) writer.#names.set(hashIn(name), name)
+    for (const [hash, name] of contents?.names ?? []) writer.#names.set(hash, name)
+    return writer
+  }
+
+  /** That of the newest state; 0 before the first. */
+  get number(): number {
+    return this.#newest?.number ?? 0
+  }
+
+  /** The archive has every commit before this time; null before the first state. */
+  get currentMs(): number | null {
+    return this.#newest && this.#currentMs
+  }
+
+  /** The run of the source that this writer was opened for. Another may have other data. */
+  get run(): string {
+    return this.#deps.lineage.run
+  }
+
+  /** False if another writer has added a state, or the history is gone. */
+  async isAtHead(): Promise<boolean> {
+    return (await this.history.head().catch(nullIfDamaged))?.number === this.number
+  }
+
+  /** Sends the blocks that the archive lacks. Returns those that were gone before they were read. */
+  async upload({ state, read }: TakenState): Promise<BlockPlace[]> {
+    const wanted = new Map<string, BlockPlace>()
+    // The log comes first, because the next checkpoint removes it.
+    for (const [file, { hashes }] of [...state.files].reverse())
+      for (const [index, hash] of hashes.entries())
+        if (!this.#names.has(hash)) wanted.set(hash, { file, index })
+    const spool = new Spool(this.#deps.spoolFolder)
+    try {
+      // More than the spool holds goes straight from the file, and a later state brings the rest.
+      for (const [hash, place] of wanted.size <= SPOOL_BLOCKS_MAX ? wanted : []) {
+        const bytes = await read(place, hash)
+        if (bytes !== null) await spool.add(hash, bytes)
+      }
+      await inParallel([...wanted], OBJECTS_AT_ONCE, async ([hash, place]) => {
+        const bytes = (await spool.read(hash)) ?? (await read(place, hash))
+        if (bytes === null || hashOf(bytes) !== hash) return
+        await this.#addBlock(hash, bytes)
+        wanted.delete(hash)
+      })
+    } finally {
+      await spool.close()
+    }
+    return [...wanted.values()]
+  }
+
+  /** Publishes a state whose blocks are all uploaded. Returns false if another writer was first. */
+  async commit({ state, currentMs, wallMs }: TakenState): Promise<boolean> {
+    const { stamp, description, digest } = state
+    const last = this.#newest
+    const isChanged = digest !== last?.digest
+    // A new run adds a state in any case, which tells the former writer to stop.
+    if (isChanged || stamp.run !== last.stamp.run || !this.#isNewestWhole) {
+      const { files, names } = await this.#addPages(state)
+      const hasGap = last !== null && isChanged && wallMs - this.#currentMs > COVERED_MS
+      const manifest: Manifest = {
+        number: this.number + 1,
+        // The clock of the former primary may have been ahead.
+        wallMs: Math.max(wallMs, (last?.wallMs ?? 0) + 1),
+        ...(hasGap && { gapSinceMs: this.#currentMs }),
+        ...{ stamp, description, digest, files },
+      }
+      if (!(await this.history.addManifest(manifest))) return false
+      this.#newest = manifest
+      this.#names = names
+      this.#isNewestWhole = true
+    }
+    this.#currentMs = currentMs
+    await this.history.writeHead({ number: this.number, currentMs })
+    return true
+  }
+
+  /** Returns the names of blocks in use that somebody has deleted. It may run beside an upload. */
+  async findLost(): Promise<string[]> {
+    const unseen = new Set(this.#names.values())
+    for await (const name of this.history.list('blocks')) unseen.delete(name)
+    return [...unseen]
+  }
+
+  /** Makes the next state send these blocks again. Call it between two states. */
+  forget(lost: readonly string[]): void {
+    for (const name of lost) if (this.#names.delete(hashIn(name))) this.#isNewestWhole = false
+  }
+
+  async #addPages(state: State): Promise<{ files: Manifest['files']; names: Map<string, string> }> {
+    const names = new Map<string, string>()
+    const use = (hash: string): string => {
+      const name = this.#names.get(hash)
+      if (name === undefined) throw new Error('a state was committed before its upload')
+      names.set(hash, name)
+      return name
+    }
+    const files: Manifest['files'] = []
+    for (const [file, { size, hashes }] of state.files) {
+      const pages: string[] = []
+      for (let start = 0; start < hashes.length; start += NAMES_PER_PAGE) {
+        const page = Buffer.from(
+          hashes
+            .slice(start, start + NAMES_PER_PAGE)
+            .map(use)
+            .join('\n'),
+        )
+        const hash = hashOf(page)
+        if (!this.#names.has(hash)) await this.#addBlock(hash, page)
+        pages.push(use(hash))
+      }
+      files.push({ file, size, pages })
+    }
+    return { files, names }
+  }
+
+  async #addBlock(hash: string, bytes: Uint8Array): Promise<void> {
+    const name = blockName(this.number + 1, hash)
+    this.#deps.onSent(await this.history.addBlock(name, bytes))
+    this.#names.set(hash, name)
+  }
+}
+
+/** Returns null for a database that was replaced, restored or made anew. */
+async function findTip({ store, database, lineage }: WriterDeps): Promise<Tip | null> {
+  const tips: Tip[] = []
+  for (const history of await ArchivedHistory.list(store, `${database}.${lineage.identity}.`)) {
+    const tip = await tipOf(history).catch(nullIfDamaged)
+    if (tip !== null) tips.push(tip)
+  }
+  tips.sort((one, other) => other.currentMs - one.currentMs)
+  const epochOf = ({ newest }: Tip): number => newest?.stamp.epoch ?? 0
+  const continued = tips.find(
+    ({ newest }) => newest && relationTo(newest.stamp, lineage) === 'follows',
+  )
+  if (continued !== undefined) return continued
+  if (tips.some((tip) => epochOf(tip) > lineage.epoch))
+    throw archiveError(
+      `${store.url} has the writes of a later primary of ${database}`,
+      'If this copy is to go on without them, give it another archive.',
+    )
+  // A takeover continues the history even if it has lost the last commits.
+  return tips.find((tip) => epochOf(tip) < lineage.epoch) ?? null
+}
+
+async function tipOf(history: ArchivedHistory): Promise<Tip> {
+  const { number, currentMs } = await history.head()
+  return { history, currentMs, newest: number === 0 ? null : await history.manifest(number) }
+}
+
+async function beginHistory({ store, database, lineage }: WriterDeps, nowMs: number): Promise<Tip> {
+  const id = `${database}.${lineage.identity}.${randomBytes(4).toString('hex')}`
+  const history = new ArchivedHistory(store, id)
+  await history.writeRetention({ sweptMs: nowMs, kept: [], allFrom: 1 })
+  await history.writeHead({ number: 0, currentMs: 0 })
+  return { history, newest: null, currentMs: 0 }
+}

@@ -1,0 +1,72 @@
+/** Objects as files, for example on a network drive. */
+import { mkdir, readdir, readFile, rm } from 'node:fs/promises'
+import { dirname, join } from 'node:path'
+import { errorMessage, MeshError } from '../../../base/errors.ts'
+import { ignoreMissing, syncFolder, writeFileAtomically } from '../../../base/files/atomic-write.ts'
+import { archiveError } from '../archive-error.ts'
+import type { ObjectStore } from './object-store.ts'
+
+export class FolderStore implements ObjectStore {
+  readonly url: string
+  readonly #signal: AbortSignal
+  #lastCall: Promise<unknown> = Promise.resolve()
+
+  constructor(folder: string, signal: AbortSignal) {
+    this.url = folder
+    this.#signal = signal
+  }
+
+  async get(key: string): Promise<Uint8Array | null> {
+    return (await this.#call(key, (path) => readFile(path).catch(ignoreMissing))) ?? null
+  }
+
+  async put(key: string, bytes: Uint8Array): Promise<void> {
+    await this.#call(key, (path) => write(path, bytes, 'replace'))
+  }
+
+  create(key: string, bytes: Uint8Array): Promise<boolean> {
+    return this.#call(key, (path) => write(path, bytes, 'create'))
+  }
+
+  async *list(folder: string, start = ''): AsyncGenerator<string> {
+    const names = (await this.#call(folder, (path) => readdir(path).catch(ignoreMissing))) ?? []
+    yield* names.filter((name) => name.startsWith(start)).sort()
+  }
+
+  delete(key: string): Promise<void> {
+    return this.#call(key, (path) => rm(path, { force: true }))
+  }
+
+  /** Calls take turns: a drive that hangs must not hold all the threads that commits need too. */
+  #call<Result>(key: string, work: (path: string) => Promise<Result>): Promise<Result> {
+    const path = join(this.url, key)
+    const result = this.#lastCall.then(async () => {
+      this.#signal.throwIfAborted()
+      return await work(path).catch((error: unknown) => {
+        const nextStep = 'Check that the folder is mounted, has room, and is open to this user.'
+        throw archiveError(`${path} cannot be used: ${errorMessage(error)}`, nextStep, error)
+      })
+    })
+    this.#lastCall = Promise.allSettled([result])
+    return result
+  }
+}
+
+async function write(
+  path: string,
+  bytes: Uint8Array,
+  mode: 'create' | 'replace',
+): Promise<boolean> {
+  const firstMade = await mkdir(dirname(path), { recursive: true, mode: 0o700 })
+  if (firstMade !== undefined)
+    for (let made = dirname(path); made.length >= firstMade.length; made = dirname(made))
+      await syncFolder(dirname(made))
+  try {
+    await writeFileAtomically(path, bytes, { mode })
+    return true
+  } catch (error) {
+    const cause = error instanceof MeshError ? error.cause : error
+    if ((cause as NodeJS.ErrnoException).code === 'EEXIST') return false
+    throw cause
+  }
+}

@@ -1,0 +1,13 @@
+/** What an archive needs of a bucket or a folder. Every call may throw MeshError ERR_ARCHIVE. */
+export interface ObjectStore {
+  readonly url: string
+  /** Returns null if there is no such object. */
+  get(key: string): Promise<Uint8Array | null>
+  /** The object appears whole or not at all. */
+  put(key: string, bytes: Uint8Array): Promise<void>
+  /** Like `put`, but changes nothing and returns false if the object exists. */
+  create(key: string, bytes: Uint8Array): Promise<boolean>
+  /** Yields, in sorted order, the names in a folder that begin with `start`. */
+  list(folder: string, start?: string): AsyncIterable<string>
+  delete(key: string): Promise<void>
+}

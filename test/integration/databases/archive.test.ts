@@ -1,0 +1,34 @@
+import { rm } from 'node:fs/promises'
+import { join } from 'node:path'
+import { DuckDBInstance } from '@duckdb/node-api'
+import { expect, it, onTestFinished } from 'vitest'
+import { runRdb, TestMesh, until } from '../../support/processes/nodes.ts'
+
+it('follows the writes, and gives them back when all nodes are gone', async () => {
+  const mesh = await TestMesh.create()
+  onTestFinished(() => mesh.stop())
+  const [one, two] = await mesh.startAll(['one', 'two'], { databaseArgs: [] })
+  const [archive, file] = [join(mesh.folder, 'archive'), join(mesh.folder, 'restored.duckdb')]
+  for (const [node, ...args] of [
+    [one, 'db:create', 'shop', '--archive', archive],
+    [one, 'db:query', 'shop', 'CREATE TABLE t AS SELECT 1 AS n'],
+    [two, 'db:follow', 'shop'],
+    [two, 'db:promote', 'shop'],
+    [two, 'db:query', 'shop', 'INSERT INTO t VALUES (2)'],
+  ] as const)
+    expect(await node?.rdb(args)).toMatchObject({ code: 0 })
+  await until('the archive', async () =>
+    (await two?.rdb(['status']))?.stdout.includes('was current'),
+  )
+  for (const node of mesh.nodes) {
+    node.child.kill('SIGTERM')
+    await node.exited
+    await rm(node.dataDir, { recursive: true })
+  }
+  expect(await runRdb(['archive:verify', archive])).toMatchObject({ code: 0 })
+  expect(await runRdb(['archive:restore', archive, file])).toMatchObject({ code: 0 })
+  expect((await runRdb(['archive:restore', archive, file])).stderr).toContain('never overwritten')
+  const database = await DuckDBInstance.create(file)
+  onTestFinished(() => database.closeSync())
+  expect((await (await database.connect()).runAndReadAll('FROM t')).getRows()).toEqual([[1], [2]])
+})
