@@ -164,13 +164,13 @@ class Run {
     return await runRdb(['archive:restore', URL, this.#file, ...flags])
   }
 
-  /** Waits for a primary whose follower would take over. */
-  #primary(): Promise<{ readonly name: DataNode; readonly sentBytes: number }> {
+  /** Waits for a primary; with `mayFail`, for one whose follower would take over. */
+  #primary(mayFail = true): Promise<{ readonly name: DataNode; readonly sentBytes: number }> {
     return until('a primary', async () => {
       for (const name of DATA_NODES.filter((one) => !this.#site.node(one).hasExited)) {
         const { archive, takeover, activity } =
           (await this.#site.node(name).status()).databases[0]?.replication ?? {}
-        if (archive && activity === 'serving' && takeover?.obstacle === null)
+        if (archive && activity === 'serving' && (!mayFail || takeover?.obstacle === null))
           return { name, ...archive }
       }
       return null
@@ -182,7 +182,7 @@ class Run {
     await this.#outage(async () => {
       this.#site.node(name).child.kill('SIGKILL')
       await this.#site.node(name).exited
-      await this.#primary()
+      await this.#primary(false)
     })
     await this.#site.startData(name)
   }
