@@ -34,6 +34,7 @@ process.exitCode = await runMenu('bench', {
 
   node: ['a whole node: memory, joining, noticing a crash', built('node.mjs')],
   churn: ['CPU time of a join, a leave and a crash, beside the last release', built('churn.ts')],
+  archive: ['an archive of 1 GB, beside a plain download', built('archive.ts')],
   idle: ['an idle node', built('idle.mjs')],
   startup: ['the start of commands', built('startup.mjs')],
   load: ['reading the load of the host', built('load.mjs')],

@@ -10,7 +10,8 @@ import { bootRootHost } from '../support/processes/root-host.ts'
 
 const page = 'docs/guides/production.md'
 const hosts = [0, 1, 2]
-const blocks = await guideBlocks(page)
+// guide-archive.long.test.ts runs that section.
+const blocks = (await guideBlocks(page)).filter(({ section }) => section !== 'Undo a mistake')
 const SETUP = 'Eight commands to failover'
 const FAILOVER = 'Try the failover'
 const PATIENCE = { timeout: 90_000, interval: 500 }

@@ -22,6 +22,7 @@ const pages = [
 const runBy: Readonly<Record<string, string>> = {
   'docs/guides/access.md': 'guide-administrator',
   'docs/guides/administrator.md': 'guide-administrator',
+  'docs/guides/archive.md': 'guide-archive',
   'docs/guides/connect.md': 'guide-connect',
   'docs/guides/consistency.md': 'guide-postgresql',
   'docs/guides/coordination.md': 'guide-coordination',

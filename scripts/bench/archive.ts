@@ -1,0 +1,161 @@
+/** What an archive costs, with a real S3 server on loopback. PERFORMANCE.md has the method. */
+import { createWriteStream } from 'node:fs'
+import { readFile, rm, stat } from 'node:fs/promises'
+import { join } from 'node:path'
+import type { Readable } from 'node:stream'
+import { pipeline } from 'node:stream/promises'
+import { setTimeout as delay } from 'node:timers/promises'
+import { DuckDBInstance } from '@duckdb/node-api'
+import { INTERVAL_MS } from '../../src/databases/archive/history.ts'
+import { type NodeProcess, startRdb, TestMesh, until } from '../../test/support/processes/nodes.ts'
+import { readFlags } from '../flags.ts'
+import { BUCKET, startBucket } from '../lab/archive/bucket.ts'
+import { median } from '../lab/figures.ts'
+import { withClient } from '../lab/visitors/site.ts'
+
+const ROUNDS = 3
+/** Four columns of hashes, which do not compress. */
+const ROW_BYTES = 32
+const usage = `npm run bench -- archive [flags]
+
+Archives and restores databases of 100 MB and 1 GB. Needs Linux, and SeaweedFS's weed on the PATH.
+
+  --check  exit with 1 on a missed target`
+const { values: flags } = readFlags(usage, { options: { check: { type: 'boolean' } } })
+
+const mesh = await TestMesh.create()
+const bucket = await startBucket(join(mesh.folder, 'bucket'))
+const fileOf = (name: string): string => join(mesh.folder, `${name}.duckdb`)
+
+async function serve(name: string, bytes: number, isArchived: boolean): Promise<NodeProcess> {
+  const database = await DuckDBInstance.create(fileOf(name))
+  const connection = await database.connect()
+  await connection.run(`CREATE TABLE log (n INT); CREATE TABLE big AS
+    SELECT n, hash(n) a, hash(n, 1) b, hash(n, 2) c, hash(n, 3) d FROM range(${bytes / ROW_BYTES}) t(n)`)
+  connection.closeSync()
+  database.closeSync()
+  const archive = isArchived ? `,archive=s3://${BUCKET}/${name}` : ''
+  const node = await mesh.start(name, {
+    args: ['--postgres-listen', '127.0.0.1:0'],
+    databaseArgs: ['--db', `shop=${fileOf(name)},role=primary${archive}`],
+  })
+  await node.ready()
+  return node
+}
+
+/** Returns the bytes sent so far, once the archive has all that was written before the call. */
+async function sentBytes(node: NodeProcess): Promise<number> {
+  const sinceMs = performance.now()
+  const isCurrent = async () => {
+    await delay(500)
+    const archive = (await node.status()).databases[0]?.replication?.archive
+    return archive?.hasState === true && archive.ageMs < performance.now() - sinceMs
+      ? archive
+      : null
+  }
+  return (await until('the archive', isCurrent, 300_000)).sentBytes
+}
+
+/** Returns 0 for a process that has ended. */
+async function peakMb(pid: number | undefined): Promise<number> {
+  const status = await readFile(`/proc/${pid}/status`, 'utf8').catch(() => '')
+  return Number(/VmHWM:\s*(\d+)/.exec(status)?.[1] ?? 0) / 1e3
+}
+
+async function restore(name: string): Promise<{ seconds: number; mb: number }> {
+  const sinceMs = performance.now()
+  const { child, ended } = startRdb(['archive:restore', `s3://${BUCKET}/${name}`, fileOf('out')])
+  let mb = 0
+  while (child.exitCode === null && child.signalCode === null)
+    mb = Math.max(mb, await delay(50, await peakMb(child.pid)))
+  const seconds = (performance.now() - sinceMs) / 1e3
+  if (child.exitCode !== 0) throw new Error((await ended).stderr)
+  await rm(fileOf('out'))
+  return { seconds, mb }
+}
+
+async function downloadSeconds(): Promise<number> {
+  const sinceMs = performance.now()
+  const { Body } = await bucket.client.getObject({ Bucket: BUCKET, Key: 'plain' })
+  await pipeline(Body as Readable, createWriteStream(fileOf('out'), { flush: true }))
+  const seconds = (performance.now() - sinceMs) / 1e3
+  await rm(fileOf('out'))
+  return seconds
+}
+
+function commitRate(node: NodeProcess, forMs: number): Promise<number> {
+  return withClient(node, async (client) => {
+    let commits = 0
+    for (const untilMs = performance.now() + forMs; performance.now() < untilMs; commits++)
+      await client.query('INSERT INTO log VALUES ($1)', [commits])
+    return (1e3 * commits) / forMs
+  })
+}
+
+function report(
+  what: string,
+  [value, base]: readonly [number, number],
+  { min = 0, max = Infinity },
+): void {
+  const isMet = min <= value / base && value / base <= max
+  const figures = `${value.toFixed(1)} / ${base.toFixed(1)} = ${(value / base).toFixed(3)}`
+  console.log(`${isMet ? 'met' : 'MISSED'}: ${what}: ${figures} (target: ${min || max})`)
+  if (!isMet && flags.check === true) process.exitCode = 1
+}
+
+async function interleaved(
+  one: () => Promise<number>,
+  other: () => Promise<number>,
+): Promise<[number, number]> {
+  const rounds: Array<[number, number]> = []
+  while (rounds.length < ROUNDS) rounds.push([await one(), await other()])
+  return [median(rounds.map(([first]) => first)), median(rounds.map(([, second]) => second))]
+}
+
+try {
+  const small = await serve('small', 1e8, true)
+  await sentBytes(small)
+  const large = await serve('large', 1e9, true)
+  const first = await sentBytes(large)
+  const sizeMb = (await stat(fileOf('large'))).size / 1e6
+  report(
+    'MB of the node, to 100 MB',
+    [await peakMb(large.child.pid), await peakMb(small.child.pid)],
+    { max: 1.25 },
+  )
+  report('MB of a restore, to 100 MB', [(await restore('large')).mb, (await restore('small')).mb], {
+    max: 1.25,
+  })
+  await bucket.client.putObject({
+    Bucket: BUCKET,
+    Key: 'plain',
+    Body: await readFile(fileOf('large')),
+  })
+  const restoreSeconds = async (): Promise<number> => (await restore('large')).seconds
+  report(
+    'seconds of a restore, to a download',
+    await interleaved(restoreSeconds, downloadSeconds),
+    { max: 2 },
+  )
+  report('MB sent while idle', [((await sentBytes(large)) - first) / 1e6, sizeMb], { max: 0 })
+  await large.json([
+    'db:query',
+    'shop',
+    `UPDATE big SET a = ~a, b = ~b, c = ~c, d = ~d WHERE n < ${1e7 / ROW_BYTES}`,
+  ])
+  const plain = await serve('plain', 1e9, false)
+  // The change is sent as log, and again after its checkpoint.
+  await delay(2 * INTERVAL_MS)
+  report('MB sent for a change of 1 %', [((await sentBytes(large)) - first) / 1e6, sizeMb], {
+    max: 0.03,
+  })
+  for (const node of [large, plain]) await commitRate(node, 3_000)
+  const rates = await interleaved(
+    () => commitRate(large, INTERVAL_MS),
+    () => commitRate(plain, INTERVAL_MS),
+  )
+  report('commits a second, to no archive', rates, { min: 0.9 })
+} finally {
+  await bucket.stop()
+  await mesh.stop()
+}
