@@ -69,6 +69,8 @@ const changing = new Set([
   'start',
   'backup',
   'restore',
+  'archive:restore',
+  'archive:verify',
   'keys:generate',
   'users:add',
   'tokens:add',
