@@ -188,7 +188,7 @@ export const databaseMetrics: Metrics<DatabasesSnapshot> = [
   gaugeBy(
     'copy_disk_bytes',
     ['database'],
-    `Size of the files of a source, or of a follower with its spare and kept states. ${DATABASE_LABEL}`,
+    `Size of the files of a source, or of a follower with its spare, plus the kept states. ${DATABASE_LABEL}`,
     ofCopies(({ diskBytes }) => diskBytes),
   ),
   counterBy(

@@ -24,7 +24,7 @@ import type { LoadThresholds } from '../mesh/load/core/types.ts'
 import { STRATEGY_NAMES, type StrategyName } from '../query-protocol/core/strategy-names.ts'
 import type { Policy } from './replication/takeover/core/record.ts'
 import { policyOf, TAKEOVER_FORMS, takeoverProblem } from './replication/takeover/options.ts'
-import type { FollowSettings } from './replication/types.ts'
+import type { FollowSettings, KeepSettings } from './replication/types.ts'
 import { ARCHIVE_FORMS, archiveOf, archiveProblem } from './archive/options.ts'
 import type { ArchiveSettings } from './replication/core/state.ts'
 
@@ -37,6 +37,8 @@ export interface DatabaseOptions {
   readonly path: string
   /** Present if the node keeps a copy of another's files. `path` is then empty. */
   readonly follow?: FollowSettings
+  /** Present if the node keeps earlier states, as a follower and as the primary. */
+  readonly keep?: KeepSettings
   /** Present if a follower takes over from this primary, or has its writes before they count. */
   readonly takeover?: Policy
   /** At a follower it applies once that has the writes, in place of the former primary's. */
@@ -116,7 +118,7 @@ const settingForms = {
 export const DATABASE_SETTINGS = Object.keys(settingForms)
 
 const oneLine =
-  'name=path[,role=primary|replica][,failover=auto][,sync=1][,withoutFollower=continue|block][,archive=s3://bucket/prefix][,archiveKeep=168h][,threads=2][,memory=1GB][,strategy=nearest][,consistency=strong|node|eventual][,writers=all][,within=20ms][,cheapest=true][,serveStale=10m][,strict=true][,cpuThreshold=70][,memoryThreshold=85][,overloadLeaveMargin=5][,overloadDwell=10s][,slowAfter=5s][,slowRows=1000000]'
+  'name=path[,role=primary|replica][,failover=auto][,sync=1][,withoutFollower=continue|block][,keep=24h][,archive=s3://bucket/prefix][,archiveKeep=168h][,threads=2][,memory=1GB][,strategy=nearest][,consistency=strong|node|eventual][,writers=all][,within=20ms][,cheapest=true][,serveStale=10m][,strict=true][,cpuThreshold=70][,memoryThreshold=85][,overloadLeaveMargin=5][,overloadDwell=10s][,slowAfter=5s][,slowRows=1000000]'
 
 const database: Form<DatabaseOptions> = {
   placeholder: 'name=path',
@@ -129,7 +131,7 @@ const database: Form<DatabaseOptions> = {
 }
 
 /** Settings that only a followed database takes, and those that its source decides. */
-const FOLLOWER_SETTINGS: readonly string[] = ['bandwidth', 'keep', 'keepSize']
+const FOLLOWER_SETTINGS: readonly string[] = ['bandwidth']
 const SOURCE_SETTINGS: readonly string[] = ['path', 'role', 'tables', 'strict']
 
 const followLine =
@@ -194,13 +196,13 @@ export function entriesOf({
 }
 
 /** Writes the settings of a follower as the configuration file has them; null for a default. */
-export function followFieldsOf({ bandwidthBytes, keep }: FollowSettings): Mapping {
-  const size = (bytes: number | null): string | null => (bytes === null ? null : writeSize(bytes))
-  return {
-    follow: true,
-    bandwidth: size(bandwidthBytes),
-    ...(keep && { keep: writeDuration(keep.forMs), keepSize: size(keep.bytesMax) }),
-  }
+export function followFieldsOf({ bandwidthBytes }: FollowSettings): Mapping {
+  return { follow: true, bandwidth: bandwidthBytes === null ? null : writeSize(bandwidthBytes) }
+}
+
+/** Writes `keep` and `keepSize` as the configuration file has them; null for a default. */
+export function keepFieldsOf({ forMs, bytesMax }: KeepSettings): Mapping {
+  return { keep: writeDuration(forMs), keepSize: bytesMax === null ? null : writeSize(bytesMax) }
 }
 
 type Mapping = Readonly<Record<string, unknown>>
@@ -229,13 +231,9 @@ function readDatabase(
   const options: DatabaseOptions = {
     name: String(name),
     path: location,
-    ...(values.follow === true && {
-      follow: {
-        bandwidthBytes: values.bandwidth ?? null,
-        ...(values.keep !== undefined && {
-          keep: { forMs: values.keep, bytesMax: values.keepSize ?? null },
-        }),
-      },
+    ...(values.follow === true && { follow: { bandwidthBytes: values.bandwidth ?? null } }),
+    ...(values.keep !== undefined && {
+      keep: { forMs: values.keep, bytesMax: values.keepSize ?? null },
     }),
     ...(takeover !== null && { takeover }),
     ...(archive && { archive }),
@@ -265,6 +263,7 @@ function readDatabase(
   )
   const misplaced =
     followProblem(values) ??
+    keepProblem(values) ??
     takeoverProblem(values, isUrl(location)) ??
     archiveProblem(values) ??
     writersProblem(options)
@@ -296,12 +295,18 @@ function writersProblem({ writers, path: location, consistency }: DatabaseOption
     : null
 }
 
+function keepProblem({ keep, keepSize, follow, role }: Mapping): string | null {
+  if (keep === undefined) return keepSize === undefined ? null : 'keepSize needs keep, such as 24h'
+  return follow === true || role === 'primary'
+    ? null
+    : 'remove keep, which only followed databases and DuckDB files with role=primary take'
+}
+
 /** Names the settings that contradict `follow`, or need it; null if there are none. */
 function followProblem(values: Mapping): string | null {
   const isFollowed = values['follow'] === true
   const keys = (isFollowed ? SOURCE_SETTINGS : FOLLOWER_SETTINGS).filter((key) => key in values)
-  if (keys.length === 0)
-    return 'keepSize' in values && !('keep' in values) ? 'keepSize needs keep, such as 24h' : null
+  if (keys.length === 0) return null
   return isFollowed
     ? `remove ${keys.join(', ')}: a followed database is a replica in the data folder, with the tables of its source`
     : `remove ${keys.join(', ')}, which only a followed database takes`

@@ -413,7 +413,9 @@ describe('the data folder of 18325b4b, whose node was killed after a takeover', 
   })
 
   it('has four earlier states of shop, each of which can be served', async () => {
-    const states = (await node.json('db:states', 'shop')) as Array<{ readonly sequence: number }>
+    const all = (await node.json('db:states', 'shop')) as Array<{ readonly sequence: number }>
+    // The node is the primary, and adds states of its own.
+    const states = all.slice(0, 4)
     expect(states.map(({ sequence }) => sequence)).toEqual([1, 2, 3, 5])
     for (const { sequence } of states) {
       await node.json('db:recover', 'shop', `shop${sequence}`, '--state', String(sequence))

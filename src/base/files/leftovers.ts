@@ -5,6 +5,7 @@ import { MeshError } from '../errors.ts'
 import type { Log } from '../log.ts'
 import { connectOnce } from '../streams/connect-once.ts'
 import { isMissing } from './atomic-write.ts'
+import { removeDeadDrafts } from './draft-folder.ts'
 
 const CONNECT_TIMEOUT_MS = 1_000
 const socketName = /^(node|e\d+)\.sock$/
@@ -26,6 +27,7 @@ export async function removeLeftovers(dataDir: string, log: Pick<Log, 'warn'>): 
     })
 
   const sweep = async (prefix: string): Promise<void> => {
+    await removeDeadDrafts(join(dataDir, prefix))
     for (const entry of await readdir(join(dataDir, prefix), { withFileTypes: true })) {
       const name = prefix + entry.name
       try {

@@ -198,7 +198,7 @@ export const commandGroups: Readonly<Record<string, readonly CommandEntry[]>> = 
     },
     {
       name: 'db:states',
-      summary: 'list the earlier states that this follower keeps',
+      summary: 'list the earlier states that this node keeps',
       load: async () => (await import('./databases/backups.ts')).configureStates,
     },
     {

@@ -3,11 +3,12 @@ import { background } from '../../base/background.ts'
 import { errorMessage, MeshError } from '../../base/errors.ts'
 import type { Log } from '../../base/log.ts'
 import { type Clock, pause, waitAtMost } from '../../base/time/clock.ts'
-import type { ArchiveSettings, BlockPlace } from '../replication/core/state.ts'
+import type { ArchiveSettings } from '../replication/core/state.ts'
 import type { Source } from '../replication/source/source.ts'
+import { takeState } from '../replication/source/take-state.ts'
 import type { ArchiveView } from '../views.ts'
 import { archiveError } from './archive-error.ts'
-import { HistoryWriter, type TakenState } from './history-writer.ts'
+import { HistoryWriter } from './history-writer.ts'
 import { INTERVAL_MS } from './history.ts'
 import type { ObjectStore } from './stores/object-store.ts'
 import { openStore } from './stores/open-store.ts'
@@ -102,7 +103,8 @@ export class Archiver {
     const writer = await this.#openWriter()
     writer.forget(this.#lostBlocks.splice(0).flat())
     for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
-      const taken = await this.#take()
+      this.#stopped.signal.throwIfAborted()
+      const taken = await takeState(source, clock)
       if (taken.state.stamp.run !== writer.run || !(await confirm())) return false
       const missed = await writer.upload(taken)
       if (missed.length > 0) {
@@ -134,17 +136,6 @@ export class Archiver {
     log.info({ database }, `Archiving ${database} to ${settings.url}, as ${history}.`)
     this.#currentMs = writer.currentMs
     return (this.#writer = writer)
-  }
-
-  async #take(): Promise<TakenState> {
-    const { source, clock } = this.#deps
-    this.#stopped.signal.throwIfAborted()
-    const currentMs = Math.floor(clock.wallMs())
-    const state = await source.latest()
-    const { sequence } = state.stamp
-    const read = (place: BlockPlace, hash: string): Promise<Uint8Array | null> =>
-      source.answerBlock({ ...place, hash, sequence, mayWait: false })
-    return { state, currentMs, wallMs: Math.ceil(clock.wallMs()), read }
   }
 
   async #upkeep(writer: HistoryWriter): Promise<void> {

@@ -3,6 +3,7 @@ import { randomBytes } from 'node:crypto'
 import { inParallel } from '../../base/in-parallel.ts'
 import { type History as Lineage, relationTo } from '../replication/core/lineage.ts'
 import type { BlockPlace, State } from '../replication/core/state.ts'
+import type { TakenState } from '../replication/types.ts'
 import { hashOf } from '../replication/hashes.ts'
 import { archiveError, nullIfDamaged } from './archive-error.ts'
 import {
@@ -18,16 +19,6 @@ import { Spool, SPOOL_BLOCKS_MAX } from './spool.ts'
 import type { ObjectStore } from './stores/object-store.ts'
 
 const NAMES_PER_PAGE = 256
-
-export interface TakenState {
-  readonly state: State
-  /** It has every commit before this time. */
-  readonly currentMs: number
-  /** It has no commit after this time. */
-  readonly wallMs: number
-  /** May return nothing or other bytes, once the database has overwritten the block. */
-  readonly read: (place: BlockPlace, hash: string) => Promise<Uint8Array | null>
-}
 
 export interface WriterDeps {
   readonly store: ObjectStore

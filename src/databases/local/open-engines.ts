@@ -122,7 +122,7 @@ async function openDatabase(
   deps: EnginesDeps,
   { processes, watches }: Shared,
 ): Promise<QueryEngine> {
-  const { name, path, role, tables, strict = false, follow, takeover, archive } = database
+  const { name, path, role, tables, strict = false, follow, takeover, archive, keep } = database
   const { dataDir, log, clock } = deps
   if (isUrl(path)) {
     // The library is large, so load it only when a database needs it.
@@ -143,7 +143,7 @@ async function openDatabase(
     log,
   }
   const replica = await Replica.open(
-    { path, role, tables, strict, follow, takeover, archive },
+    { path, role, tables, strict, follow, takeover, archive, keep },
     replicaDeps,
   )
   // The process starts while coordination confirms the writer. The file stays closed, because its

@@ -6,6 +6,7 @@
 import { existsSync } from 'node:fs'
 import { realpath } from 'node:fs/promises'
 import { basename, join } from 'node:path'
+import { isDeepStrictEqual } from 'node:util'
 import { globSync } from '../../base/files/glob.ts'
 import { background } from '../../base/background.ts'
 import { errorMessage, type MeshError, notStarted } from '../../base/errors.ts'
@@ -22,24 +23,34 @@ import { DUCKDB_VERSION } from '../../engines/duckdb/version.ts'
 import type { DatabaseRole } from '../../engines/engine.ts'
 import { replicaError } from '../../engines/engine-errors.ts'
 import type { RemoteEngine } from '../../engines/processes/remote-engine.ts'
+import type { Keeper } from './backups/keeper.ts'
 import { CopyPositions } from './copy-positions.ts'
 import type { CopyRole, FollowerRole, SourceRole } from './copy-role.ts'
 import { bytesOf, type Description, type State } from './core/state.ts'
-import { followError, handoverError, refusalError, unwritableError } from './follow-error.ts'
+import {
+  followError,
+  handoverError,
+  NoStateError,
+  refusalError,
+  unwritableError,
+} from './follow-error.ts'
 import type { Follower } from './follower/follower.ts'
 import type { SavedRole } from './handover/saved-role.ts'
 import { historyPathOf, primaryFolderOf, savedRolePathOf } from './paths.ts'
 import type { Source } from './source/source.ts'
+import { takeState } from './source/take-state.ts'
 import { NO_POLICY, type Policy } from './takeover/core/record.ts'
 import type { WriterLease } from './takeover/writer-lease.ts'
 import type {
   BlockQuestion,
   FollowSettings,
+  KeepSettings,
   Peers,
   Publisher,
   StateAnswer,
   StateQuestion,
   TablesQuestion,
+  TakenState,
   Traffic,
 } from './types.ts'
 import { WriteGate } from './write-gate.ts'
@@ -68,6 +79,8 @@ export interface CopySettings extends Pick<
 > {
   readonly follow: FollowSettings | undefined
   readonly takeover?: Policy | undefined
+  /** Applies in every role, also with `follow`. */
+  readonly keep?: KeepSettings | undefined
 }
 
 /** Cleans up after a former role. It is called when the last query on its engine has ended. */
@@ -115,6 +128,8 @@ export class Replica implements Publisher {
   #founding: Promise<Source> | null = null
   #savedRole: SavedRole | null = null
   #archiver: Archiver | null = null
+  #keeper: Keeper | null = null
+  #changingKeeper: Promise<void> = Promise.resolve()
   #generation = 0
   /** The engine of the former role, until its queries have ended. */
   #retiring: { readonly engine: RemoteEngine | null; readonly done: Promise<void> } | null = null
@@ -133,7 +148,10 @@ export class Replica implements Publisher {
     this.#positions = new CopyPositions(database, role, clock.wallMs())
     this.gate = new WriteGate({
       refusal: () => this.#writeRefusal(),
-      onEnded: () => this.source?.handleWrite(),
+      onEnded: () => {
+        this.source?.handleWrite()
+        this.#keeper?.handleChange()
+      },
     })
   }
 
@@ -175,7 +193,7 @@ export class Replica implements Publisher {
       (await (
         await import('./source/history-file.ts')
       ).checkHistory(deps.database, deps.folder, deps.log))
-    if (hasHistory || (settings.takeover ?? own.archive) !== undefined)
+    if (hasHistory || (settings.takeover ?? settings.keep ?? own.archive) !== undefined)
       this.#copyRole = await this.#openSource(own)
     await this.#serve(own)
   }
@@ -282,6 +300,57 @@ export class Replica implements Publisher {
     this.#peers ??= peers
     this.follower?.start(this.#peers)
     background(this.#startArchiver())
+    if (this.#settings.keep !== undefined) this.#changeKeeper(this.#settings.keep)
+  }
+
+  /** Null unless the copy keeps earlier states. */
+  get keeper(): Keeper | null {
+    return this.#keeper
+  }
+
+  /** Applies the `keep` of the whole mesh to a follower or primary that has none of its own. */
+  shareKeep(keep: KeepSettings | undefined): void {
+    if (this.#settings.keep === undefined && this.#own?.role !== 'replica') this.#changeKeeper(keep)
+  }
+
+  /** Changes run one after another, because two keepers would delete each other's blocks. */
+  #changeKeeper(keep: KeepSettings | undefined): void {
+    this.#changingKeeper = this.#changingKeeper.then(async () => {
+      if (isDeepStrictEqual(keep, this.#keeper?.settings)) return
+      await this.#keeper?.close()
+      this.#keeper = null
+      if (keep === undefined) return
+      const { Keeper } = await import('./backups/keeper.ts')
+      if (this.closing.aborted) return
+      this.#keeper = new Keeper({ ...this.#deps, keep, take: () => this.#takeConfirmed() })
+    })
+    background(this.#changingKeeper)
+  }
+
+  /** See `KeeperDeps.take`. */
+  async #takeConfirmed(): Promise<TakenState | null> {
+    if (this.follower !== null) return this.follower.confirmed
+    // Among several plain primaries, the followers choose the source.
+    const isOnlyWriter = this.#peers?.copies().every(({ takesWrites }) => !takesWrites) === true
+    const source = this.source ?? (isOnlyWriter ? await this.#found() : null)
+    if (source === null || !this.#isPrimary(source)) return null
+    try {
+      const taken = await takeState(source, this.#deps.clock)
+      return (await this.#confirmPrimary(source)) ? taken : null
+    } catch (error) {
+      if (error instanceof NoStateError || this.source !== source) return null
+      throw error
+    }
+  }
+
+  #isPrimary(source: Source): boolean {
+    return this.source === source && this.role === 'primary'
+  }
+
+  /** Whether the mesh still uses the source, and a takeover would keep its commits so far. */
+  async #confirmPrimary(source: Source): Promise<boolean> {
+    const isSafe = this.lease?.isReleased !== false || (await this.lease.confirmRead(this.closing))
+    return isSafe && this.#isPrimary(source)
   }
 
   /** Null unless this is a source with an archive. */
@@ -295,10 +364,8 @@ export class Replica implements Publisher {
     if (source === null || settings === undefined) return
     const { Archiver } = await import('../archive/archiver.ts')
     if (this.source !== source || this.closing.aborted) return
-    const isPrimary = (): boolean => this.source === source && this.role === 'primary'
-    const confirm = async (): Promise<boolean> =>
-      (this.lease?.isReleased !== false || (await this.lease.confirmRead(this.closing))) &&
-      isPrimary()
+    const isPrimary = (): boolean => this.#isPrimary(source)
+    const confirm = (): Promise<boolean> => this.#confirmPrimary(source)
     this.#archiver ??= new Archiver({ ...this.#deps, settings, source, isPrimary, confirm })
   }
 
@@ -350,6 +417,7 @@ export class Replica implements Publisher {
       settings: this.#settings.follow ?? { bandwidthBytes: null },
       traffic: this.traffic,
       serve: (state, path) => this.#serveState(state, path),
+      onServed: () => this.#keeper?.handleChange(),
       untilReleased: async ({ path }, cancels) => {
         const folder = await realpath(path).catch(() => path)
         if (cancels === true) log.warn({ database }, cancelledReadersText(database))
@@ -442,9 +510,12 @@ export class Replica implements Publisher {
   }
 
   async close(): Promise<void> {
+    if (this.#keeper !== null) await this.#keeper.close()
     if (this.#archiver !== null) await this.#archiver.close()
     this.#closing.abort()
     await Promise.all([this.lease?.close(), ...this.#beforeClose.map((wait) => wait())])
+    // A change of the settings may have started another keeper meanwhile.
+    if (this.#keeper !== null) await this.#keeper.close()
     await this.#changing
     await this.#retiring?.engine?.close()
     await this.#retiring?.done

@@ -12,14 +12,23 @@ export const HANDOVER_PROTOCOL = '/reedbase/handover/1.0'
 export interface FollowSettings {
   /** Limit for fetching, in bytes a second; null for none. */
   readonly bandwidthBytes: number | null
-  /** Absent if no earlier states are kept. */
-  readonly keep?: KeepSettings
 }
 
 export interface KeepSettings {
   readonly forMs: number
   /** Null: three times the database, and at least 1 GB. */
   readonly bytesMax: number | null
+}
+
+/** A state, with the Unix times between which it was taken. */
+export interface TakenState {
+  readonly state: State
+  /** The state has every commit until this time. */
+  readonly currentMs: number
+  /** The state has no commit after this time. */
+  readonly wallMs: number
+  /** Returns null, or other bytes, if the block has been overwritten. */
+  readonly read: (place: BlockPlace, hash: string) => Promise<Uint8Array | null>
 }
 
 /** The rest of the mesh, as one database sees it. */

@@ -46,6 +46,22 @@ export interface Manifest {
   readonly origins?: Readonly<Record<string, string>>
   /** Name of the configuration file; null if the backup does not hold it. */
   readonly configFile?: string | null
+  /** Databases whose current data the backup does not hold. Backups up to 0.4.0 lack this field. */
+  readonly gaps?: readonly DatabaseGap[]
+}
+
+export interface DatabaseGap {
+  readonly database: string
+  /**
+   * - `stale`: the writes have moved away from the saved file.
+   * - `unconfirmed`: they may have.
+   * - `missing`: the node's own files are not saved.
+   * - `followed`: the fetched files are not saved.
+   */
+  readonly kind: 'stale' | 'unconfirmed' | 'missing' | 'followed'
+  /** Name of the saved file; null if there is none. */
+  readonly file: string | null
+  readonly message: string
 }
 
 export interface StreamedContent {
@@ -216,7 +232,7 @@ async function manifestOf(
   }
   const { format, version, createdWallMs, peerId, tcpMultiaddrs, cluster, outsideFiles } =
     fieldsOf(value)
-  const { databases = [], origins = {}, configFile = null } = fieldsOf(value)
+  const { databases = [], origins = {}, configFile = null, gaps = [] } = fieldsOf(value)
   if (typeof format === 'number' && format > BACKUP_FORMAT)
     throw new MeshError(
       'ERR_BACKUP_FILE',
@@ -233,14 +249,22 @@ async function manifestOf(
     (cluster === null || typeof cluster === 'string') &&
     areTexts(outsideFiles) &&
     areTexts(databases) &&
+    Array.isArray(gaps) &&
+    gaps.every(isGap) &&
     areTexts(Object.values(fieldsOf(origins))) &&
     (configFile === null || typeof configFile === 'string')
   )
     return {
       ...{ format, version, createdWallMs, peerId, tcpMultiaddrs, cluster, outsideFiles },
-      ...{ databases, origins: fieldsOf(origins) as Record<string, string>, configFile },
+      ...{ databases, origins: fieldsOf(origins) as Record<string, string>, configFile, gaps },
     }
   throw damaged(path, `${manifestName} is invalid`)
+}
+
+/** Accepts any kind, so that a later release may add one. */
+function isGap(value: unknown): value is DatabaseGap {
+  const { database, kind, file, message } = fieldsOf(value)
+  return areTexts([database, kind, message]) && (file === null || typeof file === 'string')
 }
 
 function notABackup(path: string): MeshError {

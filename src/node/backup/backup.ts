@@ -1,13 +1,14 @@
 /**
- * Writes the backup of a data folder. It only reads files and takes no lock, so it works whether
- * the node runs or not.
+ * Writes the backup of a data folder. It only reads that folder and does not lock it, so it works
+ * whether the node runs or not.
  */
 import { existsSync } from 'node:fs'
-import { readdir, readFile, realpath, stat } from 'node:fs/promises'
+import { readdir, readFile, realpath, rename, stat, writeFile } from 'node:fs/promises'
 import { basename, dirname, isAbsolute, join, relative, sep } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import { errorMessage, MeshError } from '../../base/errors.ts'
-import { isMissing, writeFileAtomically } from '../../base/files/atomic-write.ts'
+import { isMissing, syncFolder } from '../../base/files/atomic-write.ts'
+import { isDraftName, UNFINISHED_ENDING, withDraftFolder } from '../../base/files/draft-folder.ts'
 import { readRuntimeFile } from '../../base/local/runtime-file.ts'
 import { LOG_FILE } from '../../coordination/raft/log-file.ts'
 import {
@@ -26,6 +27,7 @@ import {
   type Manifest,
   readManifest,
 } from './archive.ts'
+import { findGaps, type KnownDatabase } from './database-gaps.ts'
 import { checkComplete, peerIdIn } from './folder-check.ts'
 import { classOf, hasListedFiles } from './folder-contents.ts'
 import {
@@ -43,6 +45,8 @@ export interface BackupOptions extends SavingOptions {
   readonly withDatabases: boolean
   /** Absolute paths of the databases that the node's options name. */
   readonly databasePaths: readonly string[]
+  /** The databases that the options name, or the running node serves. */
+  readonly knownDatabases: readonly KnownDatabase[]
   /** Absolute path of the configuration file; it need not exist. */
   readonly configPath: string | null
   /** Absolute paths of the files that the node's options name, such as certificates. */
@@ -79,7 +83,7 @@ export async function writeBackup(options: BackupOptions): Promise<BackupView> {
   const namesIn = (paths: readonly string[]): string[] =>
     paths.flatMap((path) => namesByPath.get(path) ?? [])
   const state = await readState(dataDir, namesIn(optionFiles), signal)
-  const present = await listFolder(dataDir)
+  const present = (await listFolder(dataDir)).filter((name) => !isDraftName(name))
   const own = [
     ...present.filter((name) => classOf(name) === 'database'),
     ...namesIn(options.databasePaths),
@@ -99,6 +103,11 @@ export async function writeBackup(options: BackupOptions): Promise<BackupView> {
     ...movable.flatMap((name) => folders.map((folder) => [join(folder, name), name] as const)),
     ...[...namesByPath].filter(([, name]) => movable.includes(name)),
   ]
+  const known = options.knownDatabases
+  const knownNames = await namesOf(
+    known.flatMap(({ path }) => path ?? []),
+    folders,
+  )
   const manifest: Manifest = {
     format: databases.length > 0 ? BACKUP_FORMAT : FORMAT_WITHOUT_DATABASES,
     version,
@@ -122,11 +131,12 @@ export async function writeBackup(options: BackupOptions): Promise<BackupView> {
     databases,
     origins: Object.fromEntries(origins),
     configFile: origins.find(([path]) => path === options.configPath)?.[1] ?? null,
+    gaps: await findGaps({ dataDir, known, files: databases, namesByPath: knownNames }),
   }
-  async function* allFiles(): AsyncGenerator<ArchivedFile, void, void> {
+  async function* allFiles(draft: string): AsyncGenerator<ArchivedFile, void, void> {
     yield* state
     for (const database of databases)
-      for await (const read of filesOfDatabase(database, options)) {
+      for await (const read of filesOfDatabase(database, draft, options)) {
         files.push(read.name)
         yield read
       }
@@ -143,10 +153,17 @@ export async function writeBackup(options: BackupOptions): Promise<BackupView> {
     }
   }
   try {
-    await writeFileAtomically(file, encodeArchive(manifest, allFiles()), { mode: 'replace' })
+    await withDraftFolder(file, async (draft) => {
+      const unfinished = join(draft, `backup${UNFINISHED_ENDING}`)
+      await writeFile(unfinished, encodeArchive(manifest, allFiles(draft)), {
+        mode: 0o600,
+        flush: true,
+      })
+      await rename(unfinished, file)
+      await syncFolder(dirname(file))
+    })
   } catch (error) {
-    const { cause } = error as Error
-    throw cause instanceof MeshError ? cause : unwritable(file, cause ?? error)
+    throw error instanceof MeshError ? error : unwritable(file, error)
   }
   const unknownFiles = present
     .filter(

@@ -1,10 +1,11 @@
 /** The DuckDB databases of a data folder, as files of a backup. */
 import { randomBytes } from 'node:crypto'
-import { createReadStream } from 'node:fs'
-import { mkdtemp, rm, stat } from 'node:fs/promises'
+import { open, rm, stat } from 'node:fs/promises'
 import { join, posix, sep } from 'node:path'
+import { addAbortSignal } from 'node:stream'
 import { globSync } from '../../base/files/glob.ts'
 import { ignoreMissing } from '../../base/files/atomic-write.ts'
+import { UNFINISHED_ENDING } from '../../base/files/draft-folder.ts'
 import { isDuckDbFile } from '../../engines/duckdb/database-path.ts'
 import { copyDatabase } from '../../engines/duckdb/file/copy-database.ts'
 import { statOf } from '../../engines/duckdb/file/file-watch.ts'
@@ -45,29 +46,37 @@ export async function findDatabases(dataDir: string, names: readonly string[]): 
 }
 
 /**
- * Yields a database and its logs as of one moment. They are copied beside the backup first, because
+ * Yields a database and its logs as of one moment. They are copied into `draft` first, because
  * an attempt may have to be repeated. Only the node can copy a file that it writes all the time.
  */
 export async function* filesOfDatabase(
   name: string,
-  { dataDir, file, exportServed, signal }: SavingOptions,
+  draft: string,
+  { dataDir, exportServed, signal }: SavingOptions,
 ): AsyncGenerator<ArchivedFile, void, void> {
   const path = join(dataDir, name)
-  const draft = await mkdtemp(`${file}.partial-`)
+  const copied = join(draft, `database${UNFINISHED_ENDING}`)
   // The node may be unable to write beside the backup.
   const exported = join(dataDir, `backup.${randomBytes(6).toString('hex')}.tmp`)
   try {
-    let copy = join(draft, 'copy')
+    let copy = copied
     if (!(await copyDatabase(path, copy, signal))) await exportServed(path, (copy = exported))
     for (const ending of ['', ...LOG_ENDINGS]) {
       const found = await (ending === '' ? stat(copy) : stat(copy + ending).catch(ignoreMissing))
       if (found === undefined) continue
-      const chunks = createReadStream(copy + ending, { signal, highWaterMark: 1 << 20 })
-      const content = { sizeBytes: found.size, chunks }
-      yield { name: name + ending, content, modifiedWallMs: found.mtimeMs }
+      const handle = await open(copy + ending)
+      try {
+        // An open file stays readable without its name, and a kill then leaves nothing of it.
+        await rm(copy + ending)
+        const chunks = handle.createReadStream({ highWaterMark: 1 << 20 })
+        const content = { sizeBytes: found.size, chunks: addAbortSignal(signal, chunks) }
+        yield { name: name + ending, content, modifiedWallMs: found.mtimeMs }
+      } finally {
+        await handle.close()
+      }
     }
   } finally {
-    await rm(draft, { recursive: true, force: true })
+    for (const ending of ['', ...LOG_ENDINGS]) await rm(copied + ending, { force: true })
     await rm(exported, { force: true })
   }
 }

@@ -41,6 +41,10 @@ export interface DatabaseSettings {
   readonly sync?: 0 | 1
   /** Whether writes go on or wait while `sync: 1` has no follower. Default `continue`. */
   readonly withoutFollower?: 'continue' | 'block'
+  /** How long earlier states stay for `rdb db:recover`. By default none do. */
+  readonly keep?: Duration
+  /** Disk space for them. Default: three times the database, and at least 1 GB. */
+  readonly keepSize?: string
   /** A folder, or `s3://bucket/prefix`, to which the primary sends its changes every 10 s. */
   readonly archive?: string
   /** How long archived states stay. Default `168h`. */
@@ -90,10 +94,6 @@ export interface FollowedDatabaseSettings extends Omit<
   readonly follow: true
   /** Limit for fetching, in bytes a second, such as `10MB`. */
   readonly bandwidth?: string
-  /** How long earlier states stay for `rdb db:recover`. By default none do. */
-  readonly keep?: Duration
-  /** Disk space for them. Default: three times the database, and at least 1 GB. */
-  readonly keepSize?: string
 }
 
 /** A database with a custom engine. */

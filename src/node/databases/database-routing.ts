@@ -16,6 +16,7 @@ import {
   DATABASE_THRESHOLDS,
   type DatabaseOptions,
   followFieldsOf,
+  keepFieldsOf,
 } from '../../databases/options.ts'
 import { takeoverFieldsOf } from '../../databases/replication/takeover/options.ts'
 import type { NodeOptions } from '../config/options.ts'
@@ -339,6 +340,7 @@ function changed({ thresholds, strategy, pingIntervalMs }: State, change: Routin
 export function entryOf({
   path,
   follow,
+  keep,
   takeover,
   role,
   threads,
@@ -354,6 +356,7 @@ export function entryOf({
 }: Omit<DatabaseOptions, 'strategy' | 'name'> & Pick<Overrides, 'strategy'>): DatabaseEntry {
   const entry = {
     ...(follow === undefined ? { path } : followFieldsOf(follow)),
+    ...(keep && keepFieldsOf(keep)),
     role: role === 'primary' ? role : null,
     ...(takeover && takeoverFieldsOf(takeover)),
     threads,

@@ -1,6 +1,7 @@
 /** The databases of a running node, as the control protocol shows and changes them. */
 import type { FetchProgress } from '../../databases/replication/progress-text.ts'
 import type { NodesView } from '../../databases/views.ts'
+import type { KeptState } from '../../databases/replication/core/coverage.ts'
 
 /** A change of routing. Missing keys stay; null restores the node's own value. */
 export interface RoutingChange {
@@ -116,11 +117,7 @@ export interface ExportView {
   readonly standIns?: readonly string[]
 }
 
-export interface KeptStateView {
-  readonly sequence: number
-  /** When the follower began to serve the state. */
-  readonly wallMs: number
-}
+export type KeptStateView = KeptState
 
 export interface RecoveryView extends RegistryView {
   readonly state: KeptStateView

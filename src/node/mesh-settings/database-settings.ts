@@ -28,6 +28,8 @@ export interface DatabaseSetting {
   /** The database to serve; null for only thresholds and strategy, which are in `routing`. */
   readonly entry: DatabaseEntry | null
   readonly routing: Pick<DatabaseOptions, 'thresholds' | 'strategy'>
+  /** Applies also at a primary that has the database among its own settings. */
+  readonly keep: DatabaseOptions['keep']
 }
 
 /** @throws MeshError ERR_OPTION_UNKNOWN, ERR_OPTION_INVALID */
@@ -53,7 +55,7 @@ export function readDatabaseSetting({ key, value }: MeshSetting): DatabaseSettin
   const entry = { ...(path === null && isFollowed ? {} : { path: path ?? '/' }), ...others }
   const [database] = parseNodeOptions({ databases: { [name]: entry } }, '/').databases
   if (database === undefined) throw new MeshError('ERR_OPTION_INVALID', `${key} names no database`)
-  const { thresholds, strategy } = database
+  const { thresholds, strategy, keep } = database
   const served = {
     ...(path === null ? {} : { path: String(path) }),
     ...Object.fromEntries(engineFields),
@@ -62,6 +64,7 @@ export function readDatabaseSetting({ key, value }: MeshSetting): DatabaseSettin
     name,
     entry: path === null && !isFollowed ? null : served,
     routing: { thresholds, strategy },
+    keep,
   }
 }
 

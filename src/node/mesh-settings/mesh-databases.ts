@@ -24,6 +24,8 @@ export interface MeshDatabasesDeps {
   readonly role?: MemberOptions['role'] | undefined
   /** Returns whether an engine of this name is running here. */
   readonly isServed: (name: string) => boolean
+  /** See `Replica.shareKeep`. */
+  readonly shareKeep: (name: string, keep: DatabaseSetting['keep']) => void
 }
 
 export class MeshDatabases {
@@ -144,6 +146,7 @@ export class MeshDatabases {
       if (this.#opened.has(name) && !this.#isWanted(name)) await this.#close(name)
       const setting = this.#wanted.get(name)
       databaseRouting.share(name, setting?.routing ?? null)
+      this.#deps.shareKeep(name, setting?.keep)
       const entry = setting?.entry ?? null
       if (entry !== null && this.#takes(entry) && !this.#deps.isServed(name))
         await this.#open(name, entry)

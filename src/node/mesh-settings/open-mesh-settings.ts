@@ -13,6 +13,7 @@ import { openPlane, type Stoppable } from '../../base/closers.ts'
 import type { NodeContext } from '../context.ts'
 import type { Reloading } from '../control/reloading.ts'
 import type { Engines } from '../../databases/local/open-engines.ts'
+import { ReplicatedEngine } from '../../databases/replication/replicated-engine.ts'
 import type { MembershipPlane } from '../../mesh/membership/open-membership.ts'
 import { type AllowedMember, allowedMembers } from '../../mesh/membership/access/peer-access.ts'
 import type { SettingsAtStart } from './at-start.ts'
@@ -37,7 +38,7 @@ interface MeshSettingsDeps
     Pick<MeshDatabasesDeps, 'registry' | 'databaseRouting' | 'following'> {
   readonly options: SourceDeps['options'] & Pick<MeshDatabasesDeps, 'role'>
   readonly identity: Ed25519PrivateKey
-  readonly engines: { readonly engines: Pick<Engines['engines'], 'has'> }
+  readonly engines: { readonly engines: Pick<Engines['engines'], 'has' | 'get'> }
   readonly membership: Pick<MembershipPlane, 'self' | 'nameOf'> & {
     readonly mesh: MemberReportsDeps['mesh']
     readonly members: Pick<MembershipPlane['members'], 'members'>
@@ -69,6 +70,10 @@ export async function openMeshSettings(deps: MeshSettingsDeps): Promise<MeshSett
       ...deps,
       role: deps.options.role,
       isServed: (name) => deps.engines.engines.has(name),
+      shareKeep: (name, keep) => {
+        const engine = deps.engines.engines.get(name)
+        if (engine instanceof ReplicatedEngine) engine.replica.shareKeep(keep)
+      },
     })
     closers.keep('databases of the mesh', databases)
     const serve = async (settings: readonly MeshSetting[], waitMs: number): Promise<void> => {

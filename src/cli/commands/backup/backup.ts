@@ -8,6 +8,7 @@ import { path } from '../../../base/options/forms.ts'
 import { softwareVersion } from '../../../base/version.ts'
 import { inodeAt } from '../../../engines/duckdb/file/file-owners.ts'
 import type { BackupOptions } from '../../../node/backup/backup.ts'
+import type { KnownDatabase } from '../../../node/backup/database-gaps.ts'
 import { loadNodeConfiguration } from '../../../node/config/options.ts'
 import { OPTION_TABLE } from '../../../node/config/table.ts'
 import { readStartFile } from '../../../node/restarts/start-file.ts'
@@ -29,7 +30,7 @@ export function configureBackup(command: Command, context: CliContext): void {
     .option('--no-databases', 'leave out the DuckDB databases of the data folder')
     .option('--json', 'print JSON')
   nodeCommand(command, context, {
-    notes: `Saves identity, keys, users, tokens, peer lists, settings, history and the DuckDB databases in the data folder, whether the node runs or not. Databases elsewhere are not in it. Keep the file as secret as the cluster key.`,
+    notes: `Saves identity, keys, users, tokens, peer lists, settings, history and the DuckDB databases in the data folder, whether the node runs or not. It names each database that it lacks, such as one elsewhere, or that is stale because its writes have moved. Keep the file as secret as the cluster key.`,
     examples: [
       'rdb backup db1.tar',
       'rdb backup db1.tar --no-history --data-dir /var/lib/reedbase',
@@ -38,8 +39,10 @@ export function configureBackup(command: Command, context: CliContext): void {
       const { dataDir, signal } = node
       const { stdout, stderr } = context
       const { writeBackup } = await import('../../../node/backup/backup.ts')
+      const configured = await configuredIn(dataDir, context)
       const view = await writeBackup({
-        ...(await configuredIn(dataDir, context)),
+        ...configured,
+        knownDatabases: await withServed(node, configured.knownDatabases, context),
         dataDir,
         file: resolve(context.cwd, file),
         withHistory: flags.history,
@@ -49,8 +52,12 @@ export function configureBackup(command: Command, context: CliContext): void {
         wallMs: context.wallMs(),
         signal,
       })
-      const { files, sizeBytes, outsideFiles, unknownFiles, databases = [] } = view
-      const saved = databases.length === 0 ? '' : `Its databases: ${listed(databases, 10)}\n`
+      const { files, sizeBytes, outsideFiles, unknownFiles, databases = [], gaps = [] } = view
+      const marked = databases.map((name) => {
+        const gap = gaps.find((one) => one.file === name)
+        return gap === undefined ? name : `${name} (${gap.kind})`
+      })
+      const saved = databases.length === 0 ? '' : `Its databases: ${listed(marked, 10)}\n`
       await stdout.write(
         flags.json === true
           ? jsonText(view)
@@ -60,13 +67,12 @@ export function configureBackup(command: Command, context: CliContext): void {
         await stderr.write(
           `note: The node also needs these files, which are not in the backup: ${outsideFiles.join(', ')}\n`,
         )
-      for (const { database, folder, isPrimary } of view.fetchedCopies)
-        if (!databases.some((name) => name.startsWith(`copies/${database}/primary/`)))
-          await stderr.write(
-            isPrimary
-              ? `warning: ${folder} holds the primary of ${database}, which is not in the backup. Save it with rdb db:export ${database} FILE.\n`
-              : `note: The fetched files of ${database} are left out. A restored node fetches them again.\n`,
-          )
+      for (const { database, kind, message } of gaps)
+        await stderr.write(
+          kind === 'followed'
+            ? `note: ${message}\n`
+            : `warning: ${message} Save the current data with rdb db:export ${database} FILE.\n`,
+        )
       for (const path of view.unmergedFiles)
         await stderr.write(`warning: ${path} has unmerged commits, and is not in the backup.\n`)
       if (unknownFiles.length > 0)
@@ -75,6 +81,33 @@ export function configureBackup(command: Command, context: CliContext): void {
         )
     },
   })
+}
+
+/** Adds what the running node knows. A node that does not answer does not prevent a backup. */
+async function withServed(
+  node: LocalNode,
+  configured: readonly KnownDatabase[],
+  { stderr }: CliContext,
+): Promise<readonly KnownDatabase[]> {
+  try {
+    const [status, views] = await Promise.all([node.ask('status'), node.ask('databases')])
+    const served = status.databases.map(({ name, replication }): KnownDatabase => {
+      const location = views.find((one) => one.name === name)?.path ?? ''
+      return {
+        name,
+        path: isAbsolute(location) ? location : null,
+        ...(replication?.part === 'source' && { isInUse: replication.activity === 'serving' }),
+      }
+    })
+    return [...served, ...configured.filter(({ name }) => !served.some((one) => one.name === name))]
+  } catch (error) {
+    if (!(error instanceof MeshError)) throw error
+    if (error.code !== 'ERR_NO_NODE')
+      await stderr.write(
+        `note: The node does not say which databases it serves: ${error.message}\n`,
+      )
+    return configured
+  }
 }
 
 /** @throws MeshError ERR_BACKUP_FILE if the node does not serve the file; as `rdb db:export` */
@@ -103,7 +136,9 @@ async function exportServed(node: LocalNode, from: string, to: string): Promise<
 export async function configuredIn(
   dataDir: string,
   { cwd, stderr }: CliContext,
-): Promise<Pick<BackupOptions, 'optionFiles' | 'databasePaths' | 'configPath' | 'cluster'>> {
+): Promise<
+  Pick<BackupOptions, 'optionFiles' | 'databasePaths' | 'knownDatabases' | 'configPath' | 'cluster'>
+> {
   try {
     const last = await readStartFile(dataDir)
     const { file, options } = loadNodeConfiguration({
@@ -120,12 +155,27 @@ export async function configuredIn(
     const databasePaths = options.databases
       .map((database) => database.path)
       .filter((one) => isAbsolute(one))
-    return { optionFiles, databasePaths, configPath: file, cluster: options.cluster }
+    const knownDatabases = options.databases
+      .filter((one) => isAbsolute(one.path))
+      .map((one) => ({ name: one.name, path: one.path }))
+    return {
+      optionFiles,
+      databasePaths,
+      knownDatabases,
+      configPath: file,
+      cluster: options.cluster,
+    }
   } catch (error) {
     if (!(error instanceof MeshError)) throw error
     await stderr.write(
       `note: Files that the options name, such as certificates, are not in the backup: ${error.message}\n`,
     )
-    return { optionFiles: [], databasePaths: [], configPath: null, cluster: null }
+    return {
+      optionFiles: [],
+      databasePaths: [],
+      knownDatabases: [],
+      configPath: null,
+      cluster: null,
+    }
   }
 }

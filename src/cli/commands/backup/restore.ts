@@ -57,6 +57,9 @@ export function configureRestore(command: Command, context: CliContext): void {
         await stderr.write(
           `warning: The original node still runs at ${originalAt}. Stop it before you start this one: both have the same identity.\n`,
         )
+      for (const { file: saved, message } of restored.gaps ?? [])
+        if (saved === null) await stderr.write(`note: ${message}\n`)
+        else if (restored.databases.includes(saved)) await stderr.write(`warning: ${message}\n`)
       const isReplaced = (name: string): boolean =>
         replacedDir !== null && existsSync(join(replacedDir, name))
       const replaced = restored.databases.filter(isReplaced)

@@ -2,10 +2,10 @@
 import { resolve } from 'node:path'
 import type { Command } from 'commander'
 import { MeshError } from '../../../base/errors.ts'
-import { readDuration } from '../../../base/options/core/quantity.ts'
 import type { CopyProgress } from '../../../node/databases/views.ts'
 import { viewCommand, type ViewFlags } from '../../command.ts'
 import type { CliContext } from '../../context.ts'
+import { momentFlag } from '../../moment-flag.ts'
 import { formatBytes, formatShare } from '../../output/format.ts'
 import { drawTable } from '../../output/table.ts'
 import { Progress } from '../../query/progress.ts'
@@ -45,16 +45,20 @@ export function configureExport(command: Command, context: CliContext): void {
 }
 
 export function configureStates(command: Command, context: CliContext): void {
-  command.argument('<database>', 'a database that this node follows with keep')
+  command.argument('<database>', 'a database that has the setting keep at this node')
   viewCommand(command, context, {
     notes:
-      'Each state was current from its time until that of the next. rdb db:recover brings one back.',
+      'rdb db:recover brings a state back for the moments from Since to Until. Other moments are not covered, as when the node was down or cut off.',
     examples: ['rdb db:states sales'],
     look: (node, _flags: ViewFlags, database: string) => node.ask('database-states', { database }),
     text: (states) =>
       drawTable(
-        [{ title: 'State', align: 'right' }, { title: 'Since' }],
-        states.map(({ sequence, wallMs }) => [String(sequence), new Date(wallMs).toISOString()]),
+        [{ title: 'State', align: 'right' }, { title: 'Since' }, { title: 'Until' }],
+        states.map(({ sequence, wallMs, coveredMs }) => [
+          String(sequence),
+          new Date(wallMs).toISOString(),
+          coveredMs === undefined ? 'unknown' : new Date(coveredMs).toISOString(),
+        ]),
         context.stdout,
       ),
   })
@@ -62,19 +66,23 @@ export function configureStates(command: Command, context: CliContext): void {
 
 export function configureRecover(command: Command, context: CliContext): void {
   command
-    .argument('<database>', 'a database that this node follows with keep')
+    .argument('<database>', 'a database that has the setting keep at this node')
     .argument('<name>', 'name of the new database')
     .option('--at <time>', 'how long ago, such as 10m, or a time such as 2026-07-14T14:03:00Z')
     .option('--state <number>', 'a state from rdb db:states')
   viewCommand(command, context, {
-    notes: `The node writes the last state that it has kept from that time or before into the folder databases of its data folder, and serves it under the new name. The followed database stays as it is.`,
+    notes: `The node writes the last state that it has kept from that time or before into the folder databases of its data folder, and serves it under the new name. The original stays as it is. For a moment that the node does not cover, the command fails and names the nearest ones.`,
     examples: [
       'rdb db:recover sales sales_before --at 10m',
       'rdb db:recover sales old --state 412',
     ],
     look: (node, flags: RecoverFlags, database: string, name: string) =>
       untilCopied(
-        node.stream('database-recover', { database, name, ...wantedState(flags) }),
+        node.stream('database-recover', {
+          database,
+          name,
+          ...wantedState(flags, context.wallMs()),
+        }),
         context,
       ),
     text: (view) => {
@@ -85,16 +93,17 @@ export function configureRecover(command: Command, context: CliContext): void {
   })
 }
 
-function wantedState({ at, state }: RecoverFlags): {
+function wantedState(
+  { at, state }: RecoverFlags,
+  nowMs: number,
+): {
   readonly wallMs: number | null
   readonly sequence: number | null
 } {
   if (at === undefined && state !== undefined && /^\d{1,15}$/.test(state))
     return { wallMs: null, sequence: Number(state) }
-  const agoMs = readDuration(at)
-  const written = /^\d{4}-\d\d-\d\d[T ]\d\d:\d\d/.test(at ?? '') ? Date.parse(at ?? '') : NaN
-  const wallMs = agoMs === null ? written : Date.now() - agoMs
-  if (state === undefined && wallMs >= 0) return { wallMs, sequence: null }
+  if (at !== undefined && state === undefined)
+    return { wallMs: momentFlag(at, nowMs), sequence: null }
   throw new MeshError(
     'ERR_OPTION_INVALID',
     'give either --at with a time, or --state with a number',

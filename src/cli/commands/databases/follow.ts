@@ -50,7 +50,7 @@ export function configureFollow(command: Command, context: CliContext): void {
   addWhenOption(command)
   addFileOptions(command, 'let every node follow it that has no files of its own for it')
   viewCommand(command, context, {
-    notes: `The node fetches the database into its data folder, serves it once it is whole, and keeps it equal. The command saves that in the configuration file, and shows the progress; Ctrl-C ends only the waiting. Run it again to wait again, or to change a setting. If no node is running, only the file changes. With --everywhere, it does not wait for the copies: rdb db:nodes shows them.\nWith --when quiet, this command first waits for the quietest hour of the nodes that serve the database. Until then, Ctrl-C or closing the terminal starts nothing.`,
+    notes: `The node fetches the database into its data folder, serves it once it is whole, and keeps it equal. The command saves that in the configuration file, and shows the progress; Ctrl-C ends only the waiting. Run it again to wait again, or to change a setting. If no node is running, only the file changes. With --everywhere, --keep applies at the primary too, and the command does not wait for the copies: rdb db:nodes shows them.\nWith --when quiet, this command first waits for the quietest hour of the nodes that serve the database. Until then, Ctrl-C or closing the terminal starts nothing.`,
     examples: [
       'rdb db:follow sales',
       'rdb db:follow sales --bandwidth 10MB --no-wait',

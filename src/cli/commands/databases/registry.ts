@@ -31,6 +31,7 @@ interface PrimaryFlags {
   readonly sync?: string
   readonly withoutFollower?: string
   readonly archive?: string
+  readonly keep?: string
 }
 
 interface RegisterFlags extends RegistryFlags, PrimaryFlags {
@@ -43,6 +44,10 @@ interface RegisterFlags extends RegistryFlags, PrimaryFlags {
   readonly memoryThreshold?: string
 }
 
+const KEEP_OPTION = [
+  '--keep <duration>',
+  'keep earlier states of this DuckDB primary for this long, such as 24h',
+] as const
 const ARCHIVE_OPTION = [
   '--archive <url>',
   'send the changes of this DuckDB primary to a folder or to s3://bucket/prefix',
@@ -52,6 +57,7 @@ export function configureCreate(command: Command, context: CliContext): void {
   command
     .argument('<database>', 'name of the new database')
     .argument('[path]', 'its .duckdb file (default: in the folder databases of the data folder)')
+    .option(...KEEP_OPTION)
     .option(...ARCHIVE_OPTION)
   addTakeoverOptions(command)
   viewCommand(command, context, {
@@ -90,6 +96,7 @@ export function configureRegister(command: Command, context: CliContext): void {
         'all: every PostgreSQL server takes writes, as under pglogical (default one)',
       ).choices(['one', 'all']),
     )
+    .option(...KEEP_OPTION)
     .option(...ARCHIVE_OPTION)
     .option('--threads <n>', 'threads of its engine')
     .option('--memory <size>', 'memory of its engine, such as 1GB')
@@ -192,11 +199,12 @@ export function addTakeoverOptions(command: Command): void {
 }
 
 function primarySettingsOf(
-  { failover, sync, withoutFollower, archive }: PrimaryFlags,
+  { failover, sync, withoutFollower, archive, keep }: PrimaryFlags,
   cwd: string,
 ): DatabaseFields {
   return {
     ...(archive !== undefined && { archive: archiveUrl.read(archive, cwd) ?? archive }),
+    ...(keep !== undefined && { keep }),
     ...(failover !== undefined && { failover }),
     ...(sync !== undefined && { sync: Number(sync) }),
     ...(withoutFollower !== undefined && { withoutFollower }),

@@ -1,5 +1,5 @@
 /**
- * Earlier states of a followed database on disk: a list of files for each, and their blocks by
+ * Earlier states of a database on disk: a list of files for each, and their blocks by
  * hash, so that a block is stored once however many states have it.
  */
 import { mkdir, readdir, readFile, rm, stat } from 'node:fs/promises'
@@ -8,16 +8,11 @@ import * as z from 'zod'
 import { ignoreMissing, writeFileAtomically } from '../../../base/files/atomic-write.ts'
 import { readJsonFile } from '../../../base/files/json-file.ts'
 import { inParallel } from '../../../base/in-parallel.ts'
+import type { Coverage, KeptState } from '../core/coverage.ts'
 import { belongsTo } from '../core/file-changes.ts'
 import type { BlockPlace, State } from '../core/state.ts'
 import { hashOf } from '../hashes.ts'
 import { descriptionSchema, versionSchema } from '../wire/messages.ts'
-
-export interface KeptState {
-  readonly sequence: number
-  /** When the follower began to serve it. */
-  readonly wallMs: number
-}
 
 const stateSchema = z
   .object({
@@ -28,6 +23,10 @@ const stateSchema = z
   })
   .refine(({ description, files }) => files.every(([file]) => belongsTo(description, file)))
 
+/** The `wallMs`, `currentMs` and `coveredMs` of each state. */
+const coverageSchema = z.array(z.tuple([z.number(), z.number(), z.number()]))
+
+const COVERAGE_FILE = 'coverage.json'
 const STATE_NAME = /^(\d+)-(\d+)\.json$/
 const STATE_BYTES_MAX = 2 ** 29
 const BLOCKS_AT_ONCE = 4
@@ -49,14 +48,16 @@ export class KeptStore {
     return bytes
   }
 
-  /** The oldest first. */
+  /** The oldest first. @throws MeshError ERR_DATA_DIR_UNUSABLE */
   async list(): Promise<KeptState[]> {
     const names = (await readdir(this.#folder).catch(ignoreMissing)) ?? []
+    const coverage = await this.#readCoverage()
     return names
       .flatMap((name) => {
         const [, wallMs, sequence] = STATE_NAME.exec(name) ?? []
         return wallMs === undefined ? [] : { wallMs: Number(wallMs), sequence: Number(sequence) }
       })
+      .map((kept) => ({ ...kept, ...coverage.get(kept.wallMs) }))
       .sort((a, b) => a.wallMs - b.wallMs)
   }
 
@@ -101,6 +102,15 @@ export class KeptStore {
     return true
   }
 
+  async saveCoverage(states: readonly KeptState[]): Promise<void> {
+    const rows = states
+      .filter(({ currentMs }) => currentMs !== undefined)
+      .map(({ wallMs, currentMs, coveredMs }) => [wallMs, currentMs, coveredMs])
+    await writeFileAtomically(join(this.#folder, COVERAGE_FILE), JSON.stringify(rows), {
+      mode: 'replace',
+    })
+  }
+
   async remove(kept: KeptState): Promise<void> {
     await rm(this.#pathOf(kept), { force: true })
   }
@@ -123,6 +133,17 @@ export class KeptStore {
       await rm(this.#blockPath(name), { force: true })
       blocks.delete(name)
     }
+  }
+
+  async #readCoverage(): Promise<Map<number, Coverage>> {
+    const rows = await readJsonFile(join(this.#folder, COVERAGE_FILE), {
+      bytesMax: STATE_BYTES_MAX,
+      read: (fields) => coverageSchema.safeParse(fields).data ?? null,
+      nextStep: 'Delete it. The states stay, but the gaps between them are no longer known.',
+    })
+    return new Map(
+      rows?.map(([wallMs, currentMs, coveredMs]) => [wallMs, { currentMs, coveredMs }]),
+    )
   }
 
   async #stored(): Promise<Map<string, number>> {

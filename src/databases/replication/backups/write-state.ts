@@ -1,9 +1,10 @@
 /** Writes a state as a file or folder that stands on its own. It appears whole or not at all. */
 import { existsSync } from 'node:fs'
-import { chmod, link, mkdtemp, rename, rm } from 'node:fs/promises'
+import { chmod, link, rename } from 'node:fs/promises'
 import { basename, dirname, join } from 'node:path'
 import { errorMessage, MeshError } from '../../../base/errors.ts'
 import { syncFolder } from '../../../base/files/atomic-write.ts'
+import { UNFINISHED_ENDING, withDraftFolder } from '../../../base/files/draft-folder.ts'
 import { isDiskFull } from '../../../base/files/full-disk.ts'
 import { inParallel } from '../../../base/in-parallel.ts'
 import { pathError } from '../../../engines/duckdb/database-path.ts'
@@ -46,8 +47,8 @@ const SYNCED_AT_ONCE = 8
 export async function writeState(next: NextState, options: WriteOptions): Promise<State> {
   const { state } = await writeWhole(options, async (draft) => {
     const { state, slot } = await build(next, draft, options)
-    const { kind, root } = state.description
-    const files = [...state.files.keys()].map((file) => slot.pathOf(file))
+    const { kind, root } = slot.layout
+    const files = [...slot.files.keys()].map((file) => slot.pathOf(file))
     return { state, kind, root: slot.pathOf(root), files }
   })
   return state
@@ -63,8 +64,8 @@ export async function writeCopy(
   otherwise: MeshError,
 ): Promise<void> {
   await writeWhole(options, async (draft) => {
-    // The log may use the name of the catalogue, which is that of the file.
-    const root = join(draft, basename(from))
+    // The log may use the name of the catalogue, which is that of the file up to its first dot.
+    const root = join(draft, basename(from) + UNFINISHED_ENDING)
     if (!(await copyDatabase(from, root, options.signal))) throw otherwise
     return { kind: 'duckdb', root, files: [root] }
   })
@@ -74,32 +75,14 @@ async function writeWhole<Made extends Draft>(
   options: WriteOptions,
   make: (folder: string) => Promise<Made>,
 ): Promise<Made> {
-  const { database, path, checkpoint } = options
+  const { database, path } = options
   checkFree(options)
-  let draft: string | null = null
   try {
-    draft = await mkdtemp(`${path}.partial-`)
-    const made = await make(draft)
-    const { kind, root, files } = made
-    // A slot leaves its files read-only.
-    await inParallel(files, SYNCED_AT_ONCE, (file) => chmod(file, 0o600))
-    if (kind === 'duckdb' && existsSync(logPathOf(root))) {
-      await checkpoint(root)
-      await tagExport(root)
-    }
-    await inParallel(kind === 'duckdb' ? [root] : files, SYNCED_AT_ONCE, (file) =>
-      withFile(file, 'r', (handle) => handle.sync()),
-    )
-    checkFree(options)
-    // Unlike `rename`, `link` never replaces a file. Some file systems lack it.
-    if (kind === 'folder') await rename(root, path)
-    else
-      await link(root, path).catch(() => {
-        checkFree(options)
-        return rename(root, path)
-      })
-    await syncFolder(dirname(path))
-    return made
+    return await withDraftFolder(path, async (draft) => {
+      const made = await make(draft)
+      await place(made, options)
+      return made
+    })
   } catch (error) {
     if (error instanceof MeshError || options.signal.aborted) throw error
     throw pathError(
@@ -110,9 +93,29 @@ async function writeWhole<Made extends Draft>(
         : 'Check that its folder exists, and that the node may write there.',
       path,
     )
-  } finally {
-    if (draft !== null) await rm(draft, { recursive: true, force: true })
   }
+}
+
+async function place({ kind, root, files }: Draft, options: WriteOptions): Promise<void> {
+  const { path, checkpoint } = options
+  // A slot leaves its files read-only.
+  await inParallel(files, SYNCED_AT_ONCE, (file) => chmod(file, 0o600))
+  if (kind === 'duckdb' && existsSync(logPathOf(root))) {
+    await checkpoint(root)
+    await tagExport(root)
+  }
+  await inParallel(kind === 'duckdb' ? [root] : files, SYNCED_AT_ONCE, (file) =>
+    withFile(file, 'r', (handle) => handle.sync()),
+  )
+  checkFree(options)
+  // Unlike `rename`, `link` never replaces a file. Some file systems lack it.
+  if (kind === 'folder') await rename(root, path)
+  else
+    await link(root, path).catch(() => {
+      checkFree(options)
+      return rename(root, path)
+    })
+  await syncFolder(dirname(path))
 }
 
 async function build(
@@ -129,8 +132,21 @@ async function build(
       progress.doneBytes += bytes
       onProgress(progress)
     }
-    slot ??= new Slot(draft, state.description)
-    missed = await slot.build(state.files, { beside: null, fetch, onBytes, signal })
+    // Each name in a state begins with its root, which the draft marks as unfinished.
+    const { kind, root } = state.description
+    const marked = root + UNFINISHED_ENDING
+    const files = new Map(
+      [...state.files].map(([file, entry]) => [marked + file.slice(root.length), entry]),
+    )
+    const unmarked = <Place extends BlockPlace>(block: Place): Place => ({
+      ...block,
+      file: root + block.file.slice(marked.length),
+    })
+    slot ??= new Slot(draft, { kind, root: marked })
+    const fetchMarked: FetchBlock = (block) => fetch(unmarked(block))
+    missed = (await slot.build(files, { beside: null, fetch: fetchMarked, onBytes, signal })).map(
+      unmarked,
+    )
     if (missed.length === 0) return { state, slot }
   }
   throw followError(

@@ -7,7 +7,6 @@ import type { Clock } from '../../../base/time/clock.ts'
 import { MachineTimer } from '../../../base/time/machine-timer.ts'
 import { SharedQuestion } from '../../../base/time/shared-question.ts'
 import { DUCKDB_VERSION, isNewerDuckDb } from '../../../engines/duckdb/version.ts'
-import { Keeper } from '../backups/keeper.ts'
 import type { ReplicationView } from '../../views.ts'
 import { chooseSource, type PeerCopy } from '../core/choose-peers.ts'
 import { type FollowerEffect, FollowerMachine } from '../core/follower-machine.ts'
@@ -21,6 +20,7 @@ import type {
   Publisher,
   StateAnswer,
   StateQuestion,
+  TakenState,
   Traffic,
 } from '../types.ts'
 import { MISSED_MAX } from '../wire/messages.ts'
@@ -36,6 +36,8 @@ export interface FollowerDeps extends Pick<CopyStoreDeps, 'database' | 'folder' 
   readonly serve: (state: State, path: string) => Promise<void>
   /** Called when the follower's readiness, identity or epoch has changed, or it is orphaned. */
   readonly onChange: () => void
+  /** Called when a new state is served. */
+  readonly onServed?: () => void
   readonly clock: Clock
   readonly log: Log
 }
@@ -72,7 +74,6 @@ export class Follower implements Publisher {
   readonly #machine: FollowerMachine
   readonly #timer: MachineTimer
   #held: HeldState | null
-  readonly #keeper: Keeper | null
   #connected: { readonly peers: Peers; readonly fetcher: Fetcher } | null = null
   #answered: { readonly state: State; readonly source: PeerCopy } | null = null
   #missed: readonly BlockPlace[] = []
@@ -80,6 +81,8 @@ export class Follower implements Publisher {
   #shown: StateVersion | null = null
   /** The oldest state that a new query may see. The store has each a moment earlier. */
   #inEngine: State | null = null
+  /** The state in the engine has no commit after this time. */
+  #inEngineWallMs = 0
   #progress: Progress | null = null
   #failure: { readonly error: MeshError; readonly sinceMs: number; isLogged: boolean } | null = null
   #step: Promise<void> = Promise.resolve()
@@ -111,10 +114,6 @@ export class Follower implements Publisher {
       mayCancelReaders: () => this.isSynchronous,
       signal: this.#closing.signal,
     })
-    const { keep } = deps.settings
-    const read = this.store.read.bind(this.store)
-    const { signal } = this.#closing
-    this.#keeper = keep === undefined ? null : new Keeper({ ...deps, keep, read, signal })
     this.guard = new Guard({
       ...deps,
       store: this.store,
@@ -228,8 +227,15 @@ export class Follower implements Publisher {
     return refusalError(refusal, this.#deps.database, this.#answered?.source.name ?? 'the source')
   }
 
-  get diskBytes(): number {
-    return this.store.diskBytes + (this.#keeper?.bytes ?? 0)
+  /** The served state; null unless the source has confirmed it. */
+  get confirmed(): TakenState | null {
+    const { served, stalenessMs } = this
+    const state = this.#inEngine
+    if (state === null || stalenessMs === null || this.isAstray) return null
+    if (state.stamp.run !== served?.run || state.stamp.sequence !== served.sequence) return null
+    const currentMs = Math.floor(this.#deps.clock.wallMs() - stalenessMs)
+    const read = this.store.read.bind(this.store)
+    return { state, currentMs, wallMs: Math.ceil(this.#inEngineWallMs), read }
   }
 
   get activity(): ReplicationView['activity'] {
@@ -311,7 +317,7 @@ export class Follower implements Publisher {
   async close(): Promise<void> {
     this.#timer.stop()
     this.#closing.abort()
-    await Promise.all([this.#step, this.#keeper?.done])
+    await this.#step
   }
 
   /** Closes the follower and deletes its slots. No query may read them any more. */
@@ -332,7 +338,6 @@ export class Follower implements Publisher {
     this.#shown = state?.stamp ?? null
     if (state !== undefined) await this.#serve(state)
     else if (this.#held !== null) this.#logDamage()
-    if (state !== undefined) this.#keeper?.handleServed(state)
     return this.#machine.handleOpened(this.#deps.clock.nowMs(), this.store.served !== null)
   }
 
@@ -453,9 +458,10 @@ export class Follower implements Publisher {
     )
   }
 
-  async #serve(state: State): Promise<void> {
+  async #serve(state: State, wallMs = this.#deps.clock.wallMs()): Promise<void> {
     await this.#deps.serve(state, this.store.pathOf(state.description))
     this.#inEngine = state
+    this.#inEngineWallMs = wallMs
   }
 
   async #build(mayAppend: boolean, fetcher: Fetcher): Promise<FollowerEffect | null> {
@@ -464,6 +470,7 @@ export class Follower implements Publisher {
     const { state, source } = this.#answered
     const progress = { doneBytes: 0, totalBytes: bytesOf(state.files) }
     const isFirst = this.served === null
+    const answeredWallMs = clock.wallMs()
     this.#isUnchecked = false
     this.#progress = progress
     try {
@@ -491,13 +498,13 @@ export class Follower implements Publisher {
         `${database} changes at ${source.name} faster than it arrives here, or arrives damaged`,
         'Wait: what has arrived is kept. If it lasts, raise the bandwidth, or write less.',
       )
-    await this.#serve(state)
-    this.#keeper?.handleServed(state)
+    await this.#serve(state, answeredWallMs)
     this.#noteSuccess()
     this.#furthest = { bytes: 0, atMs: clock.nowMs() }
     if (isFirst)
       log.info({ database, ...progress }, `The copy of ${database} is whole, and is served.`)
     this.#perform(this.#machine.handleBuilt(clock.nowMs(), this.store.served?.state === state))
+    this.#deps.onServed?.()
     await this.store.tidy().catch((error: unknown) => {
       log.debug({ database, err: error }, 'no spare copy was made; the next state reports why')
     })

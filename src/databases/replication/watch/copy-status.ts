@@ -20,8 +20,9 @@ export function replicationView(
   const role = replica.copyRole
   const unmerged = unmergedFiles(dataDir, database.name).slice(0, UNMERGED_SHOWN_MAX)
   const extras = { ...(takeover && { takeover }), ...(unmerged.length > 0 && { unmerged }) }
+  const keptBytes = replica.keeper?.bytes ?? 0
   if (role.kind === 'follower') {
-    const { served, activity, lagMs, progress, diskBytes, problem } = role.follower
+    const { served, activity, lagMs, progress, store, problem } = role.follower
     return {
       part: 'follower',
       activity,
@@ -31,7 +32,7 @@ export function replicationView(
       lagMs: lagMs === null ? null : Math.round(lagMs),
       progress: progress && { ...progress },
       ...replica.traffic,
-      diskBytes,
+      diskBytes: store.diskBytes + keptBytes,
       problem: problem && { reason: problem.message, nextStep: problem.nextStep },
       ...extras,
     }
@@ -52,7 +53,7 @@ export function replicationView(
     lagMs: null,
     progress: null,
     ...replica.traffic,
-    diskBytes: state && bytesOf(state.files),
+    diskBytes: state && bytesOf(state.files) + keptBytes,
     problem: refused && { reason: refused.reason, nextStep: refused.nextStep },
     ...(replica.archive && { archive: replica.archive }),
     ...extras,

@@ -6,8 +6,12 @@ import { method } from '../../../base/control/methods.ts'
 import { MeshError } from '../../../base/errors.ts'
 import { waitAtMost } from '../../../base/time/clock.ts'
 import { databaseName } from '../../../databases/control.ts'
-import type { KeptState } from '../../../databases/replication/backups/kept-store.ts'
 import type { WriteOptions } from '../../../databases/replication/backups/write-state.ts'
+import {
+  type KeptState,
+  mayLackSinceMs,
+  stateAt,
+} from '../../../databases/replication/core/coverage.ts'
 import type { State } from '../../../databases/replication/core/state.ts'
 import {
   peersOf,
@@ -86,7 +90,7 @@ async function keptStates({ dataDir }: Deps, database: string): Promise<KeptStat
   const states = await new KeptStore(copyFolderOf(dataDir, database)).list()
   if (states.length > 0) return states
   throw new MeshError('ERR_DATABASE_UNKNOWN', `this node has no earlier states of ${database}`, {
-    nextStep: `Run the command at a follower that keeps them, as with --follow ${database},keep=24h.`,
+    nextStep: `Run the command at a node that keeps them: one whose ${database} has a setting such as keep=24h.`,
   })
 }
 
@@ -96,10 +100,12 @@ async function* recovering(
   signal: AbortSignal,
 ): AsyncGenerator<CopyProgress<RecoveryView>> {
   const { dataDir, registry } = deps
-  const { database, name } = request
+  const { database, name, wallMs } = request
   const { KeptStore } = await import('../../../databases/replication/backups/kept-store.ts')
   const { writeState } = await import('../../../databases/replication/backups/write-state.ts')
   const store = new KeptStore(copyFolderOf(dataDir, database))
+  if (wallMs !== null)
+    await replicaOf(deps.databases.get(database))?.keeper?.untilCovered(wallMs, signal)
   const kept = chooseState(await keptStates(deps, database), request)
   const state = await store.read(kept)
   if (state === null) throw invalid(`state ${kept.sequence} has just expired`)
@@ -119,7 +125,8 @@ async function* recovering(
       return Promise.resolve({ state, fetch: ({ hash }) => store.readBlock(hash) })
     }, options)
     try {
-      return { ...(await registry.register({ name, entry, save: true }, signal)), state: kept }
+      const view = await registry.register({ name, entry, save: true }, signal)
+      return { ...view, notes: [...view.notes, ...inexactNotes(kept, request)], state: kept }
     } catch (error) {
       await rm(entry.path, { recursive: true, force: true })
       throw error
@@ -131,13 +138,31 @@ function chooseState(
   states: readonly KeptState[],
   { database, wallMs, sequence }: Recovery,
 ): KeptState {
-  const found = states.findLast((state) =>
-    wallMs === null ? state.sequence === sequence : state.wallMs <= wallMs,
+  if (wallMs === null) {
+    const numbered = states.findLast((state) => state.sequence === sequence)
+    if (numbered !== undefined) return numbered
+    throw invalid(`no state ${sequence} is kept`, `rdb db:states ${database} lists those that are.`)
+  }
+  const found = stateAt(states, wallMs)
+  if (!('nearestMs' in found)) return found
+  const nearest = found.nearestMs.map((ms) => `--at ${timeText(ms)}`).join(' or ')
+  throw invalid(
+    `no state of ${timeText(wallMs)} is kept: this node does not cover that moment of ${database}`,
+    `Try another node with keep, or recover a moment near it: ${nearest}.`,
   )
-  if (found !== undefined) return found
-  const wanted =
-    wallMs === null ? `state ${sequence}` : `state of ${new Date(wallMs).toISOString()}`
-  throw invalid(`no ${wanted} is kept`, `rdb db:states ${database} lists those that are.`)
+}
+
+function inexactNotes(kept: KeptState, { wallMs }: Recovery): string[] {
+  if (wallMs === null) return []
+  const sinceMs = mayLackSinceMs(kept, wallMs)
+  if (sinceMs === null) return []
+  return [
+    `The state may lack commits from ${timeText(sinceMs)} to ${timeText(wallMs)}. No closer one is kept.`,
+  ]
+}
+
+function timeText(wallMs: number): string {
+  return new Date(wallMs).toISOString()
 }
 
 /** Data files keep their name, because the names of tables depend on it. */

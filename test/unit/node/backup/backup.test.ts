@@ -34,7 +34,7 @@ async function put(name: string, content: string | Buffer = name): Promise<void>
 
 function backUp(options: Partial<BackupOptions> = {}) {
   const given = { dataDir: at('old'), file: at('b.tar'), withHistory: true, optionFiles: [] }
-  const databases = { withDatabases: true, databasePaths: [], configPath: null }
+  const databases = { withDatabases: true, databasePaths: [], knownDatabases: [], configPath: null }
   const exportServed = (): Promise<void> => Promise.reject(new Error('no node runs'))
   return writeBackup({
     ...given,
@@ -98,6 +98,12 @@ describe('a backup', () => {
     await expect(backUp({ file: at('old/b.tar') })).rejects.toThrow('is in the data folder')
     await expect(backUp({ file: at('no/b.tar') })).rejects.toThrow('cannot be written')
     await expect(backUp({ dataDir: at('no') })).rejects.toThrow('no node has ever started')
+  })
+
+  it('removes what a killed one has left', async () => {
+    await put('a.tar.partial-abc123/UNFINISHED/backup.unfinished')
+    await backUp()
+    expect(await readdir(folder)).toEqual(['b.tar', 'old'])
   })
 
   it('leaves the earlier one as it was when it fails', async () => {
@@ -230,6 +236,20 @@ describe('the DuckDB files of a data folder', () => {
     for (const file of [...others, shop, `${shop}.wal`, `${shop}.wal.checkpoint`])
       expect(await read(`new/${file}`)).toBe(await read(`old/${file}`))
     expect(existsSync(at(`new/${shop}.wal.owner`))).toBe(false)
+  })
+
+  it('are reported, also by a restore, if they may be stale or lie elsewhere', async () => {
+    const history = { identity: '1', epoch: 2, run: 'ab', reserved: 1, ended: [], origin: null }
+    await writeHistory(at('old/copies/shop'), { ...history, isAgreed: true })
+    const own = { name: 'shop', path: at(`old/${shop}`) }
+    const kindsOf = async (...knownDatabases: BackupOptions['knownDatabases']) =>
+      (await backUp({ knownDatabases })).gaps?.map(({ kind }) => kind)
+    expect(await kindsOf({ ...own, isInUse: true })).toEqual([])
+    expect(await kindsOf({ ...own, isInUse: false })).toEqual(['unconfirmed'])
+    expect(await kindsOf(own, { name: 'far', path: '/far.db' })).toEqual(['missing', 'unconfirmed'])
+    await writeSavedRole(at('old/copies/shop'), { part: 'follower', grant: null, offer: null })
+    expect(await kindsOf()).toEqual(['stale'])
+    expect((await restore()).gaps).toMatchObject([{ database: 'shop', file: shop }])
   })
 
   it('are found outside of the folder databases, without options', async () => {

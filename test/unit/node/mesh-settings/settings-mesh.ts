@@ -103,7 +103,7 @@ export class SettingsMesh {
             [...nodes.values()].filter((node) => node.group !== group).map((node) => node.peerId),
           ),
       },
-      engines: { engines: served },
+      engines: { engines: { has: (name) => served.has(name), get: () => undefined } },
       databaseRouting: {
         ownOf: () => ({ thresholds: {}, strategy: null }),
         share: () => undefined,
