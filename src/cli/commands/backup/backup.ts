@@ -92,7 +92,9 @@ async function withServed(
   try {
     const [status, views] = await Promise.all([node.ask('status'), node.ask('databases')])
     const served = status.databases.map(({ name, replication }): KnownDatabase => {
-      const location = views.find((one) => one.name === name)?.path ?? ''
+      // A follower reports the folder of its fetched files, also if it has a file of its own.
+      const named = replication?.part === 'follower' ? configured : views
+      const location = named.find((one) => one.name === name)?.path ?? ''
       return {
         name,
         path: isAbsolute(location) ? location : null,
