@@ -3,7 +3,7 @@
 export interface Coverage {
   /** The state has every commit until this time. */
   readonly currentMs: number
-  /** The last moment for which the state is recovered. A gap follows unless the next begins then. */
+  /** The last moment that the state stands for. A gap follows unless the next begins then. */
   readonly coveredMs: number
 }
 
