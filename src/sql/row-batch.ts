@@ -12,16 +12,23 @@ const CHARACTERS_MAX = 2 << 20
 /** The cast tells DuckDB the parameter's type at once, which makes the statement much faster. */
 const ROW_SOURCE = ` FROM (SELECT unnest(from_json($1::VARCHAR, '[["VARCHAR"]]')) AS cells)`
 
+/** Returns the expression for a value, given that for the text of its cell. */
+export type CellSql = (cell: string) => string
+
 /**
  * @param table the name as it stands in SQL
- * @param casts for each column, a cast that its cells pass first, such as `::VARCHAR[]`
+ * @param casts for each column, a cast that its cells pass first, such as `::VARCHAR[]`, or a
+ * whole expression
  */
 export function batchInsert(
   table: string,
   columns: readonly string[],
-  casts: readonly string[] = [],
+  casts: ReadonlyArray<string | CellSql> = [],
 ): string {
-  const cells = columns.map((_, index) => `cells[${index + 1}]${casts[index] ?? ''}`)
+  const cells = columns.map((_, index) => {
+    const [cell, cast = ''] = [`cells[${index + 1}]`, casts[index]]
+    return typeof cast === 'string' ? cell + cast : cast(cell)
+  })
   const names = columns.map(sqlIdentifier)
   return `INSERT INTO ${table} (${names.join(', ')}) SELECT ${cells.join(', ')}${ROW_SOURCE}`
 }

@@ -3,17 +3,15 @@
  * to the primary as ordinary statements of one transaction. So the primary never opens a path for a
  * client, and keeps all rows or none.
  */
-import { MeshError } from '../../base/errors.ts'
 import type { Client } from '../../client/types.ts'
 import type { TableColumn, TableSettings } from '../../engines/file-tables.ts'
 import type { QueryWarning } from '../../query-protocol/core/warnings.ts'
 import { TIMEOUT_MS_MAX } from '../../query-protocol/wire/messages.ts'
-import { RowBatch } from '../../sql/row-batch.ts'
-import { type LoadedColumn, selectRows } from './exact-casts.ts'
-import { openForColumns } from './existing-columns.ts'
+import type { LoadedColumn } from './exact-casts.ts'
 import { importNotices } from './import-notices.ts'
+import { openPrintedRows } from './printed/printed-rows.ts'
+import { openDataFileRows, type RowSource } from './row-source.ts'
 import type { SourceFiles } from './source-files.ts'
-import type { SourceTable } from './source-table.ts'
 import { type Target, TargetTable } from './target-table.ts'
 
 export interface ImportOptions {
@@ -22,7 +20,7 @@ export interface ImportOptions {
   readonly target: Target
   readonly signal: AbortSignal
   /** Called before anything is written. It may throw to refuse the import. */
-  readonly onRead: (source: Pick<SourceTable, 'doubts' | 'rows'>) => Promise<void>
+  readonly onRead: (source: Pick<RowSource, 'doubts' | 'rows'>) => Promise<void>
   readonly onLoaded: (rows: number) => void
 }
 
@@ -47,7 +45,9 @@ export async function importFiles(client: Client, options: ImportOptions): Promi
     )
   // Reading may take long. Find a wrong target before it, and hold no transaction open meanwhile.
   const existing = (await atPrimary((found) => found.inspect())) ?? []
-  const source = await openForColumns(files, settings, existing, signal)
+  const source =
+    (await openPrintedRows(files, settings, existing, signal)) ??
+    (await openDataFileRows(files, settings, existing, signal))
   try {
     const warnings = source.doubts
     await onRead({ doubts: warnings, rows: source.rows })
@@ -65,55 +65,20 @@ export async function importFiles(client: Client, options: ImportOptions): Promi
 
 /** Reads the next batch while the primary stores the last one. Returns the number of rows. */
 async function load(
-  source: SourceTable,
+  source: RowSource,
   into: TargetTable,
   columns: readonly LoadedColumn[],
-  { files, onLoaded }: ImportOptions,
+  { onLoaded }: ImportOptions,
 ): Promise<number> {
-  const batches = rowBatches(source, columns, files.table.format === 'text')
+  const batches = source.batches(columns)
+  const values = source.valuesSql(columns)
   let rows = 0
   for (let next = await batches.next(); next.done !== true;) {
     const { rowCount, parameter } = next.value
-    const [read] = await Promise.all([batches.next(), into.insert(columns, parameter)])
+    const [read] = await Promise.all([batches.next(), into.insert(columns, values, parameter)])
     next = read
     rows += rowCount
     onLoaded(rowCount)
   }
   return rows
-}
-
-async function* rowBatches(
-  source: SourceTable,
-  columns: readonly LoadedColumn[],
-  isText: boolean,
-): AsyncGenerator<{ readonly rowCount: number; readonly parameter: string }, void, void> {
-  const batch = new RowBatch()
-  let rows = 0
-  for await (const read of source.query(selectRows(source.name, columns, isText)))
-    for (let index = 0; index < read.rowCount; index++) {
-      rows++
-      const misfit = read.value(index, 1)
-      if (typeof misfit === 'string') throw misfitError(misfit, rows, columns)
-      batch.add(read.value(index, 0) as string)
-      if (batch.isFull) yield { rowCount: batch.rowCount, parameter: batch.take() }
-    }
-  if (batch.rowCount > 0) yield { rowCount: batch.rowCount, parameter: batch.take() }
-}
-
-function misfitError(misfit: string, row: number, columns: readonly LoadedColumn[]): MeshError {
-  const colon = misfit.indexOf(':')
-  const { name, type, targetType } = columns[Number(misfit.slice(0, colon))] as LoadedColumn
-  const text = misfit.slice(colon + 1)
-  const value = /^DECIMAL.*\)$/.test(type) && text.includes('.') ? text.replace(/\.?0*$/, '') : text
-  return new MeshError(
-    'ERR_TABLE_FILE',
-    `row ${row}: the value ${JSON.stringify(value)} of column ${name} cannot be loaded as ${targetType} without a change`,
-    {
-      nextStep:
-        type === targetType
-          ? 'Write that column as JSON or with one fixed type, and import the new file.'
-          : 'Correct the value, or change the type of the column with ALTER TABLE.',
-      details: { row, column: name, value, type: targetType },
-    },
-  )
 }

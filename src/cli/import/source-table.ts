@@ -116,7 +116,7 @@ function withFlags(warning: QueryWarning): QueryWarning {
   return { ...warning, nextStep: nextStep.replace(inFile, SETTINGS_AS_FLAGS) }
 }
 
-async function temporaryFolder(closers: Closers): Promise<string> {
+export async function temporaryFolder(closers: Closers): Promise<string> {
   try {
     const folder = await mkdtemp(join(tmpdir(), 'reedbase-import-'))
     closers.add('temporary folder', () => rm(folder, { recursive: true, force: true }))

@@ -5,8 +5,8 @@ import type { TableColumn } from '../../engines/file-tables.ts'
 import type { QueryValue } from '../../query-protocol/core/query-value.ts'
 import type { ResultValue } from '../../query-protocol/results/types.ts'
 import { sqlIdentifier } from '../../sql/quoting.ts'
-import { batchInsert } from '../../sql/row-batch.ts'
-import { type LoadedColumn, travelCast } from './exact-casts.ts'
+import { batchInsert, type CellSql } from '../../sql/row-batch.ts'
+import type { LoadedColumn } from './exact-casts.ts'
 
 /** The treatment of a table that exists. A missing one is always created. */
 export type ImportMode = 'create' | 'append' | 'replace'
@@ -16,6 +16,10 @@ export interface Target {
   /** `table` or `schema.table`, without quotes. */
   readonly table: string
   readonly mode: ImportMode
+}
+
+export interface ExistingColumn extends TableColumn {
+  readonly isNullable: boolean
 }
 
 /** A batch usually takes milliseconds, but may have to wait for a checkpoint or update an index. */
@@ -43,7 +47,7 @@ export class TargetTable {
    * Returns the columns to which rows are appended; null if the table is to be made.
    * @throws MeshError ERR_OPTION_INVALID for another engine, or a table that is in the way
    */
-  async inspect(): Promise<readonly TableColumn[] | null> {
+  async inspect(): Promise<readonly ExistingColumn[] | null> {
     const { database, table, mode } = this.#target
     const version = await this.#run('SELECT version()')
     if (typeof version !== 'string' || !/^v\d/.test(version))
@@ -64,9 +68,11 @@ export class TargetTable {
     const described = await this.#transaction.query(`DESCRIBE FROM ${this.#quoted}`, {
       signal: this.#signal,
     })
-    const columns: TableColumn[] = []
-    for await (const row of described.rows<{ column_name: string; column_type: string }>())
-      columns.push({ name: row.column_name, type: row.column_type })
+    const columns: ExistingColumn[] = []
+    for await (const row of described.rows<
+      Record<'column_name' | 'column_type' | 'null', string>
+    >())
+      columns.push({ name: row.column_name, type: row.column_type, isNullable: row.null !== 'NO' })
     return columns
   }
 
@@ -98,9 +104,13 @@ export class TargetTable {
   }
 
   /** @param rows the parameter that a `RowBatch` gives */
-  async insert(columns: readonly LoadedColumn[], rows: string): Promise<void> {
+  async insert(
+    columns: readonly LoadedColumn[],
+    values: readonly CellSql[],
+    rows: string,
+  ): Promise<void> {
     const names = columns.map(({ name }) => name)
-    await this.#run(batchInsert(this.#quoted, names, columns.map(travelCast)), [rows])
+    await this.#run(batchInsert(this.#quoted, names, values), [rows])
   }
 
   /** Returns the first value of the result; null if it has none. */

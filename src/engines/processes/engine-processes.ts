@@ -5,6 +5,7 @@
  */
 import { socketPathBeside } from '../../base/local/runtime-file.ts'
 import { background } from '../../base/background.ts'
+import type { Compaction } from '../duckdb/file/compact-file.ts'
 import type { DatabaseToOpen } from './messages.ts'
 import { type MeshError, notStarted } from '../../base/errors.ts'
 import type { Clock, Timer } from '../../base/time/clock.ts'
@@ -174,6 +175,11 @@ export class EngineProcesses {
    */
   async checkpoint(database: string, path: string): Promise<void> {
     await this.#sharedProcess().ask('checkpoint', { database, path })
+  }
+
+  /** Rewrites a DuckDB file that nobody serves, if most of it is unused. */
+  async compact(path: string): Promise<Compaction> {
+    return await this.#sharedProcess().ask('compact', { path })
   }
 
   async close(database: string): Promise<void> {

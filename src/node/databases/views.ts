@@ -115,6 +115,8 @@ export interface ExportView {
   readonly isCurrent: boolean
   /** Files that the source could not read or send. Their tables fail in the export, too. */
   readonly standIns?: readonly string[]
+  /** Why the export, which is complete, still has the space of dropped data. */
+  readonly compactionProblem?: string
 }
 
 export type KeptStateView = KeptState

@@ -3,6 +3,7 @@ import { dateText, timestampText, timeText } from './calendar.ts'
 import type { ColumnData, ColumnField, Layout } from './column-field.ts'
 import { createPrintedReader } from './printed-numbers.ts'
 import { type DecimalForm, ExactNumber, type ResultValue, type ValueReader } from './types.ts'
+import { toText } from './value-text.ts'
 import { setField } from '../core/query-value.ts'
 
 /**
@@ -97,6 +98,9 @@ function structReader(
     name,
     read: childReader(field, column, index, decimals),
   }))
+  // The members of a tuple have no names, so an object would print only the last one.
+  if (decimals !== null && members.length > 1 && members.every(({ name }) => name === ''))
+    return (row) => members.map(({ read }) => read(row))
   return (row) => {
     const object: Record<string, ResultValue> = {}
     for (const { name, read } of members) setField(object, name, read(row))
@@ -144,6 +148,7 @@ function range(item: ValueReader, start: number, end: number): ResultValue[] {
 function keyText(key: ResultValue): string {
   if (typeof key !== 'object') return String(key)
   if (key instanceof ExactNumber) return key.digits
+  if (key instanceof Uint8Array) return toText(key)
   return JSON.stringify(key, (_, inner: unknown) =>
     typeof inner === 'bigint' ? inner.toString() : inner,
   )

@@ -35,6 +35,8 @@ const smallestNormal = 2 ** -126
 
 /** The double with the fewest digits that rounds to the 32-bit float `value`. */
 export function shortestFloat(value: number): number {
+  // `toPrecision` drops the sign of -0.
+  if (value === 0) return value
   // Start at six digits, which preserve every decimal of up to six digits, except near zero.
   for (let digits = Math.abs(value) < smallestNormal ? 1 : 6; digits < 9; digits++) {
     const candidate = Number(value.toPrecision(digits))

@@ -21,7 +21,7 @@ export function configureExport(command: Command, context: CliContext): void {
     .argument('<database>', 'a DuckDB database or data files, on any node')
     .argument('<path>', 'the new file or folder, on this host')
   viewCommand(command, context, {
-    notes: `The local node writes one committed state, with all that was written before the command, while queries and writes go on. It reads a follower if there is one. The path must not exist, and appears only when it is complete.`,
+    notes: `The local node writes one committed state, with all that was written before the command, while queries and writes go on. It reads a follower if there is one. The path must not exist, and appears only when it is complete. If most of a DuckDB file is unused, the export leaves that space out.`,
     examples: ['rdb db:export sales backup.duckdb'],
     look: (node, _flags: ViewFlags, database: string, path: string) =>
       untilCopied(
@@ -32,12 +32,24 @@ export function configureExport(command: Command, context: CliContext): void {
         }),
         context,
       ),
-    text: ({ database, path, from, sequence, bytes, isCurrent, standIns = [] }) => {
+    text: ({
+      database,
+      path,
+      from,
+      sequence,
+      bytes,
+      isCurrent,
+      standIns = [],
+      compactionProblem,
+    }) => {
       const note = (text: string): string => `${context.stdout.style('yellow', 'note:')} ${text}\n`
       const stale = `That copy is not known to have the latest writes: see rdb db:nodes ${database}.`
       return [
         `Wrote state ${sequence} of ${database} from ${from} to ${path} (${formatBytes(bytes)}).\n`,
         isCurrent ? '' : note(stale),
+        compactionProblem === undefined
+          ? ''
+          : note(`The export is complete, but keeps its unused space: ${compactionProblem}`),
         ...standIns.map((file) => note(`${file} has no data: the source could not send it.`)),
       ].join('')
     },

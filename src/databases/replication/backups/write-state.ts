@@ -28,6 +28,8 @@ export interface WriteOptions {
   readonly path: string
   /** Moves the log of a DuckDB file into it. */
   readonly checkpoint: (path: string) => Promise<void>
+  /** May rewrite a DuckDB file in less space, and returns whether it has. */
+  readonly compact?: (path: string) => Promise<boolean>
   readonly onProgress: (progress: Progress) => void
   readonly signal: AbortSignal
 }
@@ -104,6 +106,7 @@ async function place({ kind, root, files }: Draft, options: WriteOptions): Promi
     await checkpoint(root)
     await tagExport(root)
   }
+  if (kind === 'duckdb' && (await options.compact?.(root)) === true) await tagExport(root)
   await inParallel(kind === 'duckdb' ? [root] : files, SYNCED_AT_ONCE, (file) =>
     withFile(file, 'r', (handle) => handle.sync()),
   )

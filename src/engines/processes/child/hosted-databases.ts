@@ -4,6 +4,7 @@ import { MeshError } from '../../../base/errors.ts'
 import type { Log } from '../../../base/log.ts'
 import type { DuckDbEngine } from '../../duckdb/duckdb-options.ts'
 import { checkpointFile, createDatabaseFile } from '../../duckdb/create-database.ts'
+import { compactFile } from '../../duckdb/file/compact-file.ts'
 import { openDuckDb } from '../../duckdb/open-duckdb.ts'
 import { type Classifier, createClassifier } from '../../duckdb/statements/classifier.ts'
 import type { Classified, EngineCommands, ToEngine } from '../messages.ts'
@@ -67,6 +68,7 @@ export class HostedDatabases {
       await checkpointFile(database, path)
       return null
     },
+    compact: ({ path }) => compactFile(path),
     advance: async ({ database }) => {
       ;(await this.#engines.get(database))?.advance?.()
       return null

@@ -29,9 +29,12 @@ import type {
   KeptStateView,
   RecoveryView,
 } from '../views.ts'
+import { withCompaction } from './compaction.ts'
 
 export interface Deps extends CreationDeps, ReplicationDeps {
-  readonly engines: { readonly processes: Pick<EngineProcesses, 'create' | 'checkpoint'> }
+  readonly engines: {
+    readonly processes: Pick<EngineProcesses, 'create' | 'checkpoint' | 'compact'>
+  }
 }
 
 interface Recovery {
@@ -81,7 +84,12 @@ function exporting(
     const { exportDatabase } = await import('../../../databases/replication/backups/export.ts')
     const owner = deps.databases.get(database)
     const copies = { owner, replica: replicaOf(owner), peers: peersOf(database, deps) }
-    return { database, path, ...(await exportDatabase({ ...deps, ...copies, isLocal }, options)) }
+    const run = (given: WriteOptions) => exportDatabase({ ...deps, ...copies, isLocal }, given)
+    // The backup of a node keeps the blocks that its copy shares with the others.
+    const exported = await (isLocal
+      ? run(options)
+      : withCompaction(deps.engines.processes, options, run))
+    return { database, path, ...exported }
   })
 }
 
