@@ -57,6 +57,10 @@ async function knowsFollower(): Promise<boolean> {
   )
 }
 
+async function hasHandedBack(): Promise<boolean> {
+  return (await readFile(follower('node.log'), 'utf8')).match(/handed over to one/g)?.length === 2
+}
+
 beforeAll(async () => {
   folder = await mkdtemp(join(tmpdir(), 'reedbase-copies-guide-'))
   await mkdir(join(folder, 'orders'))
@@ -68,6 +72,7 @@ beforeAll(async () => {
     if (line.endsWith('--everywhere'))
       await until('a leader', async () => (await rdb('rdb lease:list')).code === 0)
     if (line.startsWith('rdb restart')) await until('one to know its follower', knowsFollower)
+    if (line.includes('small.duckdb --node')) await until('the writes to return', hasHandedBack)
     results.set(line, await succeed(line))
     const [, command, name = ''] = line.split(' ')
     if (command === 'start') await until('the copy', () => isServed('sales'))
@@ -99,7 +104,6 @@ describe('docs/guides/copies.md', () => {
     expect(printed('rdb db:promote sales --to')).toBe('Writes to sales go to one from now on.\n')
     const logged = async (text: RegExp): Promise<number | undefined> =>
       (await readFile(follower('node.log'), 'utf8')).match(text)?.length
-    await until('the writes to return', async () => (await logged(/handed over to one/g)) === 2)
     expect(await logged(/writes of sales are taken over from one/g)).toBe(2)
   })
 

@@ -85,7 +85,7 @@ export class HistoryWriter {
     return (await this.history.head().catch(nullIfDamaged))?.number === this.number
   }
 
-  /** Sends the blocks that the archive lacks. Returns those that were gone before they were read. */
+  /** Sends the blocks that the archive lacks. Returns those that were overwritten meanwhile. */
   async upload({ state, read }: TakenState): Promise<BlockPlace[]> {
     const wanted = new Map<string, BlockPlace>()
     // The log comes first, because the next checkpoint removes it.

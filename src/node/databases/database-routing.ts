@@ -341,6 +341,7 @@ export function entryOf({
   path,
   follow,
   keep,
+  archive,
   takeover,
   role,
   threads,
@@ -357,6 +358,7 @@ export function entryOf({
   const entry = {
     ...(follow === undefined ? { path } : followFieldsOf(follow)),
     ...(keep && keepFieldsOf(keep)),
+    ...(archive && { archive: archive.url, archiveKeep: writeDuration(archive.keepMs) }),
     role: role === 'primary' ? role : null,
     ...(takeover && takeoverFieldsOf(takeover)),
     threads,

@@ -12,7 +12,7 @@ beforeAll(async () => {
 afterAll(() => node.stop())
 
 const TEXTS = String.raw`'', NULL, 'NULL', 'NA', '\N', ' a ', ' ', e'a\nb', e'\r\n', e'\n\n', '007',
-  '=1+1', '="1"', '"', 'a,b', 'a;b', e'a\tb', '# c', '\', '\x00ff', '[1]', '''', chr(0), chr(65279), '🦆'`
+  '=1+1', '="1"', '"', 'a,b', 'a;b', e'a\tb', '# c', '\', '\x00ff', '[1]', '''', chr(65279), '🦆'`
 const BYTES = String.raw`'\x00\xFF\x10'::BLOB`
 const values = (list: string, type = ''): string => `SELECT unnest([${list}])${type} AS v`
 
@@ -100,6 +100,7 @@ describe('a file that may be from another program', () => {
     ],
     ['t.csv', '"id","v"\n"1",""\n', 'TEXT', 'null', []],
     ['t.csv', "id,v\n1,'=1+1\n", 'TEXT', "'=1+1", ['escaped-formulas']],
+    ['t.csv', 'id,v\n1,a\0b\n', 'TEXT', 'a\0b', ['zero-byte']],
     ['t.csv', 'v\n1\n\n', 'INT', '1|null', ['empty-last-line', 'default-values']],
     ['t.csv', 'v,id\na,1\nb,2\nTotal,3\n', 'TEXT', 'a|b|Total', ['total-row']],
     ['t.jsonl', '{"id":1,"v":"7"}\n', 'JSON', '7', ['converted']],

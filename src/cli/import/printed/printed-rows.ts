@@ -128,6 +128,7 @@ class PrintedReader {
           if (isCsv) continue
         }
         last = record
+        if (record.includes('\0')) this.#remark('zeroByte', file, null)
         this.#add(isCsv ? csvCells(record) : valuesOf(jsonRecord(record), this.#names))
         if (this.#batch.isFull) yield this.#take()
       }

@@ -20,6 +20,11 @@ export const REMARKS = {
     finding: 'ends with a line without values, which was read as a row of nulls.',
     nextStep: 'Remove the line if it is no row.',
   },
+  zeroByte: {
+    kind: 'zero-byte',
+    finding: 'has zero bytes, which were kept in their texts.',
+    nextStep: 'Check that the file is not damaged.',
+  },
   unionNull: {
     kind: 'converted',
     finding: 'has nulls in a UNION, which come back without the name of a member.',

@@ -1,5 +1,5 @@
 import { existsSync } from 'node:fs'
-import { mkdir, readdir, readFile, writeFile } from 'node:fs/promises'
+import { mkdir, readdir, readFile, stat, writeFile } from 'node:fs/promises'
 import { DuckDBInstance } from '@duckdb/node-api'
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
 import { callControl, callControlOnce } from '../../../../src/base/control/control-client.ts'
@@ -92,5 +92,20 @@ describe('backups', () => {
     await expect(
       run('b', { method: 'database-recover', database: 'sales', name: 'early', wallMs: 1 }),
     ).rejects.toThrow('no state of 1970')
+  })
+
+  it('exports without the space of a dropped table', async () => {
+    for (const sql of [
+      'CREATE TABLE staging AS SELECT hash(range) FROM range(1000000)',
+      'CREATE OR REPLACE TABLE t AS SELECT hash(range) AS n FROM range(130000)',
+      'DROP TABLE staging',
+    ])
+      await ask(source, 'sales', sql)
+    const done = await exportAt('a', 'sales', 'small.duckdb')
+    const { size, mode } = await stat(mesh.at('small.duckdb'))
+    expect(size).toBeLessThan(3_000_000)
+    expect(done).toMatchObject({ view: { bytes: size } })
+    expect(mode & 0o777).toBe(0o600)
+    expect(await rowsIn(mesh.at('small.duckdb'))).toBe(130000n)
   })
 })
