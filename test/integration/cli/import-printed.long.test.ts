@@ -101,7 +101,8 @@ describe('a file that may be from another program', () => {
     ['t.csv', '"id","v"\n"1",""\n', 'TEXT', 'null', []],
     ['t.csv', "id,v\n1,'=1+1\n", 'TEXT', "'=1+1", ['escaped-formulas']],
     ['t.csv', 'id,v\n1,a\0b\n', 'TEXT', 'a\0b', ['zero-byte']],
-    ['t.csv', 'v\n1\n\n', 'INT', '1|null', ['empty-last-line', 'default-values']],
+    ['t.csv', 'v\n1\n\n', 'INT', '1', ['line-below-table', 'default-values']],
+    ['t.csv', 'id,v\n1,1\n,\n', 'INT', '1|null', ['empty-last-line']],
     ['t.csv', 'v,id\na,1\nb,2\nTotal,3\n', 'TEXT', 'a|b|Total', ['total-row']],
     ['t.jsonl', '{"id":1,"v":"7"}\n', 'JSON', '7', ['converted']],
   ])('%s with %j as %s gives %s', async (name, text, type, stored, kinds) => {

@@ -133,6 +133,8 @@ class PrintedReader {
         if (this.#batch.isFull) yield this.#take()
       }
     if (!isCsv || last === null) return
+    // Editors leave such a line at the end of a list. The general readers judge it, and say so.
+    if (last === '') throw new NotPrinted()
     const cells = csvCells(last)
     if (cells.every((cell) => cell === null)) this.#remark('nullRow', file, null)
     else if (cells.length > 1 && looksLikeTotal({ cells: cells.map((cell) => cell ?? '') }))
