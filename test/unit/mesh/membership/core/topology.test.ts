@@ -5,15 +5,13 @@ import { createTestRecord } from '../../../../support/member-records.ts'
 
 /** The links of one member to the others. Names go from old to young; data nodes start with d. */
 function linksOf(self: string, names: string, failed: readonly string[] = []): string {
-  const records = names
-    .split(' ')
-    .map((name, nameSinceMs) =>
-      createTestRecord(name, {
-        nameSinceMs,
-        databases: [],
-        ...(name.startsWith('d') && { role: 'data' }),
-      }),
-    )
+  const records = names.split(' ').map((name, nameSinceMs) =>
+    createTestRecord(name, {
+      nameSinceMs,
+      databases: [],
+      ...(name.startsWith('d') && { role: 'data' }),
+    }),
+  )
   const others = records.filter(({ peerId }) => peerId !== self)
   const topology = new Topology(
     records.find(({ peerId }) => peerId === self) as MemberRecord,
