@@ -1,4 +1,4 @@
-/** Three data nodes with one database that fails over, and the application nodes that visit them. */
+/** Three data nodes with a database that fails over, and the application nodes that visit them. */
 import { readdir, rm, stat } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
