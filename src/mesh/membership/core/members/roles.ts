@@ -57,9 +57,10 @@ export class Roles {
         removedBy === null && (isDataNode(record) || record.listsServers === true),
     )
     const expected = rows.filter(({ state }) => state !== 'left')
-    const { permanent = [], spare = [] } = Object.groupBy(expected, ({ signed }) =>
-      this.standingOf(signed.record),
+    const permanent = expected.filter(
+      ({ signed }) => this.standingOf(signed.record) === 'permanent',
     )
+    const spare = expected.filter(({ signed }) => this.standingOf(signed.record) === 'spare')
     const rank = ({ peerId }: MemberRecord): number => Number(!incumbents.includes(peerId))
     const candidates = spare
       .map(({ signed }) => signed.record)
