@@ -6,7 +6,8 @@ import type { Fields, OptionSpecs } from '../../../base/options/specs.ts'
 import { readHostPort } from '../../../base/options/values.ts'
 import { isInvitation, readInvitation } from './wire/invitation.ts'
 
-const seedMultiaddr = /^(\/(?:ip[46]|dns[46]?)\/[^/\s]+)\/(?:tcp|udp)\/(\d+)(\/p2p\/[^/\s]+)?$/
+const anyMultiaddr = /^\/(?:ip[46]|dns[46]?|dnsaddr)\/[^/\s]+((?:\/[^/\s]+)+)$/
+const plainUdp = /^(\/[^/]+\/[^/]+)\/udp(\/\d+(?:\/p2p\/[^/]+)?)$/
 
 /**
  * Accepts a multiaddr, `host:port` with a port above 0, or `dns:host:port`. Returns `/udp/` as
@@ -15,8 +16,12 @@ const seedMultiaddr = /^(\/(?:ip[46]|dns[46]?)\/[^/\s]+)\/(?:tcp|udp)\/(\d+)(\/p
 export function readSeed(value: unknown): string | null {
   if (typeof value !== 'string') return null
   if (value.startsWith('/')) {
-    const [, host, port, peer = ''] = seedMultiaddr.exec(value) ?? []
-    return Number(port) >= 1 && Number(port) <= 65_535 ? `${host}/tcp/${port}${peer}` : null
+    const address = value.replace(plainUdp, '$1/tcp$2')
+    const transport = anyMultiaddr.exec(address)?.[1]
+    // Other transports fail only when they are dialled, so the node can join through its next seed.
+    if (transport === undefined || transport.startsWith('/udp/')) return null
+    const port = Number(/^\/tcp\/(\d+)/.exec(transport)?.[1] ?? 1)
+    return port >= 1 && port <= 65_535 ? address : null
   }
   const address = readHostPort(value.replace(/^dns:/, ''))
   if (address === null || address.port === 0) return null
