@@ -141,7 +141,7 @@ export function keepsCopies(role: MemberOptions['role']): boolean {
 
 /** @throws MeshError ERR_OPTION_INVALID */
 export function checkMayFollow(role: MemberOptions['role'], database: string): void {
-  if (role === 'application' || role === 'witness')
+  if (!keepsCopies(role))
     throw new MeshError(
       'ERR_OPTION_INVALID',
       `a node with the role ${role} fetches no database, so it cannot follow ${database}`,
