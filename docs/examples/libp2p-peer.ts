@@ -103,6 +103,7 @@ async function receive(): Promise<Answer['response']> {
 
 /** Prints numbers and texts in the format `columns`. docs/PROTOCOL.md has the other layouts. */
 function printColumns(header: Uint8Array, data: Uint8Array): void {
+  // The first byte of the header is the version of the format.
   const fields = protobuf.Reader.create(header).skip(1)
   const batch = protobuf.Reader.create(data)
   const rows = Array.from({ length: batch.uint32() })

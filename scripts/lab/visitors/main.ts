@@ -11,12 +11,12 @@ import { DATA_NODES, Site, type Sizes, withClient } from './site.ts'
 
 const GROUP = 5
 const STAY_MS = 2_000
-/** Writes count as stopped when none succeeds for so long, and a takeover may take the second. */
+/** A longer time without a confirmed write is a stop. One stop may last up to `TAKEOVER_MS`. */
 const STOP_MS = 3_000
 const TAKEOVER_MS = 15_000
-/** A heap that is collected only after 80 MB hides less. */
+/** Allowed growth of a data node. V8 leaves up to 80 MB of garbage uncollected. */
 const GROWTH_MAX: Sizes = { members: 0, metrics: 30, residentMb: 80, folderKb: 4 }
-/** All nodes share one host, which starting ones keep busy. */
+/** Alerts that the lab ignores, because all its nodes load one host. */
 const ALERTS_OF_THE_HOST = new Set(['cpu', 'memory', 'disk'])
 
 const usage = `npm run lab -- visitors [flags]

@@ -9,7 +9,7 @@ import { LabError } from '../lab-error.ts'
 export const DATA_NODES = ['db1', 'db2', 'db3'] as const
 export type DataNode = (typeof DATA_NODES)[number]
 
-/** They grow with writes and with time, up to limits of their own. */
+/** Files that `sizes` leaves out, because they grow with writes and with time. */
 const DATA_AND_LOGS =
   /^(?:databases|copies|history|metrics|coordination|node\.log|slow-queries|load|latency)\b/
 

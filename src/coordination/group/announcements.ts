@@ -40,7 +40,7 @@ export class Announcements {
     if (current === null) this.#uninformed.clear()
     if (current === null || this.#uninformed.size === 0) return
     const due = members().filter(({ peerId }) => this.#uninformed.has(peerId))
-    // This also drops those that the mesh has forgotten.
+    // Refilling the set drops the members that the mesh has forgotten.
     this.#uninformed.clear()
     for (const { peerId, awayMs } of due)
       if (awayMs > 0 || (peerId !== selfPeerId && !this.#deps.send(peerId, current)))

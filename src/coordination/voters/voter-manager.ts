@@ -149,7 +149,7 @@ export class VoterManager {
     if (current === null) return
     const all = members()
     const known = new Map(all.map((member) => [member.peerId, member]))
-    // The mesh never forgets a member that has a copy.
+    // Members with a copy stay listed, so an unlisted voter beside them was an application node.
     const forgotten: Standing = all.some(({ holdsCopy }) => holdsCopy) ? 'spare' : 'permanent'
     // Replace voters that are gone before those that wait to leave, which still answer.
     const states = current.voters
@@ -169,7 +169,7 @@ export class VoterManager {
       if (!this.#delaysRemoval(step.voterId, states)) this.#dismiss(step.voterId, current, all)
       return
     }
-    // A departed application node goes first. If its successor went too, no quorum would be left.
+    // Remove before adding: two departed application nodes among four voters would leave no quorum.
     const departed = states.find((voter) => voter.state === 'absent' && !isPermanent(voter))
     if (departed === undefined || !this.#dismiss(departed.id, current, all)) this.#add(step.peerId)
   }

@@ -470,7 +470,7 @@ function createPartitions(
   { members, driver, listeners }: Pick<MembershipPlane, 'members' | 'driver' | 'listeners'>,
 ): PartitionDriver {
   const { probeIntervalMs, tombstoneRetentionMs } = options.membership
-  // A fixed number was chosen with all nodes in mind, and departed ones cannot raise it.
+  // `quorumMin` counts nodes of every role: departed ones cannot raise a fixed number.
   const counts = (record: MemberRecord): boolean =>
     options.quorumMin !== null || members.roles.countsForMajority(record)
   return new PartitionDriver({

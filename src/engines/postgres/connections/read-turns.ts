@@ -12,7 +12,7 @@ import { ReadRun } from './read-run.ts'
 /** A client is busy while it sends this many reads within `BUSY_MS`. */
 const BUSY_READS = 32
 const BUSY_MS = 100
-/** A turn ends after such a pause. */
+/** A turn ends when the client sends no read for this long. */
 const PAUSE_MS = 10
 const TURN_READS_MAX = 64
 const RESET_MS = 10_000
@@ -94,7 +94,7 @@ export class ReadTurns {
       else read.resolve(this.#mayKeep(on) ? this.#beginTurn(on) : singleLoan(this.#pool, on))
     } catch (error) {
       this.#requests.delete(request)
-      // A request beyond the waiting reads fails for nobody.
+      // Fail a read only if the remaining requests are too few for the waiting reads.
       if (this.#requests.size < this.#waiting.size) this.#nextRead()?.reject(error)
     }
   }
@@ -109,7 +109,7 @@ export class ReadTurns {
     return this.#pool.budget.waiters > this.#requests.size
   }
 
-  /** A pooler passes its server connection on after each transaction. */
+  /** Behind a pooler, each transaction may run on another server session, so there are no turns. */
   #mayKeep({ isDirect }: PooledConnection): boolean {
     return isDirect && performance.now() < this.#busyUntilMs && !this.#othersWait
   }

@@ -40,7 +40,7 @@ export type DeadlineName =
 
 /** Ping periods for which a member counts as busy after an overload or a refuted suspicion. */
 const BUSY_PERIODS = 60
-/** Longer than it takes to notice a cut. */
+/** How long a member must be alive before it replaces a stand-in. A cut is noticed sooner. */
 const STEADY_MS = 30_000
 
 const TOPOLOGY_CHANGES: ReadonlySet<MemberEventType> = new Set([

@@ -100,7 +100,7 @@ export class PartitionDriver {
   handleEvent({ type, record: { peerId } }: MemberEvent, isApplication = false): string | null {
     const { monitor, clock } = this.#deps
     const nowMs = clock.nowMs()
-    // Application nodes go in groups when their hosts are scaled in. An update may change the role.
+    // A scale-in is no partition. An updated member may have become a data node, so it joins anew.
     const counted = isApplication
       ? 'member-left'
       : type === 'member-updated'
