@@ -135,7 +135,11 @@ describe('two nodes', () => {
     late = await mesh.start('late', { args: [...args, '--listen', `127.0.0.1:${port}`] })
     await late.ready()
     await mesh.untilAllSee([early, late])
+    // A seed listens a moment before it answers syncs. A dial in between joins by a later sync.
+    const seed = `seed 127.0.0.1:${port}`
     await until('the log to name the seed', async () =>
+      new RegExp(`joined through ${seed}|${seed} answered the dial`).test(await early.log()),
+    ) =>
       (await early.log()).includes(`joined through seed 127.0.0.1:${port}`),
     )
   })
