@@ -139,8 +139,6 @@ describe('two nodes', () => {
     const seed = `seed 127.0.0.1:${port}`
     await until('the log to name the seed', async () =>
       new RegExp(`joined through ${seed}|${seed} answered the dial`).test(await early.log()),
-    ) =>
-      (await early.log()).includes(`joined through seed 127.0.0.1:${port}`),
     )
   })
 
