@@ -1,4 +1,4 @@
-/** Three data nodes with one database that fails over, and the application nodes that visit them. */
+/** Three data nodes with a database that fails over, and the application nodes that visit them. */
 import { readdir, rm, stat } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
@@ -9,7 +9,7 @@ import { LabError } from '../lab-error.ts'
 export const DATA_NODES = ['db1', 'db2', 'db3'] as const
 export type DataNode = (typeof DATA_NODES)[number]
 
-/** They grow with writes and with time, up to limits of their own. */
+/** Files that `sizes` leaves out, because they grow with writes and with time. */
 const DATA_AND_LOGS =
   /^(?:databases|copies|history|metrics|coordination|node\.log|slow-queries|load|latency)\b/
 
