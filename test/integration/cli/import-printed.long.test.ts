@@ -37,9 +37,9 @@ describe.each(['csv', 'jsonl'])('rows printed as %s', (ending) => {
     const names = (await node.run('DESCRIBE all_types')).map(([name]) => sqlIdentifier(name ?? ''))
     expect(names.length).toBeGreaterThan(50)
     for (const name of ['*', ...names]) {
-      const { sent, back } = await copyBack(`SELECT ${name} FROM all_types`).catch(
-        (error: unknown) => ({ sent: 'no error', back: String(error) }),
-      )
+      const { sent, back } = await copyBack(
+        `SELECT ${name} FROM all_types${name === '*' ? '' : ' ORDER BY int NULLS FIRST'}`,
+      ).catch((error: unknown) => ({ sent: 'no error', back: String(error) }))
       expect.soft(back, name).toEqual(sent)
     }
   })

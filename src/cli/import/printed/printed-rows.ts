@@ -118,6 +118,8 @@ class PrintedReader {
     const isCsv = this.#isCsv
     let first: string | null = null
     let last: string | null = null
+    // In a single column, an empty line is a null, unless it is one that an editor left at the end.
+    let emptyLines = 0
     for await (const records of readRecords(join(this.#files.root, file), isCsv))
       for (const record of records) {
         // A header that comes again is the sign of joined files.
@@ -128,15 +130,22 @@ class PrintedReader {
           if (isCsv) continue
         }
         last = record
+        if (isCsv && record === '' && this.columns.length === 1) {
+          emptyLines++
+          continue
+        }
+        for (; emptyLines > 0; emptyLines--) {
+          this.#add([null])
+          if (this.#batch.isFull) yield this.#take()
+        }
         if (record.includes('\0')) this.#remark('zeroByte', file, null)
         this.#add(isCsv ? csvCells(record) : valuesOf(jsonRecord(record), this.#names))
         if (this.#batch.isFull) yield this.#take()
       }
     if (!isCsv || last === null) return
-    // Editors leave such a line at the end of a list. The general readers judge it, and say so.
-    if (last === '') throw new NotPrinted()
     const cells = csvCells(last)
-    if (cells.every((cell) => cell === null)) this.#remark('nullRow', file, null)
+    if (emptyLines > 0) this.#remark('emptyEnd', file, null)
+    else if (cells.every((cell) => cell === null)) this.#remark('nullRow', file, null)
     else if (cells.length > 1 && looksLikeTotal({ cells: cells.map((cell) => cell ?? '') }))
       this.#remark('total', file, null)
   }

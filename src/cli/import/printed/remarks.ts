@@ -25,6 +25,12 @@ export const REMARKS = {
     finding: 'has zero bytes, which were kept in their texts.',
     nextStep: 'Check that the file is not damaged.',
   },
+  emptyEnd: {
+    kind: 'line-below-table',
+    finding:
+      'ends with empty lines, which were left out. If they are nulls, print JSON Lines instead.',
+    nextStep: null,
+  },
   unionNull: {
     kind: 'converted',
     finding: 'has nulls in a UNION, which come back without the name of a member.',
