@@ -81,7 +81,10 @@ class Run {
     await delay(EARLY_MS_MAX)
     const sinceMs = Date.now()
     const load = () =>
-      query(app, `INSERT INTO bulk (n, text) SELECT n, md5(n::TEXT) FROM range(${BULK_ROWS}) AS t(n)`)
+      query(
+        app,
+        `INSERT INTO bulk (n, text) SELECT n, md5(n::TEXT) FROM range(${BULK_ROWS}) AS t(n)`,
+      )
     for (let round = 1; round <= rounds; round++) {
       await this.#killPrimary()
       await load()

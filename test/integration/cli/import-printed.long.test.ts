@@ -102,6 +102,7 @@ describe('a file that may be from another program', () => {
     ['t.csv', "id,v\n1,'=1+1\n", 'TEXT', "'=1+1", ['escaped-formulas']],
     ['t.csv', 'id,v\n1,a\0b\n', 'TEXT', 'a\0b', ['zero-byte']],
     ['t.csv', 'v\n1\n\n', 'INT', '1', ['line-below-table', 'default-values']],
+    ['t.csv', 'v\n\n1\n\n', 'INT', 'null|1|null', ['default-values']],
     ['t.csv', 'id,v\n1,1\n,\n', 'INT', '1|null', ['empty-last-line']],
     ['t.csv', 'v,id\na,1\nb,2\nTotal,3\n', 'TEXT', 'a|b|Total', ['total-row']],
     ['t.jsonl', '{"id":1,"v":"7"}\n', 'JSON', '7', ['converted']],

@@ -118,8 +118,10 @@ class PrintedReader {
     const isCsv = this.#isCsv
     let first: string | null = null
     let last: string | null = null
-    // In a single column, an empty line is a null, unless it is one that an editor left at the end.
+    // In a single column, an empty line is a null. Editors also leave them at the end, so there
+    // they count only if the column has nulls further up, as for the general readers.
     let emptyLines = 0
+    let hasNulls = false
     for await (const records of readRecords(join(this.#files.root, file), isCsv))
       for (const record of records) {
         // A header that comes again is the sign of joined files.
@@ -130,10 +132,11 @@ class PrintedReader {
           if (isCsv) continue
         }
         last = record
-        if (isCsv && record === '' && this.columns.length === 1) {
+        if (isCsv && record === '' && this.columns.length === 1 && !hasNulls) {
           emptyLines++
           continue
         }
+        hasNulls ||= emptyLines > 0
         for (; emptyLines > 0; emptyLines--) {
           this.#add([null])
           if (this.#batch.isFull) yield this.#take()
@@ -142,11 +145,11 @@ class PrintedReader {
         this.#add(isCsv ? csvCells(record) : valuesOf(jsonRecord(record), this.#names))
         if (this.#batch.isFull) yield this.#take()
       }
-    if (!isCsv || last === null) return
-    const cells = csvCells(last)
     if (emptyLines > 0) this.#remark('emptyEnd', file, null)
-    else if (cells.every((cell) => cell === null)) this.#remark('nullRow', file, null)
-    else if (cells.length > 1 && looksLikeTotal({ cells: cells.map((cell) => cell ?? '') }))
+    if (!isCsv || last === null || this.columns.length === 1) return
+    const cells = csvCells(last)
+    if (cells.every((cell) => cell === null)) this.#remark('nullRow', file, null)
+    else if (looksLikeTotal({ cells: cells.map((cell) => cell ?? '') }))
       this.#remark('total', file, null)
   }
 
