@@ -4,7 +4,7 @@
  * that name no node.
  */
 import { existsSync } from 'node:fs'
-import { mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
+import { mkdir, mkdtemp, readFile, rename, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
@@ -68,10 +68,20 @@ beforeAll(async () => {
   await succeed('rdb start ./orders --name one --background')
   await succeed('rdb db:create sales --node one')
   await succeed('rdb coordination:init --node one')
+  let listedBeforeStop = ''
   for (const line of lines) {
     if (line.endsWith('--everywhere'))
       await until('a leader', async () => (await rdb('rdb lease:list')).code === 0)
-    if (line.startsWith('rdb restart')) await until('one to know its follower', knowsFollower)
+    if (line.startsWith('mv ')) {
+      const [, from = '', to = ''] = line.split(' ')
+      expect(listedBeforeStop).toContain(to)
+      await rename(join(folder, from), join(folder, to))
+      continue
+    }
+    if (line.startsWith('rdb stop'))
+      listedBeforeStop = (await succeed('rdb db:databases --json --node one')).stdout
+    if (line.startsWith('rdb restart') && listedBeforeStop === '')
+      await until('one to know its follower', knowsFollower)
     if (line.includes('small.duckdb --node')) await until('the writes to return', hasHandedBack)
     results.set(line, await succeed(line))
     const [, command, name = ''] = line.split(' ')

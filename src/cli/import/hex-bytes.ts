@@ -2,13 +2,45 @@
  * Bytes have two spellings in text. PostgreSQL and `rdb` write `\x00ff`, with one `\x` before all
  * digits. DuckDB writes `\x00\xFF`, and its cast takes the `ff` of the first form for two letters.
  */
-import type { TableColumn } from '../../engines/file-tables.ts'
+import type { TableColumn, TableSettings } from '../../engines/file-tables.ts'
 import { isSameName } from '../../engines/files/columns/partition-columns.ts'
 import { sqlIdentifier } from '../../sql/quoting.ts'
 import type { SourceTable } from './source-table.ts'
 
-const WHOLE_CELL = String.raw`(\\x([0-9a-f]{2})*)?`
+const HEX_BYTES = String.raw`\\x([0-9a-f]{2})*`
+const WHOLE_CELL = `(${HEX_BYTES})?`
 const CELL_OR_ITEM = String.raw`(^|\W)\\x([0-9a-fA-F]{2}){2,}($|[^\w\\])`
+
+/** For a new table, makes a BLOB of each column without a set type whose texts have the first form. */
+export async function withByteColumns(
+  source: SourceTable,
+  { types = {} }: TableSettings,
+): Promise<SourceTable> {
+  const texts = source.columns.filter(
+    ({ name, type }) =>
+      type === 'VARCHAR' && !Object.keys(types).some((set) => isSameName(set, name)),
+  )
+  if (texts.length === 0) return source
+  const tests = texts.map(
+    ({ name }) => `bool_and(regexp_full_match(${sqlIdentifier(name)}, '${HEX_BYTES}'))`,
+  )
+  let names: string[] = []
+  for await (const found of source.query(`SELECT ${tests.join(', ')} FROM ${source.name}`))
+    names = texts.filter((_, at) => found.value(0, at) === true).map(({ name }) => name)
+  const notices = names.map((column) => ({
+    kind: 'converted',
+    message: String.raw`Column ${column} has only values such as \x00ff, and became a BLOB.`,
+    nextStep: `To keep them as text, set the type of ${column} to VARCHAR.`,
+    table: null,
+    file: null,
+    line: null,
+    column,
+  }))
+  return await withHexBytes(
+    { ...source, notices: [...source.notices, ...notices] },
+    names.map((name) => ({ name, type: 'BLOB' })),
+  )
+}
 
 /** Decodes the texts for a BLOB column if all have the first form, and doubts them if some do. */
 export async function withHexBytes(

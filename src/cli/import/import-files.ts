@@ -55,7 +55,7 @@ export async function importFiles(client: Client, options: ImportOptions): Promi
       const loaded = await into.prepare(source.columns)
       const rows = await load(source, into, loaded, options)
       const columns = loaded.map(({ name, targetType }) => ({ name, type: targetType }))
-      const notices = importNotices(files, source.notices, loaded, existing)
+      const notices = importNotices(files, source.notices, loaded, existing, target.mode)
       return { database, table, rows, columns, warnings, notices }
     })
   } finally {

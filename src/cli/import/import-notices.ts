@@ -4,6 +4,7 @@ import type { QueryWarning } from '../../query-protocol/core/warnings.ts'
 import { NESTED_TYPE } from '../../sql/exact-text.ts'
 import type { LoadedColumn } from './exact-casts.ts'
 import type { SourceFiles } from './source-files.ts'
+import type { ImportMode } from './target-table.ts'
 
 const TEXT_KINDS = new Set(['kept-as-text', 'stray-text', 'stored-as-text'])
 /** Kinds of values within the name of a type. */
@@ -18,6 +19,7 @@ export function importNotices(
   ofFiles: readonly QueryWarning[],
   loaded: readonly LoadedColumn[],
   existing: readonly TableColumn[],
+  mode: ImportMode,
 ): QueryWarning[] {
   const converted = loaded.filter(({ type, targetType }) => type !== targetType)
   const notices = ofFiles.filter(
@@ -40,6 +42,11 @@ export function importNotices(
   const lacking = existing.map(({ name }) => name).filter((name) => !names.has(name.toLowerCase()))
   if (lacking.length > 0)
     add('default-values', `Columns that the files lack got their defaults: ${lacking.join(', ')}.`)
+  if (mode === 'append' && existing.length === 0)
+    add(
+      'new-table',
+      'The table did not exist. It has the types of the files, and no keys or defaults.',
+    )
   if (otherSheets.length > 0)
     add('other-sheets', `Other sheets were not imported: ${otherSheets.join(', ')}.`)
   return notices

@@ -4,7 +4,7 @@ import type { TableColumn, TableSettings } from '../../engines/file-tables.ts'
 import { type CellSql, RowBatch } from '../../sql/row-batch.ts'
 import { type LoadedColumn, selectRows, travelCast } from './exact-casts.ts'
 import { openForColumns } from './existing-columns.ts'
-import { withHexBytes } from './hex-bytes.ts'
+import { withByteColumns, withHexBytes } from './hex-bytes.ts'
 import type { SourceFiles } from './source-files.ts'
 import type { SourceTable } from './source-table.ts'
 
@@ -26,7 +26,11 @@ export async function openDataFileRows(
   signal: AbortSignal,
 ): Promise<RowSource> {
   const opened = await openForColumns(files, settings, existing, signal)
-  const source = await withHexBytes(opened, existing).catch(async (error: unknown) => {
+  const decoding =
+    existing.length > 0 || !['text', 'json'].includes(files.table.format)
+      ? withHexBytes(opened, existing)
+      : withByteColumns(opened, settings)
+  const source = await decoding.catch(async (error: unknown) => {
     await opened.stop()
     throw error
   })

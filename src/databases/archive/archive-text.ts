@@ -1,6 +1,15 @@
 import { formatDuration } from '../../base/duration-text.ts'
 import type { ArchiveView } from '../views.ts'
 
+/** Describes the archive in a follower's settings, while its primary has none. */
+export function unusedArchiveView(database: string, url: string, ageMs: number): ArchiveView {
+  const problem = {
+    reason: 'only the primary archives, and it lacks the setting archive',
+    nextStep: `Run rdb db:promote ${database} at this node. The setting then moves with the writes.`,
+  }
+  return { url, hasState: false, ageMs: Math.round(ageMs), sentBytes: 0, problem }
+}
+
 /** The state of an archive, for status, tables, the dashboard and its alert. */
 export function archiveText({ url, hasState, ageMs, problem }: ArchiveView): string {
   const age = hasState

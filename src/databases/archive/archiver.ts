@@ -133,7 +133,13 @@ export class Archiver {
     const deps = { store, database, lineage: source.history, spoolFolder: folder, onSent }
     const writer = await HistoryWriter.open(deps, Math.round(clock.wallMs()))
     const history = `${writer.number === 0 ? 'the new' : 'the'} history ${writer.history.id}`
-    log.info({ database }, `Archiving ${database} to ${settings.url}, as ${history}.`)
+    // Within one run, the history changes only if somebody else has deleted or continued it.
+    const isDisplaced = known?.run === writer.run && known.history.id !== writer.history.id
+    const reason = isDisplaced ? ` ${known.history.id} is gone, or has another writer.` : ''
+    log[isDisplaced ? 'warn' : 'info'](
+      { database },
+      `Archiving ${database} to ${settings.url}, as ${history}.${reason}`,
+    )
     this.#currentMs = writer.currentMs
     return (this.#writer = writer)
   }

@@ -1,7 +1,7 @@
 /** Adds the states of a primary to the history that they continue, or else to a new one. */
 import { randomBytes } from 'node:crypto'
 import { inParallel } from '../../base/in-parallel.ts'
-import { type History as Lineage, relationTo } from '../replication/core/lineage.ts'
+import { type History as Lineage, areCopies, relationTo } from '../replication/core/lineage.ts'
 import type { BlockPlace, State } from '../replication/core/state.ts'
 import type { TakenState } from '../replication/types.ts'
 import { hashOf } from '../replication/hashes.ts'
@@ -53,8 +53,9 @@ export class HistoryWriter {
 
   /** @throws MeshError ERR_ARCHIVE */
   static async open(deps: WriterDeps, nowMs: number): Promise<HistoryWriter> {
-    const tip = (await findTip(deps)) ?? (await beginHistory(deps, nowMs))
+    const tip = (await findTip(deps)) ?? (await beginHistory(deps))
     const { history, newest } = tip
+    if (newest === null) await history.writeRetention({ sweptMs: nowMs, kept: [], allFrom: 1 })
     const writer = new HistoryWriter(deps, tip)
     const contents = newest && (await history.contents(newest).catch(nullIfDamaged))
     writer.#isNewestWhole = contents !== null
@@ -114,10 +115,14 @@ export class HistoryWriter {
   /** Publishes a state whose blocks are all uploaded. Returns false if another writer was first. */
   async commit({ state, currentMs, wallMs }: TakenState): Promise<boolean> {
     const { stamp, description, digest } = state
+    const { origin } = this.#deps.lineage
     const last = this.#newest
     const isChanged = digest !== last?.digest
+    const isLastWhole = async (): Promise<boolean> =>
+      this.#isNewestWhole &&
+      (await this.history.manifest(this.number).catch(nullIfDamaged)) !== null
     // A new run adds a state in any case, which tells the former writer to stop.
-    if (isChanged || stamp.run !== last.stamp.run || !this.#isNewestWhole) {
+    if (isChanged || stamp.run !== last.stamp.run || !(await isLastWhole())) {
       const { files, names } = await this.#addPages(state)
       const hasGap = last !== null && isChanged && wallMs - this.#currentMs > COVERED_MS
       const manifest: Manifest = {
@@ -125,6 +130,7 @@ export class HistoryWriter {
         // The clock of the former primary may have been ahead.
         wallMs: Math.max(wallMs, (last?.wallMs ?? 0) + 1),
         ...(hasGap && { gapSinceMs: this.#currentMs }),
+        ...(origin && { origin: { inode: origin.inode, databaseId: origin.databaseId } }),
         ...{ stamp, description, digest, files },
       }
       if (!(await this.history.addManifest(manifest))) return false
@@ -191,18 +197,30 @@ async function findTip({ store, database, lineage }: WriterDeps): Promise<Tip | 
     if (tip !== null) tips.push(tip)
   }
   tips.sort((one, other) => other.currentMs - one.currentMs)
-  const epochOf = ({ newest }: Tip): number => newest?.stamp.epoch ?? 0
+  // A history that another has overtaken stays as it is.
+  const lastEpoch = Math.max(...tips.map(({ newest }) => newest?.stamp.epoch ?? 0))
   const continued = tips.find(
-    ({ newest }) => newest && relationTo(newest.stamp, lineage) === 'follows',
+    ({ newest }) =>
+      newest !== null &&
+      newest.stamp.epoch >= Math.min(lastEpoch, lineage.epoch) &&
+      continues(lineage, newest),
   )
   if (continued !== undefined) return continued
-  if (tips.some((tip) => epochOf(tip) > lineage.epoch))
+  if (lastEpoch > lineage.epoch)
     throw archiveError(
       `${store.url} has the writes of a later primary of ${database}`,
-      'If this copy is to go on without them, give it another archive.',
+      'rdb archive:restore gets them back. To go on with this copy, give it another archive or prefix.',
     )
-  // A takeover continues the history even if it has lost the last commits.
-  return tips.find((tip) => epochOf(tip) < lineage.epoch) ?? null
+  return tips.find(({ newest }) => newest === null) ?? null
+}
+
+function continues(lineage: Lineage, { stamp, origin }: Manifest): boolean {
+  // A takeover continues the history even if it has lost the last commits. It knows only the run
+  // before it, so after several the file itself must tell.
+  if (stamp.epoch < lineage.epoch)
+    return lineage.ended.some(({ run }) => run === stamp.run) || areCopies(origin, lineage.origin)
+  // A copy of the data folder has the same lineage, but its original may still be running.
+  return origin?.inode === lineage.origin?.inode && relationTo(stamp, lineage) === 'follows'
 }
 
 async function tipOf(history: ArchivedHistory): Promise<Tip> {
@@ -210,10 +228,9 @@ async function tipOf(history: ArchivedHistory): Promise<Tip> {
   return { history, currentMs, newest: number === 0 ? null : await history.manifest(number) }
 }
 
-async function beginHistory({ store, database, lineage }: WriterDeps, nowMs: number): Promise<Tip> {
+async function beginHistory({ store, database, lineage }: WriterDeps): Promise<Tip> {
   const id = `${database}.${lineage.identity}.${randomBytes(4).toString('hex')}`
   const history = new ArchivedHistory(store, id)
-  await history.writeRetention({ sweptMs: nowMs, kept: [], allFrom: 1 })
   await history.writeHead({ number: 0, currentMs: 0 })
   return { history, newest: null, currentMs: 0 }
 }

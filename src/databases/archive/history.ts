@@ -26,7 +26,8 @@ export const OBJECTS_AT_ONCE = 8
 const FORMAT = 1
 const NUMBER_DIGITS = 10
 const BLOCK_NAME = /^\d{10}-[0-9a-f]{64}$/
-const HEAD_NAME = /^([\w-]+\.\d+\.[0-9a-f]+)\.json$/
+/** A history has two objects in the folder `histories`, so that the loss of one cannot hide it. */
+const LISTED_NAME = /^([\w-]+\.\d+\.[0-9a-f]+)(?:\.retention)?\.json$/
 const Packing = { none: 0, deflate: 1 } as const
 
 const count = z.int().nonnegative()
@@ -38,6 +39,7 @@ const manifestSchema = z
     wallMs: count,
     gapSinceMs: count.optional(),
     stamp: versionSchema,
+    origin: z.object({ inode: z.string(), databaseId: z.string().optional() }).optional(),
     description: descriptionSchema,
     digest: z.string(),
     files: z.array(
@@ -69,23 +71,38 @@ export class ArchivedHistory {
     this.id = id
   }
 
-  static async list(store: ObjectStore, start = ''): Promise<ArchivedHistory[]> {
-    const histories: ArchivedHistory[] = []
-    for await (const name of store.list('histories', start)) {
-      const id = HEAD_NAME.exec(name)?.[1]
-      if (id !== undefined) histories.push(new ArchivedHistory(store, id))
-    }
-    return histories
+  get database(): string {
+    return this.id.slice(0, this.id.indexOf('.'))
   }
 
-  /** The head is written after its state, so this looks for later states too. */
+  static async list(store: ObjectStore, start = ''): Promise<ArchivedHistory[]> {
+    const ids = new Set<string>()
+    for await (const name of store.list('histories', start)) {
+      const id = LISTED_NAME.exec(name)?.[1]
+      if (id !== undefined) ids.add(id)
+    }
+    return Array.from(ids, (id) => new ArchivedHistory(store, id))
+  }
+
+  /** The head is written after its state, and may get lost, so this looks for later states too. */
   async head(): Promise<Head> {
-    let head = await this.#read(`histories/${this.id}.json`, headSchema)
+    let head = await this.writtenHead().catch(async (error: unknown) => {
+      let number = 0
+      if (error instanceof DamagedObject)
+        for await (const name of this.list('states'))
+          if (name.endsWith('.json') && numberIn(name) > number) number = numberIn(name)
+      if (number === 0) throw error
+      return { number, currentMs: (await this.manifest(number)).wallMs }
+    })
     for (;;) {
       const next = await this.#readIfThere(this.#stateKey(head.number + 1), manifestSchema)
       if (next === null) return head
       head = { number: head.number + 1, currentMs: next.wallMs }
     }
+  }
+
+  writtenHead(): Promise<Head> {
+    return this.#read(`histories/${this.id}.json`, headSchema)
   }
 
   async writeHead(head: Head): Promise<void> {
@@ -94,11 +111,11 @@ export class ArchivedHistory {
   }
 
   retention(): Promise<Retention> {
-    return this.#read(`${this.id}/retention.json`, retentionSchema)
+    return this.#read(`histories/${this.id}.retention.json`, retentionSchema)
   }
 
   async writeRetention(retention: Retention): Promise<void> {
-    const key = `${this.id}/retention.json`
+    const key = `histories/${this.id}.retention.json`
     await this.#store.put(key, sealed(key, retention))
   }
 

@@ -7,6 +7,9 @@ const DEFAULT_KEEP_MS = 7 * 24 * HOUR_MS
 /** It has no room for keys, because it is logged and sent to followers. */
 export const BUCKET_URL = /^s3:\/\/([\w.-]{1,255})((?:\/[^\s/?#@]+)*)\/?$/
 
+/** In place of a URL, this ends an archive that the primary has inherited with the writes. */
+export const ARCHIVE_OFF = 'off'
+
 export const archiveUrl: Form<string> = {
   placeholder: 'url',
   allowed: 'a folder, or s3://bucket/prefix with the keys in AWS_* variables',
@@ -14,6 +17,7 @@ export const archiveUrl: Form<string> = {
   problemOf: () => `takes ${archiveUrl.allowed}`,
   read: (value, folder) => {
     if (typeof value !== 'string' || value.length > 900) return null
+    if (value === ARCHIVE_OFF) return value
     if (BUCKET_URL.test(value)) return value.replace(/\/$/, '')
     const local = value.replace(/^file:\/\/(?=\/)/, '')
     return /^\w{2,}:/.test(local) ? null : path.read(local, folder)

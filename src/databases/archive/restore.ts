@@ -1,7 +1,7 @@
 /** Finds a state in an archive, and writes it as a file. It needs no node. */
 import { formatBytes } from '../../base/byte-text.ts'
 import { type WriteOptions, writeState } from '../replication/backups/write-state.ts'
-import { archiveError } from './archive-error.ts'
+import { archiveError, DamagedObject } from './archive-error.ts'
 import { ArchivedHistory, COVERED_MS, keptNumbers, type Manifest } from './history.ts'
 import type { ObjectStore } from './stores/object-store.ts'
 
@@ -39,10 +39,9 @@ export async function restore(
 ): Promise<RestoredView> {
   const { history, manifest, archivedUntilMs } = await choose(store, wanted)
   const { state, names } = await history.contents(manifest)
-  const [database = ''] = history.id.split('.')
   await writeState(
     () => Promise.resolve({ state, fetch: ({ hash }) => history.block(names.get(hash) as string) }),
-    { ...options, database },
+    { ...options, database: history.database },
   )
   const { number, wallMs } = manifest
   return {
@@ -70,9 +69,15 @@ async function choose(
   store: ObjectStore,
   wanted: Wanted,
 ): Promise<Finding & { manifest: Manifest }> {
+  const histories = await historiesIn(store, wanted.history)
+  const databases = new Set(histories.map(({ database }) => database))
+  if (databases.size > 1)
+    throw archiveError(
+      `${store.url} has several databases: ${[...databases].join(', ')}`,
+      'Choose one with --history.',
+    )
   const findings: Finding[] = []
-  for (const history of await historiesIn(store, wanted.history))
-    findings.push(await find(history, wanted.wallMs))
+  for (const history of histories) findings.push(await find(history, wanted.wallMs))
   const found = findings.flatMap(({ manifest, ...rest }) => (manifest ? { ...rest, manifest } : []))
   if (found.length > 1) {
     const choices = found.map(
@@ -100,20 +105,40 @@ async function find(history: ArchivedHistory, wallMs: number | undefined): Promi
   if (newest === 0) return none
   if (wallMs === undefined) return { ...none, manifest: await history.manifest(newest) }
   const numbers = keptNumbers(await history.retention(), newest)
-  let before: Manifest | undefined
-  let after: Manifest | undefined
-  for (let [low, high] = [0, numbers.length]; low < high;) {
-    const middle = (low + high) >> 1
-    const manifest = await history.manifest(numbers[middle] as number)
-    if (manifest.wallMs <= wallMs) [before, low] = [manifest, middle + 1]
-    else [after, high] = [manifest, middle]
-  }
+  const { before, after } = await statesAround(history, numbers, wallMs)
   const later = after === undefined ? [] : [after.wallMs]
   if (before === undefined) return { ...none, nearestMs: later }
   const knownMs = Math.max(before.wallMs, after ? (after.gapSinceMs ?? Infinity) : currentMs)
   return wallMs <= knownMs + COVERED_MS
     ? { ...none, manifest: before }
     : { ...none, nearestMs: [knownMs, ...later] }
+}
+
+/** A damaged state fails the search only if it may be one of the two. */
+async function statesAround(
+  history: ArchivedHistory,
+  numbers: readonly number[],
+  wallMs: number,
+): Promise<{ before?: Manifest; after?: Manifest }> {
+  const found: { before?: Manifest; after?: Manifest } = {}
+  const damaged = new Map<number, DamagedObject>()
+  for (let open = numbers; open.length > 0;) {
+    const middle = open.length >> 1
+    const number = open[middle] as number
+    try {
+      const manifest = await history.manifest(number)
+      if (manifest.wallMs <= wallMs) [found.before, open] = [manifest, open.slice(middle + 1)]
+      else [found.after, open] = [manifest, open.slice(0, middle)]
+    } catch (error) {
+      if (!(error instanceof DamagedObject)) throw error
+      damaged.set(number, error)
+      open = open.toSpliced(middle, 1)
+    }
+  }
+  for (const [number, error] of damaged)
+    if (number > (found.before?.number ?? 0) && number < (found.after?.number ?? Infinity))
+      throw error
+  return found
 }
 
 function sizeOf({ files }: Manifest): number {

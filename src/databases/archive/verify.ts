@@ -38,6 +38,7 @@ export async function verify(
     return null
   }
   const head = await history.head().catch(noteFault)
+  if (head !== null) await history.writtenHead().catch(noteFault)
   const retention = await history.retention().catch(noteFault)
   if (head === null || retention === null) return view
   // A state shares blocks only with its neighbours, so one state's pages are all to remember.

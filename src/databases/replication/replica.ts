@@ -55,7 +55,9 @@ import type {
 } from './types.ts'
 import { WriteGate } from './write-gate.ts'
 import { unarchivableError } from '../archive/archive-error.ts'
+import { unusedArchiveView } from '../archive/archive-text.ts'
 import type { Archiver } from '../archive/archiver.ts'
+import { ARCHIVE_OFF } from '../archive/options.ts'
 import type { ArchiveView } from '../views.ts'
 
 /** Files for an engine to serve. */
@@ -127,6 +129,7 @@ export class Replica implements Publisher {
   #peers: Peers | null = null
   #founding: Promise<Source> | null = null
   #savedRole: SavedRole | null = null
+  readonly #openedMs: number
   #archiver: Archiver | null = null
   #keeper: Keeper | null = null
   #changingKeeper: Promise<void> = Promise.resolve()
@@ -146,6 +149,7 @@ export class Replica implements Publisher {
     this.#neighbours = deps.neighbours ?? openReplicas
     const role = (): SourceRole | FollowerRole => this.#copyRole as SourceRole | FollowerRole
     this.#positions = new CopyPositions(database, role, clock.wallMs())
+    this.#openedMs = clock.nowMs()
     this.gate = new WriteGate({
       refusal: () => this.#writeRefusal(),
       onEnded: () => {
@@ -353,9 +357,13 @@ export class Replica implements Publisher {
     return isSafe && this.#isPrimary(source)
   }
 
-  /** Null unless this is a source with an archive. */
+  /** Null unless this is a source with an archive, or a follower whose archive nobody writes. */
   get archive(): ArchiveView | null {
-    return this.#archiver?.view ?? null
+    const url = this.#settings.archive?.url ?? ARCHIVE_OFF
+    const followed = this.follower?.store.served?.state.description
+    if (url === ARCHIVE_OFF || followed === undefined || followed.archive !== undefined)
+      return this.#archiver?.view ?? null
+    return unusedArchiveView(this.database, url, this.#deps.clock.nowMs() - this.#openedMs)
   }
 
   async #startArchiver(): Promise<void> {
@@ -562,7 +570,8 @@ export class Replica implements Publisher {
     const owners = (): FileOwners => ({ inode, others: this.#otherFiles() })
     const hasLease = (): boolean => this.lease?.isReleased === false
     const checkpointRecord = (): string | null => this.source?.checkpointRecord ?? null
-    const archive = this.#settings.archive ?? taken?.archive
+    const wanted = this.#settings.archive ?? taken?.archive
+    const archive = wanted?.url === ARCHIVE_OFF ? undefined : wanted
     if (archive !== undefined && found.kind !== 'duckdb') throw unarchivableError(this.database)
     const files = { ...found, path, role, tables, strict, archive }
     return { ...files, isFollowed: false, owners, hasLease, checkpointRecord }

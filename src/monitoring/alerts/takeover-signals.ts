@@ -15,10 +15,14 @@ export function takeoverSignals(
     const signal = (rule: Signal['rule'], detail: string | null | undefined): Signal[] =>
       typeof detail === 'string' ? [{ rule, subject, node, value: 1, detail }] : []
     const takeover = replication?.part === 'source' ? replication.takeover : undefined
+    const problem = replication?.archive?.problem
     return [
       ...signal('takeoverRefused', takeover?.refusal).map((one) => ({ ...one, ...founding })),
       ...signal('noSuccessor', takeover?.refusal === null ? lackOf(takeover) : null),
-      ...signal('archiveBehind', troubleOf(replication?.archive)),
+      ...signal('archiveBehind', troubleOf(replication?.archive)).map((one) => ({
+        ...one,
+        ...(problem && { remedy: problem.nextStep }),
+      })),
       ...signal('unmerged', replication?.unmerged?.join(', ')),
     ]
   })

@@ -71,6 +71,14 @@ describe.each(['csv', 'jsonl'])('rows printed as %s', (ending) => {
     expect(kinds).toEqual([])
   })
 
+  it('keep their bytes in a new table', async () => {
+    const path = join(node.folder, `rows.${ending}`)
+    await node.run('DROP TABLE IF EXISTS back')
+    await node.print(`SELECT 1 AS id, ${BYTES} AS v`, path)
+    expect(await importKinds(path)).toEqual(['converted', 'new-table'])
+    expect(await node.run('SELECT hex(v) FROM back')).toEqual([['00FF10']])
+  })
+
   it('keep the null of JSON apart from that of SQL, and its strings from its numbers', async () => {
     const { sent, back } = await copyBack(values(`'null', NULL, '"7"', '7'`, '::JSON'))
     expect(back).toEqual(sent)
@@ -103,6 +111,8 @@ describe('a file that may be from another program', () => {
     ['t.csv', 'id,v\n1,a\0b\n', 'TEXT', 'a\0b', ['zero-byte']],
     ['t.csv', 'v\n1\n\n', 'INT', '1', ['line-below-table', 'default-values']],
     ['t.csv', 'v\n\n1\n\n', 'INT', 'null|1|null', ['default-values']],
+    ['t.csv', 'v\na\n""\n', 'TEXT', 'a|null', ['converted', 'default-values']],
+    ['t.csv', 'id,v\n1,1\n,\n,\n', 'INT', '1', ['line-below-table']],
     ['t.csv', 'id,v\n1,1\n,\n', 'INT', '1|null', ['empty-last-line']],
     ['t.csv', 'v,id\na,1\nb,2\nTotal,3\n', 'TEXT', 'a|b|Total', ['total-row']],
     ['t.jsonl', '{"id":1,"v":"7"}\n', 'JSON', '7', ['converted']],

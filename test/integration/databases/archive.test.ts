@@ -4,6 +4,22 @@ import { DuckDBInstance } from '@duckdb/node-api'
 import { expect, it, onTestFinished } from 'vitest'
 import { runRdb, TestMesh, until } from '../../support/processes/nodes.ts'
 
+it('says so if only a follower has the setting, and starts when that takes the writes', async () => {
+  const mesh = await TestMesh.create()
+  onTestFinished(() => mesh.stop())
+  const one = await mesh.start('one', { databaseArgs: [] })
+  const { tcpMultiaddrs } = await one.ready()
+  expect(await one.rdb(['db:create', 'shop'])).toMatchObject({ code: 0 })
+  const databaseArgs = ['--follow', `shop,archive=${join(mesh.folder, 'archive')}`]
+  const two = await mesh.start('two', { databaseArgs, seeds: tcpMultiaddrs })
+  await two.ready()
+  const untilStatusHas = (text: string) =>
+    until(text, async () => (await two.rdb(['status'])).stdout.includes(text))
+  await untilStatusHas('only the primary archives')
+  expect(await two.rdb(['db:promote', 'shop'])).toMatchObject({ code: 0 })
+  await untilStatusHas('was current')
+})
+
 it('follows the writes, and gives them back when all nodes are gone', async () => {
   const mesh = await TestMesh.create()
   onTestFinished(() => mesh.stop())

@@ -120,14 +120,14 @@ async function checkpoint(path: string): Promise<void> {
 }
 
 function restoredText(
-  { path, bytes, wallMs, archivedUntilMs }: RestoredView,
+  { path, history, bytes, wallMs, archivedUntilMs }: RestoredView,
   wantedMs?: number,
 ): string {
   const relation =
     wantedMs === undefined
       ? `The archive has the commits until ${timeText(Math.max(wallMs, archivedUntilMs))}.`
       : `That is the last one kept, ${formatDuration(wantedMs - wallMs)} before the given time.`
-  return `Wrote the state of ${timeText(wallMs)} to ${path} (${formatBytes(bytes)}).\n${relation}\n`
+  return `Wrote the state of ${timeText(wallMs)} to ${path} (${formatBytes(bytes)}), from ${history}.\n${relation}\n`
 }
 
 function verifiedText(view: VerifiedView): string {

@@ -100,6 +100,7 @@ class PrintedReader {
   readonly #isCsv: boolean
   readonly #batch = new RowBatch()
   #names: readonly string[] = []
+  #lastScan: { readonly file: string; readonly quotesNulls: boolean } | null = null
 
   constructor(files: SourceFiles, existing: readonly ExistingColumn[]) {
     this.#files = files
@@ -122,6 +123,7 @@ class PrintedReader {
     // they count only if the column has nulls further up, as for the general readers.
     let emptyLines = 0
     let hasNulls = false
+    let beforeLast: string | null = null
     for await (const records of readRecords(join(this.#files.root, file), isCsv))
       for (const record of records) {
         // A header that comes again is the sign of joined files.
@@ -131,6 +133,7 @@ class PrintedReader {
           await this.#findColumns(record)
           if (isCsv) continue
         }
+        beforeLast = last
         last = record
         if (isCsv && record === '' && this.columns.length === 1 && !hasNulls) {
           emptyLines++
@@ -142,15 +145,30 @@ class PrintedReader {
           if (this.#batch.isFull) yield this.#take()
         }
         if (record.includes('\0')) this.#remark('zeroByte', file, null)
-        this.#add(isCsv ? csvCells(record) : valuesOf(jsonRecord(record), this.#names))
+        if (isCsv && record === '""' && (await this.#quotesNulls(file))) {
+          this.#remark('quotedNull', file, null)
+          this.#add([null])
+        } else this.#add(isCsv ? csvCells(record) : valuesOf(jsonRecord(record), this.#names))
         if (this.#batch.isFull) yield this.#take()
       }
     if (emptyLines > 0) this.#remark('emptyEnd', file, null)
     if (!isCsv || last === null || this.columns.length === 1) return
+    // Spreadsheets fill their unused rows with bare commas.
+    if (last === beforeLast && /^,+$/.test(last)) throw new NotPrinted()
     const cells = csvCells(last)
     if (cells.every((cell) => cell === null)) this.#remark('nullRow', file, null)
     else if (looksLikeTotal({ cells: cells.map((cell) => cell ?? '') }))
       this.#remark('total', file, null)
+  }
+
+  /** pandas and Python write `""` for a null in a single column, and never an empty line. */
+  async #quotesNulls(file: string): Promise<boolean> {
+    if (this.#lastScan?.file === file) return this.#lastScan.quotesNulls
+    let quotesNulls = true
+    for await (const records of readRecords(join(this.#files.root, file), true))
+      quotesNulls &&= !records.includes('')
+    this.#lastScan = { file, quotesNulls }
+    return quotesNulls
   }
 
   async #findColumns(record: string): Promise<void> {

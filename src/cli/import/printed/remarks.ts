@@ -31,6 +31,11 @@ export const REMARKS = {
       'ends with empty lines, which were left out. If they are nulls, print JSON Lines instead.',
     nextStep: null,
   },
+  quotedNull: {
+    kind: 'converted',
+    finding: 'has lines with only "", which were read as nulls. For empty texts, print JSON Lines.',
+    nextStep: null,
+  },
   unionNull: {
     kind: 'converted',
     finding: 'has nulls in a UNION, which come back without the name of a member.',

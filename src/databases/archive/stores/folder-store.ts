@@ -3,6 +3,8 @@ import { mkdir, readdir, readFile, rm } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { errorMessage, MeshError } from '../../../base/errors.ts'
 import { ignoreMissing, syncFolder, writeFileAtomically } from '../../../base/files/atomic-write.ts'
+import { handleAbandoned } from '../../../base/process/abandoned-work.ts'
+import { unlessAborted } from '../../../base/unless-aborted.ts'
 import { archiveError } from '../archive-error.ts'
 import type { ObjectStore } from './object-store.ts'
 
@@ -14,6 +16,8 @@ export class FolderStore implements ObjectStore {
   constructor(folder: string, signal: AbortSignal) {
     this.url = folder
     this.#signal = signal
+    // A drive that hangs must not keep the process from exiting.
+    signal.addEventListener('abort', () => handleAbandoned(this.#lastCall), { once: true })
   }
 
   async get(key: string): Promise<Uint8Array | null> {
@@ -48,7 +52,7 @@ export class FolderStore implements ObjectStore {
       })
     })
     this.#lastCall = Promise.allSettled([result])
-    return result
+    return unlessAborted(result, this.#signal)
   }
 }
 

@@ -64,7 +64,9 @@ export function firstRun(identity: string, run: string, origin: Origin | null): 
 /** Another file in the place of the known one has none of its history, unless it is a true copy. */
 export function nextRun(history: History, run: string, origin: Origin | null): History {
   const known = history.origin
-  const isSameFile = known?.inode === origin?.inode || known?.head === origin?.head
+  const isSameFile =
+    known?.head === origin?.head ||
+    (known?.inode === origin?.inode && !isOtherDatabase(known, origin))
   const last = { run: history.run, sequence: history.reserved, mark: origin?.mark ?? null }
   const ended = isSameFile ? [...history.ended, last].slice(-RUNS_MAX) : []
   const { completeAt: _completeAt, ...kept } = history
@@ -80,12 +82,25 @@ export function isBreak(before: Origin | null, after: Origin | null): boolean {
 /** Whether a file is another than the known one, or an earlier version of it. */
 export function isOtherFile(known: Origin | null, found: Origin): boolean {
   if (known === null || known.head === found.head) return false
-  const isOtherDatabase = known.databaseId !== undefined && known.databaseId !== found.databaseId
   return (
-    isOtherDatabase ||
+    isOtherDatabase(known, found) ||
     known.inode !== found.inode ||
     found.mark.checkpoints <= known.mark.checkpoints
   )
+}
+
+/** Whether two files began as one database, and neither is a later export of it. */
+export function areCopies(
+  one: Pick<Origin, 'inode' | 'databaseId'> | undefined,
+  other: Origin | null,
+): boolean {
+  if (one?.databaseId === undefined || one.databaseId !== other?.databaseId) return false
+  const exportTagIn = (inode: string): string | undefined => inode.split(' ')[1]
+  return exportTagIn(one.inode) === exportTagIn(other.inode)
+}
+
+function isOtherDatabase(known: Origin | null, found: Origin | null): boolean {
+  return known?.databaseId !== undefined && known.databaseId !== found?.databaseId
 }
 
 export function relationTo(held: StateVersion, history: History): Relation {

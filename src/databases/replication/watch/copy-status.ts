@@ -19,7 +19,12 @@ export function replicationView(
   if (replica === null || replica.copyRole.kind === 'plain') return null
   const role = replica.copyRole
   const unmerged = unmergedFiles(dataDir, database.name).slice(0, UNMERGED_SHOWN_MAX)
-  const extras = { ...(takeover && { takeover }), ...(unmerged.length > 0 && { unmerged }) }
+  const { archive } = replica
+  const extras = {
+    ...(archive && { archive }),
+    ...(takeover && { takeover }),
+    ...(unmerged.length > 0 && { unmerged }),
+  }
   const keptBytes = replica.keeper?.bytes ?? 0
   if (role.kind === 'follower') {
     const { served, activity, lagMs, progress, store, problem } = role.follower
@@ -55,7 +60,6 @@ export function replicationView(
     ...replica.traffic,
     diskBytes: state && bytesOf(state.files) + keptBytes,
     problem: refused && { reason: refused.reason, nextStep: refused.nextStep },
-    ...(replica.archive && { archive: replica.archive }),
     ...extras,
   }
 }

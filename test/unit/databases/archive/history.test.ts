@@ -8,7 +8,11 @@ import { restore } from '../../../../src/databases/archive/restore.ts'
 import type { ObjectStore } from '../../../../src/databases/archive/stores/object-store.ts'
 import { sweep } from '../../../../src/databases/archive/sweep.ts'
 import { verify } from '../../../../src/databases/archive/verify.ts'
-import { firstRun, type History } from '../../../../src/databases/replication/core/lineage.ts'
+import {
+  firstRun,
+  type History,
+  nextRun,
+} from '../../../../src/databases/replication/core/lineage.ts'
 import { digestOf, hashOf } from '../../../../src/databases/replication/hashes.ts'
 
 const HOUR_MS = 3_600_000
@@ -17,6 +21,7 @@ const folder = await mkdtemp(join(tmpdir(), 'archive-'))
 const objects = new Map<string, Uint8Array>()
 let nowMs = 0
 let restores = 0
+let runs: string[] = []
 let beforeWrite = (): void => {}
 
 const store: ObjectStore = {
@@ -38,10 +43,13 @@ const store: ObjectStore = {
 }
 
 /** A primary whose database is a folder with one small file for each text. */
-async function primary(patch: Partial<History> = {}) {
-  const lineage = { ...firstRun('1', 'first', null), reserved: 9, ...patch }
+async function primary(patch: Partial<History> = {}, database = 'shop') {
+  const ended =
+    patch.epoch === undefined ? [] : runs.map((run) => ({ run, sequence: 9, mark: null }))
+  const lineage = { ...firstRun('1', 'first', null), reserved: 9, ended, ...patch }
+  runs.push(lineage.run)
   const writer = await HistoryWriter.open(
-    { store, database: 'shop', lineage, spoolFolder: folder, onSent: () => {} },
+    { store, database, lineage, spoolFolder: folder, onSent: () => {} },
     nowMs,
   )
   const save = async (...texts: string[]) => {
@@ -98,6 +106,7 @@ async function restored(wallMs?: number, history?: string): Promise<string> {
 
 beforeEach(() => {
   objects.clear()
+  runs = []
   nowMs = 1_000
   beforeWrite = () => {}
 })
@@ -137,6 +146,45 @@ describe('an archive', () => {
     expect(objects.size).toBe(size + 3)
   })
 
+  it.each([
+    ['8', 'shop', true],
+    ['8', 'other', false],
+    ['8 exported', 'shop', false],
+  ])(
+    'goes on after unseen takeovers with the file %s of %s: %s',
+    async (inode, databaseId, goesOn) => {
+      const origin = {
+        inode: '7',
+        databaseId: 'shop',
+        head: '',
+        mark: { checkpoints: 0, logBytes: 0 },
+      }
+      await (await primary({ origin })).save('a')
+      const third = await primary({
+        epoch: 3,
+        run: 'third',
+        ended: [],
+        origin: { ...origin, inode, databaseId },
+      })
+      expect(third.writer.number > 0).toBe(goesOn)
+    },
+  )
+
+  it('outlasts another database that was copied over the file', async () => {
+    const origin = {
+      inode: '7',
+      databaseId: 'shop',
+      head: 'a',
+      mark: { checkpoints: 1, logBytes: 0 },
+    }
+    const first = { ...firstRun('1', 'first', origin), reserved: 9 }
+    await (await primary(first)).save('a')
+    const second = await primary(
+      nextRun(first, 'second', { ...origin, databaseId: 'other', head: 'b' }),
+    )
+    expect(second.writer.number).toBe(0)
+  })
+
   it('takes no state from a deposed primary', async () => {
     const deposed = await primary()
     await deposed.save('a')
@@ -146,22 +194,28 @@ describe('an archive', () => {
     expect(await restored()).toBe('a')
   })
 
-  it.each([{ identity: '2' }, { run: 'restored' }])(
-    'outlasts a database with %j',
-    async (other) => {
-      const lost = await primary()
-      await lost.save('precious')
-      nowMs += DAY_MS
-      const replacement = await primary(other)
-      for (let day = 0; day < 4; day++, nowMs += DAY_MS) {
-        await replacement.save(`empty ${day}`)
-        await replacement.sweep(HOUR_MS)
-      }
-      await expect(restored()).rejects.toThrow('several histories')
-      expect(await restored(1_000)).toBe('precious')
-      expect(await restored(undefined, lost.writer.history.id)).toBe('precious')
+  it.each([
+    { identity: '2' },
+    { run: 'restored' },
+    { epoch: 2, run: 'successor of a replaced file', ended: [] },
+    {
+      run: 'copied folder',
+      origin: { inode: '7', head: '', mark: { checkpoints: 0, logBytes: 0 } },
+      ended: [{ run: 'first', sequence: 9, mark: null }],
     },
-  )
+  ])('outlasts a database with %j', async (other) => {
+    const lost = await primary()
+    await lost.save('precious')
+    nowMs += DAY_MS
+    const replacement = await primary(other)
+    for (let day = 0; day < 4; day++, nowMs += DAY_MS) {
+      await replacement.save(`empty ${day}`)
+      await replacement.sweep(HOUR_MS)
+    }
+    await expect(restored()).rejects.toThrow('several histories')
+    expect(await restored(1_000)).toBe('precious')
+    expect(await restored(undefined, lost.writer.history.id)).toBe('precious')
+  })
 
   it('names each object that is missing or changed', async () => {
     const one = await primary()
@@ -173,6 +227,34 @@ describe('an archive', () => {
       expect((await one.verify()).faults).toEqual([`memory/${key} is missing`])
       objects.set(key, bytes)
     }
+  })
+
+  it('never gives another database for a moment that one does not cover', async () => {
+    await (await primary({}, 'blog')).save('post')
+    nowMs += DAY_MS
+    await (await primary()).save('order')
+    await expect(restored(1_000)).rejects.toThrow('several databases: blog, shop')
+  })
+
+  it('gives the states that a lost head or another lost state leaves whole', async () => {
+    const { save, writer } = await primary()
+    for (nowMs = 1_000; nowMs <= 5_000; nowMs += 1_000) await save(String(nowMs))
+    objects.delete(`histories/${writer.history.id}.json`)
+    objects.delete(`${writer.history.id}/states/0000000003.json`)
+    expect([await restored(1_500), await restored(4_500), await restored()]).toEqual([
+      '1000',
+      '4000',
+      '5000',
+    ])
+    await expect(restored(3_500)).rejects.toThrow('0000000003.json is missing')
+  })
+
+  it('gets the state of an idle database again that somebody has deleted', async () => {
+    const { save, writer } = await primary()
+    await save('a')
+    objects.delete(`${writer.history.id}/states/0000000001.json`)
+    await save('a')
+    expect(await restored()).toBe('a')
   })
 
   it('gets blocks again that somebody has deleted', async () => {
