@@ -6,6 +6,7 @@ import type { TableNotice } from '../../file-tables.ts'
 import type { CellFormat, DecimalSign } from './cell-format.ts'
 import type { ColumnFacts } from './column-evidence.ts'
 import type { OpenQuestion } from './column-readings.ts'
+import { namedMonthNotices } from './named-months.ts'
 import { strayTexts } from './stray-text.ts'
 import { typeFamily } from './type-cuts.ts'
 
@@ -200,6 +201,13 @@ export function textNotices(column: string, facts: ColumnFacts): TableNotice[] {
   const known = formats?.map((id) => REASONS[id]).find(Boolean)
   const strays = known?.isDoubt === true ? [] : strayTexts(facts)
   if (strays.length > 0) return [strayNotice(column, strays)]
+  const dates = namedMonthNotices(
+    column,
+    known?.isDoubt === true ? [] : facts.examples.first,
+    (format) =>
+      `For English names, set dateFormat of the table, such as "${format}". Or set types.${column} to VARCHAR.`,
+  )
+  if (dates.length > 0) return dates
   if (figures === 0 || words > figures) return []
   if (word !== null)
     return [

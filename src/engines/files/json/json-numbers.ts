@@ -5,6 +5,7 @@ import { strings } from '../../duckdb/raw-database.ts'
 import { sqlIdentifier } from '../../../sql/quoting.ts'
 import { isMissing } from '../columns/cell-formats.ts'
 import { longNumbersNotice, marksNotices, strayNotice } from '../columns/column-notices.ts'
+import { CATEGORY } from '../columns/stray-text.ts'
 import { DECIMAL_DIGITS_MAX } from '../columns/number-formats.ts'
 import { columnShapes, type Conversion, type Leaf, leavesOf } from './json-types.ts'
 
@@ -66,7 +67,9 @@ export async function mixtureNotices(
   )
   const sum = (at: number): number => kinds.reduce((total, row) => total + Number(row[at]), 0)
   if (kinds.length < 2 || sum(2) * 2 < sum(1)) return []
-  const notice = strayNotice(leaf.label, [kinds[0]?.[0] ?? ''])
+  const rarest = kinds[0]?.[0] ?? ''
+  if (CATEGORY.test(rarest)) return []
+  const notice = strayNotice(leaf.label, [rarest])
   return [
     { ...notice, message: `${notice.message} Their JSON type differs from that of the others.` },
   ]

@@ -1,5 +1,7 @@
 /** Notices about the cells of one column of a sheet. */
 import type { TableNotice } from '../../file-tables.ts'
+import { namedMonthNotices } from '../columns/named-months.ts'
+import { CATEGORY } from '../columns/stray-text.ts'
 import { cellReference } from './cells.ts'
 import { type Finding, hasValue, type Tally } from './column-tally.ts'
 import type { SheetColumn } from './sheet-survey.ts'
@@ -71,6 +73,13 @@ export function cellNotices(
   if (rarest === undefined) return notices
   const [finding, { count, text }] = rarest
   const texts = tally.get('text')
+  const dates = namedMonthNotices(
+    name,
+    second === undefined ? [text] : [],
+    () => `Store them as dates in Excel, or set ${setType} to VARCHAR.`,
+  )
+  const hasCategories =
+    CATEGORY.test(texts?.text ?? '') && kinds.length === 2 && tally.has('integer')
   const hasOnlyFigures = texts?.figures === texts?.count
   const hasMeasures = hasOnlyFigures && (texts?.measures ?? 0) > 0
   if (second !== undefined || finding === 'digits') {
@@ -78,7 +87,7 @@ export function cellNotices(
     // Numbers that are partly stored as texts would sort and compare as texts.
     const hasNoWords =
       second !== undefined && (hasOnlyFigures || NUMBER_OR_DATE.test(texts?.text ?? ''))
-    report(finding, 'stray-text', isStray || hasNoWords, (cells) => [
+    report(finding, 'stray-text', (isStray && !hasCategories) || hasNoWords, (cells) => [
       `Column ${name} is text, because no other type holds all its cells, such as "${text.slice(0, 80)}" in ${cells}.`,
       `Correct these cells, or set ${setType}.`,
     ])
@@ -87,5 +96,6 @@ export function cellNotices(
       `Column ${name} is text, because the workbook stores "${text.slice(0, 80)}" and its other cells so.`,
       `Set ${setType}: to a type of numbers or dates, or to VARCHAR.`,
     ])
+  else notices.push(...dates)
   return notices
 }

@@ -143,7 +143,7 @@ export class FailoverBook {
       for (const item of draft.items.values()) {
         const lease = byName.get(item.name)
         if (item.kind !== 'lease' || item.movedMs !== null || lease?.token === item.token) continue
-        if (lease === undefined) item.why = 'it is free, and nobody waits for it'
+        if (lease === undefined) item.why = 'it is free'
         else if (lease.holder.peerId === peerId) item.why = RETURNED
         else move(item, nowMs, lease.holder.peerId)
       }

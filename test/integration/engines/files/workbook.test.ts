@@ -337,6 +337,7 @@ describe('Excel workbooks', () => {
   it.each<[string, Cell[], TableSettings]>([
     ['missing-marks', [1, '-', '?', 2], {}],
     ['stray-text', [1, 'open', 2, 'open', 3, 4, 5], {}],
+    ['dates-as-text', ['Sep 28, 2019', 'Dec 1, 2019'], {}],
     ['cut-numbers', [1234567890123450000], {}],
     ['cut-times', [styled(2, 45322.5)], { types: { value: 'DATE' } }],
   ])('has the doubt %s', async (kind, cells, settings) => {

@@ -53,7 +53,7 @@ it('reports all that a dead node held once, when its last lease has moved', () =
   expect(until(9_900)).toEqual([])
   world.leases = [lease('job', 'b', 4), lease('long', 'a', 3, 90_000)]
   expect(until(200_000)).toEqual([
-    'a failed, as seen by w. Moved: the writes of sales to b after 700ms; the leadership of the group to b after 50ms; 1 session on sales to b after 700ms; 25 % of the reads of sales to b after 700ms; the lease job to b after 10.2s. Not moved: 1 session on sales (ended with the connection); the lease idle (it is free, and nobody waits for it); the lease long (it stays locked for up to 90 s).',
+    'a failed, as seen by w. Moved: the writes of sales to b after 700ms; the leadership of the group to b after 50ms; 1 session on sales to b after 700ms; 25 % of the reads of sales to b after 700ms; the lease job to b after 10.2s. Not moved: 1 session on sales (ended with the connection); the lease idle (it is free); the lease long (it stays locked for up to 90 s).',
   ])
   expect(book.nextDeadlineMs()).toBeNull()
 })

@@ -54,7 +54,11 @@ export async function openCopyOut(
   const sql = source.kind === 'query' ? source.sql : tableQuery(source)
   if (format.kind !== 'binary' && session.isDuckDb && isSelect(sql)) {
     const fields = await fieldsOf(sql, run)
-    const lines = lineQuery(sql, fields, format)
+    // As a subquery, the second of two columns `a` is called `a_1`.
+    const mayBeRenamed = fields.some(({ name }) =>
+      fields.some((other) => name.toLowerCase() === `${other.name.toLowerCase()}_1`),
+    )
+    const lines = mayBeRenamed ? null : lineQuery(sql, fields, format)
     if (lines !== null) {
       const response = await run(lines, [])
       return new CopyOut(fields.length, false, response, engineLines(response, fields, format))
