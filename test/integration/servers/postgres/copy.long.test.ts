@@ -90,6 +90,12 @@ describe('COPY', () => {
     expect((await copyOut(sql)).toString()).toBe((await copyOut(sql, false)).toString())
   })
 
+  it('keeps equal names in the header', async () => {
+    expect(String(await copyOut('COPY (SELECT 1 AS a, 2 AS a) TO STDOUT CSV HEADER'))).toBe(
+      'a,a\n1,2\n',
+    )
+  })
+
   it('keeps bytes, arrays and distant years, and fills other columns with defaults', async () => {
     await duckdb.run(`CREATE TABLE odd (id INTEGER DEFAULT 7, bytes BLOB, words VARCHAR[],
       parts BLOB[], days DATE[], day DATE, moment TIMESTAMP, note VARCHAR)`)
