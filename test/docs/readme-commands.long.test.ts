@@ -29,6 +29,7 @@ const lines = blocks('sh')
   .filter((line) => line !== '' && !line.startsWith('#'))
 const isNpm = (line: string): boolean => line.startsWith('npm ')
 
+const needsServers = (line: string): boolean => line.includes('servers=all')
 const hasPsql = spawnSync('psql', ['--version']).status === 0
 if (!hasPsql)
   process.stderr.write('\nSKIPPED: the psql line of the README needs postgresql-client\n')
@@ -115,7 +116,7 @@ beforeAll(async () => {
     { mode: 0o755 },
   )
   for (const line of lines) {
-    if (isNpm(line) || (line.startsWith('psql ') && !hasPsql)) continue
+    if (isNpm(line) || needsServers(line) || (line.startsWith('psql ') && !hasPsql)) continue
     const result = await runLine(line)
     if (result.code !== 0) throw new Error(`"${line}" ended with ${result.code}: ${result.stderr}`)
     results.push({ line, result })
@@ -151,6 +152,11 @@ describe('README.md', () => {
     expect(second.stdout.trimEnd().split('\n')).toEqual(rows)
     expect(blocks('text')).toHaveLength(2)
     for (const line of blocks('text')[1]?.split('\n') ?? []) expect(second.stderr).toContain(line)
+  })
+
+  it("balances servers with the guide's command, which guide-postgresql runs", async () => {
+    const guide = await readFile(join(root, 'docs/guides/postgresql.md'), 'utf8')
+    expect(lines.filter(needsServers).map((line) => guide.includes(line))).toEqual([true])
   })
 
   it('the log shows the join', () => {
