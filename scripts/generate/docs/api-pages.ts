@@ -35,7 +35,7 @@ const subjects: readonly Subject[] = [
   {
     page: 'client.md',
     title: 'Asking a node',
-    sources: ['client/', 'query-protocol/core/query-value'],
+    sources: ['client/', 'query-protocol/core/query-value', 'query-protocol/core/warnings'],
   },
   { page: 'errors.md', title: 'Errors', sources: ['base/error'] },
   {
@@ -65,6 +65,9 @@ const subjects: readonly Subject[] = [
     sources: ['node/', 'coordination/', 'engines/', 'monitoring/', 'base/'],
   },
 ]
+
+/** The pages of `connect` and `createNode` open the reference. */
+const FIRST_PAGES = ['client.md', 'node.md']
 
 function subjectOf(reflection: DeclarationReflection): Subject {
   const source =
@@ -182,6 +185,7 @@ function sectionsOf(project: ProjectReflection, text: string): Section[] {
         .replace(/\n\*\*\*\s*$/, '\n')
         .replaceAll(/<a id="[^"]*"><\/a> /g, '')
         .replaceAll(/[ \t]+$/gm, '')
+        .replaceAll('__namedParameters', 'options')
       return {
         name,
         subject: subjectOf(reflection),
@@ -203,7 +207,8 @@ export async function apiPages(): Promise<ReadonlyMap<string, string>> {
     exported.search(new RegExp(`\\b${name}\\b`)) - (/^## \w+\(/.test(own) ? exported.length : 0)
   const pages = new Map<string, string>()
   const contents: string[] = []
-  for (const { page, title } of subjects) {
+  const placeOf = ({ page }: Subject): number => (FIRST_PAGES.includes(page) ? 0 : 1)
+  for (const { page, title } of subjects.toSorted((a, b) => placeOf(a) - placeOf(b))) {
     const own = sections
       .filter(({ subject }) => subject.page === page)
       .toSorted((a, b) => rank(a) - rank(b))
@@ -221,7 +226,7 @@ export async function apiPages(): Promise<ReadonlyMap<string, string>> {
     )
   }
   const introduction =
-    'Everything that `reedbase-mesh` exports. [A node in your program](../guides/library.md) shows it at work; [OPTIONS.md](../OPTIONS.md) has the meaning,\nrange and default of each option, [ERRORS.md](../ERRORS.md) each error code.\n\n| page | exports |\n|---|---|\n'
+    '[`connect`](client.md#connect) queries a node that runs on this host, and [`createNode`](node.md#createnode) starts one. [A node in your program](../guides/library.md) shows both at work; [OPTIONS.md](../OPTIONS.md) has the meaning,\nrange and default of each option, [ERRORS.md](../ERRORS.md) each error code.\n\n| page | exports |\n|---|---|\n'
   pages.set(
     'docs/api/README.md',
     `${generated}# API reference\n\n${introduction}${contents.join('\n')}\n`,
