@@ -23,6 +23,8 @@ const CODES: Readonly<Record<Exclude<Meaning, 'unexpected'>, readonly string[]>>
     ...['40003', 'ERR_QUERY_AMBIGUOUS', '08006', 'ERR_NO_NODE', 'closed'],
     // The lab kills the engine process a moment before its node.
     ...['54001', 'ERR_ENGINE_CRASHED'],
+    // It also closes its library client of that node, which may come before the broken socket.
+    'ERR_NODE_STOPPED',
   ],
 }
 

@@ -11,7 +11,7 @@ const HEX_BYTES = String.raw`\\x([0-9a-f]{2})*`
 const WHOLE_CELL = `(${HEX_BYTES})?`
 const CELL_OR_ITEM = String.raw`(^|\W)\\x([0-9a-fA-F]{2}){2,}($|[^\w\\])`
 
-/** For a new table, makes a BLOB of each column without a set type whose texts have the first form. */
+/** In a new table, texts of the first form become a BLOB, unless their column's type is set. */
 export async function withByteColumns(
   source: SourceTable,
   { types = {} }: TableSettings,
