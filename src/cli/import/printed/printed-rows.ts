@@ -22,6 +22,7 @@ import type { ExistingColumn } from '../target-table.ts'
 import { createDecoder, type Decoder } from './decoders.ts'
 import { csvCells, jsonRecord, NotPrinted, readRecords, valuesOf } from './records.ts'
 import { type Remark, REMARKS } from './remarks.ts'
+import { findNullSpelling, type NullSpelling } from './single-column.ts'
 
 /**
  * Returns null for any other files. That may show only in the last line, so the batches wait in a
@@ -100,7 +101,6 @@ class PrintedReader {
   readonly #isCsv: boolean
   readonly #batch = new RowBatch()
   #names: readonly string[] = []
-  #lastScan: { readonly file: string; readonly quotesNulls: boolean } | null = null
 
   constructor(files: SourceFiles, existing: readonly ExistingColumn[]) {
     this.#files = files
@@ -119,39 +119,29 @@ class PrintedReader {
     const isCsv = this.#isCsv
     let first: string | null = null
     let last: string | null = null
-    // In a single column, an empty line is a null. Editors also leave them at the end, so there
-    // they count only if the column has nulls further up, as for the general readers.
-    let emptyLines = 0
-    let hasNulls = false
     let beforeLast: string | null = null
-    for await (const records of readRecords(join(this.#files.root, file), isCsv))
+    let nulls: NullSpelling | null = null
+    const path = join(this.#files.root, file)
+    for await (const records of readRecords(path, isCsv))
       for (const record of records) {
         // A header that comes again is the sign of joined files.
         if (isCsv && record === first && this.columns.length > 1) throw new NotPrinted()
         if (first === null) {
           first = record
           await this.#findColumns(record)
+          if (isCsv && this.columns.length === 1) nulls = await findNullSpelling(path)
           if (isCsv) continue
         }
         beforeLast = last
         last = record
-        if (isCsv && record === '' && this.columns.length === 1 && !hasNulls) {
-          emptyLines++
-          continue
-        }
-        hasNulls ||= emptyLines > 0
-        for (; emptyLines > 0; emptyLines--) {
-          this.#add([null])
-          if (this.#batch.isFull) yield this.#take()
-        }
         if (record.includes('\0')) this.#remark('zeroByte', file, null)
-        if (isCsv && record === '""' && (await this.#quotesNulls(file))) {
+        if (record === '' && nulls === 'none') this.#remark('emptyEnd', file, null)
+        else if (record === '""' && nulls === 'quotes') {
           this.#remark('quotedNull', file, null)
           this.#add([null])
         } else this.#add(isCsv ? csvCells(record) : valuesOf(jsonRecord(record), this.#names))
         if (this.#batch.isFull) yield this.#take()
       }
-    if (emptyLines > 0) this.#remark('emptyEnd', file, null)
     if (!isCsv || last === null || this.columns.length === 1) return
     // Spreadsheets fill their unused rows with bare commas.
     if (last === beforeLast && /^,+$/.test(last)) throw new NotPrinted()
@@ -159,16 +149,6 @@ class PrintedReader {
     if (cells.every((cell) => cell === null)) this.#remark('nullRow', file, null)
     else if (looksLikeTotal({ cells: cells.map((cell) => cell ?? '') }))
       this.#remark('total', file, null)
-  }
-
-  /** pandas and Python write `""` for a null in a single column, and never an empty line. */
-  async #quotesNulls(file: string): Promise<boolean> {
-    if (this.#lastScan?.file === file) return this.#lastScan.quotesNulls
-    let quotesNulls = true
-    for await (const records of readRecords(join(this.#files.root, file), true))
-      quotesNulls &&= !records.includes('')
-    this.#lastScan = { file, quotesNulls }
-    return quotesNulls
   }
 
   async #findColumns(record: string): Promise<void> {
