@@ -28,7 +28,7 @@ export interface ArchiverDeps {
   readonly source: Pick<Source, 'history' | 'latest' | 'check' | 'answerBlock'>
   /** Whether the mesh uses this source now. */
   readonly isPrimary: () => boolean
-  /** Whether it still does, and a takeover would keep what was committed so far. */
+  /** Whether this source is still the primary, and a takeover would keep its commits so far. */
   readonly confirm: () => Promise<boolean>
   readonly clock: Clock
   readonly log: Log

@@ -28,7 +28,7 @@ export interface WriterDeps {
   readonly onSent: (bytes: number) => void
 }
 
-/** The end of a history. */
+/** An archived history with its newest state. */
 interface Tip {
   readonly history: ArchivedHistory
   readonly newest: Manifest | null
@@ -66,7 +66,7 @@ export class HistoryWriter {
     return writer
   }
 
-  /** That of the newest state; 0 before the first. */
+  /** The number of the newest archived state; 0 before the first. */
   get number(): number {
     return this.#newest?.number ?? 0
   }
@@ -76,7 +76,7 @@ export class HistoryWriter {
     return this.#newest && this.#currentMs
   }
 
-  /** The run of the source that this writer was opened for. Another may have other data. */
+  /** The source's run when this writer opened. A later run may serve a replaced file. */
   get run(): string {
     return this.#deps.lineage.run
   }
@@ -121,7 +121,7 @@ export class HistoryWriter {
     const isLastWhole = async (): Promise<boolean> =>
       this.#isNewestWhole &&
       (await this.history.manifest(this.number).catch(nullIfDamaged)) !== null
-    // A new run adds a state in any case, which tells the former writer to stop.
+    // A new or restarted primary always adds a state, which makes the former writer's next fail.
     if (isChanged || stamp.run !== last.stamp.run || !(await isLastWhole())) {
       const { files, names } = await this.#addPages(state)
       const hasGap = last !== null && isChanged && wallMs - this.#currentMs > COVERED_MS
@@ -197,7 +197,7 @@ async function findTip({ store, database, lineage }: WriterDeps): Promise<Tip | 
     if (tip !== null) tips.push(tip)
   }
   tips.sort((one, other) => other.currentMs - one.currentMs)
-  // A history that another has overtaken stays as it is.
+  // An old history is never continued once another has states of a later epoch.
   const lastEpoch = Math.max(...tips.map(({ newest }) => newest?.stamp.epoch ?? 0))
   const continued = tips.find(
     ({ newest }) =>
@@ -215,8 +215,8 @@ async function findTip({ store, database, lineage }: WriterDeps): Promise<Tip | 
 }
 
 function continues(lineage: Lineage, { stamp, origin }: Manifest): boolean {
-  // A takeover continues the history even if it has lost the last commits. It knows only the run
-  // before it, so after several the file itself must tell.
+  // A takeover continues the history even if it has lost the last commits. A new primary knows
+  // only its predecessor's run, so after several takeovers the files' ids are compared instead.
   if (stamp.epoch < lineage.epoch)
     return lineage.ended.some(({ run }) => run === stamp.run) || areCopies(origin, lineage.origin)
   // A copy of the data folder has the same lineage, but its original may still be running.

@@ -123,7 +123,7 @@ export class ArchivedHistory {
     return this.#read(this.#stateKey(number), manifestSchema)
   }
 
-  /** Returns false if that number is taken. */
+  /** Returns false if a state with the manifest's number exists. */
   addManifest(manifest: Manifest): Promise<boolean> {
     const key = this.#stateKey(manifest.number)
     return this.#store.create(key, sealed(key, manifest))
@@ -238,7 +238,7 @@ function sealed(key: string, content: object): Buffer {
   )
 }
 
-/** It covers the key, so that an object cannot stand in for another. */
+/** The checksum includes the object's key, so that an object cannot stand in for another. */
 function checksumOf(key: string, format: unknown, content: unknown): string {
   return hashOf(Buffer.from(JSON.stringify([key, format, content])))
 }

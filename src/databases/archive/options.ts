@@ -4,7 +4,7 @@ import type { ArchiveSettings } from '../replication/core/state.ts'
 
 const HOUR_MS = 3_600_000
 const DEFAULT_KEEP_MS = 7 * 24 * HOUR_MS
-/** It has no room for keys, because it is logged and sent to followers. */
+/** A bucket's URL cannot hold credentials, because it is logged and sent to followers. */
 export const BUCKET_URL = /^s3:\/\/([\w.-]{1,255})((?:\/[^\s/?#@]+)*)\/?$/
 
 /** In place of a URL, this ends an archive that the primary has inherited with the writes. */
@@ -13,7 +13,7 @@ export const ARCHIVE_OFF = 'off'
 export const archiveUrl: Form<string> = {
   placeholder: 'url',
   allowed: 'a folder, or s3://bucket/prefix with the keys in AWS_* variables',
-  // The value is not repeated, because it may hold a key.
+  // The error leaves out the given URL, which may hold credentials.
   problemOf: () => `takes ${archiveUrl.allowed}`,
   read: (value, folder) => {
     if (typeof value !== 'string' || value.length > 900) return null

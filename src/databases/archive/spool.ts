@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import type { ByteRange } from '../replication/core/blocks.ts'
 import { readRange } from '../replication/hashes.ts'
 
-/** 256 MiB on disk, after 4 MiB in memory. */
+/** A spool holds up to 256 MiB, of which the first 4 MiB stay in memory. */
 export const SPOOL_BLOCKS_MAX = 1_024
 const IN_MEMORY_BLOCKS = 16
 

@@ -99,7 +99,7 @@ async function withStore<Result>(
   work: (store: ObjectStore, report: (status: string) => void) => Promise<Result>,
 ): Promise<Result> {
   const url = archiveUrl.read(given, context.cwd)
-  // The text is not repeated, because it may hold a key.
+  // The error leaves out the given URL, which may hold credentials.
   if (url === null)
     throw new MeshError('ERR_OPTION_INVALID', 'that is no URL of an archive', {
       nextStep: `Give ${archiveUrl.allowed}.`,

@@ -1,4 +1,4 @@
-/** What an archive needs of a bucket or a folder. Every call may throw MeshError ERR_ARCHIVE. */
+/** The bucket or folder that holds an archive. Every call may throw MeshError ERR_ARCHIVE. */
 export interface ObjectStore {
   readonly url: string
   /** Returns null if there is no such object. */

@@ -14,7 +14,7 @@ export interface KeptState extends Partial<Coverage> {
   readonly wallMs: number
 }
 
-/** A recovery says so if its state may lack commits from longer before the moment. */
+/** A recovery warns if its state may lack more than this much time before the wanted moment. */
 const EXACT_WITHIN_MS = 2_000
 
 /**
