@@ -6,7 +6,6 @@
 import { existsSync } from 'node:fs'
 import { realpath } from 'node:fs/promises'
 import { basename, join } from 'node:path'
-import { isDeepStrictEqual } from 'node:util'
 import { globSync } from '../../base/files/glob.ts'
 import { background } from '../../base/background.ts'
 import { errorMessage, type MeshError, notStarted } from '../../base/errors.ts'
@@ -23,22 +22,16 @@ import { DUCKDB_VERSION } from '../../engines/duckdb/version.ts'
 import type { DatabaseRole } from '../../engines/engine.ts'
 import { replicaError } from '../../engines/engine-errors.ts'
 import type { RemoteEngine } from '../../engines/processes/remote-engine.ts'
+import { CopyBackups } from './backups/copy-backups.ts'
 import type { Keeper } from './backups/keeper.ts'
 import { CopyPositions } from './copy-positions.ts'
 import type { CopyRole, FollowerRole, SourceRole } from './copy-role.ts'
 import { bytesOf, type Description, type State } from './core/state.ts'
-import {
-  followError,
-  handoverError,
-  NoStateError,
-  refusalError,
-  unwritableError,
-} from './follow-error.ts'
+import { followError, handoverError, refusalError, unwritableError } from './follow-error.ts'
 import type { Follower } from './follower/follower.ts'
 import type { SavedRole } from './handover/saved-role.ts'
 import { historyPathOf, primaryFolderOf, savedRolePathOf } from './paths.ts'
 import type { Source } from './source/source.ts'
-import { takeState } from './source/take-state.ts'
 import { NO_POLICY, type Policy } from './takeover/core/record.ts'
 import type { WriterLease } from './takeover/writer-lease.ts'
 import type {
@@ -50,13 +43,10 @@ import type {
   StateAnswer,
   StateQuestion,
   TablesQuestion,
-  TakenState,
   Traffic,
 } from './types.ts'
 import { WriteGate } from './write-gate.ts'
 import { unarchivableError } from '../archive/archive-error.ts'
-import { unusedArchiveView } from '../archive/archive-text.ts'
-import type { Archiver } from '../archive/archiver.ts'
 import { ARCHIVE_OFF } from '../archive/options.ts'
 import type { ArchiveView } from '../views.ts'
 
@@ -129,10 +119,7 @@ export class Replica implements Publisher {
   #peers: Peers | null = null
   #founding: Promise<Source> | null = null
   #savedRole: SavedRole | null = null
-  readonly #openedMs: number
-  #archiver: Archiver | null = null
-  #keeper: Keeper | null = null
-  #changingKeeper: Promise<void> = Promise.resolve()
+  readonly #backups: CopyBackups
   #generation = 0
   /** The engine of the former role, until its queries have ended. */
   #retiring: { readonly engine: RemoteEngine | null; readonly done: Promise<void> } | null = null
@@ -149,12 +136,26 @@ export class Replica implements Publisher {
     this.#neighbours = deps.neighbours ?? openReplicas
     const role = (): SourceRole | FollowerRole => this.#copyRole as SourceRole | FollowerRole
     this.#positions = new CopyPositions(database, role, clock.wallMs())
-    this.#openedMs = clock.nowMs()
+    this.#backups = new CopyBackups({
+      database,
+      folder: deps.folder,
+      copy: this,
+      ownArchive: settings.archive,
+      // Among several plain primaries, the followers choose the source.
+      becomeSource: () =>
+        this.#peers?.copies().every(({ takesWrites }) => !takesWrites) === true
+          ? this.#found()
+          : null,
+      confirmCommits: async () =>
+        this.lease?.isReleased !== false || (await this.lease.confirmRead(this.closing)),
+      clock,
+      log: deps.log,
+    })
     this.gate = new WriteGate({
       refusal: () => this.#writeRefusal(),
       onEnded: () => {
         this.source?.handleWrite()
-        this.#keeper?.handleChange()
+        this.keeper?.handleChange()
       },
     })
   }
@@ -303,78 +304,23 @@ export class Replica implements Publisher {
   start(peers: Peers): void {
     this.#peers ??= peers
     this.follower?.start(this.#peers)
-    background(this.#startArchiver())
-    if (this.#settings.keep !== undefined) this.#changeKeeper(this.#settings.keep)
+    background(this.#backups.startArchiver())
+    if (this.#settings.keep !== undefined) this.#backups.setKeep(this.#settings.keep)
   }
 
   /** Null unless the copy keeps earlier states. */
   get keeper(): Keeper | null {
-    return this.#keeper
+    return this.#backups.keeper
   }
 
   /** Applies the `keep` of the whole mesh to a follower or primary that has none of its own. */
   shareKeep(keep: KeepSettings | undefined): void {
-    if (this.#settings.keep === undefined && this.#own?.role !== 'replica') this.#changeKeeper(keep)
+    if (this.#settings.keep === undefined && this.#own?.role !== 'replica')
+      this.#backups.setKeep(keep)
   }
 
-  /** Changes run one after another, because two keepers would delete each other's blocks. */
-  #changeKeeper(keep: KeepSettings | undefined): void {
-    this.#changingKeeper = this.#changingKeeper.then(async () => {
-      if (isDeepStrictEqual(keep, this.#keeper?.settings)) return
-      await this.#keeper?.close()
-      this.#keeper = null
-      if (keep === undefined) return
-      const { Keeper } = await import('./backups/keeper.ts')
-      if (this.closing.aborted) return
-      this.#keeper = new Keeper({ ...this.#deps, keep, take: () => this.#takeConfirmed() })
-    })
-    background(this.#changingKeeper)
-  }
-
-  /** See `KeeperDeps.take`. */
-  async #takeConfirmed(): Promise<TakenState | null> {
-    if (this.follower !== null) return this.follower.confirmed
-    // Among several plain primaries, the followers choose the source.
-    const isOnlyWriter = this.#peers?.copies().every(({ takesWrites }) => !takesWrites) === true
-    const source = this.source ?? (isOnlyWriter ? await this.#found() : null)
-    if (source === null || !this.#isPrimary(source)) return null
-    try {
-      const taken = await takeState(source, this.#deps.clock)
-      return (await this.#confirmPrimary(source)) ? taken : null
-    } catch (error) {
-      if (error instanceof NoStateError || this.source !== source) return null
-      throw error
-    }
-  }
-
-  #isPrimary(source: Source): boolean {
-    return this.source === source && this.role === 'primary'
-  }
-
-  /** Whether the mesh still uses the source, and a takeover would keep its commits so far. */
-  async #confirmPrimary(source: Source): Promise<boolean> {
-    const isSafe = this.lease?.isReleased !== false || (await this.lease.confirmRead(this.closing))
-    return isSafe && this.#isPrimary(source)
-  }
-
-  /** Null unless this is a source with an archive, or a follower whose archive nobody writes. */
   get archive(): ArchiveView | null {
-    const url = this.#settings.archive?.url ?? ARCHIVE_OFF
-    const followed = this.follower?.store.served?.state.description
-    if (url === ARCHIVE_OFF || followed === undefined || followed.archive !== undefined)
-      return this.#archiver?.view ?? null
-    return unusedArchiveView(this.database, url, this.#deps.clock.nowMs() - this.#openedMs)
-  }
-
-  async #startArchiver(): Promise<void> {
-    const { source } = this
-    const settings = source?.description.archive
-    if (source === null || settings === undefined) return
-    const { Archiver } = await import('../archive/archiver.ts')
-    if (this.source !== source || this.closing.aborted) return
-    const isPrimary = (): boolean => this.#isPrimary(source)
-    const confirm = (): Promise<boolean> => this.#confirmPrimary(source)
-    this.#archiver ??= new Archiver({ ...this.#deps, settings, source, isPrimary, confirm })
+    return this.#backups.archive
   }
 
   async answerState(question: StateQuestion, signal: AbortSignal): Promise<StateAnswer> {
@@ -425,7 +371,7 @@ export class Replica implements Publisher {
       settings: this.#settings.follow ?? { bandwidthBytes: null },
       traffic: this.traffic,
       serve: (state, path) => this.#serveState(state, path),
-      onServed: () => this.#keeper?.handleChange(),
+      onServed: () => this.keeper?.handleChange(),
       untilReleased: async ({ path }, cancels) => {
         const folder = await realpath(path).catch(() => path)
         if (cancels === true) log.warn({ database }, cancelledReadersText(database))
@@ -518,12 +464,11 @@ export class Replica implements Publisher {
   }
 
   async close(): Promise<void> {
-    if (this.#keeper !== null) await this.#keeper.close()
-    if (this.#archiver !== null) await this.#archiver.close()
+    if (this.#backups.isRunning) await this.#backups.close()
     this.#closing.abort()
     await Promise.all([this.lease?.close(), ...this.#beforeClose.map((wait) => wait())])
     // A change of the settings may have started another keeper meanwhile.
-    if (this.#keeper !== null) await this.#keeper.close()
+    if (this.keeper !== null) await this.keeper.close()
     await this.#changing
     await this.#retiring?.engine?.close()
     await this.#retiring?.done
@@ -593,9 +538,7 @@ export class Replica implements Publisher {
     this.#generation++
     this.#engine = null
     if (files !== null) this.#openEngine(files)
-    this.#archiver?.stop()
-    this.#archiver = null
-    background(this.#startArchiver())
+    this.#backups.handleRoleChange()
     this.#notify()
   }
 
