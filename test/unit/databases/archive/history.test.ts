@@ -185,6 +185,13 @@ describe('an archive', () => {
     expect(second.writer.number).toBe(0)
   })
 
+  it('does not revive a history that a later primary has left behind', async () => {
+    await (await primary()).save('a')
+    await (await primary({ epoch: 2, run: 'replaced', ended: [] })).save('b')
+    const ended = [{ run: 'first', sequence: 9, mark: null }]
+    expect((await primary({ epoch: 2, run: 'put back', ended })).writer.number).toBe(0)
+  })
+
   it('takes no state from a deposed primary', async () => {
     const deposed = await primary()
     await deposed.save('a')
