@@ -91,9 +91,7 @@ describe('docs/deploy', () => {
     )
     const options = optionsOf(flags)
     // Where reedbase.yaml is read without being named.
-    expect(await textOf('README.md')).toContain(
-      `docs/deploy/reedbase.yaml ${options.dataDir}/reedbase.yaml`,
-    )
+    expect(await textOf('README.md')).toContain(`${options.dataDir}/reedbase.yaml`)
     expect(options).toMatchObject({ dataDir: '/var/lib/reedbase-mesh', logFormat: 'json' })
     expect(Number(/^TimeoutStopSec=(\d+)$/m.exec(unit)?.[1]) * 1_000).toBeGreaterThan(
       options.drainMs,

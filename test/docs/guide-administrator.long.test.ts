@@ -17,12 +17,6 @@ import type { CommandResult } from '../support/processes/nodes.ts'
 
 const page = 'docs/guides/administrator.md'
 
-/** The beginning of a block, and why it does not run here. */
-const notRun: ReadonlyArray<readonly [string, string]> = [
-  ['nft add rule', 'root, and it would change the firewall of this machine'],
-]
-const isRun = ({ script }: GuideBlock): boolean =>
-  !notRun.some(([start]) => script.startsWith(start))
 /** It finds what is wrong with the machine that runs the tests. */
 const isJudgement = ({ script }: GuideBlock): boolean => script.includes('rdb doctor')
 
@@ -57,8 +51,7 @@ beforeAll(async () => {
       ['0.0.0.0:7481', `0.0.0.0:${ports[3]}`],
     ],
   })
-  for (const block of blocks.filter(isRun))
-    ran.push({ block, result: await shell.run(block.script) })
+  for (const block of blocks) ran.push({ block, result: await shell.run(block.script) })
 }, 180_000)
 
 afterAll(async () => {
@@ -84,13 +77,6 @@ describe(page, () => {
         [block.script, isJudgement(block) && code === 1 ? 0 : code],
         `${stdout}${stderr}`,
       ).toEqual([block.script, 0])
-  })
-
-  it('each block that does not run has a reason, and each reason a block', () => {
-    expect(
-      notRun.filter(([start]) => !blocks.some(({ script }) => script.startsWith(start))),
-    ).toEqual([])
-    expect(blocks.length - ran.length).toBe(notRun.length)
   })
 
   it('what it shows comes out', () => {

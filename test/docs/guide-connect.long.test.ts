@@ -3,10 +3,13 @@
  * for the port and the name of the database. Lines of clients that are not installed are skipped.
  */
 import { spawnSync } from 'node:child_process'
-import { readFile, writeFile } from 'node:fs/promises'
+import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
+import { freePort } from '../support/processes/free-port.ts'
+import { GuideShell } from '../support/processes/guide-shell.ts'
 import {
   announceMissing,
   clientPrograms,
@@ -168,6 +171,28 @@ describe.skipIf(!hasPsql)('examples with psql', () => {
       const { code, stderr } = await sample.run('bash', ['-c', adapted(line, 'shop')], 'shop')
       expect([code, stderr]).toEqual([0, ''])
     }
+  })
+
+  it('reach a node that is opened to other hosts, with a password over TLS', async () => {
+    const folder = await mkdtemp(join(tmpdir(), 'reedbase-connect-'))
+    const shell = await GuideShell.create({
+      folder,
+      dataDir: join(folder, 'node'),
+      replacements: [['7432', String(await freePort())]],
+    })
+    onTestFinished(async () => {
+      await shell.run('rdb stop')
+      await rm(folder, { recursive: true })
+    })
+    const [addUser, start] = guide.match(/^rdb .*/gm) ?? []
+    const { stdout, stderr } = await shell.run(`
+      mkdir sales && printf 'amount\\n41\\n' > sales/orders.csv
+      openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=node -keyout server.key -out server.crt
+      export PGPASSWORD=a-long-password
+      echo $PGPASSWORD | ${addUser}
+      ${start} --background --listen 127.0.0.1:0 --http-listen off
+      psql -XAt 'postgres://grafana@127.0.0.1:7432/sales?sslmode=require' -c 'TABLE orders'`)
+    expect(stdout, stderr).toMatch(/^41$/m)
   })
 
   it.each(sampleDatabases)('tell where a query of %s ran', async (database) => {

@@ -4,9 +4,9 @@
  */
 import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
 import { freePort } from '../support/processes/free-port.ts'
-import { guideBlocks } from '../support/processes/guide-shell.ts'
+import { guideBlocks, GuideShell } from '../support/processes/guide-shell.ts'
 import { postgresBin, TestServer } from '../support/processes/postgres.ts'
 import { type CommandResult, type NodeProcess, TestMesh } from '../support/processes/nodes.ts'
 
@@ -14,7 +14,7 @@ const lines = [
   ...(await guideBlocks('docs/guides/postgresql.md')),
   ...(await guideBlocks('docs/guides/consistency.md')),
 ].flatMap(({ script }) => script.trimEnd().split('\n'))
-const [startListing = '', start = '', ...commands] = lines
+const [startListing = '', load = '', showReads = '', start = '', ...commands] = lines
 
 describe.skipIf(postgresBin === null)('docs/guides/postgresql.md', () => {
   let server: TestServer
@@ -73,6 +73,31 @@ describe.skipIf(postgresBin === null)('docs/guides/postgresql.md', () => {
     ])
     expect(results.get('rdb db:nodes users')?.stdout).toContain('primary')
   })
+
+  it('its first commands spread reads over the replicas, and show that', async () => {
+    const replicas = [await TestServer.replicaOf(server), await TestServer.replicaOf(server)]
+    const hosts = [server, ...replicas].map(({ port }) => `127.0.0.1:${port}`)
+    const port = await freePort()
+    const shell = await GuideShell.create({
+      folder: mesh.folder,
+      dataDir: join(mesh.folder, 'balancer'),
+      replacements: [
+        ['-p 7432', `-p ${port}`],
+        ['pg1,pg2,pg3', hosts.join()],
+        ['/etc/reedbase', mesh.folder],
+      ],
+    })
+    onTestFinished(async () => {
+      await shell.run('rdb stop')
+      for (const replica of replicas) await replica.remove()
+    })
+    const ports = `--listen 127.0.0.1:0 --http-listen off --postgres-listen 127.0.0.1:${port}`
+    const { code, stdout, stderr } = await shell.run(
+      [`${startListing} --background ${ports}`, load, showReads].join('\n'),
+    )
+    expect(code, stderr).toBe(0)
+    for (const host of hosts.slice(1)) expect(stdout).toContain(`% at ${host}`)
+  }, 120_000)
 
   it('its first command finds the primary among servers that are down', async () => {
     const hosts = [await freePort(), server.port, await freePort()].map(

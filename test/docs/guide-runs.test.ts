@@ -1,6 +1,6 @@
 /**
- * Every `sh` block of a guide is run by a test, or has a reason here why not; nothing that looks
- * like a command hides in a block of another kind.
+ * Every `sh` block of a guide is run by a test; nothing that looks like a command hides in
+ * a block of another kind.
  */
 import { readdir, readFile } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -40,17 +40,11 @@ const runBy: Readonly<Record<string, string>> = {
   'docs/guides/user.md': 'guide-user',
 }
 
-/** Pages whose blocks do not run, and why. */
-const notRun: Readonly<Record<string, string>> = {
-  'docs/deploy/README.md':
-    'they need root and a service manager; deploy.test.ts holds what they install to the code',
-}
-
 describe.each(pages)('%s', (page) => {
-  it('its commands are run by a test that names it, or have a reason', async () => {
+  it('its commands are run by a test that names it', async () => {
     const hasCommands = /^```sh$/m.test(await read(page))
     const test = runBy[page]
-    expect([test !== undefined, page in notRun].filter(Boolean)).toHaveLength(hasCommands ? 1 : 0)
+    expect(test !== undefined).toBe(hasCommands)
     if (test === undefined) return
     const [, name = ''] = /(\w[\w-]*)\.md$/.exec(page) ?? []
     const file = tests.find((one) => one.startsWith(`${test}.`))
@@ -69,6 +63,15 @@ describe.each(pages)('%s', (page) => {
 })
 
 describe('configuration that guides show', () => {
+  it('has only names of docs/OPTIONS.md, in the text too', async () => {
+    const options = await read('docs/OPTIONS.md')
+    const texts = await Promise.all([...pages, 'docs/LIMITS.md', 'SECURITY.md'].map(read))
+    const dotted = /(?<=`)(?:routing|membership|http|postgres|peers|tables)(?:\.(?!json)\w+)+/g
+    const named = texts.join().match(dotted) ?? []
+    expect(named.length).toBeGreaterThan(20)
+    expect(named.filter((name) => !options.includes(`\`${name}`))).toEqual([])
+  })
+
   it('is what a node takes', async () => {
     const texts = await Promise.all(pages.map(read))
     const shown = texts.flatMap((text) =>

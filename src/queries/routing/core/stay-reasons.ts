@@ -42,8 +42,7 @@ export const STAY_REASONS = {
     nextStep: 'Declare functions that only read as STABLE.',
   },
   'needs-server': {
-    reason:
-      'it needed what only this server has: a cursor, a sequence, an unlogged table or statistics',
+    reason: 'it asked about the server itself, or used a cursor, a sequence or an unlogged table',
     nextStep:
       'Keep such statements out of transactions with other reads. A fetch size opens a cursor.',
   },

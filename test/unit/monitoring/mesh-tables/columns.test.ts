@@ -7,21 +7,26 @@ import { TABLE_FILES } from '../../../../src/monitoring/history/recording/column
 const tables = [...LIVE_TABLES, ...HISTORY_TABLES]
 const page = new URL('../../../../docs/guides/sql.md', import.meta.url)
 
-/** Reads a table's columns from the page. A row may name several, and a table extend another. */
+/** Reads a table's columns from the page. It lists them by type, and a table may extend another. */
 function columnsOf(text: string, table: string): Array<{ name: string; type: string }> {
   const [, rest = ''] = text.split(`\n### \`${table}\`: `)
   const [section = ''] = rest.split('\n#', 1)
   const base = /the columns of `(\w+)`/.exec(section)?.[1]
-  const own = [...section.matchAll(/^\| `([\w`, ]+)` \| (\S+(?: \w+\))?) \| \S/gm)].flatMap(
-    ([, names = '', type = '']) => names.split('`, `').map((name) => ({ name, type })),
-  )
+  const own = section
+    .split('\n- ')
+    .slice(1)
+    .flatMap((item) => {
+      const [type = ''] = item.split(':', 1)
+      return [...item.matchAll(/`(\w+)`/g)].map(([, name = '']) => ({ name, type }))
+    })
   return base === undefined ? own : [...columnsOf(text, base), ...own]
 }
 
 describe("columns of the mesh's own database", () => {
-  it('are all explained in docs/guides/sql.md, with their types, and no others', async () => {
+  it('are all listed in docs/guides/sql.md, with their types, and no others', async () => {
     const text = await readMarkdown(page)
-    for (const { name, columns } of tables) expect(columnsOf(text, name), name).toEqual(columns)
+    for (const { name, columns } of tables)
+      expect(new Set(columnsOf(text, name)), name).toEqual(new Set(columns))
     expect(text.match(/^### `\w+`: /gm)).toHaveLength(tables.length)
   })
 

@@ -400,7 +400,7 @@ it('a backup leaves fetched files out, and a restore leaves them in place', asyn
 it('docs/DATA-FOLDER.md lists the same files, in the same classes', async () => {
   const page = await readFile(new URL('../../../../docs/DATA-FOLDER.md', import.meta.url), 'utf8')
   const words = { state: 'yes', history: 'history', recreated: 'no', database: 'DuckDB' }
-  const rows = [...page.matchAll(/^\| (`[^|]*)\|[^|]*\| (\w+) +\|/gm)].flatMap(([, names, word]) =>
+  const rows = [...page.matchAll(/^\| (`[^|]*)\| (\w+) +\|/gm)].flatMap(([, names, word]) =>
     [...(names ?? '').matchAll(/`([^`]+)`/g)].map(([, name]) => [name, word]),
   )
   expect(Object.fromEntries(rows)).toEqual(
