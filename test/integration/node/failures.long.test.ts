@@ -1,4 +1,4 @@
-/** Runs each case of the failure table in docs/ARCHITECTURE.md with real processes. */
+/** Lets queries, nodes and paths fail, with real processes. */
 import { createSocket } from 'node:dgram'
 import { connect as connectTcp } from 'node:net'
 import { randomBytes } from 'node:crypto'
