@@ -2,7 +2,7 @@
  * The notices about the type of a column. They have no counts, so that they stay the same while a
  * file grows.
  */
-import type { TableNotice } from '../../file-tables.ts'
+import type { TableNotice, TableSettings } from '../../file-tables.ts'
 import type { CellFormat, DecimalSign } from './cell-format.ts'
 import type { ColumnFacts } from './column-evidence.ts'
 import type { OpenQuestion } from './column-readings.ts'
@@ -196,18 +196,23 @@ const REASONS: Readonly<Record<string, { kind: string; reason: string; isDoubt?:
 }
 
 /** Explains why a column is text although at least half of its values look like figures. */
-export function textNotices(column: string, facts: ColumnFacts): TableNotice[] {
+export function textNotices(
+  column: string,
+  facts: ColumnFacts,
+  settings: TableSettings,
+): TableNotice[] {
   const { formats, figures, words, word } = facts
   const known = formats?.map((id) => REASONS[id]).find(Boolean)
   const strays = known?.isDoubt === true ? [] : strayTexts(facts)
   if (strays.length > 0) return [strayNotice(column, strays)]
+  const { distinct, misfit } = facts.examples
+  // After many dates in digits, only the misfit shows the other spelling.
   const dates = namedMonthNotices(
     column,
-    known?.isDoubt === true ? [] : facts.examples.first,
-    (format) =>
-      `For English names, set dateFormat of the table, such as "${format}". Or set types.${column} to VARCHAR.`,
+    misfit === null || distinct.includes(misfit) ? distinct : [...distinct, misfit],
+    settings,
   )
-  if (dates.length > 0) return dates
+  if (dates.length > 0 && known?.isDoubt !== true) return dates
   if (figures === 0 || words > figures) return []
   if (word !== null)
     return [

@@ -1,5 +1,5 @@
 /** Finds the cells because of which a column of numbers, dates or booleans is text. */
-import { FIRST_CELLS_MAX } from './cell-examples.ts'
+import { areCategories, CURRENCY } from './categories.ts'
 import { fits } from './cell-format.ts'
 import { VALUE_FORMATS } from './cell-formats.ts'
 import type { ColumnFacts } from './column-evidence.ts'
@@ -15,7 +15,7 @@ const NUMBER = `[-+\u2212(]?[0-9][0-9.,${GAPS}]*[)]?`
 /** A number with a currency, a unit, a sign that is not read, or digits beyond ASCII. */
 const AMOUNT = new RegExp(
   `^(?:${[
-    `[-+\u2212(]?(?:[A-Z]{0,2}\\p{Sc}|USD|EUR|GBP|CHF|JPY|CNY|INR|CAD|AUD|(?:kr|Rs|Fr)[.]?)\\s?${NUMBER}`,
+    `[-+\u2212(]?(?:[A-Z]{0,2}\\p{Sc}|${CURRENCY})\\s?${NUMBER}`,
     `${NUMBER}(?:[-%‰\\p{Sc}]|\\p{Sc}[)]|%[)]|°[CF]?|[kmc][gml]|\\s\\p{L}{1,3})`,
     '[+][0-9]{1,3}(?:[.,][0-9]{3})*[.,][0-9]{1,6}|[+][0-9]+[.,][0-9]{1,6}',
     // Thousands and millions as letters, and in the groups of India.
@@ -31,39 +31,11 @@ const AMOUNT = new RegExp(
   'u',
 )
 
-const WHOLE = '\\p{Sc}?[0-9]+(?:,[0-9]{3})*[kKM%]?'
-const TIME_UNIT = '(?:s|secs?|mins?|h|hrs?|d|days?|wks?|mos?|yrs?|[ap]m)'
-/** The name of a class of numbers: a bound, a range or a length of time. */
-export const CATEGORY = new RegExp(
-  `^(?:${[
-    `(?:[<>]=?|[≤≥]|over|under|above|below|up to|(?:more|less) than) ?${WHOLE}`,
-    `${WHOLE} ?(?:[+]|(?:or|and) \\p{L}+)`,
-    `${WHOLE} ?(?:[-\u2013]|to) ?${WHOLE}`,
-    `[0-9]+ ${TIME_UNIT}`,
-  ].join('|')})(?: \\p{L}+)?$`,
-  'iu',
-)
-
 /** Returns some of these cells; none if text seems to be what the column is meant to have. */
 export function strayTexts(facts: ColumnFacts): string[] {
   const strays = nonValues(facts)
-  return areCategories(facts.examples.first, strays) ? [] : strays
-}
-
-function areCategories(first: readonly string[], strays: readonly string[]): boolean {
-  const numbers = first.filter((cell) => !CATEGORY.test(cell))
-  if (numbers.length * 2 <= first.length) return true
-  // A few sizes that repeat, such as `64 GB`.
-  if (first.every((cell) => /^[0-9]+ ?\p{L}{1,3}$/u.test(cell)))
-    return new Set(first).size * 2 <= first.length
-  // Among measurements, `>10000` is one that was off the scale.
-  const areMeasured =
-    new Set(numbers).size >= FIRST_CELLS_MAX - 1 && numbers.some((cell) => /\d\d[1-9]$/.test(cell))
-  return (
-    !areMeasured &&
-    numbers.every((cell) => /^[0-9]+$/.test(cell)) &&
-    strays.every((cell) => CATEGORY.test(cell))
-  )
+  const distinct = [...new Set([...facts.examples.distinct, ...strays])]
+  return strays.length === 0 || areCategories(distinct, facts.figures + facts.words) ? [] : strays
 }
 
 function nonValues({ figures, words, word, examples }: ColumnFacts): string[] {

@@ -1,7 +1,7 @@
 /** Notices about the cells of one column of a sheet. */
-import type { TableNotice } from '../../file-tables.ts'
+import type { TableNotice, TableSettings } from '../../file-tables.ts'
 import { namedMonthNotices } from '../columns/named-months.ts'
-import { CATEGORY } from '../columns/stray-text.ts'
+import { areCategories } from '../columns/categories.ts'
 import { cellReference } from './cells.ts'
 import { type Finding, hasValue, type Tally } from './column-tally.ts'
 import type { SheetColumn } from './sheet-survey.ts'
@@ -19,6 +19,7 @@ export function cellNotices(
   { name, column, tally }: SheetColumn,
   type: string,
   isTypeSet: boolean,
+  settings: TableSettings,
 ): TableNotice[] {
   const notices: TableNotice[] = []
   const report = (
@@ -59,7 +60,7 @@ export function cellNotices(
       `Column ${name} has numbers without the leading zeros that the workbook shows, such as ${text} in ${cells}.`,
       `Set ${setType} to VARCHAR to keep the zeros, or to ${type}.`,
     ])
-    const marks = [...(tally.get('mark')?.marks ?? [])]
+    const marks = [...(tally.get('mark')?.distinct ?? [])]
     report('mark', 'missing-marks', marks.length > 1, (cells, { text }) => [
       `Marks such as "${marks.join('" and "') || text}" are null in column ${name}: ${cells}.`,
       `To keep them, set ${setType} to VARCHAR.`,
@@ -73,13 +74,10 @@ export function cellNotices(
   if (rarest === undefined) return notices
   const [finding, { count, text }] = rarest
   const texts = tally.get('text')
-  const dates = namedMonthNotices(
-    name,
-    second === undefined ? [text] : [],
-    () => `Store them as dates in Excel, or set ${setType} to VARCHAR.`,
+  const hasCategories = areCategories(
+    kinds.flatMap(([, { distinct }]) => [...distinct]),
+    total,
   )
-  const hasCategories =
-    CATEGORY.test(texts?.text ?? '') && kinds.length === 2 && tally.has('integer')
   const hasOnlyFigures = texts?.figures === texts?.count
   const hasMeasures = hasOnlyFigures && (texts?.measures ?? 0) > 0
   if (second !== undefined || finding === 'digits') {
@@ -96,6 +94,9 @@ export function cellNotices(
       `Column ${name} is text, because the workbook stores "${text.slice(0, 80)}" and its other cells so.`,
       `Set ${setType}: to a type of numbers or dates, or to VARCHAR.`,
     ])
-  else notices.push(...dates)
-  return notices
+  const hasDoubt = notices.some(({ kind, isDoubt }) => isDoubt === true && kind.endsWith('-text'))
+  const dates = hasDoubt ? [] : namedMonthNotices(name, [...(texts?.distinct ?? [])], settings)
+  return dates.length === 0
+    ? notices
+    : [...notices.filter(({ kind }) => kind !== 'stray-text'), ...dates]
 }

@@ -1,4 +1,5 @@
 /** Counts the cells of a column by their kind, and finds the type that holds them all. */
+import { DISTINCT_MAX } from '../columns/cell-examples.ts'
 import { isMissingMark } from '../columns/missing-marks.ts'
 import type { Cell, CellKind } from './cells.ts'
 
@@ -18,8 +19,8 @@ export interface Tally {
   /** The first cell. */
   readonly line: number
   readonly text: string
-  /** The different marks, without blank cells. */
-  marks?: Set<string>
+  /** The first different cells that are not blank. */
+  readonly distinct: Set<string>
 }
 
 export type ColumnTally = Map<Finding, Tally>
@@ -40,9 +41,13 @@ export function countCell(column: ColumnTally, cell: Cell, line: number): void {
   const count = (finding: Finding, text = cell.text): void => {
     let tally = column.get(finding)
     if (tally === undefined)
-      column.set(finding, (tally = { count: 0, sum: 0, figures: 0, measures: 0, line, text }))
+      column.set(
+        finding,
+        (tally = { count: 0, sum: 0, figures: 0, measures: 0, line, text, distinct: new Set() }),
+      )
     tally.count++
-    if (finding === 'mark' && text.trim() !== '') (tally.marks ??= new Set()).add(text.trim())
+    if (tally.distinct.size < DISTINCT_MAX && text.trim() !== '')
+      tally.distinct.add(text.trim().slice(0, 80))
     if (finding === 'text' && FIGURE.test(text)) {
       tally.figures++
       if (AMOUNT.test(text) || LOCAL_DATE.test(text)) tally.measures++

@@ -58,7 +58,9 @@ export async function createSheetTable(
   notices.push(...planned.flatMap(differingTypes))
   for (const column of planned)
     for (const [sheet, part] of column.parts) {
-      notices.push(...cellNotices(sheet.name, part, column.type, column.isTypeSet))
+      notices.push(
+        ...cellNotices(sheet.name, part, column.type, column.isTypeSet, context.settings),
+      )
       if (column.isTypeSet) notices.push(...(await checkSetType(column, sheet, connection)))
     }
 

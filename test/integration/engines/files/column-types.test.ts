@@ -142,6 +142,8 @@ const CASES: Case[] = [
 /** `kinds` are those of the notices, with ! for a doubt. */
 type Notices = [cells: string[], kinds: string, settings?: TableSettings]
 
+const upTo = (last: number): string[] => Array.from({ length: last }, (_, at) => String(at + 1))
+
 const NOTICES: Notices[] = [
   [['1.250', '0.125'], ''],
   [['1.250'], ''],
@@ -170,8 +172,33 @@ const NOTICES: Notices[] = [
   [['12 kg', '7 kg', '105 kg'], 'stray-text!'],
   [['0.7', '1.2', '<0.5'], 'stray-text!'],
   [[...Array.from({ length: 12 }, (_, at) => String(at * 137)), '>10000'], 'stray-text!'],
+  [[...upTo(999), '100+'], 'stray-text!'],
+  [[...upTo(20), '>20', '<1'], 'stray-text'],
+  [[...upTo(17).map((n) => `${n}0000`), '50000-60000'], 'stray-text!'],
+  [[...upTo(20).fill('0'), '0.5', '<1'], 'stray-text!'],
+  [[...upTo(20).fill('<5'), ...upTo(80)], 'stray-text!'],
+  [['950 EUR', '950 EUR', '1200 EUR', '1200 EUR'], 'stray-text!'],
+  [[...upTo(20).fill('5 kg'), ...upTo(15).map((n) => `${n} kg`)], 'stray-text!'],
+  [[...upTo(20).fill('Never'), 'Sep 28, 2019', 'Dec 1, 2019'], 'dates-as-text!'],
+  [
+    [...upTo(40).map((n) => `${1950 + Number(n)}-01-31`), ...upTo(40).fill('Sep 28, 2019')],
+    'dates-as-text!',
+  ],
+  [['Sep 28, 2019', 'Apr 3, 2021', '2022-01-01', '2022-01-02'], 'dates-as-text!'],
+  [['OUT-1001', 'OUT-1002'], ''],
+  [['Set 10', 'Set 11'], ''],
   ...[
     'Sep 28, 2019',
+    'Sep-19',
+    '1-Sep',
+    "Sep '19",
+    'Sat Sep 28 2019 13:05:07 GMT+0200 (Central European Summer Time)',
+    '28-SEP-19 01.05.07.000000 PM',
+    '28SEP19:13:05:07',
+    '28/Sep/2019:13:05:07 +0000',
+    '13:05, 28 September 2019',
+    '28 Sep 2019 (Sat)',
+    'segunda-feira, 5 de abril de 2021',
     'September 28th, 2019',
     '28 September 2019',
     'Sept. 28 2019',
@@ -263,6 +290,36 @@ describe('types of text columns', () => {
   it.each(NOTICES)('reports about %j: %s', async (...[cells, expected, settings = {}]: Notices) => {
     const evidence = await findEvidence(connection, listed(cells), ['v'], cellFormats(settings))
     expect(kinds(typeColumns(['v'], evidence, settings, '.').notices)).toBe(expected)
+  })
+
+  async function adviceFor(cells: string[], settings: TableSettings = {}): Promise<string> {
+    const evidence = await findEvidence(connection, listed(cells), ['v'], cellFormats(settings))
+    return typeColumns(['v'], evidence, settings, '.').notices[0]?.nextStep ?? ''
+  }
+
+  it.each([
+    ['Sep 28, 2019', '2019-09-28'],
+    ['Saturday, September 28, 2019', '2019-09-28'],
+    ['September 2019', '2019-09-01'],
+    ['Sep 28, 2019 1:05 PM', '2019-09-28 13:05:00'],
+    ['September 28, 2019 at 13:05:07.250', '2019-09-28 13:05:07.25'],
+    ['Sat Sep 28 10:00:00 2019', '2019-09-28 10:00:00'],
+    ['Sat, 28 Sep 2019 10:00:00 +0200', '2019-09-28 08:00:00+00'],
+    ['28/Sep/2019:13:05:07 +0000', '2019-09-28 13:05:07+00'],
+  ])('suggests a dateFormat that reads %s', async (cell, value) => {
+    const [, dateFormat = ''] = /"(.*)"/.exec(await adviceFor([cell])) ?? []
+    expect((await convert([cell], { dateFormat })).values).toEqual([value])
+  })
+
+  it.each(['Sep-19', 'September 28th, 2019', '28. März 2019', 'Sep 28, 2019 1:05 PM BST'])(
+    'suggests no dateFormat that would fail or guess for %s',
+    async (cell) => expect(await adviceFor([cell])).toMatch(/^[^%]+$/),
+  )
+
+  it('says how to find the cell that does not fit the dateFormat', async () => {
+    const [cells, dateFormat] = [['Sep 28, 2019', 'Dec 1, 2019', 'TBD'], '%b %d, %Y']
+    expect(await adviceFor(cells, { dateFormat })).toContain('types.v to TIMESTAMP')
+    await expect(convert(cells, { dateFormat, types: { v: 'TIMESTAMP' } })).rejects.toThrow('TBD')
   })
 
   it('finds the same evidence in a long column as in its parts', async () => {

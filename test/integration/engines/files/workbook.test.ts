@@ -338,12 +338,21 @@ describe('Excel workbooks', () => {
     ['missing-marks', [1, '-', '?', 2], {}],
     ['stray-text', [1, 'open', 2, 'open', 3, 4, 5], {}],
     ['dates-as-text', ['Sep 28, 2019', 'Dec 1, 2019'], {}],
+    ['dates-as-text', ['TBD', 'Sep 28, 2019', 'Dec 1, 2019'], {}],
+    ['dates-as-text', [styled(1, 45322), 'Sep 28, 2019', 'Dec 1, 2019'], {}],
+    ['stray-text', [...Array(99).keys(), '100+', 7], {}],
     ['cut-numbers', [1234567890123450000], {}],
     ['cut-times', [styled(2, 45322.5)], { types: { value: 'DATE' } }],
   ])('has the doubt %s', async (kind, cells, settings) => {
     const rows = [row(1, ['key', 'value']), ...cells.map((cell, at) => row(at + 2, [at, cell]))]
     const { table } = await read(oneSheet(rows), undefined, settings)
     expect(table.notices).toMatchObject([{ kind, isDoubt: true }])
+  })
+
+  it('has no doubt about a few numbers and their category', async () => {
+    const rows = [1, 2, '3+', 1, 2].map((cell, at) => row(at + 2, [at, cell]))
+    const { table } = await read(oneSheet([row(1, ['key', 'value']), ...rows]))
+    expect(table.notices).toMatchObject([{ kind: 'stray-text', isDoubt: false }])
   })
 
   it.each([
