@@ -1,53 +1,61 @@
 /** Runs docs/guides/archive.md and the production guide's recipe, with a folder for the bucket. */
-import { execFile } from 'node:child_process'
-import { join, resolve } from 'node:path'
-import { promisify } from 'node:util'
 import { expect, it, onTestFinished } from 'vitest'
-import { guideBlocks } from '../support/processes/guide-shell.ts'
+import { freePort } from '../support/processes/free-port.ts'
+import { guideBlocks, GuideShell } from '../support/processes/guide-shell.ts'
 import { TestMesh, until } from '../support/processes/nodes.ts'
+import { postgresBin } from '../support/processes/postgres.ts'
 
 const [turnOn, ...others] = await guideBlocks('docs/guides/archive.md')
 const recipe = (await guideBlocks('docs/guides/production.md')).filter(
   ({ section }) => section === 'Undo a mistake',
 )
+const MIGRATION = 'CREATE TABLE orders (id serial PRIMARY KEY, item text)'
+const insert = (item: string): string => `INSERT INTO orders (item) VALUES ('${item}')`
 
-it('brings deleted rows back, and keeps those that were written since', async () => {
+it.skipIf(postgresBin === null).each([
+  [
+    'deleted rows, beside newer ones',
+    `DELETE FROM orders; ${insert('rice')}`,
+    '1|tea\n2|rice\n3|salt\n',
+  ],
+  ['a dropped table', `DROP TABLE orders; ${MIGRATION}`, '1|tea\n2|salt\n'],
+])('brings back %s', async (_, mistake, rows) => {
   const mesh = await TestMesh.create()
   onTestFinished(() => mesh.stop())
-  const node = await mesh.start('one', { databaseArgs: [] })
+  const port = await freePort()
+  const node = await mesh.start('one', {
+    databaseArgs: [],
+    args: ['--postgres-listen', `127.0.0.1:${port}`],
+  })
   await node.ready()
+  const shell = await GuideShell.create({
+    folder: mesh.folder,
+    dataDir: node.dataDir,
+    replacements: [
+      ['-p 7432', `-p ${port}`],
+      ['s3://backups', mesh.folder],
+      ['/var/lib/reedbase-mesh', node.dataDir],
+    ],
+  })
   const run = async (script = ''): Promise<string> => {
-    const filled = script
-      .replaceAll('s3://backups', mesh.folder)
-      .replaceAll('/var/lib/reedbase-mesh', node.dataDir)
-    const rdb = `rdb() { "${process.execPath}" "${resolve('bin/rdb.js')}" "$@"; }`
-    const env = { ...process.env, REEDBASE_DATA_DIR: node.dataDir }
-    return (
-      await promisify(execFile)('bash', ['-ec', `${rdb}\n${filled}`], {
-        cwd: join(mesh.folder, 'one'),
-        env,
-      })
-    ).stdout
+    const { code, stdout, stderr } = await shell.run(script)
+    expect(code, `${script}\n${stderr}`).toBe(0)
+    return stdout
   }
+  const sql = (text: string) => run(`psql -XAtq -h 127.0.0.1 -p 7432 shop -c "${text}"`)
+
   await run(turnOn?.script)
-  await run(
-    `rdb db:query shop "CREATE TABLE orders AS FROM (VALUES (1, 'tea'), (2, 'milk')) AS t(id, item)"`,
-  )
+  await sql(`${MIGRATION}; ${insert('tea')}`)
   const writtenMs = Date.now()
   await until('the archive', async () => {
     const askedMs = Date.now()
-    return (
-      askedMs - ((await node.status()).databases[0]?.replication?.archive?.ageMs ?? Infinity) >
-      writtenMs
-    )
+    const ageMs = (await node.status()).databases[0]?.replication?.archive?.ageMs ?? Infinity
+    return askedMs - ageMs > writtenMs
   })
   const moment = new Date().toISOString()
-  await run(
-    `rdb db:query shop "DELETE FROM orders"; rdb db:query shop "INSERT INTO orders VALUES (3, 'rice')"`,
-  )
+  await sql(mistake)
   for (const { script } of [...recipe, ...others])
     await run(script.replace('--at 10m', `--at ${moment}`))
-  expect(await run('rdb db:query shop "SELECT item FROM orders ORDER BY id" --format csv')).toBe(
-    'item\ntea\nmilk\nrice\n',
-  )
+  await sql(insert('salt'))
+  expect(await sql('SELECT * FROM orders ORDER BY id')).toBe(rows)
 })
