@@ -1,6 +1,8 @@
 /**
  * The CPU time that members spend when an application node joins, leaves or crashes, in this
- * checkout and the last release. PERFORMANCE.md has the method.
+ * checkout and the last release. Both meshes run at once, each with three data nodes and seven
+ * application nodes. A member's time counts until 4 s after a join and 1.5 s after a departure,
+ * less its idle work.
  */
 import { existsSync } from 'node:fs'
 import { setTimeout as delay } from 'node:timers/promises'

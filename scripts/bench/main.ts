@@ -1,4 +1,4 @@
-/** `npm run bench -- NAME`. docs/PERFORMANCE.md has the methods and the results. */
+/** `npm run bench -- NAME`. docs/PERFORMANCE.md has the main methods and results. */
 import { FROM_SOURCES, type Run, runMenu, script } from '../menu.ts'
 
 const built = (line: string): Run => script(`scripts/bench/${line}`)

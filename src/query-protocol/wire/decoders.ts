@@ -1,6 +1,6 @@
 /**
  * Decoders for the frames that every query needs: Request, Response and End. They make the same
- * objects as the generated decoders at a third of the cost (docs/PERFORMANCE.md). A new field of
+ * objects as the generated decoders at a third of the cost. A new field of
  * query.proto needs a line in the switch of its message; test/unit/property/query-decoders.test.ts
  * fails without it.
  *

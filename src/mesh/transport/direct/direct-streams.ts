@@ -1,7 +1,7 @@
 /**
  * Direct streams: each is a TCP connection of its own under TLS 1.3, run by Node's native code and
  * without a multiplexer or protocol negotiation, which cost most of a small query over libp2p
- * (docs/PERFORMANCE.md).
+ * (`npm run bench -- hop`).
  *
  * A stream is authorised on the peer's libp2p connection, which has proved cluster key, label, wire
  * version and PeerId. `/reedbase/direct/1.0` is a request there with the name of the wanted

@@ -26,7 +26,7 @@ describe("columns of the mesh's own database", () => {
   it('are all listed in docs/guides/sql.md, with their types, and no others', async () => {
     const text = await readMarkdown(page)
     for (const { name, columns } of tables)
-      expect(new Set(columnsOf(text, name)), name).toEqual(new Set(columns))
+      expect(new Set(columnsOf(text, name)), name).toEqual(new Set<object>(columns))
     expect(text.match(/^### `\w+`: /gm)).toHaveLength(tables.length)
   })
 
