@@ -125,9 +125,13 @@ describe.skipIf(postgresBin === null)('reads of an application', () => {
   })
 
   it('are spread by one node over its listed servers, beside writes and transactions', async () => {
-    const { query, library, session } = await start(listUrl())
+    // On a busy machine, round trips differ by more than the default tie of 1 ms.
+    const { query, library, session } = await start(listUrl(), {
+      routing: { choice: { tie: '1s' } },
+    })
     const ports = new Set<unknown>()
-    const sessions = await Promise.all(Array.from({ length: 8 }, session))
+    // Each session keeps its random choice, so a few may all choose one server.
+    const sessions = await Promise.all(Array.from({ length: 24 }, session))
     await until('both servers', async () => {
       for (const port of await Promise.all(sessions.map((ask) => ask(PORT)))) ports.add(port)
       return ports.size === 2
