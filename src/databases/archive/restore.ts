@@ -93,7 +93,7 @@ async function choose(
   const nearest = findings.flatMap(({ nearestMs }) => nearestMs.map(timeText)).sort()
   if (wanted.wallMs === undefined || nearest.length === 0)
     throw archiveError(`${store.url} has no whole state yet`, 'rdb status at the primary says why.')
-  const endMs = Math.max(...findings.map(({ archivedUntilMs }) => archivedUntilMs))
+  const endMs = Math.max(...findings.flatMap((one) => [one.archivedUntilMs, ...one.nearestMs]))
   throw archiveError(
     `${store.url} does not cover ${timeText(wanted.wallMs)}`,
     `Restore a moment near it: ${nearest.map((time) => `--at ${time}`).join(' or ')}. The archive ends at ${timeText(endMs)}.`,
