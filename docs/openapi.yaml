@@ -1473,7 +1473,7 @@ components:
         listedServers:
           description: The servers of URLs with `servers=all`.
           type: array
-          items: { $ref: '#/components/schemas/Nodes/properties/nodes/items' }
+          items: { $ref: '#/components/schemas/NodeRow' }
         tokenProblem: { type: string, description: Why this node refuses leases. }
         isHttpOpen: { type: boolean, description: HTTP serves clients without a token. }
         postgres:
@@ -1764,6 +1764,66 @@ components:
               nextStep: { type: string }
               reads: { type: integer }
               ratio: { type: number }
+    NodeRow:
+      type: object
+      required:
+        [
+          name,
+          peerId,
+          type,
+          state,
+          status,
+          statusReason,
+          role,
+          lagMs,
+          cpuPercent,
+          memoryPercent,
+          inFlight,
+          overloaded,
+          drill,
+          latencyMs,
+          lastCheckWallMs,
+          timedOut,
+        ]
+      properties:
+        name: { type: string }
+        peerId: { type: string }
+        type: { enum: [local, remote] }
+        isListed:
+          description:
+            A server of a URL with `servers=all`. `name` and `peerId` are its `host:port`.
+          const: true
+        beside: { $ref: '#/components/schemas/PeerBeside' }
+        database: { type: string, description: Only for a listed server. }
+        ready: { type: boolean, description: Only for a listed server. }
+        nextStep: { type: [string, 'null'], description: Only for a listed server. }
+        state: { $ref: '#/components/schemas/MemberState' }
+        status: { $ref: '#/components/schemas/PeerStatus' }
+        statusReason: { type: [string, 'null'] }
+        role: { type: string }
+        lagMs: { type: [number, 'null'] }
+        cpuPercent: { type: [number, 'null'] }
+        memoryPercent: { type: [number, 'null'] }
+        inFlight: { type: [integer, 'null'] }
+        overloaded: { type: boolean }
+        drill: { type: boolean }
+        latencyMs: { type: [number, 'null'] }
+        lastCheckWallMs: { type: [number, 'null'] }
+        timedOut: { type: boolean, description: The last check got no answer. }
+        expected:
+          description: The mean CPU of the next 30 minutes. Absent without a trusted forecast.
+          type: object
+          required: [cpuPercent, lowPercent, highPercent, overloaded]
+          properties:
+            cpuPercent: { type: integer }
+            lowPercent: { type: integer }
+            highPercent: { type: integer }
+            overloaded: { type: boolean, description: The node expects an overload. }
+        replication: { $ref: '#/components/schemas/Replication' }
+        notes:
+          description: Sentences about takeover and unmerged files. Absent without any.
+          type: array
+          items: { type: string }
     Nodes:
       type: object
       required: [database, pingIntervalMs, thresholds, nodes]
@@ -1774,66 +1834,7 @@ components:
         reads: { $ref: '#/components/schemas/Reads' }
         nodes:
           type: array
-          items:
-            type: object
-            required:
-              [
-                name,
-                peerId,
-                type,
-                state,
-                status,
-                statusReason,
-                role,
-                lagMs,
-                cpuPercent,
-                memoryPercent,
-                inFlight,
-                overloaded,
-                drill,
-                latencyMs,
-                lastCheckWallMs,
-                timedOut,
-              ]
-            properties:
-              name: { type: string }
-              peerId: { type: string }
-              type: { enum: [local, remote] }
-              isListed:
-                description:
-                  A server of a URL with `servers=all`. `name` and `peerId` are its `host:port`.
-                const: true
-              beside: { $ref: '#/components/schemas/PeerBeside' }
-              database: { type: string, description: Only for a listed server. }
-              ready: { type: boolean, description: Only for a listed server. }
-              nextStep: { type: [string, 'null'], description: Only for a listed server. }
-              state: { $ref: '#/components/schemas/MemberState' }
-              status: { $ref: '#/components/schemas/PeerStatus' }
-              statusReason: { type: [string, 'null'] }
-              role: { type: string }
-              lagMs: { type: [number, 'null'] }
-              cpuPercent: { type: [number, 'null'] }
-              memoryPercent: { type: [number, 'null'] }
-              inFlight: { type: [integer, 'null'] }
-              overloaded: { type: boolean }
-              drill: { type: boolean }
-              latencyMs: { type: [number, 'null'] }
-              lastCheckWallMs: { type: [number, 'null'] }
-              timedOut: { type: boolean, description: The last check got no answer. }
-              expected:
-                description: The mean CPU of the next 30 minutes. Absent without a trusted forecast.
-                type: object
-                required: [cpuPercent, lowPercent, highPercent, overloaded]
-                properties:
-                  cpuPercent: { type: integer }
-                  lowPercent: { type: integer }
-                  highPercent: { type: integer }
-                  overloaded: { type: boolean, description: The node expects an overload. }
-              replication: { $ref: '#/components/schemas/Replication' }
-              notes:
-                description: Sentences about takeover and unmerged files. Absent without any.
-                type: array
-                items: { type: string }
+          items: { $ref: '#/components/schemas/NodeRow' }
     Replication:
       description: A source or a follower. Absent for other copies, and if its node does not answer.
       type: object

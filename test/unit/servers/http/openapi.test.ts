@@ -124,3 +124,8 @@ describe('docs/openapi.yaml', () => {
     expect(text).not.toMatch(/\/home\/|\/work\/|\/tmp\//)
   })
 })
+
+it('refers only to whole components, because generators of types fail on their parts', async () => {
+  const text = await readFile(new URL('../../../../docs/openapi.yaml', import.meta.url), 'utf8')
+  expect(text.match(/#\/components\/\w+\/\w+\/.*/g)).toBeNull()
+})
