@@ -1,7 +1,7 @@
 /** Tells a column of categories, such as `10-19` or `15 min`, from numbers with a stray cell. */
 import { DISTINCT_MAX } from './cell-examples.ts'
 
-/** A scale has at most so many steps, unless it counts small things such as years. */
+/** Most different numbers in a column of categories. Numbers below 100 may be more. */
 const STEPS_MAX = 10
 export const CURRENCY = 'USD|EUR|GBP|CHF|JPY|CNY|INR|CAD|AUD|(?:kr|Rs|Fr)[.]?'
 /** A whole number with a unit other than money, such as `64 GB`. */

@@ -206,7 +206,7 @@ export function textNotices(
   const strays = known?.isDoubt === true ? [] : strayTexts(facts)
   if (strays.length > 0) return [strayNotice(column, strays)]
   const { distinct, misfit } = facts.examples
-  // After many dates in digits, only the misfit shows the other spelling.
+  // Dates in digits can fill `distinct`, so add the first cell that made the column text.
   const dates = namedMonthNotices(
     column,
     misfit === null || distinct.includes(misfit) ? distinct : [...distinct, misfit],

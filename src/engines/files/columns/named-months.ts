@@ -52,7 +52,7 @@ function advice(column: string, example: string, dateFormat: string | undefined)
 function isDate(cell: string): boolean {
   if (!/\d/.test(cell)) return false
   const shape = shapeOf(cell)
-  // Excel writes `Sep-19` and `28-Sep`. In other languages, `Set 10` would be a date, too.
+  // Excel writes `Sep-19` and `28-Sep`. Accept only English names: `Set 10` is rarely a date.
   return shape === 'M D' || shape === 'D M' ? ENGLISH_MONTH.test(cell) : DATE_SHAPE.test(shape)
 }
 
