@@ -121,8 +121,7 @@ export class StatementClassifier {
       const exportsSnapshot = functions.some((name) => EXPORTS_SNAPSHOT.test(name))
       kinds.push(exportsSnapshot ? { ...placed, isGrantedByReplica: true } : placed)
     }
-    if (!(elsewhere ?? this.#code).tiesByColumn(sql)) return kinds
-    return kinds.map((kind) => ({ tie: 'state', ...kind }))
+    return (elsewhere ?? this.#code).withColumnCalls(kinds, sql)
   }
 
   /** Checks a statement of a read-only client. @throws MeshError ERR_FORBIDDEN */

@@ -96,7 +96,10 @@ export class CodeCatalog {
     const effects = await this.effectsOf(written)
     const escapes = this.#isUnknown(written) || this.#escapes(written.harmless?.names ?? [])
     const tie = this.#tieOf(written, effects)
-    const kind = { ...written, ...(escapes && { harmless: undefined }), ...(tie && { tie }) }
+    const kind = this.#withCodeSettings(
+      { ...written, ...(escapes && { harmless: undefined }), ...(tie && { tie }) },
+      effects,
+    )
     if ((effects & (Effect.locks | Effect.pins)) !== 0)
       return { ...kind, server: 'primary', isGrantedByReplica: true }
     if ((effects & Effect.needsPrimary) !== 0) return { ...kind, server: 'primary' }
@@ -104,20 +107,35 @@ export class CodeCatalog {
     return asksOwn ? { ...kind, server: 'own' } : kind
   }
 
-  /** Whether the text may call a function as `row.name` that ties a transaction to its server. */
-  tiesByColumn(sql: string): boolean {
-    const { map } = this.#code
+  /** Adds to the kinds of a text what the functions do that it may call as `row.name`. */
+  withColumnCalls(kinds: readonly StatementKind[], sql: string): readonly StatementKind[] {
+    let effects = 0
     for (const [, name = ''] of sql.matchAll(AFTER_DOT))
-      if (map?.tiesAsColumn(name.toLowerCase()) === true) return true
-    return false
+      effects |= this.#code.map?.effectsAsColumn(name.toLowerCase()) ?? 0
+    if (effects === 0) return kinds
+    return kinds.map((kind) => this.#withCodeSettings({ tie: 'state', ...kind }, effects))
+  }
+
+  #withCodeSettings(kind: StatementKind, effects: number): StatementKind {
+    const { map } = this.#code
+    if (kind.effect !== 'read') return kind
+    const isHidden = (effects & (Effect.hidesLocalSetting | Effect.leavesState)) !== 0
+    if (map === null ? this.#isUnchecked(kind) : isHidden)
+      return { ...kind, codeSettings: 'unknown' }
+    const maySet = (effects & Effect.tiesTransaction) !== 0 || this.#isUnchecked(kind)
+    return map !== null && maySet ? { codeSettings: map.transactionSettings, ...kind } : kind
+  }
+
+  /** Whether the code behind the statement's names may have changed unseen. */
+  #isUnchecked(used: Used): boolean {
+    return this.#failedMs !== -Infinity && namesOf(used).length > 0
   }
 
   #tieOf(written: StatementKind, effects: number): StatementKind['tie'] {
     if ((effects & Effect.readsNow) !== 0) return 'now'
     if ((effects & Effect.readsClock) !== 0) return written.tie ?? 'clock'
-    const isUnchecked = this.#failedMs !== -Infinity && namesOf(written).length > 0
     const leavesState = (effects & (Effect.tiesTransaction | Effect.leavesState)) !== 0
-    return written.tie ?? (leavesState || isUnchecked ? 'state' : undefined)
+    return written.tie ?? (leavesState || this.#isUnchecked(written) ? 'state' : undefined)
   }
 
   #check(names: readonly string[], isNeeded = false): Promise<void> {

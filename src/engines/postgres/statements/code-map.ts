@@ -4,7 +4,7 @@
  * apart, so the map errs towards an effect.
  */
 import { isHarmlessFunction, showsEscape } from '../read-only/harmless-code.ts'
-import { LASTING_FUNCTIONS, namesIn, settingsIn } from './code-text.ts'
+import { LASTING_FUNCTIONS, namesIn, settingsIn, transactionSettingsIn } from './code-text.ts'
 import { ROLE_SETTING, serverFor } from './statement-kinds.ts'
 import { HARMLESS_VOLATILE } from './statement-policy.ts'
 
@@ -33,6 +33,8 @@ export const Effect = {
    * May leave something for the rest of the transaction: a setting, a cursor, a foreign snapshot.
    */
   tiesTransaction: 2048,
+  /** May make a setting for the transaction that is missing from `transactionSettings`. */
+  hidesLocalSetting: 4096,
 } as const
 
 /**
@@ -68,6 +70,8 @@ const CLOCK =
 /** Computed SQL may do anything. */
 const TRANSACTION_STATE = /\b(?:set_config|set\s+local|execute|refcursor|open\s+\S+\s+for)\b/i
 const TIES = Effect.readsNow | Effect.readsClock | Effect.tiesTransaction
+/** Built-in settings that any role may read. Those that change its rights come last. */
+const CONTEXT_SETTINGS = ['search_path', 'session_authorization', 'role']
 const PINNING = Effect.runs | Effect.leavesState | Effect.pins
 
 /**
@@ -82,6 +86,8 @@ export class CodeMap {
   readonly all: number
   /** The settings with a dot that the code sets by name. */
   readonly settingNames: readonly string[]
+  /** The settings that the code may make for a transaction, in an order in which they can be set. */
+  readonly transactionSettings: readonly string[]
 
   constructor(objects: readonly StoredObject[]) {
     const users = new Map<string, string[]>()
@@ -90,6 +96,7 @@ export class CodeMap {
       users.get(name)?.push(user)
     }
     const settingNames = new Set<string>()
+    const localNames = new Set<string>()
     const hasTriggers = objects.some(([kind]) => kind === 'write')
     const withBody = new Set(objects.flatMap(([kind, name]) => (kind === 'function' ? name : [])))
     for (const [kind, written, code] of objects) {
@@ -114,11 +121,11 @@ export class CodeMap {
       )
         this.#add(key, Effect.tiesTransaction)
       if (code === null) continue
-      const settings = settingsIn(code)
-      for (const setting of settings.names) settingNames.add(setting.toLowerCase())
-      if (settings.configures || SET_OR_LISTEN.test(code)) this.#add(key, Effect.leavesState)
-      if (settings.isHidden) this.#add(key, PINNING | Effect.hidesSetting)
-      if (KEPT_OBJECT.test(code) && !DROPPED_ON_COMMIT.test(code)) this.#add(key, PINNING)
+      for (const setting of settingsIn(code).names) settingNames.add(setting.toLowerCase())
+      for (const setting of transactionSettingsIn(code))
+        if (setting.includes('.')) localNames.add(setting)
+        else if (!CONTEXT_SETTINGS.includes(setting)) this.#add(key, Effect.hidesLocalSetting)
+      this.#add(key, stateShownBy(code))
       const used = namesIn(code)
       for (const one of WRITES.test(code) ? [...used, ...used.map(changeOf)] : used) uses(key, one)
     }
@@ -127,9 +134,12 @@ export class CodeMap {
         for (const one of READ_ANY) uses(one, name.toLowerCase())
     this.#spread(users)
     const unnamed = this.#effects.get('') ?? 0
-    this.#unnamed = (unnamed & Effect.runs) | ((unnamed & TIES) === 0 ? 0 : Effect.tiesTransaction)
+    this.#unnamed =
+      (unnamed & (Effect.runs | Effect.hidesLocalSetting)) |
+      ((unnamed & TIES) === 0 ? 0 : Effect.tiesTransaction)
     this.all = [...this.#effects.values()].reduce((all, effects) => all | effects, 0)
     this.settingNames = [...settingNames]
+    this.transactionSettings = [...localNames, ...CONTEXT_SETTINGS]
   }
 
   /** Whether a function of this name may write. */
@@ -137,9 +147,10 @@ export class CodeMap {
     return this.#volatile.has(name)
   }
 
-  /** Whether `row.name` may call a function that ties a transaction to its server. */
-  tiesAsColumn(name: string): boolean {
-    return this.#effects.has(name) && ((this.#effects.get(`${name}(`) ?? 0) & TIES) !== 0
+  /** The effects of `row.name`, if that may call a function that ties a transaction to its server. */
+  effectsAsColumn(name: string): number {
+    const effects = this.#effects.has(name) ? (this.#effects.get(`${name}(`) ?? 0) : 0
+    return (effects & TIES) === 0 ? 0 : effects
   }
 
   /** Returns whether that was news. */
@@ -169,6 +180,14 @@ export class CodeMap {
       effects |= this.#effectsOf(name) | (isWriting ? (this.#effects.get(changeOf(name)) ?? 0) : 0)
     return effects
   }
+}
+
+/** Returns the effects on the session that code shows itself, without the code that it calls. */
+export function stateShownBy(code: string): number {
+  const { configures, isHidden } = settingsIn(code)
+  if (isHidden) return PINNING | Effect.hidesSetting
+  if (KEPT_OBJECT.test(code) && !DROPPED_ON_COMMIT.test(code)) return PINNING
+  return configures || SET_OR_LISTEN.test(code) ? Effect.leavesState : 0
 }
 
 function changeOf(table: string): string {

@@ -34,6 +34,9 @@ const DOTTED_SET =
 /** A string that begins a SET, and ends or has a placeholder before the name is complete. */
 const COMPUTED_SET = /['$]\s*set\s+(?:session\s+)?[\w."]*['$%]/i
 
+/** Captures the name, unless it is computed, or spelt with keywords other than ROLE. */
+const LOCAL_SET = /\bset\s+local\b\s*(?:(role(?=\s)|[\w$."]+(?=\s*=|\s+to\b)))?/gi
+
 /** Returns the names in lower case. A name that is called is also there as `name(`. */
 export function namesIn(text: string): string[] {
   const lower = text.toLowerCase()
@@ -56,6 +59,12 @@ export function settingsIn(text: string): SettingsInText {
     isHidden:
       configured.includes(undefined) || (/\bexecute\b/i.test(text) && COMPUTED_SET.test(text)),
   }
+}
+
+/** Returns the names in `set_config` and SET LOCAL, in lower case; empty for one that is computed. */
+export function transactionSettingsIn(code: string): string[] {
+  const matches = [...code.matchAll(CONFIG_NAME), ...code.matchAll(LOCAL_SET)]
+  return matches.map(([, name = '']) => name.replaceAll('"', '').toLowerCase())
 }
 
 /** Removes the name of each call `set_config(…, true)`, whose effect ends with the transaction. */

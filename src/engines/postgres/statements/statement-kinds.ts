@@ -31,6 +31,9 @@ export interface StatementKind {
    * there.
    */
   readonly tie?: 'now' | 'clock' | 'state'
+  /** The settings that stored code may make during a read; `unknown` if they cannot be listed. */
+  readonly codeSettings?: readonly string[] | 'unknown'
+  readonly isSavepoint?: true
   /** The statement may set `search_path`, so later names may mean other tables. */
   readonly setsPath?: true
   /** `takes`: reads tables as they are now. `keeps`: the block has only one snapshot. */
@@ -217,6 +220,7 @@ function kindOfStep(tree: Tree): StatementKind {
     case 'TRANS_STMT_PREPARE':
       return { ...WRITE, step: 'commit' }
     case 'TRANS_STMT_SAVEPOINT':
+      return { ...SESSION, effect: 'setting', isSavepoint: true }
     case 'TRANS_STMT_RELEASE':
     case 'TRANS_STMT_ROLLBACK_TO':
       return { ...SESSION, effect: 'setting' }

@@ -181,6 +181,8 @@ export class Forwarder {
       opensPortal: opensPortal(messages ?? NO_BYTES),
       isFailed: machine.isFailed,
     })
+    const question = this.replicaBlock.question()
+    if (question !== null) link.current?.write(machine.askInBlock(question))
   }
 
   textsOf(messages: Buffer): MessageTexts {

@@ -22,7 +22,7 @@ import { StatementChecks } from './state/statement-checks.ts'
 import { StatementRuns } from './statement-runs.ts'
 import { Requests } from './translation/requests.ts'
 import { Responses } from './translation/responses.ts'
-import { Restores } from './translation/restores.ts'
+import { Restores, runOwn } from './translation/restores.ts'
 import { settingsQuery } from './state/session-state.ts'
 
 const SYNC_MESSAGE = new MessageWriter().sync().take()
@@ -208,6 +208,12 @@ export class RelayMachine {
   /** Returns the query for a question of the relay's own. The server must be quiet. */
   ask({ sql, finish }: Question): Buffer {
     return this.#query(sql, ({ value, error }) => finish(error === null ? value : null))
+  }
+
+  /** Like `ask` for a single statement, but keeps a portal that the client has read only in part. */
+  askInBlock({ sql, finish }: Question): Buffer {
+    this.#batches.addOwn(true, ({ value, error }) => finish(error === null ? value : null))
+    return runOwn(new MessageWriter(), sql).sync().take()
   }
 
   /** Returns the next batch of the machine's own when the server is quiet, or null. */

@@ -60,7 +60,7 @@ export class RelaySession implements ClientSession, LinkReceiver {
       textsOf: (messages) => this.#forwarder.textsOf(messages),
       clock,
       replica: () => (link.isOnReplica ? (link.current?.state ?? null) : null),
-      isBlockFull: () => this.#forwarder.replicaBlock.isFull,
+      block: () => this.#forwarder.replicaBlock,
     })
     access.handleSettings(settings)
     const textOf = (name: string): string | undefined => machine.textOf(name)

@@ -9,6 +9,8 @@ import { isStandby, type LinkState } from '../../../engines/postgres/links/serve
 import type { StatementKind } from '../../../engines/postgres/statements/statement-kinds.ts'
 import type { StayReason } from '../../../queries/routing/core/stay-reasons.ts'
 import type { ClientRights } from '../../../query-protocol/core/client-rights.ts'
+import { hidesSettings } from './blocks/code-settings.ts'
+import type { MovableBlock } from './blocks/movable-block.ts'
 import { isReadCommittedOn, ISOLATION_SETTING } from './blocks/default-isolation.ts'
 import { whyBlockMoves, whyAtPrimary } from './blocks/writable-block.ts'
 import { WriteHabit } from './blocks/write-habit.ts'
@@ -37,8 +39,8 @@ export interface SessionAccessDeps {
   readonly textsOf: (messages: Buffer) => MessageTexts
   /** Returns the session's connection if it leads to a replica. */
   readonly replica: () => LinkState | null
-  /** Whether the block on the replica has so many settings that it must move now. */
-  readonly isBlockFull: () => boolean
+  /** Returns the record of the block that is open on a replica. */
+  readonly block: () => Pick<MovableBlock, 'isFull' | 'reads' | 'movesUnnoticed'>
   readonly clock: Pick<Clock, 'nowMs'>
 }
 
@@ -142,7 +144,7 @@ export class SessionAccess {
       const fit = kinds === null ? null : workers.known(kinds)
       return fit === true && this.#needInCluster(messages, true, isIdle) === this.current
     }
-    if (kinds === null) return false
+    if (kinds === null || (!isIdle && hidesSettings(kinds))) return false
     if (!isIdle) return this.#needInBlock(messages, kinds) === this.current
     if (this.#mustAskIsolation(kinds)) return false
     return this.#needOf(messages, kinds) === this.current && (!this.#mayWrite || this.mayBeginHere)
@@ -206,7 +208,9 @@ export class SessionAccess {
       messages,
       source.statements.valid(named) ?? (await source.statements.find(named)),
     )
-    if (isIdle && this.#mustAskIsolation(kinds)) await source.blocks?.isolation.find()
+    const needsIsolation = isIdle ? this.#mustAskIsolation(kinds) : this.#leavesForSettings(kinds)
+    if (needsIsolation && source.blocks?.isolation.known() === null)
+      await source.blocks.isolation.find()
     return isIdle ? this.#needOf(messages, kinds) : this.#needInBlock(messages, kinds)
   }
 
@@ -224,9 +228,9 @@ export class SessionAccess {
    */
   #needInBlock(messages: Buffer, kinds: Kinds): Need {
     if (this.#mayWrite) {
-      const { replica, isBlockFull, textsOf } = this.#deps
+      const { replica, block, textsOf } = this.#deps
       const link = replica()
-      const mustLeave = link === null || !isStandby(link) || isBlockFull()
+      const mustLeave = link === null || !isStandby(link) || block().isFull
       return this.#needFor(
         mustLeave ? 'needs-server' : whyBlockMoves(messages, textsOf(messages), kinds),
       )
@@ -237,8 +241,22 @@ export class SessionAccess {
       (server === 'primary' && effect !== 'write') ||
       (expectsPrimary && server !== 'any')
     const needsPrimary =
-      kinds?.some(differs) === true || (!this.#isLimited && leavesBatchOpen(messages))
+      kinds?.some(differs) === true ||
+      (!this.#isLimited && leavesBatchOpen(messages)) ||
+      (this.#leavesForSettings(kinds) && this.#movesUnnoticed)
     return needsPrimary ? 'write' : this.current
+  }
+
+  /** Whether a block should go to the primary now, because these statements would tie it down. */
+  #leavesForSettings(kinds: Kinds): boolean {
+    return hidesSettings(kinds) && this.#deps.source.blocks?.obstacle() === null
+  }
+
+  get #movesUnnoticed(): boolean {
+    const { reads, movesUnnoticed } = this.#deps.block()
+    const isReadCommitted =
+      this.#isolationSetting === undefined && this.#deps.source.blocks?.isolation.known() === true
+    return reads === 0 || (movesUnnoticed && isReadCommitted)
   }
 
   #needFor(reason: StayReason | null): Need {
@@ -276,6 +294,7 @@ export class SessionAccess {
       relevant === null ||
       relevant.some(({ server }) => server === 'primary') ||
       this.staysAtPrimary ||
+      (kinds?.[0]?.step === 'begin' && this.#leavesForSettings(kinds)) ||
       (!this.#isLimited && leavesBatchOpen(messages))
     const particular = relevant?.find(({ server }) => server !== 'any')
     if (particular !== undefined) this.reason = whyAtPrimary(particular)

@@ -7,6 +7,8 @@ import { splitAtSemicolons, fromFirstToken } from '../../../../sql/statements.ts
 import type { ReportFields } from '../../wire/server-messages.ts'
 import { FAIL, type ReopenedBlock } from '../failures/client-block.ts'
 import type { Kinds } from '../statement-access.ts'
+import type { Question } from '../state/session-tracker.ts'
+import { codeSettingsQuery, codeSettingsStep } from './code-settings.ts'
 
 const FAIL_UNLESS_READ_COMMITTED = `SELECT 1 / (pg_catalog.current_setting('transaction_isolation') = 'read committed')::pg_catalog.int4`
 /** A block that may write leaves its replica at the first limit, so it never reaches the second. */
@@ -38,6 +40,8 @@ export class MovableBlock {
   #hasSet = false
   #hasCursor = false
   #isFailed = false
+  /** The settings that stored code may have made in the last batch, until they have been read. */
+  #unread: readonly string[] | null = null
   /** `next`: the next snapshot serves the rest of the block. */
   #snapshots: 'each' | 'next' | 'none' = 'each'
 
@@ -53,7 +57,27 @@ export class MovableBlock {
 
   /** Whether the block can go on at another server with these statements. */
   canMove(next: Kinds): boolean {
-    return this.#settings !== null && (!this.#hasCursor || endsBlock(next?.[0]))
+    const isKnown = this.#settings !== null && this.#unread === null
+    return isKnown && (!this.#hasCursor || endsBlock(next?.[0]))
+  }
+
+  /** Whether a move would take away neither the block's one snapshot nor its `now()`. */
+  get movesUnnoticed(): boolean {
+    return this.#snapshots !== 'none' && !this.hasReadNow
+  }
+
+  /** Returns what the replica must be asked right after a batch, or null. */
+  question(): Question | null {
+    if (this.#unread === null || this.#settings === null) return null
+    return {
+      sql: codeSettingsQuery(this.#unread),
+      finish: (answer) => {
+        const step = answer === null ? null : codeSettingsStep(answer)
+        this.#unread = null
+        if (step === null) this.#settings = null
+        else if (step !== this.#settings?.at(-1)) this.#record(step)
+      },
+    }
   }
 
   /** Records a batch of which `completed` statements have succeeded. */
@@ -83,11 +107,16 @@ export class MovableBlock {
     this.#hasCursor ||= opensPortal
     // The statement that failed may have taken a snapshot.
     this.#hasRead ||= isFailed
+    // The error has undone all settings since the last savepoint.
+    if (isFailed) this.#unread = null
     this.#isFailed = isFailed
   }
 
   #addStatement(sql: string | Buffer, kind: StatementKind): void {
-    const { snapshot, step, effect, isChained, tie } = kind
+    const { snapshot, step, effect, isChained, tie, codeSettings, isSavepoint } = kind
+    if (codeSettings === 'unknown' || (isSavepoint === true && this.#unread !== null))
+      this.#settings = null
+    else this.#unread = endsBlock(kind) ? null : (codeSettings ?? this.#unread)
     this.hasReadNow = !endsBlock(kind) && (this.hasReadNow || tie === 'now')
     if (snapshot === 'keeps') this.#snapshots = 'next'
     else if (snapshot === 'takes' && this.#snapshots === 'next') this.#snapshots = 'none'
@@ -136,6 +165,7 @@ export class MovableBlock {
   clear(): void {
     this.#bytes = this.reads = this.readMs = 0
     this.hasReadNow = false
+    this.#unread = null
     this.#settings = []
     this.#hasRead = false
     this.#hasSet = false

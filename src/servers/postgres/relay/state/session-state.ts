@@ -64,11 +64,15 @@ UNION ALL SELECT 'role', pg_catalog.current_setting('role')
 }
 
 /** Builds an object of the fields in hexadecimal, which no encoding of the client changes. */
-function hexJson(fields: string): string {
+export function hexJson(fields: string): string {
   return `pg_catalog.encode(pg_catalog.convert_to(pg_catalog.json_build_object(${fields})::pg_catalog.text, 'UTF8'), 'hex')`
 }
 
-function textArray(texts: Iterable<string>): string {
+export function readHexJson(value: string): unknown {
+  return JSON.parse(Buffer.from(value, 'hex').toString())
+}
+
+export function textArray(texts: Iterable<string>): string {
   return `ARRAY[${[...texts].map(quote).join()}]::pg_catalog.text[]`
 }
 
@@ -93,7 +97,7 @@ export function lastvalAnswer(sql: string, value: string): string | null {
 
 /** Parses the single value that `stateQuery` returns. */
 export function readState(value: string): SessionState {
-  const read = JSON.parse(Buffer.from(value, 'hex').toString()) as {
+  const read = readHexJson(value) as {
     readonly version: string
     readonly settings: Readonly<Record<string, string>> | null
     readonly defaults: readonly string[] | null

@@ -9,7 +9,7 @@ import { MAY_RESET, type Reset, resetsIn } from '../state/resets.ts'
 
 /** The name of the statement and of the portal that the relay runs within a client's batch. */
 export const OWN_STATEMENT = 'reedbase_own'
-/** The number of messages with which the server answers one call of `run`. */
+/** The number of messages with which the server answers one call of `runOwn`. */
 const RESPONSES_OF_RUN = 6
 const ACKNOWLEDGEMENTS: ReadonlySet<number> = new Set([
   BackendMessage.parseComplete,
@@ -82,7 +82,7 @@ export class Restores {
     const writer = new MessageWriter().parse('', sql, []).bind('', []).execute().closeStatement('')
     this.#insert(0, 2)
     this.#insert(1, 1 + sets.length * RESPONSES_OF_RUN)
-    return sets.reduce(run, writer).sync().take()
+    return sets.reduce(runOwn, writer).sync().take()
   }
 
   /** `sql` is the text of the statement, or null if it resets nothing. */
@@ -109,7 +109,7 @@ export class Restores {
     if (sets === undefined) return null
     this.#portals.delete(portal)
     this.#insert(1, sets.length * RESPONSES_OF_RUN)
-    return Buffer.concat([message, sets.reduce(run, new MessageWriter()).take()])
+    return Buffer.concat([message, sets.reduce(runOwn, new MessageWriter()).take()])
   }
 
   #insert(after: number, responses: number, text = { at: 0, length: 0 }): void {
@@ -168,7 +168,7 @@ function insertedText({ sets }: Reset): string {
 }
 
 /** Runs a statement, and leaves the client's unnamed statement and portal alone. */
-function run(writer: MessageWriter, sql: string): MessageWriter {
+export function runOwn(writer: MessageWriter, sql: string): MessageWriter {
   writer.closeStatement(OWN_STATEMENT).parse(OWN_STATEMENT, sql, [])
   writer.bind(OWN_STATEMENT, [], OWN_STATEMENT).execute(OWN_STATEMENT)
   return writer.closePortal(OWN_STATEMENT).closeStatement(OWN_STATEMENT)
