@@ -133,7 +133,9 @@ export class Engine implements PostgresEngine {
       history: this.failover.history,
       primaryPosition: () => this.failover.askPosition(),
       isPrimaryMissing: () => this.failover.isPrimaryMissing,
+      onPoll: () => this.#endStrays(),
       onChange: () => {
+        this.#endStrays()
         this.#forget()
         this.#positions.handleChange()
         this.prepared.forget()
@@ -144,6 +146,7 @@ export class Engine implements PostgresEngine {
         this.#notify()
       },
     })
+    target.choice.watched = this.failover
     this.prepared = new PostgresPrepared({
       database,
       watch: this.#watch,
@@ -224,6 +227,11 @@ export class Engine implements PostgresEngine {
   async needsCoordinator(sql: string): Promise<boolean | null> {
     const fits = await this.workerStatements.fit(await this.#classifier.formsOf(sql))
     return fits === null ? null : !fits
+  }
+
+  #endStrays(): void {
+    this.#links.endStrays()
+    this.#reader?.links.endStrays()
   }
 
   #notify(): void {
@@ -361,6 +369,8 @@ export class Engine implements PostgresEngine {
           this.#pool.release(on, state, true)
         },
       })
+      if (on.client.isShared)
+        await this.#classifier.checkLeavesNothing(request.sql, inspection.facts)
       const { start, encoder } = await this.#start(run, request, inspection)
       delivered = true
       if (isDoneByFirstRow(inspection.facts)) run.commitOnEnd()

@@ -14,6 +14,7 @@ import { cancelledError } from '../engine-errors.ts'
 import { coverageOf, type Coverage } from './core/coverage.ts'
 import type { PostgresFailover } from './failover.ts'
 import type { HistoryCheck } from './history-check.ts'
+import { STARTED_US } from './server-reading.ts'
 import type { ServerState, ServerWatch } from './server-watch.ts'
 import { UnsentLog } from './unsent-log.ts'
 
@@ -53,7 +54,7 @@ const SNAPSHOT_QUERY = 'SELECT pg_catalog.txid_current_snapshot()'
 
 const REPLAYED_QUERY = `SELECT pg_catalog.pg_last_wal_replay_lsn()::text,
   (SELECT received_tli FROM pg_catalog.pg_stat_wal_receiver),
-  pg_catalog.txid_snapshot_xmin(pg_catalog.txid_current_snapshot())`
+  pg_catalog.txid_snapshot_xmin(pg_catalog.txid_current_snapshot()), ${STARTED_US}`
 
 /** Maximum wait for replay. Healthy replicas lag less; beyond it the primary responds sooner. */
 const REPLAY_WAIT_MS = 100
@@ -171,7 +172,10 @@ export class ServerPositions {
     this.#resetIfChanged(state)
     return coverageOf(wanted, {
       isPrimary: state.role === 'primary' && !isReplaced,
-      lineage: isReplaced || this.#deps.history?.isAstray === true ? null : lineageOf(state),
+      lineage:
+        isReplaced || state.isSeveral === true || this.#deps.history?.isAstray === true
+          ? null
+          : lineageOf(state),
       newestTimeline: inUse?.system === wanted.system ? inUse.timeline : 0,
       replayed: this.#isLevelWith(wanted) ? wanted.lsn : this.#replayed,
       ends: this.#ends,
@@ -220,9 +224,13 @@ export class ServerPositions {
   async #askReplayed(): Promise<void> {
     const { watch } = this.#deps
     const { state } = watch
-    const [[lsn, timeline, endedBelow] = []] = (await watch.queryServer(REPLAYED_QUERY, [])) ?? []
-    // The replica has switched timelines since the watch last polled.
-    if (typeof timeline === 'string' && Number(timeline) !== lineageOf(state)?.timeline) {
+    const [[lsn, timeline, endedBelow, startedUs] = []] =
+      (await watch.queryServer(REPLAYED_QUERY, [])) ?? []
+    // Since the watch last polled, the replica has switched timelines, or another one answers.
+    if (
+      differs(timeline, lineageOf(state)?.timeline) ||
+      differs(startedUs, watch.state.report?.startedUs)
+    ) {
       await watch.poll()
       return
     }
@@ -325,6 +333,10 @@ export class ServerPositions {
       { details: { started: 'no', position: writePosition({ ...lineage, lsn: 0n }) } },
     )
   }
+}
+
+function differs(answered: string | null | undefined, known: number | undefined): boolean {
+  return typeof answered === 'string' && Number(answered) !== known
 }
 
 function lineageOf({ history }: ServerState): Lineage | null {

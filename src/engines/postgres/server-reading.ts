@@ -27,6 +27,10 @@ const COLUMNS = `r.recovering,
     (SELECT extract(epoch FROM clock_timestamp() - last_msg_receipt_time) * 1000 FROM pg_catalog.pg_stat_wal_receiver)`
 const SOURCE = 'FROM (SELECT pg_catalog.pg_is_in_recovery() AS recovering) r'
 
+/** Tells servers apart, also the replicas of one primary: no two start in the same microsecond. */
+export const STARTED_US =
+  '(extract(epoch FROM pg_catalog.pg_postmaster_start_time()) * 1000000)::bigint'
+
 /** The name of the current WAL file starts with the timeline, in hexadecimal. */
 const PRIMARY_TIMELINE = `('x' || left(pg_catalog.pg_walfile_name(pg_catalog.pg_current_wal_lsn()), 8))::bit(32)::int`
 
@@ -44,7 +48,7 @@ const READING_WITH_TIMELINE_QUERY = `SELECT ${COLUMNS},
         (SELECT min_recovery_end_timeline FROM pg_catalog.pg_control_recovery()),
         (SELECT timeline_id FROM pg_catalog.pg_control_checkpoint()))
       ELSE ${PRIMARY_TIMELINE} END,
-    (extract(epoch FROM pg_catalog.pg_postmaster_start_time()) * 1000000)::bigint,
+    ${STARTED_US},
     CASE WHEN NOT r.recovering THEN pg_catalog.pg_current_wal_insert_lsn() END,
     pg_catalog.to_regclass('pg_catalog.pg_dist_local_group') IS NOT NULL
   ${SOURCE}`

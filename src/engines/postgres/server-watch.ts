@@ -67,6 +67,8 @@ export interface ServerState {
   /** The server's own report; null while it is down, or if it reports no timeline. */
   readonly report: ServerReport | null
   readonly isOrphaned: boolean
+  /** A pooler passes the watch's queries to several servers, so that no position counts. */
+  readonly isSeveral?: boolean
 }
 
 /** Poll interval while the server is down or a promotion is expected. */
@@ -367,11 +369,21 @@ export class ServerWatch {
     // of a later position has another history.
     if (primary !== null && this.#replayed > primary.position) background(history?.recheck())
     this.#replayed = isPrimary ? 0n : (reading.replayed ?? 0n)
+    // A restart only makes the start later.
+    const isSeveral =
+      before !== null &&
+      (this.#state.isSeveral === true || (lineage?.startedUs ?? Infinity) < before.startedUs)
+    if (isSeveral && this.#state.isSeveral !== true)
+      this.#deps.log.warn(
+        { database: this.#deps.database },
+        `${this.#name} is a pooler in front of several servers, and gets no reads that must see a commit. List each server by an address of its own.`,
+      )
     const wasStandby = before?.state === 'standby' && before.startedUs === lineage?.startedUs
     return {
       ready: true,
       role: isPrimary ? 'primary' : 'replica',
       history: lineage === null ? null : `${lineage.system}/${lineage.timeline}`,
+      ...(isSeveral && { isSeveral }),
       isOrphaned: !isPrimary && (this.#freshness.isOrphaned(nowMs) || history?.isAstray === true),
       report:
         lineage === null

@@ -3,6 +3,7 @@
  * a database import it, too.
  */
 import { MeshError } from '../../../base/errors.ts'
+import type { ServerReport } from '../../../mesh/membership/core/types.ts'
 import { checkParameters, normalized, parametersOf } from '../target/connection-parameters.ts'
 import { parseConnectionUri, type ConnectionParameters } from '../target/connection-uri.ts'
 import { isKnown } from '../target/parameter-names.ts'
@@ -30,7 +31,14 @@ export interface ConnectionTarget {
   /** Parameters without a meaning here, which may be misspelt. */
   readonly unknown: readonly string[]
   /** The host where the server was found, to which every connection goes. */
-  readonly choice: { found: FoundServer | null }
+  readonly choice: { found: FoundServer | null; watched?: WatchedServer }
+}
+
+/** The server whose role and positions the node knows. Its address may lead to others, too. */
+export interface WatchedServer {
+  report(): Pick<ServerReport, 'startedUs' | 'state'> | null
+  /** Null while the node knows no primary, and so compares no positions. */
+  readonly inUse: object | null
 }
 
 export interface FoundServer {

@@ -22,7 +22,7 @@ import {
   succeedsInGrace,
 } from './query-run.ts'
 import { limitOf } from '../wire/server-session.ts'
-import { clearSession } from './mesh-client.ts'
+import { clearingAtEnd, clearSession } from './mesh-client.ts'
 import { Savepoints, type StatementTraits } from '../statements/statement-traits.ts'
 import { TransactionStatement } from './transaction-statement.ts'
 import { cancelledError, transactionBusyError, abortedError } from '../../engine-errors.ts'
@@ -210,7 +210,7 @@ export class PostgresTransaction implements EngineTransaction {
     const sql = `SET CONSTRAINTS ALL IMMEDIATE; SET ${isLocal ? 'LOCAL ' : ''}role TO DEFAULT;
       SELECT set_config('synchronous_commit', 'on', ${isLocal})
         WHERE current_setting('synchronous_commit') IN ('off', 'local');
-      PREPARE TRANSACTION ${sqlString(name)}`
+      PREPARE TRANSACTION ${sqlString(name)}${clearingAtEnd(on.client)}`
     this.#isPreparing = true
     try {
       const results = await this.#within(
@@ -224,7 +224,7 @@ export class PostgresTransaction implements EngineTransaction {
         },
       )
       // The server responds with ROLLBACK to the prepare of an aborted transaction.
-      if ([results].flat().at(-1)?.command !== 'PREPARE') throw abortedError()
+      if (![results].flat().some(({ command }) => command === 'PREPARE')) throw abortedError()
       this.#preparedAs = name
     } catch (error) {
       this.#isBroken = true
@@ -319,7 +319,7 @@ export class PostgresTransaction implements EngineTransaction {
           statement.interrupt()
           await statement.ended
         }
-        if (this.#preparedAs === null) await client.query('ROLLBACK')
+        if (this.#preparedAs === null) await client.query(`ROLLBACK${clearingAtEnd(client)}`)
       }, this.#lost))
     if (isDone) await this.#clearAndRelease()
     else this.#release('broken')

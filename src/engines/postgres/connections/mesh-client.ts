@@ -148,6 +148,16 @@ export async function clearSession(client: pg.ClientBase): Promise<void> {
     await client.query(`SET DateStyle = '${client.dateStyle}'`)
 }
 
+/**
+ * Returns SQL to append to the end of a transaction. A transaction pooler would pass on what a
+ * function has left, before `clearSession` could remove it.
+ */
+export function clearingAtEnd(client: pg.ClientBase): string {
+  return client instanceof MeshClient && client.isShared
+    ? '; SET SESSION AUTHORIZATION DEFAULT; RESET ALL; CLOSE ALL; UNLISTEN *; DISCARD TEMP; SELECT pg_catalog.pg_advisory_unlock_all()'
+    : ''
+}
+
 /** Replaces the startup packet of `pg`, which always asks for UTF8. */
 function omitEncoding(connection: pg.Connection): void {
   const startup = (parameters: Record<string, string>): void => {
@@ -165,6 +175,8 @@ export class MeshClient extends pg.Client {
   declare readonly processID: number | null
   /** A pooler stands between it and the server. */
   isPooled = false
+  /** That pooler gives the server's session to others between two transactions. */
+  isShared = false
 
   constructor(config: MeshClientConfig) {
     super(config)
@@ -173,6 +185,15 @@ export class MeshClient extends pg.Client {
     guardLogin(this.connection, config.parameters)
     useOwnProof(this, config.connectionTimeoutMillis ?? CONNECT_TIMEOUT_MS, config.keys)
     if (config.keepsEncoding === true) omitEncoding(this.connection)
+  }
+
+  get found(): FoundServer {
+    return this.#config.found
+  }
+
+  /** Returns a client for a second connection with the same login. */
+  another(): MeshClient {
+    return new MeshClient(this.#config)
   }
 
   /** Runs a query of the login, within the timeout for connecting. */

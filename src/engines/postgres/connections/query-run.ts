@@ -10,7 +10,7 @@ import type { Access } from '../../engine.ts'
 import { background, guarded } from '../../../base/background.ts'
 import type { DescribedColumn } from '../results/type-catalog.ts'
 import { POSITION_QUERY, type PositionReader } from '../server-positions.ts'
-import { asText, clearSession } from './mesh-client.ts'
+import { asText, clearingAtEnd, clearSession } from './mesh-client.ts'
 import { typedCursor } from './typed-cursor.ts'
 import { cancelledError } from '../../engine-errors.ts'
 import { limitOf } from '../wire/server-session.ts'
@@ -241,7 +241,8 @@ export class QueryRun {
       (await this.#inGrace(async () => {
         await this.#pending?.catch(() => undefined)
         await this.#cursor?.close()
-        if (this.#inTransaction) await client.query(commitsOnEnd ? 'COMMIT' : 'ROLLBACK')
+        if (this.#inTransaction)
+          await client.query((commitsOnEnd ? 'COMMIT' : 'ROLLBACK') + clearingAtEnd(client))
         // A function may have left settings, locks or temporary tables.
         await clearSession(client)
       }))
@@ -255,13 +256,12 @@ export async function commitOn(
   client: pg.ClientBase,
   positionIn: PositionReader | undefined,
 ): Promise<{ readonly command: string; readonly position: string | null }> {
-  if (positionIn === undefined)
-    return { command: (await client.query('COMMIT')).command, position: null }
+  const commit = `COMMIT${clearingAtEnd(client)}`
+  const query = positionIn === undefined ? commit : textQuery(`${commit}; ${POSITION_QUERY}`)
   // For several statements `pg` returns several results.
-  const [commit, where] = (await client.query(
-    textQuery(`COMMIT; ${POSITION_QUERY}`),
-  )) as unknown as ReadonlyArray<pg.QueryArrayResult<Array<string | null>>>
-  return { command: commit?.command ?? '', position: positionIn(where?.rows[0] ?? []) }
+  const results = [await client.query<Array<string | null>>(query)].flat()
+  const position = positionIn?.(results.at(-1)?.rows[0] ?? []) ?? null
+  return { command: results[0]?.command ?? '', position }
 }
 
 /** Commits a prepared transaction, which must be the only statement of its message. */

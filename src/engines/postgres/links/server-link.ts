@@ -38,13 +38,15 @@ export interface LinkState {
   readonly reported: Map<string, string>
   /** The server's process, which notifications name as their sender; 0 if it is not known. */
   readonly processId: number
+  /** A transaction pooler gives the server's session to others between two transactions. */
+  readonly isShared: boolean
   readonly code: CodeReading
 }
 
 /** The state of a connection on which nothing has run since its login or DISCARD ALL. */
 export function freshState(
   reported: Map<string, string>,
-  processId = 0,
+  { processId = 0, isShared = false }: Partial<Pick<LinkState, 'processId' | 'isShared'>> = {},
   code: CodeReading = { step: 0, latest: null },
 ): LinkState {
   return {
@@ -54,6 +56,7 @@ export function freshState(
     mayHaveTraces: false,
     reported,
     processId,
+    isShared,
     code,
   }
 }

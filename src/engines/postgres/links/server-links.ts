@@ -81,7 +81,11 @@ export class ServerLinks {
     const isVerified = login?.keys !== undefined && login.isAccepted !== true && !needsUnused
     const role = login && { login, askedMs, terms: isVerified ? await termsOf(login.user) : null }
     const on = await acquire({ role, defaults: () => this.#defaults, needsUnused })
-    on.linkState ??= freshState(on.reported, on.backendPid, this.#code)
+    on.linkState ??= freshState(
+      on.reported,
+      { processId: on.backendPid, isShared: on.client.isShared },
+      this.#code,
+    )
     // PostgreSQL 13 does not report this, and an idle connection has not reported a promotion yet.
     if (!server.isStandby || !on.reported.has(IN_HOT_STANDBY))
       on.reported.set(IN_HOT_STANDBY, server.isStandby ? 'on' : 'off')
@@ -153,6 +157,11 @@ export class ServerLinks {
       }),
       SILENT_MS,
     ).unref()
+  }
+
+  /** Ends the use of other servers that the address has led to. Their positions are not known. */
+  endStrays(): void {
+    for (const link of this.#links) if (this.#deps.pool.isStray(link.on)) link.lose('stopped')
   }
 
   /** Ends all sessions' use of the server. */

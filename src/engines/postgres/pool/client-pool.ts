@@ -4,10 +4,10 @@
  */
 import type pg from 'pg'
 import { background, guarded } from '../../../base/background.ts'
-import { type MeshError, notStarted } from '../../../base/errors.ts'
+import { MeshError, notStarted } from '../../../base/errors.ts'
 import type { Log } from '../../../base/log.ts'
 import { cancelledError, closedError } from '../../engine-errors.ts'
-import type { ConnectionTarget } from '../connections/connection-target.ts'
+import type { ConnectionTarget, WatchedServer } from '../connections/connection-target.ts'
 import { clientConfig, MeshClient, roleConfig, sessionConfig } from '../connections/mesh-client.ts'
 import { cut, type RunClient } from '../connections/query-run.ts'
 import { isFull, isRoleRefusal, verdictOf } from '../connections/role-login.ts'
@@ -34,6 +34,9 @@ const WAITING_MAX = 10_000
  * become free; while others have them all; and the same at the limit of a role or database.
  */
 const FULL_MS = { shared: 30_000, server: 10_000, limit: 2_000 } as const
+
+/** Logins in a row that may reach other servers behind the watched one's address. */
+const STRAY_LOGINS_MAX = 16
 
 export interface SessionUse {
   /** Absent if the session runs as the role of the URL. */
@@ -67,6 +70,7 @@ export class ClientPool implements BudgetMember {
   /** Ends the wait of each caller. */
   readonly #waits = new Map<(error: MeshError) => void, PoolUse>()
   #timer: NodeJS.Timeout | undefined
+  #hasWarned = false
   sessions: BudgetMember['sessions'] = null
   /** Returns the `defaults` of a login, if they were read a moment ago. */
   knownDefaults: () => string | null = () => null
@@ -107,8 +111,11 @@ export class ClientPool implements BudgetMember {
 
   /** @throws MeshError ERR_OVERLOADED, ERR_QUERY_CANCELLED, ERR_NOT_SERVING; the server's error */
   async acquire(signal: AbortSignal, use: PoolUse = 'any'): Promise<PooledConnection> {
+    const watched = this.#watched
     const on = await this.#find(use, signal)
     try {
+      // The caller has checked the position of the replica that was watched when it came.
+      if (watched?.state === 'standby' && this.isStray(on, watched)) throw this.#strayError()
       if (needsReset(on, use)) await discardAll(on, signal)
     } catch (error) {
       this.release(on, 'broken')
@@ -125,7 +132,7 @@ export class ClientPool implements BudgetMember {
     const role = typeof use === 'object' ? use.role : undefined
     const isLogin = role !== undefined && role.login.isAccepted !== true
     const kind = typeof use !== 'object' ? 'query' : isLogin ? 'login' : 'session'
-    for (let refusedMs: number | undefined; ;) {
+    for (let refusedMs: number | undefined, strays = 0; ;) {
       const user = role?.login.user ?? this.limits.names.user
       const group = this.limits.groupOf(kind, user)
       const grant = await this.#wait(group, use, sinceMs, signal)
@@ -135,7 +142,10 @@ export class ClientPool implements BudgetMember {
       // The server has closed the idle connection meanwhile.
       if (slot.state !== 'opening') continue
       try {
-        return await this.#connect(grant, use, signal)
+        const on = await this.#connect(grant, use, signal)
+        if (!this.isStray(on)) return on
+        background(on.close())
+        if (on.startedUs !== null) strays++
       } catch (error) {
         if (isFull(error)) {
           const limit = this.limits.refusedBy(error as pg.DatabaseError, user, group)
@@ -148,7 +158,45 @@ export class ClientPool implements BudgetMember {
         if (!isRoleRefusal(error) || role === undefined || !this.#hasConnectionsFor(role))
           throw error
       }
+      if (strays > 0) this.#handleStrays(strays)
     }
+  }
+
+  get #watched(): ReturnType<WatchedServer['report']> {
+    return this.#target.choice.watched?.report() ?? null
+  }
+
+  /** Whether the connection leads to another server than the one whose positions count. */
+  isStray({ client, startedUs }: PooledConnection, watched = this.#watched): boolean {
+    if (watched === null || client.isShared) return false
+    return startedUs !== watched.startedUs && this.#target.choice.watched?.inUse !== null
+  }
+
+  /** @throws MeshError ERR_NOT_SERVING once the address seems to have left the watched server */
+  #handleStrays(strays: number): void {
+    const error = this.#strayError()
+    if (!this.#hasWarned)
+      this.#log.warn(
+        { server: this.#target.shown },
+        `The address of ${error.message}. ${error.nextStep}`,
+      )
+    this.#hasWarned = true
+    if (strays < STRAY_LOGINS_MAX) return
+    // The watch follows the address, unless that would end the work at a replica.
+    if (this.#watched?.state === 'primary' || this.#idle.length === this.size)
+      this.#target.choice.found?.onUnfit?.(error)
+    throw error
+  }
+
+  #strayError(): MeshError {
+    return new MeshError('ERR_NOT_SERVING', `${this.#target.shown} leads to more than one server`, {
+      nextStep: 'The node uses one of them at a time. List each server by an address of its own.',
+      details: { started: 'no' },
+    })
+  }
+
+  #isAtServer(on: PooledConnection): boolean {
+    return on.client.leadsTo(this.#target.choice.found) && !this.isStray(on)
   }
 
   #patienceMs(limit: Limit): number {
@@ -205,9 +253,7 @@ export class ClientPool implements BudgetMember {
   /** Returns the latest idle connection that serves the use, if possible without a reset. */
   #findIdle(use: PoolUse): PooledConnection | undefined {
     const serves = typeof use === 'object' ? this.#servesSession(use) : hasFormats
-    const idle = this.#idle.filter(
-      (on) => serves(on) && on.client.leadsTo(this.#target.choice.found),
-    )
+    const idle = this.#idle.filter((on) => serves(on) && this.#isAtServer(on))
     return idle.findLast((on) => !needsReset(on, use)) ?? idle.at(-1)
   }
 
@@ -253,7 +299,12 @@ export class ClientPool implements BudgetMember {
     try {
       const on: PooledConnection = {
         // Finish connecting even if a session gives up, so that its retry reuses the connection.
-        ...(await logIn(client, login, session === null ? signal : undefined)),
+        ...(await logIn(
+          client,
+          login,
+          this.#watched !== null,
+          session === null ? signal : undefined,
+        )),
         ...{ slot, user: client.user ?? '', defaults, hasFormats, isUsed: false },
         ...{ interrupt: null, linkState: null, holder: null, close: () => this.#close(on) },
       }
@@ -293,10 +344,9 @@ export class ClientPool implements BudgetMember {
   /** Returns a connection to the pool. `isDiscarded`: its session was reset by DISCARD ALL. */
   release(released: RunClient, state: 'clean' | 'broken', isDiscarded = false): void {
     const on = released as PooledConnection
-    const { slot, client } = on
+    const { slot } = on
     if (isDiscarded) on.session.handleDiscarded()
-    const isKept =
-      state === 'clean' && this.#closed === null && client.leadsTo(this.#target.choice.found)
+    const isKept = state === 'clean' && this.#closed === null && this.#isAtServer(on)
     if (!isKept || !this.#open.delete(slot)) return background(on.close())
     this.#open.set(slot, on)
     this.#timer ??= setInterval(

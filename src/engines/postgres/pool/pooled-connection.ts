@@ -10,6 +10,8 @@ import { HAS_FORMATS } from '../connections/session-check.ts'
 import type { LinkState } from '../links/server-link.ts'
 import { ServerSession } from '../wire/server-session.ts'
 import type { Slot } from './core/connection-queue.ts'
+import { STARTED_US } from '../server-reading.ts'
+import { sharesSessions } from './pooler-mode.ts'
 import type { Occupant } from './server-budget.ts'
 
 /** Timeout for the pool's own queries, such as the first on a new connection. */
@@ -25,6 +27,8 @@ interface OpenConnection extends RunClient {
   readonly session: ServerSession
   /** The connection has its own server session (no pooler), whose process is `backendPid`. */
   readonly isDirect: boolean
+  /** When its server started; null if it was not asked. */
+  readonly startedUs: number | null
   /** Identifies the client's role that it is logged in as; null for the role of the URL. */
   readonly roleId: string | null
   /** Settings that the server has reported, as they are now. */
@@ -52,6 +56,7 @@ export interface PooledConnection extends OpenConnection, Occupant {
 export async function logIn(
   client: MeshClient,
   role: RoleLogin | undefined,
+  asksStart: boolean,
   signal?: AbortSignal,
 ): Promise<OpenConnection> {
   const reported = new Map<string, string>()
@@ -62,15 +67,18 @@ export async function logIn(
   )
   try {
     await (role === undefined ? client.connectChecked() : client.connectAs(role))
-    const [[pid, showsFormats, roleId] = []] = await ask<string[]>(client, FIRST_QUERY, signal)
+    const query = asksStart ? `${FIRST_QUERY}, ${STARTED_US}` : FIRST_QUERY
+    const [[pid, showsFormats, roleId, startedUs] = []] = await ask<string[]>(client, query, signal)
     // A pooler reports a process ID of its own.
     const isDirect = Number(pid) === client.processID
     client.isPooled = !isDirect
+    client.isShared = !isDirect && (await sharesSessions(client, ask))
     return {
       client,
       session: new ServerSession(client, isDirect),
       backendPid: Number(pid),
       isDirect,
+      startedUs: asksStart ? Number(startedUs) : null,
       roleId: role === undefined ? null : `${roleId} ${role.user}`,
       reported,
       showsFormats: showsFormats === 't',

@@ -9,12 +9,13 @@ import type { Access } from '../../engine.ts'
 import { LruMap } from '../../../base/core/lru-map.ts'
 import { FunctionCatalog, type CatalogQuery } from './function-catalog.ts'
 import { CodeCatalog, type CodeQuery } from './code-catalog.ts'
-import { Effect } from './code-map.ts'
+import { Effect, stateShownBy } from './code-map.ts'
+import { namesIn } from './code-text.ts'
 import type { SharedParser } from './shared-parsers.ts'
 import type { StatementFacts } from './statement-facts.ts'
 import { type StatementKind, WRITE } from './statement-kinds.ts'
 import { StatementParser } from './statement-parser.ts'
-import { checkStatement, hasFormOfRead, partOfSession } from './statement-policy.ts'
+import { checkStatement, hasFormOfRead, partOfSession, poolerRefusal } from './statement-policy.ts'
 import { type StatementTraits, traitsOf } from './statement-traits.ts'
 import { SharedQuestion } from '../../../base/time/shared-question.ts'
 import { systemClock } from '../../../base/time/system-clock.ts'
@@ -134,6 +135,17 @@ export class StatementClassifier {
       if (harmless?.changesEncoding !== false || !(await this.#areReads(form.functions)))
         throw notHarmless()
     }
+  }
+
+  /**
+   * Checks a statement that runs outside a transaction behind a transaction pooler, where nothing
+   * can be cleared after it. @throws MeshError ERR_SQL
+   */
+  async checkLeavesNothing(sql: string, { kind }: StatementFacts): Promise<void> {
+    if (kind !== 'DoStmt' && kind !== 'CallStmt') return
+    const stored = await this.#code.effectsOf({ functions: [], tables: namesIn(sql) })
+    if (((stored | stateShownBy(sql)) & Effect.leavesState) !== 0)
+      throw poolerRefusal('code that changes its session')
   }
 
   /** The version of the stored code at some moment after this call; null without a server. */

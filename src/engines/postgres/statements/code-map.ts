@@ -35,6 +35,8 @@ export const Effect = {
   tiesTransaction: 2048,
   /** May make a setting for the transaction that is missing from `transactionSettings`. */
   hidesLocalSetting: 4096,
+  /** Ends its transaction, as a procedure may. */
+  commits: 8192,
 } as const
 
 /**
@@ -58,6 +60,7 @@ const SET_OR_LISTEN =
   /(?:^|[;'$]|\b(?:begin|then|else|loop))\s*(?:listen\s|set\s+(?!local|constraints|transaction))/i
 const KEPT_OBJECT = /\btemp(?:orary)?\s+(?:table|view|sequence)\b|\bpg_temp\.|\bwith\s+hold\b/i
 const DROPPED_ON_COMMIT = /\bon\s+commit\s+drop\b/i
+const COMMITS = /(?:commit|rollback)\s*(?:[;(]|and\b)/i
 const WRITES = /\b(?:insert|update|delete|merge|truncate)\b/i
 /** Functions that read relations which the statement names only in a string, or not at all. */
 const READ_ANY = ['table', 'schema', 'database'].flatMap((what) => [
@@ -187,7 +190,8 @@ export function stateShownBy(code: string): number {
   const { configures, isHidden } = settingsIn(code)
   if (isHidden) return PINNING | Effect.hidesSetting
   if (KEPT_OBJECT.test(code) && !DROPPED_ON_COMMIT.test(code)) return PINNING
-  return configures || SET_OR_LISTEN.test(code) ? Effect.leavesState : 0
+  const leavesState = configures || SET_OR_LISTEN.test(code)
+  return (leavesState ? Effect.leavesState : 0) | (COMMITS.test(code) ? Effect.commits : 0)
 }
 
 function changeOf(table: string): string {

@@ -104,11 +104,14 @@ export function traceOf(facts: StatementFacts): string | null {
 /** @throws MeshError ERR_SQL when a pooler stands between the node and the server */
 export function checkBehindPooler(facts: StatementFacts): void {
   const trace = traceOf(facts)
-  if (trace !== null)
-    throw refusal(
-      `${trace} is not allowed behind a pooler, which may leave it to others`,
-      'Use what ends with the transaction: SET LOCAL, pg_advisory_xact_lock, temporary tables with ON COMMIT DROP. Or let the URL of the database name the server itself.',
-    )
+  if (trace !== null) throw poolerRefusal(trace)
+}
+
+export function poolerRefusal(trace: string): MeshError {
+  return refusal(
+    `${trace} is not allowed behind a pooler, which may leave it to others`,
+    'Use what ends with the transaction: SET LOCAL, pg_advisory_xact_lock, temporary tables with ON COMMIT DROP. Or let the URL of the database name the server itself.',
+  )
 }
 
 /** Whether the statement has the form of a read. The functions that it calls are not checked. */

@@ -140,6 +140,11 @@ export class StoredCode {
     return true
   }
 
+  /** Makes the map count as unconfirmed, because a statement may have changed the code. */
+  doubt(): void {
+    this.#confirmedMs = -Infinity
+  }
+
   /** Takes the value of `CODE_QUERY`. */
   load(value: string, names: Iterable<string>): void {
     const json = Buffer.from(value, 'hex').toString()

@@ -87,6 +87,10 @@ export class Batches {
     return this.#sent === this.#ended && !this.isOpen
   }
 
+  get isCopying(): boolean {
+    return this.#isCopying
+  }
+
   /** Whether the client's messages have to wait. */
   get isAwaited(): boolean {
     return this.#own.length > 0 && this.#own.some(({ isAwaited }) => isAwaited)

@@ -21,10 +21,14 @@ export function endsBatch(type: number | undefined): boolean {
   )
 }
 
+export function endsBatchOrCopy(type: number | undefined): boolean {
+  return endsBatch(type) || type === FrontendMessage.copyDone || type === FrontendMessage.copyFail
+}
+
 /** Returns the messages up to the end of the first batch; all of them if it does not end. */
-export function firstBatch(messages: Buffer): Buffer {
+export function firstBatch(messages: Buffer, isEnd = endsBatch): Buffer {
   for (let at = 0; at < messages.length; at = messageEnd(messages, at))
-    if (endsBatch(messages[at])) return upTo(messages, messageEnd(messages, at))
+    if (isEnd(messages[at])) return upTo(messages, messageEnd(messages, at))
   return messages
 }
 

@@ -1,13 +1,23 @@
 /** Moves messages between a client and the server connection that its session has at the moment. */
+import { IN_HOT_STANDBY } from '../../../engines/postgres/links/server-link.ts'
 import { ServerMessages, type ReportFields } from '../wire/server-messages.ts'
 import type { LostBatches } from './batches.ts'
 import { boundCalls } from './blocks/bound-calls.ts'
 import { MovableBlock } from './blocks/movable-block.ts'
-import { NO_BYTES, opensPortal, textsIn, type MessageTexts } from './client-batches.ts'
+import {
+  endsBatchOrCopy,
+  firstBatch,
+  NO_BYTES,
+  opensPortal,
+  textsIn,
+  type MessageTexts,
+} from './client-batches.ts'
 import { lostWith } from './failures/lost-work.ts'
 import { ReplicaAnswer } from './failures/replica-answer.ts'
 import { SentMessages } from './failures/sent-messages.ts'
+import { codeQuestion } from './pooler/code-question.ts'
 import type { SessionParts } from './session-parts.ts'
+import type { Question } from './state/session-tracker.ts'
 
 export class Forwarder {
   readonly #parts: SessionParts
@@ -33,9 +43,34 @@ export class Forwarder {
     if (!machine.isReady || machine.isHolding || machine.errors.fatal !== null) return true
     if (machine.isBatchOpen)
       return link.isOnReplica && !this.sent.isAnswered && this.sent.isPreparation
-    return (
-      (link.isOnReplica || session.delivery.block !== null || guard !== null) && !machine.isQuiet
-    )
+    const takesOneBatch = link.isOnReplica || session.delivery.block !== null || guard !== null
+    return (takesOneBatch || (link.isShared && !machine.isCopying)) && !machine.isQuiet
+  }
+
+  /** Returns those of the messages that the connection may get before it has answered any. */
+  portionOf(messages: Buffer): Buffer {
+    const { isOnReplica, isShared } = this.#parts.link
+    if (isShared) return firstBatch(messages, endsBatchOrCopy)
+    return isOnReplica ? firstBatch(messages) : messages
+  }
+
+  /** Returns the question about stored code that must be answered before the messages, or null. */
+  codeQuestion(messages: Buffer): Question | null {
+    const { link, machine, source } = this.#parts
+    if (!link.isShared || !machine.isIdle) return null
+    return codeQuestion(source.statements.code, this.textsOf(messages).named ?? [])
+  }
+
+  /** Reports to the client the settings that differ on its connection, but not the server's role. */
+  reportSettings(): void {
+    const { machine, output } = this.#parts
+    const reports = machine.reportedSettings
+      .takeReports()
+      .filter(([name]) => name !== IN_HOT_STANDBY)
+    if (reports.length === 0) return
+    const messages = new ServerMessages()
+    for (const [name, value] of reports) messages.parameterStatus(name, value)
+    output.write(messages.take())
   }
 
   /** Waits until the connection takes messages, or is lost. */
@@ -119,10 +154,8 @@ export class Forwarder {
       if (!output.write(messages)) link.current?.pause()
     }
     const due = machine.takeDue()
-    if (due !== null) {
-      this.#write(due)
-      this.wake()
-    }
+    if (due !== null) this.#write(due)
+    if (due !== null || machine.isCopying) this.wake()
     this.settleIfQuiet()
   }
 
@@ -146,6 +179,7 @@ export class Forwarder {
     if (!machine.isReady) return
     this.wake()
     if (!machine.isIdle) return
+    if (link.isShared && session.state === 'passing') this.reportSettings()
     this.#whenIdle?.()
     // The caller that waits comes before the client's next messages.
     if (!session.needsLink || link.isWanted) link.park()

@@ -63,7 +63,7 @@ export class QueueDriver {
     }
     const { losses } = delivery
     const isIdle = machine.isIdle && delivery.block === null
-    const reported = link.current?.state.reported
+    const reported = link.current === null ? undefined : machine.reportedSettings.current
     const messages = (await guard?.screen(received, isIdle, reported)) ?? received
     if (delivery.losses > losses) return messages
     const batch = firstBatch(messages)
@@ -86,8 +86,8 @@ export class QueueDriver {
     // Without a primary, the replica's own error says more.
     else if (failure !== null) await this.#refuse(batch, delivery.refusal ?? failure)
     else {
-      const takesAll = !link.isOnReplica && delivery.block === null && guard === null
-      return this.#forward(takesAll ? messages : batch)
+      const takesAll = delivery.block === null && guard === null
+      return this.#forward(this.#forwarder.portionOf(takesAll ? messages : batch))
     }
     return batch
   }

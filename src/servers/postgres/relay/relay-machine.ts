@@ -23,7 +23,9 @@ import { StatementRuns } from './statement-runs.ts'
 import { Requests } from './translation/requests.ts'
 import { Responses } from './translation/responses.ts'
 import { Restores, runOwn } from './translation/restores.ts'
-import { settingsQuery } from './state/session-state.ts'
+import { PoolerRequests } from './pooler/pooler-requests.ts'
+import { SharedSession } from './pooler/shared-session.ts'
+import { readState, RESET_QUERY, settingsQuery } from './state/session-state.ts'
 
 const SYNC_MESSAGE = new MessageWriter().sync().take()
 /** Settings that drivers send, and that need no right. */
@@ -43,6 +45,8 @@ export interface RelayMachineDeps {
   readonly onSettings?: ((settings: ReadonlyMap<string, string>) => void) | undefined
   /** Absent: LISTEN pins the connection. */
   readonly listening?: Listening
+  /** Ends the session, because its settings could not be taken from a pooler's server session. */
+  readonly onSettingsLost?: () => void
 }
 
 export class RelayMachine {
@@ -54,6 +58,8 @@ export class RelayMachine {
   readonly #requests: Requests
   readonly #responses: Responses
   #link: LinkState | null = null
+  /** Null unless the connection leads through a transaction pooler. */
+  #pooler: PoolerRequests | null = null
   readonly reportedSettings = new ReportedSettings()
   readonly errors = new ServerErrors()
   readonly #checks = new StatementChecks(this.#statements, this.#batches, this.errors)
@@ -90,8 +96,12 @@ export class RelayMachine {
     const { reportedSettings, errors } = this
     const { processId, listening, pin, mayPin } = deps
     const link = (): LinkState => this.#link as LinkState
+    const pooler = (): PoolerRequests | null => this.#pooler
+    reportedSettings.carried = () =>
+      this.isInTransaction ? undefined : this.#pooler?.session.carried.values
     this.#responses = new Responses(records, {
       link,
+      pooler,
       reportedSettings,
       errors,
       processId,
@@ -99,6 +109,7 @@ export class RelayMachine {
     })
     this.#requests = new Requests(records, {
       link,
+      pooler,
       pin,
       mayPin,
       mayShareListening: () => this.#mayShareListening,
@@ -108,6 +119,11 @@ export class RelayMachine {
   /** Whether the client has begun a batch and not ended it. */
   get isBatchOpen(): boolean {
     return this.#batches.isOpen
+  }
+
+  /** Whether the server waits for the data of a COPY. */
+  get isCopying(): boolean {
+    return this.#batches.isCopying
   }
 
   /** Whether the client has only a part of a message, so that no other can follow. */
@@ -137,6 +153,7 @@ export class RelayMachine {
 
   /** Whether a change of the session may be lost with the connection. */
   get isStateUnknown(): boolean {
+    if (this.#pooler !== null) return this.#pooler.isHolding
     return this.#tracker.isAsking || (this.#tracker.mustAsk && !this.isInTransaction)
   }
 
@@ -197,12 +214,33 @@ export class RelayMachine {
   /** Begins to use a connection. Returns what to send first, or null. */
   attach(link: LinkState): Buffer | null {
     this.#link = link
+    this.#pooler = link.isShared ? this.#openPooler(link) : null
+    this.#restores.followsDiscard = !link.isShared
     this.reportedSettings.attach(link.reported)
     this.#statements.attach(link.prepared)
     this.#responses.reset()
     this.#setUpError = null
     this.#deps.listening?.moveIn()
     return this.#setUp(link) ?? this.next()
+  }
+
+  #openPooler({ reported }: LinkState): PoolerRequests {
+    const session = new SharedSession(this.#deps.code, () => this.#tracker.settings)
+    const deps = { statements: this.#statements, batches: this.#batches, errors: this.errors }
+    return new PoolerRequests(session, { ...deps, reported })
+  }
+
+  /** Reads and resets the settings of a server session that the relay holds, and lets it go. */
+  #release(pooler: PoolerRequests, link: LinkState): Buffer {
+    return this.#query(
+      `${this.#tracker.stateQuery}; ${RESET_QUERY}; COMMIT`,
+      ({ value, error }) => {
+        // A pooler closes the server session of a client that leaves within a block.
+        if (error !== null || value === null) return this.#deps.onSettingsLost?.()
+        pooler.isHolding = false
+        this.#tracker.handleSharedReset(link, readState(value))
+      },
+    )
   }
 
   /** Returns the query for a question of the relay's own. The server must be quiet. */
@@ -221,6 +259,7 @@ export class RelayMachine {
     const link = this.#link as LinkState
     const tracker = this.#tracker
     if (this.isInTransaction) return null
+    if (this.#pooler?.isHolding === true) return this.#release(this.#pooler, link)
     tracker.handleTransactionEnd(link)
     const lookUp = this.#findLostState()
     if (lookUp !== null) return lookUp
@@ -260,7 +299,7 @@ export class RelayMachine {
     if (hasSettings) this.#tracker.handleRepeated()
     const finishStep: OwnBatch['finish'] = ({ error }) => finish(error)
     return Buffer.concat(
-      steps.map((step) => {
+      (this.#pooler?.reopen(steps) ?? steps).map((step) => {
         if (typeof step === 'string') return this.#query(this.#restores.inText(step), finishStep)
         this.#batches.addOwn(true, finishStep)
         return step
@@ -299,6 +338,7 @@ export class RelayMachine {
 
   /** Returns the client's messages as the server needs them. */
   toServer(messages: Buffer): Buffer {
+    if (this.isQuiet) this.#pooler?.beginBatch(this.#responses.block)
     return this.#requests.translate(messages)
   }
 
@@ -318,7 +358,7 @@ export class RelayMachine {
     this.#restores.handleLost()
     this.#deps.listening?.handleLost()
     this.#isLeaving = false
-    this.#link = null
+    this.#link = this.#pooler = null
     this.#responses.reset()
     return this.#batches.handleLost()
   }

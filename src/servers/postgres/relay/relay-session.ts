@@ -9,7 +9,7 @@ import type { StayReason } from '../../../queries/routing/core/stay-reasons.ts'
 import { writeForbidden } from '../../../query-protocol/core/client-rights.ts'
 import type { Activity, ClientSession, SessionDeps } from '../session.ts'
 import { guardedReceiver, UNEXPECTED } from '../unexpected.ts'
-import { firstBatch, NO_BYTES } from './client-batches.ts'
+import { NO_BYTES } from './client-batches.ts'
 import { endOfSession, lostWith } from './failures/lost-work.ts'
 import { CONFLICT_CODES } from './failures/replica-answer.ts'
 import { reportOf } from './failures/report.ts'
@@ -91,6 +91,7 @@ export class RelaySession implements ClientSession, LinkReceiver {
         access.handleSettings(reported)
         source.handleSettings?.(reported)
       },
+      onSettingsLost: () => this.#forwarder.end(lostWith('its last settings')),
       processId,
       pin: () => link.pinIfAllowed(),
       listening,
@@ -154,8 +155,9 @@ export class RelaySession implements ClientSession, LinkReceiver {
     const isAdmitted = session.admit(hints, machine.isIdle)
     if (isAdmitted && machine.isIdle) access.announce(messages)
     const isReady = link.unpark(machine.isIdle) && isAdmitted && !this.#forwarder.isBusy()
-    const isWhole = !link.isOnReplica || firstBatch(messages).length === messages.length
-    if (isReady && isWhole && access.fits(messages, machine.isIdle))
+    const isWhole = this.#forwarder.portionOf(messages).length === messages.length
+    const isKnown = this.#forwarder.codeQuestion(messages) === null
+    if (isReady && isWhole && isKnown && access.fits(messages, machine.isIdle))
       return this.#forwarder.toServer(messages)
     session.enqueue({ messages, hints })
     // The first messages may wait while the client is read, so that its end is noticed.

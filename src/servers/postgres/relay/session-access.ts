@@ -11,7 +11,7 @@ import type { StayReason } from '../../../queries/routing/core/stay-reasons.ts'
 import type { ClientRights } from '../../../query-protocol/core/client-rights.ts'
 import { hidesSettings } from './blocks/code-settings.ts'
 import type { MovableBlock } from './blocks/movable-block.ts'
-import { isReadCommittedOn, ISOLATION_SETTING } from './blocks/default-isolation.ts'
+import { isReadCommittedOn, ISOLATION_SETTING, READ_COMMITTED } from './blocks/default-isolation.ts'
 import { whyBlockMoves, whyAtPrimary } from './blocks/writable-block.ts'
 import { WriteHabit } from './blocks/write-habit.ts'
 import { leavesBatchOpen, type MessageTexts } from './client-batches.ts'
@@ -252,10 +252,15 @@ export class SessionAccess {
     return hidesSettings(kinds) && this.#deps.source.blocks?.obstacle() === null
   }
 
+  /** Whether the session has set another default than READ COMMITTED. */
+  get hasOwnIsolation(): boolean {
+    return (this.#isolationSetting ?? READ_COMMITTED) !== READ_COMMITTED
+  }
+
   get #movesUnnoticed(): boolean {
     const { reads, movesUnnoticed } = this.#deps.block()
     const isReadCommitted =
-      this.#isolationSetting === undefined && this.#deps.source.blocks?.isolation.known() === true
+      !this.hasOwnIsolation && this.#deps.source.blocks?.isolation.known() === true
     return reads === 0 || (movesUnnoticed && isReadCommitted)
   }
 

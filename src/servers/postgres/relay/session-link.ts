@@ -59,6 +59,11 @@ export class SessionLink {
     return this.current !== null && isStandby(this.current.state)
   }
 
+  /** Whether the connection leads through a transaction pooler. */
+  get isShared(): boolean {
+    return this.current?.state.isShared === true
+  }
+
   get isPinned(): boolean {
     return this.#isPinned
   }
@@ -211,7 +216,7 @@ export class SessionLink {
   }
 
   release(state: Parameters<ServerLink['release']>[0], nextSettings?: string): void {
-    this.current?.release(state, nextSettings)
+    this.current?.release(state, this.isShared ? '' : nextSettings)
     this.forget()
   }
 

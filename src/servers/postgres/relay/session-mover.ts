@@ -1,9 +1,8 @@
 /** Moves a session, with its transaction block if that can move, to a server that fits its work. */
 import { waitAtMost } from '../../../base/time/clock.ts'
 import { cancelledError } from '../../../engines/engine-errors.ts'
-import { IN_HOT_STANDBY } from '../../../engines/postgres/links/server-link.ts'
 import type { StatementKind } from '../../../engines/postgres/statements/statement-kinds.ts'
-import { ServerMessages, type ReportFields } from '../wire/server-messages.ts'
+import type { ReportFields } from '../wire/server-messages.ts'
 import { isolationQuestion } from './blocks/default-isolation.ts'
 import { endsBlock } from './blocks/movable-block.ts'
 import { firstBatch } from './client-batches.ts'
@@ -57,9 +56,21 @@ export class SessionMover {
     if (this.#hasLoss) return
     await this.connect(need)
     if (isIdle && access.mayWrite && !access.mayBeginHere) await this.#checkIsolation()
+    if (link.isShared) await this.#checkCode(messages)
     if (!this.#hasLoss && delivery.block !== null && machine.isIdle)
       await this.#reopen(delivery.block)
     if (access.hasOldNow) await this.#refuseNewNow(messages)
+  }
+
+  /** Asks for the version of the stored code, and then for the code if that has changed. */
+  async #checkCode(messages: Buffer): Promise<void> {
+    const { machine, link } = this.#parts
+    for (let questions = 0; questions < 2; questions++) {
+      const question = this.#forwarder.codeQuestion(messages)
+      if (question === null) return
+      link.current?.write(machine.ask(question))
+      await this.#forwarder.untilReady()
+    }
   }
 
   /** Takes a plain BEGIN to the primary, unless it means READ COMMITTED at the replica. */
@@ -67,7 +78,8 @@ export class SessionMover {
     const { machine, link, access } = this.#parts
     const { current } = link
     if (this.#hasLoss || current === null) return
-    if (link.isOnReplica) {
+    // Behind a transaction pooler, the question would not get the session's settings.
+    if (link.isOnReplica && !(link.isShared && access.hasOwnIsolation)) {
       current.write(machine.ask(isolationQuestion(current.state)))
       await this.#forwarder.untilReady()
       if (link.current === current && access.mayBeginHere) return
@@ -192,7 +204,7 @@ export class SessionMover {
     })
     link.current?.write(query)
     await this.#forwarder.untilReady()
-    if (link.current !== null) this.#reportSettings()
+    if (link.current !== null) this.#forwarder.reportSettings()
     if (refusal === null || !outcome.isRefused) return
     access.staysAtPrimary = true
     throw new ServerRefusal(refusal)
@@ -257,7 +269,7 @@ export class SessionMover {
     }
     if (machine.setUpError !== null) await this.#handleSetUpError(machine.setUpError)
     else if (session.state === 'queueing' && machine.isIdle && !session.delivery.isBlockMoving)
-      this.#reportSettings()
+      this.#forwarder.reportSettings()
   }
 
   /** @throws ServerRefusal unless the primary takes the settings that a replica has refused */
@@ -279,18 +291,6 @@ export class SessionMover {
     if (link.updatePin()) return
     link.setAside()
     this.#forwarder.resumeClient()
-  }
-
-  /** Reports to the client the settings that differ on its new connection, but not its role. */
-  #reportSettings(): void {
-    const { machine, output } = this.#parts
-    const reports = machine.reportedSettings
-      .takeReports()
-      .filter(([name]) => name !== IN_HOT_STANDBY)
-    if (reports.length === 0) return
-    const messages = new ServerMessages()
-    for (const [name, value] of reports) messages.parameterStatus(name, value)
-    output.write(messages.take())
   }
 }
 

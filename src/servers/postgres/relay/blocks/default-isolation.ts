@@ -9,7 +9,7 @@ import type { Question } from '../state/session-tracker.ts'
 
 export const ISOLATION_SETTING = 'default_transaction_isolation'
 const QUERY = `SHOW ${ISOLATION_SETTING}`
-const READ_COMMITTED = 'read committed'
+export const READ_COMMITTED = 'read committed'
 /**
  * The primary's answer is renewed in the background from the first age on, and void at the second.
  */

@@ -194,6 +194,7 @@ export class ServedTunnel implements TunnelHandler {
           id: take.id,
           reported: link.state.reported,
           processId: link.state.processId,
+          ...(link.state.isShared && { isShared: true }),
           mayPin: link.mayPin(),
           isForSession: link.isForSession,
           ...(take.role !== undefined && { user: take.role.user, isPooled: true }),

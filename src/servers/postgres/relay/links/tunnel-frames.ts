@@ -63,6 +63,8 @@ export interface TakenBody {
   readonly isPooled?: boolean
   /** Whether the connection must not pass to another session. */
   readonly isSingleUse?: boolean
+  /** Whether the connection leads through a transaction pooler. */
+  readonly isShared?: boolean
 }
 
 const HEAD_BYTES = 5
@@ -118,7 +120,7 @@ export function takenFrame(taken: TakenBody): Buffer {
 }
 
 export function readTaken(body: Buffer): TakenBody {
-  const { id, reported, processId, mayPin, isForSession, user, isPooled, isSingleUse } =
+  const { id, reported, processId, mayPin, isForSession, user, isPooled, isSingleUse, isShared } =
     readObject(body)
   const entries = Object.entries(typeof reported === 'object' && reported !== null ? reported : {})
   return {
@@ -129,6 +131,7 @@ export function readTaken(body: Buffer): TakenBody {
     ...(typeof user === 'string' && { user }),
     ...(isPooled === true && { isPooled }),
     ...(isSingleUse === true && { isSingleUse }),
+    ...(isShared === true && { isShared }),
     reported: new Map(
       entries.filter((entry): entry is [string, string] => typeof entry[1] === 'string'),
     ),

@@ -154,7 +154,7 @@ export class Tunnel implements TunnelHandler, Asking {
     const request = this.#endRequest()
     this.#borrowedMs = this.#clock.nowMs()
     if (request !== null)
-      this.#assign(request, taken, freshState(new Map(taken.reported), taken.processId), false)
+      this.#assign(request, taken, freshState(new Map(taken.reported), taken), false)
     else {
       this.#stream.send(tunnelFrame(TunnelKind.release))
       this.#handleIdle(this)

@@ -34,6 +34,8 @@ export interface Awaited {
   readonly wasUnsynced: boolean
   /** For a message that removes the unnamed statement: the statements before it in its batch. */
   readonly after?: number
+  /** For the Close that begins statements of the relay: the number of all their responses. */
+  readonly responses?: number
 }
 
 /** Size limit of a session's saved statements. Beyond it the session is pinned instead. */
@@ -138,6 +140,17 @@ export class ClientStatements {
     const own = { batch, name, isOurs: true, wasUnsynced: true }
     if (count > 1) this.#awaited.push({ ...own, statement: null })
     this.#awaited.push({ ...own, statement: this.#synced.get(name) ?? null, describer: 'relay' })
+  }
+
+  /** Records statements that the relay runs within the client's batch. They begin with a Close. */
+  awaitOwnRun(batch: number, responses: number): void {
+    const close = { name: null, statement: null, isOurs: true, wasUnsynced: false }
+    this.#awaited.push({ ...close, batch, responses })
+  }
+
+  /** The number of responses to statements of the relay, if the next CloseComplete is their first. */
+  get ownResponses(): number | undefined {
+    return this.#awaited[0]?.responses
   }
 
   /** Records a Close of the relay that comes before all awaited messages. */

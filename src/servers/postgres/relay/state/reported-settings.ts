@@ -3,6 +3,17 @@ export class ReportedSettings {
   #ofClient = new Map<string, string>()
   #ofServer = new Map<string, string>()
 
+  /** Returns the settings that the server has only during a transaction, by names in lower case. */
+  carried: () => ReadonlyMap<string, string> | undefined = () => undefined
+
+  /** The settings that the session's next statement gets. */
+  get current(): Map<string, string> {
+    const carried = this.carried()
+    if (carried === undefined || carried.size === 0) return this.#ofServer
+    const entries = [...this.#ofServer]
+    return new Map(entries.map(([name, value]) => [name, carried.get(name.toLowerCase()) ?? value]))
+  }
+
   /** Switches to the settings of the next connection. This class keeps the map up to date. */
   attach(reported: Map<string, string>): void {
     this.#ofServer = reported
@@ -24,7 +35,7 @@ export class ReportedSettings {
    * per connection.
    */
   takeReports(): ReadonlyArray<readonly [name: string, value: string]> {
-    const reported = this.#ofServer
+    const reported = this.current
     const changed: Array<[string, string]> = []
     reported.forEach((value, name) => {
       if (this.#ofClient.get(name) !== value) changed.push([name, value])

@@ -25,7 +25,7 @@ const KEYWORD_NAMES: ReadonlyMap<string, readonly string[]> = new Map([
   ['session authorization', ['session_authorization', 'role']],
 ])
 /** RESET ALL leaves these alone. They come last, because they change the session's rights. */
-const IDENTITY = ['session_authorization', 'role']
+export const IDENTITY: readonly string[] = ['session_authorization', 'role']
 /** SET takes each item of these lists as a literal of its own. */
 const NAME_LIST = /^(?:search_path|temp_tablespaces)$/
 const LIST_ITEM = /"(?:[^"]|"")*"|[^\s,]+/g
@@ -76,9 +76,14 @@ function setsAfter(tokens: readonly string[], start: ReadonlyMap<string, string>
     const values = new Map([...start].map(([name, value]) => [name.toLowerCase(), value]))
     return names.flatMap((name) => {
       const value = values.get(name)
-      return value === undefined ? [] : `${set} ${sqlIdentifier(name)} TO ${literals(name, value)}`
+      return value === undefined ? [] : setStatement(name, value, set)
     })
   }
+}
+
+/** `name` is in lower case, and `value` as `current_setting` returns it. */
+export function setStatement(name: string, value: string, set = 'SET'): string {
+  return `${set} ${sqlIdentifier(name)} TO ${literals(name, value)}`
 }
 
 function allOf(start: ReadonlyMap<string, string>): string[] {

@@ -11,6 +11,7 @@ import {
 } from '../../../../engines/postgres/links/server-link.ts'
 import { Effect } from '../../../../engines/postgres/statements/code-map.ts'
 import { CODE_QUERY, type StoredCode } from '../../../../engines/postgres/statements/stored-code.ts'
+import { keptByPooler } from '../pooler/carried-settings.ts'
 import type { ClientStatements } from './client-statements.ts'
 import {
   LASTVAL_QUERY,
@@ -43,6 +44,7 @@ export class SessionTracker {
   readonly #startSettings: ReadonlyMap<string, string>
   /** SQL that gives a connection the settings of this session. */
   #settings: string
+  #values: ReadonlyMap<string, string>
   readonly #code: StoredCode
   #mustAsk = false
   /** Whether the connection is to be given up, once nothing is unknown about it. */
@@ -87,8 +89,14 @@ export class SessionTracker {
     this.#statements = statements
     this.#startSettings = startSettings
     this.#settings = settingsQuery(startSettings)
+    this.#values = startSettings
     for (const name of startSettings.keys())
       if (name.includes('.')) this.#settingNames.add(name.toLowerCase())
+  }
+
+  /** The session's settings by name. The map is replaced when they change. */
+  get settings(): ReadonlyMap<string, string> {
+    return this.#values
   }
 
   /** Why the session is pinned to its connection, such as a temporary table; null if it is not. */
@@ -157,6 +165,22 @@ export class SessionTracker {
     if (this.#mayHaveState || this.#hasWritten) this.#handleTraces(link)
   }
 
+  /** Behind a transaction pooler, a statement can leave nothing but settings. */
+  handleSharedText({ settingNames }: TextMarks): void {
+    for (const name of settingNames) this.#track(name.toLowerCase())
+  }
+
+  /** Handles the reset of a session behind a transaction pooler, which had this state before. */
+  handleSharedReset(link: LinkState, state?: SessionState): void {
+    this.#handleSettings(state ?? { settings: new Map(), defaults: [] }, link)
+    link.settings = ''
+    this.#mustRestore = true
+  }
+
+  get stateQuery(): string {
+    return stateQuery(new Set([...this.#settingNames, ...(this.#code.map?.settingNames ?? [])]))
+  }
+
   #track(setting: string): void {
     if (this.#settingNames.size < SETTING_NAMES_MAX) this.#settingNames.add(setting)
     else this.#hasHiddenSetting ||= !this.#settingNames.has(setting)
@@ -217,7 +241,9 @@ export class SessionTracker {
   /** Returns the next question to the server between two transactions, or null. */
   ask(link: LinkState): Question | null {
     if (!this.#mustAsk && !this.#isLeaving) return null
-    if (this.isKnown) {
+    // A transaction pooler would pass the question to any of its server sessions.
+    if (link.isShared && this.#mustAsk) this.#code.doubt()
+    if (this.isKnown || link.isShared) {
       this.#forgetStatements()
       return null
     }
@@ -311,7 +337,7 @@ export class SessionTracker {
     if (this.#has(Effect.runs)) this.#handleTraces(link)
     this.#isAsking = true
     return {
-      sql: stateQuery(new Set([...this.#settingNames, ...(map?.settingNames ?? [])])),
+      sql: this.stateQuery,
       finish: (value) => {
         this.#isAsking = false
         this.#mustAsk = false
@@ -330,16 +356,20 @@ export class SessionTracker {
     }
   }
 
-  #handleState(
-    { settings, defaults, prepared, channels, pin, lastValue }: SessionState,
+  #handleState(state: SessionState, link: LinkState): void {
+    this.channels = state.channels
+    this.#handleLastValue(state.lastValue)
+    this.#statements.reconcile(state.prepared)
+    this.#handleSettings(state, link)
+    this.#pin = state.pin ?? (this.#hasHiddenSetting || this.#hasLastingState ? UNREPORTED : null)
+  }
+
+  #handleSettings(
+    { settings, defaults }: Pick<SessionState, 'settings' | 'defaults'>,
     link: LinkState,
   ): void {
-    this.channels = channels
-    this.#handleLastValue(lastValue)
-    this.#statements.reconcile(prepared)
     // A setting outlasts the stored code that has given its name.
     for (const [name, value] of settings) if (value !== '' && name.includes('.')) this.#track(name)
-    this.#pin = pin ?? (this.#hasHiddenSetting || this.#hasLastingState ? UNREPORTED : null)
     // A setting with a dot stays on the connection as empty, also one of another client.
     const isUnset = (name: string, value: string): boolean =>
       name === 'role' ? value === 'none' : value === '' && name.includes('.')
@@ -353,7 +383,8 @@ export class SessionTracker {
       ),
     )
     link.settings = settingsQuery(own)
-    this.#settings = settingsQuery(this.#withStart(own))
+    this.#values = this.#withStart(own)
+    this.#settings = settingsQuery(this.#values)
     this.#mustRestore = link.settings !== this.#settings
     this.onSettings?.(own)
   }
@@ -389,12 +420,13 @@ export class SessionTracker {
       queries.push('DISCARD ALL')
       handleDiscarded(link)
     }
-    if (mustSet && this.#settings !== '') queries.push(this.#settings)
+    const applied = link.isShared ? settingsQuery(keptByPooler(this.#values)) : this.#settings
+    if (mustSet && applied !== '') queries.push(applied)
     this.#hasLastValue &&= hasOwnSequences && !mustReset
     this.#mustRestore = false
     link.user = this
     // The settings are unknown until the server has run the queries.
-    if (queries.length > 0) link.settings = null
+    link.settings = queries.length > 0 ? null : this.#settings
     return queries
   }
 

@@ -10,14 +10,17 @@ import { MessageWriter } from '../../../../engines/postgres/wire/message-writer.
 import { PIN_REFUSED } from '../failures/server-errors.ts'
 import type { Statement } from '../state/client-statements.ts'
 import { marksOf, type TextMarks, UNKNOWN_TEXT } from '../state/statement-text.ts'
-import { OWN_STATEMENT } from './restores.ts'
+import { REFUSED, type PoolerRequests } from '../pooler/pooler-requests.ts'
+import { OWN_STATEMENT, queryTextOf } from './restores.ts'
 import type { SessionRecords } from './session-records.ts'
 
 /** The byte in Describe and Close that selects a statement rather than a portal. */
 const OF_STATEMENT = 0x53
+const REFUSED_QUERY = new MessageWriter().query(REFUSED).take()
 
 export interface RequestsDeps {
   readonly link: () => LinkState
+  readonly pooler: () => PoolerRequests | null
   readonly pin: () => boolean
   readonly mayPin: () => boolean
   readonly mayShareListening: () => boolean
@@ -46,6 +49,7 @@ export class Requests {
   /** Returns the client's messages as the server needs them. */
   translate(messages: Buffer): Buffer {
     const parts: Buffer[] = []
+    const pooler = this.#deps.pooler()
     let from = 0
     let at = 0
     /** The place in `parts` before the client's batch, once some of the batch is there. */
@@ -58,6 +62,12 @@ export class Requests {
         before = -1
       }
       end = messageEnd(messages, at)
+      const own = pooler?.before(messages.subarray(at, end)) ?? null
+      if (own !== null) {
+        // A statement that is prepared again needs the session's settings, so it follows them.
+        this.#batchStart = -1
+        this.#added.push(own)
+      }
       this.#handleMessage(messages, at, end)
       if (this.#added.length === 0 && this.#replacement === null) continue
       const start = this.#batchStart < 0 ? at : this.#batchStart
@@ -88,6 +98,7 @@ export class Requests {
         this.#handleQuery(messages.toString('utf8', body, end - 1), messages.subarray(at, end))
         return
       case FrontendMessage.functionCall:
+        if (this.#deps.pooler()?.refusesCall() === true) this.#replacement = REFUSED_QUERY
         this.#handleRun(UNKNOWN_TEXT)
         this.#session.batches.end()
         this.#session.runs.handleSync()
@@ -105,13 +116,7 @@ export class Requests {
         return
       case FrontendMessage.execute:
         this.#session.batches.isOpen = true
-        if (this.#session.restores.hasPortals)
-          this.#replacement = this.#session.restores.inExecute(
-            textAt(messages, body),
-            messages.subarray(at, end),
-          )
-        this.#session.batches.handleStatement()
-        this.#session.runs.handleExecute(messages, body, end)
+        this.#execute(messages, at, end)
         return
       case FrontendMessage.describe:
         this.#session.batches.isOpen = true
@@ -128,6 +133,17 @@ export class Requests {
       default:
         this.#session.batches.isOpen = true
     }
+  }
+
+  #execute(messages: Buffer, at: number, end: number): void {
+    const { restores, batches, runs } = this.#session
+    const body = at + MESSAGE_HEAD_BYTES
+    if (restores.hasPortals)
+      this.#replacement = restores.inExecute(textAt(messages, body), messages.subarray(at, end))
+    batches.handleStatement()
+    runs.handleExecute(messages, body, end)
+    const own = this.#deps.pooler()?.afterExecute(textAt(messages, body)) ?? null
+    if (own !== null) this.#replacement = Buffer.concat([messages.subarray(at, end), own])
   }
 
   #bind(messages: Buffer, body: number): void {
@@ -151,6 +167,10 @@ export class Requests {
   /** Handles a statement that is about to run. Returns false if it must be refused. */
   #handleRun(marks: TextMarks): boolean {
     const link = this.#deps.link()
+    if (link.isShared) {
+      this.#session.tracker.handleSharedText(marks)
+      return true
+    }
     const pins = marks.pins || (marks.listens && !this.#deps.mayShareListening())
     if (pins ? !this.#deps.pin() : this.#session.tracker.mayPin(marks) && !this.#deps.mayPin())
       return false
@@ -209,7 +229,13 @@ export class Requests {
       this.#replacement = new MessageWriter().query(`EXECUTE ${PIN_REFUSED}`).take()
     else {
       if (marks.uses !== null) this.#use(marks.uses.name, marks.uses.isRun)
-      if (marks.mayReset) this.#replacement = this.#session.restores.inQuery(message)
+      const pooler = this.#deps.pooler()
+      if (marks.mayReset || pooler !== null) {
+        const text = queryTextOf(message)
+        const additions = pooler?.inQuery(text.sql)
+        this.#replacement =
+          additions === null ? REFUSED_QUERY : this.#session.restores.inQuery(text, additions)
+      }
     }
     this.#session.statements.handleQuery(this.#session.batches.current)
     this.#session.batches.handleStatement()

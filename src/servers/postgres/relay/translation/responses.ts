@@ -12,6 +12,8 @@ import type { ServerErrors } from '../failures/server-errors.ts'
 import type { Listening } from '../listening/listening.ts'
 import type { ReportedSettings } from '../state/reported-settings.ts'
 import type { SessionRecords } from './session-records.ts'
+import type { PoolerRequests } from '../pooler/pooler-requests.ts'
+import type { BlockStatus } from '../pooler/shared-session.ts'
 
 /** States of a transaction in ReadyForQuery. */
 const IDLE = 0x49
@@ -39,6 +41,7 @@ const INSPECTED_BYTES_MAX = 64 << 10
 
 export interface ResponsesDeps {
   readonly link: () => LinkState
+  readonly pooler: () => PoolerRequests | null
   readonly reportedSettings: ReportedSettings
   readonly errors: ServerErrors
   readonly processId: number
@@ -62,6 +65,10 @@ export class Responses {
 
   get isFailed(): boolean {
     return this.#transaction === FAILED
+  }
+
+  get block(): BlockStatus {
+    return this.isFailed ? 'failed' : this.isInTransaction ? 'open' : 'none'
   }
 
   /** Forgets the last connection. */
@@ -118,6 +125,8 @@ export class Responses {
       this.#transaction = chunk[at + MESSAGE_HEAD_BYTES] as number
       if (this.#session.batches.expectsNoReady) return true
       if (hidden === null) {
+        if (this.isInTransaction && this.#deps.pooler()?.claimsBlock() === true)
+          this.#transaction = chunk[at + MESSAGE_HEAD_BYTES] = IDLE
         this.#deps.errors.refusal = null
         this.#session.restores.handleReady()
         this.#session.runs.handleReady(this.#transaction !== IDLE)
@@ -147,6 +156,8 @@ export class Responses {
       return false
     }
     if (this.#session.restores.hides(type)) return false
+    if (type === BackendMessage.closeComplete)
+      this.#session.restores.hide((this.#session.statements.ownResponses ?? 1) - 1)
     if (type === BackendMessage.parseComplete || type === BackendMessage.closeComplete)
       return this.#session.checks.handleAcknowledged()
     if (type === BackendMessage.commandComplete) this.#handleTag(chunk, at)
@@ -171,7 +182,8 @@ export class Responses {
     }
     const tag = textAt(chunk, body)
     this.#session.tracker.handleTag(tag, this.#transaction === IDLE)
-    this.#session.restores.handleTag(tag)
+    if (tag === 'DISCARD ALL' && this.#deps.pooler() !== null)
+      this.#session.tracker.handleSharedReset(this.#deps.link())
     this.#session.runs.handleTag(tag)
   }
 

@@ -10,15 +10,25 @@ import { MAY_RESET, type Reset, resetsIn } from '../state/resets.ts'
 /** The name of the statement and of the portal that the relay runs within a client's batch. */
 export const OWN_STATEMENT = 'reedbase_own'
 /** The number of messages with which the server answers one call of `runOwn`. */
-const RESPONSES_OF_RUN = 6
+export const RESPONSES_OF_RUN = 6
 const ACKNOWLEDGEMENTS: ReadonlySet<number> = new Set([
   BackendMessage.parseComplete,
   BackendMessage.bindComplete,
   BackendMessage.commandComplete,
   BackendMessage.closeComplete,
 ])
-const RESET_TAGS: ReadonlySet<string> = new Set(['RESET', 'SET', 'DISCARD ALL'])
 const PORTALS_MAX = 1_000
+
+/** Text of the relay's own that follows `count` statements of a query, which end at `end`. */
+export interface Addition extends Pick<Reset, 'count' | 'end'> {
+  readonly text: string
+  readonly statements: number
+}
+
+interface QueryText {
+  readonly sql: string
+  readonly encoding: 'utf8' | 'latin1'
+}
 
 /** Responses to hide once `after` statements of the batch have succeeded. */
 interface Insertion {
@@ -37,6 +47,8 @@ export class Restores {
   readonly #portals = new Map<string, readonly string[]>()
   #insertions: Insertion[] = []
   #hiding = 0
+  /** False behind a transaction pooler, where no setting may be committed after DISCARD ALL. */
+  followsDiscard = true
 
   constructor(start: ReadonlyMap<string, string>, batches: Batches) {
     this.#start = start
@@ -45,33 +57,29 @@ export class Restores {
 
   #resetsIn(sql: string): readonly Reset[] {
     const isSearched = this.#start.size > 0 && MAY_RESET.test(sql) && !dependsOnStringSetting(sql)
-    return isSearched ? resetsIn(sql, this.#start) : []
+    const resets = isSearched ? resetsIn(sql, this.#start) : []
+    return resets.filter(({ isDiscard }) => this.followsDiscard || !isDiscard)
   }
 
   /** Returns the text with its SET statements, for a query whose responses are all hidden. */
   inText(sql: string): string {
-    return this.#resetsIn(sql).reduceRight(
-      (text, reset) => text.slice(0, reset.end) + insertedText(reset) + text.slice(reset.end),
-      sql,
-    )
+    return withAdditions(sql, this.#resetsIn(sql).map(additionFor))
   }
 
-  /** Returns what to send in place of a Query message, or null. */
-  inQuery(message: Buffer): Buffer | null {
-    const bytes = message.subarray(MESSAGE_HEAD_BYTES, -1)
-    // Text in any other encoding keeps its bytes as Latin-1.
-    const encoding = isUtf8(bytes) ? 'utf8' : 'latin1'
-    const sql = bytes.toString(encoding)
+  /** Returns what to send in place of a Query message with this text, or null. */
+  inQuery({ sql, encoding }: QueryText, others: readonly Addition[] = []): Buffer | null {
     const resets = this.#resetsIn(sql)
-    if (resets.length === 0) return null
     const discard = resets.find(({ isDiscard }) => isDiscard)
     if (discard !== undefined) return this.#inDiscard(sql, discard)
-    for (const reset of resets)
-      this.#insert(reset.count, reset.sets.length, {
-        at: Array.from(sql.slice(0, reset.end)).length,
-        length: Array.from(insertedText(reset)).length,
-      })
-    const query = Buffer.from(`Q\0\0\0\0${this.inText(sql)}\0`, encoding)
+    const additions = [...resets.map(additionFor), ...others].sort((a, b) => a.end - b.end)
+    if (additions.length === 0) return null
+    let [from, at] = [0, 0]
+    for (const { count, end, text, statements } of additions) {
+      at += charactersIn(sql.slice(from, end))
+      from = end
+      this.#insert(count, statements, { at, length: charactersIn(text) })
+    }
+    const query = Buffer.from(`Q\0\0\0\0${withAdditions(sql, additions)}\0`, encoding)
     query.writeInt32BE(query.length - 1, 1)
     return query
   }
@@ -119,23 +127,23 @@ export class Restores {
 
   /** Whether a response of this type answers an inserted statement. */
   hides(type: number): boolean {
-    if (this.#insertions.length === 0 || !ACKNOWLEDGEMENTS.has(type)) return false
-    const [first] = this.#insertions
-    if (first?.after === 0 && first.batch === this.#batches.answeredOfClient) this.#hideNext(0)
+    if (this.#insertions.length + this.#hiding === 0 || !ACKNOWLEDGEMENTS.has(type)) return false
+    if (this.#hiding === 0) this.#hideNext()
     if (this.#hiding === 0) return false
     this.#hiding--
     return true
   }
 
-  handleTag(tag: string): void {
-    if (this.#insertions.length > 0 && RESET_TAGS.has(tag)) this.#hideNext(this.#batches.running)
+  /** Hides this many of the next responses. */
+  hide(responses: number): void {
+    this.#hiding = responses
   }
 
-  #hideNext(count: number): void {
+  #hideNext(): void {
+    const { answeredOfClient, running } = this.#batches
     const at = this.#insertions.findIndex(({ responses }) => responses > 0)
     const next = this.#insertions[at]
-    if (next === undefined || next.batch > this.#batches.answeredOfClient || next.after > count)
-      return
+    if (next === undefined || next.batch > answeredOfClient || next.after >= running) return
     this.#hiding = next.responses
     this.#insertions[at] = { ...next, responses: 0 }
   }
@@ -150,8 +158,8 @@ export class Restores {
 
   /** Call it when the server has answered a batch. */
   handleReady(): void {
-    if (this.#insertions.length === 0) return
     this.#hiding = 0
+    if (this.#insertions.length === 0) return
     this.#insertions = this.#insertions.filter(
       ({ batch }) => batch > this.#batches.answeredOfClient,
     )
@@ -163,8 +171,30 @@ export class Restores {
   }
 }
 
-function insertedText({ sets }: Reset): string {
-  return sets.map((set) => `; ${set}`).join('')
+export function queryTextOf(message: Buffer): QueryText {
+  const bytes = message.subarray(MESSAGE_HEAD_BYTES, -1)
+  // Text in any other encoding keeps its bytes as Latin-1.
+  const encoding = isUtf8(bytes) ? 'utf8' : 'latin1'
+  return { sql: bytes.toString(encoding), encoding }
+}
+
+export function addition(count: number, end: number, sql: readonly string[]): Addition {
+  const text = sql.map((one) => (count === 0 ? `${one}; ` : `; ${one}`)).join('')
+  return { count, end, text, statements: sql.length }
+}
+
+function additionFor({ count, end, sets }: Reset): Addition {
+  return addition(count, end, sets)
+}
+
+function withAdditions(sql: string, additions: readonly Addition[]): string {
+  const parts = additions.map(({ end, text }, at) => sql.slice(additions[at - 1]?.end, end) + text)
+  return parts.join('') + sql.slice(additions.at(-1)?.end)
+}
+
+/** The server counts a surrogate pair as one character. */
+function charactersIn(text: string): number {
+  return text.replace(/[\udc00-\udfff]/g, '').length
 }
 
 /** Runs a statement, and leaves the client's unnamed statement and portal alone. */

@@ -26,7 +26,7 @@ it.each([
   ['SELECT random() FROM order_view', ''],
   ["SELECT nextval('s')", 'runs escapes tiesTransaction'],
   ['SELECT t.add FROM t', 'runs'],
-  ['SELECT local_tenant(1, 2), rename(1)', 'runs escapes tiesTransaction'],
+  ['SELECT local_tenant(1, 2), rename(1)', 'runs escapes tiesTransaction hidesLocalSetting'],
   ['SELECT tenant(1)', 'runs leavesState tiesTransaction'],
   ['SELECT enter (1)', 'runs leavesState pins hidesSetting tiesTransaction'],
   ['INSERT INTO orders', 'runs leavesState pins'],
