@@ -1476,6 +1476,16 @@ components:
           items: { $ref: '#/components/schemas/NodeRow' }
         tokenProblem: { type: string, description: Why this node refuses leases. }
         isHttpOpen: { type: boolean, description: HTTP serves clients without a token. }
+        ignoredRoles:
+          type: array
+          description: Roles that PostgreSQL clients have named, while they ran as the node's.
+          items:
+            type: object
+            required: [database, role, nodeRole]
+            properties:
+              database: { type: string }
+              role: { type: string }
+              nodeRole: { type: string }
         postgres:
           {
             type: [string, 'null'],

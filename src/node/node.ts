@@ -168,6 +168,7 @@ export async function startNode(given: NodeOptions, deps: StartDeps): Promise<In
       queries,
       twoPhase,
       serverLinks,
+      postgresClients,
       steering,
       forecast,
     }
@@ -184,7 +185,7 @@ export async function startNode(given: NodeOptions, deps: StartDeps): Promise<In
     await hideFromGit(folder.path, log)
     isStarted = true
     messages.handleStarted()
-    return createMeshNode({ ...planes, postgresClients, advisoryLocks, control, closers })
+    return createMeshNode({ ...planes, advisoryLocks, control, closers })
   } catch (error) {
     await closers.close()
     throw error

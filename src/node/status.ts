@@ -23,6 +23,7 @@ import type { ServerLinksPlane } from '../servers/postgres/relay/links/open-serv
 import type { DatabaseViews } from '../databases/database-views.ts'
 import type { CopyWatch } from '../databases/replication/watch/open-watch.ts'
 import type { PausesPlane } from '../databases/pauses/open-pauses.ts'
+import type { ClientServices } from '../servers/postgres/open-client-services.ts'
 
 export interface StatusDeps extends NodeContext {
   readonly engines: Engines
@@ -41,7 +42,8 @@ export interface StatusDeps extends NodeContext {
   readonly pauses: PausesPlane
   readonly twoPhase: TwoPhasePlane
   readonly forecast: ForecastPlane
-  readonly serverLinks: Pick<ServerLinksPlane, 'counters'>
+  readonly serverLinks: Pick<ServerLinksPlane, 'counters' | 'targets'>
+  readonly postgresClients: Pick<ClientServices, 'roles'>
 }
 
 /** Addresses and alerts that the servers and monitoring add after the node has started. */
@@ -70,6 +72,7 @@ export function nodeStatus(
     twoPhase,
     pauses,
     serverLinks,
+    postgresClients,
     observation,
     startedWallMs,
     clock,
@@ -88,6 +91,9 @@ export function nodeStatus(
     http: httpUrl,
     isHttpOpen: isHttpOpen(),
     postgres,
+    ignoredRoles: postgresClients.roles.ignored.filter(
+      ({ database }) => !serverLinks.targets.hasServerRoles(database),
+    ),
     alerts: firingAlerts(alerts()),
     listen: {
       tcpMultiaddrs: mesh.multiaddrs(),

@@ -2,19 +2,30 @@
  * Runs docs/guides/postgresql.md: two nodes as its first commands start them, at a real server,
  * then every other `sh` line at it, and those of docs/guides/consistency.md.
  */
-import { writeFile } from 'node:fs/promises'
+import { readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
+import pg from 'pg'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
 import { freePort } from '../support/processes/free-port.ts'
 import { guideBlocks, GuideShell } from '../support/processes/guide-shell.ts'
 import { postgresBin, TestServer } from '../support/processes/postgres.ts'
-import { type CommandResult, type NodeProcess, TestMesh } from '../support/processes/nodes.ts'
+import {
+  type CommandResult,
+  type NodeProcess,
+  TestMesh,
+  until,
+} from '../support/processes/nodes.ts'
 
 const lines = [
   ...(await guideBlocks('docs/guides/postgresql.md')),
   ...(await guideBlocks('docs/guides/consistency.md')),
-].flatMap(({ script }) => script.trimEnd().split('\n'))
+].flatMap(({ script }) => script.trimEnd().replace('mesh@', 'watcher@').split('\n'))
 const [startListing = '', load = '', showReads = '', start = '', ...commands] = lines
+const TENANTS = `CREATE ROLE app LOGIN PASSWORD 'own';
+  CREATE TABLE letters AS SELECT unnest('{app,other}'::text[]) AS tenant;
+  ALTER TABLE letters ENABLE ROW LEVEL SECURITY;
+  CREATE POLICY own ON letters USING (tenant = current_user);
+  GRANT SELECT ON people, letters TO app`
 
 describe.skipIf(postgresBin === null)('docs/guides/postgresql.md', () => {
   let server: TestServer
@@ -28,10 +39,19 @@ describe.skipIf(postgresBin === null)('docs/guides/postgresql.md', () => {
       "CREATE TABLE people (id int PRIMARY KEY, name text); INSERT INTO people VALUES (1, 'Ada'), (2, 'Edsger')",
       'users',
     )
+    // The test's own superuser has the name of the guide's role.
+    const guide = await readFile('docs/guides/postgresql.md', 'utf8')
+    for (const [sql] of guide.matchAll(/(?<=`)(?:CREATE ROLE mesh|GRANT [^`]* people) [^`]*/g))
+      await server.sql(sql.replace('mesh', 'watcher').replace('…', 'any'), 'users')
+    await server.sql(TENANTS, 'users')
+    await server.allow([
+      'host all,replication mesh 127.0.0.1/32 trust',
+      'host all all 127.0.0.1/32 scram-sha-256',
+    ])
     mesh = await TestMesh.create()
     const passFile = join(mesh.folder, 'pgpass')
-    await writeFile(passFile, '*:*:*:mesh:any\n', { mode: 0o600 })
-    const database = /--db (\S+)/.exec(start)?.[1] ?? ''
+    await writeFile(passFile, '*:*:*:watcher:any\n', { mode: 0o600 })
+    const database = /--db '(\S+)'/.exec(start)?.[1] ?? ''
     node = await mesh.start('db1', {
       databaseArgs: [
         '--db',
@@ -57,7 +77,7 @@ describe.skipIf(postgresBin === null)('docs/guides/postgresql.md', () => {
   })
 
   it('its commands do what they are shown to do', () => {
-    expect(start).toMatch(/^rdb start --name db1 --db users=postgres:\/\//)
+    expect(start).toMatch(/^rdb start --name db1 --db 'users=postgres:\/\//)
     expect(results.size).toBeGreaterThan(3)
     for (const [line, { code, stderr }] of results)
       expect([line, code, stderr], line).toEqual([line, 0, expect.any(String)])
@@ -95,9 +115,17 @@ describe.skipIf(postgresBin === null)('docs/guides/postgresql.md', () => {
     await writeFile(join(mesh.folder, 'near.yaml'), 'routing: { choice: { tie: 1s } }')
     const flags = `--config near.yaml --listen 127.0.0.1:0 --http-listen off --postgres-listen 127.0.0.1:${port}`
     const { code, stdout, stderr } = await shell.run(
-      [`${startListing} --background ${flags}`, load, showReads].join('\n'),
+      [
+        `${startListing} --background ${flags}`,
+        'export PGPASSWORD=own',
+        load,
+        showReads,
+        `psql -Ath 127.0.0.1 -p ${port} -U app users -c 'SELECT array_agg(tenant) FROM letters'`,
+      ].join('\n'),
     )
     expect(code, stderr).toBe(0)
+    expect(stdout).toContain('{app}')
+    expect(await readFile('README.md', 'utf8')).toContain(startListing.replace('watcher@', 'mesh@'))
     expect(hosts.filter((host) => stdout.includes(`% at ${host}`)).length, stdout).toBeGreaterThan(
       1,
     )
@@ -115,16 +143,31 @@ describe.skipIf(postgresBin === null)('docs/guides/postgresql.md', () => {
     const { stdout } = await app.rdb([
       'db:query',
       'users',
-      'DELETE FROM people WHERE id = 1 RETURNING name',
+      "INSERT INTO people VALUES (9, 'Ada') RETURNING name",
     ])
     expect(stdout).toContain('Ada')
     const shown = (await app.rdb(['db:nodes', 'users'])).stdout
     for (const host of hosts) expect(shown).toContain(host)
   })
 
+  it('the log and doctor name a role that is ignored without roles=server', async () => {
+    const port = await freePort()
+    const plain = await mesh.start('plain', {
+      args: ['--postgres-listen', `127.0.0.1:${port}`],
+      databaseArgs: ['--db', `users=${server.url('users')}`],
+    })
+    await plain.ready()
+    await until('the port', async () => (await plain.status()).postgres)
+    const client = new pg.Client(`postgres://app@127.0.0.1:${port}/users`)
+    await client.connect()
+    await client.end()
+    expect((await plain.rdb(['doctor'])).stdout).toMatch(/"app"\s+run\s+as\s+"mesh"/)
+    await expect.poll(() => plain.log()).toContain('Add roles=server')
+  })
+
   it('the log names the server and no password', async () => {
     const log = await node.log()
-    expect(log).toContain('mesh@127.0.0.1')
+    expect(log).toContain('watcher@127.0.0.1')
     expect(log).not.toContain('pgpass')
   })
 })

@@ -12,6 +12,8 @@ export interface Application {
   readonly name: string
   /** Matches reads of the application's tables, and so none of a node's own statements. */
   readonly readPattern: RegExp
+  /** Only then may the nodes read `pg_shadow`, as the guide advises. */
+  readonly connectsOften?: boolean
   /** Installs the programs that are missing. */
   install(): Promise<void>
   /** Fills the empty database, directly at the primary. */

@@ -37,6 +37,7 @@ interface ApiAnswer {
 
 export class MediaWiki implements Application {
   readonly name = 'mediawiki'
+  readonly connectsOften = true
   readonly readPattern = /^SELECT .* FROM "/s
 
   install(): Promise<void> {

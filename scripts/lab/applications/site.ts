@@ -90,7 +90,8 @@ export class Site {
       const { name } = application
       await primary.sql(`CREATE ROLE ${name} LOGIN PASSWORD '${PASSWORD}'`)
       await primary.sql(`CREATE DATABASE ${name} OWNER ${name}`)
-      await primary.sql(`GRANT SELECT ON pg_shadow TO ${NODE_ROLE}`, name)
+      if (application.connectsOften === true)
+        await primary.sql(`GRANT SELECT ON pg_shadow TO ${NODE_ROLE}`, name)
       await application.prepare(primary)
     }
   }

@@ -45,7 +45,7 @@ export interface ClientServices {
   readonly codeVersions: Pick<CodeVersions, 'at'>
   /** Looks for the database at its server, if an entry `*` decides whether it exists. */
   find(database: string, signal: AbortSignal): Promise<AbsentDatabase | null>
-  readonly roles: Pick<RoleWarnings, 'warningFor'>
+  readonly roles: Pick<RoleWarnings, 'warningFor' | 'ignored'>
   /** Returns why a login to the database is refused, or null. May wait for a node that restarts. */
   checkServed(database: string, signal: AbortSignal): Promise<ReportFields | null>
 }
@@ -152,7 +152,7 @@ export async function openClientServices(deps: ClientServicesDeps): Promise<Clie
     codeVersions,
     lookup,
     cancels,
-    roles: new RoleWarnings({ roleOf, clock }),
+    roles: new RoleWarnings({ roleOf, clock, log }),
     checkServed: (database, signal) => checkServed(check, database, signal),
   }
 }

@@ -19,6 +19,10 @@ import { fail, type Finding, ok, warn } from './finding.ts'
 import type { PathCheckView } from '../../../mesh/membership/reachability/path-checks.ts'
 import { pathCheckFindings } from './path-checks.ts'
 import { recoveryNote } from '../../../mesh/load/core/overload-text.ts'
+import {
+  ignoredRoleText,
+  SERVER_ROLES_REMEDY,
+} from '../../../servers/postgres/login/role-warnings.ts'
 
 /** Network delay alone can explain a smaller clock difference. */
 const skewMsNoted = 2_000
@@ -45,6 +49,9 @@ export function meshFindings(
   return [
     ...nodeFindings(status, members, version),
     ...outageFindings(answers),
+    ...(status.ignoredRoles ?? [])
+      .slice(0, listedMax)
+      .map((role) => warn('databases', ignoredRoleText(role), SERVER_ROLES_REMEDY)),
     versionFinding(up),
     ...clockFindings(members),
     ...keyFindings(keys),

@@ -1,8 +1,10 @@
 /**
- * Warns a client whose user name is another role of the server. Its statements run as the node's
- * role, so the grants and row-level security that it expects do not apply.
+ * Warns of a client whose user name is another role of the server. Its statements run as the node's
+ * role, so the grants and row-level security that it expects do not apply. Few drivers show a notice
+ * at login, so the operator is warned too.
  */
 import { RecentMap } from '../../../base/core/recent-map.ts'
+import type { Log } from '../../../base/log.ts'
 import { type Clock, waitAtMost } from '../../../base/time/clock.ts'
 import type { ServerRole } from '../../../engines/postgres/engine-options.ts'
 import type { ReportFields } from '../wire/server-messages.ts'
@@ -14,11 +16,28 @@ const CACHED_MAX = 1_000
 const ANSWER_MS = 1_000
 /** PostgreSQL cuts names off after as many bytes. */
 const NAME_LENGTH_MAX = 63
+/** Further roles would tell the operator nothing new. */
+const IGNORED_MAX = 100
+export const SERVER_ROLES_REMEDY =
+  "Add roles=server to the database's URL at its nodes, so that clients run as their own roles."
 
 export interface RoleWarningsDeps {
   /** Asks a server of the database about a name. Null if none answers. */
   readonly roleOf: (database: string, name: string) => Promise<ServerRole | null>
   readonly clock: Clock
+  readonly log: Pick<Log, 'warn'>
+}
+
+/** A role that clients have asked for in vain. */
+export interface IgnoredRole {
+  readonly database: string
+  readonly role: string
+  /** The role that they run as instead. */
+  readonly nodeRole: string
+}
+
+export function ignoredRoleText({ database, role, nodeRole }: IgnoredRole): string {
+  return `clients that log in to ${database} as ${JSON.stringify(role)} run as ${JSON.stringify(nodeRole)}, so their own grants and row-level security do not apply, and their new tables get the wrong owner`
 }
 
 interface Known {
@@ -30,9 +49,15 @@ interface Known {
 export class RoleWarnings {
   readonly #deps: RoleWarningsDeps
   readonly #known = new RecentMap<string, Known>(CACHED_MAX)
+  readonly #ignored = new Map<string, IgnoredRole>()
 
   constructor(deps: RoleWarningsDeps) {
     this.#deps = deps
+  }
+
+  /** The roles that clients have asked for since the node started. */
+  get ignored(): IgnoredRole[] {
+    return [...this.#ignored.values()]
   }
 
   /** Returns the NoticeResponse for a login, or null if it needs none. */
@@ -50,8 +75,14 @@ export class RoleWarnings {
       C: '01000',
       M: `this session runs as the node's role "${nodeRole}", not as "${user}"`,
       D: `The grants and row-level security of role "${user}" do not apply.`,
-      H: "Add roles=server to the database's URL at its nodes, so that clients run as their own roles.",
+      H: SERVER_ROLES_REMEDY,
     }
+  }
+
+  #report(key: string, ignored: IgnoredRole): void {
+    if (this.#ignored.has(key) || this.#ignored.size >= IGNORED_MAX) return
+    this.#ignored.set(key, ignored)
+    this.#deps.log.warn({ ...ignored }, `The ${ignoredRoleText(ignored)}. ${SERVER_ROLES_REMEDY}`)
   }
 
   #lookUp(database: string, name: string): Known {
@@ -67,6 +98,8 @@ export class RoleWarnings {
     known.askedAtMs = clock.nowMs()
     const answered = roleOf(database, name).then((role) => {
       known.role = role ?? known.role
+      if (role?.isOtherRole === true)
+        this.#report(key, { database, role: name, nodeRole: role.nodeRole })
     })
     known.asking = waitAtMost(clock, ANSWER_MS, answered)
     this.#known.set(key, known)

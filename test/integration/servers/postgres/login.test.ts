@@ -49,7 +49,7 @@ beforeEach(async () => {
         ask: () => Promise.resolve(NO_ANSWER),
         clock: node.inspection.clock,
       }),
-      roles: { warningFor: () => Promise.resolve(null) },
+      roles: { warningFor: () => Promise.resolve(null), ignored: [] },
       checkServed: () => Promise.resolve(null),
       lookup: { covers: () => false },
     },

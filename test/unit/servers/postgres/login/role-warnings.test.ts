@@ -2,6 +2,7 @@ import { describe, expect, it } from 'vitest'
 import type { ServerRole } from '../../../../../src/engines/postgres/engine-options.ts'
 import { RoleWarnings } from '../../../../../src/servers/postgres/login/role-warnings.ts'
 import { VirtualClock } from '../../../../support/clock.ts'
+import { createRecordingLog } from '../../../../support/log.ts'
 
 const login = { database: 'shop', user: 'reporter' }
 const OTHER = { nodeRole: 'mesh', isOtherRole: true }
@@ -9,7 +10,8 @@ const OTHER = { nodeRole: 'mesh', isOtherRole: true }
 function warnings(...answers: Array<Promise<ServerRole | null>>) {
   const clock = new VirtualClock()
   const roleOf = () => answers.shift() ?? Promise.reject(new Error('asked too often'))
-  return { clock, roles: new RoleWarnings({ roleOf, clock }) }
+  const log = createRecordingLog()
+  return { clock, log, roles: new RoleWarnings({ roleOf, clock, log }) }
 }
 
 describe('the warning about a role', () => {
@@ -26,6 +28,15 @@ describe('the warning about a role', () => {
     expect(await roles.warningFor(login)).toBeNull()
     clock.advance(1)
     expect((await roles.warningFor(login))?.['M']).toContain('"mesh", not as "reporter"')
+  })
+
+  it('reaches the operator once', async () => {
+    const { clock, log, roles } = warnings(Promise.resolve(OTHER), Promise.resolve(OTHER))
+    await roles.warningFor(login)
+    clock.advance(10_000)
+    await roles.warningFor(login)
+    expect(log.lines).toEqual([expect.stringMatching(/^warn .*"reporter".*roles=server/)])
+    expect(roles.ignored).toEqual([{ database: 'shop', role: 'reporter', nodeRole: 'mesh' }])
   })
 
   it('goes by the last answer after a second without a new one', async () => {
