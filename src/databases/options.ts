@@ -41,7 +41,7 @@ export interface DatabaseOptions {
   readonly keep?: KeepSettings
   /** Present if a follower takes over from this primary, or has its writes before they count. */
   readonly takeover?: Policy
-  /** At a follower it applies once that has the writes, in place of the former primary's. */
+  /** Where this node archives while it is the primary. Absent: where the former primary did. */
   readonly archive?: ArchiveSettings
   /** Always `replica` for PostgreSQL, whose server knows its role. */
   readonly role: 'primary' | 'replica'

@@ -49,13 +49,13 @@ export interface ReplicationView {
   readonly takeover?: TakeoverView | undefined
   /** Paths of the files with commits that a takeover has left behind; absent without any. */
   readonly unmerged?: readonly string[] | undefined
-  /** Present at a source with the setting `archive`. */
+  /** Present at a source with an archive, and at a follower that has trouble with one. */
   readonly archive?: ArchiveView | undefined
 }
 
 export interface ArchiveView {
   readonly url: string
-  /** False until this node has found or written a state there. */
+  /** False until this node has found or written a state there, and while it is lost or newer. */
   readonly hasState: boolean
   /** Time since the archive last had every commit; without a state, since this node began. */
   readonly ageMs: number

@@ -69,6 +69,7 @@ const changing = new Set([
   'start',
   'backup',
   'restore',
+  'archive:list',
   'archive:restore',
   'archive:verify',
   'keys:generate',

@@ -207,6 +207,11 @@ export const commandGroups: Readonly<Record<string, readonly CommandEntry[]>> = 
       load: async () => (await import('./databases/backups.ts')).configureRecover,
     },
     {
+      name: 'archive:list',
+      summary: 'list the histories of an archive, and their moments',
+      load: async () => (await import('./backup/archive.ts')).configureArchiveList,
+    },
+    {
       name: 'archive:restore',
       summary: 'write a state of an archive as a DuckDB file',
       load: async () => (await import('./backup/archive.ts')).configureArchiveRestore,

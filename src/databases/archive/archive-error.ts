@@ -14,11 +14,21 @@ export function unarchivableError(database: string): MeshError {
   )
 }
 
+/** A call of the store has failed. `refused`: a retry cannot help until the operator acts. */
+export class StoreError extends MeshError {
+  readonly kind: 'full' | 'refused' | 'failed'
+
+  constructor(kind: StoreError['kind'], message: string, nextStep: string) {
+    super('ERR_ARCHIVE', message, { nextStep })
+    this.kind = kind
+  }
+}
+
 /** The store answers, but an object is not what was written. */
 export class DamagedObject extends MeshError {
   constructor(url: string, fault: 'is missing' | 'is damaged') {
     super('ERR_ARCHIVE', `${url} ${fault}`, {
-      nextStep: 'Put the object back, or restore another moment with --at.',
+      nextStep: 'Put the object back, and run rdb archive:verify.',
       details: { object: url },
     })
   }

@@ -12,8 +12,14 @@ export function unusedArchiveView(database: string, url: string, ageMs: number):
 
 /** The state of an archive, for status, tables, the dashboard and its alert. */
 export function archiveText({ url, hasState, ageMs, problem }: ArchiveView): string {
+  if (!hasState && problem !== null) return `${url} needs attention: ${problem.reason}`
   const age = hasState
     ? `was current ${formatDuration(ageMs)} ago`
     : 'has no state from this node yet'
   return `${url} ${age}${problem === null ? '' : `; ${problem.reason}`}`
+}
+
+/** Writes a time as `--at` reads it. */
+export function timeText(wallMs: number): string {
+  return new Date(wallMs).toISOString()
 }

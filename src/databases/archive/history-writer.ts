@@ -1,11 +1,14 @@
 /** Adds the states of a primary to the history that they continue, or else to a new one. */
 import { randomBytes } from 'node:crypto'
 import { inParallel } from '../../base/in-parallel.ts'
-import { type History as Lineage, areCopies, relationTo } from '../replication/core/lineage.ts'
+import type { Log } from '../../base/log.ts'
+import type { History as Lineage } from '../replication/core/lineage.ts'
 import type { BlockPlace, State } from '../replication/core/state.ts'
 import type { TakenState } from '../replication/types.ts'
 import { hashOf } from '../replication/hashes.ts'
-import { archiveError, nullIfDamaged } from './archive-error.ts'
+import { tagStartOf } from '../replication/export-tag.ts'
+import { nullIfDamaged } from './archive-error.ts'
+import { type Succession, successionOf } from './core/succession.ts'
 import {
   ArchivedHistory,
   blockName,
@@ -14,6 +17,7 @@ import {
   isBlockName,
   type Manifest,
   OBJECTS_AT_ONCE,
+  type Survey,
 } from './history.ts'
 import { Spool, SPOOL_BLOCKS_MAX } from './spool.ts'
 import type { ObjectStore } from './stores/object-store.ts'
@@ -26,49 +30,80 @@ export interface WriterDeps {
   readonly lineage: Lineage
   readonly spoolFolder: string
   readonly onSent: (bytes: number) => void
+  readonly log: Log
 }
 
-/** An archived history with its newest state. */
-interface Tip {
-  readonly history: ArchivedHistory
-  readonly newest: Manifest | null
-  readonly currentMs: number
+export interface Histories extends Succession<Survey & Manifest> {
+  /** All histories of the database, except those that have lost all their states. */
+  readonly surveys: readonly Survey[]
+}
+
+/** Writes nothing. @throws MeshError ERR_ARCHIVE */
+export async function findHistories({ store, database, lineage }: WriterDeps): Promise<Histories> {
+  const surveys: Survey[] = []
+  for (const history of await ArchivedHistory.list(store, database)) {
+    const survey = await history.survey()
+    if (survey.newest !== null || survey.head?.number === 0) surveys.push(survey)
+  }
+  const ends = surveys.flatMap((one) =>
+    one.newest ? { ...one, ...one.newest, tagStart: tagStartOf(one.newest.digest) } : [],
+  )
+  return { surveys, ...successionOf(lineage, ends) }
 }
 
 export class HistoryWriter {
   readonly history: ArchivedHistory
   readonly #deps: WriterDeps
+  #number: number
   #newest: Manifest | null
   #currentMs: number
   /** The blocks that the next state may use, by hash: the newest state's, and its own so far. */
   #names = new Map<string, string>()
   #isNewestWhole = true
 
-  private constructor(deps: WriterDeps, { history, newest, currentMs }: Tip) {
+  private constructor(deps: WriterDeps, { history, lastNumber, newest, currentMs }: Survey) {
     this.#deps = deps
     this.history = history
+    this.#number = lastNumber
     this.#newest = newest
     this.#currentMs = currentMs
   }
 
   /** @throws MeshError ERR_ARCHIVE */
-  static async open(deps: WriterDeps, nowMs: number): Promise<HistoryWriter> {
-    const tip = (await findTip(deps)) ?? (await beginHistory(deps))
-    const { history, newest } = tip
-    if (newest === null) await history.writeRetention({ sweptMs: nowMs, kept: [], allFrom: 1 })
-    const writer = new HistoryWriter(deps, tip)
-    const contents = newest && (await history.contents(newest).catch(nullIfDamaged))
+  static async open(deps: WriterDeps, found: Histories, nowMs: number): Promise<HistoryWriter> {
+    const start = `${deps.database}.${deps.lineage.identity}.`
+    const survey =
+      found.continued ??
+      found.surveys.find(
+        ({ history, newest }) => newest === null && history.id.startsWith(start),
+      ) ??
+      (await new ArchivedHistory(deps.store, start + randomBytes(4).toString('hex')).survey())
+    const { history, head, lastNumber, newest } = survey
+    await history.makeFolders()
+    if (newest === null) {
+      await history.writeHead({ number: 0, currentMs: 0 })
+      await history.writeRetention({ sweptMs: nowMs, kept: [], allFrom: 1 })
+    }
+    const writer = new HistoryWriter(deps, survey)
+    if (lastNumber > (head?.number ?? Infinity) && (await history.deleteIfEmpty(lastNumber)))
+      writer.#number--
+    // Blocks pass only from each state to the next, so all are sent again after a lost state.
+    const contents =
+      newest?.number === writer.number ? await history.contents(newest).catch(nullIfDamaged) : null
     writer.#isNewestWhole = contents !== null
-    // An upload that was cut off goes on where it stopped.
-    for await (const name of history.list('blocks', writer.number + 1))
-      if (isBlockName(name)) writer.#names.set(hashIn(name), name)
     for (const [hash, name] of contents?.names ?? []) writer.#names.set(hash, name)
+    // An upload that was cut off goes on where it stopped. A copy of the archive may have torn it.
+    const uploaded: string[] = []
+    for await (const name of history.list('blocks', writer.number + 1)) uploaded.push(name)
+    await inParallel(uploaded.filter(isBlockName), OBJECTS_AT_ONCE, async (name) => {
+      if (await history.block(name).catch(nullIfDamaged)) writer.#names.set(hashIn(name), name)
+    })
     return writer
   }
 
   /** The number of the newest archived state; 0 before the first. */
   get number(): number {
-    return this.#newest?.number ?? 0
+    return this.#number
   }
 
   /** The archive has every commit before this time; null before the first state. */
@@ -81,9 +116,37 @@ export class HistoryWriter {
     return this.#deps.lineage.run
   }
 
-  /** False if another writer has added a state, or the history is gone. */
+  /** False if another writer has added a state, or the history is gone. Notes smaller losses. */
   async isAtHead(): Promise<boolean> {
-    return (await this.history.head().catch(nullIfDamaged))?.number === this.number
+    const { history, number } = this
+    if (await history.hasState(number + 1)) return false
+    const stored = await history.manifest(number).catch(nullIfDamaged)
+    if (stored !== null) {
+      // A server without `If-None-Match` lets another writer replace the state.
+      if (stored.stamp.run !== this.#newest?.stamp.run) return false
+      // One page serves as a sample, because listing all blocks takes many requests.
+      const page = this.#isNewestWhole ? stored.files[0]?.pages[0] : undefined
+      if (page !== undefined && (await history.block(page).catch(nullIfDamaged)) === null)
+        this.forget([page, ...(await this.findLost())])
+      return true
+    }
+    // The head proves nothing, because an idle primary also writes it into an emptied bucket.
+    if ((await history.retention().catch(nullIfDamaged)) === null) return false
+    const { lastNumber, newest } = await history.survey()
+    if (lastNumber > number || (newest === null && number > 1)) return false
+    if (this.#isNewestWhole) this.#handleLoss('its newest state')
+    this.forget(await this.findLost())
+    return true
+  }
+
+  /** If the archive has this state already, notes that it is still current. Makes no request. */
+  extend({ state, currentMs, wallMs }: TakenState): boolean {
+    const last = this.#newest
+    // A new or restarted primary always adds a state, which makes the former writer's next fail.
+    const isSame = state.digest === last?.digest && state.stamp.run === last.stamp.run
+    if (!isSame || !this.#isNewestWhole || this.#isSetBack(wallMs)) return false
+    this.#currentMs = currentMs
+    return true
   }
 
   /** Sends the blocks that the archive lacks. Returns those that were overwritten meanwhile. */
@@ -113,33 +176,35 @@ export class HistoryWriter {
   }
 
   /** Publishes a state whose blocks are all uploaded. Returns false if another writer was first. */
-  async commit({ state, currentMs, wallMs }: TakenState): Promise<boolean> {
-    const { stamp, description, digest } = state
-    const { origin } = this.#deps.lineage
-    const last = this.#newest
-    const isChanged = digest !== last?.digest
-    const isLastWhole = async (): Promise<boolean> =>
-      this.#isNewestWhole &&
-      (await this.history.manifest(this.number).catch(nullIfDamaged)) !== null
-    // A new or restarted primary always adds a state, which makes the former writer's next fail.
-    if (isChanged || stamp.run !== last.stamp.run || !(await isLastWhole())) {
+  async commit(taken: TakenState): Promise<boolean> {
+    if (!this.extend(taken)) {
+      const { state, currentMs, wallMs } = taken
+      const { stamp, description, digest } = state
+      const { origin } = this.#deps.lineage
+      const last = this.#newest
+      const number = this.number + 1
       const { files, names } = await this.#addPages(state)
-      const hasGap = last !== null && isChanged && wallMs - this.#currentMs > COVERED_MS
+      const isSetBack = this.#isSetBack(wallMs)
+      // An equal state proves an idle time, unless a takeover may have undone commits.
+      const wasIdle = digest === last?.digest && stamp.epoch === last.stamp.epoch
+      const isLate = last !== null && !wasIdle && wallMs - this.#currentMs > COVERED_MS
       const manifest: Manifest = {
-        number: this.number + 1,
-        // The clock of the former primary may have been ahead.
-        wallMs: Math.max(wallMs, (last?.wallMs ?? 0) + 1),
-        ...(hasGap && { gapSinceMs: this.#currentMs }),
+        number,
+        // Small differences between the clocks of two primaries leave the times in order.
+        wallMs: isSetBack ? wallMs : Math.max(wallMs, (last?.wallMs ?? 0) + 1),
+        orderedFrom: isSetBack ? number : last?.orderedFrom,
+        ...((isLate || isSetBack) && { gapSinceMs: this.#currentMs }),
         ...(origin && { origin: { inode: origin.inode, databaseId: origin.databaseId } }),
         ...{ stamp, description, digest, files },
       }
       if (!(await this.history.addManifest(manifest))) return false
+      this.#number = number
       this.#newest = manifest
       this.#names = names
       this.#isNewestWhole = true
+      this.#currentMs = currentMs
     }
-    this.#currentMs = currentMs
-    await this.history.writeHead({ number: this.number, currentMs })
+    await this.history.writeHead({ number: this.number, currentMs: this.#currentMs })
     return true
   }
 
@@ -152,7 +217,22 @@ export class HistoryWriter {
 
   /** Makes the next state send these blocks again. Call it between two states. */
   forget(lost: readonly string[]): void {
-    for (const name of lost) if (this.#names.delete(hashIn(name))) this.#isNewestWhole = false
+    const { size } = this.#names
+    for (const name of lost) this.#names.delete(hashIn(name))
+    if (this.#names.size < size) this.#handleLoss(`${size - this.#names.size} blocks`)
+  }
+
+  #handleLoss(what: string): void {
+    const { database, log } = this.#deps
+    this.#isNewestWhole = false
+    log.warn(
+      { database },
+      `The archive of ${database} is missing ${what}, and gets a new state. Earlier states may be damaged: run rdb archive:verify, and remove any rule of the bucket that deletes old objects.`,
+    )
+  }
+
+  #isSetBack(wallMs: number): boolean {
+    return wallMs < Math.max(this.#currentMs, this.#newest?.wallMs ?? 0) - COVERED_MS
   }
 
   async #addPages(state: State): Promise<{ files: Manifest['files']; names: Map<string, string> }> {
@@ -187,50 +267,4 @@ export class HistoryWriter {
     this.#deps.onSent(await this.history.addBlock(name, bytes))
     this.#names.set(hash, name)
   }
-}
-
-/** Returns null for a database that was replaced, restored or made anew. */
-async function findTip({ store, database, lineage }: WriterDeps): Promise<Tip | null> {
-  const tips: Tip[] = []
-  for (const history of await ArchivedHistory.list(store, `${database}.${lineage.identity}.`)) {
-    const tip = await tipOf(history).catch(nullIfDamaged)
-    if (tip !== null) tips.push(tip)
-  }
-  tips.sort((one, other) => other.currentMs - one.currentMs)
-  // An old history is never continued once another has states of a later epoch.
-  const lastEpoch = Math.max(...tips.map(({ newest }) => newest?.stamp.epoch ?? 0))
-  const continued = tips.find(
-    ({ newest }) =>
-      newest !== null &&
-      newest.stamp.epoch >= Math.min(lastEpoch, lineage.epoch) &&
-      continues(lineage, newest),
-  )
-  if (continued !== undefined) return continued
-  if (lastEpoch > lineage.epoch)
-    throw archiveError(
-      `${store.url} has the writes of a later primary of ${database}`,
-      'rdb archive:restore gets them back. To go on with this copy, give it another archive or prefix.',
-    )
-  return tips.find(({ newest }) => newest === null) ?? null
-}
-
-function continues(lineage: Lineage, { stamp, origin }: Manifest): boolean {
-  // A takeover continues the history even if it has lost the last commits. A new primary knows
-  // only its predecessor's run, so after several takeovers the files' ids are compared instead.
-  if (stamp.epoch < lineage.epoch)
-    return lineage.ended.some(({ run }) => run === stamp.run) || areCopies(origin, lineage.origin)
-  // A copy of the data folder has the same lineage, but its original may still be running.
-  return origin?.inode === lineage.origin?.inode && relationTo(stamp, lineage) === 'follows'
-}
-
-async function tipOf(history: ArchivedHistory): Promise<Tip> {
-  const { number, currentMs } = await history.head()
-  return { history, currentMs, newest: number === 0 ? null : await history.manifest(number) }
-}
-
-async function beginHistory({ store, database, lineage }: WriterDeps): Promise<Tip> {
-  const id = `${database}.${lineage.identity}.${randomBytes(4).toString('hex')}`
-  const history = new ArchivedHistory(store, id)
-  await history.writeHead({ number: 0, currentMs: 0 })
-  return { history, newest: null, currentMs: 0 }
 }

@@ -14,7 +14,7 @@ import type { FileEntry, State } from '../replication/core/state.ts'
 import { hashOf } from '../replication/hashes.ts'
 import { packBlock, unpackBlock } from '../replication/transfer/compression.ts'
 import { descriptionSchema, versionSchema } from '../replication/wire/messages.ts'
-import { archiveError, DamagedObject } from './archive-error.ts'
+import { archiveError, DamagedObject, nullIfDamaged } from './archive-error.ts'
 import type { ObjectStore } from './stores/object-store.ts'
 
 /** The time between two states of a database that changes. */
@@ -26,8 +26,9 @@ export const OBJECTS_AT_ONCE = 8
 const FORMAT = 1
 const NUMBER_DIGITS = 10
 const BLOCK_NAME = /^\d{10}-[0-9a-f]{64}$/
-/** A history has two objects in the folder `histories`, so that the loss of one cannot hide it. */
-const LISTED_NAME = /^([\w-]+\.\d+\.[0-9a-f]+)(?:\.retention)?\.json$/
+const STATE_NAME = /^\d{10}\.json$/
+/** The name of a history's folder, head or retention. Each alone shows that the history exists. */
+const LISTED_NAME = /^([\w-]+\.\d+\.[0-9a-f]+)(?:(?:\.retention)?\.json)?$/
 const Packing = { none: 0, deflate: 1 } as const
 
 const count = z.int().nonnegative()
@@ -38,6 +39,8 @@ const manifestSchema = z
     number: count,
     wallMs: count,
     gapSinceMs: count.optional(),
+    /** The first state since the clock last went back. Times rise from that state to this one. */
+    orderedFrom: count.optional(),
     stamp: versionSchema,
     origin: z.object({ inode: z.string(), databaseId: z.string().optional() }).optional(),
     description: descriptionSchema,
@@ -61,6 +64,21 @@ export interface Contents {
   readonly names: Map<string, string>
 }
 
+/** A history as its store has it now. Any of its objects may be missing or damaged. */
+export interface Survey {
+  readonly history: ArchivedHistory
+  /** The head is written after its state, so there may be later states. */
+  readonly head: Head | null
+  /** The numbers of the stored states, in order. */
+  readonly numbers: readonly number[]
+  /** The highest number that was given to a state; 0 before the first. */
+  readonly lastNumber: number
+  /** The last state that can be read. */
+  readonly newest: Manifest | null
+  /** The last time at which `newest` is known to have had all commits. */
+  readonly currentMs: number
+}
+
 export class ArchivedHistory {
   readonly #store: ObjectStore
   /** `DATABASE.IDENTITY.RANDOM` */
@@ -75,30 +93,52 @@ export class ArchivedHistory {
     return this.id.slice(0, this.id.indexOf('.'))
   }
 
-  static async list(store: ObjectStore, start = ''): Promise<ArchivedHistory[]> {
+  /** @param wanted the name of a database, or the id of a history */
+  static async list(store: ObjectStore, wanted?: string): Promise<ArchivedHistory[]> {
     const ids = new Set<string>()
-    for await (const name of store.list('histories', start)) {
-      const id = LISTED_NAME.exec(name)?.[1]
-      if (id !== undefined) ids.add(id)
-    }
+    for (const folder of ['histories', ''])
+      for await (const name of store.list(folder, wanted)) {
+        const id = LISTED_NAME.exec(name)?.[1]
+        if (id !== undefined && `${id}.`.startsWith(`${wanted ?? id}.`)) ids.add(id)
+      }
     return Array.from(ids, (id) => new ArchivedHistory(store, id))
   }
 
-  /** The head is written after its state, and may get lost, so this looks for later states too. */
-  async head(): Promise<Head> {
-    let head = await this.writtenHead().catch(async (error: unknown) => {
-      let number = 0
-      if (error instanceof DamagedObject)
-        for await (const name of this.list('states'))
-          if (name.endsWith('.json') && numberIn(name) > number) number = numberIn(name)
-      if (number === 0) throw error
-      return { number, currentMs: (await this.manifest(number)).wallMs }
-    })
-    for (;;) {
-      const next = await this.#readIfThere(this.#stateKey(head.number + 1), manifestSchema)
-      if (next === null) return head
-      head = { number: head.number + 1, currentMs: next.wallMs }
+  async makeFolders(): Promise<void> {
+    for (const folder of ['histories', `${this.id}/blocks`, `${this.id}/states`])
+      await this.#store.makeFolder(folder)
+  }
+
+  async survey(): Promise<Survey> {
+    const head = await this.writtenHead().catch(nullIfDamaged)
+    const numbers: number[] = []
+    for await (const name of this.list('states'))
+      if (STATE_NAME.test(name)) numbers.push(numberIn(name))
+    // A share may answer with a listing that it has cached.
+    if (head !== null && head.number > (numbers.at(-1) ?? 0)) numbers.push(head.number)
+    const newest = await this.firstReadable(numbers.toReversed())
+    const currentMs = (head?.number === newest?.number ? head?.currentMs : newest?.wallMs) ?? 0
+    return { history: this, head, numbers, lastNumber: numbers.at(-1) ?? 0, newest, currentMs }
+  }
+
+  async firstReadable(numbers: readonly number[]): Promise<Manifest | null> {
+    for (const number of numbers) {
+      const manifest = await this.manifest(number).catch(nullIfDamaged)
+      if (manifest !== null) return manifest
     }
+    return null
+  }
+
+  /** Whether the number is taken, even if by a damaged state. */
+  async hasState(number: number): Promise<boolean> {
+    return (await this.#store.get(this.#stateKey(number))) !== null
+  }
+
+  /** On a share without hard links, a host that dies in `addManifest` leaves an empty file. */
+  async deleteIfEmpty(number: number): Promise<boolean> {
+    const isEmpty = (await this.#store.get(this.#stateKey(number)))?.length === 0
+    if (isEmpty) await this.#store.delete(this.#stateKey(number))
+    return isEmpty
   }
 
   writtenHead(): Promise<Head> {
@@ -187,14 +227,8 @@ export class ArchivedHistory {
   }
 
   async #read<Content>(key: string, schema: z.ZodType<Content>): Promise<Content> {
-    const content = await this.#readIfThere(key, schema)
-    if (content === null) throw this.#damaged(key, 'is missing')
-    return content
-  }
-
-  async #readIfThere<Content>(key: string, schema: z.ZodType<Content>): Promise<Content | null> {
     const bytes = await this.#store.get(key)
-    if (bytes === null) return null
+    if (bytes === null) throw this.#damaged(key, 'is missing')
     const { format, checksum, content } = parseFields(bytes)
     if (checksum !== checksumOf(key, format, content)) throw this.#damaged(key)
     const { data } = schema.safeParse(content)
@@ -209,6 +243,10 @@ export class ArchivedHistory {
 
 export function keptNumbers({ kept, allFrom }: Retention, newest: number): number[] {
   return [...kept, ...Array.from({ length: newest + 1 - allFrom }, (_, index) => allFrom + index)]
+}
+
+export function sizeOf({ files }: Manifest): number {
+  return files.reduce((sum, { size }) => sum + size, 0)
 }
 
 export function blockName(firstState: number, hash: string): string {

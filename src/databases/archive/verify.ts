@@ -37,13 +37,12 @@ export async function verify(
     if (view.faults.length < FAULTS_MAX) view.faults.push(error.message)
     return null
   }
-  const head = await history.head().catch(noteFault)
-  if (head !== null) await history.writtenHead().catch(noteFault)
+  await history.writtenHead().catch(noteFault)
   const retention = await history.retention().catch(noteFault)
-  if (head === null || retention === null) return view
+  const { numbers, lastNumber, currentMs } = await history.survey()
   // A state shares blocks only with its neighbours, so one state's pages are all to remember.
   let checkedPages = new Map<string, readonly string[]>()
-  for (const number of keptNumbers(retention, head.number)) {
+  for (const number of retention === null ? numbers : keptNumbers(retention, lastNumber)) {
     const manifest = await history.manifest(number).catch(noteFault)
     if (manifest === null) continue
     const pages = new Map<string, readonly string[]>()
@@ -58,11 +57,11 @@ export async function verify(
     })
     checkedPages = pages
     const { wallMs, gapSinceMs } = manifest
-    if (gapSinceMs !== undefined && view.states > 0)
+    if (gapSinceMs !== undefined && gapSinceMs < wallMs && view.states > 0)
       view.gaps.push({ sinceMs: gapSinceMs, untilMs: wallMs })
     view.states++
     view.sinceMs ??= wallMs
-    view.untilMs = Math.max(wallMs, head.currentMs)
+    view.untilMs = Math.max(wallMs, currentMs)
   }
   return view
 }

@@ -22,6 +22,16 @@ export function savedRolePathOf(folder: string): string {
   return join(folder, 'handover.json')
 }
 
+/** The file exists once the copy has an archive that must not vanish. */
+export function archiveRecordPathOf(folder: string): string {
+  return join(folder, 'archive.json')
+}
+
+/** The file exists if the copy's archive came with the writes, and not from its own settings. */
+export function inheritedArchivePathOf(folder: string): string {
+  return join(folder, 'archive-inherited.json')
+}
+
 /** Holds the primary of a node that has no path for the database. */
 export function primaryFolderOf(folder: string): string {
   return join(folder, 'primary')

@@ -371,13 +371,16 @@ export class Replica implements Publisher {
       settings: this.#settings.follow ?? { bandwidthBytes: null },
       traffic: this.traffic,
       serve: (state, path) => this.#serveState(state, path),
-      onServed: () => this.keeper?.handleChange(),
+      onServed: () => this.#backups.handleServed(),
       untilReleased: async ({ path }, cancels) => {
         const folder = await realpath(path).catch(() => path)
         if (cancels === true) log.warn({ database }, cancelledReadersText(database))
         if (this.#own === null) await this.engine?.untilReleased(folder, cancels)
       },
-      onChange: () => this.#notify(),
+      onChange: () => {
+        this.#backups.checkArchive()
+        this.#notify()
+      },
     })
   }
 
@@ -427,6 +430,7 @@ export class Replica implements Publisher {
   /** Records that the file at `primaryPathOf` is the primary, and serves it. It may be repeated. */
   async becomeSource(follower: Follower, description: Description): Promise<void> {
     const isConfigured = this.ownPath !== null
+    await this.#backups.inheritArchive(description.archive)
     const own = await this.#inspect(isConfigured ? null : description)
     const role = await this.#openSource(own)
     await this.saveRole(isConfigured ? null : { part: 'primary', description })
@@ -515,7 +519,10 @@ export class Replica implements Publisher {
     const owners = (): FileOwners => ({ inode, others: this.#otherFiles() })
     const hasLease = (): boolean => this.lease?.isReleased === false
     const checkpointRecord = (): string | null => this.source?.checkpointRecord ?? null
-    const wanted = this.#settings.archive ?? taken?.archive
+    const mayInherit = taken === null && role === 'primary' && found.kind === 'duckdb'
+    const wanted =
+      this.#settings.archive ??
+      (mayInherit ? await this.#backups.inheritedArchive() : taken?.archive)
     const archive = wanted?.url === ARCHIVE_OFF ? undefined : wanted
     if (archive !== undefined && found.kind !== 'duckdb') throw unarchivableError(this.database)
     const files = { ...found, path, role, tables, strict, archive }

@@ -46,6 +46,7 @@ export const FOLDER_CONTENTS: Readonly<Record<string, FileClass>> = {
   [`${DATABASES_FOLDER}/`]: 'database',
   'copies/*/source.json': 'state',
   'copies/*/handover.json': 'state',
+  'copies/*/archive*.json': 'state',
   'copies/*/primary/': 'database',
   'copies/*/unmerged/': 'database',
   'copies/*/checkpoint.json': 'recreated',

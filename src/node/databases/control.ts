@@ -1,6 +1,7 @@
 /** Control methods that list the databases, or change those of the running node. */
 import { type Fields, flag, invalid, nullable } from '../../base/control/fields.ts'
 import { method } from '../../base/control/methods.ts'
+import { ARCHIVE_OFF, archiveUrl } from '../../databases/archive/options.ts'
 import { databaseName } from '../../databases/control.ts'
 import { createDatabase, type CreationDeps } from './create-database.ts'
 import { type NewPrimaryDeps, untilPrimary } from './new-primary.ts'
@@ -51,7 +52,9 @@ export const registryMethods = {
     { name: databaseName, entry: databaseEntry, save },
     async function* (deps: Deps, request, signal): AsyncGenerator<RegistryProgress> {
       await deps.registry.untilVoters(request.name, request.entry)
-      const view = await deps.registry.register(request, signal)
+      const view = await withArchiveCheck(request.entry, () =>
+        deps.registry.register(request, signal),
+      )
       yield { kind: 'done', view: await untilPrimary(deps, view, signal) }
     },
   ),
@@ -63,7 +66,9 @@ export const registryMethods = {
       settings: nullable(databaseSettings),
     },
     async function* (deps: Deps, request, signal): AsyncGenerator<RegistryProgress> {
-      const view = await createDatabase(deps, request, signal)
+      const view = await withArchiveCheck(request.settings, () =>
+        createDatabase(deps, request, signal),
+      )
       yield { kind: 'done', view: await untilPrimary(deps, view, signal) }
     },
   ),
@@ -186,4 +191,16 @@ function thresholdOf(value: unknown, what: string): number | null {
 function intervalOf(value: unknown): number {
   if (typeof value === 'number' && value >= 100 && value <= 3_600_000) return value
   throw invalid('the ping interval must be from 100ms to 1h')
+}
+
+/** Registers nothing if the entry's bucket refuses. @throws MeshError ERR_ARCHIVE */
+async function withArchiveCheck(
+  entry: DatabaseEntry | null,
+  register: () => Promise<RegistryView>,
+): Promise<RegistryView> {
+  const url = archiveUrl.read(entry?.['archive'], '/') ?? ARCHIVE_OFF
+  if (url === ARCHIVE_OFF) return await register()
+  const notes = await (await import('../../databases/archive/checks.ts')).checkNewArchive(url)
+  const view = await register()
+  return { ...view, notes: [...view.notes, ...notes] }
 }

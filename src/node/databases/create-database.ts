@@ -6,6 +6,11 @@ import type { DatabaseViews } from '../../databases/database-views.ts'
 import type { Databases } from '../../databases/databases.ts'
 import { OtherFileFault } from '../../databases/replication/follow-error.ts'
 import { replicaOf } from '../../databases/replication/open-replication.ts'
+import {
+  archiveRecordPathOf,
+  copyFolderOf,
+  inheritedArchivePathOf,
+} from '../../databases/replication/paths.ts'
 import { pathError } from '../../engines/duckdb/database-path.ts'
 import type { EngineProcesses } from '../../engines/processes/engine-processes.ts'
 import { DATABASES_FOLDER } from '../backup/folder-contents.ts'
@@ -53,6 +58,9 @@ export async function createDatabase(
   if (given === null) await makeFolder(dirname(path))
   await engines.processes.create(name, path)
   try {
+    // The archive of an unregistered database with this name is not that of the new one.
+    for (const pathOf of [archiveRecordPathOf, inheritedArchivePathOf])
+      await rm(pathOf(copyFolderOf(dataDir, name)), { force: true })
     const view = await registry.register({ name, entry, save: true }, signal)
     // The data folder still has the history of an unregistered database with this name.
     const source = replicaOf(databases.get(name))?.source

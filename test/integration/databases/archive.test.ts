@@ -4,7 +4,7 @@ import { DuckDBInstance } from '@duckdb/node-api'
 import { expect, it, onTestFinished } from 'vitest'
 import { runRdb, TestMesh, until } from '../../support/processes/nodes.ts'
 
-it('says so if only a follower has the setting, and starts when that takes the writes', async () => {
+it('says so if only a follower has the setting, and follows the writes from there', async () => {
   const mesh = await TestMesh.create()
   onTestFinished(() => mesh.stop())
   const one = await mesh.start('one', { databaseArgs: [] })
@@ -18,6 +18,11 @@ it('says so if only a follower has the setting, and starts when that takes the w
   await untilStatusHas('only the primary archives')
   expect(await two.rdb(['db:promote', 'shop'])).toMatchObject({ code: 0 })
   await untilStatusHas('was current')
+  expect(await one.rdb(['db:promote', 'shop'])).toMatchObject({ code: 0 })
+  await until(
+    'the archive at the first primary',
+    async () => (await one.status()).databases[0]?.replication?.archive?.hasState,
+  )
 })
 
 it('follows the writes, and gives them back when all nodes are gone', async () => {

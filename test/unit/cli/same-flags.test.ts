@@ -6,7 +6,14 @@ import { FakeProcess } from './fake-context.ts'
 
 /** Commands whose output is a script, or that of another program. */
 const withoutJson = ['completion', 'lease:run']
-const withoutNode = ['archive:restore', 'archive:verify', 'completion', 'db:convert', 'version']
+const withoutNode = [
+  'archive:list',
+  'archive:restore',
+  'archive:verify',
+  'completion',
+  'db:convert',
+  'version',
+]
 
 async function helpOf(name: string): Promise<{ usage: string; flags: string[] }> {
   const { stdout } = await new FakeProcess().run(name, name === 'start' ? '--help-all' : '--help')

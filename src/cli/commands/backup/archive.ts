@@ -1,8 +1,10 @@
-/** `rdb archive:restore` and `archive:verify`. They read an archive without a node. */
+/** `rdb archive:list`, `archive:restore` and `archive:verify`. They read an archive without a node. */
 import { resolve } from 'node:path'
 import type { Command } from 'commander'
 import { formatDuration } from '../../../base/duration-text.ts'
 import { MeshError } from '../../../base/errors.ts'
+import { timeText } from '../../../databases/archive/archive-text.ts'
+import type { HistoryView } from '../../../databases/archive/moments.ts'
 import { archiveUrl } from '../../../databases/archive/options.ts'
 import type { RestoredView } from '../../../databases/archive/restore.ts'
 import type { ObjectStore } from '../../../databases/archive/stores/object-store.ts'
@@ -22,6 +24,26 @@ interface Flags {
 
 const URL_HELP = 'a folder, or s3://bucket/prefix'
 const KEYS_NOTE = 'It needs no node. Keys and endpoint of a bucket come from the AWS_* variables.'
+
+export function configureArchiveList(command: Command, context: CliContext): void {
+  addSharedOptions(command.argument('<url>', URL_HELP))
+  addHelp(command, {
+    notes: `Prints each state in the order of its commits, with the time for --at of rdb archive:restore. It reads no blocks: rdb archive:verify checks those. ${KEYS_NOTE}`,
+    examples: ['rdb archive:list s3://backups/shop'],
+  })
+  command.action((url: string, flags: Flags) =>
+    interruptible(context, async (signal) => {
+      const { historiesIn } = await import('../../../databases/archive/restore.ts')
+      const { listMoments } = await import('../../../databases/archive/moments.ts')
+      const views: HistoryView[] = []
+      await withStore(url, context, signal, async (store) => {
+        for (const history of await historiesIn(store, flags.history))
+          views.push(await listMoments(await history.survey()))
+      })
+      await context.stdout.write(flags.json ? jsonText(views) : views.map(historyText).join(''))
+    }),
+  )
+}
 
 export function configureArchiveRestore(command: Command, context: CliContext): void {
   command
@@ -57,6 +79,7 @@ export function configureArchiveRestore(command: Command, context: CliContext): 
         ),
       )
       await context.stdout.write(json ? jsonText(view) : restoredText(view, wallMs))
+      for (const warning of view.warnings) await context.stderr.write(`warning: ${warning}\n`)
     }),
   )
 }
@@ -119,6 +142,14 @@ async function checkpoint(path: string): Promise<void> {
   await checkpointFile('restored', path)
 }
 
+function historyText({ history, moments }: HistoryView): string {
+  const lines = moments.map(({ wallMs, untilMs, bytes, isBeforeGap }, index) => {
+    const until = isBeforeGap || index === moments.length - 1 ? `, until ${timeText(untilMs)}` : ''
+    return `  ${timeText(wallMs)}  ${formatBytes(bytes)}${until}${isBeforeGap ? ', then a gap' : ''}\n`
+  })
+  return `${history}: ${counted(moments.length, 'moment')}\n${lines.join('')}`
+}
+
 function restoredText(
   { path, history, bytes, wallMs, archivedUntilMs }: RestoredView,
   wantedMs?: number,
@@ -145,8 +176,4 @@ function verifiedText(view: VerifiedView): string {
 
 function countsText({ states, blocks }: VerifiedView): string {
   return `${counted(states, 'state')}, ${counted(blocks, 'block')}`
-}
-
-function timeText(wallMs: number): string {
-  return new Date(wallMs).toISOString()
 }

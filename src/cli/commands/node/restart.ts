@@ -19,6 +19,8 @@ import { watchdogSignal } from '../../../base/process/watchdog.ts'
 import { findRunningOrStopped, isStopped, startStopped } from './restart-stopped.ts'
 
 const waits = { pauseMs: 2_000, awayMs: 120_000 } as const
+const KEYS_NOTE =
+  "note: A restart does not pass on this shell's AWS_* variables. To change them for an archive, stop the node and start it again.\n"
 
 interface RestartFlags extends ViewFlags, WhenFlags {
   readonly all?: true
@@ -73,6 +75,7 @@ export function configureRestart(command: Command, context: CliContext): void {
         if (isRolling) await node.ask('restart-status')
         await untilQuietHour(node, { nodes: isRolling ? nodes : [], database: null }, context)
       }
+      if (context.env['AWS_ACCESS_KEY_ID'] !== undefined) await context.stderr.write(KEYS_NOTE)
       await withInterruptNote(node, context, async () => {
         if (isRolling) await restartNodes(node, flags, context)
         else await restartHere(node, { ...flags, change }, context)

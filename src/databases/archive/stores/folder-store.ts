@@ -1,11 +1,13 @@
 /** Objects as files, for example on a network drive. */
+import { randomBytes } from 'node:crypto'
 import { mkdir, readdir, readFile, rm } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { errorMessage, MeshError } from '../../../base/errors.ts'
 import { ignoreMissing, syncFolder, writeFileAtomically } from '../../../base/files/atomic-write.ts'
+import { isDiskFull } from '../../../base/files/full-disk.ts'
 import { handleAbandoned } from '../../../base/process/abandoned-work.ts'
 import { unlessAborted } from '../../../base/unless-aborted.ts'
-import { archiveError } from '../archive-error.ts'
+import { StoreError } from '../archive-error.ts'
 import type { ObjectStore } from './object-store.ts'
 
 export class FolderStore implements ObjectStore {
@@ -41,6 +43,23 @@ export class FolderStore implements ObjectStore {
     return this.#call(key, (path) => rm(path, { force: true }))
   }
 
+  makeFolder(folder: string): Promise<void> {
+    return this.#call(folder, async (path) => {
+      const firstMade = await mkdir(path, { recursive: true, mode: 0o700 })
+      if (firstMade === undefined) return
+      for (let made = path; made.length >= firstMade.length; made = dirname(made))
+        await syncFolder(dirname(made))
+    })
+  }
+
+  async check(): Promise<string[]> {
+    const key = `check.${randomBytes(6).toString('hex')}`
+    await this.makeFolder('')
+    await this.create(key, Buffer.from(key))
+    await this.delete(key)
+    return []
+  }
+
   /** Calls take turns: a drive that hangs must not hold all the threads that commits need too. */
   #call<Result>(key: string, work: (path: string) => Promise<Result>): Promise<Result> {
     const path = join(this.url, key)
@@ -48,7 +67,8 @@ export class FolderStore implements ObjectStore {
       this.#signal.throwIfAborted()
       return await work(path).catch((error: unknown) => {
         const nextStep = 'Check that the folder is mounted, has room, and is open to this user.'
-        throw archiveError(`${path} cannot be used: ${errorMessage(error)}`, nextStep, error)
+        const message = `${path} cannot be used: ${errorMessage(error)}`
+        throw new StoreError(isDiskFull(error) ? 'full' : 'failed', message, nextStep)
       })
     })
     this.#lastCall = Promise.allSettled([result])
@@ -61,10 +81,6 @@ async function write(
   bytes: Uint8Array,
   mode: 'create' | 'replace',
 ): Promise<boolean> {
-  const firstMade = await mkdir(dirname(path), { recursive: true, mode: 0o700 })
-  if (firstMade !== undefined)
-    for (let made = dirname(path); made.length >= firstMade.length; made = dirname(made))
-      await syncFolder(dirname(made))
   try {
     await writeFileAtomically(path, bytes, { mode })
     return true

@@ -7,7 +7,11 @@ export interface ObjectStore {
   put(key: string, bytes: Uint8Array): Promise<void>
   /** Like `put`, but changes nothing and returns false if the object exists. */
   create(key: string, bytes: Uint8Array): Promise<boolean>
-  /** Yields, in sorted order, the names in a folder that begin with `start`. */
+  /** Yields, in sorted order, the objects and folders in a folder that begin with `start`. */
   list(folder: string, start?: string): AsyncIterable<string>
   delete(key: string): Promise<void>
+  /** No write makes its own folder, because the drive may have left an empty mount point. */
+  makeFolder(folder: string): Promise<void>
+  /** Tries each kind of call on a small object. Returns warnings. Call it before `create`. */
+  check(): Promise<string[]>
 }

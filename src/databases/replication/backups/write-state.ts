@@ -39,6 +39,7 @@ interface Draft {
   readonly kind: Description['kind']
   readonly root: string
   readonly files: readonly string[]
+  readonly state?: State
 }
 
 /** Each round keeps the blocks of the one before, so few are needed while writes go on. */
@@ -98,15 +99,16 @@ async function writeWhole<Made extends Draft>(
   }
 }
 
-async function place({ kind, root, files }: Draft, options: WriteOptions): Promise<void> {
+async function place({ kind, root, files, state }: Draft, options: WriteOptions): Promise<void> {
   const { path, checkpoint } = options
   // A slot leaves its files read-only.
   await inParallel(files, SYNCED_AT_ONCE, (file) => chmod(file, 0o600))
   if (kind === 'duckdb' && existsSync(logPathOf(root))) {
     await checkpoint(root)
-    await tagExport(root)
+    await tagExport(root, state?.digest)
   }
-  if (kind === 'duckdb' && (await options.compact?.(root)) === true) await tagExport(root)
+  if (kind === 'duckdb' && (await options.compact?.(root)) === true)
+    await tagExport(root, state?.digest)
   await inParallel(kind === 'duckdb' ? [root] : files, SYNCED_AT_ONCE, (file) =>
     withFile(file, 'r', (handle) => handle.sync()),
   )

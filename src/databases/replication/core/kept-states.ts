@@ -4,7 +4,7 @@
  */
 
 /** A gap between two kept states may be this share of their age. */
-const GAP_SHARE = 1 / 60
+export const GAP_SHARE = 1 / 60
 
 /**
  * Returns the indexes of the states to delete. The newest is never among them.

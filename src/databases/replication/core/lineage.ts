@@ -95,8 +95,12 @@ export function areCopies(
   other: Origin | null,
 ): boolean {
   if (one?.databaseId === undefined || one.databaseId !== other?.databaseId) return false
-  const exportTagIn = (inode: string): string | undefined => inode.split(' ')[1]
-  return exportTagIn(one.inode) === exportTagIn(other.inode)
+  return exportTagIn(one) === exportTagIn(other)
+}
+
+/** Returns an empty text for a file that is no export. */
+export function exportTagIn(origin: Pick<Origin, 'inode'> | undefined): string {
+  return origin?.inode.split(' ')[1] ?? ''
 }
 
 function isOtherDatabase(known: Origin | null, found: Origin | null): boolean {

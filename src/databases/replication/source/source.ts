@@ -181,6 +181,11 @@ export class Source implements Publisher {
     return sequence === null ? this.#foundCompleteAt : { run: this.#history.run, sequence }
   }
 
+  /** Whether a write has ended since the source was opened. */
+  get hasWritten(): boolean {
+    return this.#writtenAt !== null
+  }
+
   /** Whether a write runs, or a state is being taken. */
   get isBusy(): boolean {
     return this.#taking !== null || this.#deps.isWriting()

@@ -10,14 +10,18 @@ export function withTakeoverNotes(nodes: readonly NodeView[]): NodeView[] {
     .filter((node) => node.replication?.takeover)
     .sort((a, b) => rank(b) - rank(a))
   return nodes.map((node) => {
-    const { takeover, archive, unmerged = [] } = node.replication ?? {}
+    const { part, takeover, archive, unmerged = [] } = node.replication ?? {}
     const kept = unmerged.map(
       (path) =>
         `${node.name} keeps commits that a takeover has left behind in ${path}. Compare that file with the database, then delete it.`,
     )
     const notes = [
       ...(node === best && takeover ? sentencesOf(takeover) : []),
-      ...(archive ? [`The archive ${archiveText(archive)}.`] : []),
+      ...(archive
+        ? [
+            `${part === 'follower' ? `At ${node.name}, the` : 'The'} archive ${archiveText(archive)}.`,
+          ]
+        : []),
       ...kept,
     ]
     return notes.length === 0 ? node : { ...node, notes }

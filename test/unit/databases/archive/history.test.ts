@@ -3,7 +3,9 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeEach, describe, expect, it } from 'vitest'
 import { createRandom } from '../../../../src/base/core/random.ts'
-import { HistoryWriter } from '../../../../src/databases/archive/history-writer.ts'
+import type { MeshError } from '../../../../src/base/errors.ts'
+import { findHistories, HistoryWriter } from '../../../../src/databases/archive/history-writer.ts'
+import { listMoments } from '../../../../src/databases/archive/moments.ts'
 import { restore } from '../../../../src/databases/archive/restore.ts'
 import type { ObjectStore } from '../../../../src/databases/archive/stores/object-store.ts'
 import { sweep } from '../../../../src/databases/archive/sweep.ts'
@@ -13,7 +15,8 @@ import {
   type History,
   nextRun,
 } from '../../../../src/databases/replication/core/lineage.ts'
-import { digestOf, hashOf } from '../../../../src/databases/replication/hashes.ts'
+import { silentLog } from '../../../support/log.ts'
+import { takenState } from '../../../support/taken-state.ts'
 
 const HOUR_MS = 3_600_000
 const DAY_MS = 24 * HOUR_MS
@@ -22,6 +25,8 @@ const objects = new Map<string, Uint8Array>()
 let nowMs = 0
 let restores = 0
 let runs: string[] = []
+let isFull = false
+let warnings: readonly string[] = []
 let beforeWrite = (): void => {}
 
 const store: ObjectStore = {
@@ -29,13 +34,17 @@ const store: ObjectStore = {
   get: async (key) => objects.get(key) ?? null,
   put: async (key, bytes) => {
     beforeWrite()
+    if (isFull) throw new Error('full')
     objects.set(key, bytes)
   },
   create: async (key, bytes) => !objects.has(key) && (await store.put(key, bytes).then(() => true)),
   async *list(under, start = '') {
+    const prefix = under === '' ? '' : `${under}/`
     for (const key of [...objects.keys()].sort())
-      if (key.startsWith(`${under}/${start}`)) yield key.slice(under.length + 1)
+      if (key.startsWith(prefix + start)) yield key.slice(prefix.length).replace(/\/.*/, '')
   },
+  makeFolder: async () => {},
+  check: async () => [],
   delete: async (key) => {
     beforeWrite()
     objects.delete(key)
@@ -48,39 +57,10 @@ async function primary(patch: Partial<History> = {}, database = 'shop') {
     patch.epoch === undefined ? [] : runs.map((run) => ({ run, sequence: 9, mark: null }))
   const lineage = { ...firstRun('1', 'first', null), reserved: 9, ended, ...patch }
   runs.push(lineage.run)
-  const writer = await HistoryWriter.open(
-    { store, database, lineage, spoolFolder: folder, onSent: () => {} },
-    nowMs,
-  )
+  const deps = { store, database, lineage, spoolFolder: folder, onSent: () => {}, log: silentLog }
+  const writer = await HistoryWriter.open(deps, await findHistories(deps), nowMs)
   const save = async (...texts: string[]) => {
-    const blocks = new Map(texts.map((text) => [hashOf(Buffer.from(text)), Buffer.from(text)]))
-    const files = new Map(
-      texts.map((text, at) => [
-        `shop/${at}.csv`,
-        { size: text.length, hashes: [hashOf(Buffer.from(text))] },
-      ]),
-    )
-    const { identity, epoch, run } = lineage
-    const description = {
-      kind: 'folder',
-      root: 'shop',
-      tables: {},
-      strict: false,
-      duckdb: '',
-    } as const
-    const state = {
-      stamp: { identity, epoch, run, sequence: 1, mark: null },
-      description,
-      files,
-      digest: digestOf(files),
-    }
-    // Like a busy database, it has each block only once.
-    const read = async (_: unknown, hash: string) => {
-      const bytes = blocks.get(hash) ?? null
-      blocks.delete(hash)
-      return bytes
-    }
-    const taken = { state, currentMs: nowMs, wallMs: nowMs, read }
+    const taken = takenState(lineage, texts, nowMs)
     expect(await writer.upload(taken)).toEqual([])
     return await writer.commit(taken)
   }
@@ -96,17 +76,42 @@ async function primary(patch: Partial<History> = {}, database = 'shop') {
 async function restored(wallMs?: number, history?: string): Promise<string> {
   const path = join(folder, String(restores++))
   const { signal } = new AbortController()
-  await restore(
+  const view = await restore(
     store,
     { wallMs, history },
     { path, checkpoint: async () => {}, onProgress: () => {}, signal },
   )
+  warnings = view.warnings
   return await readFile(join(path, '0.csv'), 'utf8')
+}
+
+/** Restores the moment, or else each moment that the error names. */
+function restoredOrNamed(wallMs?: number): Promise<string | string[]> {
+  return restored(wallMs).catch((error: unknown) => {
+    const named = [...(error as MeshError).nextStep.matchAll(/--at (\S+Z)/g)]
+    return Promise.all(named.map(([, at = '']) => restored(Date.parse(at))))
+  })
+}
+
+function keysLike(pattern: RegExp): string[] {
+  return [...objects.keys()].filter((key) => pattern.test(key))
+}
+
+/** A primary that has saved a, b and c, after 10, 20 and 30 seconds of the given day. */
+async function threeStates(day = 0) {
+  nowMs = day * DAY_MS
+  const one = await primary()
+  for (const text of ['a', 'b', 'c']) {
+    nowMs += 10_000
+    await one.save(text)
+  }
+  return one
 }
 
 beforeEach(() => {
   objects.clear()
   runs = []
+  isFull = false
   nowMs = 1_000
   beforeWrite = () => {}
 })
@@ -197,7 +202,7 @@ describe('an archive', () => {
     await deposed.save('a')
     await (await primary({ epoch: 2, run: 'second' })).save('a')
     expect([await deposed.writer.isAtHead(), await deposed.save('stale')]).toEqual([false, false])
-    await expect(primary()).rejects.toThrow('later primary')
+    expect((await primary()).writer.number).toBe(0)
     expect(await restored()).toBe('a')
   })
 
@@ -260,6 +265,7 @@ describe('an archive', () => {
     const { save, writer } = await primary()
     await save('a')
     objects.delete(`${writer.history.id}/states/0000000001.json`)
+    expect(await writer.isAtHead()).toBe(true)
     await save('a')
     expect(await restored()).toBe('a')
   })
@@ -272,6 +278,116 @@ describe('an archive', () => {
     writer.forget(await writer.findLost())
     await save('a')
     expect(await restored()).toBe('a')
+  })
+
+  it('takes no block that was overwritten while it was read', async () => {
+    const { writer } = await primary()
+    const taken = takenState(firstRun('1', 'first', null), ['a'], nowMs)
+    const missed = await writer.upload({ ...taken, read: async () => Buffer.from('other') })
+    expect([missed.length, keysLike(/blocks/)]).toEqual([1, []])
+  })
+
+  it.each(['missing', 'empty', 'torn'])(
+    'gives a moment or names one, with any object %s',
+    async (harm) => {
+      await threeStates()
+      for (const [key, bytes] of [...objects]) {
+        if (harm === 'missing') objects.delete(key)
+        else objects.set(key, bytes.subarray(0, harm === 'empty' ? 0 : -1))
+        for (const [number, atMs] of [
+          [1, 10_000],
+          [2, 20_000],
+          [3, undefined],
+        ] as const)
+          expect(await restoredOrNamed(atMs), key).toEqual(
+            key.includes(`/000000000${number}`)
+              ? expect.arrayContaining([expect.any(String)])
+              : 'abc'[number - 1],
+          )
+        objects.set(key, bytes)
+      }
+    },
+  )
+
+  it('is restored, verified and continued without its head and retention', async () => {
+    const one = await threeStates()
+    for (const key of keysLike(/^histories/)) objects.delete(key)
+    expect([await restored(25_000), (await one.verify()).states]).toEqual(['b', 3])
+    const next = await primary({ epoch: 2, run: 'second' })
+    await next.save('d')
+    await next.sweep(DAY_MS)
+    expect(await next.verify()).toMatchObject({ states: 4, faults: [] })
+  })
+
+  it.each([/blocks\/0+3-/, /(blocks|states)\/0+3/])(
+    'gets past an unfinished %s',
+    async (pattern) => {
+      const { writer } = await threeStates()
+      await writer.history.writeHead({ number: 2, currentMs: 20_000 })
+      for (const key of keysLike(pattern)) objects.set(key, Buffer.of())
+      expect([await restored(), warnings.length]).toEqual(['b', 1])
+      await (await primary({ epoch: 2, run: 'second' })).save('c')
+      expect([await restored(), warnings.length]).toEqual(['c', 0])
+    },
+  )
+
+  it('shows a lost state as a gap, also after a sweep', async () => {
+    const { writer, sweep } = await threeStates()
+    for (const key of keysLike(/states\/0+2/)) objects.delete(key)
+    nowMs = DAY_MS
+    await sweep(7 * DAY_MS)
+    expect(await restoredOrNamed(25_000)).toEqual(['a', 'c'])
+    expect((await listMoments(await writer.history.survey())).moments).toMatchObject([
+      { state: 1, untilMs: 10_000, isBeforeGap: true },
+      { state: 3, wallMs: 30_000, isBeforeGap: false },
+    ])
+  })
+
+  it('takes thinning for no gap', async () => {
+    const { save, sweep } = await threeStates()
+    for (let day = 0; day < 3; day++, nowMs += DAY_MS) {
+      await save('c')
+      await sweep(7 * DAY_MS)
+    }
+    expect([keysLike(/states/).length, await restored(25_000)]).toEqual([2, 'a'])
+  })
+
+  it.each([365, 3, -3, -365])(
+    'keeps every moment after a clock was off by %i days',
+    async (days) => {
+      const { save, sweep } = await threeStates(1_000)
+      const startMs = nowMs
+      const moments = [days * DAY_MS, days * DAY_MS + 10_000, 60_000, 70_000]
+      for (const afterMs of moments) {
+        nowMs = startMs + afterMs
+        await save(String(afterMs))
+        await sweep(2 * DAY_MS)
+      }
+      nowMs += DAY_MS
+      await sweep(2 * DAY_MS)
+      expect(await restored(startMs - 15_000)).toBe('a')
+      for (const afterMs of moments) expect(await restored(startMs + afterMs)).toBe(String(afterMs))
+      for (let day = 0; day < 9; day++, nowMs += DAY_MS) {
+        await save(`day ${day}`)
+        await sweep(2 * DAY_MS)
+      }
+      expect(keysLike(/states\/0+[1-7]\./)).toEqual([])
+    },
+  )
+
+  it('warns of a moment that the clock has passed twice', async () => {
+    const { save } = await threeStates()
+    nowMs = 5_000
+    await save('d')
+    expect([await restored(12_000), warnings]).toEqual(['a', [expect.stringContaining('00:05')]])
+  })
+
+  it('frees space although it takes no write', async () => {
+    const { sweep } = await threeStates()
+    isFull = true
+    nowMs += DAY_MS
+    await expect(sweep(HOUR_MS)).rejects.toThrow('full')
+    expect([keysLike(/blocks|states/).length, await restored()]).toEqual([3, 'c'])
   })
 
   it('keeps an expired state for a day, since a restore may be reading it', async () => {
