@@ -173,11 +173,8 @@ export class Archiver {
     this.#checkedMs = clock.nowMs()
     if (known?.run !== source.history.run || !(await known.isAtHead()))
       return await this.#openWriter()
-    if (this.#problems.has('states')) {
-      // The last round may have failed because one of the history's folders was deleted.
-      await known.history.makeFolders()
-      if (!BUCKET_URL.test(this.#deps.settings.url)) known.forget(await known.findLost())
-    }
+    // The last round may have failed because one of the history's folders was deleted.
+    if (this.#problems.get('states') instanceof StoreError) await known.history.makeFolders()
     return known
   }
 
@@ -194,7 +191,10 @@ export class Archiver {
     const deps = { store, database, lineage, spoolFolder: folder, onSent, log }
     const found = await findHistories(deps)
     const record = await readRecord(folder, url)
-    if (record && !found.surveys.some(({ history: { id } }) => id === (record.history ?? id)))
+    const present = found.surveys.filter(
+      ({ newest, head }) => newest !== null || head?.number === 0,
+    )
+    if (record && !present.some(({ history: { id } }) => id === (record.history ?? id)))
       throw archiveError(
         `${url} has lost the archive of ${database}`,
         `Mount its drive, or put its objects back. To begin a new archive there, delete ${archiveRecordPathOf(folder)}.`,

@@ -34,17 +34,15 @@ export interface WriterDeps {
 }
 
 export interface Histories extends Succession<Survey & Manifest> {
-  /** All histories of the database, except those that have lost all their states. */
+  /** All histories of the database. */
   readonly surveys: readonly Survey[]
 }
 
 /** Writes nothing. @throws MeshError ERR_ARCHIVE */
 export async function findHistories({ store, database, lineage }: WriterDeps): Promise<Histories> {
   const surveys: Survey[] = []
-  for (const history of await ArchivedHistory.list(store, database)) {
-    const survey = await history.survey()
-    if (survey.newest !== null || survey.head?.number === 0) surveys.push(survey)
-  }
+  for (const history of await ArchivedHistory.list(store, database))
+    surveys.push(await history.survey())
   const ends = surveys.flatMap((one) =>
     one.newest ? { ...one, ...one.newest, tagStart: tagStartOf(one.newest.digest) } : [],
   )
@@ -75,7 +73,7 @@ export class HistoryWriter {
     const survey =
       found.continued ??
       found.surveys.find(
-        ({ history, newest }) => newest === null && history.id.startsWith(start),
+        ({ history, lastNumber }) => lastNumber === 0 && history.id.startsWith(start),
       ) ??
       (await new ArchivedHistory(deps.store, start + randomBytes(4).toString('hex')).survey())
     const { history, head, lastNumber, newest } = survey
