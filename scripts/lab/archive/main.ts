@@ -4,12 +4,14 @@ import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import { createRandom } from '../../../src/base/core/random.ts'
 import { inParallel } from '../../../src/base/in-parallel.ts'
+import { ArchivedHistory } from '../../../src/databases/archive/history.ts'
 import { openStore } from '../../../src/databases/archive/stores/open-store.ts'
-import { type NodeProcess, runRdb, TestMesh, until } from '../../../test/support/processes/nodes.ts'
+import { runRdb, TestMesh, until } from '../../../test/support/processes/nodes.ts'
 import { readFlags } from '../../flags.ts'
 import { DATA_NODES, type DataNode, Site } from '../visitors/site.ts'
 import { type Bucket, BUCKET, SECRET, startBucket } from './bucket.ts'
 import { BULK_ROWS, Ledger } from './ledger.ts'
+import { query, runMoves } from './moves.ts'
 
 const URL = `s3://${BUCKET}/shop`
 const EARLY_MS_MAX = 15_000
@@ -20,7 +22,7 @@ const LISTED_OBJECTS = 1_100
 
 const usage = `npm run lab -- archive [flags]
 
-Three nodes archive a database to SeaweedFS through 50 faults. Then all are deleted, and the newest state and 20 moments are restored and compared with a client's ledger.
+Three nodes archive a database to SeaweedFS through 50 faults. Then all are deleted, and the newest state and 20 moments are restored and compared with a client's ledger, and each kind of object is lost. Meanwhile, an archive in a folder meets a returning primary, the loss of its drive, and restored nodes.
 
   --short   5 faults
   --seed N  chooses the pauses and the moments (1)
@@ -38,6 +40,7 @@ export async function runLab(args: readonly string[]): Promise<number> {
   const site = new Site(await TestMesh.create(), undefined)
   const bucket = await startBucket(join(site.mesh.folder, 'bucket'))
   const run = new Run(site, bucket, createRandom(Number(values.seed)))
+  const moving = runMoves()
   try {
     await run.restoreMoments(await run.suffer(values.short ? 1 : 10))
     await run.damage()
@@ -45,6 +48,7 @@ export async function runLab(args: readonly string[]): Promise<number> {
     run.ledger.isOver = true
     await bucket.stop()
     await site.mesh.stop()
+    run.violations.push(...(await moving))
   }
   for (const violation of run.violations) console.log(`VIOLATION: ${violation}`)
   if (run.violations.length === 0) console.log('No violation.')
@@ -137,7 +141,7 @@ class Run {
     if (code !== 0) this.violations.push('the archive is damaged')
   }
 
-  /** Changes and deletes a block, and lists more objects than one answer holds. */
+  /** Loses each kind of object, and lists more objects than one answer holds. */
   async damage(): Promise<void> {
     const store = await openStore(URL, new AbortController().signal)
     const namesIn = async (folder: string): Promise<string[]> => {
@@ -145,17 +149,42 @@ class Run {
       for await (const name of store.list(folder)) names.push(name)
       return names
     }
-    const [history = ''] = (await namesIn('histories')).map((name) => name.replace(/\.json$/, ''))
-    const newest = (await namesIn(`${history}/states`)).at(-1)?.replace(/\.json$/, '') ?? ''
-    const block = (await namesIn(`${history}/blocks`)).find((name) => name.startsWith(newest))
-    const key = `${history}/blocks/${block}`
-    for (const harm of [() => store.put(key, Buffer.from('other')), () => store.delete(key)]) {
-      await harm()
-      if (!(await this.#restore([])).stderr.includes(key))
-        this.violations.push(`no error names ${key}`)
+    const [history] = await ArchivedHistory.list(store)
+    const newest = (await history?.survey())?.newest
+    if (!history || !newest) throw new Error('the archive has no state')
+    const { id } = history
+    const page =
+      newest.files
+        .flatMap(({ pages }) => pages)
+        .sort()
+        .at(-1) ?? ''
+    const block = (await history.page(page)).sort().at(-1)
+    const state = (await namesIn(`${id}/states`)).at(-1)
+    for (const ending of ['json', 'retention.json']) await store.delete(`histories/${id}.${ending}`)
+    await this.#judge(new Date(newest.wallMs).toISOString())
+    await history.writeHead({ number: newest.number, currentMs: newest.wallMs })
+    for (const name of [`states/${state}`, `blocks/${page}`, `blocks/${block}`]) {
+      const key = `${id}/${name}`
+      const bytes = (await store.get(key)) ?? Buffer.of()
+      const named = new Set<string>()
+      for (const harm of [() => store.put(key, bytes.subarray(0, 9)), () => store.delete(key)]) {
+        await harm()
+        const { stderr } = await this.#restore([])
+        if (!stderr.includes(key)) this.violations.push(`no error names ${key}`)
+        named.add(/--at (\S+Z)/.exec(stderr)?.[1] ?? 'no moment')
+      }
+      for (const at of named) await this.#judge(at)
+      await store.put(key, bytes)
     }
     await inParallel(Array(LISTED_OBJECTS).keys(), 8, (at) => store.put(`many/${at}`, Buffer.of(1)))
     if ((await namesIn('many')).length !== LISTED_OBJECTS) this.violations.push('a listing is cut')
+  }
+
+  async #judge(at: string): Promise<void> {
+    const { code, stderr } = await this.#restore(['--at', at])
+    const faults =
+      code === 0 ? (await this.ledger.judge(this.#file, Date.parse(at))).faults : [stderr]
+    this.violations.push(...faults.map((fault) => `${at}, after a loss: ${fault}`))
   }
 
   get #file(): string {
@@ -195,9 +224,4 @@ class Run {
     await during()
     this.#outages.push({ sinceMs, untilMs: Date.now() })
   }
-}
-
-async function query(node: NodeProcess, sql: string): Promise<void> {
-  const { code, stderr } = await node.rdb(['db:query', 'shop', sql, '--timeout', '60s'])
-  if (code !== 0) throw new Error(`${sql}: ${stderr}`)
 }
