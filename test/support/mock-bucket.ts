@@ -1,4 +1,4 @@
-/** An S3 server in memory, on loopback. Until the test ends, the AWS_* variables lead only to it. */
+/** An S3 server in memory, on loopback. During the test, the AWS_* variables lead only to it. */
 import { once } from 'node:events'
 import { writeFile } from 'node:fs/promises'
 import { createServer, type IncomingMessage, type ServerResponse } from 'node:http'

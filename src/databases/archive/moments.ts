@@ -8,7 +8,7 @@ export interface Span {
   readonly manifest: Manifest
   /** The state stands for the time from its `wallMs` until then. */
   readonly untilMs: number
-  /** Whether the next state is lost, so that the database may have changed right after `untilMs`. */
+  /** Whether the next state is lost, so the database may have changed right after `untilMs`. */
   readonly isNextLost: boolean
 }
 

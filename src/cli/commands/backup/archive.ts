@@ -1,4 +1,4 @@
-/** `rdb archive:list`, `archive:restore` and `archive:verify`. They read an archive without a node. */
+/** `rdb archive:list`, `archive:restore` and `archive:verify`. They need no node. */
 import { resolve } from 'node:path'
 import type { Command } from 'commander'
 import { formatDuration } from '../../../base/duration-text.ts'
