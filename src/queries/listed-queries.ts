@@ -77,6 +77,7 @@ export class ListedQueries {
       throw notStarted('ERR_NOT_SERVING', `this node does not list ${address} for ${database}`)
     if (known?.engine === engine) return known
     if (known !== undefined) close(known)
+    this.#forgetClosed()
     const admission = this.#deps.createAdmission()
     const transactions = new OpenTransactions({
       ...this.#deps,
@@ -90,6 +91,17 @@ export class ListedQueries {
     const server = { engine, admission, transactions }
     this.#servers.set(key, server)
     return server
+  }
+
+  /** Drops the servers of databases that are gone, once they have no work left. */
+  #forgetClosed(): void {
+    for (const [key, server] of this.#servers) {
+      const { engine } = server
+      const { listed } = this.#deps.databases.get(engine.database)
+      if (engine.isReady() || listed.some((one) => one.engine === engine)) continue
+      close(server)
+      this.#servers.delete(key)
+    }
   }
 }
 
