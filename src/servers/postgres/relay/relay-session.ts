@@ -115,6 +115,11 @@ export class RelaySession implements ClientSession, LinkReceiver {
     return this.#parts.machine.reportedSettings.application
   }
 
+  /** Returns the SQL of a statement that the client has prepared. */
+  textOf(name: string): string | undefined {
+    return this.#parts.machine.textOf(name)
+  }
+
   get activity(): Activity {
     const { machine, session, link } = this.#parts
     const { isPinned } = link

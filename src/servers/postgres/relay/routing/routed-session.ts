@@ -2,6 +2,7 @@
  * A session on PostgreSQL servers of the mesh. It handles the `reedbase.…` settings and hints in
  * comments; the relay does the rest.
  */
+import { RecentMap } from '../../../../base/core/recent-map.ts'
 import { BackendMessage, FrontendMessage } from '../../../../engines/postgres/wire/message-types.ts'
 import type { RelayedSession } from '../../../../queries/log/relayed-queries.ts'
 import type { StayReason } from '../../../../queries/routing/core/stay-reasons.ts'
@@ -29,7 +30,8 @@ import { PausedMessages } from './paused-messages.ts'
 
 const HINT = Buffer.from('/*+')
 const READY_BYTES = 6
-const IN_TRANSACTION = 0x54
+/** The status of an open and of a failed transaction block. */
+const [OPEN, FAILED] = [0x54, 0x45]
 const HINTED_MAX = 1_000
 
 export class RoutedSession implements ClientSession, RelayedSession {
@@ -39,9 +41,10 @@ export class RoutedSession implements ClientSession, RelayedSession {
   readonly #relay: RelaySession
   /** Hints in the comments of the batch that the client is sending; null without any. */
   #commented: Partial<RouteHints> | null = null
-  /** Hints of prepared statements by name. They apply when the statement runs. */
-  readonly #hinted = new Map<string, Partial<RouteHints>>()
-  #isInTransaction = false
+  /** Caches the hints of prepared statements by name, from the first that has any. */
+  readonly #hinted = new RecentMap<string, Partial<RouteHints> | null>(HINTED_MAX)
+  /** The transaction status that the client got last. */
+  #status: number | undefined
   #paused: PausedMessages | null = null
   #route: RouteReport | null = null
 
@@ -64,7 +67,7 @@ export class RoutedSession implements ClientSession, RelayedSession {
       hints: () => this.#relay.hints ?? this.#settings.hints,
       handleSettings: (settings) => adoptMeshSettings(settings, this.#settings),
       isExplaining: () => this.#settings.isExplaining,
-      isInTransaction: () => this.#isInTransaction,
+      isInTransaction: () => this.#status === OPEN || this.#status === FAILED,
       handleRoute: (route) => this.#handleRoute(route),
     })
     this.#links = links
@@ -173,19 +176,24 @@ export class RoutedSession implements ClientSession, RelayedSession {
   #preparedHints(messages: Buffer): Partial<RouteHints> | null {
     if (this.#hinted.size === 0) return null
     for (const name of boundNames(messages)) {
-      const hints = this.#hinted.get(name)
-      if (hints !== undefined) return hints
+      if (!this.#hinted.has(name)) this.#hinted.set(name, this.#hintsIn(this.#relay.textOf(name)))
+      const hints = this.#hinted.get(name) ?? null
+      if (hints !== null) return hints
     }
     return null
+  }
+
+  #hintsIn(sql = ''): Partial<RouteHints> | null {
+    return findHintComments(sql).texts.length > 0 ? this.#settings.hintsOf(sql) : null
   }
 
   /** Rewrites one SQL text. `name` names its prepared statement, or is null for a simple query. */
   #replace(sql: string, name: string | null): string {
     try {
-      if (name !== null) this.#hinted.delete(name)
+      if (name !== null && this.#hinted.size > 0) this.#hinted.set(name, null)
       this.#readComments(sql)
       if (name !== null && sql.includes('/*+') && this.#commented !== null)
-        if (this.#hinted.size < HINTED_MAX) this.#hinted.set(name, this.#commented)
+        this.#hinted.set(name, this.#commented)
       return applyMeshSettings(sql, this.#settings)
     } catch (error) {
       if (!(error instanceof SettingError)) throw error
@@ -203,7 +211,7 @@ export class RoutedSession implements ClientSession, RelayedSession {
         'Put /*+ rdb: … */ at the beginning of the statement, or right after its first word.',
       )
     if (texts.length === 0) return
-    if (this.#isInTransaction)
+    if (this.#status === OPEN)
       throw new SettingError(
         '25001',
         'a statement of a transaction cannot have hints: it runs where the transaction began',
@@ -225,8 +233,7 @@ export class RoutedSession implements ClientSession, RelayedSession {
       write: (messages) => {
         consistency.handleAnswer()
         const ready = messages.length - READY_BYTES
-        if (messages[ready] === BackendMessage.ready)
-          this.#isInTransaction = messages[messages.length - 1] === IN_TRANSACTION
+        if (messages[ready] === BackendMessage.ready) this.#status = messages.at(-1)
         return output.write(messages)
       },
       end: (messages) => {
