@@ -1762,6 +1762,9 @@ components:
               peerId: { type: string }
               reads: { type: integer }
               ratio: { type: number }
+        questionMs:
+          type: number
+          description: Present if reads have waited this long for the position of a far primary.
         stays:
           description: Why reads ran at the primary or at the local copy.
           type: array

@@ -1,3 +1,4 @@
+import type { Consistency } from '../base/core/consistency.ts'
 import type { Log } from '../base/log.ts'
 import type { Clock } from '../base/time/clock.ts'
 import type { AskedPosition } from '../engines/engine.ts'
@@ -6,6 +7,12 @@ import type { Member, PrimaryInUse } from '../mesh/membership/core/types.ts'
 import type { RemoteCopiesDeps } from './copies/remote-copies.ts'
 import type { WriterDeps } from './writer/writer.ts'
 
+/** A database's settings for what reads through this node must see. */
+export interface ReadSettings {
+  readonly consistency?: Consistency
+  readonly transactionReads?: 'session'
+}
+
 /** Dependencies that all databases of a node share. */
 export interface DatabaseDeps extends RemoteCopiesDeps {
   readonly self: { readonly peerId: string; readonly name: string }
@@ -13,6 +20,8 @@ export interface DatabaseDeps extends RemoteCopiesDeps {
   readonly isInDrill?: () => boolean
   /** The health of a member for queries on a database, over the route that they take. */
   readonly statusOf: (member: Pick<Member, 'state' | 'signed'>, database: string) => PeerStatus
+  /** The shortest recent round trip to a peer; undefined if it has not been measured. */
+  readonly roundTripMsTo?: (peerId: string) => number | undefined
   /** Asks a peer's primary for its position. Never rejects. */
   readonly askPosition: (
     primary: PrimaryInUse,

@@ -73,6 +73,7 @@ export class DatabaseViews {
     const { cpuPercent, memoryPercent, latencyMs } = latency.health.thresholds(name)
     const { servers, replaced } = this.#listed.of(database)
     const reads = this.#deps.readShares?.recent(name)
+    const questionMs = reads && database.reads.positions.questionMs(reads.windowMs)
     const remote = database
       .remoteCopies()
       .filter(({ peerId }) => !replaced.has(peerId))
@@ -82,7 +83,7 @@ export class DatabaseViews {
       pingIntervalMs: latency.peers.options.pingIntervalMs,
       nodes: [...this.#localNode(database), ...servers, ...remote],
       thresholds: { cpuPercent, memoryPercent, latencyMs },
-      ...(reads && { reads }),
+      ...(reads && { reads: questionMs ? { ...reads, questionMs } : reads }),
     }
   }
 

@@ -4,7 +4,7 @@
  * placement and the views for operators all ask it.
  */
 import { COORDINATOR_GROUP, isCitus } from '../base/core/clusters.ts'
-import { DEFAULT_CONSISTENCY, type Consistency } from '../base/core/consistency.ts'
+import { DEFAULT_CONSISTENCY } from '../base/core/consistency.ts'
 import { hasLabels } from '../base/core/labels.ts'
 import { MeshError } from '../base/errors.ts'
 import type { AskedPosition, WaitingRead, QueryEngine } from '../engines/engine.ts'
@@ -25,7 +25,7 @@ import { FreshReads } from './copies/fresh-reads.ts'
 import type { ReadLevel } from './copies/read-positions.ts'
 import { findRemoteCopies, offerIn, type RemoteCopy } from './copies/remote-copies.ts'
 import { TableComparison } from './copies/table-comparison.ts'
-import type { DatabaseDeps } from './database-deps.ts'
+import type { DatabaseDeps, ReadSettings } from './database-deps.ts'
 import { ListedServer } from './listed/listed-server.ts'
 import { awaitWrite } from './local/await-write.ts'
 import { LocalCopy } from './local/local-copy.ts'
@@ -59,8 +59,7 @@ export class Database {
   #list: ServerList | null = null
   #listed: readonly ListedServer[] = []
   #localSinceMs = -Infinity
-  /** The consistency of reads that ask for none, if this node's settings name one. */
-  #consistency: Consistency | undefined
+  settings: ReadSettings = {}
   #unsubscribe: (() => void) | undefined
   #unready: { readonly atMs: number; readonly reasons: Promise<readonly string[]> } | null = null
 
@@ -78,6 +77,10 @@ export class Database {
       isPrimaryUp: () => this.#answeringPrimary() !== undefined,
       hasPositionsAt: (peerId) =>
         this.#ownAt(peerId) !== null || this.#offerAt(peerId)?.server !== undefined,
+      roundTripMs: () => {
+        const peerId = this.primary?.peerId ?? ''
+        return this.listedAt(peerId)?.engine.roundTripMs ?? deps.roundTripMsTo?.(peerId) ?? 0
+      },
       askCommitted: () => this.#askCommitted(),
       askReached: (peerId, position) => deps.askReached(peerId, name, position),
     })
@@ -267,7 +270,7 @@ export class Database {
 
   /** A node without a copy or a setting is at least as strict as the primary's node. */
   get #ownConsistency(): ReadLevel {
-    if (this.#consistency !== undefined) return this.#consistency
+    if (this.settings.consistency !== undefined) return this.settings.consistency
     if (this.#local !== null) return DEFAULT_CONSISTENCY
     const { primary } = this
     const isStrong = primary !== null && this.#offerAt(primary.peerId)?.hasStrongReads === true
@@ -466,7 +469,9 @@ export class Database {
   /** The local copy as this node's record announces it; null if it is absent or private. */
   get offer(): DatabaseOffer | null {
     const offer = this.#local?.offer(this.#writer.inUse) ?? null
-    return offer && this.#consistency === 'strong' ? { ...offer, hasStrongReads: true } : offer
+    return offer && this.settings.consistency === 'strong'
+      ? { ...offer, hasStrongReads: true }
+      : offer
   }
 
   /** The last change of the primary among the listed servers. A first choice proves nothing. */
@@ -496,9 +501,9 @@ export class Database {
   // The inputs, from `Databases`
 
   /** Sets the local engine or the list of servers, or removes it. Call `settle` afterwards. */
-  setEngine(engine: QueryEngine | null, consistency?: Consistency): void {
+  setEngine(engine: QueryEngine | null, settings: ReadSettings = {}): void {
     const { clock, onChange } = this.#deps
-    this.#consistency = consistency
+    this.settings = settings
     this.#unsubscribe?.()
     for (const { address } of this.#listed) this.handleGone(address)
     this.#list = engine instanceof ServerList ? engine : null

@@ -2,7 +2,6 @@
  * The owners of all databases of the mesh. This class passes membership changes and load reports on
  * to them, and announces the readiness, role and lag of each local copy.
  */
-import type { Consistency } from '../base/core/consistency.ts'
 import { Listeners } from '../base/listeners.ts'
 import type { Timer } from '../base/time/clock.ts'
 import type { QueryEngine } from '../engines/engine.ts'
@@ -11,7 +10,7 @@ import type { CopyReport } from '../mesh/load/core/types.ts'
 import type { Membership } from '../mesh/membership/core/membership.ts'
 import type { DatabaseOffer, MemberRecord, SeenPromotion } from '../mesh/membership/core/types.ts'
 import { recordBounds } from '../mesh/membership/wire/record.ts'
-import type { DatabaseDeps } from './database-deps.ts'
+import type { DatabaseDeps, ReadSettings } from './database-deps.ts'
 import { Database } from './database.ts'
 import type { ListedServer } from './listed/listed-server.ts'
 import { isListed } from './writer/core/primary-choice.ts'
@@ -36,8 +35,8 @@ export interface DatabasesDeps extends Omit<
   readonly members: DatabaseDeps['members'] & Pick<Membership, 'self'>
   /** The engines that are open at the start. */
   readonly engines: Iterable<QueryEngine>
-  /** The consistency that the settings give to those engines, by database. */
-  readonly consistencies?: ReadonlyMap<string, Consistency | undefined>
+  /** The settings for reads of those engines, by database. */
+  readonly readSettings?: ReadonlyMap<string, ReadSettings>
   readonly monitor: Pick<LoadMonitor, 'setReadyDatabases'>
   /** Changes the record of this node. */
   readonly announce: (offers: readonly DatabaseOffer[]) => void
@@ -89,7 +88,7 @@ export class Databases {
     this.#saved = JSON.stringify([...deps.memories])
     for (const [name, memory] of deps.memories)
       this.#byName.set(name, new Database(name, this.#shared, memory))
-    for (const engine of deps.engines) this.#serve(engine, deps.consistencies?.get(engine.database))
+    for (const engine of deps.engines) this.#serve(engine, deps.readSettings?.get(engine.database))
     this.#settle()
   }
 
@@ -151,8 +150,8 @@ export class Databases {
   }
 
   /** A database was registered at this node. */
-  handleAdded(engine: QueryEngine, consistency?: Consistency): void {
-    this.#serve(engine, consistency)
+  handleAdded(engine: QueryEngine, settings?: ReadSettings): void {
+    this.#serve(engine, settings)
     this.#settle()
   }
 
@@ -258,9 +257,9 @@ export class Databases {
     return database
   }
 
-  #serve(engine: QueryEngine, consistency: Consistency | undefined): void {
+  #serve(engine: QueryEngine, settings: ReadSettings | undefined): void {
     const database = this.#stored(engine.database)
-    database.setEngine(engine, consistency)
+    database.setEngine(engine, settings)
     this.#served.add(database)
   }
 

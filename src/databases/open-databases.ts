@@ -55,7 +55,7 @@ export async function openDatabases(deps: OpenDatabasesDeps): Promise<Databases>
     members: membership.members,
     isAllowed: membership.access.isAllowed,
     engines: engines.engines.values(),
-    consistencies: new Map(options.databases.map(({ name, consistency }) => [name, consistency])),
+    readSettings: new Map(options.databases.map((database) => [database.name, database])),
     discovers: options.allDatabases !== undefined,
     monitor: load.monitor,
     loads: load.peers,
@@ -66,6 +66,7 @@ export async function openDatabases(deps: OpenDatabasesDeps): Promise<Databases>
       const route = latency.twoHop.routeTo(member.signed.record.peerId)
       return latency.health.assess(member, { route, database }).status
     },
+    roundTripMsTo: (peerId) => latency.peers.summary(peerId)?.minMs ?? undefined,
     askPosition: (primary, database, mayBeShared) => positions.ask(primary, database, mayBeShared),
     askCommitted: (peerId, database) => positions.askCommitted(peerId, database),
     askNextTransaction: (peerId, database) => positions.askNextTransaction(peerId, database),

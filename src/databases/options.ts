@@ -55,6 +55,8 @@ export interface DatabaseOptions {
    * `node`.
    */
   readonly consistency?: Consistency
+  /** Present if reads after a plain BEGIN have the consistency of their session. */
+  readonly transactionReads?: 'session'
   /** Present if every PostgreSQL server of the database takes writes. */
   readonly writers?: 'all'
   /** Present if the database has its own settings for routing by price. */
@@ -105,6 +107,7 @@ const settingForms = {
   memory: inRange({ unit: 'bytes', min: 16_000_000, max: 16_000_000_000_000 }),
   strategy: choice(STRATEGY_NAMES),
   consistency: choice(CONSISTENCIES),
+  transactionReads: choice(['strong', 'session']),
   writers: choice(['one', 'all']),
   within: inRange({ unit: 'ms', min: 0, max: 60_000 }),
   cheapest: onOff,
@@ -118,7 +121,7 @@ const settingForms = {
 export const DATABASE_SETTINGS = Object.keys(settingForms)
 
 const oneLine =
-  'name=path[,role=primary|replica][,failover=auto][,sync=1][,withoutFollower=continue|block][,keep=24h][,archive=s3://bucket/prefix][,archiveKeep=168h][,threads=2][,memory=1GB][,strategy=nearest][,consistency=strong|node|eventual][,writers=all][,within=20ms][,cheapest=true][,serveStale=10m][,strict=true][,cpuThreshold=70][,memoryThreshold=85][,overloadLeaveMargin=5][,overloadDwell=10s][,slowAfter=5s][,slowRows=1000000]'
+  'name=path[,role=primary|replica][,failover=auto][,sync=1][,withoutFollower=continue|block][,keep=24h][,archive=s3://bucket/prefix][,archiveKeep=168h][,threads=2][,memory=1GB][,strategy=nearest][,consistency=strong|node|eventual][,transactionReads=session][,writers=all][,within=20ms][,cheapest=true][,serveStale=10m][,strict=true][,cpuThreshold=70][,memoryThreshold=85][,overloadLeaveMargin=5][,overloadDwell=10s][,slowAfter=5s][,slowRows=1000000]'
 
 const database: Form<DatabaseOptions> = {
   placeholder: 'name=path',
@@ -242,6 +245,7 @@ function readDatabase(
     memoryBytes: memory ?? null,
     strategy: strategy ?? null,
     ...(consistency === undefined ? {} : { consistency }),
+    ...(values.transactionReads === 'session' && { transactionReads: values.transactionReads }),
     ...(values.writers === 'all' && { writers: values.writers }),
     ...((within ?? cheapest) !== undefined && {
       price: {

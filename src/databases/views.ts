@@ -217,6 +217,8 @@ export interface ReadsView {
     readonly reads: number
     readonly ratio: number
   }>
+  /** Present if reads have waited this long for the position of a far primary. */
+  readonly questionMs?: number
   /** Why reads ran at the primary or at the local copy. */
   readonly stays: ReadonlyArray<{
     readonly code: string

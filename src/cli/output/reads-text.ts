@@ -6,16 +6,25 @@ const staysShown = 4
 
 export function readsText(reads: ReadsView | undefined): string {
   if (reads === undefined) return ''
-  const { windowMs, total, servers, stays } = reads
+  const { windowMs, total, servers, stays, questionMs } = reads
   const lines = [
     `Reads of this node's clients in the last ${Math.round(windowMs / 60_000)} min: ${formatCount(total)}`,
     ...servers.map(({ name, ratio }) => `${shareText(ratio)} at ${name}`),
+    ...(questionMs === undefined ? [] : questionLines(questionMs)),
     ...(stays.length === 0 ? [] : ['Why reads stayed at the primary or the local copy:']),
     ...stays
       .slice(0, staysShown)
       .map(({ ratio, reason, nextStep }) => `${shareText(ratio)} ${reason}\n       ${nextStep}`),
   ]
   return `${lines.join('\n')}\n`
+}
+
+function questionLines(questionMs: number): string[] {
+  return [
+    `To see every commit, reads at other copies first wait ${Math.round(questionMs)} ms for the primary.`,
+    '       consistency=node saves that, and after BEGIN also transactionReads=session.',
+    '       Reads may then miss recent writes through other nodes.',
+  ]
 }
 
 function shareText(ratio: number): string {

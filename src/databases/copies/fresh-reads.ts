@@ -1,6 +1,7 @@
 /** Decides whether a copy has what a read must see, and how long the read waits for it. */
 import { MeshError } from '../../base/errors.ts'
 import { pause, waitAtMost } from '../../base/time/clock.ts'
+import { laterPosition } from '../../query-protocol/core/position.ts'
 import { awaitWrite } from '../local/await-write.ts'
 import type { LocalCopy } from '../local/local-copy.ts'
 import { ReadPositions, type ReadLevel, type ReadPositionsDeps } from './read-positions.ts'
@@ -59,7 +60,18 @@ export class FreshReads {
   async requiredAt(peerId: string, level: ReadLevel): Promise<string | null> {
     const known = this.knownRequiredAt(peerId, level)
     if (known !== null || !this.#deps.hasPositionsAt(peerId)) return known
-    return await this.positions.required(peerId, level)
+    const position = await this.positions.required(peerId, level)
+    return position !== null && level === 'latest' ? this.#withFloor(peerId, position) : position
+  }
+
+  /** While a PostgreSQL primary is down, a read must still see what earlier reads have seen. */
+  #withFloor(peerId: string, position: string): string {
+    const { copies, isPrimaryUp } = this.#deps
+    const floor = this.positions.lastOfPrimary
+    if (floor === position || copies.engineKindAt(peerId) !== 'postgres') return position
+    return isPrimaryUp() || this.positions.isSuperseded(floor)
+      ? position
+      : laterPosition(position, floor)
   }
 
   /** Whether the local copy has a position, or gets it within a moment. */

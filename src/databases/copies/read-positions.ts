@@ -5,11 +5,13 @@
  * A write through this node only counts itself. One question to the primary then yields a position
  * that covers all writes counted before it, and serves every read until the next write. A read that
  * leaves this node must also see what the local copy has at that moment.
+ *
+ * A write at a far primary may bring its position along, which saves that question.
  */
 import { background } from '../../base/background.ts'
 import type { Consistency } from '../../base/core/consistency.ts'
-import { pause, type Clock, type Timer } from '../../base/time/clock.ts'
-import { SharedQuestion } from '../../base/time/shared-question.ts'
+import { pause, waitAtMost, type Clock, type Timer } from '../../base/time/clock.ts'
+import { FAR_MS, SharedQuestion } from '../../base/time/shared-question.ts'
 import type { PrimaryInUse } from '../../mesh/membership/core/types.ts'
 import { laterPosition, readPosition } from '../../query-protocol/core/position.ts'
 import type { LocalCopy } from '../local/local-copy.ts'
@@ -25,6 +27,9 @@ const PROMPT_QUESTIONS_PER_SECOND = 10
 export const ASK_AFTER_WRITE_MS = 100
 /** One write is reported several times while its answer passes. One question covers them all. */
 const ASK_PROMPTLY_MS = 2
+
+/** The position of a write follows its answer within this time, or the primary is asked. */
+const BROUGHT_WITHIN_MS = 20
 
 /** A primary that hangs is found to be down within this time. */
 const SILENT_PRIMARY_MS = 6_000
@@ -50,6 +55,8 @@ export interface ReadPositionsDeps {
   readonly isPrimaryUp: () => boolean
   /** Asks a primary that is not the local copy for its last commit's position. Never rejects. */
   readonly askCommitted: () => Promise<string | null>
+  /** The shortest recent round trip to the primary; 0 if it is not known. */
+  readonly roundTripMs?: () => number
   readonly defer?: ((callback: () => void) => void) | undefined
   readonly clock: Clock
 }
@@ -65,6 +72,14 @@ export class ReadPositions {
   #writes = 0
   /** The position that covers the first `writes` writes; empty before the first one. */
   #covered = { writes: 0, position: '' }
+  /** The positions that are about to follow their writes, and the end of the wait for each. */
+  readonly #coming = new Map<object, Promise<void>>()
+  /** The last of those positions. */
+  #brought = ''
+  #hasNodeReads = false
+  readonly #questions = { asked: 0, answered: 0 }
+  /** When a read last waited for the primary, to see every commit. */
+  #waitedAtMs = -Infinity
   #timer: Timer | null = null
   /** The current second, and the questions that writes have scheduled in it. */
   #second = { untilMs: -Infinity, questions: 0 }
@@ -83,6 +98,7 @@ export class ReadPositions {
     this.#ofPrimary = new SharedQuestion({
       ...limits,
       defer: deps.defer,
+      roundTripMs: deps.roundTripMs,
       ask: () => this.#askPrimary(),
     })
   }
@@ -96,11 +112,42 @@ export class ReadPositions {
     })
   }
 
+  /** Whether writes should bring their positions, because reads would ask a far primary for them. */
+  get wantsPositions(): boolean {
+    return this.#hasNodeReads && this.#roundTripMs >= FAR_MS
+  }
+
+  /** Like `handleWritten`, for a write whose position follows its answer. */
+  handleWrittenAt(position: Promise<string | null>): void {
+    if (!this.#coming.has(position)) this.#coming.set(position, this.#receive(position))
+  }
+
+  async #receive(coming: Promise<string | null>): Promise<void> {
+    const write: { position: string | null } = { position: null }
+    const received = coming.then((position) => (write.position = position))
+    await waitAtMost(this.#deps.clock, BROUGHT_WITHIN_MS, received)
+    this.#coming.delete(coming)
+    if (write.position === null) return this.handleWritten()
+    this.#brought = write.position
+    this.#covered.position = laterPosition(this.#covered.position, write.position)
+  }
+
+  /** The round trip for which reads have waited within this time; null if none, or a short one. */
+  questionMs(withinMs: number): number | null {
+    const hasWaited = this.#deps.clock.nowMs() - this.#waitedAtMs < withinMs
+    return hasWaited && this.#roundTripMs >= FAR_MS ? this.#roundTripMs : null
+  }
+
+  get #roundTripMs(): number {
+    return this.#deps.roundTripMs?.() ?? 0
+  }
+
   /** Returns the position that a read requires; null if a server must be asked for it. */
   known(peerId: string, consistency: ReadLevel): string | null {
     if (consistency === 'eventual') return ''
+    this.#hasNodeReads ||= consistency === 'node'
     const mustAsk = consistency !== 'node' || this.#leavesLocal(peerId) || this.#isOutdated()
-    return mustAsk ? null : this.#covered.position
+    return mustAsk || this.#coming.size > 0 ? null : this.#covered.position
   }
 
   /**
@@ -130,6 +177,7 @@ export class ReadPositions {
    */
   async written(earlier: string | null = null): Promise<string | null> {
     if (earlier !== null && !this.isSuperseded(earlier)) return earlier
+    if (this.#coming.size > 0) await Promise.all(this.#coming.values())
     return this.#isOutdated() ? await this.#ofPrimary.ask() : this.#covered.position
   }
 
@@ -166,6 +214,7 @@ export class ReadPositions {
   }
 
   async #waitForPrimary(): Promise<string | null> {
+    this.#waitedAtMs = this.#deps.clock.nowMs()
     this.waiting.now++
     const position = await this.#ofPrimary.ask()
     this.waiting.now--
@@ -189,12 +238,17 @@ export class ReadPositions {
 
   async #askPrimary(): Promise<string | null> {
     const { local, askCommitted } = this.#deps
-    const writes = this.#writes
+    const [writes, brought, number] = [this.#writes, this.#brought, ++this.#questions.asked]
     this.waiting.mean += (this.waiting.now - this.waiting.mean) * LATEST_WEIGHT
     const isHere = local()?.isSource === true && local()?.ready === true
     const position = await (isHere ? this.#ofLocal.ask() : askCommitted())
-    this.lastOfPrimary = position ?? this.lastOfPrimary
-    if (position !== null && this.#isOutdated()) this.#covered = { writes, position }
+    // The answer to a later question may have come first.
+    if (position === null || number < this.#questions.answered) return position
+    this.#questions.answered = number
+    this.lastOfPrimary = position
+    // Only a write that has ended since the question can lie beyond the answer.
+    const since = brought === this.#brought ? '' : this.#covered.position
+    if (this.#isOutdated()) this.#covered = { writes, position: laterPosition(position, since) }
     return position
   }
 }

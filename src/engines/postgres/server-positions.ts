@@ -4,6 +4,7 @@
  */
 import { background } from '../../base/background.ts'
 import { MeshError } from '../../base/errors.ts'
+import { FAR_MS } from '../../base/time/shared-question.ts'
 import {
   parseLsn,
   readPosition,
@@ -27,7 +28,8 @@ type Lineage = Pick<Position, 'system' | 'timeline'>
 
 export interface ServerPositionsDeps {
   readonly database: string
-  readonly watch: Pick<ServerWatch, 'state' | 'queryServer' | 'poll'>
+  readonly watch: Pick<ServerWatch, 'state' | 'queryServer' | 'poll'> &
+    Partial<Pick<ServerWatch, 'roundTripMs'>>
   readonly failover: Pick<PostgresFailover, 'isReplaced' | 'inUse'>
   /** Asks the primary for `nextTransaction`. Never rejects. */
   readonly askNextTransaction?: () => Promise<string | null>
@@ -39,10 +41,13 @@ export interface ServerPositionsDeps {
  * more meanwhile, so a failover at that moment may report a surviving write as lost. The name of
  * the WAL file starts with the timeline. The sizes of segments and pages differ between servers.
  */
-export const POSITION_QUERY = `SELECT pg_catalog.pg_current_wal_insert_lsn()::text,
+const POSITION_COLUMNS = `pg_catalog.pg_current_wal_insert_lsn()::text,
   pg_catalog.pg_walfile_name(pg_catalog.pg_current_wal_insert_lsn()),
   pg_catalog.pg_size_bytes(pg_catalog.current_setting('wal_segment_size'))::text,
   pg_catalog.current_setting('wal_block_size')`
+export const POSITION_QUERY = `SELECT ${POSITION_COLUMNS}`
+/** Returns the same row as one value, with spaces between its columns. */
+export const POSITION_VALUE_QUERY = `SELECT pg_catalog.concat_ws(' ', ${POSITION_COLUMNS})`
 
 /**
  * Reads the insert position, because an asynchronous commit is visible before it is written. The
@@ -110,7 +115,7 @@ export class ServerPositions {
     const lineage = lineageOf(watch.state)
     if (lineage === null) return null
     const isPrimary = watch.state.role === 'primary'
-    if (isPrimary && this.#isSnapshotSteady) {
+    if (isPrimary && this.#isSnapshotSteady && (watch.roundTripMs ?? 0) < FAR_MS) {
       const snapshot = (await watch.queryServer(SNAPSHOT_QUERY, []))?.[0]?.[0]
       if (this.#committed !== null && this.#committed.snapshot === snapshot)
         return this.#committed.position
@@ -130,14 +135,8 @@ export class ServerPositions {
     return this.#committed.position
   }
 
-  #positionIn([lsnText, file, segmentBytes, pageBytes]: PositionRow): string | null {
-    const lineage = lineageOf(this.#deps.watch.state)
-    const lsn = parseLsn(lsnText ?? '')
-    const timeline = Number.parseInt(file?.slice(0, 8) ?? '', 16)
-    if (lineage === null || lsn === null || !(timeline > 0) || !segmentBytes || !pageBytes)
-      return null
-    const end = withoutHeader(lsn, BigInt(segmentBytes), BigInt(pageBytes))
-    return writePosition({ system: lineage.system, timeline, lsn: end })
+  #positionIn(row: PositionRow): string | null {
+    return positionIn(row, lineageOf(this.#deps.watch.state)?.system)
   }
 
   /** Implements `QueryEngine.awaitPosition`. */
@@ -333,6 +332,19 @@ export class ServerPositions {
       { details: { started: 'no', position: writePosition({ ...lineage, lsn: 0n }) } },
     )
   }
+}
+
+/** Reads the answer to `POSITION_QUERY` from a server of this system. */
+export function positionIn(
+  [lsnText, file, segmentBytes, pageBytes]: PositionRow,
+  system: string | undefined,
+): string | null {
+  const lsn = parseLsn(lsnText ?? '')
+  const timeline = Number.parseInt(file?.slice(0, 8) ?? '', 16)
+  if (system === undefined || lsn === null || !(timeline > 0) || !segmentBytes || !pageBytes)
+    return null
+  const end = withoutHeader(lsn, BigInt(segmentBytes), BigInt(pageBytes))
+  return writePosition({ system, timeline, lsn: end })
 }
 
 function differs(answered: string | null | undefined, known: number | undefined): boolean {

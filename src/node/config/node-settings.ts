@@ -58,6 +58,11 @@ export interface DatabaseSettings {
    * `node`.
    */
   readonly consistency?: 'strong' | 'node' | 'eventual'
+  /**
+   * What a PostgreSQL client reads after a plain BEGIN, until it writes: every commit, or what the
+   * consistency of its session demands. Default `strong`.
+   */
+  readonly transactionReads?: 'strong' | 'session'
   /** `all`: every PostgreSQL server takes writes, and passes them to the others. Default `one`. */
   readonly writers?: 'one' | 'all'
   /** How much further than the nearest copy a cheaper one may be. Default: the node's value. */

@@ -372,7 +372,7 @@ export class DatabaseRegistry {
     this.#deps.pricing?.setWishes(name, database.price)
     engines.set(name, engine)
     this.#databases.set(name, database)
-    owners.handleAdded(engine, database.consistency)
+    owners.handleAdded(engine, database)
   }
 
   #close(name: string, engine: QueryEngine, afterClose?: () => Promise<void>): Closing {

@@ -168,7 +168,16 @@ export class ServerSearch implements WatchClient {
     return this.#client.query(this.#prepared?.named(query) ?? query)
   }
 
+  /** Call it while no query is under way. A pooler may mix up the answers of a pipeline. */
+  setPipelined(isWanted: boolean): boolean {
+    const pipeline = isWanted && this.#prepared !== null
+    Object.assign(this.#client ?? {}, { pipeline })
+    return pipeline
+  }
+
   async end(): Promise<void> {
+    // With a pipeline, `pg` would wait for the answers of a silent server.
+    this.setPipelined(false)
     await this.#client?.end()
   }
 }

@@ -4,6 +4,7 @@
  */
 import { background } from '../../../base/background.ts'
 import type { Log } from '../../../base/log.ts'
+import { FAR_MS } from '../../../base/time/shared-question.ts'
 import { codeOf } from '../error-fields.ts'
 import { isConnectionLost } from '../server-error.ts'
 import {
@@ -34,6 +35,8 @@ export interface WatchClient {
     readonly values: unknown[]
     readonly rowMode: 'array'
   }): Promise<{ readonly rows: unknown[] }>
+  /** Asks to send queries without waiting for earlier answers. Returns whether it will. */
+  setPipelined?(isWanted: boolean): boolean
   end(): Promise<void>
   on(event: 'error' | 'end', listener: (error?: Error) => void): unknown
 }
@@ -57,6 +60,7 @@ export interface Watcher {
 
 /** The primary's position is awaited this long before the replica is asked for its own. */
 const POSITION_WAIT_MS = 100
+const PIPELINED_MAX = 256
 /** The shortest round trip counts for one to two of these periods. */
 const ROUND_TRIP_PERIOD_MS = 15_000
 /** Classes of SQLSTATE for a failure that passes: a conflict, scarce resources, a cancellation. */
@@ -78,6 +82,8 @@ export class WatchConnection {
   #entering: Promise<unknown> = Promise.resolve()
   #polling: Promise<void> | null = null
   #timer: NodeJS.Timeout | null = null
+  #unanswered = 0
+  #isPipelined = false
   #isClosed = false
   #seesLocks = true
   #moves = 0
@@ -228,11 +234,15 @@ export class WatchConnection {
     return answer
   }
 
-  /** Runs queries one at a time, because the queue of `pg` is deprecated. */
+  /** Runs queries one at a time, so that callers share them. To a far server they go at once. */
   #enqueue(text: string, values: readonly unknown[]): Promise<Rows> {
     const queued = this.#queued.get(text)
     if (queued !== undefined) return queued
-    const answer = this.#asking.then(async () => {
+    if (this.#unanswered++ === 0)
+      this.#isPipelined = this.#client.setPipelined?.((this.roundTripMs ?? 0) >= FAR_MS) === true
+    const earlier = this.#asking
+    const goesAtOnce = this.#isPipelined && this.#unanswered <= PIPELINED_MAX
+    const answer = (goesAtOnce ? Promise.resolve() : earlier).then(async () => {
       this.#queued.delete(text)
       const sentMs = performance.now()
       const { rows } = await this.#client.query({ text, values: [...values], rowMode: 'array' })
@@ -240,7 +250,11 @@ export class WatchConnection {
       return rows as Rows
     })
     if (values.length === 0) this.#queued.set(text, answer)
-    this.#asking = answer.catch(() => undefined)
+    const end = (): unknown => {
+      this.#unanswered--
+      return goesAtOnce ? earlier : undefined
+    }
+    this.#asking = answer.then(end, end)
     return answer
   }
 

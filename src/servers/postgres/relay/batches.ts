@@ -14,8 +14,8 @@ export interface LostBatches {
 
 export interface OwnBatch {
   readonly batch: number
-  /** Whether the client's messages must wait until this batch ends. */
-  readonly isAwaited: boolean
+  /** Whether the client's messages wait for its end; `when-last`: once it is the only one left. */
+  readonly isAwaited: boolean | 'when-last'
   hasResponse: boolean
   /** The last value that the batch returned. */
   value: string | null
@@ -93,7 +93,9 @@ export class Batches {
 
   /** Whether the client's messages have to wait. */
   get isAwaited(): boolean {
-    return this.#own.length > 0 && this.#own.some(({ isAwaited }) => isAwaited)
+    if (this.#own.length === 0) return false
+    const isLast = this.#sent === this.#ended + 1 && !this.isOpen
+    return this.#own.some(({ isAwaited }) => (isAwaited === 'when-last' ? isLast : isAwaited))
   }
 
   /** Handles a Sync message. Returns false if the server ignores it. */
@@ -129,7 +131,7 @@ export class Batches {
   }
 
   /** Inserts a whole batch of the relay's own before the client's current one. */
-  addOwn(isAwaited: boolean, finish: OwnBatch['finish']): void {
+  addOwn(isAwaited: OwnBatch['isAwaited'], finish: OwnBatch['finish']): void {
     const batch = this.#sent++
     this.#ownAdded++
     const shape = { parameters: null, columns: null }

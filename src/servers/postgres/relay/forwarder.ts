@@ -1,7 +1,9 @@
 /** Moves messages between a client and the server connection that its session has at the moment. */
 import { IN_HOT_STANDBY } from '../../../engines/postgres/links/server-link.ts'
+import { POSITION_VALUE_QUERY } from '../../../engines/postgres/server-positions.ts'
 import { ServerMessages, type ReportFields } from '../wire/server-messages.ts'
 import type { LostBatches } from './batches.ts'
+import { endOf } from './blocks/batch-end.ts'
 import { boundCalls } from './blocks/bound-calls.ts'
 import { MovableBlock } from './blocks/movable-block.ts'
 import {
@@ -96,7 +98,13 @@ export class Forwarder {
   }
 
   toServer(messages: Buffer): void {
-    const { machine, link, access, clock } = this.#parts
+    const { machine, link, access, source, clock } = this.#parts
+    source.consistency?.handleStatements(() => this.textsOf(messages).run)
+    const wantsPosition =
+      source.consistency?.wantsPosition === true && machine.isQuiet && !link.isShared
+    const end = wantsPosition
+      ? endOf(messages, this.textsOf(messages).run, machine.isInTransaction)
+      : null
     if (link.isOnReplica) {
       this.textsOf(messages)
       this.#sentMs = clock.nowMs()
@@ -106,7 +114,17 @@ export class Forwarder {
     }
     this.sent.add(messages, machine.isInTransaction)
     this.#write(machine.toServer(messages))
+    if (end === 'in-block') source.consistency?.handleCommit('none')
+    else if (end === 'idle' && !machine.isHolding)
+      source.consistency?.handleCommit(this.#askPosition())
     this.settleIfQuiet()
+  }
+
+  /** Asks for the position of the batch that was just sent, in the same round trip. */
+  #askPosition(): Promise<string | null> {
+    return new Promise((finish) => {
+      this.#write(this.#parts.machine.askAfterBatch({ sql: POSITION_VALUE_QUERY, finish }))
+    })
   }
 
   #write(messages: Buffer): void {
@@ -216,7 +234,7 @@ export class Forwarder {
       isFailed: machine.isFailed,
     })
     const question = this.replicaBlock.question()
-    if (question !== null) link.current?.write(machine.askInBlock(question))
+    if (question !== null) link.current?.write(machine.askAfterBatch(question))
   }
 
   textsOf(messages: Buffer): MessageTexts {

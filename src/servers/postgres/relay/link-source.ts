@@ -52,8 +52,11 @@ export interface LinkSource {
   readonly servedBy?: string | undefined
   /** Checks that the server of the last connection has what a read must see. Absent: it has. */
   readonly consistency?: {
-    /** Set during a transaction that may write, whose reads must see every commit. */
-    isStrict: boolean
+    /** Set during a transaction that may write, although it was placed like a read. */
+    mayWrite: boolean
+    handleStatements(texts: () => readonly string[] | null): void
+    readonly wantsPosition: boolean
+    handleCommit(answer: Promise<string | null> | 'none'): void
     /** Whether the server is known to lag, so that waiting for it is in vain. */
     isLagging(): boolean
     /** The answer of `confirm` if it is known without waiting; otherwise false. */

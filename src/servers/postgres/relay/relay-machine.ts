@@ -248,9 +248,12 @@ export class RelayMachine {
     return this.#query(sql, ({ value, error }) => finish(error === null ? value : null))
   }
 
-  /** Like `ask` for a single statement, but keeps a portal that the client has read only in part. */
-  askInBlock({ sql, finish }: Question): Buffer {
-    this.#batches.addOwn(true, ({ value, error }) => finish(error === null ? value : null))
+  /**
+   * Like `ask` for a single statement, which may follow a batch that is under way. It keeps the
+   * client's unnamed statement, and a portal that the client has read only in part.
+   */
+  askAfterBatch({ sql, finish }: Question): Buffer {
+    this.#batches.addOwn('when-last', ({ value, error }) => finish(error === null ? value : null))
     return runOwn(new MessageWriter(), sql).sync().take()
   }
 

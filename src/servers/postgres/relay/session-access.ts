@@ -79,7 +79,7 @@ export class SessionAccess {
   #setMayWrite(mayWrite: boolean): void {
     const { consistency } = this.#deps.source
     this.#mayWrite = mayWrite
-    if (consistency !== undefined) consistency.isStrict = mayWrite
+    if (consistency !== undefined) consistency.mayWrite = mayWrite
   }
 
   /** Call it with the first messages of a transaction, before any question about them. */

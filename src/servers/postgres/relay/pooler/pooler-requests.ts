@@ -10,13 +10,13 @@ import type { ReopenedBlock } from '../failures/client-block.ts'
 import type { ServerErrors } from '../failures/server-errors.ts'
 import type { ClientStatements } from '../state/client-statements.ts'
 import { addition, RESPONSES_OF_RUN, runOwn, type Addition } from '../translation/restores.ts'
-import { statementsOf, type PoolerStatement } from './pooler-statements.ts'
+import { statementsOf, type TextStatement } from '../state/statement-forms.ts'
 import { LACKS_SETTINGS, type BlockStatus, type SharedSession } from './shared-session.ts'
 
 /** Fails at the server, so that the batch and its transaction end as after any other error. */
 export const REFUSED = 'EXECUTE reedbase_refused'
 /** Stands for a statement whose text is not known. */
-const [SOME_QUERY] = statementsOf('SELECT') as [PoolerStatement]
+const [SOME_QUERY] = statementsOf('SELECT') as [TextStatement]
 const PORTALS_MAX = 1_000
 
 export interface PoolerRequestsDeps {
@@ -31,7 +31,7 @@ export class PoolerRequests {
   readonly session: SharedSession
   readonly #deps: PoolerRequestsDeps
   /** The bound statements that have a form of their own, until they run. */
-  readonly #portals = new Map<string, PoolerStatement>()
+  readonly #portals = new Map<string, TextStatement>()
   /** The server ignores a Sync before the end of COPY data, and takes no statement there. */
   #isCopying = false
   /** The number of the client's statements in the batch after which the relay opens its block. */
@@ -139,11 +139,11 @@ export class PoolerRequests {
       : [[...sets, 'BEGIN'].join('; '), ...steps]
   }
 
-  #find(name: string): PoolerStatement {
+  #find(name: string): TextStatement {
     return statementsOf(this.#deps.statements.find(name)?.sql ?? '')[0] ?? SOME_QUERY
   }
 
-  #bind(portal: string, statement: PoolerStatement): readonly string[] {
+  #bind(portal: string, statement: TextStatement): readonly string[] {
     const { session } = this
     const refusal = session.admit(statement) ?? (this.#isFull ? LACKS_SETTINGS : null)
     this.#portals.delete(portal)

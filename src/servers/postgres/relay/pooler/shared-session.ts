@@ -15,7 +15,7 @@ import { CodeMap, Effect } from '../../../../engines/postgres/statements/code-ma
 import type { StoredCode } from '../../../../engines/postgres/statements/stored-code.ts'
 import type { ReportFields } from '../../wire/server-messages.ts'
 import { CarriedSettings } from './carried-settings.ts'
-import { effectsOf, type PoolerStatement } from './pooler-statements.ts'
+import { effectsOf, type TextStatement } from '../state/statement-forms.ts'
 
 export type BlockStatus = 'none' | 'open' | 'failed'
 
@@ -76,7 +76,7 @@ export class SharedSession {
   }
 
   /** Takes a statement that is about to run. Returns why it must not, or null. */
-  admit(statement: PoolerStatement): ReportFields | null {
+  admit(statement: TextStatement): ReportFields | null {
     const effects = this.#effectsOf(statement)
     if ((effects & Effect.pins) !== 0) return LEAVES_STATE
     this.#mayHaveChanged ||= (effects & Effect.leavesState) !== 0
@@ -87,7 +87,7 @@ export class SharedSession {
   }
 
   /** Returns the statements that go before one of the client's is parsed, described or run. */
-  before(statement: PoolerStatement): readonly string[] {
+  before(statement: TextStatement): readonly string[] {
     const runsBare = statement.form === 'discard-all' || this.#runsAlone(statement)
     if (this.#isApplied || this.#isOutdated || runsBare) return []
     this.#isApplied = true
@@ -95,13 +95,13 @@ export class SharedSession {
   }
 
   /** Whether the statement commits on its own, so that an error in it would undo no setting. */
-  #runsAlone(statement: PoolerStatement): boolean {
+  #runsAlone(statement: TextStatement): boolean {
     if (this.isInBlock) return false
     if (statement.form !== 'procedure') return statement.form === 'alone'
     return (this.#effectsOf(statement) & Effect.commits) !== 0
   }
 
-  #effectsOf(statement: PoolerStatement): number {
+  #effectsOf(statement: TextStatement): number {
     return effectsOf(statement, this.#code.map ?? ONLY_BUILT_IN)
   }
 
@@ -110,7 +110,7 @@ export class SharedSession {
   }
 
   /** Returns the statements that follow one of the client's. */
-  after({ form }: PoolerStatement): readonly string[] {
+  after({ form }: TextStatement): readonly string[] {
     if (form === 'begin' || form === 'chain' || form === 'to-savepoint') this.#block = 'open'
     if (form === 'discard-all') this.#isOutdated = this.hasSettings
     if (form !== 'commit' && form !== 'rollback') return []

@@ -167,10 +167,6 @@ export class MeshLinks implements LinkSource {
     return inspection.postgresClients.codeVersions.at(database, peerId)
   }
 
-  handleSent(): void {
-    this.consistency.handleSent(this.#isSplit)
-  }
-
   refusalOf(access: Access): MeshError | null {
     return this.#deps.inspection.postgresServers.partitions.refusalOf(access)
   }
@@ -253,7 +249,7 @@ export class MeshLinks implements LinkSource {
     const isMovable = access === 'read' && !asksOwn && cluster === null
     const isOutdone = isMovable ? this.#reviewer(peerId, link, isDetour) : null
     const takenMs = inspection.clock.nowMs()
-    return new RoutedLink(connection, this, () => {
+    return new RoutedLink(connection, consistency, () => {
       if (isExplaining() || hints !== this.#deps.hints() || cluster !== owner.cluster) return false
       if (!inspection.postgresServers.partitions.allows(access)) return false
       if (inspection.pauses.has(database)) return false

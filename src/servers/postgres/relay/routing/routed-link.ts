@@ -2,15 +2,10 @@ import type { ServerLink } from '../../../../engines/postgres/links/server-link.
 import type { SessionConnection } from '../links/kept-links.ts'
 import type { SessionConsistency } from './session-consistency.ts'
 
-interface RoutedLinkOwner {
-  readonly consistency: SessionConsistency
-  handleSent(): void
-}
-
 /** Wraps a link, and tells the session whether its target still fits. */
 export class RoutedLink implements ServerLink {
   readonly #link: ServerLink
-  readonly #session: RoutedLinkOwner
+  readonly #consistency: SessionConsistency
   readonly #setAside: () => void
   readonly #fits: () => boolean
   readonly state: ServerLink['state']
@@ -18,10 +13,10 @@ export class RoutedLink implements ServerLink {
 
   constructor(
     { link, setAside }: SessionConnection,
-    session: RoutedLinkOwner,
+    consistency: SessionConsistency,
     fits: () => boolean,
   ) {
-    this.#session = session
+    this.#consistency = consistency
     this.#setAside = setAside
     this.#link = link
     this.#fits = fits
@@ -34,7 +29,7 @@ export class RoutedLink implements ServerLink {
   }
 
   write(messages: Buffer): boolean {
-    this.#session.handleSent()
+    this.#consistency.handleSent()
     return this.#link.write(messages)
   }
 
@@ -51,12 +46,12 @@ export class RoutedLink implements ServerLink {
   }
 
   park(): void {
-    this.#session.consistency.handleIdle()
+    this.#consistency.handleIdle()
     this.#link.park()
   }
 
   setAside(): void {
-    this.#session.consistency.handleIdle()
+    this.#consistency.handleIdle()
     this.#setAside()
   }
 
@@ -78,8 +73,8 @@ export class RoutedLink implements ServerLink {
 
   release(state: 'clean' | 'dirty' | 'broken', nextSettings?: string): void {
     // A statement that is cut off may still commit.
-    if (state === 'broken') this.#session.consistency.handleAnswer()
-    this.#session.consistency.handleIdle()
+    if (state === 'broken') this.#consistency.handleAnswer()
+    this.#consistency.handleIdle()
     this.#link.release(state, nextSettings)
   }
 }

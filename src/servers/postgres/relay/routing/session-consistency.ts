@@ -6,10 +6,15 @@
 import { DEFAULT_CONSISTENCY } from '../../../../base/core/consistency.ts'
 import type { ReadLevel } from '../../../../databases/copies/read-positions.ts'
 import type { Database } from '../../../../databases/database.ts'
+import { positionIn } from '../../../../engines/postgres/server-positions.ts'
 import type { RouteHints } from '../../../../sql/hints.ts'
 import type { TakeRequest } from '../links/server-targets.ts'
+import { marksOf } from '../state/statement-text.ts'
 
-type Owner = Pick<Database, 'consistencyOf' | 'handleWritten' | 'isPrimaryAt' | 'reads'>
+type Owner = Pick<
+  Database,
+  'consistencyOf' | 'handleWritten' | 'isPrimaryAt' | 'primary' | 'reads' | 'settings'
+>
 
 /** The server of a connection that was taken for reads. */
 interface ReadServer {
@@ -18,17 +23,24 @@ interface ReadServer {
 }
 
 export class SessionConsistency {
-  /** Set during a transaction that may write, whose reads must see every commit. */
-  isStrict = false
+  /** Set during a transaction that may write, although it was placed like a read. */
+  mayWrite = false
   readonly #owner: () => Owner
   #server: ReadServer | null = null
   /** Whether the server has been sent statements that may commit something. */
   #isWriting = false
+  /** The position that follows the answer to the batch under way; `none` if it commits nothing. */
+  #commit: Promise<string | null> | 'none' | null = null
   /** Covers the session's own writes. Empty without any; null until it has been asked for. */
   #ownPosition: string | null = ''
 
   constructor(owner: () => Owner) {
     this.#owner = owner
+  }
+
+  /** Whether reads must see every commit, because the transaction may write what it has read. */
+  get isStrict(): boolean {
+    return this.mayWrite && this.#owner().settings.transactionReads !== 'session'
   }
 
   /** What the placement of a read must know. A session that accepts old data still sees its own. */
@@ -48,17 +60,42 @@ export class SessionConsistency {
     this.#isWriting = false
   }
 
-  /** Messages go to the server. `isClassified` is false if reads go the way of writes. */
-  handleSent(isClassified: boolean): void {
-    const server = this.#server
-    // At the primary, what looks like a read may write through a function.
-    this.#isWriting = server === null || this.#owner().isPrimaryAt(server.peerId)
-    if (server === null ? isClassified : this.#isWriting && this.isStrict) this.#ownPosition = null
+  /** Messages go to the server. At the primary, even a read may write through a function. */
+  handleSent(): void {
+    this.#isWriting = this.#isAtPrimary
+    this.#commit = null
+  }
+
+  get #isAtPrimary(): boolean {
+    return this.#server === null || this.#owner().isPrimaryAt(this.#server.peerId)
+  }
+
+  /** The client's statements go to the server. On a connection for writes, any query may be one. */
+  handleStatements(texts: () => readonly string[] | null): void {
+    if (this.#ownPosition === null) return
+    const takesWrites = this.#server === null || (this.mayWrite && this.#isAtPrimary)
+    if (takesWrites && texts()?.every(onlySetsUp) !== true) this.#ownPosition = null
+  }
+
+  /** Whether it pays to find out what the next batch commits. */
+  get wantsPosition(): boolean {
+    return this.#owner().reads.positions.wantsPositions && this.#isAtPrimary
+  }
+
+  /** Takes the answer to `POSITION_VALUE_QUERY` after the batch that was just sent, or `none`. */
+  handleCommit(answer: Promise<string | null> | 'none'): void {
+    const system = this.#owner().primary?.system
+    this.#commit =
+      answer === 'none'
+        ? answer
+        : answer.then((value) => positionIn(value?.split(' ') ?? [], system))
   }
 
   /** Call it before anything is sent to the client, since any answer may report a commit. */
   handleAnswer(): void {
-    if (this.#isWriting) this.#owner().handleWritten()
+    if (!this.#isWriting || this.#commit === 'none') return
+    if (this.#commit === null) this.#owner().handleWritten()
+    else this.#owner().reads.positions.handleWrittenAt(this.#commit)
   }
 
   /** The server has answered everything, and no transaction is open. */
@@ -104,4 +141,10 @@ export class SessionConsistency {
     const owner = this.#owner()
     return await owner.reads.untilReadableAt(server.peerId, this.#levelAt(server), limits)
   }
+}
+
+/** Whether the text has only statements such as SET, SHOW and BEGIN. */
+function onlySetsUp(sql: string): boolean {
+  const { names, mayLeaveState } = marksOf(sql)
+  return names.length === 0 && !mayLeaveState && !/\bprepared\b/i.test(sql)
 }

@@ -1,4 +1,4 @@
-/** Splits a client's text into statements, with what matters about each behind a pooler. */
+/** Splits a client's text into statements, with what each does to its transaction and session. */
 import { RecentMap } from '../../../../base/core/recent-map.ts'
 import {
   Effect,
@@ -6,7 +6,7 @@ import {
   type CodeMap,
 } from '../../../../engines/postgres/statements/code-map.ts'
 import { SqlLexer } from '../../../../sql/lexer.ts'
-import { marksOf, type TextMarks } from '../state/statement-text.ts'
+import { marksOf, type TextMarks } from './statement-text.ts'
 
 /** Patterns for the words of a statement outside its parentheses. The first match counts. */
 const FORMS = {
@@ -25,7 +25,7 @@ const FORMS = {
   definition: /^(?:create|alter|drop|grant|revoke|comment) /,
 } as const
 
-export interface PoolerStatement {
+export interface TextStatement {
   readonly form: keyof typeof FORMS | undefined
   /** The offset in the text at which it ends. */
   readonly end: number
@@ -38,24 +38,24 @@ export interface PoolerStatement {
 
 const WORDS_MAX = 16
 const CACHED_CHARACTERS_MAX = 4 << 10
-const cached = new RecentMap<string, readonly PoolerStatement[]>(1_000)
+const cached = new RecentMap<string, readonly TextStatement[]>(1_000)
 
-export function statementsOf(text: string): readonly PoolerStatement[] {
+export function statementsOf(text: string): readonly TextStatement[] {
   const statements = cached.get(text) ?? split(text)
   if (text.length <= CACHED_CHARACTERS_MAX) cached.set(text, statements)
   return statements
 }
 
 /** Returns the statement's effects on the session, with those of the stored code that it runs. */
-export function effectsOf({ form, shown, marks }: PoolerStatement, map: CodeMap): number {
+export function effectsOf({ form, shown, marks }: TextStatement, map: CodeMap): number {
   const stored = map.effectsOf(marks.names, marks.writes || marks.mayLeaveState)
   if (form === 'alone' || form === 'discard-all') return 0
   return shown | (form === 'definition' ? stored & ~Effect.pins : stored)
 }
 
 /** A semicolon ends no statement within parentheses, or between BEGIN ATOMIC and its END. */
-function split(text: string): PoolerStatement[] {
-  const statements: PoolerStatement[] = []
+function split(text: string): TextStatement[] {
+  const statements: TextStatement[] = []
   const lexer = new SqlLexer(text, 'postgres')
   while (lexer.next() !== null) {
     const { start } = lexer
@@ -75,7 +75,7 @@ function split(text: string): PoolerStatement[] {
   return statements
 }
 
-function describe(sql: string, words: string, end: number): PoolerStatement {
+function describe(sql: string, words: string, end: number): TextStatement {
   const forms = Object.keys(FORMS) as Array<keyof typeof FORMS>
   const marks = marksOf(sql)
   // A string that only mentions `set_config` runs nothing.

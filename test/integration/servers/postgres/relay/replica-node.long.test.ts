@@ -23,6 +23,7 @@ describe.skipIf(postgresBin === null)("sessions at a replica's node", () => {
   let replica: TestServer
   /** The PostgreSQL port of the replica's node. */
   let port: number
+  let primaryPort: number
   const nodes: OperatedNode[] = []
   const sessions: pg.Client[] = []
 
@@ -72,6 +73,7 @@ describe.skipIf(postgresBin === null)("sessions at a replica's node", () => {
     folder = await mkdtemp(join(tmpdir(), 'reedbase-replica-node-'))
     for (const server of [primary, replica]) {
       port = await freePort()
+      if (server === primary) primaryPort = port
       const dataDir = join(folder, String(nodes.length))
       nodes.push(
         await createNode({
@@ -102,6 +104,16 @@ describe.skipIf(postgresBin === null)("sessions at a replica's node", () => {
     await replica.remove()
     await primary.remove()
     await rm(folder, { recursive: true, force: true })
+  })
+
+  it("answer no read that lacks its session's write at the primary's node", async () => {
+    await openOnReplica()
+    const session = await open({ port: primaryPort })
+    await ask(session, "SET reedbase.consistency = 'eventual'")
+    await fallBehind()
+    await ask(session, 'INSERT INTO notes VALUES (65)')
+    const read = '/*+ rdb: prefer-remote */ SELECT count(*) FROM notes WHERE id = 65'
+    expect(await ask(session, read)).toBe('1')
   })
 
   it('imports a snapshot that another session has exported', async () => {
