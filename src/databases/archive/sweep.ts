@@ -3,7 +3,7 @@
  * deletes their objects: a restore may still be reading them, or the clock may have been ahead.
  * Sweeps may run beside uploads.
  */
-import { nullIfDamaged } from './archive-error.ts'
+import { nullIfDamaged, StoreError } from './archive-error.ts'
 import { statesToKeep, type TimedState, UNTHINNED_MS } from './core/retention.ts'
 import { type ArchivedHistory, keptNumbers, numberIn, type Retention } from './history.ts'
 
@@ -51,9 +51,12 @@ export async function sweep(
   const kept = statesToKeep(states, nowMs, keepMs)
   const allFrom = kept.pop() ?? retention.allFrom
   const next = { sweptMs: Math.round(wallMs()), kept, allFrom }
-  // Not every server says that it is full, but then it takes no new list either.
-  const [writing] = isFull ? [] : await Promise.allSettled([history.writeRetention(next)])
-  if (writing?.status === 'fulfilled') return
+  try {
+    if (!isFull) return await history.writeRetention(next)
+  } catch (error) {
+    // Some full servers only refuse. Any other failure must not cost states their day of grace.
+    if (!(error instanceof StoreError) || error.kind === 'failed') throw error
+  }
   await deleteUnlisted(history, next)
   await history.writeRetention(next)
 }

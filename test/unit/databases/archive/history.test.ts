@@ -4,6 +4,7 @@ import { join } from 'node:path'
 import { afterAll, beforeEach, describe, expect, it } from 'vitest'
 import { createRandom } from '../../../../src/base/core/random.ts'
 import type { MeshError } from '../../../../src/base/errors.ts'
+import { StoreError } from '../../../../src/databases/archive/archive-error.ts'
 import { findHistories, HistoryWriter } from '../../../../src/databases/archive/history-writer.ts'
 import { listMoments } from '../../../../src/databases/archive/moments.ts'
 import { restore } from '../../../../src/databases/archive/restore.ts'
@@ -25,7 +26,7 @@ const objects = new Map<string, Uint8Array>()
 let nowMs = 0
 let restores = 0
 let runs: string[] = []
-let isFull = false
+let putFails: StoreError['kind'] | null = null
 let warnings: readonly string[] = []
 let beforeWrite = (): void => {}
 
@@ -34,7 +35,7 @@ const store: ObjectStore = {
   get: async (key) => objects.get(key) ?? null,
   put: async (key, bytes) => {
     beforeWrite()
-    if (isFull) throw new Error('full')
+    if (putFails) throw new StoreError(putFails, putFails, '')
     objects.set(key, bytes)
   },
   create: async (key, bytes) => !objects.has(key) && (await store.put(key, bytes).then(() => true)),
@@ -111,7 +112,7 @@ async function threeStates(day = 0) {
 beforeEach(() => {
   objects.clear()
   runs = []
-  isFull = false
+  putFails = null
   nowMs = 1_000
   beforeWrite = () => {}
 })
@@ -382,11 +383,15 @@ describe('an archive', () => {
     expect([await restored(12_000), warnings]).toEqual(['a', [expect.stringContaining('00:05')]])
   })
 
-  it('frees space although it takes no write', async () => {
+  it.each(['full', 'refused'] as const)('frees space at once only if %s', async (kind) => {
     const { sweep } = await threeStates()
-    isFull = true
+    const before = objects.size
     nowMs += DAY_MS
-    await expect(sweep(HOUR_MS)).rejects.toThrow('full')
+    putFails = 'failed'
+    await expect(sweep(HOUR_MS)).rejects.toThrow('failed')
+    expect(objects.size).toBe(before)
+    putFails = kind
+    await expect(sweep(HOUR_MS)).rejects.toThrow(kind)
     expect([keysLike(/blocks|states/).length, await restored()]).toEqual([3, 'c'])
   })
 
