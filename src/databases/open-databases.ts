@@ -38,7 +38,7 @@ export interface OpenDatabasesDeps extends PlaneDeps {
   readonly messages: Pick<MessagesPlane, 'product'>
   readonly load: LoadPlane
   readonly defer?: DatabasesDeps['defer']
-  readonly latency: Pick<LatencyPlane, 'health' | 'twoHop'>
+  readonly latency: Pick<LatencyPlane, 'health' | 'peers' | 'twoHop'>
 }
 
 export async function openDatabases(deps: OpenDatabasesDeps): Promise<Databases> {

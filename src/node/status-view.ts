@@ -21,7 +21,7 @@ export interface NodeStatusView extends MonitoredStatus {
   readonly isHttpOpen?: boolean
   /** `host:port` for PostgreSQL clients; null without them, absent from older nodes. */
   readonly postgres?: string | null
-  /** Roles that PostgreSQL clients have named, while they ran as the node's. Older nodes omit it. */
+  /** Roles that PostgreSQL clients named while they ran as the node's. Older nodes omit it. */
   readonly ignoredRoles?: ReadonlyArray<Readonly<Record<'database' | 'role' | 'nodeRole', string>>>
   /** Alerts that are firing. */
   readonly alerts: ReadonlyArray<

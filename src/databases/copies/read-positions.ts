@@ -112,7 +112,7 @@ export class ReadPositions {
     })
   }
 
-  /** Whether writes should bring their positions, because reads would ask a far primary for them. */
+  /** Whether writes should bring positions, because reads would ask a far primary for them. */
   get wantsPositions(): boolean {
     return this.#hasNodeReads && this.#roundTripMs >= FAR_MS
   }

@@ -43,7 +43,7 @@ async function probe(first: MeshClient, ask: Ask, forget: () => void): Promise<b
     const loggedIn = second.connect().then(async () => (seen.other = await processOf(second)))
     const answered = loggedIn.catch(() => (seen.isRefused = true))
     await waitAtMost(systemClock, SECOND_CLIENT_MS, answered)
-    // A transaction pooler serves in turn, so the second client's answer comes before the last here.
+    // A transaction pooler serves in turn, so it answers the second client before the last here.
     for (let round = 0; round < ROUNDS && seen.other !== own; round++) {
       if ((await processOf(first)) !== own || (await processOf(first)) !== own) return true
       if (seen.other !== undefined && (await processOf(second)) !== seen.other) return true

@@ -89,7 +89,7 @@ export class CodeMap {
   readonly all: number
   /** The settings with a dot that the code sets by name. */
   readonly settingNames: readonly string[]
-  /** The settings that the code may make for a transaction, in an order in which they can be set. */
+  /** The settings that the code may make for a transaction, in the order for setting them. */
   readonly transactionSettings: readonly string[]
 
   constructor(objects: readonly StoredObject[]) {
@@ -150,7 +150,7 @@ export class CodeMap {
     return this.#volatile.has(name)
   }
 
-  /** The effects of `row.name`, if that may call a function that ties a transaction to its server. */
+  /** The effects of `row.name`, if it may call code that ties a transaction to its server. */
   effectsAsColumn(name: string): number {
     const effects = this.#effects.has(name) ? (this.#effects.get(`${name}(`) ?? 0) : 0
     return (effects & TIES) === 0 ? 0 : effects

@@ -61,7 +61,7 @@ export function settingsIn(text: string): SettingsInText {
   }
 }
 
-/** Returns the names in `set_config` and SET LOCAL, in lower case; empty for one that is computed. */
+/** Returns the names in `set_config` and SET LOCAL, in lower case; empty for a computed one. */
 export function transactionSettingsIn(code: string): string[] {
   const matches = [...code.matchAll(CONFIG_NAME), ...code.matchAll(LOCAL_SET)]
   return matches.map(([, name = '']) => name.replaceAll('"', '').toLowerCase())

@@ -1,7 +1,7 @@
 /**
  * Warns of a client whose user name is another role of the server. Its statements run as the node's
- * role, so the grants and row-level security that it expects do not apply. Few drivers show a notice
- * at login, so the operator is warned too.
+ * role, so the grants and row-level security that it expects do not apply. Few drivers show a
+ * notice at login, so the operator is warned too.
  */
 import { RecentMap } from '../../../base/core/recent-map.ts'
 import type { Log } from '../../../base/log.ts'

@@ -63,7 +63,7 @@ export class Forwarder {
     return codeQuestion(source.statements.code, this.textsOf(messages).named ?? [])
   }
 
-  /** Reports to the client the settings that differ on its connection, but not the server's role. */
+  /** Tells the client the settings that differ on its connection, but not the server's role. */
   reportSettings(): void {
     const { machine, output } = this.#parts
     const reports = machine.reportedSettings

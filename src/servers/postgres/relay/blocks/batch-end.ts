@@ -1,10 +1,10 @@
-/** Predicts whether a client's batch commits, so that the relay can ask for its position at once. */
+/** Predicts whether a batch commits, so that the relay can ask for its position at once. */
 import { dependsOnStringSetting } from '../../../../sql/lexer.ts'
 import { endsBatch, firstBatch, lastTypeIn } from '../client-batches.ts'
 import { statementsOf } from '../state/statement-forms.ts'
 
 /**
- * `in-block`: the batch commits nothing. `idle`: no transaction is open after it, so that a question
+ * `in-block`: the batch commits nothing. `idle`: no transaction is open after it, so a question
  * can follow. Null if neither is certain. `texts` is the SQL that the messages run.
  */
 export function endOf(

@@ -23,7 +23,7 @@ export function codeSettingsQuery(names: readonly string[]): string {
   return `SELECT ${hexJson(values)} FROM pg_catalog.unnest(${textArray(names)}) AS name`
 }
 
-/** Turns the answer to `codeSettingsQuery` into SQL. Setting an unchanged value may need a right. */
+/** Turns the row of `codeSettingsQuery` into SQL. Setting an unchanged value may need a right. */
 export function codeSettingsStep(answer: string): string {
   const { values } = readHexJson(answer) as { values: Record<string, string | null> }
   return Object.entries(values)

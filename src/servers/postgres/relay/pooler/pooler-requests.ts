@@ -84,7 +84,7 @@ export class PoolerRequests {
     return additions.filter(({ text }) => text !== '')
   }
 
-  /** Whether `REFUSED` has to replace a call of a function by its number, which takes no addition. */
+  /** Whether `REFUSED` must replace a call of a function by its number, which takes no addition. */
   refusesCall(): boolean {
     const { isInBlock, hasSettings } = this.session
     return this.#refuses(hasSettings && !isInBlock ? LACKS_SETTINGS : null)

@@ -117,7 +117,7 @@ export class SharedSession {
     return this.#end(['BEGIN'], form === 'commit' && this.#block !== 'failed')
   }
 
-  /** Returns the statements that end a batch. Deferred triggers need the settings until the commit. */
+  /** The statements that end a batch. Deferred triggers need the settings until the commit. */
   atEnd(): readonly string[] {
     return this.isInBlock || !this.#isApplied ? [] : this.#end(['BEGIN', 'COMMIT AND CHAIN'], true)
   }
