@@ -63,6 +63,8 @@ async function moveToYesterday(folder: string, recordedOn: string): Promise<stri
     if (!entry.isFile() || !/\.(csv|json)$/.test(entry.name)) continue
     // Its times must stay those in the log of the coordination group.
     if (entry.name === 'mesh-settings.json') continue
+    // Kept states have their times under a checksum.
+    if (entry.parentPath.endsWith('kept')) continue
     const text = await readFile(path, 'utf8')
     const moved = text
       .replaceAll(recordedOn, yesterday)
@@ -526,5 +528,74 @@ describe('the data folder of 314d5bda, whose node was killed after its follower'
 
   it('has every table and column that queries of 314d5bda name', async () => {
     await expectTablesOf('314d5bda', node)
+  })
+})
+
+describe('the data folder and the archive of 22cec691, whose node was killed', () => {
+  const totals = 'SELECT count(*) AS n, sum(amount)::VARCHAR AS sum FROM orders'
+  let node: UnpackedFolder
+  let place: EmptyPlace
+  let client: pg.Client
+  /** A second copy of the archive, which the node neither continues nor sweeps. */
+  let untouched: string
+
+  beforeAll(async () => {
+    node = await UnpackedFolder.unpack('22cec691', '2026-12-31')
+    const second = await mkdtemp(join(dirname(node.dataDir), 'untouched-'))
+    const archive = recordedPath('22cec691', 'archive.tgz')
+    for (const folder of [dirname(node.dataDir), second])
+      await promisify(execFile)('tar', ['-xzf', archive, '-C', folder])
+    untouched = join(second, 'archive')
+    // The witness's record is signed, so its port cannot be replaced by a free one.
+    place = await EmptyPlace.open(13_710)
+    const freePorts = ['--listen', '--postgres-listen'].flatMap((flag) => [flag, '127.0.0.1:0'])
+    await node.rdb('start', '--background', '--name=lyon-a', '--http-listen=off', ...freePorts)
+    const status = (await node.json('status')) as NodeStatusView
+    client = new pg.Client(`postgres://mesh@${status.postgres}/shop`)
+    await client.connect()
+  })
+  afterAll(async () => {
+    try {
+      await client.end()
+    } finally {
+      await Promise.all([node.close(), place.close()])
+    }
+  })
+
+  it('remembers the failed witness', async () => {
+    expect(await node.json('members')).toContainEqual(
+      expect.objectContaining({ name: 'lyon-w', state: 'failed' }),
+    )
+  })
+
+  it('has the primary shop, with the orders that were still in its log', async () => {
+    expect((await client.query(totals)).rows).toEqual([{ n: '62', sum: '2500.50' }])
+  })
+
+  it.each([
+    ['INSERT INTO customers (name) SELECT min(name) FROM customers', { constraint: 'name_once' }],
+    ['INSERT INTO orders (customer, amount) VALUES (99, 1)', { constraint: 'order_has_customer' }],
+    ["UPDATE orders SET stage = 'mislaid'", { code: '22P02' }],
+  ])('refuses %s', async (sql, error) => {
+    await expect(client.query(sql)).rejects.toMatchObject(error)
+  })
+
+  it('verifies the archive', async () => {
+    expect(await runRdb(['archive:verify', untouched])).toMatchObject({ code: 0 })
+  })
+
+  it.each([
+    ['first', ['--at', '2026-12-31T04:05:59Z'], { n: 100n, sum: '5050.00' }],
+    ['second', ['--at', '2026-12-31T04:06:24Z'], { n: 60n, sum: '1830.00' }],
+    ['newest', [], { n: 61n, sum: '2000.00' }],
+  ])('restores the %s moment of the archive', async (name, moment, expected) => {
+    const file = join(dirname(node.dataDir), `${name}.duckdb`)
+    expect(await runRdb(['archive:restore', untouched, file, ...moment])).toMatchObject({ code: 0 })
+    await node.rdb('db:register', name, file, '--no-save')
+    expect(await node.rows(name, totals)).toEqual([expected])
+  })
+
+  it('has every table and column that queries of 22cec691 name', async () => {
+    await expectTablesOf('22cec691', node)
   })
 })

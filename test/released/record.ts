@@ -65,6 +65,7 @@ const REQUESTS = [
   { method: 'rtt', from: null, to: null },
   { method: 'rtt', from: 'near', to: 'far' },
   { method: 'reachability', mesh: true },
+  { method: 'path-checks' },
   { method: 'measurement', database: 'numbers' },
   { method: 'routing-config', database: 'numbers', change: null, save: false },
   {
@@ -104,6 +105,9 @@ const REQUESTS = [
   { method: 'database-unfollow', name: 'other', save: false, force: true },
   { method: 'database-fetching', name: 'other' },
   { method: 'coordination-raise-tokens', above: 1_000 },
+  { method: 'database-pause', database: 'numbers', forMs: 1_000, timeoutMs: 1_000 },
+  { method: 'database-resume', database: 'numbers' },
+  { method: 'client-end', id: 'nobody' },
   { method: 'transactions' },
   { method: 'transactions-resolve', id: '0123abcd', outcome: 'abort' },
   { method: 'forecast' },

@@ -1,0 +1,24 @@
+/** Every setting of 22cec691, with a value other than its default: those of 314d5bda, and more. */
+import type { NodeSettings } from 'reedbase-mesh'
+import * as earlier from '../314d5bda/settings.ts'
+import type { SettingName } from '../recordings.ts'
+
+export const SETTINGS: NodeSettings = {
+  ...earlier.SETTINGS,
+  role: 'application',
+  databases: {
+    ...earlier.SETTINGS.databases,
+    bank: { path: './bank.duckdb', role: 'primary', archive: 's3://backups/bank', archiveKeep: '48h', keep: '24h' },
+  },
+}
+
+const databases = earlier.NAMES['databases'] as SettingName
+
+export const NAMES: Readonly<Record<string, SettingName>> = {
+  ...earlier.NAMES,
+  databases: {
+    ...databases,
+    texts: [...(databases.texts ?? []), 'bank=./bank.duckdb,role=primary,archive=s3://backups/bank,archive-keep=48h,keep=24h'],
+  },
+  role: { flag: '--role', variable: 'REEDBASE_ROLE' },
+}
