@@ -6,7 +6,7 @@ import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 import { OldVersion } from '../../../test/released/old-version.ts'
 
-export const RELEASE = '18325b4b'
+export const RELEASE = '22cec691'
 export type Version = 'current' | typeof RELEASE
 
 const repository = fileURLToPath(new URL('../../..', import.meta.url))

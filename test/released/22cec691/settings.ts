@@ -18,7 +18,7 @@ export const NAMES: Readonly<Record<string, SettingName>> = {
   ...earlier.NAMES,
   databases: {
     ...databases,
-    texts: [...(databases.texts ?? []), 'bank=./bank.duckdb,role=primary,archive=s3://backups/bank,archive-keep=48h,keep=24h'],
+    texts: [...(databases.texts ?? []), 'bank=./bank.duckdb,role=primary,archive=s3://backups/bank,archiveKeep=48h,keep=24h'],
   },
   role: { flag: '--role', variable: 'REEDBASE_ROLE' },
 }
