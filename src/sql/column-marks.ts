@@ -24,7 +24,10 @@ export interface AssumedColumns {
   readonly relation: string
   /** The `columnsDigest`. For `exists`, it is `true` or `false`. */
   readonly digest: string
-  /** The `recordDigest` of the table. Absent in the marks of older versions. */
+  /**
+   * The `recordDigest` of the table. Absent in the marks of older versions. For `exists`, it is the
+   * `namesDigest` of all objects with the name, of which engines before 0.6 check only a table.
+   */
   readonly record?: string | undefined
   /** The `definitionDigest`. Only writes depend on it, so other copies may differ in it. */
   readonly definition?: string | undefined

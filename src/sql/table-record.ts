@@ -38,6 +38,7 @@ interface RecordLists {
   readonly columns: readonly unknown[]
   readonly constraints: readonly RecordedConstraint[]
   readonly indexes: readonly unknown[]
+  readonly quoted?: readonly string[] | undefined
 }
 
 /** Returns null for an ordinary comment. */

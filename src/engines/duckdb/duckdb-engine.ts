@@ -63,6 +63,7 @@ import type { CheckTables, LiveTables } from '../files/tables/live-tables.ts'
 import { isolationLevelOf, readMarks, SERIALIZABLE_MARK } from '../../sql/isolation-marks.ts'
 import { maskSecrets } from '../../sql/secrets.ts'
 import { isStaleMark, SCHEMA_VERSION_QUERY } from '../../sql/column-marks.ts'
+import { NAMES_QUERY } from '../../sql/stored-names.ts'
 import { asksForRecord } from '../../sql/table-record.ts'
 
 /** Length of a statement in a log line. */
@@ -199,7 +200,7 @@ export class Engine implements DuckDbEngine {
   protected async summarize(request: EngineRequest): Promise<StatementSummary> {
     const { sql, signal } = asStatement(request)
     const { outline, access, isDescription, tables } = await this.#classifier.inspect(sql, signal)
-    const isLookup = isDescription === true || asksForRecord(sql)
+    const isLookup = isDescription === true || asksForRecord(sql) || sql === NAMES_QUERY
     const { changes, showsRows } =
       access === 'read'
         ? { changes: [], showsRows: !isLookup }
@@ -232,7 +233,8 @@ export class Engine implements DuckDbEngine {
       isDescription,
       signal,
     }
-    if (this.#tables === null || references === null || asksForRecord(asked.sql))
+    const isLookup = asksForRecord(asked.sql) || asked.sql === NAMES_QUERY
+    if (this.#tables === null || references === null || isLookup)
       return await this.#execute(request, execution)
     const held = await this.#tables.hold(references, signal)
     const result = await this.#execute(request, { ...execution, onBegun: held.release }).finally(

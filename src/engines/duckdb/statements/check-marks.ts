@@ -15,6 +15,7 @@ import {
 } from '../../../sql/column-marks.ts'
 import { replaceParameters } from '../../../sql/parameters.ts'
 import { sqlString } from '../../../sql/quoting.ts'
+import { NAMES_QUERY, namesDigest, readNames, type StoredNames } from '../../../sql/stored-names.ts'
 import { recordParameters, TABLE_DEFINITION_QUERY } from '../../../sql/table-record.ts'
 import { describeColumns, type Prepare } from './description.ts'
 
@@ -43,6 +44,7 @@ class SchemaFacts {
   /** The digests of columns, by the query that has them. */
   readonly columns = new LruMap<string>(RELATIONS_MAX)
   readonly tables = new LruMap<TableDigests>(RELATIONS_MAX)
+  names: StoredNames | null = null
 }
 
 const factsBySchema = new WeakMap<object, SchemaFacts>()
@@ -63,13 +65,35 @@ export function versionOf(schema: SchemaIdentity): string {
  * @throws MeshError ERR_SQL; the engine's own error
  */
 export async function checkMarks(sql: string, deps: MarkDeps): Promise<void> {
-  for (const mark of readColumnMarks(sql)) {
-    if ((await fitsColumns(mark, deps)) && (await fitsTable(mark, deps))) continue
+  // Names come first, because asking for the columns of a dropped table fails.
+  const marks = readColumnMarks(sql).sort((a, b) => Number(isOfName(b)) - Number(isOfName(a)))
+  const schema = deps.schema ?? {}
+  for (const mark of marks) {
+    const fits = isOfName(mark)
+      ? await fitsName(mark, factsOf(schema), deps)
+      : (await fitsColumns(mark, deps)) && (await fitsTable(mark, deps))
+    if (fits) continue
     throw new MeshError('ERR_SQL', `the columns of ${mark.relation} have just changed`, {
       details: { kind: COLUMNS_CHANGED, started: 'no', relation: mark.relation },
       nextStep: 'Send the statement again.',
     })
   }
+}
+
+function isOfName({ kind, record }: AssumedColumns): boolean {
+  return kind === 'exists' && record !== undefined
+}
+
+async function fitsName(
+  mark: AssumedColumns,
+  facts: SchemaFacts,
+  { query }: MarkDeps,
+): Promise<boolean> {
+  const fits = (names: StoredNames): boolean =>
+    namesDigest(names(...recordParameters(mark.relation))) === mark.record
+  if (query === null || (facts.names !== null && fits(facts.names))) return true
+  facts.names = readNames(await query(NAMES_QUERY))
+  return fits(facts.names)
 }
 
 async function fitsColumns(mark: AssumedColumns, { schema, prepare }: MarkDeps): Promise<boolean> {

@@ -82,10 +82,17 @@ function readSet(reader: Reader): SettingStatement {
     return { kind: 'set', name: 'client_encoding', value: readValue(reader), isLocal }
   if (reader.takeWord('role'))
     return { kind: 'set', name: 'role', value: readValue(reader), isLocal }
-  const name = readName(reader)
-  if (name !== 'session_authorization' && !reader.takeMark('=') && !reader.takeWord('to'))
+  const isSchema = reader.takeWord('schema')
+  const name = isSchema ? 'search_path' : readName(reader)
+  if (
+    !isSchema &&
+    name !== 'session_authorization' &&
+    !reader.takeMark('=') &&
+    !reader.takeWord('to')
+  )
     throw reader.mistake()
-  return { kind: 'set', name, value: readValue(reader), isLocal }
+  const isOfNames = name.toLowerCase() === 'search_path'
+  return { kind: 'set', name, value: readValue(reader, 'default', isOfNames), isLocal }
 }
 
 /** Reads `'+05:30' HOUR TO MINUTE` or `'2' HOUR`, and returns the zone in POSIX's form. */
@@ -102,8 +109,11 @@ function readOffset(reader: Reader): string {
   return offsetZone(sign === '-' ? -seconds : seconds)
 }
 
-/** Reads a value, or null for DEFAULT. `more` is another keyword that means the default. */
-function readValue(reader: Reader, more = 'default'): string | null {
+/**
+ * Reads a value, or null for DEFAULT. `more` is another keyword that means the default. In a list
+ * of names, each string is one name.
+ */
+function readValue(reader: Reader, more = 'default', isOfNames = false): string | null {
   if (reader.takeWord('default') || reader.takeWord(more)) {
     if (reader.isAtEnd) return null
     throw reader.mistake()
@@ -112,7 +122,8 @@ function readValue(reader: Reader, more = 'default'): string | null {
   do {
     const token = reader.take()
     if (token === undefined || token.kind === 'mark') throw reader.mistake()
-    values.push(token.kind === 'name' ? quoteName(token.text) : token.text)
+    const isName = token.kind === 'name' || (isOfNames && token.kind === 'text')
+    values.push(isName ? quoteName(token.text) : token.text)
   } while (reader.takeMark(','))
   if (!reader.isAtEnd) throw reader.mistake()
   return values.join(', ')

@@ -31,7 +31,7 @@ import type { StatementPlan } from './types.ts'
 import { readDatabase } from './user-objects.ts'
 import { userRows } from './user-rows.ts'
 import type { MemoryContent, OwnStatement } from '../../../../engines/duckdb/memory-content.ts'
-import { functionStatements } from './functions.ts'
+import { functionStatements, pathStatement } from './functions.ts'
 
 /** The age limit for what no version covers: sizes, names of schemas, and older engines' lists. */
 const CACHED_MS = 1_000
@@ -64,6 +64,9 @@ export class CatalogEngine {
   #changes = 0
   #mayDefer = false
   #shown: ListedObjects | null = null
+  #schemas: ReadonlySet<unknown> = new Set()
+  /** The search path by which the catalogue's functions find names. */
+  #path: OwnStatement | null = null
   #hasPublic: boolean | null = null
 
   constructor(inspection: PostgresInspection, database: string) {
@@ -84,7 +87,7 @@ export class CatalogEngine {
           threads: 1,
           tempDir: null,
           concurrentQueriesMax: CONCURRENT_QUERIES_MAX,
-          memory: openingContent(this.#rows),
+          memory: openingContent(this.#rows, this.#path),
         }),
       },
       { clock: inspection.clock, processes: inspection.engineProcesses },
@@ -100,10 +103,12 @@ export class CatalogEngine {
     parameters: readonly QueryValue[],
     signal: AbortSignal,
     own: ListedObjects | null,
+    path: readonly string[],
   ): Promise<QueryResponse> {
     const objects = own ?? (await this.#current(objectsQuery(), true))
     const started = this.#turn.then(async () => {
       await this.#show(objects)
+      await this.#follow(path)
       return await this.#engine.execute({ sql, parameters, signal })
     })
     this.#turn = Promise.allSettled([started])
@@ -189,11 +194,23 @@ export class CatalogEngine {
     if (listed === this.#listed) return
     const lists = readObjects(objects)
     this.#hasPublic = hasPublicSchema(lists)
+    this.#schemas = new Set(lists.schemas.map((each) => each['schema_name']))
     this.#rows = userRows(readDatabase(lists, this.#database))
     this.#listed = ''
     // A closed database opens with the new rows, and then harmlessly gets them again.
     await this.#engine.define(changeStatements(this.#rows), new AbortController().signal)
     this.#listed = listed
+  }
+
+  /** Sets the search path. It omits missing schemas, so that most users have the same. */
+  async #follow(path: readonly string[]): Promise<void> {
+    const statement = pathStatement(
+      path.filter((name) => name === 'public' || this.#schemas.has(name)),
+    )
+    if (statement.sql === this.#path?.sql) return
+    this.#path = null
+    await this.#engine.define([statement], new AbortController().signal)
+    this.#path = statement
   }
 
   /** Lists the database's objects; empty for an engine without DuckDB's `duckdb_…()` functions. */
@@ -239,11 +256,12 @@ function serverType({ name, sqlType }: ColumnField): string {
 }
 
 /** Returns the statements that create the catalogue's database in memory. */
-function openingContent(rows: CatalogRows): MemoryContent {
+function openingContent(rows: CatalogRows, path: OwnStatement | null): MemoryContent {
   return {
     statements: [
       ...createStatements(),
       ...insertStatements(serverRows()),
+      path ?? pathStatement(['public']),
       ...functionStatements(),
       ...insertStatements(rows),
     ],

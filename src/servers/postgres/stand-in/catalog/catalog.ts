@@ -17,6 +17,7 @@ import {
   readObjects,
   TABLE_LISTS,
 } from './engine-objects.ts'
+import { searchPathOf } from '../dialect/names/search-path.ts'
 import { ownSchemaOf } from '../dialect/own-schema.ts'
 import { Draft } from '../dialect/schema/draft.ts'
 import { probedTable, targetOf } from '../dialect/schema/source.ts'
@@ -113,6 +114,12 @@ class SessionCatalog implements Catalog {
     return await this.#ask((engine) => engine.publicSchema())
   }
 
+  async currentSchemas(): Promise<string[]> {
+    const { schemas } = await this.objects(objectsQuery(['schemas']))
+    const existing = ['public', 'pg_catalog', ...schemas.map((each) => each['schema_name'])]
+    return [...new Set(searchPathOf(this.#deps.session))].filter((name) => existing.includes(name))
+  }
+
   async ownSchema(): Promise<string | null> {
     const own = this.#deps.session.readOwn?.(objectsQuery(['schemas']))
     return ownSchemaOf(readObjects(await (own ?? this.#ask((engine) => engine.schemas()))))
@@ -124,7 +131,9 @@ class SessionCatalog implements Catalog {
     signal: AbortSignal,
   ): Promise<QueryResponse> {
     const own = await this.#deps.session.readOwn?.(objectsQuery())
-    return await this.#ask((engine) => engine.query(plan, parameters, signal, own ?? null))
+    return await this.#ask((engine) =>
+      engine.query(plan, parameters, signal, own ?? null, searchPathOf(this.#deps.session)),
+    )
   }
 
   /** Asks the catalogue's engine. Drops it if the database is unknown: clients may name any. */

@@ -3,16 +3,18 @@
  * client may pass, because DuckDB would take the inner one.
  */
 import type { OwnStatement } from '../../../../engines/duckdb/memory-content.ts'
+import { sqlString } from '../../../../sql/quoting.ts'
 
 const NAMES_VIEW = `CREATE VIEW object_names AS
   SELECT 'relation' AS object_kind, c.oid AS object_id, n.nspname || '.' || c.relname AS object_path, c.relname AS object_name,
-    CASE WHEN n.nspname IN ('public', 'pg_catalog') THEN quote_ident(c.relname) ELSE quote_ident(n.nspname) || '.' || quote_ident(c.relname) END AS object_shown
+    coalesce(path_position(n.nspname) = min(path_position(n.nspname)) OVER (PARTITION BY c.relname), false) AS object_is_visible,
+    CASE WHEN object_is_visible THEN quote_ident(c.relname) ELSE quote_ident(n.nspname) || '.' || quote_ident(c.relname) END AS object_shown
   FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
-  UNION ALL SELECT 'schema', oid, nspname, nspname, quote_ident(nspname) FROM pg_namespace
-  UNION ALL SELECT 'function', oid, 'pg_catalog.' || proname, proname, proname FROM pg_proc
-  UNION ALL SELECT 'role', oid, rolname, rolname, quote_ident(rolname) FROM pg_authid
-  UNION ALL SELECT 'type', t.oid, n.nspname || '.' || t.typname, t.typname, s.type_shown FROM pg_type t JOIN pg_namespace n ON n.oid = t.typnamespace JOIN type_names s ON s.type_id = t.oid
-  UNION ALL SELECT 'type', type_id, type_shown, type_shown, type_shown FROM type_names WHERE type_shown NOT IN (SELECT typname FROM pg_type)`
+  UNION ALL SELECT 'schema', oid, nspname, nspname, true, quote_ident(nspname) FROM pg_namespace
+  UNION ALL SELECT 'function', oid, 'pg_catalog.' || proname, proname, true, proname FROM pg_proc
+  UNION ALL SELECT 'role', oid, rolname, rolname, true, quote_ident(rolname) FROM pg_authid
+  UNION ALL SELECT 'type', t.oid, n.nspname || '.' || t.typname, t.typname, path_position(n.nspname) IS NOT NULL, s.type_shown FROM pg_type t JOIN pg_namespace n ON n.oid = t.typnamespace JOIN type_names s ON s.type_id = t.oid
+  UNION ALL SELECT 'type', type_id, type_shown, type_shown, true, type_shown FROM type_names WHERE type_shown NOT IN (SELECT typname FROM pg_type)`
 
 /** Kinds of objects, as errors about missing objects name them. */
 const KINDS: Readonly<Record<string, string>> = {
@@ -119,7 +121,7 @@ const FUNCTIONS: Readonly<Record<string, ReadonlyArray<readonly [string, string]
   pg_table_is_visible: [
     [
       'x',
-      "(SELECT coalesce(bool_or(object_path LIKE 'public.%' OR object_path LIKE 'main.%' OR object_path LIKE 'pg\\_catalog.%' ESCAPE '\\'), false) FROM object_names WHERE object_kind = 'relation' AND object_id = x)",
+      "(SELECT coalesce(bool_or(object_is_visible), false) FROM object_names WHERE object_kind = 'relation' AND object_id = x)",
     ],
   ],
   pg_encoding_to_char: [['x', "CASE x WHEN 6 THEN 'UTF8' WHEN 0 THEN 'SQL_ASCII' ELSE '' END"]],
@@ -189,7 +191,7 @@ function objectId(kind: string, value: string): string {
   // A name may begin with its database, and that of a function may end with its arguments.
   const rest = kind === 'relation' ? '^[^.]+\\.([^.]+\\.[^.]+)$' : '^([^(]*)\\(.*$'
   const name = `regexp_replace(lower(replace(${value}::VARCHAR, '"', '')), '${rest}', '\\1')`
-  return `(SELECT min(object_id) FROM object_names WHERE object_kind = '${kind}' AND (lower(object_path) = ${name} OR (lower(object_name) = ${name} AND (object_path = object_name OR object_path LIKE 'public.%' OR object_path LIKE 'main.%' OR object_path LIKE 'pg_catalog.%'))))`
+  return `(SELECT min(object_id) FROM object_names WHERE object_kind = '${kind}' AND (lower(object_path) = ${name} OR (lower(object_name) = ${name} AND object_is_visible)))`
 }
 
 function macro(name: string, variants: ReadonlyArray<readonly [string, string]>): OwnStatement {
@@ -206,6 +208,17 @@ function constants(names: readonly string[], value: string): OwnStatement[] {
       ['a, b, c, d', value],
     ]),
   )
+}
+
+/** Defines the position of a schema in the search path, which the other functions use. */
+export function pathStatement(path: readonly string[]): OwnStatement {
+  const schemas = [
+    'pg_catalog',
+    ...path.flatMap((name) => (name === 'public' ? ['main', name] : name)),
+  ]
+  return {
+    sql: `CREATE OR REPLACE MACRO path_position(x) AS list_position([${schemas.map(sqlString).join(', ')}], x)`,
+  }
 }
 
 export function functionStatements(): OwnStatement[] {

@@ -25,6 +25,10 @@ export interface StatementPlan {
   readonly change?: SchemaStatement
   /** The parameters of a statement that was translated by its types. */
   readonly typed?: Pick<Translation, 'values' | 'typeIds'>
+  /** The client's statement with the schemas of its names. Absent if it needs none. */
+  readonly resolved?: { readonly sql: string; readonly values: readonly QueryValue[] | null }
+  /** A statement of DuckDB that must follow. */
+  readonly afterwards?: string | undefined
   /** The sequences that the statement advances. */
   readonly draws?: Draws
   /** Whether PostgreSQL's parser has accepted the statement. */
@@ -47,6 +51,8 @@ export interface Catalog {
   objects(query: string): Promise<EngineObjects>
   /** Returns DuckDB's name of the schema `public`. */
   publicSchema(): Promise<string>
+  /** Returns the schemas of the session's search path that exist. */
+  currentSchemas(): Promise<string[]>
   /** Returns the schema that has the name of its database; null if there is none. */
   ownSchema(): Promise<string | null>
   /** Whether the engine speaks DuckDB's SQL. */

@@ -1,5 +1,6 @@
 /**
- * Asks DuckDB's binder for the columns of the tables and views that a statement names.
+ * Asks DuckDB's binder for the columns of the tables and views that a statement names, and its
+ * catalogue for the names of all objects.
  *
  * The sessions of a node share the answers. A statement carries marks by which the engine refuses
  * it if an answer was stale. Only a transaction that has changed tables keeps answers of its own.
@@ -8,6 +9,7 @@ import type { LruMap } from '../../../../base/core/lru-map.ts'
 import type { Clock } from '../../../../base/time/clock.ts'
 import type { QueryValue } from '../../../../query-protocol/core/query-value.ts'
 import {
+  cannotDescribe,
   columnsDigest,
   decodeDescription,
   definitionDigest,
@@ -17,6 +19,7 @@ import {
 import { readToEnd } from '../../../../query-protocol/results/encoded-result.ts'
 import type { QueryResponse } from '../../../../query-protocol/types.ts'
 import { columnsMark, columnsQuery } from '../../../../sql/column-marks.ts'
+import { NAMES_QUERY, readNames, type StoredNames } from '../../../../sql/stored-names.ts'
 import {
   parseTableRecord,
   recordParameters,
@@ -40,6 +43,11 @@ export interface KnownRelation extends Relation, NumberedTable {
   readonly expiresAtMs: number | null
 }
 
+export interface KnownNames extends Pick<KnownRelation, 'expiresAtMs'> {
+  /** Null for an engine that is not DuckDB. */
+  readonly names: StoredNames | null
+}
+
 /** Runs one of the session's own queries where its statement would run. */
 export type Ask = (sql: string, parameters: readonly QueryValue[]) => Promise<QueryResponse>
 
@@ -51,6 +59,8 @@ export interface Subject {
 
 export interface ColumnTypesDeps {
   readonly shared: LruMap<KnownRelation>
+  /** The key is the database. */
+  readonly sharedNames: LruMap<KnownNames>
   readonly database: string
   readonly clock: Clock
   readonly hasOlderCopies: () => boolean
@@ -60,6 +70,7 @@ export class ColumnTypes {
   readonly #deps: ColumnTypesDeps
   /** The answers in the open transaction; null while the shared ones serve. */
   #own: Map<string, KnownRelation> | null = null
+  #ownNames: KnownNames | undefined
   #isInTransaction = false
   #hasChangedTables = false
 
@@ -79,12 +90,14 @@ export class ColumnTypes {
   handleTransaction(isOpen: boolean): void {
     if (this.#hasChangedTables) this.handleStale()
     this.#isInTransaction = isOpen
+    this.#ownNames = undefined
     this.#own = isOpen && this.#deps.hasOlderCopies() ? new Map() : null
     this.#hasChangedTables = false
   }
 
   /** Forgets the answers, because the session has changed tables. */
   forget(): void {
+    this.#ownNames = undefined
     this.#hasChangedTables = this.#isInTransaction
     if (this.#isInTransaction) this.#own = new Map()
     else this.handleStale()
@@ -93,13 +106,40 @@ export class ColumnTypes {
   /** Forgets the shared answers. */
   handleStale(): void {
     this.#deps.shared.clear()
+    this.#deps.sharedNames.delete(this.#deps.database)
   }
 
   /** Returns the cached columns, or undefined if this caller must fetch them with `learn`. */
   known(subject: Subject): KnownRelation | undefined {
-    const { shared, clock, hasOlderCopies } = this.#deps
     if (this.#own !== null) return this.#own.get(this.#keyOf(subject))
-    const found = shared.get(this.#keyOf(subject))
+    return this.#usable(this.#deps.shared.get(this.#keyOf(subject)))
+  }
+
+  /** Returns the cached names, or undefined if this caller must fetch them with `learnNames`. */
+  knownNames(): KnownNames | undefined {
+    const { sharedNames, database } = this.#deps
+    return this.areShared ? this.#usable(sharedNames.get(database)) : this.#ownNames
+  }
+
+  /** @param isRemote whether the node has no copy, and so does not know the engine @throws MeshError */
+  async learnNames(ask: Ask, isRemote: boolean): Promise<KnownNames> {
+    const { sharedNames, database, clock, hasOlderCopies } = this.#deps
+    let names: StoredNames | null = null
+    try {
+      if (isRemote) await readToEnd((await ask(toDescription('SELECT 1'), [])).batches)
+      names = readNames(await textRows(await ask(NAMES_QUERY, [])))
+    } catch (error) {
+      if (!isRemote || !cannotDescribe(error)) throw error
+    }
+    const expires = hasOlderCopies() || names === null
+    const known = { names, expiresAtMs: expires ? clock.nowMs() + OLDER_COPIES_CACHED_MS : null }
+    if (this.areShared) sharedNames.set(database, known)
+    else this.#ownNames = known
+    return known
+  }
+
+  #usable<Known extends KnownNames | KnownRelation>(found: Known | undefined): Known | undefined {
+    const { clock, hasOlderCopies } = this.#deps
     if (found === undefined) return undefined
     const { expiresAtMs } = found
     const isUsable = expiresAtMs === null ? !hasOlderCopies() : clock.nowMs() <= expiresAtMs
@@ -108,12 +148,13 @@ export class ColumnTypes {
 
   /**
    * @param name the subject's name for the engine, if that needs the database's name before it
+   * @param marks the marks of the names that have led to the subject
    * @throws MeshError
    */
-  async learn(subject: Subject, ask: Ask, name = subject.name): Promise<KnownRelation> {
+  async learn(subject: Subject, ask: Ask, name = subject.name, marks = ''): Promise<KnownRelation> {
     const { shared, clock, hasOlderCopies } = this.#deps
     const [isType, isOlder] = [subject.kind === 'type', hasOlderCopies()]
-    const response = await ask(toDescription(columnsQuery(name, isType)), [])
+    const response = await ask(toDescription(columnsQuery(name, isType) + marks), [])
     const { columns: fields } = decodeDescription(response)
     await readToEnd(response.batches)
     const query = isOlder ? TABLE_RECORD_QUERY : TABLE_DEFINITION_QUERY
@@ -128,6 +169,7 @@ export class ColumnTypes {
       columns: fields.map((each) => ({
         name: each.name,
         type: typeOfColumn(each.sqlType, declared.get(each.name)),
+        quoted: record?.quoted,
       })),
       isTable: row !== undefined,
       hasActions:

@@ -35,6 +35,8 @@ export interface SessionFacts {
   readonly version: string
   /** Name of the schema `public` in the database; `main` if absent. */
   readonly publicSchema?: string
+  /** The schemas of the search path that exist; only `public` if absent. */
+  readonly schemas?: readonly string[] | undefined
   /** False for an engine that gets the statements about its own tables unchanged. */
   readonly isDuckDb?: boolean
   /** Current value of a setting. */
@@ -97,7 +99,12 @@ export function mentionsPostgres(sql: string): boolean {
 }
 
 /** Returns the values that differ between sessions, as SQL. */
-function sessionConstants({ user, database, version }: SessionFacts): Map<string, string> {
+function sessionConstants({
+  user,
+  database,
+  version,
+  schemas = ['public'],
+}: SessionFacts): Map<string, string> {
   const name = sqlString(user)
   return new Map([
     ['current_user', name],
@@ -106,7 +113,7 @@ function sessionConstants({ user, database, version }: SessionFacts): Map<string
     ['user', name],
     ['current_database', sqlString(database)],
     ['current_catalog', sqlString(database)],
-    ['current_schema', "'public'"],
+    ['current_schema', schemas[0] === undefined ? 'NULL::VARCHAR' : sqlString(schemas[0])],
     ['version', sqlString(`PostgreSQL ${version} (ReedBase Mesh)`)],
     ['pg_backend_pid', '0'],
     ['pg_is_in_recovery', 'false'],
@@ -160,7 +167,7 @@ export function planStatement(sql: string, tree: unknown, session: SessionFacts)
   const root = unwrap(statementOf(tree))
   if (root[0] === 'ExplainStmt') spellExplain(text, root[1])
   const { publicSchema } = values
-  const options = { ...values, isCatalog, aliases: named.aliases }
+  const options = { ...values, isCatalog, aliases: named.aliases, schemas: session.schemas }
   new Rewriter(text, options).visit(tree, 'output')
   const [kind, fields] = root
   // The names in these statements have no positions in the tree.

@@ -8,13 +8,29 @@ import { ParserPool } from '../../../../engines/postgres/statements/parser-pool.
 import { cannotDescribe } from '../../../../query-protocol/description.ts'
 import { isStaleMark } from '../../../../sql/column-marks.ts'
 import { firstWord } from '../../../../sql/statements.ts'
-import { objectsQuery, TABLE_LISTS } from '../catalog/engine-objects.ts'
+import { type EngineObjects, objectsQuery, TABLE_LISTS } from '../catalog/engine-objects.ts'
 import type { Catalog, CatalogSession, StatementPlan } from '../catalog/types.ts'
 import { SessionError } from '../../session-error.ts'
 import type { PostgresInspection } from '../../inspection.ts'
 import { originByToken, withClientComments, withClientPosition } from './client-text.ts'
-import { type Ask, ColumnTypes, type KnownRelation, type Subject } from './column-types.ts'
+import {
+  type Ask,
+  ColumnTypes,
+  type KnownNames,
+  type KnownRelation,
+  type Subject,
+} from './column-types.ts'
 import { planLongInsert } from './long-insert.ts'
+import { type NameUse, nameUsesOf } from './names/name-uses.ts'
+import { resolveNames } from './names/resolve.ts'
+import { checkPathCalls, searchPathOf } from './names/search-path.ts'
+import {
+  forClient,
+  recordOfNewTable,
+  type SessionNamesDeps,
+  withResolvedNames,
+} from './names/session-names.ts'
+import { unparsedUses } from './names/unparsed-uses.ts'
 import { mayNameSchema, qualifyOwnSchema } from './own-schema.ts'
 import {
   isForCatalog,
@@ -24,14 +40,15 @@ import {
   sessionValues,
 } from './plan-statement.ts'
 import { completeQuery, neededLists, neededTables, needsTables } from './schema/complete-query.ts'
-import { checkSearchPath, schemasOfPath } from './schema/search-path.ts'
 import { drawsOf, untypedDraws } from './schema/sequence-draws.ts'
 import { type LastDraws, SessionSequences } from './schema/session-sequences.ts'
 import { closeOffsets, hasSpacedOffset } from './schema/spaced-offsets.ts'
+import { storedNamesOf } from './schema/tables.ts'
+import { isTranslated, type SchemaStatement } from './schema/translate.ts'
 import { AlikeTrees } from './syntax/alike-trees.ts'
-import { type Parse, type Parsed, parseStatement } from './syntax/parse.ts'
-import { StatementText } from './syntax/statement-text.ts'
-import { findNames, statementOf } from './syntax/syntax-tree.ts'
+import { type Parse, type Parsed, parseStatement, WHOLE_CHARACTERS_MAX } from './syntax/parse.ts'
+import { nameParts, StatementText } from './syntax/statement-text.ts'
+import { findNames, statementOf, unwrap } from './syntax/syntax-tree.ts'
 import { twoMeaningsIn } from './two-meanings.ts'
 import type { Difference } from './typed/context.ts'
 import type { ClientParameters } from './typed/parameters.ts'
@@ -58,6 +75,7 @@ interface Statement extends Parsed {
   /** Whether PostgreSQL may run it, and it is about the rows of the database. */
   readonly isTyped: boolean
   readonly needsTables: boolean
+  readonly uses: readonly NameUse[]
 }
 
 /** State that the sessions of a node share. */
@@ -67,6 +85,7 @@ interface Shared {
   /** Null for a text that PostgreSQL's parser refuses. */
   readonly statements: LruMap<Statement | null>
   readonly relations: LruMap<KnownRelation>
+  readonly names: LruMap<KnownNames>
   readonly draws: LruMap<LastDraws>
 }
 
@@ -81,6 +100,7 @@ function sharedOf(inspection: PostgresInspection): Shared {
     alike: new AlikeTrees(),
     statements: new LruMap(CACHED_MAX, CACHED_CHARACTERS_MAX),
     relations: new LruMap(CACHED_MAX),
+    names: new LruMap(CACHED_MAX),
     draws: new LruMap(CACHED_MAX),
   }
   sharedByNode.set(inspection, shared)
@@ -100,6 +120,11 @@ export interface PlanRequest extends ClientParameters {
   readonly asking: (isChange: boolean) => Ask
 }
 
+interface ResolvedRequest extends PlanRequest {
+  readonly nameMarks?: string
+  readonly isChange?: boolean
+}
+
 /** Interrupts a translation that needs to ask DuckDB. */
 class Unknown extends Error {
   readonly subject: Subject
@@ -115,18 +140,22 @@ export class Planner {
   readonly sequences: SessionSequences
   readonly #deps: PlannerDeps
   readonly #shared: Shared
+  readonly #names: SessionNamesDeps
 
   constructor(deps: PlannerDeps) {
-    const { inspection, database } = deps
+    const { inspection, database, session } = deps
     this.#deps = deps
     this.#shared = sharedOf(inspection)
     this.types = new ColumnTypes({
       shared: this.#shared.relations,
+      sharedNames: this.#shared.names,
       database,
       clock: inspection.clock,
       hasOlderCopies: () => inspection.postgresServers.ownerOf(database).hasOlderCopies,
     })
     this.sequences = new SessionSequences(this.#shared.draws, database)
+    const isRemote = (): boolean => inspection.engineOf(database)?.kind === undefined
+    this.#names = { types: this.types, session, database, isRemote }
   }
 
   /**
@@ -137,10 +166,79 @@ export class Planner {
    */
   async plan(sql: string, request?: PlanRequest): Promise<StatementPlan> {
     const { catalog, session } = this.#deps
+    if (!catalog.isDuckDb || request === undefined) return await this.#planResolved(sql, request)
+    const isOwnSql = session.setting?.('reedbase.dialect') === 'duckdb'
+    const statement =
+      isOwnSql || sql.length > WHOLE_CHARACTERS_MAX
+        ? null
+        : await this.#parse(sql).catch(ignoreSize)
+    if (statement !== null && request.values !== null) checkPathCalls(statement, request.values)
+    // A definition of tables is resolved within its transaction: see `#resolving`.
+    if (
+      statement !== null &&
+      !statement.isTyped &&
+      isTranslated(...unwrap(statementOf(statement.tree)))
+    )
+      return await this.#planResolved(sql, request, statement)
+    const uses = statement?.uses ?? unparsedUses(new StatementText(sql))
+    const dialect = isOwnSql ? 'duckdb' : statement === null ? 'unparsed' : 'postgres'
+    const named = { ...request, sql, uses, dialect } as const
+    return await withResolvedNames(this.#names, named, async (resolved, nameMarks, isChange) => {
+      const text = resolved.text?.toString() ?? sql
+      const asked = { ...request, values: resolved.values, nameMarks, isChange }
+      const plan = isOwnSql
+        ? await this.#untranslated(text === sql ? sql : await this.#qualified(text))
+        : await this.#planResolved(text, asked, text === sql ? statement : null)
+      const afterwards = statement === null ? undefined : recordOfNewTable(text, resolved)
+      return { ...forClient(plan, resolved, nameMarks), afterwards }
+    })
+  }
+
+  /** Returns the table of a COPY with its schema. @throws MeshError, SessionError */
+  async resolveTable(
+    name: string,
+    role: 'read' | 'change',
+    asking: PlanRequest['asking'],
+  ): Promise<string> {
+    if (!this.#deps.catalog.isDuckDb) return name
+    // The statements of COPY carry no marks, so the names must be current.
+    if (this.types.areShared)
+      await this.types.learnNames(asking(role === 'change'), this.#names.isRemote())
+    const uses = [{ kind: 'table', role, parts: nameParts(name), at: 0 } as const]
+    const request = { sql: name, uses, values: [], dialect: 'postgres', asking } as const
+    return await withResolvedNames(this.#names, request, ({ text }) =>
+      Promise.resolve(text?.toString() ?? name),
+    )
+  }
+
+  /** Lets a definition resolve its names among the objects that its transaction lists anyway. */
+  #resolving(sql: string, change: SchemaStatement): SchemaStatement {
+    const { database, session } = this.#deps
+    const resolve = async (objects: EngineObjects): Promise<SchemaStatement> => {
+      const uses = nameUsesOf({ [change.kind]: change.fields }, change.text)
+      const [names, path] = [storedNamesOf(objects), searchPathOf(session)]
+      const { text } = resolveNames(sql, uses, {
+        names,
+        path,
+        database,
+        isChange: true,
+        dialect: 'postgres',
+      })
+      return text === null
+        ? change
+        : ((await this.#plan(text.toString())).change as SchemaStatement)
+    }
+    return { ...change, resolve }
+  }
+
+  async #planResolved(
+    sql: string,
+    request?: ResolvedRequest,
+    parsed?: Statement | null,
+  ): Promise<StatementPlan> {
+    const { catalog } = this.#deps
     const isOfClient = catalog.isDuckDb && request !== undefined
-    if (isOfClient && session.setting?.('reedbase.dialect') === 'duckdb')
-      return await this.#untranslated(sql)
-    let plan = await this.#plan(sql, request).catch(async (error: unknown) => {
+    let plan = await this.#plan(sql, request, parsed).catch(async (error: unknown) => {
       if (!isTooLarge(error)) throw error
       return (await planLongInsert(sql, (piece) => this.#plan(piece, request))) ?? unchecked(sql)
     })
@@ -148,7 +246,8 @@ export class Planner {
       const draws = plan.draws ?? untypedDraws(sql)
       plan = this.sequences.answer({ ...plan, draws }, request === undefined ? [] : request.values)
     }
-    if (plan.kind === 'catalog' || plan.change !== undefined) return plan
+    if (plan.kind === 'catalog') return plan
+    if (plan.change !== undefined) return { ...plan, change: this.#resolving(sql, plan.change) }
     const remarks =
       isOfClient && plan.typed === undefined
         ? twoMeaningsIn(sql, request.values ?? [], plan.sql !== sql)
@@ -186,15 +285,17 @@ export class Planner {
     }
   }
 
-  async #plan(sql: string, request?: PlanRequest): Promise<StatementPlan> {
-    const { catalog, session } = this.#deps
-    const statement = catalog.isDuckDb || mentionsPostgres(sql) ? await this.#parse(sql) : null
+  async #plan(
+    sql: string,
+    request?: ResolvedRequest,
+    known?: Statement | null,
+  ): Promise<StatementPlan> {
+    const { catalog } = this.#deps
+    const statement =
+      known ?? (catalog.isDuckDb || mentionsPostgres(sql) ? await this.#parse(sql) : null)
     if (statement === null) return { kind: 'mesh', sql }
     const facts = await this.#facts(statement.sql)
     if (!catalog.isDuckDb) return await this.#respelled(sql, statement, facts)
-    const path = schemasOfPath(session.setting?.('search_path') ?? '')
-    if (path.length > 0)
-      checkSearchPath(statement.tree, path, await catalog.objects(objectsQuery()))
     const parsed = statement.needsTables ? await this.#completed(statement, request) : statement
     // The tokens of a statement that was cut cannot be changed.
     const respell = async (): Promise<StatementPlan> =>
@@ -234,7 +335,8 @@ export class Planner {
     const { isDuckDb } = catalog
     const publicSchema = isDuckDb && /\bpublic\b/i.test(sql) ? await catalog.publicSchema() : 'main'
     const { user, setting } = session
-    return { user, database, version: VERSION, publicSchema, setting, isDuckDb }
+    const schemas = /current_schema/i.test(sql) ? await catalog.currentSchemas() : undefined
+    return { user, database, schemas, version: VERSION, publicSchema, setting, isDuckDb }
   }
 
   /** Completes a statement whose meaning depends on the keys of its tables. */
@@ -265,7 +367,7 @@ export class Planner {
     sql: string,
     { tree }: Parsed,
     facts: SessionFacts,
-    request: PlanRequest,
+    request: ResolvedRequest,
   ): Promise<readonly [Translation, string, ReadonlyMap<string, KnownRelation>?]> {
     const statement = statementOf(tree)
     const used = {
@@ -285,13 +387,17 @@ export class Planner {
       const ask = request.asking(request.values !== null && mayChangeData(statement))
       const name = await this.#qualified(subject.name)
       try {
-        used[subject.kind].set(subject.name, await this.types.learn(subject, ask, name))
+        used[subject.kind].set(
+          subject.name,
+          await this.types.learn(subject, ask, name, request.nameMarks),
+        )
       } catch (error) {
         throw withClientPosition(error, { originOf: () => originByToken(name, sql)(0) })
       }
     }
     const environment = {
       ...sessionValues(facts),
+      isChange: request.isChange === true,
       characters: sql.length,
       relation: (name: string) => lookUp({ kind: 'relation', name }),
       type: (name: string) => lookUp({ kind: 'type', name }).columns[0]?.type ?? UNKNOWN,
@@ -338,17 +444,24 @@ export class Planner {
 function inspect(parsed: Parsed): Statement {
   const { sql, tree } = parsed
   const named = findNames(tree)
-  const isOfRows = isAboutRows(statementOf(tree)) && !isForCatalog(named)
+  const [text, isCatalog] = [new StatementText(sql), isForCatalog(named)]
+  const isOfRows = isAboutRows(statementOf(tree)) && !isCatalog
   return {
     ...parsed,
     isTyped: isOfRows && ![...named.functions].some(isOwnFunction),
-    needsTables: isOfRows && needsTables(tree, new StatementText(sql)),
+    needsTables: isOfRows && needsTables(tree, text),
+    uses: isCatalog ? [] : nameUsesOf(statementOf(tree), text),
   }
 }
 
 /** Ignores syntax errors, because the database's engine explains its own syntax better. */
 function ignoreSyntax(error: unknown): null {
   if (error instanceof MeshError && error.code === 'ERR_SQL') return null
+  throw error
+}
+
+function ignoreSize(error: unknown): null {
+  if (isTooLarge(error)) return null
   throw error
 }
 

@@ -1,14 +1,14 @@
 /** Writes calls of functions as DuckDB spells them. */
 import { sqlString } from '../../../../../sql/quoting.ts'
 import { unsupported } from '../../dialect/schema/draft.ts'
-import { sequenceText } from '../../dialect/schema/table-sql.ts'
+import { writtenSequence } from '../../dialect/schema/table-sql.ts'
 import {
   FUNCTION_SPELLINGS,
   ROW_FUNCTIONS,
   SEQUENCE_FUNCTIONS,
   VECTOR_COLUMNS,
 } from '../../dialect/spellings.ts'
-import { nameParts, type StatementText } from '../../dialect/syntax/statement-text.ts'
+import type { StatementText } from '../../dialect/syntax/statement-text.ts'
 import {
   constantText,
   type Fields,
@@ -25,6 +25,8 @@ export interface RewriteContext {
   readonly constants: ReadonlyMap<string, string>
   /** Name of the schema `public` in the database. */
   readonly publicSchema: string
+  /** The schemas of the search path that exist; only `public` if absent. */
+  readonly schemas: readonly string[] | undefined
   readonly setting: (name: string) => string | undefined
   /** Tables by their alias. */
   readonly aliases: ReadonlyMap<string, string>
@@ -88,21 +90,20 @@ function spellSequence(
   const [kind, fields] = unwrap(value)
   const name = constantText(kind === 'TypeCast' ? fields['arg'] : value)
   if (name === null) return
-  const [sequence = '', schema = 'main'] = nameParts(name).toReversed()
-  const spelled = sequenceText(schema === 'public' ? publicSchema : schema, sequence)
-  text.replace(at, text.operandEnd(at), spelled)
+  text.replace(at, text.operandEnd(at), writtenSequence(name, publicSchema))
 }
 
 function constantOf(
   name: string,
   args: readonly unknown[],
-  { isCatalog, constants, setting }: RewriteContext,
+  { isCatalog, constants, setting, schemas = ['public'] }: RewriteContext,
 ): string | undefined {
   if (args.length === 0) return constants.get(name)
   if (!isCatalog && TRUE_CALL.test(name)) return 'true'
   if (name === 'current_schemas') {
     const hasImplicit = JSON.stringify(args).includes('"boolval":true')
-    return hasImplicit ? "['pg_catalog', 'public']" : "['public']"
+    const implicit = hasImplicit && !schemas.includes('pg_catalog') ? ['pg_catalog'] : []
+    return `[${[...implicit, ...schemas].map(sqlString).join(', ')}]`
   }
   if (name !== 'current_setting') return undefined
   const asked = constantText(args[0])

@@ -16,6 +16,7 @@ import {
   isSameList,
   isSameName,
   isSameTable,
+  isSpellingOf,
   qualified,
   type Table,
 } from './tables.ts'
@@ -117,7 +118,7 @@ function setDefault({ draft, table }: Definition, column: Column, value: string 
 
 function hasColumn(draft: Draft, table: Table, name: string): boolean {
   const found = table.columns.find((column) => isSameName(column.name, name))
-  draft.checkCase(name, found)
+  draft.checkCase(name, found, table.quoted)
   return found !== undefined
 }
 
@@ -158,8 +159,10 @@ const ACTIONS: Readonly<Record<string, Action>> = {
     for (const constraint of constraints) addConstraint(definition, constraint)
   },
   AT_DropColumn: ({ draft, table }, fields) => {
-    if (fields['missing_ok'] === true && !hasColumn(draft, table, String(fields['name']))) return
-    const column = columnOf(table, String(fields['name']))
+    const written = String(fields['name'])
+    const isThere = table.columns.some((each) => isSpellingOf(written, each.name, table.quoted))
+    if (fields['missing_ok'] === true && !(isThere && hasColumn(draft, table, written))) return
+    const column = columnOf(table, written)
     const { name } = column
     checkColumnName(draft, table, name)
     const users = keysTo(draft, table).filter(({ reference }) => reference.columns.includes(name))

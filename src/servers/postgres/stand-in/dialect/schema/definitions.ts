@@ -109,6 +109,7 @@ export function addColumn(definition: Definition, fields: Fields): Fields[] {
     source: null,
   }
   table.columns.push(column)
+  table.quoted.push(String(fields['colname']))
   const clauses = listOf(fields['constraints']).map((clause) => unwrap(clause)[1])
   const collation = fields['collClause'] as Fields | undefined
   const starts = [...clauses, ...(collation ? [collation] : [])].map((each) => startOf(text, each))

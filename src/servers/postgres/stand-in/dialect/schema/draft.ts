@@ -21,6 +21,7 @@ import {
   isBuilt,
   isSameName,
   isSameTable,
+  isSpellingOf,
   nameOf,
   qualified,
   readTables,
@@ -50,6 +51,13 @@ const NAME_BYTES_MAX = 63
 
 export function unsupported(what: string, hint: string): SessionError {
   return new SessionError('0A000', `${what} is not supported by DuckDB`, { hint })
+}
+
+export function cannotTell(name: string, other: string): SessionError {
+  return unsupported(
+    `telling "${name}" from "${other}"`,
+    'Write the name in quotes as it was created, or choose one that differs in more than case.',
+  )
 }
 
 /** Refuses to rebuild a table that has more than DuckDB's lists show. */
@@ -103,15 +111,13 @@ export class Draft {
   }
 
   /**
-   * Refuses IF EXISTS or IF NOT EXISTS where only DuckDB, which ignores case, finds the name.
+   * Refuses IF EXISTS or IF NOT EXISTS where it may be only DuckDB that finds the name. Under
+   * PostgreSQL's rules, capitals were probably quoted even if a version before 0.6 has not recorded it.
    * @throws SessionError
    */
-  checkCase(wanted: string, found: { readonly name: string } | undefined): void {
-    if (this.hasEngineRules || found === undefined || found.name === wanted) return
-    throw unsupported(
-      `telling "${wanted}" from "${found.name}"`,
-      'Write the name in quotes as it was created, or choose another.',
-    )
+  checkCase(wanted: string, found?: { readonly name: string }, quoted?: readonly string[]): void {
+    if (found && !isSpellingOf(wanted, found.name, this.hasEngineRules ? quoted : [found.name]))
+      throw cannotTell(wanted, found.name)
   }
 
   /** Returns DuckDB's name for a schema, which may be absent. */

@@ -34,6 +34,7 @@ function attempt<T>({ draft, table, session }: Definition, work: (scope: Scope) 
     )
   const environment: Environment = {
     ...session,
+    isChange: true,
     relation: (name) => {
       throw new NotPostgres(name)
     },
@@ -44,6 +45,7 @@ function attempt<T>({ draft, table, session }: Definition, work: (scope: Scope) 
     name: each.name,
     sql: nameSql(each.name),
     type: typeOf(each),
+    quoted: table.quoted,
   }))
   try {
     const result = work(innerScope(outer, [{ alias: table.name, columns }]))

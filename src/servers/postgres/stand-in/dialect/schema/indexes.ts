@@ -28,7 +28,9 @@ export function addIndex(definition: Definition, fields: Fields, hasUpdated: boo
   const labels = elements.map((element) => String(element['name'] ?? 'expr'))
   const name = (fields['idxname'] as string | undefined) ?? draft.chooseName(table, labels, 'idx')
   if ('idxname' in fields) {
-    if (fields['if_not_exists'] === true && draft.isTaken({ schema: table.schema, name })) return
+    const [owner, other] = findIndex(draft, { schema: table.schema, name }) ?? []
+    if (fields['if_not_exists'] === true && draft.isTaken({ schema: table.schema, name }))
+      return draft.checkCase(name, other, owner?.quoted)
     draft.checkFree({ schema: table.schema, name })
   }
   // Only a unique index has an effect on answers.
@@ -64,6 +66,7 @@ export function addIndex(definition: Definition, fields: Fields, hasUpdated: boo
     predicate: where === 0 ? null : sqlOf(fields['whereClause'], where, itemEnd(text, where), true),
   }
   table.indexes.push(index)
+  if ('idxname' in fields || table.quoted.includes(table.name)) table.quoted.push(name)
   if (!isBuilt(index)) draft.change(table)
   else if (hasUpdated) draft.rebuild(table)
   else draft.change(table, createIndex(table, index))

@@ -164,7 +164,8 @@ function drawOfCall({ funcname, args }: Fields, values: readonly QueryValue[]): 
   return { sequence, kind: flag !== undefined && flag['boolval'] !== true ? 'restart' : 'setval' }
 }
 
-function textOf(node: unknown, values: readonly QueryValue[]): string | null {
+/** Returns the text of a constant or a parameter; otherwise null. */
+export function textOf(node: unknown, values: readonly QueryValue[]): string | null {
   const [kind, { arg, number }] = unwrap(node)
   if (kind === 'TypeCast') return textOf(arg, values)
   const value = kind === 'ParamRef' ? values[Number(number) - 1] : constantText(node)

@@ -8,6 +8,7 @@ import {
   type Column,
   isSameName,
   isSameTable,
+  isSpellingOf,
   nameOf,
   qualified,
   type Sequence,
@@ -139,6 +140,10 @@ function setOwner(draft: Draft, name: TableName, own: Sequence, options: Sequenc
   const parts = namesOf(options.get('owned_by')?.['items'])
   if (parts.length === 1) return
   const table = draft.get(draft.dottedName(parts.slice(0, -1)))
+  if (!isSameName(table.schema, name.schema))
+    throw new SessionError('55000', 'sequence must be in same schema as table it is linked to', {
+      hint: `Create "${name.name}" in the schema of "${table.name}".`,
+    })
   columnOf(table, parts.at(-1) ?? '').sequence = own
   draft.change(table)
 }
@@ -166,7 +171,7 @@ export function fitSequence(draft: Draft, table: Table, column: Column): void {
 
 /** @throws SessionError */
 export function columnOf(table: Table, name: string): Column {
-  const column = table.columns.find((each) => isSameName(each.name, name))
+  const column = table.columns.find((each) => isSpellingOf(name, each.name, table.quoted))
   if (column !== undefined) return column
   throw new SessionError('42703', `column "${name}" of relation "${table.name}" does not exist`)
 }

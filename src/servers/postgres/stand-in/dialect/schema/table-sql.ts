@@ -1,5 +1,6 @@
 /** Writes DuckDB's statements for a table. */
 import { sqlIdentifier, sqlString } from '../../../../../sql/quoting.ts'
+import { nameParts } from '../syntax/statement-text.ts'
 import {
   type Column,
   type Constraint,
@@ -7,6 +8,7 @@ import {
   qualified,
   type Sequence,
   type Table,
+  type TableName,
   type TableRecord,
 } from './tables.ts'
 
@@ -88,13 +90,29 @@ export function createSequence(schema: string, sequence: Sequence): string {
 }
 
 /** Returns the argument of `nextval` and `setval` for a sequence. */
-export function sequenceText(schema: string, name: string): string {
+export function sequenceText(schema: string, name: string, keepsMain = false): string {
   const quote = (part: string): string => (/^[a-z_]\w*$/.test(part) ? part : sqlIdentifier(part))
-  return sqlString(schema === 'main' ? quote(name) : `${quote(schema)}.${quote(name)}`)
+  return sqlString(
+    schema === 'main' && !keepsMain ? quote(name) : `${quote(schema)}.${quote(name)}`,
+  )
+}
+
+/** Like `sequenceText`, for a name in a statement. `main` stays where that has it. */
+export function writtenSequence(written: string, publicSchema: string): string {
+  const [name = '', schema] = nameParts(written).toReversed()
+  return sequenceText(
+    schema === 'public' ? publicSchema : (schema ?? 'main'),
+    name,
+    schema === 'main',
+  )
 }
 
 /** Returns the table's comment: the record, unless DuckDB's own lists say everything. */
 export function storedComment(table: Table): string | null {
+  const names = [table, ...table.columns, ...table.indexes].map(({ name }) => name)
+  const quoted = [table.schema, ...names].filter(
+    (name) => /[A-Z]/.test(name) && table.quoted.includes(name),
+  )
   const record: TableRecord = {
     comment: table.comment,
     columns: table.columns
@@ -105,8 +123,9 @@ export function storedComment(table: Table): string | null {
       ({ method, predicate, keys }) =>
         method !== 'btree' || predicate !== null || keys.some(({ suffix }) => suffix !== ''),
     ),
+    quoted: quoted.length === 0 ? undefined : quoted,
   }
-  const isEmpty = record.columns.length + record.constraints.length + record.indexes.length === 0
+  const isEmpty = [record.columns, record.constraints, record.indexes, quoted].flat().length === 0
   return isEmpty ? table.comment : JSON.stringify({ postgres: record })
 }
 
@@ -116,6 +135,12 @@ function isDerived(table: Table, { name, kind, columns, isUnnamed }: Constraint)
   if (name !== name.toLowerCase()) return false
   if (kind === 'p') return name === `${table.name}_pkey`
   return kind === 'u' && name === `${table.name}_${columns.join('_')}_key`
+}
+
+/** Returns the statement that records the quoted names of a table that has no record yet. */
+export function recordQuoted(table: TableName, quoted: readonly string[]): string {
+  const postgres: TableRecord = { comment: null, columns: [], constraints: [], indexes: [], quoted }
+  return commentOn(`TABLE ${qualified(table)}`, JSON.stringify({ postgres }))
 }
 
 export function commentOn(object: string, comment: string | null): string {

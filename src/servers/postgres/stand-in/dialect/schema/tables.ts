@@ -4,6 +4,12 @@
  * is a JSON record in the table's comment, so that it shares the table's transactions and copies.
  */
 import { sqlIdentifier } from '../../../../../sql/quoting.ts'
+import {
+  fold,
+  indexNames,
+  type StoredName,
+  type StoredNames,
+} from '../../../../../sql/stored-names.ts'
 import { parseTableRecord } from '../../../../../sql/table-record.ts'
 import type { EngineObject, EngineObjects } from '../../catalog/engine-objects.ts'
 import { constraintName } from '../../catalog/object-names.ts'
@@ -99,6 +105,8 @@ export interface Table {
   constraints: Constraint[]
   indexes: Index[]
   comment: string | null
+  /** The names of the table, its schema, columns and indexes whose capitals were in quotes. */
+  readonly quoted: string[]
   /** Whether columns have DuckDB's own options, which its lists do not show. */
   readonly hasEngineOptions: boolean
   /**
@@ -113,6 +121,7 @@ export interface TableRecord {
   readonly columns: ReadonlyArray<ColumnNotes & { readonly name: string }>
   readonly constraints: readonly Constraint[]
   readonly indexes: readonly Index[]
+  readonly quoted?: readonly string[] | undefined
 }
 
 /** Begins each check that reports its own error. Such checks are described by the record. */
@@ -128,8 +137,12 @@ export function isSameName(one: string, other: string): boolean {
   return one === other || (one.length === other.length && fold(one) === fold(other))
 }
 
-function fold(name: string): string {
-  return /[A-Z]/.test(name) ? name.replace(/[A-Z]/g, (letter) => letter.toLowerCase()) : name
+/**
+ * Whether a name, folded as PostgreSQL does, stands for a stored one. DuckDB keeps the capitals of
+ * an unquoted name, so lower case fits too, unless the stored name is known to have been quoted.
+ */
+export function isSpellingOf(written: string, stored: string, quoted?: readonly string[]): boolean {
+  return written === stored || (written === fold(stored) && quoted?.includes(stored) !== true)
 }
 
 /** Returns a text that is equal where `isSameTable` holds. */
@@ -199,9 +212,25 @@ export function readTables(objects: EngineObjects): Table[] {
         ...record.indexes.filter((index) => !isBuilt(index)),
       ],
       comment: record.comment,
+      quoted: [...(record.quoted ?? [])],
       hasEngineOptions: / (?:COLLATE|USING COMPRESSION) /.test(String(object['sql'])),
     }
   })
+}
+
+export function storedNamesOf(objects: EngineObjects): StoredNames {
+  const ofTables = readTables(objects).flatMap(
+    ({ schema, name, quoted, indexes, constraints }): StoredName[] => [
+      { kind: 'table', schema, name, quoted },
+      ...[...indexes, ...constraints.filter(({ kind }) => 'pu'.includes(kind))].map(
+        (each): StoredName => ({ kind: 'index', schema, name: each.name, quoted }),
+      ),
+    ],
+  )
+  const others = (['schema', 'view', 'sequence', 'type'] as const).flatMap((kind) =>
+    objects[`${kind}s`].map((each) => ({ kind, ...nameOf(each, `${kind}_name`) })),
+  )
+  return indexNames([...ofTables, ...others])
 }
 
 function outlineColumn({ name, declared, sequence }: TableRecord['columns'][number]): Column {

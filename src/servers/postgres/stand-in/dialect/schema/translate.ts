@@ -38,6 +38,8 @@ export interface SchemaStatement {
   readonly fields: Fields
   readonly text: StatementText
   readonly session: SessionValues
+  /** Returns the statement with its names resolved among these objects. @throws SessionError */
+  readonly resolve?: (objects: EngineObjects) => Promise<SchemaStatement>
 }
 
 export interface SchemaChange {
@@ -124,8 +126,11 @@ export function isTranslated(kind: string, fields: Fields): boolean {
       : REFUSED.find(([pattern]) => pattern.test(kind))?.[1]
   if (refused !== undefined) throw unsupported(refused, 'Use a PostgreSQL server for it.')
   const relation = (fields['relation'] ?? fields['sequence']) as Fields | undefined
-  // The engine explains why it refuses temporary objects, and knows the names of its databases.
-  if (relation?.['relpersistence'] === 't' || relation?.['catalogname'] !== undefined) return false
+  // The engine explains why it refuses temporary objects.
+  if (relation?.['relpersistence'] === 't') return false
+  // DuckDB runs a statement that names the database, unless it could take the wrong column.
+  const namesColumn = kind === 'AlterTableStmt' || fields['renameType'] === 'OBJECT_COLUMN'
+  if (relation?.['catalogname'] !== undefined && !namesColumn) return false
   const object = fields['removeType'] ?? fields['renameType'] ?? fields['objtype'] ?? 'OBJECT_TABLE'
   const objects = /^OBJECT_(?:TABLE|VIEW|COLUMN|TABCONSTRAINT|INDEX|SEQUENCE|SCHEMA|TYPE)$/
   return kind in TRANSLATORS && objects.test(String(object))
@@ -165,9 +170,12 @@ export function namedTables({ fields }: SchemaStatement, { tables }: EngineObjec
     ...findAll(fields, 'relation', 'pktable', 'RangeVar').map(({ relname }) => relname),
     ...findAll([fields['objects'], fields['object']], 'String').map(({ sval }) => sval),
   ]
+  // DuckDB derives the name of a key from its table's, and an outline lacks such keys.
+  const mayOwn = (table: string): boolean =>
+    'renameType' in fields && String(names[0]).startsWith(`${table}_`)
   return tables
     .map((table) => String(table['table_name']))
-    .filter((table) => names.some((name) => isSameName(table, String(name))))
+    .filter((table) => mayOwn(table) || names.some((name) => isSameName(table, String(name))))
 }
 
 /** Returns the names after IF EXISTS or IF NOT EXISTS. */
@@ -203,6 +211,7 @@ function createTable({ draft, fields, text, session }: Translation): void {
     constraints: [],
     indexes: [],
     comment: null,
+    quoted: [name.schema, name.name],
     hasEngineOptions: false,
   }
   draft.tables.push(table)
@@ -297,16 +306,24 @@ function dropSequence({ draft, fields }: Translation, name: TableName): void {
 function rename(translation: Translation): void {
   const { draft, fields, text } = translation
   const from = String(fields['subname'])
-  const to = draft.spell(String(fields['newname']), text, findToken(text, 0, 'to') + 1)
+  const [folded, last] = [String(fields['newname']), findToken(text, 0, 'to') + 1]
+  const to = draft.spell(folded, text, last)
+  text.replace(last, last, sqlIdentifier(folded))
   const { renameType: kind, relation } = fields
   if (kind === 'OBJECT_TYPE')
-    return renameEnum(draft, draft.dottedName(namesOf(unwrap(fields['object'])[1]['items'])), to)
+    return renameEnum(
+      draft,
+      draft.dottedName(namesOf(unwrap(fields['object'])[1]['items'])),
+      folded,
+    )
   if (relation === undefined) throw unsupported('renaming a schema', 'Create another schema.')
   const name = draft.nameOf(relation)
   if (fields['missing_ok'] === true && !draft.isTaken(name)) return
+  const holder = draft.find(name) ?? findIndex(draft, name)?.[0]
+  holder?.quoted.push(folded)
   if (kind === 'OBJECT_COLUMN')
     return renameColumn(draft, draft.get(name), columnOf(draft.get(name), from), to)
-  if (kind === 'OBJECT_TABCONSTRAINT') return renameConstraint(draft, draft.get(name), from, to)
+  if (kind === 'OBJECT_TABCONSTRAINT') return renameConstraint(draft, draft.get(name), from, folded)
   const table = draft.find(name)
   if (table !== undefined) return renameTable(draft, draft.need(table), to)
   draft.checkFree({ schema: name.schema, name: to })
@@ -320,9 +337,9 @@ function rename(translation: Translation): void {
   if (indexed !== undefined) {
     indexed[1].name = to
     draft.rebuild(indexed[0])
-  } else if (keyed !== undefined) renameConstraint(draft, keyed, name.name, to)
+  } else if (keyed !== undefined) renameConstraint(draft, keyed, name.name, folded)
   else if (owner?.[1].sequence !== undefined)
-    replaceSequence(draft, ...owner, { ...owner[1].sequence, name: to })
+    replaceSequence(draft, ...owner, { ...owner[1].sequence, name: folded })
   else runUnchanged(translation)
 }
 

@@ -18,7 +18,7 @@ export interface Parsed {
   readonly reparse: (sql: string) => Promise<Parsed>
 }
 
-const WHOLE_CHARACTERS_MAX = 128 << 10
+export const WHOLE_CHARACTERS_MAX = 128 << 10
 const PIECE_CHARACTERS = 16 << 10
 const STRING_CHARACTERS_MAX = 100
 /** The tree of so much text, without its long strings, takes some hundred MB. */

@@ -4,6 +4,7 @@
  */
 import { SqlLexer, type TokenKind } from '../../../../../sql/lexer.ts'
 import { nameValue } from '../../../../../sql/quoting.ts'
+import { fold } from '../../../../../sql/stored-names.ts'
 
 export interface Token {
   readonly kind: Exclude<TokenKind, 'comment'>
@@ -233,8 +234,7 @@ function tokenize(bytes: string): Token[] {
   const tokens: Token[] = []
   for (let kind = lexer.next(); kind !== null; kind = lexer.next()) {
     const { text: written, start, end } = lexer
-    const text =
-      kind === 'word' ? written.toLowerCase() : kind === 'name' ? nameValue(written) : written
+    const text = kind === 'word' ? fold(written) : kind === 'name' ? nameValue(written) : written
     tokens.push({ kind, text, start, end })
   }
   return tokens

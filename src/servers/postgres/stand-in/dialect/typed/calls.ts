@@ -1,8 +1,7 @@
 /** Calls of functions, with the clauses of aggregates and windows. */
 import { sqlString } from '../../../../../sql/quoting.ts'
-import { sequenceText } from '../schema/table-sql.ts'
+import { writtenSequence } from '../schema/table-sql.ts'
 import { SEQUENCE_FUNCTIONS } from '../spellings.ts'
-import { nameParts } from '../syntax/statement-text.ts'
 import { constantText, type Fields, listOf, namesOf, unwrap } from '../syntax/syntax-tree.ts'
 import { type Applied, apply, type Clauses } from './apply.ts'
 import { convert, expectSortable } from './casts.ts'
@@ -10,7 +9,6 @@ import { type Context, expectOnly, NotPostgres, type Scope, valueOf } from './co
 import { keyOf, orderSql, windowSql } from './ordering.ts'
 import { ROUTINES } from './overloads.ts'
 import { isVolatile, listSql, nameSql } from './sql-text.ts'
-import { schemaName } from './type-names.ts'
 import { BOOL, INT4, INT8, isOffered, type SqlType, TEXT, type Value } from './types.ts'
 
 /** The types of those values of a session that are not texts. */
@@ -117,6 +115,5 @@ function sequenceOf(node: unknown, scope: Scope): Value {
   if (kind === 'TypeCast') return sequenceOf(fields['arg'], scope)
   const value = convert(valueOf(node, scope), TEXT, scope.context)
   if (typeof value.constant !== 'string') return value
-  const [sequence = '', schema = 'main'] = nameParts(value.constant).toReversed()
-  return { sql: sequenceText(schemaName(schema, scope.context), sequence), type: TEXT }
+  return { sql: writtenSequence(value.constant, scope.context.publicSchema), type: TEXT }
 }

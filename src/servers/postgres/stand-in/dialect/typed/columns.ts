@@ -1,6 +1,7 @@
 /** Finds what the name of a column stands for. */
-import { unsupported } from '../schema/draft.ts'
-import { isSameName } from '../schema/tables.ts'
+import { SessionError } from '../../../session-error.ts'
+import { cannotTell, unsupported } from '../schema/draft.ts'
+import { isSameName, isSpellingOf } from '../schema/tables.ts'
 import { type Fields, listOf, namesOf, unwrap } from '../syntax/syntax-tree.ts'
 import { NotPostgres, type Scope, type Source } from './context.ts'
 import { listSql, nameSql } from './sql-text.ts'
@@ -57,11 +58,18 @@ function findSource(path: readonly string[], from: Scope): Source | undefined {
 /** Refuses a name that DuckDB would take for one of the others. @throws SessionError */
 export function checkDistinct(name: string, others: readonly string[]): void {
   const other = others.find((each) => each !== name && isSameName(each, name))
-  if (other !== undefined)
-    throw unsupported(
-      `telling "${name}" from "${other}"`,
-      'Choose names that differ in more than their case.',
-    )
+  if (other !== undefined) throw cannotTell(name, other)
+}
+
+/** Refuses a column that only DuckDB finds by this name. @throws SessionError */
+export function checkSpelling(
+  written: string,
+  { name, quoted }: Pick<Field, 'name' | 'quoted'>,
+): void {
+  if (!isSpellingOf(written, name, quoted))
+    throw new SessionError('42703', `column "${written}" does not exist`, {
+      hint: `Write ${nameSql(name)} if you mean that column.`,
+    })
 }
 
 /** Returns the columns of `*` or `t.*`; null for any other node. @throws NotPostgres */
@@ -80,6 +88,7 @@ export function columnOf(fields: Fields, from: Scope): Field {
   const name = path.at(-1) ?? ''
   const table = path.length > 1 ? findSource(path.slice(0, -1), from) : undefined
   const column = path.length > 1 ? findColumn(table?.columns ?? [], name) : unqualified(name, from)
+  if (column !== undefined && from.context.isChange === true) checkSpelling(name, column)
   if (column !== undefined) return column
   const whole = name === '*' ? table : findSource(path, from)
   if (whole !== undefined) return wholeRow(whole)

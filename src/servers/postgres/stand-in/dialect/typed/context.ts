@@ -10,7 +10,7 @@ export class NotPostgres extends Error {
 }
 
 export interface Relation {
-  readonly columns: ReadonlyArray<Pick<Field, 'name' | 'type'>>
+  readonly columns: ReadonlyArray<Pick<Field, 'name' | 'type' | 'quoted'>>
   readonly isTable: boolean
   /** Whether a foreign key changes its rows when those of another table change. */
   readonly hasActions: boolean
@@ -27,6 +27,8 @@ export interface Environment {
   /** DuckDB's name of the schema `public`. */
   readonly publicSchema: string
   readonly timeZone: string
+  /** Whether the statement changes something, and so must spell columns as PostgreSQL demands. */
+  readonly isChange?: boolean
   /** The length of the client's statement, which bounds that of its translation. */
   readonly characters?: number
   /** SQL for session values such as `current_user`, keyed by function name. */

@@ -35,10 +35,17 @@ export function typeOfName(typeName: Fields, context: Context): SqlType {
   return { name: 'native', engine: engineTypeOf(item) + '[]'.repeat(dimensions) }
 }
 
+export function isBuiltIn(path: readonly string[]): boolean {
+  const name = path.at(-1) ?? ''
+  return (
+    (BUILT_IN.has(name) || TYPE_SPELLINGS.has(name)) &&
+    (path.length === 1 || path[0] === 'pg_catalog')
+  )
+}
+
 function itemType(path: string[], [size, scale = 0]: number[], context: Context): SqlType {
   const declared = path.at(-1) ?? ''
-  const isKnown = BUILT_IN.has(declared) || TYPE_SPELLINGS.has(declared)
-  if (!isKnown || (path.length > 1 && path[0] !== 'pg_catalog')) {
+  if (!isBuiltIn(path)) {
     const parts = path.map((part, at) => (at < path.length - 1 ? schemaName(part, context) : part))
     const name = parts.map(nameSql).join('.')
     if (size !== undefined || context.type(name).name !== 'enum') throw new NotPostgres(name)

@@ -54,6 +54,8 @@ export interface Value {
 
 export interface Field extends Value {
   readonly name: string
+  /** The `quoted` of the column's table. */
+  readonly quoted?: readonly string[] | undefined
 }
 
 export const DECIMAL_DIGITS_MAX = 38

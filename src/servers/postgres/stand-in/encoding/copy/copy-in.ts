@@ -5,6 +5,7 @@ import { MeshError } from '../../../../../base/errors.ts'
 import { decodeFields } from '../../../../../query-protocol/results/decoder.ts'
 import type { QueryWarning } from '../../../../../query-protocol/core/warnings.ts'
 import { textRows } from '../../catalog/engine-objects.ts'
+import { checkSpelling } from '../../dialect/typed/columns.ts'
 import { SessionError } from '../../../session-error.ts'
 import { shownValue } from '../input/input-errors.ts'
 import { ZoneOffsets } from '../../../settings/zone-offsets.ts'
@@ -13,7 +14,7 @@ import type { CopyFormat } from './copy-format.ts'
 import type { CopySession, RunQuery } from './copy-out.ts'
 import type { CopyStatement } from './copy-statement.ts'
 import { CopyColumn } from './copy-column.ts'
-import { declaredTypes } from './declared-types.ts'
+import { tableRecord } from './table-record.ts'
 import type { CopyRecord, RecordReader } from './record-reader.ts'
 import { type TextField, TextRecords, unescapeText } from './text-records.ts'
 import { readToEnd } from '../../../../../query-protocol/results/encoded-result.ts'
@@ -35,11 +36,14 @@ export async function openCopyIn(
     batches,
   } = await run(`SELECT ${names} FROM ${source.name} LIMIT 0`, [])
   await readToEnd(batches)
-  const declared = await declaredTypes(source.path, run)
+  const record = await tableRecord(source.path, run)
+  const declared = new Map(record?.columns.map((column) => [column.name, column.declared]))
   const zone = ZoneOffsets.of(session.timeZone)
   const columns = decodeFields(encoding, header).map(
     (field) => new CopyColumn(field, declared.get(field.name), zone),
   )
+  for (const [at, { name }] of columns.entries())
+    checkSpelling(source.columns[at] ?? name, { name, quoted: record?.quoted })
   return new CopyIn(source.name, columns, format, run)
 }
 

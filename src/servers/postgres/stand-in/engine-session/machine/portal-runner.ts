@@ -1,4 +1,6 @@
 /** Describes and runs portals, of queries and of commands that the session answers itself. */
+import { replaceParameters } from '../../../../../sql/parameters.ts'
+import { sqlString } from '../../../../../sql/quoting.ts'
 import type { RowColumn } from '../../../wire/server-messages.ts'
 import type { SettingAnswer } from '../../../settings/session-settings.ts'
 import type { QueryCommand } from '../statements/commands.ts'
@@ -90,8 +92,18 @@ function settingAnswer(state: SessionState, portal: Portal): SettingAnswer | nul
   if (portal.answer !== undefined) return portal.answer
   const { sql, command } = portal.prepared.statement as NonNullable<typeof portal.statement>
   const mayBe = command.kind === 'setting' || (command.kind === 'query' && !command.mayWrite)
-  portal.answer = mayBe ? state.settings.handle(sql) : null
+  portal.answer = mayBe ? state.settings.handle(withPathValues(sql, portal)) : null
   return portal.answer
+}
+
+/** Writes the parameters of `set_config('search_path', $1, false)` into the statement. */
+function withPathValues(sql: string, { parameters }: Portal): string {
+  if (parameters.length === 0 || !/set_config/i.test(sql)) return sql
+  const written = replaceParameters(sql, 'duckdb', (number) => {
+    const value = parameters[Number(number) - 1]
+    return typeof value === 'string' || typeof value === 'boolean' ? sqlString(String(value)) : '?'
+  })
+  return /'search_path'/i.test(written) ? written : sql
 }
 
 function* sendAnswer(

@@ -17,7 +17,7 @@ export function* describe(state: SessionState, prepared: PreparedStatement): Ste
   // A statement without rows and parameters has nothing to describe.
   if (!returnsRows && parameters === 0) return { parameters: [], columns: null }
   const { descriptions } = state
-  const key = `${String(prepared.typeIds)} ${sql}`
+  const key = `${String(prepared.typeIds)} ${state.settings.get('search_path')}\0${sql}`
   const described = descriptions.get(key) ?? (yield* ask(state, prepared))
   descriptions.set(key, described)
   prepared.description = returnsRows ? described : { ...described, columns: null }

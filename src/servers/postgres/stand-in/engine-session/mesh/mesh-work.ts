@@ -22,6 +22,7 @@ import type { ColumnField } from '../../../../../query-protocol/results/column-f
 import { openCatalog } from '../../catalog/catalog.ts'
 import { errorOfPlan } from '../../dialect/client-text.ts'
 import { Planner } from '../../dialect/planner.ts'
+import { nameParts } from '../../dialect/syntax/statement-text.ts'
 import type { ClientParameters } from '../../dialect/typed/parameters.ts'
 import { type ListedObjects, objectsQuery, textRows } from '../../catalog/engine-objects.ts'
 import type { SchemaStatement } from '../../dialect/schema/translate.ts'
@@ -29,6 +30,7 @@ import { toListText } from '../../catalog/rewriting/operators.ts'
 import type { Catalog, CatalogSession, StatementPlan } from '../../catalog/types.ts'
 import { type CopyIn, openCopyIn } from '../../encoding/copy/copy-in.ts'
 import { openCopyOut, type RunQuery } from '../../encoding/copy/copy-out.ts'
+import type { CopyStatement } from '../../encoding/copy/copy-statement.ts'
 import { typeOfField } from '../../encoding/types.ts'
 import type { SessionDeps } from '../../../session.ts'
 import { engineZone } from '../../engine-zone.ts'
@@ -134,7 +136,11 @@ export class MeshWork {
       case 'copy-out':
         return await this.#copyOut(work)
       case 'copy-in':
-        this.#incoming = await openCopyIn(work.statement, this.#ask, this.#formats)
+        this.#incoming = await openCopyIn(
+          await this.#resolveCopy(work.statement),
+          this.#ask,
+          this.#formats,
+        )
         return this.#incoming
       case 'copy-push':
         await this.#incoming?.push(work.data)
@@ -209,23 +215,37 @@ export class MeshWork {
     use: (plan: StatementPlan, signal: AbortSignal) => Promise<T>,
   ): Promise<T> {
     const signal = this.#nextSignal()
-    const asking =
-      (isChange: boolean): RunQuery =>
-      (question, parameters) => {
-        const access = isChange && this.#transaction === null ? ({ access: 'write' } as const) : {}
-        const hints = {
-          ...this.#lockHints,
-          ...this.#settings.hintsOf(hinted),
-          ...decodeHints(findHintComments(hinted).texts.join()),
-        }
-        return this.#dispatch(
-          { ...this.#request(question, parameters), ...access },
-          hints,
-          {},
-          signal,
-        )
-      }
+    const asking = this.#asking(hinted, signal)
     return await this.#planner.withPlan(sql, { ...client, asking }, (plan) => use(plan, signal))
+  }
+
+  #asking(hinted: string, signal: AbortSignal): (isChange: boolean) => RunQuery {
+    return (isChange) => (question, parameters) => {
+      const access = isChange && this.#transaction === null ? ({ access: 'write' } as const) : {}
+      const hints = {
+        ...this.#lockHints,
+        ...this.#settings.hintsOf(hinted),
+        ...decodeHints(findHintComments(hinted).texts.join()),
+      }
+      return this.#dispatch(
+        { ...this.#request(question, parameters), ...access },
+        hints,
+        {},
+        signal,
+      )
+    }
+  }
+
+  async #resolveCopy(statement: CopyStatement, hinted = ''): Promise<CopyStatement> {
+    const { source, direction } = statement
+    if (source.kind === 'query') return statement
+    const asking = this.#asking(hinted, this.#nextSignal())
+    const name = await this.#planner.resolveTable(
+      source.name,
+      direction === 'in' ? 'change' : 'read',
+      asking,
+    )
+    return { ...statement, source: { ...source, name, path: nameParts(name) } }
   }
 
   #describe({ sql, typeIds = [] }: WorkOf<'describe'>): Promise<Description> {
@@ -273,22 +293,30 @@ export class MeshWork {
     const opened = new ResultCursor(response, this.#formats)
     this.#cursors.set(cursor, opened)
     if (this.#cursors.size === 1) this.#keepAlive()
+    if (plan.afterwards !== undefined)
+      await readToEnd((await this.#run(plan.afterwards, [])).batches)
     const { route } = response
     const warnings = [
       ...this.#settings.warningsOf(plan.warnings),
       ...this.#settings.noticesOf(response.warnings),
     ]
-    const columns = await this.#catalog.withDeclaredTypes(sql, opened.columns)
+    const columns = await this.#catalog.withDeclaredTypes(plan.resolved?.sql ?? sql, opened.columns)
     if (route === null) return { columns, notice: null, warnings }
     this.#copy.handleRoute(route)
     return { columns, notice: this.#settings.handleRoute(route), warnings }
   }
 
-  #copyOut(work: WorkOf<'copy-out'>): Promise<WorkResults['copy-out']> {
+  async #copyOut(work: WorkOf<'copy-out'>): Promise<WorkResults['copy-out']> {
     const { source } = work.statement
-    if (source.kind !== 'query') return this.#copyPlan(work, null)
+    if (source.kind !== 'query')
+      return await this.#copyPlan(
+        { ...work, statement: await this.#resolveCopy(work.statement, work.sql) },
+        null,
+      )
     const query = { sql: source.sql, hinted: work.sql, values: [], typeIds: [] }
-    return this.#withPlan(query, (plan) => this.#copyPlan(work, plan.kind === 'mesh' ? plan : null))
+    return await this.#withPlan(query, (plan) =>
+      this.#copyPlan(work, plan.kind === 'mesh' ? plan : null),
+    )
   }
 
   /** @param plan the plan of the query in COPY, which must not be rewritten again */
@@ -481,10 +509,11 @@ export class MeshWork {
   ): Promise<QueryResponse> {
     if (this.#locks.hasLocks) await this.#locks.confirm(signal)
     const verb = firstWord(sql, 'duckdb')
+    const resolved = plan.resolved?.sql ?? sql
     const changesTables = CHANGES_TABLES.has(verb)
     if (changesTables) this.#schema?.handleChange()
-    else if (verb !== 'SELECT') await this.#schema?.beforeWrite(sql)
-    const parameters = plan.typed?.values ?? withLists(values, plan)
+    else if (verb !== 'SELECT') await this.#schema?.beforeWrite(resolved)
+    const parameters = plan.typed?.values ?? withLists(plan.resolved?.values ?? values, plan)
     try {
       if (plan.kind === 'catalog')
         return await this.#catalog.query({ ...plan, sql: ask(plan.sql) }, parameters, signal)
@@ -496,7 +525,7 @@ export class MeshWork {
         this.#dispatch(this.#request(ask(text + mark), parameters), hints, strict, signal)
       return await (this.#schema?.send(dispatch) ?? dispatch(''))
     } catch (error) {
-      throw errorOfPlan(await this.#withKeyName(error, sql), plan)
+      throw errorOfPlan(await this.#withKeyName(error, resolved), plan)
     } finally {
       if (changesTables) {
         this.#catalog.handleChange()

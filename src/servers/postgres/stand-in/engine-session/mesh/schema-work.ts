@@ -164,15 +164,14 @@ export class SchemaWork {
   /** Lists columns and constraints only for the tables that the statement turns out to need. */
   async #translate(statement: SchemaStatement): Promise<SchemaChange> {
     const outline = await this.#outline()
+    let resolved: SchemaStatement | undefined
     for (const names = namedTables(statement, outline); ;) {
       const query = objectsQuery(['columns', 'constraints'], names)
       const { columns, constraints } = readObjects(names.length > 0 ? await this.#rows(query) : [])
       const detailed = new Set([...names, ...columns.map((each) => String(each['table_name']))])
-      const change = translate(
-        statement,
-        { ...outline, columns, constraints, detailed },
-        this.#hasUpdated,
-      )
+      const objects = { ...outline, columns, constraints, detailed }
+      resolved ??= (await statement.resolve?.(objects)) ?? statement
+      const change = translate(resolved, objects, this.#hasUpdated)
       const { missing, rebuilt } = change
       names.push(...missing)
       if (missing.length > 0) continue

@@ -22,6 +22,7 @@ it.each([
   const clock = new VirtualClock()
   const types = new ColumnTypes({
     shared: new LruMap(8),
+    sharedNames: new LruMap(8),
     database: 'shop',
     clock,
     hasOlderCopies: () => isOlder,

@@ -3,7 +3,7 @@ import { checkIdentities } from '../../schema/identities.ts'
 import { REPEATS_KEY } from '../../schema/upserts.ts'
 import { type Fields, listOf, unwrap } from '../../syntax/syntax-tree.ts'
 import { assign } from '../casts.ts'
-import { getColumn } from '../columns.ts'
+import { checkSpelling, getColumn } from '../columns.ts'
 import {
   expectOnly,
   innerScope,
@@ -56,6 +56,7 @@ export function changeOf(kind: string, fields: Fields, outer: Scope): Query {
 function targetOf(node: unknown, table: From): Field {
   const [, fields] = unwrap(node)
   const column = getColumn(table.columns, String(fields['name']))
+  checkSpelling(String(fields['name']), column)
   if ('indirection' in fields) throw unsupportedSyntax('setting a part of a column')
   return column
 }

@@ -1,15 +1,15 @@
-/** Finds the types that a table's columns were declared with, and that DuckDB does not keep. */
+/** Finds the record of a table, which has what DuckDB does not keep of its columns. */
 import { sqlString } from '../../../../../sql/quoting.ts'
 import { parseTableRecord } from '../../../../../sql/table-record.ts'
 import { textRows } from '../../catalog/engine-objects.ts'
-import type { DeclaredType, TableRecord } from '../../dialect/schema/tables.ts'
+import type { TableRecord } from '../../dialect/schema/tables.ts'
 import type { RunQuery } from './copy-out.ts'
 
-/** Returns the types by column name. `path` holds the parts of the table's name. */
-export async function declaredTypes(
+/** `path` holds the parts of the table's name. */
+export async function tableRecord(
   path: readonly string[],
   run: RunQuery,
-): Promise<ReadonlyMap<string, DeclaredType | undefined>> {
+): Promise<TableRecord | null> {
   const [name = '', schema = 'main'] = path.toReversed()
   // `public` stands for `main`, unless the database has a schema of that name.
   const alias = schema === 'public' ? 'main' : schema
@@ -21,6 +21,5 @@ export async function declaredTypes(
     [],
   )
   const [first] = await textRows(response)
-  const record = parseTableRecord<TableRecord>(first?.[0] ?? null)
-  return new Map(record?.columns.map((column) => [column.name, column.declared]))
+  return parseTableRecord<TableRecord>(first?.[0] ?? null)
 }

@@ -1,0 +1,27 @@
+/** Reads the setting `search_path`. */
+import type { QueryValue } from '../../../../../query-protocol/core/query-value.ts'
+import { fold } from '../../../../../sql/stored-names.ts'
+import type { CatalogSession } from '../../catalog/types.ts'
+import { unsupported } from '../schema/draft.ts'
+import { textOf } from '../schema/sequence-draws.ts'
+import type { Parsed } from '../syntax/parse.ts'
+import { findAll, lastName, listOf } from '../syntax/syntax-tree.ts'
+
+/** Returns the schemas of a session's path, also those that do not exist. */
+export function searchPathOf(session: CatalogSession): string[] {
+  const items = (session.setting?.('search_path') ?? 'public').matchAll(/"((?:[^"]|"")*)"|[^\s,]+/g)
+  return Array.from(items, ([bare, quoted]) => quoted?.replaceAll('""', '"') ?? fold(bare))
+    .filter((name) => name !== '')
+    .map((name) => (name === '$user' ? session.user : name))
+}
+
+/** Refuses to set the path within a query, where that would have no effect. @throws SessionError */
+export function checkPathCalls({ sql, tree }: Parsed, values: readonly QueryValue[]): void {
+  if (!/set_config/i.test(sql)) return
+  for (const { funcname, args } of findAll(tree, 'FuncCall'))
+    if (
+      lastName(funcname) === 'set_config' &&
+      textOf(listOf(args)[0], values)?.toLowerCase() === 'search_path'
+    )
+      throw unsupported('setting search_path within a computation', 'Use SET search_path.')
+}
