@@ -55,6 +55,11 @@ export function indexNames(objects: readonly StoredName[]): StoredNames {
   return (schema, name) => byName.get(fold(`${schema}\0${name}`)) ?? []
 }
 
+const digests = new WeakMap<readonly StoredName[], string>()
+
 export function namesDigest(found: readonly StoredName[]): string {
-  return found.length === 0 ? 'none' : hash('sha256', JSON.stringify(found)).slice(0, 12)
+  if (found.length === 0) return 'none'
+  const digest = digests.get(found) ?? hash('sha256', JSON.stringify(found)).slice(0, 12)
+  digests.set(found, digest)
+  return digest
 }

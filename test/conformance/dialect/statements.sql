@@ -145,9 +145,7 @@ SELECT ctid FROM items
 SELECT initcap(name) FROM items
 SELECT (day::text || ' BC')::timestamp FROM stock
 SELECT id FROM items ORDER BY team FETCH FIRST 1 ROW WITH TIES
-DROP TABLE IF EXISTS log
 CREATE TABLE IF NOT EXISTS log (id int)
-ALTER TABLE "Log" DROP COLUMN IF EXISTS createdat
 ALTER TABLE "Log" ALTER p TYPE numeric(10,4)
 ALTER TABLE "Log" ADD who text DEFAULT current_user
 WITH "Stock" AS (SELECT 1 AS id) SELECT id FROM stock

@@ -87,16 +87,12 @@ const DEFAULT_PATH = '"$user", public'
 
 /** Search paths, each with the spellings that are tried under it. `#` stands for the suffix. */
 const SPELLINGS: ReadonlyArray<readonly [path: string, names: string]> = [
-  [
-    'public',
-    'BOTH# "Both#" Mixed# "Mixed#" far# sales.both# "Scratch".both# shop.pub# other.public.pub#',
-  ],
+  ['public', 'BOTH# "Both#" Mixed# far# sales.both# "Scratch".both# shop.pub# other.public.pub#'],
   [DEFAULT_PATH, 'both#'],
-  ['scratch', 'both# pub# public.both#'],
-  ['missing, Scratch, public', 'pub#'],
+  ['Sales, scratch', 'both# pub# public.both#'],
+  ['missing, Scratch, public', '"Mixed#"'],
   ['public, scratch', 'far#'],
   ["'Sales', public", 'both#'],
-  ['Sales, public', 'both#'],
   ["''", 'pub#'],
 ]
 

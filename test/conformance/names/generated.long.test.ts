@@ -7,7 +7,7 @@ import { type Case, CASES, SET_UP } from './cases.ts'
 import { contentsOf, DUCKDB_OBJECTS, POSTGRES_OBJECTS } from './contents.ts'
 
 /** DuckDB cannot hold two names that differ only in case, and lacks SELECT INTO. */
-const KNOWN_REFUSAL = /^telling "|\bINTO\b|intoClause/
+const KNOWN_REFUSAL = /^telling "|into clause/
 /** A view or a type that is only read is found in lower case too: DuckDB may have created it. */
 const KNOWN_READ = /FROM Mixed_v|::Mixed_e/
 

@@ -48,6 +48,7 @@ const SCRIPTS: Readonly<Record<string, string>> = {
     DROP TABLE t; DELETE FROM t RETURNING n
     CREATE SCHEMA shop; SET search_path = shop
     CREATE TABLE t (id serial, n int); INSERT INTO t (n) VALUES (5); ${RAISE} RETURNING *
+    CREATE TABLE "Own" AS SELECT n FROM t; TABLE "Own"
     SELECT to_regclass('only_public')
     CREATE SEQUENCE public.ids; CREATE TABLE app.d (id bigint DEFAULT nextval('public.ids')); CREATE SEQUENCE app.ids START 50
     RESET search_path; INSERT INTO app.d DEFAULT VALUES RETURNING id

@@ -80,7 +80,9 @@ const SHORT_LIMIT = /\blimit\s+\d{1,3}\s*;?\s*$/i
 
 /** Whether a read yields fewer rows than one DuckDB chunk holds. */
 export function isShort({ yieldsOneRow, isLimited }: Inspection, sql: string): boolean {
-  return yieldsOneRow || (isLimited && SHORT_LIMIT.test(sql.slice(-32)))
+  if (yieldsOneRow || !isLimited) return yieldsOneRow
+  const [unmarked = ''] = sql.split('\n/*reedbase:exists ', 1)
+  return SHORT_LIMIT.test(unmarked.slice(-32))
 }
 
 export interface Classifier {

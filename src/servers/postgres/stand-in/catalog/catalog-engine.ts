@@ -31,7 +31,7 @@ import type { StatementPlan } from './types.ts'
 import { readDatabase } from './user-objects.ts'
 import { userRows } from './user-rows.ts'
 import type { MemoryContent, OwnStatement } from '../../../../engines/duckdb/memory-content.ts'
-import { functionStatements, pathStatement } from './functions.ts'
+import { functionStatements, namesStatement } from './functions.ts'
 
 /** The age limit for what no version covers: sizes, names of schemas, and older engines' lists. */
 const CACHED_MS = 1_000
@@ -66,7 +66,9 @@ export class CatalogEngine {
   #shown: ListedObjects | null = null
   #schemas: ReadonlySet<unknown> = new Set()
   /** The search path by which the catalogue's functions find names. */
-  #path: OwnStatement | null = null
+  #path: readonly string[] = []
+  /** The statement that has listed the names of the present objects; empty if none has. */
+  #namesSql = ''
   #hasPublic: boolean | null = null
 
   constructor(inspection: PostgresInspection, database: string) {
@@ -197,6 +199,7 @@ export class CatalogEngine {
     this.#schemas = new Set(lists.schemas.map((each) => each['schema_name']))
     this.#rows = userRows(readDatabase(lists, this.#database))
     this.#listed = ''
+    this.#namesSql = ''
     // A closed database opens with the new rows, and then harmlessly gets them again.
     await this.#engine.define(changeStatements(this.#rows), new AbortController().signal)
     this.#listed = listed
@@ -204,13 +207,12 @@ export class CatalogEngine {
 
   /** Sets the search path. It omits missing schemas, so that most users have the same. */
   async #follow(path: readonly string[]): Promise<void> {
-    const statement = pathStatement(
-      path.filter((name) => name === 'public' || this.#schemas.has(name)),
-    )
-    if (statement.sql === this.#path?.sql) return
-    this.#path = null
+    this.#path = path.filter((name) => name === 'public' || this.#schemas.has(name))
+    const statement = namesStatement(this.#path)
+    if (statement.sql === this.#namesSql) return
+    this.#namesSql = ''
     await this.#engine.define([statement], new AbortController().signal)
-    this.#path = statement
+    this.#namesSql = statement.sql
   }
 
   /** Lists the database's objects; empty for an engine without DuckDB's `duckdb_…()` functions. */
@@ -256,14 +258,13 @@ function serverType({ name, sqlType }: ColumnField): string {
 }
 
 /** Returns the statements that create the catalogue's database in memory. */
-function openingContent(rows: CatalogRows, path: OwnStatement | null): MemoryContent {
+function openingContent(rows: CatalogRows, path: readonly string[]): MemoryContent {
   return {
     statements: [
       ...createStatements(),
       ...insertStatements(serverRows()),
-      path ?? pathStatement(['public']),
-      ...functionStatements(),
       ...insertStatements(rows),
+      ...functionStatements(path),
     ],
     files: [],
     folders: [],

@@ -59,7 +59,8 @@ export function spellDefault(expression: string | null, { type }: ColumnType): s
   const truth = /^CAST\('([ft])' AS BOOLEAN\)$/.exec(expression)?.[1]
   if (truth !== undefined) return truth === 't' ? 'true' : 'false'
   if (/^current_(?:timestamp|date|time)$/.test(expression)) return expression.toUpperCase()
-  if (/^nextval\('[^']*'\)$/.test(expression)) return `${expression.slice(0, -1)}::regclass)`
+  if (/^nextval\('[^']*'\)$/.test(expression))
+    return `${expression.slice(0, -1).replace("'main.", "'")}::regclass)`
   const text = /^(?:CAST\()?('(?:[^']|'')*')(?: AS [^()]+\))?$/.exec(expression)?.[1]
   if (text === undefined) return expression
   if (/^(?:bool|int\d|numeric)$/.test(type.name)) return text.slice(1, -1)

@@ -5,15 +5,15 @@
 import type { OwnStatement } from '../../../../engines/duckdb/memory-content.ts'
 import { sqlString } from '../../../../sql/quoting.ts'
 
-const NAMES_VIEW = `CREATE VIEW object_names AS
+const namesTable = (position: string): string => `CREATE OR REPLACE TABLE object_names AS
   SELECT 'relation' AS object_kind, c.oid AS object_id, n.nspname || '.' || c.relname AS object_path, c.relname AS object_name,
-    coalesce(path_position(n.nspname) = min(path_position(n.nspname)) OVER (PARTITION BY c.relname), false) AS object_is_visible,
+    coalesce(${position} = min(${position}) OVER (PARTITION BY c.relname), false) AS object_is_visible,
     CASE WHEN object_is_visible THEN quote_ident(c.relname) ELSE quote_ident(n.nspname) || '.' || quote_ident(c.relname) END AS object_shown
   FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
   UNION ALL SELECT 'schema', oid, nspname, nspname, true, quote_ident(nspname) FROM pg_namespace
   UNION ALL SELECT 'function', oid, 'pg_catalog.' || proname, proname, true, proname FROM pg_proc
   UNION ALL SELECT 'role', oid, rolname, rolname, true, quote_ident(rolname) FROM pg_authid
-  UNION ALL SELECT 'type', t.oid, n.nspname || '.' || t.typname, t.typname, path_position(n.nspname) IS NOT NULL, s.type_shown FROM pg_type t JOIN pg_namespace n ON n.oid = t.typnamespace JOIN type_names s ON s.type_id = t.oid
+  UNION ALL SELECT 'type', t.oid, n.nspname || '.' || t.typname, t.typname, ${position} IS NOT NULL, s.type_shown FROM pg_type t JOIN pg_namespace n ON n.oid = t.typnamespace JOIN type_names s ON s.type_id = t.oid
   UNION ALL SELECT 'type', type_id, type_shown, type_shown, true, type_shown FROM type_names WHERE type_shown NOT IN (SELECT typname FROM pg_type)`
 
 /** Kinds of objects, as errors about missing objects name them. */
@@ -210,18 +210,16 @@ function constants(names: readonly string[], value: string): OwnStatement[] {
   )
 }
 
-/** Defines the position of a schema in the search path, which the other functions use. */
-export function pathStatement(path: readonly string[]): OwnStatement {
+/** Lists the names of all objects, and whether the search path finds each without its schema. */
+export function namesStatement(path: readonly string[]): OwnStatement {
   const schemas = [
     'pg_catalog',
     ...path.flatMap((name) => (name === 'public' ? ['main', name] : name)),
   ]
-  return {
-    sql: `CREATE OR REPLACE MACRO path_position(x) AS list_position([${schemas.map(sqlString).join(', ')}], x)`,
-  }
+  return { sql: namesTable(`list_position([${schemas.map(sqlString).join(', ')}], n.nspname)`) }
 }
 
-export function functionStatements(): OwnStatement[] {
+export function functionStatements(path: readonly string[]): OwnStatement[] {
   return [
     macro('quote_ident', [
       [
@@ -229,7 +227,7 @@ export function functionStatements(): OwnStatement[] {
         `CASE WHEN regexp_full_match(x::VARCHAR, '[a-z_][a-z0-9_$]*') THEN x::VARCHAR ELSE '"' || replace(x::VARCHAR, '"', '""') || '"' END`,
       ],
     ]),
-    { sql: NAMES_VIEW },
+    namesStatement(path),
     ...Object.entries(KINDS).flatMap(([kind, shown]) => [
       macro(`${kind}_name`, [
         [

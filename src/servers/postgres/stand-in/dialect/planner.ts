@@ -165,7 +165,7 @@ export class Planner {
    * @throws MeshError, SessionError
    */
   async plan(sql: string, request?: PlanRequest): Promise<StatementPlan> {
-    const { catalog, session } = this.#deps
+    const { catalog, session, inspection, database } = this.#deps
     if (!catalog.isDuckDb || request === undefined) return await this.#planResolved(sql, request)
     const isOwnSql = session.setting?.('reedbase.dialect') === 'duckdb'
     const statement =
@@ -189,7 +189,11 @@ export class Planner {
       const plan = isOwnSql
         ? await this.#untranslated(text === sql ? sql : await this.#qualified(text))
         : await this.#planResolved(text, asked, text === sql ? statement : null)
-      const afterwards = statement === null ? undefined : recordOfNewTable(text, resolved)
+      const record = statement === null ? undefined : recordOfNewTable(text, resolved)
+      // Engines before 0.5 do not check that the table is new, so it could lose its record.
+      const isNew =
+        record !== undefined && !inspection.postgresServers.ownerOf(database).hasOlderCopies
+      const afterwards = isNew ? await this.#qualified(record) : undefined
       return { ...forClient(plan, resolved, nameMarks), afterwards }
     })
   }

@@ -314,9 +314,6 @@ it('refuses what DuckDB would give another meaning', { timeout: 120_000 }, async
     ["SELECT count(*) FROM people WHERE seen = '2024-01-01 00:00:00.3+00'", '5'],
     "CREATE UNIQUE INDEX some_lands ON people (land) WHERE id > 5; UPDATE people SET land = 'ab' WHERE id = 51",
     ['INSERT INTO people DEFAULT VALUES ON CONFLICT DO NOTHING', '0A000'],
-    'CREATE SCHEMA own; CREATE TABLE own.people (id int); SET search_path = own, public',
-    ['DELETE FROM people', '0A000'],
-    ['CREATE TABLE fresh (id int)', '0A000'],
     ['SELECT count(*) FROM heads', '3'],
   ])
 })

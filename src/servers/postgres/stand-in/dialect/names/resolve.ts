@@ -85,7 +85,7 @@ class Resolver {
     const { isChange, path, database, dialect } = this.#scope
     const [name, written, catalog = database] = parts.toReversed()
     if (name === undefined) return this.#computed()
-    if (role !== 'read' && dialect === 'postgres' && !isSpellingOf(catalog, database))
+    if (isChange && dialect === 'postgres' && !isSpellingOf(catalog, database))
       throw new SessionError(
         '0A000',
         `cross-database references are not implemented: ${parts.join('.')}`,
