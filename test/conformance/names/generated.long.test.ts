@@ -41,9 +41,11 @@ it.skipIf(postgresBin === null)('leaves all schemas as PostgreSQL does', { timeo
         ])
         const label = `${each.sql} [${each.path}]`
         if (answer.code === undefined) {
-          const differing = new Set(found).symmetricDifference(new Set(wanted ?? before))
+          const differing = [...(found ?? []), ...(wanted ?? before)].filter(
+            (line, _, all) => all.indexOf(line) === all.lastIndexOf(line),
+          )
           if (String(found) !== String(wanted ?? before))
-            faults.push(`wrong: ${label}: ${[...differing].join('; ')}`)
+            faults.push(`wrong: ${label}: ${differing.join('; ')}`)
         } else if (
           wanted !== null &&
           !(answer.code === '0A000' && KNOWN_REFUSAL.test(answer.message))

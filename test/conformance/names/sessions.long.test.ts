@@ -122,7 +122,7 @@ describe.skipIf(postgresBin === null)('names at the port', { timeout: 120_000 },
         [`SET reedbase.dialect = duckdb; DELETE FROM "T"; RESET reedbase.dialect; ${SUMS}`, '1,'],
       ] as const)
         expect.soft(await answerOf(port, sql), sql.slice(0, 80)).toBe(expected)
-      const url = `postgres://mesh@${(await node.status()).postgres}/shop?options=-csearch_path%3Dapp`
+      const url = `postgres://mesh@${node.status().postgres}/shop?options=-csearch_path%3Dapp`
       const copy = async (rest: string): Promise<string> =>
         (
           await promisify(execFile)(join(postgresBin ?? '', 'psql'), [

@@ -121,7 +121,10 @@ export class ColumnTypes {
     return this.areShared ? this.#usable(sharedNames.get(database)) : this.#ownNames
   }
 
-  /** @param isRemote whether the node has no copy, and so does not know the engine @throws MeshError */
+  /**
+   * @param isRemote whether the node has no copy, and so does not know the engine
+   * @throws MeshError
+   */
   async learnNames(ask: Ask, isRemote: boolean): Promise<KnownNames> {
     const { sharedNames, database, clock, hasOlderCopies } = this.#deps
     let names: StoredNames | null = null

@@ -1,4 +1,4 @@
-/** Resolves a session's names among the cached objects, with marks by which the engine checks them. */
+/** Resolves a session's names among the cached objects, with marks that the engine checks. */
 import type { QueryValue } from '../../../../../query-protocol/core/query-value.ts'
 import { columnsMark } from '../../../../../sql/column-marks.ts'
 import { firstWord } from '../../../../../sql/statements.ts'
@@ -28,7 +28,7 @@ export interface NamesRequest extends Pick<NameScope, 'dialect'> {
   readonly asking: (isChange: boolean) => Ask
 }
 
-/** Passes the resolved statement to `use`, which must send the marks with it. @throws SessionError */
+/** Passes the resolved statement to `use`, which must send the marks too. @throws SessionError */
 export async function withResolvedNames<T>(
   { types, session, database, isRemote }: SessionNamesDeps,
   { sql, uses, values, dialect, asking }: NamesRequest,

@@ -112,7 +112,7 @@ export class Draft {
 
   /**
    * Refuses IF EXISTS or IF NOT EXISTS where it may be only DuckDB that finds the name. Under
-   * PostgreSQL's rules, capitals were probably quoted even if a version before 0.6 has not recorded it.
+   * PostgreSQL's rules, capitals were probably quoted, which versions before 0.6 did not record.
    * @throws SessionError
    */
   checkCase(wanted: string, found?: { readonly name: string }, quoted?: readonly string[]): void {
