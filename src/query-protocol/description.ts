@@ -8,6 +8,7 @@
  */
 import { hash } from 'node:crypto'
 import { MeshError } from '../base/errors.ts'
+import type { StoredName } from '../sql/stored-names.ts'
 import { parseTableRecord } from '../sql/table-record.ts'
 import type { ColumnField } from './results/column-field.ts'
 import { encodeColumnsHeader } from './results/columns-format.ts'
@@ -65,6 +66,16 @@ export function recordDigest(comment: string | null): string {
 /** Returns a short text that changes with a table's CREATE statement. A view passes none. */
 export function definitionDigest(sql = ''): string {
   return hash('sha256', sql).slice(0, 12)
+}
+
+const digests = new WeakMap<readonly StoredName[], string>()
+
+/** Returns a short text that changes with the objects that have one name. */
+export function namesDigest(found: readonly StoredName[]): string {
+  if (found.length === 0) return 'none'
+  const digest = digests.get(found) ?? hash('sha256', JSON.stringify(found)).slice(0, 12)
+  digests.set(found, digest)
+  return digest
 }
 
 async function* noBatches(): AsyncGenerator<never, void, void> {

@@ -1,5 +1,4 @@
 /** The names of a DuckDB database's objects, among which the PostgreSQL port resolves a name. */
-import { hash } from 'node:crypto'
 import { parseTableRecord } from './table-record.ts'
 
 export interface StoredName {
@@ -53,13 +52,4 @@ export function indexNames(objects: readonly StoredName[]): StoredNames {
     ({ kind, schema, name }) => fold(`${schema}\0${kind === 'schema' ? SCHEMA_ITSELF : name}`),
   )
   return (schema, name) => byName.get(fold(`${schema}\0${name}`)) ?? []
-}
-
-const digests = new WeakMap<readonly StoredName[], string>()
-
-export function namesDigest(found: readonly StoredName[]): string {
-  if (found.length === 0) return 'none'
-  const digest = digests.get(found) ?? hash('sha256', JSON.stringify(found)).slice(0, 12)
-  digests.set(found, digest)
-  return digest
 }

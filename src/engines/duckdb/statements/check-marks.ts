@@ -5,6 +5,7 @@ import { MeshError } from '../../../base/errors.ts'
 import {
   columnsDigest,
   definitionDigest,
+  namesDigest,
   recordDigest,
 } from '../../../query-protocol/description.ts'
 import {
@@ -15,7 +16,7 @@ import {
 } from '../../../sql/column-marks.ts'
 import { replaceParameters } from '../../../sql/parameters.ts'
 import { sqlString } from '../../../sql/quoting.ts'
-import { NAMES_QUERY, namesDigest, readNames, type StoredNames } from '../../../sql/stored-names.ts'
+import { NAMES_QUERY, readNames, type StoredNames } from '../../../sql/stored-names.ts'
 import { recordParameters, TABLE_DEFINITION_QUERY } from '../../../sql/table-record.ts'
 import { describeColumns, type Prepare } from './description.ts'
 

@@ -1,8 +1,9 @@
 /** Resolves a session's names among the cached objects, with marks that the engine checks. */
 import type { QueryValue } from '../../../../../query-protocol/core/query-value.ts'
+import { namesDigest } from '../../../../../query-protocol/description.ts'
 import { columnsMark } from '../../../../../sql/column-marks.ts'
 import { firstWord } from '../../../../../sql/statements.ts'
-import { namesDigest, type StoredNames } from '../../../../../sql/stored-names.ts'
+import type { StoredNames } from '../../../../../sql/stored-names.ts'
 import { SessionError } from '../../../session-error.ts'
 import type { CatalogSession, StatementPlan } from '../../catalog/types.ts'
 import type { Ask, ColumnTypes, KnownNames } from '../column-types.ts'
