@@ -1,8 +1,9 @@
-/** Resolves a session's names among the cached objects, with marks by which the engine checks them. */
+/** Resolves a session's names among the cached objects, with marks that the engine checks. */
 import type { QueryValue } from '../../../../../query-protocol/core/query-value.ts'
+import { namesDigest } from '../../../../../query-protocol/description.ts'
 import { columnsMark } from '../../../../../sql/column-marks.ts'
 import { firstWord } from '../../../../../sql/statements.ts'
-import { namesDigest, type StoredNames } from '../../../../../sql/stored-names.ts'
+import type { StoredNames } from '../../../../../sql/stored-names.ts'
 import { SessionError } from '../../../session-error.ts'
 import type { CatalogSession, StatementPlan } from '../../catalog/types.ts'
 import type { Ask, ColumnTypes, KnownNames } from '../column-types.ts'
@@ -28,7 +29,7 @@ export interface NamesRequest extends Pick<NameScope, 'dialect'> {
   readonly asking: (isChange: boolean) => Ask
 }
 
-/** Passes the resolved statement to `use`, which must send the marks with it. @throws SessionError */
+/** Passes the resolved statement to `use`, which must send the marks too. @throws SessionError */
 export async function withResolvedNames<T>(
   { types, session, database, isRemote }: SessionNamesDeps,
   { sql, uses, values, dialect, asking }: NamesRequest,
