@@ -92,7 +92,17 @@ async function move(mesh: TestMesh): Promise<void> {
 
   // A node that serves the newest state of a history has no reason for an alert.
   await expectRows(first, '1,2')
-  await untilCurrent(await start('three', '--db', `shop=${file},role=primary,archive=${url}`))
+  const three = await start('three', '--db', `shop=${file},role=primary,archive=${url}`)
+  await untilCurrent(three)
+
+  for (const history of await histories())
+    for (const name of await readdir(join(url, history, 'blocks')))
+      await rm(join(url, history, 'blocks', name))
+  await until('the alert of lost blocks', async () =>
+    (await archiveAt(three))?.problem?.reason.includes('lost objects'),
+  )
+  await rm(join(three.dataDir, 'copies/shop/archive.json'))
+  await untilCurrent(three)
 }
 
 async function promote(node: NodeProcess): Promise<void> {

@@ -63,7 +63,7 @@ export class Archiver {
   #history: ArchivedHistory | null = null
   #writer: HistoryWriter | null = null
   #newer: ArchiveRecord['newer']
-  #isRecorded = false
+  #recorded: ArchiveRecord | null = null
   #sentBytes = 0
   #isUpkeeping = false
   // These times are monotonic, so that a wrong clock cannot hide the age of the archive.
@@ -224,27 +224,36 @@ export class Archiver {
     this.#history = history
     this.#upkeptMs = -Infinity
     this.#newer = newer ?? (record?.history === history.id ? record.newer : undefined)
-    this.#isRecorded = false
+    writer.isDamaged = record?.history === history.id && record.isDamaged === true
+    this.#recorded = null
     await this.#attempt('record', () => this.#record())
     return writer
   }
 
-  /** Records the writer's history. Fails while the operator has not accepted a newer archive. */
+  /** Records the writer's history. Fails while the operator has a finding to accept. */
   async #record(): Promise<boolean> {
     const {
       folder,
       settings: { url },
     } = this.#deps
-    if (this.#writer === null || this.#stopped.signal.aborted) return false
-    const isDeleted = this.#isRecorded && !existsSync(archiveRecordPathOf(folder))
-    if (isDeleted) this.#newer = undefined
-    if (isDeleted || !this.#isRecorded)
-      await writeRecord(folder, { url, history: this.#writer.history.id, newer: this.#newer })
-    this.#isRecorded = true
-    if (this.#newer === undefined) return true
-    throw this.#newerError(
-      this.#newer,
-      `New commits are archived meanwhile. To accept the database as it is, delete ${archiveRecordPathOf(folder)}.`,
+    const [writer, path] = [this.#writer, archiveRecordPathOf(folder)]
+    if (writer === null || this.#stopped.signal.aborted) return false
+    if (this.#recorded !== null && !existsSync(path)) {
+      this.#newer = undefined
+      this.#recorded = null
+      writer.isDamaged = false
+    }
+    const { history, isDamaged } = writer
+    const record = { url, history: history.id, newer: this.#newer, isDamaged }
+    if (this.#recorded?.isDamaged !== isDamaged) await writeRecord(folder, record)
+    this.#recorded = record
+    const accept = (what: string): string =>
+      `New commits are archived meanwhile. To accept the ${what} as it is, delete ${path}.`
+    if (this.#newer !== undefined) throw this.#newerError(this.#newer, accept('database'))
+    if (!isDamaged) return true
+    throw archiveError(
+      'it has lost objects, so earlier moments may be damaged',
+      `Run rdb archive:verify ${url}. ${accept('archive')}`,
     )
   }
 

@@ -58,6 +58,8 @@ export class HistoryWriter {
   /** The blocks that the next state may use, by hash: the newest state's, and its own so far. */
   #names = new Map<string, string>()
   #isNewestWhole = true
+  /** Whether objects have vanished. It stays until the operator has accepted that. */
+  isDamaged = false
 
   private constructor(deps: WriterDeps, { history, lastNumber, newest, currentMs }: Survey) {
     this.#deps = deps
@@ -223,6 +225,7 @@ export class HistoryWriter {
   #handleLoss(what: string): void {
     const { database, log } = this.#deps
     this.#isNewestWhole = false
+    this.isDamaged = true
     log.warn(
       { database },
       `The archive of ${database} is missing ${what}, and gets a new state. Earlier states may be damaged: run rdb archive:verify, and remove any rule of the bucket that deletes old objects.`,

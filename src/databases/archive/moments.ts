@@ -29,7 +29,20 @@ export interface MomentView {
   readonly isBeforeGap: boolean
 }
 
-export function covers({ untilMs, isNextLost }: Span, wallMs: number): boolean {
+/**
+ * Returns the states that stand for a moment, from the result of `spansBefore`. A clock that was
+ * ahead lets an idle state claim the future, which must not fill the gap after a later state.
+ */
+export function statesOf(spans: readonly Span[], wallMs: number): Manifest[] {
+  const states: Manifest[] = []
+  let beforeGap = 0
+  for (const span of spans)
+    if (!covers(span, wallMs)) beforeGap = Math.max(beforeGap, span.manifest.number)
+    else if (span.manifest.number > beforeGap) states.push(span.manifest)
+  return states
+}
+
+function covers({ untilMs, isNextLost }: Span, wallMs: number): boolean {
   return wallMs <= untilMs + (isNextLost ? 0 : COVERED_MS)
 }
 

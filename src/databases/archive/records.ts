@@ -16,6 +16,8 @@ const recordSchema = z.object({
   history: z.string().optional(),
   /** The last archived state with commits that the database may lack. */
   newer: z.object({ history: z.string(), wallMs: z.int().nonnegative() }).optional(),
+  /** Whether objects have vanished from the history. */
+  isDamaged: z.boolean().optional(),
 })
 
 /** Tells a lost archive from a new one. The operator deletes it to accept the archive as it is. */

@@ -5,7 +5,7 @@ import { type WriteOptions, writeState } from '../replication/backups/write-stat
 import { archiveError, DamagedObject } from './archive-error.ts'
 import { timeText } from './archive-text.ts'
 import { ArchivedHistory, type Manifest, sizeOf, type Survey } from './history.ts'
-import { covers, type Span, spansBefore } from './moments.ts'
+import { type Span, spansBefore, statesOf } from './moments.ts'
 import type { ObjectStore } from './stores/object-store.ts'
 import { firstWhole, laterThan } from './whole-states.ts'
 
@@ -121,8 +121,7 @@ async function find(store: ObjectStore, wanted: Wanted): Promise<Finding[]> {
       findings.push({ ...survey, matches: survey.newest ? [survey.newest] : [] })
     else {
       const spans = await spansBefore(survey, wallMs)
-      const matches = spans.filter((span) => covers(span, wallMs)).map(({ manifest }) => manifest)
-      findings.push({ ...survey, matches, before: spans[0] })
+      findings.push({ ...survey, matches: statesOf(spans, wallMs), before: spans[0] })
     }
   }
   return findings

@@ -376,6 +376,15 @@ describe('an archive', () => {
     },
   )
 
+  it('fills no gap with a state that was idle while the clock was ahead', async () => {
+    const { save } = await threeStates()
+    nowMs = HOUR_MS
+    await save('c')
+    nowMs = 60_000
+    await save('d')
+    await expect(restored(600_000)).rejects.toThrow('does not cover')
+  })
+
   it('warns of a moment that the clock has passed twice', async () => {
     const { save } = await threeStates()
     nowMs = 5_000
