@@ -7,6 +7,8 @@ export interface StoredName {
   readonly name: string
   /** The `quoted` of a table's record. */
   readonly quoted?: readonly string[] | undefined
+  /** Whether it has capitals and no record, beside tables whose capitals were quoted. */
+  readonly isAmongQuoted?: boolean
 }
 
 /** Returns the objects that DuckDB, which ignores case, finds by a name. */
@@ -45,10 +47,13 @@ export function indexNames(objects: readonly StoredName[]): StoredNames {
   const quoted = new Set(
     objects.flatMap((each) => (each.quoted?.includes(each.schema) ? each.schema : [])),
   )
+  const isAmongQuoted = objects.some((each) => each.quoted?.includes(each.name) === true)
   const byName = Map.groupBy(
-    objects.map((each) =>
-      each.kind === 'schema' && quoted.has(each.name) ? { ...each, quoted: [each.name] } : each,
-    ),
+    objects.map((each): StoredName => {
+      if (each.kind === 'table' || each.name === fold(each.name)) return each
+      if (each.kind === 'schema' && quoted.has(each.name)) return { ...each, quoted: [each.name] }
+      return { ...each, isAmongQuoted }
+    }),
     ({ kind, schema, name }) => fold(`${schema}\0${kind === 'schema' ? SCHEMA_ITSELF : name}`),
   )
   return (schema, name) => byName.get(fold(`${schema}\0${name}`)) ?? []

@@ -100,6 +100,10 @@ describe.skipIf(postgresBin === null)('names at the port', { timeout: 120_000 },
         ['ALTER TABLE t RENAME TO T', 'DELETE FROM "T" RETURNING n', '21'],
         ['ALTER TABLE T RENAME TO t', 'DELETE FROM "T"', '42P01'],
         ['CREATE TABLE Native (Id int)', 'INSERT INTO native (id) VALUES (4) RETURNING ID', '4'],
+        ['CREATE SEQUENCE OrderIds', "SELECT nextval('OrderIds')", '1'],
+        ['CREATE VIEW Big AS SELECT 1', 'DROP VIEW big', '42P01'],
+        ['SELECT 1', 'DROP VIEW IF EXISTS Big; CREATE VIEW Big AS SELECT 2; TABLE big', '2'],
+        ['CREATE SCHEMA Sales', 'CREATE SCHEMA IF NOT EXISTS Sales; DROP SCHEMA Sales', ''],
         ['SELECT 1', 'SET search_path = app; SELECT "ID" FROM "NATIVE"', '4'],
       ] as const) {
         await collect((await node.query(change, { database: 'shop' })).rows())
@@ -119,6 +123,7 @@ describe.skipIf(postgresBin === null)('names at the port', { timeout: 120_000 },
         ['INSERT INTO t FROM only_public', '42P01'],
         ['CREATE OR REPLACE TABLE "T" (n int)', '0A000'],
         ["SELECT set_config('search_path', lower('PUBLIC'), false)", '0A000'],
+        ["SELECT set_config(k, 'public', false) FROM (VALUES ('search_path')) v (k)", '0A000'],
         [`SET reedbase.dialect = duckdb; DELETE FROM "T"; RESET reedbase.dialect; ${SUMS}`, '1,'],
       ] as const)
         expect.soft(await answerOf(port, sql), sql.slice(0, 80)).toBe(expected)

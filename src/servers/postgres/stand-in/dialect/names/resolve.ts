@@ -54,6 +54,7 @@ export function resolveNames(
     const value = parameter === undefined ? '' : values?.[parameter]
     if (value === undefined) continue
     const written = typeof value === 'string' && value !== '' ? nameParts(value) : use.parts
+    resolver.typed = () => (typeof value === 'string' && value !== '' ? value : typedName(sql, use))
     const parts = resolver.resolve({ ...use, parts: written })
     if (parts === null) continue
     const name = parts.map(nameSql).join('.')
@@ -68,7 +69,14 @@ export function resolveNames(
   return { text, values, newTable: resolver.newTable, quoted: resolver.quoted }
 }
 
+function typedName(sql: string, { at, parts }: NameUse): string {
+  const text = new StatementText(sql)
+  return text.written(text.tokens[at]?.kind === 'string' ? at : at + 2 * parts.length - 2)
+}
+
 class Resolver {
+  /** Returns the current name with the capitals that the client has typed. */
+  typed = (): string => ''
   newTable: Resolved['newTable'] = null
   readonly quoted: string[] = []
   readonly #scope: NameScope
@@ -140,12 +148,18 @@ class Resolver {
       .filter((each) => (each.kind === 'type') === (kind === 'type'))
   }
 
-  /** Only tables record their quoted names, so a change must spell any other object exactly. */
-  #fits(written: string, { kind, name, quoted }: StoredName, role: NameUse['role']): boolean {
+  /**
+   * Only tables record their quoted names. So a change must type the capitals of any other object,
+   * and quote them if the database's tables have quotes.
+   */
+  #fits(written: string, stored: StoredName, role: NameUse['role']): boolean {
+    const { kind, name, quoted, isAmongQuoted } = stored
     const { dialect } = this.#scope
+    if (dialect === 'duckdb' || written === name) return true
     const isExact =
       dialect === 'postgres' && role !== 'read' && kind !== 'table' && kind !== 'index'
-    return dialect === 'duckdb' || isSpellingOf(written, name, isExact ? [name] : quoted)
+    if (isExact && (isAmongQuoted || !this.typed().includes(name))) return false
+    return isSpellingOf(written, name, quoted)
   }
 
   /** Whether the schema has the object. @throws SessionError if that is of another kind */

@@ -18,10 +18,12 @@ export function searchPathOf(session: CatalogSession): string[] {
 /** Refuses to set the path within a query, where that would have no effect. @throws SessionError */
 export function checkPathCalls({ sql, tree }: Parsed, values: readonly QueryValue[]): void {
   if (!/set_config/i.test(sql)) return
+  const mayNamePath = [sql, ...values].some(
+    (one) => typeof one === 'string' && /search_path/i.test(one),
+  )
+  const isPath = (name?: string | null): boolean =>
+    name ? fold(name) === 'search_path' : mayNamePath
   for (const { funcname, args } of findAll(tree, 'FuncCall'))
-    if (
-      lastName(funcname) === 'set_config' &&
-      textOf(listOf(args)[0], values)?.toLowerCase() === 'search_path'
-    )
+    if (lastName(funcname) === 'set_config' && isPath(textOf(listOf(args)[0], values)))
       throw unsupported('setting search_path within a computation', 'Use SET search_path.')
 }
