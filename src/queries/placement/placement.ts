@@ -162,9 +162,14 @@ export class Placement {
       ask: async ({ peerId }, { after = '' }, { controller }) => {
         if (!(await database.reads.reaches(peerId, after)))
           throw behindError(database.name, peerId, database.consistencyOf(asked.hints))
-        // The peer may have been given up during the question. That reason lets the next one try.
+        // The peer may have been given up meanwhile. That reason lets the next one try.
         controller.signal.throwIfAborted()
-        connection = await connectAt(peerId, anySignal([signal, controller.signal]))
+        try {
+          connection = await connectAt(peerId, anySignal([signal, controller.signal]))
+        } catch (error) {
+          if (!signal.aborted) controller.signal.throwIfAborted()
+          throw error
+        }
         return { ...CONNECTED, route: null }
       },
       runHere: async (_request, route) => {
