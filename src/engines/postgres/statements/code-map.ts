@@ -57,10 +57,14 @@ export type StoredObject = readonly [
 const SESSION_LOCK = /^pg_(?:try_)?advisory_lock(?:_shared)?\($/
 const TRANSACTION_LOCK = /^pg_(?:try_)?advisory_xact_lock(?:_shared)?\($/
 const SET_OR_LISTEN =
-  /(?:^|[;'$]|\b(?:begin|then|else|loop))\s*(?:listen\s|set\s+(?!local|constraints|transaction))/i
-const KEPT_OBJECT = /\btemp(?:orary)?\s+(?:table|view|sequence)\b|\bpg_temp\.|\bwith\s+hold\b/i
+  /(?:^|[;'$]|\b(?:begin|then|else|loop))\s*(?:listen\s|set\s+(?!(?:local|constraints|transaction)\s))/i
+const KEPT_OBJECT =
+  /\btemp(?:orary)?\s+(?:table|view|sequence)\b|\bpg_temp\.|\bwith\s+hold\b|\bprepare\s+\w+\s*(?:\(|as\b)/i
 const DROPPED_ON_COMMIT = /\bon\s+commit\s+drop\b/i
+const COMMENT = /--.*|\/\*[^]*?(?:\*\/|$)/g
 const COMMITS = /(?:commit|rollback)\s*(?:[;(]|and\b)/i
+/** `row.name` may call a function. */
+const FIELD = /\.\s*"?(\w+)/g
 const WRITES = /\b(?:insert|update|delete|merge|truncate)\b/i
 /** Functions that read relations which the statement names only in a string, or not at all. */
 const READ_ANY = ['table', 'schema', 'database'].flatMap((what) => [
@@ -130,6 +134,8 @@ export class CodeMap {
         else if (!CONTEXT_SETTINGS.includes(setting)) this.#add(key, Effect.hidesLocalSetting)
       this.#add(key, stateShownBy(code))
       const used = namesIn(code)
+      for (const [, field = ''] of code.toLowerCase().matchAll(FIELD))
+        if (withBody.has(field)) used.push(`${field}(`)
       for (const one of WRITES.test(code) ? [...used, ...used.map(changeOf)] : used) uses(key, one)
     }
     for (const [kind, name] of objects)
@@ -189,9 +195,14 @@ export class CodeMap {
 export function stateShownBy(code: string): number {
   const { configures, isHidden } = settingsIn(code)
   if (isHidden) return PINNING | Effect.hidesSetting
-  if (KEPT_OBJECT.test(code) && !DROPPED_ON_COMMIT.test(code)) return PINNING
-  const leavesState = configures || SET_OR_LISTEN.test(code)
-  return (leavesState ? Effect.leavesState : 0) | (COMMITS.test(code) ? Effect.commits : 0)
+  // What looks like a comment may be part of a string, so both readings count.
+  const both = `${code};${code.replace(COMMENT, ' ')}`
+  const pins = both.split(';').some((one) => KEPT_OBJECT.test(one) && !DROPPED_ON_COMMIT.test(one))
+  return (
+    (pins ? PINNING : 0) |
+    (configures || SET_OR_LISTEN.test(both) ? Effect.leavesState : 0) |
+    (COMMITS.test(both) ? Effect.commits : 0)
+  )
 }
 
 function changeOf(table: string): string {

@@ -114,6 +114,8 @@ export class Forwarder {
     }
     this.sent.add(messages, machine.isInTransaction)
     this.#write(machine.toServer(messages))
+    const warning = machine.takeWarning()
+    if (warning !== null) this.#parts.output.write(new ServerMessages().notice(warning).take())
     if (end === 'in-block') source.consistency?.handleCommit('none')
     else if (end === 'idle' && !machine.isHolding)
       source.consistency?.handleCommit(this.#askPosition())
@@ -193,7 +195,8 @@ export class Forwarder {
     if (!this.sent.isEmpty) this.#handleAnswered()
     if (machine.isTerminated) return output.end()
     const next = machine.next()
-    if (next !== null) link.current.write(next)
+    if (session.state === 'closed' && link.isShared) return
+    if (next !== null) this.#parts.link.current?.write(next)
     if (!machine.isReady) return
     this.wake()
     if (!machine.isIdle) return

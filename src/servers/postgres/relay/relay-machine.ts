@@ -25,7 +25,7 @@ import { Responses } from './translation/responses.ts'
 import { Restores, runOwn } from './translation/restores.ts'
 import { PoolerRequests } from './pooler/pooler-requests.ts'
 import { SharedSession } from './pooler/shared-session.ts'
-import { readState, RESET_QUERY, settingsQuery } from './state/session-state.ts'
+import { settingsQuery } from './state/session-state.ts'
 
 const SYNC_MESSAGE = new MessageWriter().sync().take()
 /** Settings that drivers send, and that need no right. */
@@ -45,8 +45,8 @@ export interface RelayMachineDeps {
   readonly onSettings?: ((settings: ReadonlyMap<string, string>) => void) | undefined
   /** Absent: LISTEN pins the connection. */
   readonly listening?: Listening
-  /** Ends the session, because its settings could not be taken from a pooler's server session. */
-  readonly onSettingsLost?: () => void
+  /** Ends the session, because this state was lost with a pooler's server session. */
+  readonly onStateLost?: (state: string) => void
 }
 
 export class RelayMachine {
@@ -153,7 +153,7 @@ export class RelayMachine {
 
   /** Whether a change of the session may be lost with the connection. */
   get isStateUnknown(): boolean {
-    if (this.#pooler !== null) return this.#pooler.isHolding
+    if (this.#pooler !== null) return this.#pooler.session.hasNewSettings && this.holdsServer
     return this.#tracker.isAsking || (this.#tracker.mustAsk && !this.isInTransaction)
   }
 
@@ -198,7 +198,7 @@ export class RelayMachine {
   get pin(): string | null {
     if (this.#statements.isFull) return 'its prepared statements'
     const isListening = this.#link !== null && this.channels.length > 0 && !this.#mayShareListening
-    return this.#tracker.pin ?? (isListening ? 'LISTEN' : null)
+    return this.#pooler?.hold.pin ?? this.#tracker.pin ?? (isListening ? 'LISTEN' : null)
   }
 
   /** Whether the client has sent Terminate. */
@@ -224,23 +224,25 @@ export class RelayMachine {
     return this.#setUp(link) ?? this.next()
   }
 
-  #openPooler({ reported }: LinkState): PoolerRequests {
-    const session = new SharedSession(this.#deps.code, () => this.#tracker.settings)
+  #openPooler(link: LinkState): PoolerRequests {
+    const tracker = this.#tracker
+    const session = new SharedSession(this.#deps.code, () => tracker.settings)
     const deps = { statements: this.#statements, batches: this.#batches, errors: this.errors }
-    return new PoolerRequests(session, { ...deps, reported })
+    const onLost = (state: string): void => this.#deps.onStateLost?.(state)
+    return new PoolerRequests(session, { ...deps, tracker, link, onLost })
   }
 
-  /** Reads and resets the settings of a server session that the relay holds, and lets it go. */
-  #release(pooler: PoolerRequests, link: LinkState): Buffer {
-    return this.#query(
-      `${this.#tracker.stateQuery}; ${RESET_QUERY}; COMMIT`,
-      ({ value, error }) => {
-        // A pooler closes the server session of a client that leaves within a block.
-        if (error !== null || value === null) return this.#deps.onSettingsLost?.()
-        pooler.isHolding = false
-        this.#tracker.handleSharedReset(link, readState(value))
-      },
-    )
+  /** Whether the relay holds a pooler's server session, which must end if the client leaves. */
+  get holdsServer(): boolean {
+    return this.#pooler?.hold.isHeld === true
+  }
+
+  /** Returns a warning about the messages that were last sent, or null. */
+  takeWarning(): ReportFields | null {
+    if (this.#pooler === null || this.isWithinMessage) return null
+    const { warning } = this.#pooler.session
+    this.#pooler.session.warning = null
+    return warning
   }
 
   /** Returns the query for a question of the relay's own. The server must be quiet. */
@@ -262,7 +264,8 @@ export class RelayMachine {
     const link = this.#link as LinkState
     const tracker = this.#tracker
     if (this.isInTransaction) return null
-    if (this.#pooler?.isHolding === true) return this.#release(this.#pooler, link)
+    const step = this.#pooler?.hold.next() ?? null
+    if (step !== null) return this.ask(step)
     tracker.handleTransactionEnd(link)
     const lookUp = this.#findLostState()
     if (lookUp !== null) return lookUp

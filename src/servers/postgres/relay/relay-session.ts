@@ -91,7 +91,7 @@ export class RelaySession implements ClientSession, LinkReceiver {
         access.handleSettings(reported)
         source.handleSettings?.(reported)
       },
-      onSettingsLost: () => this.#forwarder.end(lostWith('its last settings')),
+      onStateLost: (state) => this.#forwarder.end(lostWith(state)),
       processId,
       pin: () => link.pinIfAllowed(),
       listening,

@@ -216,7 +216,8 @@ export class SessionLink {
   }
 
   release(state: Parameters<ServerLink['release']>[0], nextSettings?: string): void {
-    this.current?.release(state, this.isShared ? '' : nextSettings)
+    const { holdsServer } = this.#deps.machine
+    this.current?.release(holdsServer ? 'broken' : state, this.isShared ? '' : nextSettings)
     this.forget()
   }
 

@@ -8,6 +8,8 @@ type Settings = ReadonlyMap<string, string>
 const KEPT_BY_POOLERS =
   /^(?:application_name|client_encoding|datestyle|standard_conforming_strings|timezone)$/i
 const OF_OUTPUT = /^(?:client_min_messages|intervalstyle|bytea_output|extra_float_digits)$/
+/** VACUUM or CREATE INDEX CONCURRENTLY has the same result whatever these are. */
+const OF_EFFORT = /_timeout$|_mem$|^max_parallel_|^vacuum_cost_|^enable_|^jit|\./
 const DEFAULT_MODE = /^default_(transaction_\w+)$/
 
 export function keptByPooler(settings: Settings): Settings {
@@ -20,8 +22,10 @@ export class CarriedSettings {
   readonly values: Settings
   readonly sets: readonly string[]
   readonly resets: readonly string[]
-  /** Whether they only shape the output, so that maintenance means the same without them. */
-  readonly areOfOutput: boolean
+  /** The names of those that do more than shape the output. */
+  readonly weighty: readonly string[]
+  /** Whether maintenance could have another result without them. */
+  readonly mayChangeMaintenance: boolean
 
   constructor(all: Settings) {
     const entries = [...all]
@@ -36,6 +40,10 @@ export class CarriedSettings {
       (DEFAULT_MODE.exec(name) ?? [name]).map((one) => setStatement(one, value)),
     )
     this.resets = entries.map(([name]) => `RESET ${sqlIdentifier(name)}`).reverse()
-    this.areOfOutput = entries.every(([name]) => OF_OUTPUT.test(name))
+    // With an empty path, as PostgreSQL's own tools set it, each name has its schema.
+    this.weighty = entries
+      .filter(([name, value]) => !OF_OUTPUT.test(name) && !(name === 'search_path' && value === ''))
+      .map(([name]) => name)
+    this.mayChangeMaintenance = this.weighty.some((name) => !OF_EFFORT.test(name))
   }
 }

@@ -37,7 +37,7 @@ export interface Question {
 const NAMES_MAX = 4_000
 /** Limit for the settings that are tracked by name for a session. */
 const SETTING_NAMES_MAX = 512
-const UNREPORTED = 'state that the server does not report'
+export const UNREPORTED = 'state that the server does not report'
 
 export class SessionTracker {
   readonly #statements: ClientStatements
@@ -165,14 +165,20 @@ export class SessionTracker {
     if (this.#mayHaveState || this.#hasWritten) this.#handleTraces(link)
   }
 
-  /** Behind a transaction pooler, a statement can leave nothing but settings. */
-  handleSharedText({ settingNames }: TextMarks): void {
+  /** Behind a transaction pooler, `SharedSession` decides when the server is asked. */
+  handleSharedText({ settingNames }: Pick<TextMarks, 'settingNames'>): void {
     for (const name of settingNames) this.#track(name.toLowerCase())
   }
 
-  /** Handles the reset of a session behind a transaction pooler, which had this state before. */
-  handleSharedReset(link: LinkState, state?: SessionState): void {
-    this.#handleSettings(state ?? { settings: new Map(), defaults: [] }, link)
+  /** Takes the settings that a transaction has left behind a transaction pooler. */
+  handleSharedSettings(state: SessionState, link: LinkState): void {
+    this.#handleSettings(state, link)
+    this.#mustRestore = false
+    this.handleSetUp(link)
+  }
+
+  handleSharedDiscard(link: LinkState): void {
+    this.#handleSettings({ settings: new Map(), defaults: [] }, link)
     link.settings = ''
     this.#mustRestore = true
   }

@@ -5,14 +5,16 @@ import {
   stateShownBy,
   type CodeMap,
 } from '../../../../engines/postgres/statements/code-map.ts'
+import { namesIn } from '../../../../engines/postgres/statements/code-text.ts'
 import { SqlLexer } from '../../../../sql/lexer.ts'
-import { marksOf, type TextMarks } from './statement-text.ts'
+import { marksOf, SEARCHED_CHARACTERS_MAX, type TextMarks } from './statement-text.ts'
 
 /** Patterns for the words of a statement outside its parentheses. The first match counts. */
 const FORMS = {
   /** The server refuses these within a transaction. */
   alone:
-    /^(?:vacuum|(?:commit|rollback) prepared|alter system|(?:create|drop) (?:database|tablespace)|\w+ subscription|(?:create|drop|alter) (?:.* )?concurrently|reindex (?:schema|database|system|\w+ concurrently)) /,
+    /^(?:vacuum|alter system|(?:create|drop) (?:database|tablespace)|\w+ subscription|(?:create|drop|alter) (?:.* )?concurrently|reindex (?:schema|database|system|\w+ concurrently)) /,
+  'end-prepared': /^(?:commit|rollback) prepared /,
   'discard-all': /^discard all /,
   begin: /^(?:begin|start) /,
   chain: /^(?:commit|end|rollback|abort) (?:\w+ )?and chain /,
@@ -34,8 +36,17 @@ export interface TextStatement {
   /** The sum of `Effect` that its own text shows. */
   readonly shown: number
   readonly marks: TextMarks
+  /** The indexes of the parameters that give `set_config` a name. */
+  readonly nameParameters: readonly number[]
 }
 
+const NAMED_BY_PARAMETER = /\bset_config\s*\(\s*\$(\d+)(?:::\w+)?\s*,/gi
+/** The server lists these settings, so their names need not be known. */
+const NAMED_BY_LIST =
+  /\bset_config\s*\(\s*name\s*,(?=[^()]*\)\s*from\s+(?:pg_catalog\.)?pg_settings\b)/gi
+const NAMED = "set_config('',"
+const TEMPORARY =
+  /^create (?:\w+ ){0,3}temp(?:orary)? (?!.*on commit drop )| into temp| pg_temp |^prepare (?!transaction $)|^declare .*with hold /
 const WORDS_MAX = 16
 const CACHED_CHARACTERS_MAX = 4 << 10
 const cached = new RecentMap<string, readonly TextStatement[]>(1_000)
@@ -50,7 +61,7 @@ export function statementsOf(text: string): readonly TextStatement[] {
 export function effectsOf({ form, shown, marks }: TextStatement, map: CodeMap): number {
   const stored = map.effectsOf(marks.names, marks.writes || marks.mayLeaveState)
   if (form === 'alone' || form === 'discard-all') return 0
-  return shown | (form === 'definition' ? stored & ~Effect.pins : stored)
+  return shown | (form === 'definition' ? stored & ~(Effect.hidesSetting | Effect.lasts) : stored)
 }
 
 /** A semicolon ends no statement within parentheses, or between BEGIN ATOMIC and its END. */
@@ -77,20 +88,31 @@ function split(text: string): TextStatement[] {
 
 function describe(sql: string, words: string, end: number): TextStatement {
   const forms = Object.keys(FORMS) as Array<keyof typeof FORMS>
-  const marks = marksOf(sql)
+  const takesNames = !/^(?:do|prepare) /.test(words) && marksOf(sql).hasHiddenSetting
+  const named = takesNames
+    ? sql.replace(NAMED_BY_PARAMETER, NAMED).replace(NAMED_BY_LIST, NAMED)
+    : sql
+  const isLong = sql.length > SEARCHED_CHARACTERS_MAX
+  const marks = isLong ? { ...marksOf(named), names: namesIn(sql) } : marksOf(named)
   // A string that only mentions `set_config` runs nothing.
   const maySet =
     /^(?:set|reset) /.test(words) ||
     marks.names.some((name) => name === 'set_config(' || name === 'pg_settings')
-  const pins = marks.listens || (marks.hasHiddenSetting ? maySet : marks.pins)
+  const sets =
+    (maySet && (marks.changesState || marks.mayReset)) || /^(?:explain .*)?execute /.test(words)
   return {
     form: forms.find((form) => FORMS[form].test(words)),
     end,
     takesChain: /^(?:commit|end) (?:\w+ )?$/.test(words),
     shown:
-      (pins ? Effect.pins : 0) |
-      (maySet && (marks.changesState || marks.mayReset) ? Effect.leavesState : 0) |
+      (marks.pins || TEMPORARY.test(words) ? Effect.pins : 0) |
+      (marks.hasLastingState ? Effect.lasts : 0) |
+      (maySet && marks.hasHiddenSetting ? Effect.hidesSetting : 0) |
+      (sets ? Effect.leavesState : 0) |
       (words.startsWith('do ') ? stateShownBy(sql) : 0),
     marks,
+    nameParameters: takesNames
+      ? Array.from(sql.matchAll(NAMED_BY_PARAMETER), ([, number]) => Number(number) - 1)
+      : [],
   }
 }

@@ -43,7 +43,7 @@ export interface TextMarks {
 }
 
 /** Longer texts are not split into statements, and are assumed to do anything. */
-const SEARCHED_CHARACTERS_MAX = 64 << 10
+export const SEARCHED_CHARACTERS_MAX = 64 << 10
 /** PostgreSQL truncates identifiers to this length. */
 const NAME_BYTES_MAX = 63
 const wordsOf = (text: string): ReadonlySet<string> => new Set(text.split(' '))

@@ -169,7 +169,7 @@ export class Requests {
     const link = this.#deps.link()
     if (link.isShared) {
       this.#session.tracker.handleSharedText(marks)
-      return true
+      return !marks.pins || this.#deps.mayPin()
     }
     const pins = marks.pins || (marks.listens && !this.#deps.mayShareListening())
     if (pins ? !this.#deps.pin() : this.#session.tracker.mayPin(marks) && !this.#deps.mayPin())

@@ -7,6 +7,7 @@ import {
   MessageSplitter,
 } from '../../../../engines/postgres/wire/message-splitter.ts'
 import { BackendMessage } from '../../../../engines/postgres/wire/message-types.ts'
+import { QUERY_CANCELLED } from '../failures/cancelled-batch.ts'
 import { readReport } from '../failures/report.ts'
 import type { ServerErrors } from '../failures/server-errors.ts'
 import type { Listening } from '../listening/listening.ts'
@@ -124,9 +125,11 @@ export class Responses {
     if (type === BackendMessage.ready) {
       this.#transaction = chunk[at + MESSAGE_HEAD_BYTES] as number
       if (this.#session.batches.expectsNoReady) return true
+      const hold = this.#deps.pooler()?.hold
+      if (hidden === null) hold?.handleReady(this.block, this.#session.batches.running - 1)
+      else hold?.handleOwnReady(this.block)
+      if (hold?.isHeld === true) this.#transaction = chunk[at + MESSAGE_HEAD_BYTES] = IDLE
       if (hidden === null) {
-        if (this.isInTransaction && this.#deps.pooler()?.claimsBlock() === true)
-          this.#transaction = chunk[at + MESSAGE_HEAD_BYTES] = IDLE
         this.#deps.errors.refusal = null
         this.#session.restores.handleReady()
         this.#session.runs.handleReady(this.#transaction !== IDLE)
@@ -155,7 +158,11 @@ export class Responses {
       if (type === BackendMessage.dataRow) hidden.value = valueAt(chunk, at)
       return false
     }
-    if (this.#session.restores.hides(type)) return false
+    const isOwn = this.#session.restores.hides(type)
+    const hold = type === BackendMessage.commandComplete ? this.#deps.pooler()?.hold : undefined
+    if (hold !== undefined && textAt(chunk, at + MESSAGE_HEAD_BYTES) === 'COMMIT')
+      hold.handleCommit(this.#session.batches.running - (isOwn ? 1 : 0))
+    if (isOwn) return false
     if (type === BackendMessage.closeComplete)
       this.#session.restores.hide((this.#session.statements.ownResponses ?? 1) - 1)
     if (type === BackendMessage.parseComplete || type === BackendMessage.closeComplete)
@@ -182,8 +189,7 @@ export class Responses {
     }
     const tag = textAt(chunk, body)
     this.#session.tracker.handleTag(tag, this.#transaction === IDLE)
-    if (tag === 'DISCARD ALL' && this.#deps.pooler() !== null)
-      this.#session.tracker.handleSharedReset(this.#deps.link())
+    if (tag === 'DISCARD ALL') this.#deps.pooler()?.hold.handleDiscarded()
     this.#session.runs.handleTag(tag)
   }
 
@@ -203,6 +209,8 @@ export class Responses {
     if (hidden !== null) hidden.error = report
     this.#session.batches.handleError()
     this.#session.checks.handleError()
+    // The client must not take a committed write for a cancelled one.
+    if (report['C'] === QUERY_CANCELLED['C'] && this.#deps.pooler()?.hold.isCommitted) return false
     const passes = this.#deps.errors.handle(report, hidden !== null, (position) =>
       this.#session.restores.positionOf(position),
     )

@@ -41,8 +41,12 @@ GRANT ALL ON ALL TABLES IN SCHEMA public TO web`
 const READ = `SELECT current_user, string_agg(tenant, '' ORDER BY tenant) FROM orders`
 const STATE = `SELECT current_user, session_user, coalesce(current_setting('app.tenant', true), ''),
   current_setting('search_path'), current_setting('work_mem'), current_setting('TimeZone'),
-  current_setting('transaction_isolation'), '1 day'::interval`
-const LOCKS = `SELECT count(*) FROM pg_locks WHERE locktype = 'advisory'`
+  current_setting('transaction_isolation'), '1 day'::interval, to_regclass('notes')`
+const LOCKS = `SELECT count(*) FROM pg_locks WHERE locktype = 'advisory' AND pid = pg_backend_pid()`
+
+/** In the relay's block, a statement completes before its commit fails, and ROLLBACK is quiet. */
+const MAY_DIFFER = /^(?:CommandComplete INSERT 0 2|NoticeResponse 25P01)$/
+const HELD = `SELECT count(*) FROM pg_stat_activity WHERE state = 'idle in transaction'`
 
 /** Ways to become a tenant within a transaction. The first six leave it on its replica. */
 const LOGINS = [
@@ -67,7 +71,10 @@ const STATEMENTS = [
   ...["SET app.tenant = 'a'", "SET SESSION app.tenant TO 'b'", 'RESET app.tenant', 'RESET ALL'],
   ...['SET ROLE web', 'RESET ROLE', 'SET SESSION AUTHORIZATION web', 'RESET SESSION AUTHORIZATION'],
   ...["SELECT set_config('app.tenant', 'c', false)", "SELECT keep('b')", "SELECT log_in('c')"],
-  "DO $$BEGIN SET work_mem = '99kB'; END$$",
+  "DO $$BEGIN /* more */ SET work_mem = '99kB'; END$$",
+  "SELECT set_config(name, '66kB', false) FROM pg_settings WHERE name = 'work_mem'",
+  ...['CREATE TEMP TABLE notes AS SELECT 1', 'TABLE notes', 'DROP TABLE notes', 'DISCARD TEMP'],
+  ...['SELECT pg_advisory_lock_shared(1)', 'SELECT pg_advisory_unlock_all()', LOCKS],
   ...["SET work_mem = '77kB'", "SET work_mem = 'wrong'", 'SET intervalstyle = iso_8601'],
   ...["SET TIME ZONE 'Asia/Tokyo'", 'SET search_path = "Odd one", public'],
   'SET SESSION CHARACTERISTICS AS TRANSACTION ISOLATION LEVEL REPEATABLE READ',
@@ -94,6 +101,8 @@ function stepOf(chance: Chance): Request[] {
       return [batch('BEGIN ISOLATION LEVEL SERIALIZABLE', STATE, end, READ)]
     case 4:
       return [chance.oneIn(3) ? batch('DISCARD ALL') : batch(one(), one())]
+    case 5:
+      return [batch('BEGIN', one(), end, 'BEGIN', one()), batch(end)]
     default:
       return [batch(one())]
   }
@@ -162,8 +171,7 @@ describe.skipIf(postgresBin === null || pgbouncerBin === null)('tenants', () => 
         const lines: string[] = []
         for (let left = requests.length; left > 0; left--)
           lines.push(...(await connection.answer()))
-        // Behind a transaction pooler, a statement completes before its commit fails.
-        answers.push(lines.filter((line) => line !== 'CommandComplete INSERT 0 2'))
+        answers.push(lines.filter((line) => !MAY_DIFFER.test(line)))
       }
       expect(answers[1], `${done.join('\n')}\n${relayed.lastError}`).toEqual(answers[0])
     }
@@ -237,6 +245,9 @@ describe.skipIf(postgresBin === null || pgbouncerBin === null)('tenants', () => 
         'CREATE INDEX CONCURRENTLY ON visits (tenant)',
         'VACUUM visits',
         'DO $$BEGIN COMMIT; END$$',
+        "SELECT set_config('search_path', '', false)",
+        'VACUUM public.visits',
+        'RESET search_path',
         'CREATE OR REPLACE FUNCTION one() RETURNS int BEGIN ATOMIC SELECT CASE WHEN true THEN 1 END; END',
       ])
         await run(simple(sql), extended(sql))
@@ -248,6 +259,72 @@ describe.skipIf(postgresBin === null || pgbouncerBin === null)('tenants', () => 
       await (
         await canaryAt(name)
       )()
+    })
+
+    it.each([
+      ['SELECT pg_try_advisory_lock(3)', LOCKS, 'SELECT pg_advisory_unlock(3)'],
+      ['SELECT lock_up(), 1 / (random() * 0)::int', LOCKS, 'DISCARD ALL'],
+      ['CREATE TABLE pg_temp.notes AS SELECT 1', 'TABLE notes', 'DROP TABLE notes'],
+      [`DECLARE c CURSOR WITH HOLD FOR ${READ}`, 'FETCH c', 'CLOSE c'],
+      ["PREPARE p AS SELECT keep('b')", 'EXECUTE p', 'DEALLOCATE p'],
+    ])('keep their server after %s', async (...[make, use, drop]) => {
+      const canary = await canaryAt(name)
+      const seats = 'INSERT INTO seats VALUES (1), (1)'
+      const block = ['BEGIN READ WRITE', seats, 'COMMIT']
+      const isFresh = "SELECT now() > statement_timestamp() - '0.5s'::interval"
+      const steps = [make, 'SELECT 1 / 0', 'SELEC', seats, ...block, use, isFresh, STATE, drop]
+      for (const request of [simple, extended]) {
+        const port = request === simple ? ports.primary : ports.replica
+        const { relayed, direct } = await twins(port, name, '-c app.tenant=c')
+        const answers: string[][] = []
+        for (const connection of [direct, relayed]) {
+          const lines: string[] = []
+          for (const sql of steps) {
+            connection.send([request(sql)])
+            lines.push(sql, ...(await connection.answer()))
+            if (connection === relayed) await canary()
+          }
+          answers.push(lines.filter((line) => !MAY_DIFFER.test(line)))
+        }
+        expect(answers[1]).toEqual(answers[0])
+        await until('no held session', async () => (await direct.rows(HELD))[0] === '0')
+      }
+    })
+
+    it('keep their session, and learn what was written, while they cancel', async () => {
+      const relayed = await open(ports.primary, name, `-c app.tenant=${name}`)
+      let written = 0
+      for (let round = 0; round < 150; round++) {
+        const sql = round % 2 === 0 ? 'INSERT INTO visits DEFAULT VALUES' : 'SET app.other = 1'
+        const [, lines] = await Promise.all([relayed.cancel(ports.primary), relayed.query(sql)])
+        if (round % 2 === 0 && !lines.join().includes('ErrorResponse')) written++
+      }
+      expect(relayed.isClosed, relayed.lastError).toBe(false)
+      const count = `SELECT count(*) FROM visits WHERE tenant = '${name}'`
+      expect(await (await open(primary.port, 'postgres')).rows(count)).toEqual([String(written)])
+    })
+
+    it('give up a lock when they leave', async () => {
+      const [first, second] = [await open(ports.primary, name), await open(ports.primary, name)]
+      const lock = 'SELECT pg_try_advisory_lock(4)'
+      expect([await first.rows(lock), await second.rows(lock)]).toEqual([['t'], ['f']])
+      first.close()
+      await until('the lock', async () => (await second.rows(lock))[0] === 't')
+    })
+
+    it('name a setting by a parameter, and maintain tables with it', async () => {
+      const { run, relayed } = await twins(ports.primary, name)
+      const text = 'SELECT set_config($2, $1, $3)'
+      const values = ['x', 'my.own', 'false']
+      const messages = [client.parse(text), client.bind({ values }), client.execute()]
+      await run({ protocol: 'extended', statements: [{ text, messages }] })
+      await run(simple('SHOW my.own'))
+      expect(await (await open(ports.primary, name)).query('SHOW my.own')).not.toContain(
+        'DataRow x',
+      )
+      await relayed.rows('VACUUM visits')
+      await relayed.query("COMMIT PREPARED 'none'")
+      expect(relayed.lastError).toMatch(/does not exist/)
     })
 
     it('get nothing from a query of rdb', async () => {
@@ -262,25 +339,21 @@ describe.skipIf(postgresBin === null || pgbouncerBin === null)('tenants', () => 
       }
     })
 
-    it.each([
-      'SELECT pg_try_advisory_lock(1)',
-      'SELECT lock_up()',
-      'DO $$BEGIN PERFORM pg_advisory_lock(2); END$$',
-      "SELECT set_config('app.' || 'tenant', 'a', false)",
-      'CREATE TEMP TABLE orders ()',
-      'LISTEN news',
-    ])(name === 'session' ? 'may run %s' : 'are refused %s', async (sql) => {
-      for (const request of [simple(sql), extended(sql)]) {
-        const relayed = await open(ports.primary, name)
-        relayed.send([request])
-        await relayed.answer()
-        expect(relayed.lastError).toMatch(name === 'session' ? /^$/ : /transaction pooler/)
-        await relayed.rows('DISCARD ALL')
-      }
-      await (
-        await canaryAt(name)
-      )()
-    })
+    it.each(["SELECT set_config('app.' || 'tenant', 'a', false)", 'LISTEN news'])(
+      name === 'session' ? 'may run %s' : 'are refused %s',
+      async (sql) => {
+        for (const request of [simple(sql), extended(sql)]) {
+          const relayed = await open(ports.primary, name)
+          relayed.send([request])
+          await relayed.answer()
+          expect(relayed.lastError).toMatch(name === 'session' ? /^$/ : /transaction pooler/)
+          await relayed.rows('DISCARD ALL')
+        }
+        await (
+          await canaryAt(name)
+        )()
+      },
+    )
   })
 
   it('keep the tenant that a function has read, when the replica falls behind', async () => {
