@@ -99,6 +99,7 @@ export class Cluster {
       },
       latency: {
         health: { latencyTo: () => 2, assess: () => ({ status: 'healthy' }) },
+        peers: { summary: nothing },
         twoHop: { routeTo: nothing },
       },
     }

@@ -36,7 +36,7 @@ beforeEach(async () => {
   ends = []
   const inspection = {
     ...node.inspection,
-    engineOf: () => undefined,
+    engineOf: () => ({ kind: 'custom' }),
     postgresServers: {
       serves: () => false,
       hasServerRoles: () => false,

@@ -148,7 +148,7 @@ export class ClientStatements {
     this.#awaited.push({ ...close, batch, responses })
   }
 
-  /** The number of responses to the relay's statements, if the next CloseComplete is their first. */
+  /** How many responses the relay's statements get, if the next CloseComplete is their first. */
   get ownResponses(): number | undefined {
     return this.#awaited[0]?.responses
   }
