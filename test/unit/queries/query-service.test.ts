@@ -311,6 +311,24 @@ describe('a session that needs a connection', () => {
     })
   })
 
+  it('is not cancelled when the node gives a peer up', async () => {
+    const { service } = setUp({ engine: null, peers: [{ peerId: 'a' }, { peerId: 'b' }] })
+    const connecting = service.placement.connect({
+      database: 'db',
+      access: 'read',
+      hints: {},
+      timeoutMs: 10_000,
+      signal: new AbortController().signal,
+      connectHere: () => Promise.resolve('here'),
+      connectAt: async (peerId) => {
+        if (peerId === 'b') return 'at b'
+        service.handlePeerDown('a')
+        throw new MeshError('ERR_QUERY_CANCELLED', 'aborted')
+      },
+    })
+    expect(await connecting).toMatchObject({ connection: 'at b' })
+  })
+
   it('moves on to the next peer like a query', async () => {
     const setup = { engine: null, peers: [{ peerId: 'a' }, { peerId: 'b' }] }
     expect(await connect(setup, 'read', ['a'])).toMatchObject({

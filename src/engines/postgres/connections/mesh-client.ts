@@ -175,7 +175,7 @@ export class MeshClient extends pg.Client {
   declare readonly processID: number | null
   /** A pooler stands between it and the server. */
   isPooled = false
-  /** That pooler gives the server's session to others between two transactions. */
+  /** Whether the pooler gives the server's session to others between two transactions. */
   isShared = false
 
   constructor(config: MeshClientConfig) {

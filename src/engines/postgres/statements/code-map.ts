@@ -63,8 +63,9 @@ const KEPT_OBJECT =
 const DROPPED_ON_COMMIT = /\bon\s+commit\s+drop\b/i
 const COMMENT = /--.*|\/\*[^]*?(?:\*\/|$)/g
 const COMMITS = /(?:commit|rollback)\s*(?:[;(]|and\b)/i
-/** `row.name` may call a function. */
+/** `row.name` may call a function. It is mostly a column, so only effects on settings count. */
 const FIELD = /\.\s*"?(\w+)/g
+const OF_SETTINGS = Effect.tiesTransaction | Effect.hidesLocalSetting | Effect.leavesState
 const WRITES = /\b(?:insert|update|delete|merge|truncate)\b/i
 /** Functions that read relations which the statement names only in a string, or not at all. */
 const READ_ANY = ['table', 'schema', 'database'].flatMap((what) => [
@@ -119,7 +120,10 @@ export class CodeMap {
         this.#add(key, Effect.tiesTransaction)
       }
       // `row.name` calls a function, too.
-      if (kind === 'function') this.#add(name, Effect.runs)
+      if (kind === 'function') {
+        this.#add(name, Effect.runs)
+        uses(`.${name}`, key)
+      }
       const isOpaque = kind === 'volatile' && !withBody.has(written)
       if (isOpaque ? !isHarmlessFunction(name) : showsEscape(code ?? ''))
         this.#add(key, Effect.escapes)
@@ -135,7 +139,7 @@ export class CodeMap {
       this.#add(key, stateShownBy(code))
       const used = namesIn(code)
       for (const [, field = ''] of code.toLowerCase().matchAll(FIELD))
-        if (withBody.has(field)) used.push(`${field}(`)
+        if (withBody.has(field)) uses(key, `.${field}`)
       for (const one of WRITES.test(code) ? [...used, ...used.map(changeOf)] : used) uses(key, one)
     }
     for (const [kind, name] of objects)
@@ -173,7 +177,7 @@ export class CodeMap {
   #spread(users: ReadonlyMap<string, readonly string[]>): void {
     const changed = [...users.keys()]
     for (let name = changed.pop(); name !== undefined; name = changed.pop()) {
-      const effects = this.#effectsOf(name)
+      const effects = this.#effectsOf(name) & (name.startsWith('.') ? OF_SETTINGS : ~0)
       for (const user of users.get(name) ?? []) if (this.#add(user, effects)) changed.push(user)
     }
   }

@@ -1,4 +1,4 @@
-/** What a client is told when a transaction pooler is in the way of its statement. */
+/** Errors and warnings for a client when a transaction pooler hinders its statement. */
 import type { ReportFields } from '../../wire/server-messages.ts'
 
 function report(message: string, hint: string): ReportFields {

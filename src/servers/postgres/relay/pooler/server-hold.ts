@@ -13,7 +13,7 @@ const KEEP = 'COMMIT AND CHAIN; SET LOCAL idle_in_transaction_session_timeout = 
 const FAILURES_MAX = 8
 const SETTINGS = 'its last settings'
 
-/** What holds once `after` statements of the client's batch have succeeded. */
+/** The state once `after` statements of the client's batch have succeeded. */
 interface Stage {
   readonly after: number
   /** The status with which the batch must end for that; any if absent. */
@@ -34,7 +34,7 @@ export class ServerHold {
   readonly #deps: ServerHoldDeps
   #stages: Stage[] = []
   #committed = 0
-  /** What is to be done in the relay's block. */
+  /** The next step in the relay's block. */
   #step: 'none' | 'ask' | 'settle' | 'keep' = 'none'
   #status: BlockStatus = 'none'
   #failures = 0

@@ -33,6 +33,7 @@ CREATE FUNCTION log_in(name text) RETURNS bool STABLE LANGUAGE plpgsql AS $$
   BEGIN PERFORM choose(name), set_config('role', 'web', true); RETURN true; END$$;
 CREATE FUNCTION log_in_today(name text) RETURNS bool STABLE LANGUAGE sql AS $$SELECT log_in(name) WHERE now() > '2020-01-01'$$;
 CREATE FUNCTION redeem(tokens) RETURNS bool STABLE LANGUAGE sql AS $$SELECT log_in($1.tenant)$$;
+CREATE FUNCTION redeem_all() RETURNS bool STABLE LANGUAGE sql AS $$SELECT t.redeem FROM tokens t$$;
 CREATE FUNCTION as_web() RETURNS void LANGUAGE plpgsql AS $$BEGIN SET LOCAL ROLE web; SET LOCAL app.tenant = 'b'; END$$;
 CREATE FUNCTION lock_up() RETURNS void LANGUAGE sql AS $$SELECT pg_advisory_lock(3)$$;
 CREATE VIEW entrance AS SELECT as_web()::text;
@@ -57,6 +58,7 @@ const LOGINS = [
   ['TABLE entrance'],
   ["SELECT log_in('a')", 'SAVEPOINT s', "SELECT log_in('b')"],
   ["SELECT log_in('a'); SAVEPOINT s; SELECT log_in('b')"],
+  ['SELECT redeem_all()'],
   ["SELECT log_in_today('c')"],
   [READ, 'SET LOCAL ROLE web', "SELECT claim('tenant', 'c')"],
   ['SET ROLE web', "SELECT keep('b')"],
