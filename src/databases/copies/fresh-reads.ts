@@ -64,7 +64,7 @@ export class FreshReads {
     return position !== null && level === 'latest' ? this.#withFloor(peerId, position) : position
   }
 
-  /** While a PostgreSQL primary is down, a read must still see what earlier reads have seen. */
+  /** While a PostgreSQL primary is down, a read must still see all that it has reported. */
   #withFloor(peerId: string, position: string): string {
     const { copies, isPrimaryUp } = this.#deps
     const floor = this.positions.lastOfPrimary

@@ -6,6 +6,7 @@ import { until } from '../../../../support/processes/nodes.ts'
 import { postgresBin } from '../../../../support/processes/postgres.ts'
 
 const WRITE = 'UPDATE visits SET n = n + 1 RETURNING n'
+const QUESTIONS = `SELECT coalesce(sum(calls), 0) FROM pg_stat_statements WHERE query LIKE '%wal_insert_lsn%txid_current_snapshot%'`
 const READ = 'SELECT n, inet_server_port() AS port FROM visits'
 
 describe.skipIf(postgresBin === null)('with a far primary', () => {
@@ -45,9 +46,7 @@ describe.skipIf(postgresBin === null)('with a far primary', () => {
       const { n } = (await writer(WRITE)) ?? {}
       expect(await reader(READ)).toMatchObject({ n })
     }
-    const questions = await servers.primary.sql(
-      `SELECT coalesce(sum(calls), 0) FROM pg_stat_statements WHERE query LIKE '%wal_insert_lsn%txid_current_snapshot%'`,
-    )
+    const questions = await servers.primary.sql(QUESTIONS)
     // On a busy machine, a position may come too late now and then.
     expect(Number(questions)).toBeLessThan(10)
   })
@@ -88,14 +87,19 @@ describe.skipIf(postgresBin === null)('with a far primary', () => {
     expect([await ask(strong, 'last'), await ask(strong, 'first')]).toMatchObject([{ n }, { n }])
   })
 
-  it('a read does not go back while the primary restarts', async () => {
+  it('a read has all that the primary has reported, while that restarts', async () => {
     const reader = await servers.startNode()
     const query = () => reader.node.rdb(['db:query', 'postgres', READ, '--timeout', '2s'])
     await expect.poll(async () => (await query()).stdout).toContain(String(servers.replica.port))
     const n = Number(await servers.primary.sql('TABLE visits'))
     await pauseReplica()
     await servers.primary.sql(WRITE)
-    expect((await query()).stdout).toContain(`"n":${n + 1}`)
+    await servers.primary.sql('SELECT pg_stat_statements_reset()')
+    // A read that goes straight to the primary asks for no position.
+    await until('a question', async () => {
+      expect((await query()).stdout).toContain(`"n":${n + 1}`)
+      return Number(await servers.primary.sql(QUESTIONS)) > 0
+    })
     await servers.primary.stop('fast')
     expect((await query()).stderr).toContain('ERR_TOO_STALE')
     await servers.replica.sql('SELECT pg_wal_replay_resume()')
