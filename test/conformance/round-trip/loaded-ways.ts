@@ -80,6 +80,8 @@ async function imported(node: LoadingNode, path: string, table: string): Promise
 function differingNotices(...lists: ReadonlyArray<readonly TableNotice[]>): string | null {
   const [served, loaded] = lists.map((notices) =>
     notices
+      // That notice is about the table, which a served file does not have.
+      .filter(({ kind }) => kind !== 'new-table')
       .map(({ isDoubt, message }) => (isDoubt === true ? 'doubt: ' : '') + message)
       .sort()
       .join(' '),
