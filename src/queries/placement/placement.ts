@@ -12,7 +12,6 @@ import { anySignal } from '../../base/any-signal.ts'
 import { DEFAULT_CONSISTENCY } from '../../base/core/consistency.ts'
 import { MeshError } from '../../base/errors.ts'
 import { shownLevel } from '../../databases/copies/read-positions.ts'
-import { PassedBatches } from '../../query-protocol/passed-batches.ts'
 import type { QueryResponse } from '../../query-protocol/types.ts'
 import type { QueryRequest, RouteReport } from '../../query-protocol/wire/types.ts'
 import { namesPlace, NO_HINTS, type RouteHints } from '../../sql/hints.ts'
@@ -22,6 +21,7 @@ import { withoutPrice } from '../routing/price-routing.ts'
 import { atPrimary, withPosition } from './consistent-reads.ts'
 import { decideRound } from './decide-round.ts'
 import { exhaustedError } from './exhausted-error.ts'
+import { sendRecorded } from './forwarded-writes.ts'
 import { Forwarding, type Forwarded } from './forwarding.ts'
 import { OpenSessions, beginOf } from './open-sessions.ts'
 import { behindError, isAfterWrite, OwnWrites } from './own-writes.ts'
@@ -385,9 +385,14 @@ export class Placement {
 
   /** A write ran at this node, or may have run: older results must not answer reads any more. */
   handleWritten(database: string, session: string | null, peerId: string): void {
+    this.handleSessionWrite(database, session, peerId)
+    this.#deps.databases.get(database).handleWritten()
+  }
+
+  /** As `handleWritten`, for a write that the owner of the database hears of in another way. */
+  handleSessionWrite(database: string, session: string | null, peerId: string): void {
     this.#deps.sessions.handleQuery({ database, access: 'write' }, session, peerId)
     this.#deps.sharedReads?.handleWrite(database)
-    this.#deps.databases.get(database).handleWritten()
   }
 
   /** Adds to the router's reason what the read had to see, unless that changed nothing. */
@@ -429,7 +434,12 @@ export class Placement {
         ask: (target, asked, signals) =>
           this.#consistently(round, target.peerId, asked, (covered) =>
             input.ask === undefined
-              ? askPeer(this.#deps, target, covered, signals)
+              ? sendRecorded(
+                  this.#deps.databases.get(request.database),
+                  target.peerId,
+                  covered,
+                  (sent) => askPeer(this.#deps, target, sent, signals),
+                )
               : input.ask(target, covered, signals),
           ),
         chain,
@@ -445,9 +455,7 @@ export class Placement {
       const [primary] = chain
       const isUndone = error instanceof MeshError && error.details['started'] === 'no'
       if (primary !== undefined && isWrite(request) && !isUndone)
-        this.handleWritten(request.database, session, primary)
-      else if (!isUndone && chain.some((peerId) => this.#mayWriteAt(peerId, request)))
-        this.#deps.databases.get(request.database).handleWritten()
+        this.handleSessionWrite(request.database, session, primary)
       throw error
     }
   }
@@ -461,7 +469,7 @@ export class Placement {
     const { database, transaction } = request
     this.#counts.countDecision(request, 'forwarded')
     if (failed.length > 0 || isHedge) among?.choice.handlePlaced(peerId)
-    if (isWrite(request)) this.handleWritten(database, session, peerId)
+    if (isWrite(request)) this.handleSessionWrite(database, session, peerId)
     else if (transaction === undefined) {
       // The session returns to the copy that lacked its write.
       if (lacking.size === 0) sessions.handleQuery(request, session, peerId)
@@ -477,21 +485,7 @@ export class Placement {
       failedAttempts: [...report.failedAttempts, ...failed],
       ...(response.transport && { transport: response.transport }),
     }
-    if (!this.#mayWriteAt(peerId, request)) return { ...response, route }
-    // A write commits before its first row or after its last one.
-    const owner = this.#deps.databases.get(database)
-    owner.handleWritten()
-    const batches = new PassedBatches(response.batches, {
-      handleEnded: () => owner.handleWritten(),
-    })
-    return { ...response, route, batches }
-  }
-
-  /** Whether a statement may commit something at a peer that other copies will follow. */
-  #mayWriteAt(peerId: string, { database, access, transaction }: QueryRequest): boolean {
-    if (access === 'read' || transaction !== undefined) return false
-    const owner = this.#deps.databases.get(database)
-    return owner.isReplicated && (access === 'write' || owner.isPrimaryAt(peerId))
+    return { ...response, route }
   }
 
   #isPrivate({ database }: QueryRequest): boolean {
