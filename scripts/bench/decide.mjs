@@ -14,7 +14,7 @@
  * busy.
  */
 import { LoadMonitor } from '../../dist/mesh/load/core/load-monitor.js'
-import { decide } from '../../dist/queries/routing/core/decide.js'
+import { planRoute } from '../../dist/queries/routing/core/plan-route.js'
 import { NO_HINTS } from '../../dist/sql/hints.js'
 import { parseRoutingOptions } from '../../dist/queries/routing/core/options.js'
 import { createStrategy } from '../../dist/queries/routing/core/strategies/registry.js'
@@ -177,8 +177,10 @@ const few = createTables(100)
 const many = createTables(1_000)
 
 function decideAmong(tables, input) {
+  const strategy = createStrategy('nearest')
   return (i) => {
-    const decision = decide({
+    const decision = planRoute({
+      strategy,
       nowMs: 0,
       request,
       local: overloaded,

@@ -197,7 +197,7 @@ export class DatabaseViews {
       isLocal,
       role,
       engine,
-      ready: database.isReadyAt(peerId),
+      ready: database.copyAt(peerId)?.ready === true,
       ...(lagMs === null ? {} : { lagMs }),
     }
   }

@@ -21,6 +21,8 @@ import type { RouteHints } from '../sql/hints.ts'
 import { isInZone, wantedLabels } from '../sql/places.ts'
 import type { TableDifference } from './copies/core/copy-comparison.ts'
 import { ExpectedReturn } from './copies/core/expected-return.ts'
+import type { Copy } from './copies/copy.ts'
+import { PeerCopy } from './copies/peer-copy.ts'
 import { FreshReads } from './copies/fresh-reads.ts'
 import type { ReadLevel } from './copies/read-positions.ts'
 import { findRemoteCopies, offerIn, type RemoteCopy } from './copies/remote-copies.ts'
@@ -67,7 +69,11 @@ export class Database {
     this.name = name
     this.#deps = deps
     const shared = { ...deps, database: name }
-    this.#writer = new Writer({ ...shared, memory, isReady: (peerId) => this.isReadyAt(peerId) })
+    this.#writer = new Writer({
+      ...shared,
+      memory,
+      isReady: (peerId) => this.copyAt(peerId)?.ready === true,
+    })
     this.#waitingWrites = new WaitingWrites({ ...shared, hasWriter: () => this.hasWriter() })
     this.reads = new FreshReads({
       ...deps,
@@ -75,14 +81,8 @@ export class Database {
       local: () => this.#local,
       primary: () => this.primary,
       isPrimaryUp: () => this.#answeringPrimary() !== undefined,
-      hasPositionsAt: (peerId) =>
-        this.#ownAt(peerId) !== null || this.#offerAt(peerId)?.server !== undefined,
-      roundTripMs: () => {
-        const peerId = this.primary?.peerId ?? ''
-        return this.listedAt(peerId)?.engine.roundTripMs ?? deps.roundTripMsTo?.(peerId) ?? 0
-      },
+      roundTripMs: () => this.roundTripMs,
       askCommitted: () => this.#askCommitted(),
-      askReached: (peerId, position) => deps.askReached(peerId, name, position),
     })
     this.#tables = new TableComparison({
       ...shared,
@@ -149,22 +149,15 @@ export class Database {
     return findRemoteCopies(this.name, this.#deps, this.#writer, true)
   }
 
-  /** A peer that has not reported which databases are ready counts as ready for all it offers. */
-  isReadyAt(peerId: string): boolean {
-    const { self, loads } = this.#deps
-    const own = this.#ownAt(peerId)
-    if (own !== null || peerId === self.peerId) return own?.ready ?? false
-    return loads.get(peerId)?.readyDatabases?.includes(this.name) ?? true
-  }
-
-  lagMsAt(peerId: string): number | null {
-    return this.#ownAt(peerId)?.lagMs ?? this.#deps.loads.get(peerId)?.lagsMs[this.name] ?? null
+  /** The copy at a node, or the listed server at an address. Null if this node has none. */
+  copyAt(peerId: string): Copy | null {
+    if (peerId === this.#deps.self.peerId) return this.#local
+    return this.listedAt(peerId) ?? this.#atPeer(peerId)
   }
 
   /** The kind of the engine at a node; null if it has no copy. */
   engineKindAt(peerId: string): string | null {
-    if (peerId === this.#deps.self.peerId) return this.#local?.engine.kind ?? null
-    return this.listedAt(peerId)?.engine.kind ?? this.#offerAt(peerId)?.engine ?? null
+    return this.copyAt(peerId)?.engineKind ?? null
   }
 
   /** Kinds of the engines that may run a query at another node. */
@@ -273,7 +266,7 @@ export class Database {
     if (this.settings.consistency !== undefined) return this.settings.consistency
     if (this.#local !== null) return DEFAULT_CONSISTENCY
     const { primary } = this
-    const isStrong = primary !== null && this.#offerAt(primary.peerId)?.hasStrongReads === true
+    const isStrong = primary !== null && this.#atPeer(primary.peerId).offer?.hasStrongReads === true
     return isStrong ? 'strong' : 'latest'
   }
 
@@ -284,14 +277,12 @@ export class Database {
 
   /** Whether the copy at a node is the primary. */
   isPrimaryAt(peerId: string): boolean {
-    const own = this.#ownAt(peerId)
-    if (own !== null || peerId === this.#deps.self.peerId) return own?.role === 'primary'
-    return this.#offerAt(peerId)?.role === 'primary' && !this.#writer.isRefused(peerId)
+    return this.copyAt(peerId)?.isPrimary === true
   }
 
   /** Whether the copy at a node is the primary of a followed DuckDB database. */
   isSourceAt(peerId: string): boolean {
-    const offer = peerId === this.#deps.self.peerId ? this.offer : this.#offerAt(peerId)
+    const offer = peerId === this.#deps.self.peerId ? this.offer : this.#atPeer(peerId).offer
     return offer !== null && copyRoleOf(offer) === 'source' && this.isPrimaryAt(peerId)
   }
 
@@ -300,6 +291,12 @@ export class Database {
   /** The primary in use, up or not. Null where no server fails over, or several take writes. */
   get primary(): PrimaryInUse | null {
     return this.cluster === null ? this.#writer.inUse : null
+  }
+
+  /** The shortest recent round trip to the primary; 0 if it is not known. */
+  get roundTripMs(): number {
+    const primary = this.#listed.find(({ isPrimary, ready }) => isPrimary && ready)
+    return (primary ?? this.copyAt(this.primary?.peerId ?? ''))?.roundTripMs ?? 0
   }
 
   /** The cluster whose servers all take writes; null if the database has a single primary. */
@@ -387,7 +384,7 @@ export class Database {
   promoteLocal(address?: string): void {
     const { self, onChange, log } = this.#deps
     const { name: database } = this
-    if (this.#ownAt(address ?? self.peerId)?.engine.failover === undefined)
+    if (this.copyAt(address ?? self.peerId)?.engine?.failover === undefined)
       throw new MeshError(
         'ERR_DATABASE_UNKNOWN',
         `${self.name} does not serve ${database} from a PostgreSQL server`,
@@ -421,28 +418,19 @@ export class Database {
     const asked = named === primary.peerId ? (this.#answeringPrimary() ?? named) : named
     if (asked === self.peerId) return null
     const listed = this.listedAt(asked)
-    if (listed !== undefined) return await listed.askPosition(this.#deps.clock)
+    if (listed !== undefined) return await listed.askPosition()
     return await askPosition({ ...primary, peerId: asked }, this.name, peerId === undefined)
   }
 
   async #askNextTransaction(): Promise<string | null> {
     const peerId = this.#answeringPrimary()
-    if (peerId === undefined) return null
-    const own = this.#ownAt(peerId)
-    const answer =
-      own === null
-        ? this.#deps.askNextTransaction?.(peerId, this.name)
-        : own.engine.failover?.nextTransaction?.()
-    return (await answer) ?? null
+    return peerId === undefined ? null : ((await this.copyAt(peerId)?.nextTransaction()) ?? null)
   }
 
   async #askCommitted(): Promise<string | null> {
-    const { self, askCommitted } = this.#deps
+    const { self } = this.#deps
     const peerId = this.#answeringPrimary() ?? this.primary?.peerId ?? self.peerId
-    if (peerId === self.peerId) return null
-    const listed = this.listedAt(peerId)
-    if (listed === undefined) return await askCommitted(peerId, this.name)
-    return listed.isSource ? ((await listed.engine.currentPosition?.()) ?? null) : null
+    return peerId === self.peerId ? null : ((await this.copyAt(peerId)?.committed()) ?? null)
   }
 
   /**
@@ -507,7 +495,9 @@ export class Database {
     this.#unsubscribe?.()
     for (const { address } of this.#listed) this.handleGone(address)
     this.#list = engine instanceof ServerList ? engine : null
-    this.#listed = [...(this.#list?.engines ?? [])].map((entry) => new ListedServer(...entry))
+    this.#listed = [...(this.#list?.engines ?? [])].map(
+      (entry) => new ListedServer(...entry, clock),
+    )
     this.#local = engine === null || this.#list !== null ? null : new LocalCopy(engine)
     this.#localSinceMs = clock.nowMs()
     this.#unsubscribe = engine?.onChange?.(onChange)
@@ -594,13 +584,7 @@ export class Database {
     this.reads.positions.stop()
   }
 
-  /** Returns the local copy or a listed server: those that this node watches itself. */
-  #ownAt(peerId: string): LocalCopy | null {
-    return peerId === this.#deps.self.peerId ? this.#local : (this.listedAt(peerId) ?? null)
-  }
-
-  #offerAt(peerId: string): DatabaseOffer | null {
-    const record = this.#deps.members.member(peerId)?.signed.record
-    return record === undefined ? null : offerIn(record, this.name)
+  #atPeer(peerId: string): PeerCopy {
+    return new PeerCopy(peerId, this.name, this.#deps, this.#writer)
   }
 }

@@ -121,5 +121,5 @@ async function answer(databases: Databases, request: PositionRequest): Promise<s
   if (about === NEXT_TRANSACTION)
     return (await database.local?.engine.failover?.nextTransaction?.()) ?? NO_POSITION
   if (about === COMMITTED) return (await database.reads.positions.committedHere()) ?? NO_POSITION
-  return (await database.reads.localReaches(about)) ? about : NO_POSITION
+  return (await database.local?.reaches(about)) === true ? about : NO_POSITION
 }

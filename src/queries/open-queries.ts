@@ -135,7 +135,7 @@ export async function openQueries(deps: QueriesDeps): Promise<Queries> {
       statementsAt: (peerId) => balance.at(peerId),
       onStatement: (statement, decision, stay) => {
         routing.readTimes.handleEnd(statement)
-        service.placement.countRelayed(decision)
+        service.placement.dispatch.counts.countRelayed(decision)
         if (statement.isRead) readShares.count(statement.database, statement.peerId, stay)
       },
       keep: (query) => queryLog.keep(query),
@@ -264,7 +264,7 @@ function openPlacement(
   closers.add('shared reads', () => {
     sharedReads.stop()
   })
-  const balance = openBalance(deps, strategies)
+  const balance = openBalance(deps)
   const local = localDeps(deps)
   const { retryBudget } = local
   const waits = new Waits({ databases, retryBudget, clock })
@@ -317,26 +317,13 @@ function openPlacement(
   }
 }
 
-function openBalance(
-  { membership, latency, load, databases, routing, options, clock }: QueriesDeps,
-  strategies: DatabaseStrategies,
-): ReadBalance {
+function openBalance({ membership, load, routing, clock }: QueriesDeps): ReadBalance {
   return new ReadBalance({
     selfPeerId: membership.self.peerId,
-    // Sessions take no detour, so a peer that queries reach by one is not near for them.
-    distanceMsTo: (peerId) =>
-      latency.twoHop.routeTo(peerId) === null
-        ? (databases.listedAt(peerId)?.engine.roundTripMs ??
-          latency.peers.summary(peerId)?.minMs ??
-          null)
-        : null,
-    waitingForPosition: (database) => databases.get(database).reads.positions.waiting,
     coresFor: (database) => load.monitor.coresFor(database),
-    clock,
     localView: (database) => routing.directory.localView(database),
     peerViews: (database) => routing.directory.peerViews(database),
-    strategyOf: (database) => strategies.nameOf(database),
-    options: options.routing.decision,
+    clock,
   })
 }
 

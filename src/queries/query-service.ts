@@ -2,7 +2,6 @@
  * Handles every query that reaches this node, from clients and from peers: relays it, hands it to
  * the transactions, or classifies and places it. Relayed results are passed on undecoded.
  */
-import { ALL_WRITERS } from '../base/core/clusters.ts'
 import { MeshError, notStarted } from '../base/errors.ts'
 import { shownLevel } from '../databases/copies/read-positions.ts'
 import type { EngineUses } from '../databases/local/uses.ts'
@@ -30,7 +29,7 @@ import { runLocally, type LocalRunDeps } from './placement/local-run.ts'
 import { isAfterWrite } from './placement/own-writes.ts'
 import { Placement } from './placement/placement.ts'
 import type { PlacedRequest, PlacementDeps } from './placement/types.ts'
-import type { HotspotDriver } from './routing/hotspots.ts'
+import { maySpread, type HotspotDriver } from './routing/hotspots.ts'
 import { explainRoute } from './routing/route-explainer.ts'
 import type { ExplainView } from './routing/views.ts'
 import { refuseDoubts, withStrictTables } from './strict.ts'
@@ -128,12 +127,11 @@ export class QueryService {
     const asked = { database, sql, access: 'unknown', visited: [] } as const
     const access = await this.#classify(engine, asked, signal)
     const owner = this.#deps.databases.get(database)
+    const { dispatch, router } = this.#placement
     const among =
-      owner.cluster === null ? undefined : await this.#placement.narrow({ ...asked, access }, hints)
-    return explainRoute(this.#deps, {
+      owner.cluster === null ? undefined : await dispatch.narrow({ ...asked, access }, hints)
+    return explainRoute(this.#deps, router, {
       among,
-      isRuledOut: (peerId) =>
-        access !== 'write' && owner.reads.isRuledOut(peerId, owner.consistencyOf(hints)),
       database,
       sql,
       parameters,
@@ -153,7 +151,7 @@ export class QueryService {
    * Moves the queries and transactions at a failed peer on, or ends them; `only` one database's.
    */
   handlePeerDown(peerId: string, only?: string): void {
-    this.#placement.handlePeerDown(peerId, only)
+    this.#placement.dispatch.handlePeerDown(peerId, only)
     this.#transactions.handlePeerDown(peerId, only)
   }
 
@@ -198,16 +196,16 @@ export class QueryService {
     if (rights !== null) checkAccess(rights, access)
     const tables = isEntry ? (engine?.tablesOf?.(sql) ?? []) : []
     // Part of the reads of a hot table goes to peers.
-    const isMoved =
+    const isHot =
       isEntry &&
       this.#deps.hotspots.handleQuery(database, tables) &&
-      !hints.localOnly &&
-      this.#deps.databases.get(database).cluster !== ALL_WRITERS
+      maySpread(databases.get(database), hints)
     // The stream of a peer carries the queries of all its clients.
     const client = isEntry ? context.session : undefined
     const placed: PlacedRequest = {
       request: { ...request, access, priority },
-      hints: isMoved ? { ...hints, preferRemote: true } : hints,
+      hints,
+      isHot,
       tables,
       remote,
       signal,

@@ -7,6 +7,7 @@ import type { QueryEngine } from '../engines/engine.ts'
 import { doubtError } from '../query-protocol/core/warnings.ts'
 import type { QueryResponse } from '../query-protocol/types.ts'
 import type { RouteHints } from '../sql/hints.ts'
+import { OLDER_ROWS } from '../databases/copies/older-rows.ts'
 
 type StrictEngine = Pick<QueryEngine, 'isStrict'> | undefined
 
@@ -27,7 +28,8 @@ export async function refuseDoubts(
   engine: StrictEngine,
 ): Promise<void> {
   const [first, ...others] = (response.warnings ?? []).filter(
-    ({ table }) => strict === true || engine?.isStrict?.(table) === true,
+    ({ table, kind }) =>
+      kind !== OLDER_ROWS.kind && (strict === true || engine?.isStrict?.(table) === true),
   )
   if (first === undefined) return
   await response.batches[Symbol.asyncIterator]().return?.()

@@ -10,6 +10,9 @@ export const CONSISTENCIES = ['strong', 'node', 'eventual'] as const
 
 export type Consistency = (typeof CONSISTENCIES)[number]
 
+/** `latest` is the default of a node without a copy: `strong` while the primary is up. */
+export type ReadLevel = Consistency | 'latest'
+
 export const DEFAULT_CONSISTENCY: Consistency = 'node'
 
 /** Null if the text names none. */

@@ -1,54 +1,56 @@
 /** Decides whether a copy has what a read must see, and how long the read waits for it. */
-import { MeshError } from '../../base/errors.ts'
 import { pause, waitAtMost } from '../../base/time/clock.ts'
-import { laterPosition } from '../../query-protocol/core/position.ts'
-import { awaitWrite } from '../local/await-write.ts'
-import type { LocalCopy } from '../local/local-copy.ts'
+import { SharedQuestion } from '../../base/time/shared-question.ts'
+import { isSameTimeline, laterPosition } from '../../query-protocol/core/position.ts'
+import type { Copy } from './copy.ts'
 import { ReadPositions, type ReadLevel, type ReadPositionsDeps } from './read-positions.ts'
 import { ReplicaProgress } from './replica-progress.ts'
 
 /** Longest wait of a read that cannot leave its replica, and the pause between two checks. */
 const CATCH_UP_MS = 10_000
 const CATCH_UP_POLL_MS = 50
-/** Timeout for a server that neither confirms nor denies a position. */
+/** Reads wait this long for the positions of the replicas. */
 const ANSWER_MS = 1_000
 /** The lag is measured twice a second, so only a longer one shows that waiting is in vain. */
 const HOPELESS_LAG_MS = 2_000
 /** Time for a lagging replica to say that it has a position already. */
 const GLANCE_MS = 10
-const NEVER = new AbortController().signal
 
 export interface FreshReadsDeps extends ReadPositionsDeps {
   readonly copies: {
     readonly isReplicated: boolean
-    isPrimaryAt(peerId: string): boolean
-    engineKindAt(peerId: string): string | null
-    lagMsAt(peerId: string): number | null
-    listedAt(address: string): LocalCopy | undefined
+    readonly listed: readonly Copy[]
+    copyAt(peerId: string): Copy | null
   }
-  /** False for a peer that would ignore the position that a read carries. */
-  readonly hasPositionsAt: (peerId: string) => boolean
-  /** Asks a peer whether its copy has a position, or gets it within a moment. Never rejects. */
-  readonly askReached: (peerId: string, position: string) => Promise<boolean>
 }
 
 export class FreshReads {
   readonly #deps: FreshReadsDeps
   readonly positions: ReadPositions
   readonly progress: ReplicaProgress
+  readonly #ofReplicas: SharedQuestion<unknown>
 
   constructor(deps: FreshReadsDeps) {
     this.#deps = deps
     this.positions = new ReadPositions(deps)
-    const ask = (peerId: string, position: string): Promise<boolean> => this.#ask(peerId, position)
-    this.progress = new ReplicaProgress({ ask, clock: deps.clock })
+    const { copies, clock } = deps
+    this.progress = new ReplicaProgress({
+      ask: (peerId, position) => copies.copyAt(peerId)?.reaches(position) ?? Promise.resolve(false),
+      clock,
+    })
+    this.#ofReplicas = new SharedQuestion<unknown>({
+      ask: () => Promise.all(copies.listed.map((copy) => this.#raiseFloor(copy))),
+      timeoutMs: ANSWER_MS,
+      clock,
+    })
   }
 
   /** Returns the position that a read at a node requires; null if a server must be asked. */
   knownRequiredAt(peerId: string, level: ReadLevel): string | null {
-    const { copies, hasPositionsAt, isPrimaryUp } = this.#deps
-    if (!copies.isReplicated || copies.isPrimaryAt(peerId)) return ''
-    if (hasPositionsAt(peerId)) return this.positions.known(peerId, level)
+    const { copies, isPrimaryUp } = this.#deps
+    const copy = copies.copyAt(peerId)
+    if (!copies.isReplicated || copy?.isPrimary === true) return ''
+    if (copy?.hasPositions === true) return this.positions.known(peerId, level)
     const demanded = level === 'latest' && !isPrimaryUp() ? 'node' : level
     return this.positions.known(peerId, demanded) === '' ? '' : null
   }
@@ -59,30 +61,54 @@ export class FreshReads {
    */
   async requiredAt(peerId: string, level: ReadLevel): Promise<string | null> {
     const known = this.knownRequiredAt(peerId, level)
-    if (known !== null || !this.#deps.hasPositionsAt(peerId)) return known
+    if (known !== null || this.#deps.copies.copyAt(peerId)?.hasPositions !== true) return known
     const position = await this.positions.required(peerId, level)
-    return position !== null && level === 'latest' ? this.#withFloor(peerId, position) : position
+    return position !== null && level === 'latest'
+      ? await this.#withFloor(peerId, position)
+      : position
   }
 
-  /** While a PostgreSQL primary is down, a read must still see all that it has reported. */
-  #withFloor(peerId: string, position: string): string {
+  /**
+   * While a PostgreSQL primary is down, a read must still see all that it has reported, and all
+   * that any listed replica could have shown.
+   */
+  async #withFloor(peerId: string, position: string): Promise<string> {
     const { copies, isPrimaryUp } = this.#deps
+    if (isPrimaryUp() || copies.copyAt(peerId)?.engineKind !== 'postgres') return position
+    if (copies.listed.length > 0) await this.#ofReplicas.ask()
     const floor = this.positions.lastOfPrimary
-    if (floor === position || copies.engineKindAt(peerId) !== 'postgres') return position
-    return isPrimaryUp() || this.positions.isSuperseded(floor)
-      ? position
-      : laterPosition(position, floor)
+    return this.positions.isSuperseded(floor) ? position : laterPosition(position, floor)
   }
 
-  /** Whether the local copy has a position, or gets it within a moment. */
-  async localReaches(position: string): Promise<boolean> {
-    const local = this.#deps.local()
-    return local !== null && (await this.#engineReaches(local, position))
+  async #raiseFloor({ ready, engine }: Copy): Promise<void> {
+    const { positions } = this
+    const replayed = (ready ? await engine?.currentPosition?.() : null) ?? ''
+    const floor = positions.lastOfPrimary
+    if (floor === '' ? !positions.isSuperseded(replayed) : isSameTimeline(floor, replayed))
+      positions.lastOfPrimary = laterPosition(floor, replayed)
+  }
+
+  /** Whether the primary went down before it could say what the last reads there have seen. */
+  get hasLostSight(): boolean {
+    return this.positions.hasUncovered && !this.#deps.isPrimaryUp()
+  }
+
+  /** Whether a `latest` read at a copy may see less than an earlier one. */
+  async mayGoBackAt(peerId: string): Promise<boolean> {
+    const { copies, isPrimaryUp } = this.#deps
+    const copy = copies.copyAt(peerId)
+    if (!copies.isReplicated || copy?.isPrimary !== false || isPrimaryUp()) return false
+    if (this.hasLostSight) return true
+    if (copy.engineKind === 'postgres') return false
+    // A follower is not held to the floor, because it gets nothing more from a source that is down.
+    const floor = this.positions.lastOfPrimary
+    if (this.progress.hasReached(peerId, floor)) return false
+    return this.progress.isLagging(peerId) || !(await this.reaches(peerId, floor))
   }
 
   /** Whether the copy at a node has a position, or gets it within a moment. */
   async reaches(peerId: string, position: string): Promise<boolean> {
-    if (position === '' || this.#deps.copies.isPrimaryAt(peerId)) return true
+    if (position === '' || this.#deps.copies.copyAt(peerId)?.isPrimary === true) return true
     return await this.progress.reaches(peerId, position)
   }
 
@@ -110,10 +136,11 @@ export class FreshReads {
   /** Whether a PostgreSQL replica is known to lag, while the primary could take its reads. */
   isLagging(peerId: string): boolean {
     const { copies, isPrimaryUp } = this.#deps
+    const copy = copies.copyAt(peerId)
     return (
-      (this.progress.isLagging(peerId) || (copies.lagMsAt(peerId) ?? 0) > HOPELESS_LAG_MS) &&
-      copies.engineKindAt(peerId) === 'postgres' &&
-      !copies.isPrimaryAt(peerId) &&
+      (this.progress.isLagging(peerId) || (copy?.lagMs ?? 0) > HOPELESS_LAG_MS) &&
+      copy?.engineKind === 'postgres' &&
+      !copy.isPrimary &&
       isPrimaryUp()
     )
   }
@@ -138,31 +165,10 @@ export class FreshReads {
         position = await this.requiredAt(peerId, level)
       if (position !== null && (await this.reaches(peerId, position))) return true
       // The copy may have been promoted meanwhile.
-      if (copies.isPrimaryAt(peerId)) return true
+      if (copies.copyAt(peerId)?.isPrimary === true) return true
       if (clock.nowMs() + CATCH_UP_POLL_MS >= untilMs) break
       await pause(clock, CATCH_UP_POLL_MS, signal)
     }
     return false
-  }
-
-  async #ask(peerId: string, position: string): Promise<boolean> {
-    const { self, copies, askReached, clock } = this.#deps
-    if (peerId === self.peerId) return await this.localReaches(position)
-    const listed = copies.listedAt(peerId)
-    if (listed === undefined) return await askReached(peerId, position)
-    let hasReached = false
-    const answered = this.#engineReaches(listed, position).then((has) => (hasReached = has))
-    await waitAtMost(clock, ANSWER_MS, answered)
-    return hasReached
-  }
-
-  async #engineReaches({ engine }: LocalCopy, position: string): Promise<boolean> {
-    try {
-      await awaitWrite(engine, position, this.#deps.self.peerId, NEVER)
-      return true
-    } catch (error) {
-      if (error instanceof MeshError) return false
-      throw error
-    }
   }
 }

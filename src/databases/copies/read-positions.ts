@@ -9,7 +9,7 @@
  * A write at a far primary may bring its position along, which saves that question.
  */
 import { background } from '../../base/background.ts'
-import type { Consistency } from '../../base/core/consistency.ts'
+import type { Consistency, ReadLevel } from '../../base/core/consistency.ts'
 import { pause, waitAtMost, type Clock, type Timer } from '../../base/time/clock.ts'
 import { FAR_MS, SharedQuestion } from '../../base/time/shared-question.ts'
 import type { PrimaryInUse } from '../../mesh/membership/core/types.ts'
@@ -37,10 +37,7 @@ const ASK_AGAIN_MS = 50
 /** Weight of the latest question in the mean number of reads that share one. */
 const LATEST_WEIGHT = 1 / 16
 
-/**
- * `latest` is the default of a node without a copy: `strong` while the primary is up, else `node`.
- */
-export type ReadLevel = Consistency | 'latest'
+export type { ReadLevel }
 
 /** Returns the name that users know a level by. */
 export function shownLevel(level: ReadLevel): Consistency {
@@ -69,7 +66,9 @@ export class ReadPositions {
   lastOfPrimary = ''
   /** The reads that wait for the primary's position now, and for a recent question on average. */
   readonly waiting = { now: 0, mean: 0 }
+  /** Counts reads at the primary, too. `#lastWrite` is the number of the last real write. */
   #writes = 0
+  #lastWrite = 0
   /** The position that covers the first `writes` writes; empty before the first one. */
   #covered = { writes: 0, position: '' }
   /** The positions that are about to follow their writes, and the end of the wait for each. */
@@ -105,7 +104,23 @@ export class ReadPositions {
 
   /** Call it when a write may have been committed, before its client hears of it. */
   handleWritten(): void {
+    this.#lastWrite = ++this.#writes
+    this.#askSoon()
+  }
+
+  /** Call it when the primary has answered a `latest` read, before its client hears of it. */
+  handleSeen(): void {
     this.#writes++
+    this.#waitedAtMs = this.#deps.clock.nowMs()
+    this.#askSoon()
+  }
+
+  /** Whether a client may have seen commits beyond `lastOfPrimary` at the primary. */
+  get hasUncovered(): boolean {
+    return this.#covered.writes < this.#writes
+  }
+
+  #askSoon(): void {
     this.#timer ??= this.#deps.clock.setTimer(this.#nextDelayMs(), () => {
       this.#timer = null
       if (this.#isOutdated()) background(this.#ofPrimary.ask())
@@ -206,11 +221,19 @@ export class ReadPositions {
       const askedMs = clock.nowMs()
       const position = await this.#waitForPrimary()
       if (position !== null) return position
-      if (!isPrimaryUp()) return await this.required(peerId, 'node')
+      if (!isPrimaryUp()) return await this.#withoutPrimary(peerId)
       const isSilent = this.#ofPrimary.isOverdue || clock.nowMs() - askedMs > ASK_AGAIN_MS
       if (!isSilent || clock.nowMs() >= untilMs) return null
       await pause(clock, ASK_AGAIN_MS)
     }
+  }
+
+  /** Reads go on as long as the positions of the node's writes are known. */
+  async #withoutPrimary(peerId: string): Promise<string | null> {
+    await Promise.all(this.#coming.values())
+    const { writes, position } = this.#covered
+    const isKnown = writes >= this.#lastWrite && !this.isSuperseded(position)
+    return isKnown ? position : await this.required(peerId, 'node')
   }
 
   async #waitForPrimary(): Promise<string | null> {
@@ -233,7 +256,7 @@ export class ReadPositions {
   }
 
   #isOutdated(): boolean {
-    return this.#covered.writes < this.#writes || this.isSuperseded(this.#covered.position)
+    return this.hasUncovered || this.isSuperseded(this.#covered.position)
   }
 
   async #askPrimary(): Promise<string | null> {

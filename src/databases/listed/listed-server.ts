@@ -4,20 +4,36 @@
  * announced, and no address is ever learned from a peer.
  */
 import { notStarted } from '../../base/errors.ts'
-import type { Clock } from '../../base/time/clock.ts'
+import { waitAtMost, type Clock } from '../../base/time/clock.ts'
 import type { AskedPosition } from '../../engines/engine.ts'
 import type { PostgresEngine } from '../../engines/postgres/engine-options.ts'
 import { isActive } from '../../mesh/membership/core/members/member-table.ts'
 import type { RemoteCopy } from '../copies/remote-copies.ts'
 import { LocalCopy } from '../local/local-copy.ts'
 
+/** Timeout for a server that neither confirms nor denies a position. */
+const ANSWER_MS = 1_000
+
 export class ListedServer extends LocalCopy<PostgresEngine> {
   /** `host:port`, as the operator wrote it. */
   readonly address: string
+  readonly #clock: Clock
 
-  constructor(address: string, engine: PostgresEngine) {
+  constructor(address: string, engine: PostgresEngine, clock: Clock) {
     super(engine)
     this.address = address
+    this.#clock = clock
+  }
+
+  override get roundTripMs(): number | null {
+    return this.engine.roundTripMs
+  }
+
+  override async reaches(position: string): Promise<boolean> {
+    let hasReached = false
+    const answered = super.reaches(position).then((has) => (hasReached = has))
+    await waitAtMost(this.#clock, ANSWER_MS, answered)
+    return hasReached
   }
 
   /** Returns the round trip, once the server has answered. @throws MeshError ERR_NOT_SERVING */
@@ -27,10 +43,10 @@ export class ListedServer extends LocalCopy<PostgresEngine> {
   }
 
   /** Asks how far the server has written its log. Null unless it answers as a primary. */
-  async askPosition(clock: Clock): Promise<AskedPosition | null> {
-    const askedMs = clock.nowMs()
+  async askPosition(): Promise<AskedPosition | null> {
+    const askedMs = this.#clock.nowMs()
     const position = await this.engine.failover.position()
-    return position === null ? null : { position, ageMs: clock.nowMs() - askedMs }
+    return position === null ? null : { position, ageMs: this.#clock.nowMs() - askedMs }
   }
 
   /** Whether a peer's copy is this very server. No two servers start in the same microsecond. */

@@ -1,9 +1,15 @@
 /** The copy of a database at this node, as its engine reports it. */
+import { MeshError } from '../../base/errors.ts'
 import type { DatabaseRole, QueryEngine } from '../../engines/engine.ts'
 import type { DatabaseOffer, PrimaryInUse } from '../../mesh/membership/core/types.ts'
+import type { Copy } from '../copies/copy.ts'
+import { awaitWrite } from './await-write.ts'
 
-export class LocalCopy<Engine extends QueryEngine = QueryEngine> {
+const NEVER = new AbortController().signal
+
+export class LocalCopy<Engine extends QueryEngine = QueryEngine> implements Copy {
   readonly engine: Engine
+  readonly hasPositions = true
 
   constructor(engine: Engine) {
     this.engine = engine
@@ -16,6 +22,18 @@ export class LocalCopy<Engine extends QueryEngine = QueryEngine> {
 
   get role(): DatabaseRole {
     return this.engine.role
+  }
+
+  get isPrimary(): boolean {
+    return this.role === 'primary'
+  }
+
+  get engineKind(): string {
+    return this.engine.kind
+  }
+
+  get roundTripMs(): number | null {
+    return 0
   }
 
   /** Whether the others follow this copy. The source of data files takes no writes. */
@@ -41,6 +59,24 @@ export class LocalCopy<Engine extends QueryEngine = QueryEngine> {
   /** True for a replica that has lost its primary, and for a primary that was replaced. */
   get isOrphaned(): boolean {
     return this.engine.failover?.isOrphaned() === true
+  }
+
+  async reaches(position: string): Promise<boolean> {
+    try {
+      await awaitWrite(this.engine, position, '', NEVER)
+      return true
+    } catch (error) {
+      if (error instanceof MeshError) return false
+      throw error
+    }
+  }
+
+  async committed(): Promise<string | null> {
+    return this.isSource ? ((await this.engine.currentPosition?.()) ?? null) : null
+  }
+
+  async nextTransaction(): Promise<string | null> {
+    return (await this.engine.failover?.nextTransaction?.()) ?? null
   }
 
   /** Describes the copy for this node's record; null for a private copy. */

@@ -29,11 +29,11 @@ export interface ReadAtCopy {
  * Runs a read with the position that its copy must have.
  * @throws MeshError ERR_TOO_STALE if the copy may not answer, and what `run` throws
  */
-export function withPosition<T>(
+export function withPosition<R extends Pick<QueryRequest, 'after'>, T>(
   read: ReadAtCopy,
-  request: QueryRequest,
+  request: R,
   signal: AbortSignal,
-  run: (request: QueryRequest) => Promise<T>,
+  run: (request: R) => Promise<T>,
 ): Promise<T> {
   return needsNothing(read) ? run(request) : runAfter(read, request, signal, run)
 }
@@ -108,11 +108,11 @@ function needsNothing({ database, peerId, consistency }: ReadAtCopy): boolean {
   return database.reads.knownRequiredAt(peerId, consistency) === ''
 }
 
-async function runAfter<T>(
+async function runAfter<R extends Pick<QueryRequest, 'after'>, T>(
   { database, peerId, consistency, mayLeave }: ReadAtCopy,
-  request: QueryRequest,
+  request: R,
   signal: AbortSignal,
-  run: (request: QueryRequest) => Promise<T>,
+  run: (request: R) => Promise<T>,
 ): Promise<T> {
   const required = await unlessAborted(database.reads.requiredAt(peerId, consistency), signal)
   const own = request.after

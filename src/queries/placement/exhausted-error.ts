@@ -1,6 +1,7 @@
 /** The error of a query that no node could answer: it names what each of them said. */
 import { MeshError, type MeshErrorInit } from '../../base/errors.ts'
-import type { FailedAttempt, QueryRequest } from '../../query-protocol/wire/types.ts'
+import type { FailedAttempt } from '../../query-protocol/wire/types.ts'
+import { isStatement, type Routable } from './routable.ts'
 
 export interface Exhausted {
   readonly failed: readonly FailedAttempt[]
@@ -25,7 +26,7 @@ export class ExhaustedError extends MeshError {
 }
 
 export function exhaustedError(
-  { transaction }: QueryRequest,
+  request: Routable,
   { failed, breaks }: Exhausted,
   hasTime: boolean,
 ): MeshError {
@@ -34,14 +35,14 @@ export function exhaustedError(
     return new MeshError('ERR_FORBIDDEN', failed.map(({ message }) => message).join('. '), {
       details: { attempts: failed.length, started: 'no' },
     })
-  const what = transaction === undefined ? 'answer' : 'begin the transaction'
+  const what = isStatement(request) ? 'answer' : 'begin the transaction'
   return new ExhaustedError(
     hasTime ? combinedCode(failed) : 'ERR_QUERY_TIMEOUT',
     `no node could ${what}${hasTime ? '' : ' in time'}. Tried ${describeFailed(failed)}`,
     {
       details: {
         attempts: failed.length,
-        ...(transaction === undefined ? {} : { started: 'no' }),
+        ...(isStatement(request) ? {} : { started: 'no' }),
       },
       breaks,
     },

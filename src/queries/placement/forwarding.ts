@@ -13,17 +13,18 @@ import type { RetryBudget } from '../routing/core/retry-budget.ts'
 import { toError, MeshError } from '../../base/errors.ts'
 import type { Timer } from '../../base/time/clock.ts'
 import { SilentPeers, type SilentPeersDeps } from '../../query-protocol/client/silent-peers.ts'
-import type { QueryResponse, QueryWatch } from '../../query-protocol/types.ts'
+import type { QueryWatch } from '../../query-protocol/types.ts'
 import type { FailedAttempt, QueryRequest } from '../../query-protocol/wire/types.ts'
 import { copyBehind } from './own-writes.ts'
 import { describeFailed, type Exhausted, isBreak } from './exhausted-error.ts'
-import { askPeer, type PeerAttemptDeps, type PeerTarget } from './peer-attempt.ts'
+import type { PeerTarget } from './peer-attempt.ts'
+import { isStatement, type Routable } from './routable.ts'
 import { loggedError } from '../../query-protocol/logged-error.ts'
 import { explainStrictRefusal } from '../strict.ts'
 import { isFoundToWrite } from './found-writes.ts'
 import { isForCoordinator } from './writer-choice.ts'
 
-export interface ForwardingDeps extends PeerAttemptDeps, SilentPeersDeps {
+export interface ForwardingDeps extends SilentPeersDeps {
   readonly peerName: (peerId: string) => string
   /** The relay of the two-hop route to a peer; null when the direct connection is better. */
   readonly routeTo: (peerId: string) => { readonly via: string } | null
@@ -31,10 +32,16 @@ export interface ForwardingDeps extends PeerAttemptDeps, SilentPeersDeps {
   readonly hedging: Hedging
 }
 
-export interface ForwardInput {
+/** `signal` is the caller's; `controller` cancels one attempt alone. */
+export interface AttemptSignals {
+  readonly signal: AbortSignal
+  readonly controller: AbortController
+}
+
+export interface ForwardInput<R = Routable, A = unknown> {
   /** PeerIds in failover order, at least one. */
   readonly chain: readonly string[]
-  readonly request: QueryRequest
+  readonly request: R
   readonly signal: AbortSignal
   readonly deadlineMs: number
   /** Ask the peers that refused because of their load once more, after all others have failed. */
@@ -44,18 +51,13 @@ export interface ForwardInput {
   /** The query can run on the local node if no peer answers. */
   readonly mayStay: boolean
   readonly watch?: QueryWatch | undefined
-  /** Replaces the way a peer is asked, for the begin of a transaction. */
-  readonly ask?: (
-    target: PeerTarget,
-    request: QueryRequest,
-    signals: { readonly signal: AbortSignal; readonly controller: AbortController },
-  ) => Promise<QueryResponse>
+  ask(target: PeerTarget, request: R, signals: AttemptSignals): Promise<A>
 }
 
-export type Forwarded =
+export type Forwarded<A> =
   | (PeerTarget & {
       readonly kind: 'answered'
-      readonly response: QueryResponse
+      readonly response: A
       readonly failed: readonly FailedAttempt[]
       readonly isHedge: boolean
     })
@@ -103,7 +105,8 @@ interface Attempt extends Step, PeerTarget {
 
 interface Settled {
   readonly attempt: Attempt
-  readonly result: QueryResponse | Error
+  /** The answer of `ask`, or an Error. */
+  readonly result: unknown
 }
 
 interface Walk {
@@ -161,11 +164,11 @@ export class Forwarding {
    * @throws MeshError ERR_QUERY_TIMEOUT, ERR_QUERY_AMBIGUOUS, ERR_NO_HEALTHY_PEER, and whatever an
    * engine answers
    */
-  async along(input: ForwardInput): Promise<Forwarded> {
+  async along<R extends Routable, A>(input: ForwardInput<R, A>): Promise<Forwarded<A>> {
     const { clock, retryBudget, hedging } = this.#deps
     const { request, hasNoBetter: lastResort } = input
     const chain = request.access === 'read' ? this.#silentLast(input.chain) : input.chain
-    const isHedged = request.access === 'read' && request.transaction === undefined
+    const isHedged = request.access === 'read' && isStatement(request)
     const walk: Walk = {
       input,
       steps: chain.map((peerId) => ({ peerId, lastResort })),
@@ -203,7 +206,7 @@ export class Forwarding {
         const { peerId, via, isHedge } = attempt
         if (isHedge) this.counters.hedgesWon++
         const others = failed.filter((attempted) => attempted.peerId !== peerId)
-        return { kind: 'answered', peerId, via, response, failed: others, isHedge }
+        return { kind: 'answered', peerId, via, response: response as A, failed: others, isHedge }
       }
     } finally {
       for (const { controller } of running)
@@ -285,7 +288,7 @@ export class Forwarding {
     if (code === 'ERR_OVERLOADED' && !lastResort && asksAgain)
       steps.push({ peerId, lastResort: true })
     // A begin that broke has kept nothing.
-    if (details['started'] === 'no' || request.transaction !== undefined) return
+    if (details['started'] === 'no' || !isStatement(request)) return
     if (request.access !== 'read')
       throw new MeshError(
         'ERR_QUERY_AMBIGUOUS',
@@ -361,7 +364,7 @@ export class Forwarding {
           return { attempt, result }
         },
         (error: unknown) => {
-          span?.end(loggedError(error, request.sql))
+          span?.end(loggedError(error, request.sql ?? ''))
           return { attempt, result: toError(error) }
         },
       ),
@@ -372,11 +375,11 @@ export class Forwarding {
 
   /** Leaves the peer if it hangs, unless it may have run a write. */
   #watch(walk: Walk, attempt: Attempt): void {
-    const { access, transaction } = walk.input.request
-    if (access !== 'read' && transaction === undefined) return
+    const { request } = walk.input
+    if (request.access !== 'read' && isStatement(request)) return
     const { peerId, via, controller, settled } = attempt
     const unwatch = this.#silent.watch(via ?? peerId, () => {
-      if (transaction === undefined) {
+      if (isStatement(request)) {
         walk.silenced.push(attempt)
         walk.wake?.()
       } else if (walk.steps.length > 0 || walk.input.mayStay)
@@ -395,18 +398,16 @@ export class Forwarding {
   }
 
   async #ask(
-    { signal, ask }: ForwardInput,
+    input: ForwardInput,
     target: PeerTarget,
-    request: QueryRequest,
+    request: Routable,
     controller: AbortController,
-  ): Promise<QueryResponse> {
+  ): Promise<unknown> {
     const { peerId } = target
     const waiting = this.#waiting.get(peerId) ?? new Map<AbortController, string>()
     this.#waiting.set(peerId, waiting.set(controller, request.database))
     try {
-      return await (ask === undefined
-        ? askPeer(this.#deps, target, request, { signal, controller })
-        : ask(target, request, { signal, controller }))
+      return await input.ask(target, request, { signal: input.signal, controller })
     } catch (error) {
       throw explainStrictRefusal(error, this.#deps.peerName(peerId))
     } finally {
@@ -418,6 +419,6 @@ export class Forwarding {
 
 /** Null for a begin: the peer that lost the connection may still know the transaction's id. */
 const breaksOf = ({ input: { request }, failed, breaks }: Walk): number | null =>
-  request.transaction === undefined && failed.some(isBreak) ? breaks : null
+  isStatement(request) && failed.some(isBreak) ? breaks : null
 
 const silenceOf = (name: string): string => `${name} does not answer pings`

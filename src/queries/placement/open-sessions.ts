@@ -3,41 +3,45 @@
  * of their own, and whether the router would still choose the present one.
  */
 import { ALL_WRITERS } from '../../base/core/clusters.ts'
-import type { QueryRequest } from '../../query-protocol/wire/types.ts'
 import { NO_HINTS, namesPlace, type RouteHints } from '../../sql/hints.ts'
-import { eligibilityOf, standingNumber } from '../routing/core/candidates.ts'
+import type { HeldCopy } from '../routing/core/held-copy.ts'
 import { canRelieve } from '../routing/core/load-sharing.ts'
 import { findObstacle } from '../routing/core/local-obstacle.ts'
+import { hasPrices } from '../routing/core/prices.ts'
 import type { StayReason } from '../routing/core/stay-reasons.ts'
-import { hasPrices } from '../routing/price-routing.ts'
-import { copiesFor, decideRound, withoutLoad } from './decide-round.ts'
-import { NONE_LACKING } from './own-writes.ts'
-import type { ConnectRequest, PlacementDeps } from './types.ts'
+import type { Router, RouterDeps } from '../routing/router.ts'
+import { FROM_CLIENT, type Routable } from './routable.ts'
+import type { ConnectRequest } from './types.ts'
 
-export interface OpenSession extends Pick<
-  ConnectRequest<unknown>,
-  'database' | 'hints' | 'isCheap' | 'random'
-> {
-  /** The copy that the session reads at. */
-  readonly peerId: string
-  /** Whether it has read there long enough to follow small differences between copies. */
-  readonly isSettled: boolean
-}
+export type OpenSession = Pick<ConnectRequest<unknown>, 'database' | 'hints' | 'costMs' | 'random'>
+type Deps = Pick<
+  RouterDeps,
+  'self' | 'databases' | 'localView' | 'peerViews' | 'pricing' | 'balance'
+>
 
 export class OpenSessions {
-  readonly #deps: PlacementDeps
+  readonly #deps: Deps
+  readonly #router: Router
 
-  constructor(deps: PlacementDeps) {
+  constructor(deps: Deps, router: Router) {
     this.#deps = deps
+    this.#router = router
+  }
+
+  /** Whether reads leave the local server because they queue there. Runs for each statement. */
+  isSharing(database: string): boolean {
+    const { databases, balance } = this.#deps
+    const owner = databases.get(database)
+    return owner.hasOtherCopies && balance?.isSharing(database) === true && owner.cluster === null
   }
 
   /**
    * Whether reads and writes with these hints may need different copies. Otherwise the local one
    * takes everything, and a session need not classify its statements.
    */
-  isSplit(database: string, hints: Partial<RouteHints>, isCheap = false): boolean {
-    const view = this.#deps.localView(database)
-    const local = isCheap ? withoutLoad(view) : view
+  isSplit(database: string, hints: Partial<RouteHints>, costMs?: number): boolean {
+    if (costMs !== 0 && hints.localOnly !== true && this.isSharing(database)) return true
+    const local = this.#deps.localView(database)
     const owner = this.#deps.databases.get(database)
     // A session stays with one server, which takes its reads and writes.
     if (owner.cluster === ALL_WRITERS) return hints.localOnly === true && local.role !== 'primary'
@@ -50,6 +54,7 @@ export class OpenSessions {
       forwarded: false,
       lastResort: false,
       hints: { ...NO_HINTS, ...hints },
+      costMs,
     } as const
     const obstacle = findObstacle(read, local)
     const { pricing, peerViews } = this.#deps
@@ -66,37 +71,12 @@ export class OpenSessions {
     )
   }
 
-  /** Whether a new session with the same wishes would get a better copy. */
-  hasBetterCopy({ peerId, isSettled, ...session }: OpenSession): boolean {
-    const { self, balance, localView, routing, clock } = this.#deps
-    const request = beginOf({ ...session, access: 'read', timeoutMs: 0 })
-    const hints = { ...NO_HINTS, ...session.hints }
-    const claim = balance?.claim(true)
-    const local = localView(session.database)
-    const round = {
-      ...session,
-      request,
-      hints,
-      lacking: NONE_LACKING,
-      tables: [],
-      revise: claim?.revise,
-      isPreview: true,
-    }
-    const decision = decideRound(this.#deps, round, local, clock.nowMs())
-    claim?.end()
-    if (decision.kind === 'refuse') return false
-    const chosen = decision.kind === 'forward' ? decision.chain[0] : self.peerId
-    if (chosen === peerId) return false
-    if (isSettled || chosen === self.peerId || peerId === self.peerId) return true
-    const peers = copiesFor(this.#deps, request, hints)
-    const eligibility = eligibilityOf({ ...request, hints, forwarded: false }, local, routing)
-    const tierOf = (id: string | undefined): number => {
-      const peer = peers.find((one) => one.peerId === id)
-      return peer === undefined ? Infinity : standingNumber(peer, eligibility)
-    }
-    return (
-      tierOf(chosen) < tierOf(peerId) || balance?.isMuchBusier(peerId, chosen as string) === true
-    )
+  /** Whether a session should take a new connection for its next read. */
+  shouldMove({ database, hints, costMs, random }: OpenSession, held: HeldCopy): boolean {
+    if (held.leavesFor === 'queue' && !this.#router.isBusy(held.peerId)) return false
+    const request = connectionFor({ database, hints, access: 'read' })
+    const question = { request, hints: { ...NO_HINTS, ...hints }, tables: [], costMs, random }
+    return this.#router.shouldMove(question, held)
   }
 
   /** Why a read that may move runs at a copy; null if that is a replica at another node. */
@@ -104,7 +84,7 @@ export class OpenSessions {
     name: string,
     peerId: string,
     hints: Partial<RouteHints>,
-    isCheap: boolean,
+    costMs?: number,
   ): StayReason | null {
     const { self, databases, localView, peerViews } = this.#deps
     const database = databases.get(name)
@@ -112,7 +92,7 @@ export class OpenSessions {
     if (!isLocal && !database.isPrimaryAt(peerId)) return null
     if (namesPlace(hints)) return 'hint'
     if (isLocal && !localView(name).overloaded) return 'has-room'
-    if (isLocal && isCheap) return 'cheap'
+    if (isLocal && costMs === 0) return 'cheap'
     const others = peerViews(name).filter((peer) => peer.peerId !== peerId)
     if (
       [self, ...others].some(
@@ -127,30 +107,9 @@ export class OpenSessions {
   }
 }
 
-/** A connection is placed like the begin of a transaction. */
-export function beginOf({
-  database,
-  access,
-  hints,
-  after,
-  timeoutMs,
-}: Pick<
-  ConnectRequest<unknown>,
-  'database' | 'access' | 'hints' | 'after' | 'timeoutMs'
->): QueryRequest {
-  return {
-    database,
-    sql: '',
-    parameters: [],
-    access,
-    priority: hints.priority ?? 'normal',
-    timeoutMs,
-    visited: [],
-    explain: false,
-    lastResort: false,
-    finalPeerId: '',
-    hints,
-    after,
-    transaction: { id: '', step: 'begin' },
-  }
+export function connectionFor(
+  session: Pick<ConnectRequest<unknown>, 'database' | 'access' | 'hints' | 'after'>,
+): Routable {
+  const { database, access, hints, after } = session
+  return { ...FROM_CLIENT, database, access, priority: hints.priority ?? 'normal', after }
 }

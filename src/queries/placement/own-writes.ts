@@ -16,21 +16,22 @@ import type { RouteHints } from '../../sql/hints.ts'
 import type { PeerView } from '../routing/core/types.ts'
 import type { Sessions } from './sessions.ts'
 import { ANSWER_MS, PRIMARY_WAIT_MS } from './waits.ts'
+import type { Routable } from './routable.ts'
 
 export interface OwnWritesDeps {
   readonly sessions: Pick<Sessions, 'positionOf' | 'handlePosition'>
   readonly clock: Clock
 }
 
-export interface SessionQuery {
-  readonly request: QueryRequest
+export interface SessionQuery<R = QueryRequest, A = QueryResponse> {
+  readonly request: R
   readonly hints: Pick<RouteHints, 'session' | 'localOnly'>
   /** Whether a copy may refuse the query for its consistency, even without a session. */
   readonly mayBeRefused: boolean
   readonly signal: AbortSignal
   readonly deadlineMs: number
   /** `lacking`: PeerIds of the copies that do not have the write. */
-  readonly place: (request: QueryRequest, lacking: ReadonlySet<string>) => Promise<QueryResponse>
+  readonly place: (request: R, lacking: ReadonlySet<string>) => Promise<A>
 }
 
 export const NONE_LACKING: ReadonlySet<string> = new Set()
@@ -68,7 +69,7 @@ export class OwnWrites {
     // For a forwarded query the entry node does the rest.
     if (request.visited.length > 0) return place(request, NONE_LACKING)
     if (hints.session !== null || request.after !== undefined) return this.#run(query)
-    return query.mayBeRefused ? this.#placeOnCopy(query, undefined) : place(request, NONE_LACKING)
+    return query.mayBeRefused ? this.onFreshCopy(query) : place(request, NONE_LACKING)
   }
 
   async #run(query: SessionQuery): Promise<QueryResponse> {
@@ -79,7 +80,7 @@ export class OwnWrites {
     const given = request.after ?? ''
     const after = known === null ? given : laterPosition(known, given)
     try {
-      return this.learning(await this.#placeOnCopy(query, after), database, session)
+      return this.learning(await this.onFreshCopy(query, after), database, session)
     } catch (error) {
       const next = this.#handleLoss(database, session, after, error)
       if (next === null) {
@@ -87,7 +88,7 @@ export class OwnWrites {
           this.counters.writesLost++
         throw error
       }
-      return this.learning(await this.#placeOnCopy(query, next), database, session)
+      return this.learning(await this.onFreshCopy(query, next), database, session)
     }
   }
 
@@ -119,7 +120,11 @@ export class OwnWrites {
     return known !== null && known !== after && laterPosition(after, known) === known ? known : null
   }
 
-  async #placeOnCopy(query: SessionQuery, after: string | undefined): Promise<QueryResponse> {
+  /** Places the request again without each copy that lacks what it must see. */
+  async onFreshCopy<R extends Routable, A>(
+    query: Omit<SessionQuery<R, A>, 'mayBeRefused'>,
+    after?: string,
+  ): Promise<A> {
     const { clock } = this.#deps
     const { hints, signal, place } = query
     const request = after === undefined ? query.request : { ...query.request, after }
@@ -203,7 +208,7 @@ export function behindError(database: string, copy: string, level: ReadLevel): M
   )
 }
 
-function nowhereError({ database }: QueryRequest, cause: MeshError): MeshError {
+function nowhereError({ database }: Routable, cause: MeshError): MeshError {
   if ('consistency' in cause.details) return cause
   return new MeshError(
     'ERR_TOO_STALE',

@@ -6,6 +6,7 @@ import { PassedBatches } from '../../query-protocol/passed-batches.ts'
 import type { QueryResponse } from '../../query-protocol/types.ts'
 import type { QueryRequest } from '../../query-protocol/wire/types.ts'
 import { mayCommit } from '../../query-protocol/write-outcome.ts'
+import { toRequest } from '../../client/request.ts'
 
 export interface AttemptEnd {
   readonly database: string
@@ -73,7 +74,7 @@ const WHY_UNREADY_TIMEOUT_MS = 1_000
 export async function askWhyUnready(
   deps: Pick<PeerAttemptDeps, 'self' | 'forward' | 'clock'>,
   peerId: string,
-  { transaction: _, ...request }: QueryRequest,
+  database: string,
 ): Promise<string | null> {
   const stop = new AbortController()
   const timer = deps.clock.setTimer(WHY_UNREADY_TIMEOUT_MS, () => {
@@ -81,9 +82,7 @@ export async function askWhyUnready(
   })
   // Any statement gets the refusal; this one does no harm if the copy has become ready.
   const probe: QueryRequest = {
-    ...request,
-    sql: 'SELECT 1',
-    parameters: [],
+    ...toRequest('SELECT 1', { database }),
     access: 'read',
     timeoutMs: WHY_UNREADY_TIMEOUT_MS,
   }

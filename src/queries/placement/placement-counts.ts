@@ -1,5 +1,6 @@
 /** Counts where queries were placed. Transactions have counters of their own. */
-import type { QueryRequest, RouteReport } from '../../query-protocol/wire/types.ts'
+import type { RouteReport } from '../../query-protocol/wire/types.ts'
+import { isStatement, type Routable } from './routable.ts'
 
 export interface PlacementCounters {
   /** Decisions about queries that entered the mesh at this node. */
@@ -24,12 +25,12 @@ export class PlacementCounts {
     allOverloaded: 0,
   }
 
-  count({ transaction }: QueryRequest, counter: keyof PlacementCounters): void {
-    if (transaction === undefined) this.counters[counter]++
+  count(request: Routable, counter: keyof PlacementCounters): void {
+    if (isStatement(request)) this.counters[counter]++
   }
 
   countDecision(
-    request: QueryRequest,
+    request: Routable,
     decision: 'local' | 'forwarded' | 'localOverloaded' | 'refused',
   ): void {
     this.count(request, decision)
@@ -44,11 +45,7 @@ export class PlacementCounts {
   }
 
   /** A query on a private engine had no choice, and counts only if the node is overloaded. */
-  countLocal(
-    request: QueryRequest,
-    decision: 'local' | 'local-overloaded',
-    isPrivate: boolean,
-  ): void {
+  countLocal(request: Routable, decision: 'local' | 'local-overloaded', isPrivate: boolean): void {
     if (decision === 'local-overloaded') this.countDecision(request, 'localOverloaded')
     else if (!isPrivate) this.countDecision(request, 'local')
   }

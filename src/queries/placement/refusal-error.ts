@@ -2,11 +2,11 @@
 import type { Decision } from '../routing/core/types.ts'
 import { ERRORS, MeshError } from '../../base/errors.ts'
 import type { QueryEngine } from '../../engines/engine.ts'
-import type { QueryRequest } from '../../query-protocol/wire/types.ts'
 import { didYouMean } from '../../base/options/suggestion.ts'
 import { unsupportedError } from '../transactions/engine-transactions.ts'
 import { askWhyUnready } from './peer-attempt.ts'
-import type { PlacementDeps, Round } from './types.ts'
+import type { PlacementDeps, Attempted } from './types.ts'
+import { isStatement, type Routable } from './routable.ts'
 
 /** Refusals that copies which are not ready may explain. */
 const blameCopies: ReadonlySet<string> = new Set([
@@ -18,16 +18,16 @@ const blameCopies: ReadonlySet<string> = new Set([
 export async function refusalError(
   deps: PlacementDeps,
   { code, explanation }: Extract<Decision, { kind: 'refuse' }>,
-  { request, hints: { localOnly }, isLast, among }: Round,
+  { request, hints: { localOnly }, isLast, among }: Attempted,
 ): Promise<MeshError> {
   const unable = withoutTransactions(deps, request)
   if (unable !== null) return unsupportedError(unable)
-  const { database, transaction } = request
+  const { database } = request
   const nextStep = localOnly
     ? 'Leave out the hint local-only, which keeps the query on this node.'
     : deps.databases.get(database).listed.length > 0 && blameCopies.has(code)
       ? `Run rdb db:nodes ${database}. The URL must list the primary, and the node must be able to log in there.`
-      : transaction !== undefined && code === 'ERR_NO_PRIMARY'
+      : !isStatement(request) && code === 'ERR_NO_PRIMARY'
         ? `${ERRORS.ERR_NO_PRIMARY.nextStep} A transaction that only reads can begin on any copy: readOnly, or --read-only.`
         : undefined
   const own = deps.databases.get(database).local?.engine.refusal?.() ?? null
@@ -47,10 +47,10 @@ export async function refusalError(
 }
 
 /** `NAME: reason` for the copies at peers that are not ready and say why. */
-function unreadyReasons(deps: PlacementDeps, request: QueryRequest): Promise<readonly string[]> {
+function unreadyReasons(deps: PlacementDeps, request: Routable): Promise<readonly string[]> {
   const { databases, peerName } = deps
   return databases.get(request.database).unreadyReasons(async (peerId) => {
-    const reason = await askWhyUnready(deps, peerId, request)
+    const reason = await askWhyUnready(deps, peerId, request.database)
     return reason === null ? null : `${peerName(peerId)}: ${reason}`
   })
 }
@@ -58,7 +58,7 @@ function unreadyReasons(deps: PlacementDeps, request: QueryRequest): Promise<rea
 /** The local engine, if the request begins a transaction and the engine has none. */
 export function withoutTransactions(
   { databases }: PlacementDeps,
-  { database, transaction }: QueryRequest,
+  { database, transaction }: Routable,
 ): QueryEngine | null {
   const engine = transaction === undefined ? undefined : databases.get(database).local?.engine
   return engine === undefined || engine.begin !== undefined ? null : engine

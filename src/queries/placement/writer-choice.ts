@@ -11,6 +11,7 @@ import type { QueryRequest } from '../../query-protocol/wire/types.ts'
 import { namesPlace, type RouteHints } from '../../sql/hints.ts'
 import type { LocalView, PeerView } from '../routing/core/types.ts'
 import { ExhaustedError } from './exhausted-error.ts'
+import { isStatement, type Routable } from './routable.ts'
 
 /** The node whose server a session uses; null before the first request. */
 export interface Home {
@@ -36,7 +37,7 @@ export type Owner = Pick<
   | 'needsCoordinator'
 >
 export type WriterRequest = Pick<
-  QueryRequest,
+  Routable,
   'database' | 'sql' | 'access' | 'visited' | 'transaction'
 >
 
@@ -135,7 +136,7 @@ export class WriterChoice {
 
   /** Returns whether the request may be placed once more. A write that may have run never is. */
   handleFailure(error: unknown): boolean {
-    const { access, visited, transaction } = this.#request
+    const { access, visited } = this.#request
     if (!(error instanceof MeshError) || visited.length > 0) return false
     if (isForCoordinator(error) && this.#coordinator !== 'required') {
       this.#coordinator = 'required'
@@ -143,7 +144,7 @@ export class WriterChoice {
     }
     const isHarmless =
       access === 'read' ||
-      transaction !== undefined ||
+      !isStatement(this.#request) ||
       error instanceof ExhaustedError ||
       error.details['started'] === 'no'
     const isLost = isHarmless && LOSSES.has(error.code) && this.#tried !== null

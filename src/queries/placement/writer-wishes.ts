@@ -59,7 +59,7 @@ async function coordinatorFor(
   const isForwarded = visited.length > 0
   if (!isCitus(owner.cluster) || (isForwarded && !owner.isWorker)) return null
   // The statements of a transaction are unknown at its begin.
-  if (transaction !== undefined) return 'preferred'
+  if (transaction !== undefined || sql === undefined) return 'preferred'
   if (!(await owner.needsCoordinator(sql))) return null
   if (isForwarded) throw workerError(owner.name)
   return 'required'

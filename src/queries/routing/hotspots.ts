@@ -9,6 +9,9 @@ import type { Random } from '../../base/core/random.ts'
 import type { Clock } from '../../base/time/clock.ts'
 import type { RoutingEventView } from './views.ts'
 import { MachineTimer } from '../../base/time/machine-timer.ts'
+import { ALL_WRITERS } from '../../base/core/clusters.ts'
+import type { Database } from '../../databases/database.ts'
+import type { RouteHints } from '../../sql/hints.ts'
 
 export interface HotspotDriverDeps {
   readonly options?: Readonly<Partial<HotspotOptions>>
@@ -107,6 +110,11 @@ export class HotspotDriver {
   #isRelieved(subject: HotspotSubject): boolean {
     return subject.scope === 'table' && this.#deps.otherCopies(subject.database) > 0
   }
+}
+
+/** Whether reads of a hotspot may leave. Among equal writers, a client stays with its server. */
+export function maySpread({ cluster }: Database, { localOnly }: RouteHints): boolean {
+  return !localOnly && cluster !== ALL_WRITERS
 }
 
 function nameOf(subject: HotspotSubject): string {

@@ -1,16 +1,15 @@
-/** Applies prices to the router's decisions, and learns from the results what statements cost. */
+/** Keeps the settings of routing by price, and learns from the results what statements cost. */
 import type { RoutePrice } from '../../query-protocol/core/route-explanation.ts'
 import { PassedBatches } from '../../query-protocol/passed-batches.ts'
 import type { QueryResponse } from '../../query-protocol/types.ts'
 import type { RouteReport } from '../../query-protocol/wire/types.ts'
 import type { RouteHints } from '../../sql/hints.ts'
-import type { DecideInput } from './core/decide.ts'
-import type { RoutingOptions } from './core/options.ts'
-import { byPrice, pricerOf } from './core/price/cheapest.ts'
+import type { Situation } from './core/choice.ts'
+import { firstOf, type Plan } from './core/plan-route.ts'
+import type { Pricing } from './core/price/cheapest.ts'
 import { ExpectedWork, keysOf, type Statement } from './core/price/expected-work.ts'
 import { Room } from './core/price/room.ts'
 import { pricePerSecond } from './core/prices.ts'
-import type { Decision, LocalView, PeerView, RouteRequest } from './core/types.ts'
 
 /** The settings of a database, which hints override. */
 export type PriceWishes = Pick<RouteHints, 'withinMs' | 'cheapest'>
@@ -42,48 +41,25 @@ export class PriceRouting {
     return (cheapest ?? this.#ofDatabase.get(database)?.cheapest) === true && localOnly !== true
   }
 
-  /** Returns the same decision where prices play no part. */
-  revise(
-    decision: Decision,
-    input: DecideInput & { readonly options: RoutingOptions },
-    statement: Statement & Pick<RouteRequest, 'access'>,
-  ): Decision {
-    const { request, local, explain = false } = input
-    const { database, hints } = request
-    // Where several servers take writes, the router sees them as reads; the statement tells.
-    if (request.forwarded || statement.access === 'write') return decision
-    const isOpen =
-      decision.kind === 'forward'
-        ? !decision.isRelief && !isBound(hints, decision.chain[0])
-        : decision.kind !== 'refuse' &&
-          this.wantsCheapest(database, hints) &&
-          !isBound(hints, local.peerId)
-    if (!isOpen && !explain) return decision
-    const peers = input.peers()
-    if (!hasPrices(local, peers)) return decision
-    const keys = keysOf(statement)
-    const withinMs = hints.withinMs ?? this.#ofDatabase.get(database)?.withinMs ?? this.withinMs
-    const priced = {
-      ...input,
-      peers,
-      work: this.#work.of(keys),
-      withinMs,
-      cpuThresholdPercent: this.#cpuThresholdOf(database),
+  /** Returns what the plan of a read must know about prices. */
+  of(statement: Statement, hints: RouteHints): Pricing {
+    const { database } = statement
+    return {
+      work: () => this.#work.of(keysOf(statement)),
+      withinMs: hints.withinMs ?? this.#ofDatabase.get(database)?.withinMs ?? this.withinMs,
+      wantsCheapest: this.wantsCheapest(database, hints),
+      cpuThresholdPercent: () => this.#cpuThresholdOf(database),
       room: this.#room,
     }
-    const { decision: revised, chosen } =
-      isOpen && withinMs > 0 ? byPrice(decision, priced) : { decision, chosen: local }
-    const { explanation } = revised
-    if (explanation.price !== undefined)
-      this.#runs.set(explanation.price, { keys, perSecond: pricePerSecond(chosen) })
-    if (!explain) return revised
-    const priceAt = pricerOf(priced)
-    const prices = new Map(peers.map((peer) => [peer.peerId, priceAt(peer)]))
-    const candidates = explanation.candidates.map((candidate) => {
-      const price = prices.get(candidate.peerId)
-      return price === undefined ? candidate : { ...candidate, price }
-    })
-    return { ...revised, explanation: { ...explanation, candidates, localPrice: priceAt(local) } }
+  }
+
+  handlePlanned(plan: Plan, { nowMs, local, peers }: Situation, statement: Statement): void {
+    const { price } = plan.explanation
+    if (price === undefined) return
+    const first = firstOf(plan, local.peerId)
+    const perSecond = pricePerSecond(peers().find(({ peerId }) => peerId === first) ?? local)
+    this.#runs.set(price, { keys: keysOf(statement), perSecond })
+    this.#room.handleLoads(nowMs, peers(), this.#cpuThresholdOf(statement.database))
   }
 
   handleAnswered(database: string, { price }: RouteReport): void {
@@ -110,16 +86,7 @@ export class PriceRouting {
   }
 }
 
-export function hasPrices(local: LocalView, peers: readonly PeerView[]): boolean {
-  return peers.length > 0 && (local.prices ?? peers.find(({ prices }) => prices)) !== undefined
-}
-
 /** The price of a decision does not hold for another copy, or for a later statement. */
 export function withoutPrice({ price: _, ...route }: RouteReport): RouteReport {
   return route
-}
-
-/** Whether the query's session or tables keep it at this copy. */
-function isBound({ pinnedTo, stickTo, warmAt }: RouteHints, peerId: string | undefined): boolean {
-  return peerId === pinnedTo || peerId === stickTo || peerId === warmAt
 }

@@ -1,22 +1,15 @@
 /**
- * Counts the statements that this node's clients have at each node, and moves reads away from the
- * busiest copies (core/less-busy.ts). Other strategies than the default, and prices, keep their own
- * choice.
+ * Counts the statements that this node's clients have at each copy, for core/less-busy.ts.
  *
  * Load readings show an overload after two seconds, and by then a queue has built up. So the local
  * copy begins to share its reads as soon as the next one would wait for a core.
  */
 import { RecentMap } from '../../base/core/recent-map.ts'
 import type { Clock } from '../../base/time/clock.ts'
-import { NO_HINTS, type RouteHints } from '../../sql/hints.ts'
-import { CROWDED, lessBusy, type LessBusyInput, type SessionFigures } from './core/less-busy.ts'
-import type { RoutingOptions } from './core/options.ts'
-import { nearest } from './core/strategies/nearest.ts'
-import type { Decision, LocalView, PeerView } from './core/types.ts'
-import { hasPrices } from './price-routing.ts'
+import type { Situation } from './core/choice.ts'
+import { CROWDED, WORTH_MOVING_MS, type NodeStatements } from './core/less-busy.ts'
+import type { LocalView, PeerView } from './core/types.ts'
 
-/** A move costs about a millisecond, so sessions with quicker statements than this stay. */
-const WORTH_MOVING_MS = 5
 /** Weight of the latest statement in the recent duration. */
 const LATEST_WEIGHT = 1 / 8
 const NODES_MAX = 4_096
@@ -29,32 +22,31 @@ const CALM_CPU_PERCENT = 30
 /** The CPU reading lags by up to this long, so sharing ignores it right after a queue. */
 const READING_LATE_MS = 3_000
 
-export interface ReadBalanceDeps extends Pick<SessionFigures, 'distanceMsTo'> {
+export interface ReadBalanceDeps {
   readonly selfPeerId: string
   readonly localView: (database: string) => LocalView
   readonly peerViews: (database: string) => readonly PeerView[]
   /** See `LoadMonitor.coresFor`. */
   readonly coresFor: (database: string) => number
-  readonly waitingForPosition?: (database: string) => SessionFigures['waitingForPosition']
-  /** Name of the database's strategy. */
-  readonly strategyOf: (database: string) => string
-  readonly options: RoutingOptions
   readonly clock: Pick<Clock, 'nowMs'>
 }
 
-/** The statements of this node's clients at one node. */
-export interface NodeStatements {
-  /** Statements that run there, or wait for a connection there. */
-  count: number
-  recentMs: number
-}
-
 /** Counts a query at its copy, or a session at the copy that it is being connected to. */
-export interface ReadClaim {
-  /** Returns the router's decision, or one for a less busy copy. */
-  readonly revise: (decision: Decision, input: LessBusyInput) => Decision
+export class Claim {
+  #node: NodeStatements | null = null
+
+  begin(node: NodeStatements): void {
+    this.#node = node
+    node.count++
+  }
+
   /** A query passes the time until its answer. */
-  readonly end: (durationMs?: number) => void
+  end(durationMs?: number): void {
+    if (this.#node === null) return
+    this.#node.count--
+    if (durationMs !== undefined) addDuration(this.#node, durationMs)
+    this.#node = null
+  }
 }
 
 export class ReadBalance {
@@ -68,7 +60,7 @@ export class ReadBalance {
   }
 
   /** Returns the figures of a node, which the caller keeps up to date. */
-  at(peerId: string): NodeStatements {
+  readonly at = (peerId: string): NodeStatements => {
     let node = this.#nodes.get(peerId)
     if (node === undefined) this.#nodes.set(peerId, (node = { count: 0, recentMs: 0 }))
     return node
@@ -77,67 +69,14 @@ export class ReadBalance {
   /** Whether reads may leave the local copy, although it does not count as overloaded. */
   isSharing(database: string): boolean {
     const { clock, localView } = this.#deps
-    if (this.#hasQueue(database)) this.#queuedAtMs.set(database, clock.nowMs())
+    if (this.hasQueue(database)) this.#queuedAtMs.set(database, clock.nowMs())
     const sinceMs = this.#sinceQueueMs(database)
     if (sinceMs < READING_LATE_MS) return true
     return sinceMs < SHARING_MS && localView(database).cpuPercent >= CALM_CPU_PERCENT
   }
 
-  /** Whether a session that has read at a node should be placed anew for its next read. */
-  shouldLeave(peerId: string, database: string, hints: Partial<RouteHints>): boolean {
-    if (!this.#isBusy(peerId)) return false
-    const { localView, peerViews, options } = this.#deps
-    const request = {
-      database,
-      access: 'read',
-      priority: 'normal',
-      forwarded: false,
-      lastResort: false,
-      hints: { ...NO_HINTS, ...hints },
-    } as const
-    let all: readonly PeerView[] | undefined
-    const peers = (): readonly PeerView[] => (all ??= peerViews(database))
-    const input = { request, local: localView(database), peers, options }
-    return this.#lessBusy(peerId, true, input) !== null
-  }
-
-  /** Whether a session would wait much less at one node than at its present one. */
-  isMuchBusier(peerId: string, than: string): boolean {
-    return this.at(peerId).count >= this.#deps.options.reliefRatio * (this.at(than).count + 1)
-  }
-
-  /** A session stays for many statements, so even short ones are worth the least busy copy. */
-  claim(isSession = false): ReadClaim {
-    let claimed: NodeStatements | null = null
-    const end = (durationMs?: number): void => {
-      if (claimed === null) return
-      claimed.count--
-      if (durationMs !== undefined) addDuration(claimed, durationMs)
-      claimed = null
-    }
-    return {
-      end,
-      revise: (usual, input) => {
-        end()
-        if (usual.kind === 'refuse') return usual
-        const chosen = usual.kind === 'forward' ? (usual.chain[0] as string) : input.local.peerId
-        const better =
-          this.#isBusy(chosen) || (isSession && usual.kind === 'forward')
-            ? this.#lessBusy(chosen, false, input)
-            : null
-        claimed = this.at(better?.peerId ?? chosen)
-        claimed.count++
-        return better === null ? usual : moveTo(better, usual)
-      },
-    }
-  }
-
-  #sinceQueueMs(database: string): number {
-    const queuedAtMs = this.#queuedAtMs.get(database)
-    return queuedAtMs === undefined ? Infinity : this.#deps.clock.nowMs() - queuedAtMs
-  }
-
-  #hasQueue(database: string): boolean {
+  /** Whether the next read would wait for a core at the local copy. */
+  hasQueue(database: string): boolean {
     const { selfPeerId, coresFor, localView, peerViews } = this.#deps
     const { count, recentMs } = this.at(selfPeerId)
     if (recentMs < WORTH_MOVING_MS) return false
@@ -150,64 +89,20 @@ export class ReadBalance {
     return role !== null && isShort && peerViews(database).some(({ ready }) => ready)
   }
 
-  #isBusy(peerId: string): boolean {
-    const { count, recentMs } = this.at(peerId)
-    return recentMs >= WORTH_MOVING_MS && (count > 0 || peerId === this.#deps.selfPeerId)
+  /** A read has left the local copy for a shorter queue. */
+  handleShared({ request: { database }, local, peers, nowMs }: Situation): void {
+    // Alone, the local copy would have the statements of all copies.
+    const all = [local, ...peers()].reduce((sum, { peerId }) => sum + this.at(peerId).count, 0)
+    if ((local.overloaded && all > 0) || all >= this.#deps.coresFor(database))
+      this.#queuedAtMs.set(database, nowMs)
   }
 
-  #lessBusy(
-    peerId: string,
-    isConnected: boolean,
-    input: LessBusyInput,
-  ): LocalView | PeerView | null {
-    const { request, local, peers } = input
-    const strategy = request.hints.strategy ?? this.#deps.strategyOf(request.database)
-    if (strategy !== nearest.name) return null
-    const from = { peerId, isConnected, statementMs: this.at(peerId).recentMs }
-    const figures = {
-      statementsAt: (one: string) => this.at(one).count,
-      distanceMsTo: this.#deps.distanceMsTo,
-      isSharing: !local.overloaded && this.isSharing(request.database),
-      hasQueue: this.#hasQueue(request.database),
-      waitingForPosition: this.#deps.waitingForPosition?.(request.database),
-    }
-    const better = lessBusy(from, figures, input)
-    if (better === null || hasPrices(local, peers())) return null
-    // Alone, the local copy would have the statements of all copies.
-    const all = peers().reduce(
-      (sum, peer) => sum + this.at(peer.peerId).count,
-      this.at(peerId).count,
-    )
-    const isPressed = (local.overloaded && all > 0) || all >= this.#deps.coresFor(request.database)
-    if (peerId === local.peerId && isPressed)
-      this.#queuedAtMs.set(request.database, this.#deps.clock.nowMs())
-    return better
+  #sinceQueueMs(database: string): number {
+    return this.#deps.clock.nowMs() - (this.#queuedAtMs.get(database) ?? -Infinity)
   }
 }
 
 /** Adds the duration of a finished statement to the figures of its node. */
 export function addDuration(node: NodeStatements, durationMs: number): void {
   node.recentMs += (durationMs - node.recentMs) * LATEST_WEIGHT
-}
-
-function moveTo(
-  copy: LocalView | PeerView,
-  usual: Exclude<Decision, { readonly kind: 'refuse' }>,
-): Decision {
-  const { lastResort } = usual
-  const cause = usual.kind === 'local' ? 'Local reads have had to queue' : usual.explanation.reason
-  const reason = `${cause}; ${copy.name} has the fewest statements from here`
-  const explanation = { ...usual.explanation, reason }
-  if (!('latencyMs' in copy))
-    return { kind: copy.overloaded ? 'local-overloaded' : 'local', lastResort, explanation }
-  const others = usual.kind === 'forward' ? usual.chain.filter((one) => one !== copy.peerId) : []
-  return {
-    kind: 'forward',
-    chain: [copy.peerId, ...others],
-    latencyMs: copy.latencyMs,
-    isRelief: copy.overloaded,
-    ifNobody: usual.kind === 'forward' ? usual.ifNobody : usual.kind,
-    lastResort,
-    explanation,
-  }
 }

@@ -1,6 +1,6 @@
 /**
- * Learns from the statements of this node's clients which PostgreSQL servers are slow, and which
- * reads are too cheap to forward. All kinds of client report here, so one rule holds for all.
+ * Learns from the statements of this node's clients which PostgreSQL servers are slow, what reads
+ * cost, and whether they would keep the primary busy. All kinds of client report here, so one rule holds for all.
  */
 import type { Clock } from '../../base/time/clock.ts'
 import type { Database } from '../../databases/database.ts'
@@ -9,6 +9,7 @@ import type { LoadMonitor } from '../../mesh/load/core/load-monitor.ts'
 import { canRelieve } from './core/load-sharing.ts'
 import type { RoutingOptions } from './core/options.ts'
 import { ReadCosts } from './core/read-costs.ts'
+import { ReadDemand } from './core/read-demand.ts'
 import { SlowServers, type Slowness } from './core/slow-servers.ts'
 import type { LocalView, PeerView } from './core/types.ts'
 
@@ -44,6 +45,7 @@ export interface TimedStatement {
 interface Learned {
   readonly slow: SlowServers
   readonly costs: ReadCosts
+  readonly demand: ReadDemand
 }
 
 export class ReadTimes {
@@ -58,14 +60,30 @@ export class ReadTimes {
     return this.#learned.get(database)?.slow.slownessOf(this.#deps.clock.nowMs(), peerId) ?? null
   }
 
-  /** Whether CPU load is no reason to forward the statements. A drill and full memory are one. */
-  areCheap(name: string, texts: () => readonly string[] | null): boolean {
+  /**
+   * What the dearest of the statements costs a server: 0 if it is not worth a move, and Infinity if
+   * its cost is no reason to keep it. A drill and full memory move all reads.
+   */
+  costMsOf(name: string, texts: () => readonly string[] | null): number {
     const { databases, monitor } = this.#deps
     const database = databases.get(name)
     const costs = this.#learned.get(database)?.costs
-    if (costs === undefined || database.local === null || monitor.drill) return false
-    if (monitor.memoryPercent > monitor.thresholdsFor(name).memoryPercent) return false
-    return texts()?.every((sql) => costs.isCheap(outlineOf(sql))) === true
+    if (costs === undefined) return Infinity
+    if (this.questionMsOf(database) !== null)
+      return texts()?.reduce((ms, sql) => Math.max(ms, costs.costMs(outlineOf(sql))), 0) ?? Infinity
+    if (database.local === null || monitor.drill) return Infinity
+    if (monitor.memoryPercent > monitor.thresholdsFor(name).memoryPercent) return Infinity
+    return texts()?.every((sql) => costs.isCheap(outlineOf(sql))) === true ? 0 : Infinity
+  }
+
+  /** The round trip from a node without a copy to the primary; null if it counts as none. */
+  questionMsOf(database: Database): number | null {
+    const ms = database.local === null ? database.roundTripMs : 0
+    return ms > this.#deps.options.tieMs ? ms : null
+  }
+
+  isPrimaryBusy(database: Database): boolean {
+    return this.#learned.get(database)?.demand.isBusy(this.#deps.clock.nowMs()) === true
   }
 
   handlePlaced(database: Database, peerId: string): void {
@@ -76,15 +94,24 @@ export class ReadTimes {
     const { databases, selfPeerId, monitor, clock } = this.#deps
     const database = databases.get(name)
     if (!database.hasOtherCopies || database.cluster !== null) return
-    if (database.engineKindAt(peerId) !== 'postgres') return
-    const { slow, costs } = this.#of(database)
+    const copy = database.copyAt(peerId)
+    const isPostgres = copy?.engineKind === 'postgres'
+    const isFar = this.questionMsOf(database) !== null
+    if (copy === null || !(isPostgres || isFar)) return
+    const { slow, costs, demand } = this.#of(database)
     const nowMs = clock.nowMs()
     const outline = (): string => outlineOf(sql)
-    if (isRead) slow.handleRead(nowMs, { peerId, outline, durationMs })
+    // Distance is not slowness.
+    const workMs = Math.max(0, durationMs - (copy.roundTripMs ?? 0))
+    if (isRead && isPostgres) slow.handleRead(nowMs, { peerId, outline, durationMs: workMs })
+    if (isRead && isFar) {
+      costs.handleRead(nowMs, outline(), workMs, 1)
+      if (copy.isPrimary || costs.isCheap(outline())) demand.handleRead(nowMs, workMs)
+    }
     if (database.local === null) return
     if (!isRead) costs.handleOther(outline())
     else if (peerId !== selfPeerId) costs.handleRemoteRead(nowMs, outline(), durationMs / running)
-    else costs.handleLocalRead(nowMs, outline(), durationMs, monitor.cores / running)
+    else costs.handleRead(nowMs, outline(), durationMs, monitor.cores / running)
   }
 
   #of(database: Database): Learned {
@@ -93,7 +120,10 @@ export class ReadTimes {
       const slow = new SlowServers(this.#deps.options, (peerId) =>
         this.#maySuspect(database.name, peerId),
       )
-      this.#learned.set(database, (learned = { slow, costs: new ReadCosts() }))
+      this.#learned.set(
+        database,
+        (learned = { slow, costs: new ReadCosts(), demand: new ReadDemand() }),
+      )
     }
     return learned
   }

@@ -1,38 +1,32 @@
 /**
- * Explains where a query would run now. It makes the same decision from the same figures, without
- * side effects. Where chance decides, it shows a query that leaves this node, and the best of
- * nearly equal peers.
+ * Puts the plan of a query into words, without running it. Where chance decides, it shows a query
+ * that leaves this node, and the best of nearly equal peers.
  */
 import { formatDuration } from '../../base/duration-text.ts'
 import type { MeshError } from '../../base/errors.ts'
 import { didYouMean } from '../../base/options/suggestion.ts'
-import type { Clock } from '../../base/time/clock.ts'
-import type { Databases } from '../../databases/databases.ts'
 import { isListed } from '../../databases/writer/core/primary-choice.ts'
 import type { QueryValue } from '../../query-protocol/core/query-value.ts'
 import type { CandidateExplanation } from '../../query-protocol/core/route-explanation.ts'
 import type { RouteHints } from '../../sql/hints.ts'
 import type { AdmissionDriver } from '../admission/admission-driver.ts'
 import type { SharedReads } from '../cache/shared-reads.ts'
+import { FROM_CLIENT } from '../placement/routable.ts'
 import { withTarget, type Sessions } from '../placement/sessions.ts'
 import type { PlacementDeps } from '../placement/types.ts'
 import type { Narrowed } from '../placement/writer-choice.ts'
-import { decide } from './core/decide.ts'
-import { lowest } from './core/strategies/choices.ts'
-import type { RankContext, Ranking, RoutingStrategy } from './core/strategies/strategy.ts'
+import type { Plan } from './core/plan-route.ts'
 import type { Decision, LocalView, PeerView, Site } from './core/types.ts'
-import type { HotspotDriver } from './hotspots.ts'
+import { maySpread, type HotspotDriver } from './hotspots.ts'
+import type { Router } from './router.ts'
 import type { ExplainCandidateView, ExplainView } from './views.ts'
 import { isLoadReason } from '../../mesh/load/core/overload-text.ts'
 
 export interface RouteExplainerDeps extends Pick<
   PlacementDeps,
-  'self' | 'peerViews' | 'peerName' | 'routeTo' | 'refusalOf' | 'strategies' | 'routing' | 'pricing'
+  'self' | 'databases' | 'peerName' | 'routeTo' | 'refusalOf' | 'readTimes'
 > {
-  readonly clock: Pick<Clock, 'nowMs'>
-  /** Supplies the names to suggest for a misspelt one. */
-  readonly databases: Pick<Databases, 'names'>
-  readonly sessions: Pick<Sessions, 'targetOf'> & Partial<Pick<Sessions, 'warmed'>>
+  readonly sessions: Pick<Sessions, 'targetOf' | 'positionOf'>
   readonly hotspots: Pick<HotspotDriver, 'shareToMove' | 'hotOf'>
   readonly sharedReads?: Pick<SharedReads, 'look'>
   readonly admission: Pick<AdmissionDriver, 'positionOf'>
@@ -48,8 +42,6 @@ export interface ExplainInput {
   readonly hints: RouteHints
   readonly consistency?: ExplainView['consistency']
   readonly local: LocalView
-  /** Whether a replica is known to lack commits that the read must see. */
-  readonly isRuledOut?: (peerId: string) => boolean
   /** Present where several servers take writes. */
   readonly among?: Narrowed | undefined
 }
@@ -59,43 +51,31 @@ const candidatesMax = 1_000
 const SLOW_TEXT = 'has answered recent reads slowly'
 
 /** @throws MeshError ERR_OPTION_INVALID for a strategy that does not exist */
-export function explainRoute(deps: RouteExplainerDeps, input: ExplainInput): ExplainView {
+export function explainRoute(
+  deps: RouteExplainerDeps,
+  router: Router,
+  input: ExplainInput,
+): ExplainView {
   const { database, sql, parameters, access, tables, priority, hints: given, local, among } = input
   const hotspotRatio = deps.hotspots.shareToMove(database, tables)
-  const spread = hotspotRatio > 0 && !given.localOnly ? { ...given, preferRemote: true } : given
   const keptTo =
     among !== undefined ? null : deps.sessions.targetOf(database, given.session, tables)
-  const hints = among?.hints ?? withTarget(spread, keptTo)
-  const views =
-    among?.peers ??
-    deps
-      .peerViews(database)
-      .map((peer) =>
-        input.isRuledOut?.(peer.peerId) === true ? { ...peer, isLagging: true } : peer,
-      )
-  const peers = deps.sessions.warmed?.(views, database, tables) ?? views
-  const { standard, byName } = deps.strategies(database)
-  const asked = {
-    nowMs: deps.clock.nowMs(),
-    request: {
-      database,
-      access: among?.access ?? access,
-      priority,
-      forwarded: false,
-      lastResort: false,
+  const hints = among?.hints ?? withTarget(given, keptTo)
+  const after = given.session === null ? null : deps.sessions.positionOf(database, given.session)
+  const request = { ...FROM_CLIENT, database, sql, parameters, access, priority, explain: true }
+  const [decision, peers] = router.preview(
+    {
+      request: after === null ? request : { ...request, after },
       hints,
+      tables,
+      among,
+      isHot: hotspotRatio > 0 && maySpread(deps.databases.get(database), given),
+      costMs: access === 'write' ? undefined : deps.readTimes?.costMsOf(database, () => [sql]),
+      // Below every share, so that this query is one that leaves.
+      random: () => 0,
     },
-    local: among?.local ?? local,
-    peers: () => peers,
-    // Below every share, so that this query is one that leaves.
-    random: () => 0,
-    options: deps.routing,
-    strategy: withoutTurns(standard),
-    strategies: { get: (name: string) => withoutTurns(byName.get(name)) },
-    explain: true,
-  }
-  const usual = decide(asked)
-  const decision = deps.pricing?.revise(usual, asked, input) ?? usual
+    among?.local ?? local,
+  )
   const { price } = decision.explanation
   const refusal = deps.refusalOf(access)
   const candidates = explainCandidates(deps, input, { decision, peers, hints, refusal })
@@ -133,25 +113,6 @@ export function explainRoute(deps: RouteExplainerDeps, input: ExplainInput): Exp
   }
 }
 
-/** The same strategy without side effects: uses `rank` if it has none, otherwise the score. */
-export function withoutTurns(strategy: RoutingStrategy): RoutingStrategy {
-  const rank = (candidates: readonly PeerView[], context: RankContext): Ranking => {
-    // Rank all candidates: a random sample could miss the best.
-    if (strategy.isStateless === true)
-      return strategy.rank(candidates, {
-        ...context,
-        random: () => 0,
-        options: { ...context.options, scanMax: candidates.length },
-      })
-    return { order: lowest(strategy.score(candidates, context), context.places, null) }
-  }
-  return {
-    name: strategy.name,
-    score: (candidates, context) => strategy.score(candidates, context),
-    rank,
-  }
-}
-
 function targetOf(
   { self, peerName, routeTo }: RouteExplainerDeps,
   decision: Decision,
@@ -176,7 +137,7 @@ function targetOf(
 }
 
 interface Judged {
-  readonly decision: Decision
+  readonly decision: Plan
   readonly peers: readonly PeerView[]
   readonly hints: RouteHints
   readonly refusal: MeshError | null
@@ -259,7 +220,7 @@ function reasonOf(
   switch (verdict) {
     case 'chosen':
       return refusal === null
-        ? `First by ${decision.explanation.price?.expectedSaving ? 'price' : decision.explanation.strategy}`
+        ? `First by ${groundOf(decision)}`
         : 'It would be the first if this node forwarded the query'
     case 'fallback':
       return `Number ${(position ?? 0) + 1}, if those before it fail or refuse${drawbackOf(peer)}`
@@ -313,6 +274,11 @@ function reasonOf(
     case 'pinned-elsewhere':
       return `Its session wrote at ${hints.pinnedTo === null ? 'another node' : deps.peerName(hints.pinnedTo)}`
   }
+}
+
+function groundOf({ rule, explanation: { price, strategy } }: Plan): string {
+  if (rule === 'price') return price?.expectedSaving ? 'price' : strategy
+  return rule === 'health' ? strategy : 'the time until it answers'
 }
 
 /** Explains an overload as `rdb db:nodes` does; null if the peer's status has another cause. */

@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { decide } from '../../../src/queries/routing/core/decide.ts'
+import { decide } from '../../support/routing.ts'
 import { type RouteHints, NO_HINTS } from '../../../src/sql/hints.ts'
 import { parseRoutingOptions } from '../../../src/queries/routing/core/options.ts'
 import { createStrategy } from '../../../src/queries/routing/core/strategies/registry.ts'

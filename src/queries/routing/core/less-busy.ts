@@ -20,10 +20,14 @@
  * and a local queue takes none back from a peer that has room.
  */
 import { eligibilityOf, isSlow, tiers } from './candidates.ts'
-import { findObstacle } from './local-obstacle.ts'
-import type { RoutingOptions } from './options.ts'
-import type { LocalView, PeerView, RouteRequest } from './types.ts'
+import { withFirst, type Choice, type Situation } from './choice.ts'
+import { findObstacle, prefersRemote } from './local-obstacle.ts'
+import { hasPrices } from './prices.ts'
+import { nearest } from './strategies/nearest.ts'
+import type { LocalView, PeerView } from './types.ts'
 
+/** A move costs about a millisecond, so sessions with quicker statements than this stay. */
+export const WORTH_MOVING_MS = 5
 /** From this many statements on, sessions wait for a connection of a default pool. */
 export const CROWDED = 8
 const LOCAL_WEIGHT = 3
@@ -38,96 +42,121 @@ const PRIMARY_WEIGHT = 1.5
  */
 const SHARED_QUESTION_READS = 2.5
 const ASKED_PRIMARY_WEIGHT = 4
-const BUSY_CPU_PERCENT = 50
+export const BUSY_CPU_PERCENT = 50
 
-export interface LessBusyInput {
-  readonly request: RouteRequest
-  readonly local: LocalView
-  readonly peers: () => readonly PeerView[]
-  readonly options: RoutingOptions
-  /** The read is too cheap to leave the local copy. */
-  readonly isCheap?: boolean
+/** The statements of this node's clients at one node. */
+export interface NodeStatements {
+  /** Statements that run there, or wait for a connection there. */
+  count: number
+  recentMs: number
 }
 
-/** The copy where the read would run. */
-export interface BusyCopy {
-  readonly peerId: string
-  /** Recent duration of this node's statements there. */
-  readonly statementMs: number
-  /** Whether the session has a connection there, which a move would give up. */
-  readonly isConnected: boolean
-}
-
-export interface SessionFigures {
-  readonly statementsAt: (peerId: string) => number
-  /**
-   * The shortest recent round trip, because a busy host inflates the others. Null if unmeasured.
-   */
+/** What this node knows at once about the waits at the copies, from its own statements. */
+export interface Queues {
+  /** A session stays for many statements, so even short ones are worth the least busy copy. */
+  readonly isSession: boolean
+  readonly at: (peerId: string) => NodeStatements
+  /** The shortest recent round trip, since a busy host inflates the others. Null if unmeasured. */
   readonly distanceMsTo: (peerId: string) => number | null
   /** Whether the local copy has relieved an overload by sharing its reads, and still needs to. */
   readonly isSharing: boolean
   /** Whether the next read would wait for a core at the local copy. */
   readonly hasQueue: boolean
   /** The reads that wait for the primary's position now, and for a recent question on average. */
-  readonly waitingForPosition?: { readonly now: number; readonly mean: number } | undefined
+  readonly waitingForPosition: { readonly now: number; readonly mean: number }
+  /** How long a replica would wait for that position; null if not at all, or hardly. */
+  readonly questionMs: number | null
+  /** Whether this node's short reads would queue if they all ran at the primary. */
+  readonly isPrimaryBusy: boolean
 }
 
-/** Returns the copy that should take the read instead; null if there is none. */
+export function isBusy({ count, recentMs }: NodeStatements, isLocal: boolean): boolean {
+  return recentMs >= WORTH_MOVING_MS && (count > 0 || isLocal)
+}
+
+/** Sessions, hints, prices and other strategies than the default keep their own choice. */
+export function followsQueues({ request, local, peers, strategy }: Situation): boolean {
+  const { localOnly, pinnedTo, stickTo } = request.hints
+  const isFree = request.access === 'read' && !localOnly && (pinnedTo ?? stickTo) === null
+  return isFree && strategy.name === nearest.name && !hasPrices(local, peers())
+}
+
+export function byQueues(usual: Choice, situation: Situation, queues: Queues): Choice | null {
+  const { request, local } = situation
+  const isLocal = usual.chain.length === 0
+  const { peerId } = usual.chain[0] ?? local
+  if (!isBusy(queues.at(peerId), isLocal) && (isLocal || !queues.isSession)) return null
+  const copy = lessBusy({ peerId, isConnected: false }, situation, queues)
+  if (copy === null) return null
+  const cause =
+    isLocal && usual.otherwise === 'local' ? 'Local reads have had to queue' : usual.reason
+  const reason = `${cause}; ${copy.name} has the fewest statements from here`
+  if ('latencyMs' in copy)
+    return { ...usual, reason, chain: withFirst(copy, usual.chain), isRelief: copy.overloaded }
+  const otherwise = findObstacle(request, local) === null ? 'local' : 'local-overloaded'
+  return { ...usual, reason, chain: [], otherwise }
+}
+
+/**
+ * Returns the copy that should take the read instead; null if there is none. `isConnected`: the
+ * session has a connection at the present one, which a move would give up.
+ */
 export function lessBusy(
-  from: BusyCopy,
-  figures: SessionFigures,
-  { request, local, peers, options, isCheap }: LessBusyInput,
+  from: { readonly peerId: string; readonly isConnected: boolean },
+  situation: Situation,
+  queues: Queues,
 ): LocalView | PeerView | null {
-  const { localOnly, preferRemote, pinnedTo, stickTo } = request.hints
-  if (request.access !== 'read' || localOnly || (pinnedTo ?? stickTo) !== null) return null
+  const { request, local, peers, options } = situation
   const obstacle = findObstacle(request, local)?.kind
-  const isShared = obstacle === 'overload' || (obstacle === undefined && figures.isSharing)
+  const isShared = obstacle === 'overload' || (obstacle === undefined && queues.isSharing)
   const isLocal = from.peerId === local.peerId
-  if (isLocal && (!isShared || isCheap === true)) return null
+  if (isLocal && (!isShared || request.costMs === 0)) return null
+  if (!followsQueues(situation)) return null
   const source = isLocal ? local : peers().find(({ peerId }) => peerId === from.peerId)
   if (source === undefined) return null
-  const { now: waiting = 0, mean = 0 } = figures.waitingForPosition ?? {}
+  const { now: waiting, mean } = queues.waitingForPosition
   const holdsUpReplicas = ({ peerId, role }: LocalView | PeerView): boolean =>
     mean >= SHARED_QUESTION_READS && role === 'primary' && peerId !== local.peerId
   const statementsAt = (copy: LocalView | PeerView): number => {
     const { peerId, role } = copy
     if (holdsUpReplicas(copy))
-      return (figures.statementsAt(peerId) + waiting + 1) * ASKED_PRIMARY_WEIGHT - 1
+      return (queues.at(peerId).count + waiting + 1) * ASKED_PRIMARY_WEIGHT - 1
     const peerWeight = role === 'primary' ? PRIMARY_WEIGHT : 1
-    const sharedWeight = figures.hasQueue ? QUEUED_LOCAL_WEIGHT : LOCAL_WEIGHT
+    const sharedWeight = queues.hasQueue ? QUEUED_LOCAL_WEIGHT : LOCAL_WEIGHT
     const ownWeight = isShared ? sharedWeight : 1
-    return (
-      (figures.statementsAt(peerId) + 1) * (peerId === local.peerId ? ownWeight : peerWeight) - 1
-    )
+    return (queues.at(peerId).count + 1) * (peerId === local.peerId ? ownWeight : peerWeight) - 1
   }
   const statements = statementsAt(source)
   if (statements <= (isShared ? 0 : 1)) return null
-  const isCrowded = figures.statementsAt(from.peerId) >= CROWDED
+  const isCrowded = queues.at(from.peerId).count >= CROWDED
   const isPressed =
     source.overloaded ||
     isCrowded ||
     (holdsUpReplicas(source) && (source.cpuPercent ?? 0) >= BUSY_CPU_PERCENT)
-  const queued = isLocal && figures.hasQueue ? figures.statementsAt(from.peerId) : -1
+  const queued = isLocal && queues.hasQueue ? queues.at(from.peerId).count : -1
   const takesRead = ({ peerId, cpuPercent, memoryPercent }: LocalView | PeerView): boolean =>
     isPressed ||
-    figures.statementsAt(peerId) <= queued ||
+    queues.at(peerId).count <= queued ||
     Math.max(cpuPercent ?? 100, memoryPercent ?? 100) < (source.cpuPercent ?? 0)
   const eligibility = eligibilityOf(request, local, options)
   const { fresh, stale, degraded, overloaded } = tiers(peers(), eligibility)
-  const seemingFar = figures.hasQueue
+  const seemingFar = queues.hasQueue
     ? degraded.filter((peer) => !isSlow(peer, eligibility.slowFromMs))
     : []
   // A longer way must not use up the time that the move saves.
   const withinMs =
-    (isLocal ? 0 : (figures.distanceMsTo(from.peerId) ?? 0)) +
-    Math.max(options.tieMs, Math.min(isCrowded ? Infinity : options.tieMsMax, from.statementMs / 2))
+    (isLocal ? 0 : (queues.distanceMsTo(from.peerId) ?? 0)) +
+    Math.max(
+      options.tieMs,
+      Math.min(isCrowded ? Infinity : options.tieMsMax, queues.at(from.peerId).recentMs / 2),
+    )
   const copies: Array<LocalView | PeerView> = [
     ...fresh,
     ...stale,
     ...[...seemingFar, ...overloaded].filter((peer) => peer.state === 'alive' && takesRead(peer)),
-  ].filter(({ peerId }) => (figures.distanceMsTo(peerId) ?? Infinity) <= withinMs)
+  ].filter(({ peerId }) => (queues.distanceMsTo(peerId) ?? Infinity) <= withinMs)
   const hasRoom = !source.overloaded || ('isCalm' in source && source.isCalm === true)
-  const mayReturn = takesRead(local) && !preferRemote && !(figures.hasQueue && hasRoom)
+  const mayReturn = takesRead(local) && !prefersRemote(request) && !(queues.hasQueue && hasRoom)
   if (obstacle === undefined) copies.unshift(local)
   else if (obstacle === 'overload' && mayReturn) copies.push(local)
   let best: LocalView | PeerView | null = null

@@ -53,7 +53,8 @@ export function findObstacle(request: RouteRequest, local: LocalView): Obstacle 
     return { kind: 'draining', code: 'ERR_DRAINING', reason: 'Local node is shutting down' }
   if (local.isOrphaned === true && !isWrite && !forwarded && pinnedTo === null)
     return { kind: 'orphaned', code: null, reason: describeOrphan(database, local) }
-  if (local.overloaded)
+  const isCheap = request.costMs === 0
+  if (local.overloaded && !isCheap)
     return {
       kind: 'overload',
       code: 'ERR_OVERLOADED',
@@ -66,8 +67,14 @@ export function findObstacle(request: RouteRequest, local: LocalView): Obstacle 
     return { kind: 'preference', code: null, reason: 'The session uses another node' }
   if (preferRemote)
     return { kind: 'preference', code: null, reason: 'The query prefers another node' }
-  const foreseen = foreseenOverload(request, local)
+  if (request.isHot === true)
+    return { kind: 'preference', code: null, reason: 'The query reads a hotspot' }
+  const foreseen = isCheap ? null : foreseenOverload(request, local)
   return foreseen === null ? null : { kind: 'forecast', code: null, reason: foreseen }
+}
+
+export function prefersRemote({ hints, isHot }: RouteRequest): boolean {
+  return hints.preferRemote || isHot === true
 }
 
 const SHORTAGE =

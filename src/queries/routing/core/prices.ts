@@ -22,3 +22,9 @@ export function pricePerGb({ datacenter, prices }: PricedNode, to: string): numb
 export function pricePerSecond({ prices }: Pick<PricedNode, 'prices'>): number | null {
   return prices?.perSecond ?? null
 }
+
+type Priced = Partial<Record<'prices', MemberRecord['prices']>>
+
+export function hasPrices(local: Priced, peers: readonly Priced[]): boolean {
+  return peers.length > 0 && (local.prices ?? peers.find(({ prices }) => prices)) !== undefined
+}

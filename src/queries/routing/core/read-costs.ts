@@ -1,6 +1,6 @@
 /**
- * Estimates the CPU time of statements at the local server, so that a host short of CPU forwards
- * only reads that cost it more than forwarding does.
+ * Estimates the CPU time of statements, so that only those reads move that cost a server more than
+ * the move does.
  *
  * On a busy host every statement takes long. Statements that run at once share the cores, so:
  *
@@ -39,6 +39,7 @@ export class ReadCosts {
   readonly #costs = new RecentMap<string, Cost | null>(STATEMENTS_MAX)
   /** The time that forwarding saves on an average read. */
   #meanSavedMs = 0
+  #reads = 0
 
   /** A statement such as BEGIN counts as an average read, since any may follow it. */
   isCheap(outline: string): boolean {
@@ -47,13 +48,22 @@ export class ReadCosts {
     return cost === null ? this.#meanSavedMs < WORTH_FORWARDING_MS : isCheap(cost)
   }
 
-  handleLocalRead(nowMs: number, outline: string, durationMs: number, coresEach: number): void {
+  /** Returns 0 for a cheap read. A new statement counts as an average one, once there is that. */
+  costMs(outline: string): number {
+    if (this.#reads < RUNS_MIN) return Infinity
+    const cost = this.#costs.get(outline) ?? null
+    if (cost !== null) return isCheap(cost) ? 0 : cost.costlyMs
+    return this.#meanSavedMs < WORTH_FORWARDING_MS ? 0 : this.#meanSavedMs
+  }
+
+  handleRead(nowMs: number, outline: string, durationMs: number, coresEach: number): void {
     const costMs = durationMs * Math.min(1, coresEach)
     const cost = this.#costs.get(outline) ?? this.#measureAnew(nowMs, outline)
     cost.runs = Math.min(RUNS_MAX, cost.runs + 1)
     cost.cheapRatio += (Number(costMs < WORTH_FORWARDING_MS) - cost.cheapRatio) / cost.runs
     if (costMs >= WORTH_FORWARDING_MS) cost.costlyMs = Math.min(cost.costlyMs, costMs)
     cost.measuredAtMs = nowMs
+    this.#reads++
     this.#addToMean(cost)
   }
 

@@ -22,6 +22,10 @@ export interface RouteRequest {
   /** The forwarding node has no better target, so overload is no reason to refuse. */
   readonly lastResort: boolean
   readonly hints: RouteHints
+  /** What the read costs a server; 0 if that is less than forwarding it (read-costs.ts). */
+  readonly costMs?: number | undefined
+  /** The read belongs to the share that leaves because its table is a hotspot. */
+  readonly isHot?: boolean | undefined
 }
 
 /** Location of a node; empty strings if not configured. */

@@ -2,11 +2,16 @@ import { describe, expect, it } from 'vitest'
 import { Hedging, type HedgingOptions } from '../../../../src/queries/routing/core/hedging.ts'
 import { RetryBudget } from '../../../../src/queries/routing/core/retry-budget.ts'
 import { MeshError, type ErrorCode } from '../../../../src/base/errors.ts'
-import { type ForwardInput, Forwarding } from '../../../../src/queries/placement/forwarding.ts'
+import {
+  type ForwardInput,
+  Forwarding,
+  type ForwardingDeps,
+} from '../../../../src/queries/placement/forwarding.ts'
 import type { EngineBatch } from '../../../../src/query-protocol/results/encoded-result.ts'
 import type { QueryResponse } from '../../../../src/query-protocol/types.ts'
 import { settle, VirtualClock } from '../../../support/clock.ts'
 import { request } from '../../../support/query-plane.ts'
+import { askPeer, type PeerAttemptDeps } from '../../../../src/queries/placement/peer-attempt.ts'
 
 async function* one(text: string): AsyncGenerator<EngineBatch, void, void> {
   yield { bytes: Buffer.from(text), rows: 1 }
@@ -40,7 +45,7 @@ function setUp(hedging: Partial<HedgingOptions> = {}) {
     string,
     { resolve: (response: QueryResponse) => void; reject: (error: MeshError) => void }
   >()
-  const forwarding = new Forwarding({
+  const deps: ForwardingDeps & PeerAttemptDeps = {
     self: { peerId: 'self' },
     peerName: (peerId) => peerId,
     clock,
@@ -78,9 +83,11 @@ function setUp(hedging: Partial<HedgingOptions> = {}) {
           reject(signal.reason as MeshError)
         })
       }),
-  })
-  const along = (input: Partial<ForwardInput> = {}) =>
+  }
+  const forwarding = new Forwarding(deps)
+  const along = (input: Partial<ForwardInput<ReturnType<typeof request>, QueryResponse>> = {}) =>
     forwarding.along({
+      ask: (...attempt) => askPeer(deps, ...attempt),
       chain: ['a', 'b', 'c'],
       request: request({ access: 'read' }),
       signal: new AbortController().signal,

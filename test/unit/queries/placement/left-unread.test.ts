@@ -7,7 +7,7 @@ import { Admission } from '../../../../src/queries/admission/core/admission.ts'
 import { ResultCache } from '../../../../src/queries/cache/core/result-cache.ts'
 import { Hedging } from '../../../../src/queries/routing/core/hedging.ts'
 import { RetryBudget } from '../../../../src/queries/routing/core/retry-budget.ts'
-import { Forwarding } from '../../../../src/queries/placement/forwarding.ts'
+import { Forwarding, type ForwardingDeps } from '../../../../src/queries/placement/forwarding.ts'
 import { executeAdmitted } from '../../../../src/queries/admission/admitted-run.ts'
 import { runLocally } from '../../../../src/queries/placement/local-run.ts'
 import { AdmissionDriver } from '../../../../src/queries/admission/admission-driver.ts'
@@ -19,6 +19,7 @@ import type {
 import { collect } from '../../../support/collect.ts'
 import { VirtualClock } from '../../../support/clock.ts'
 import { localRoute, request } from '../../../support/query-plane.ts'
+import { askPeer, type PeerAttemptDeps } from '../../../../src/queries/placement/peer-attempt.ts'
 
 const load = {
   cpuPercent: 0,
@@ -138,7 +139,7 @@ describe('an abandoned result', () => {
     const clock = new VirtualClock()
     const { result, left } = engineResult()
     const delivered: unknown[] = []
-    const forwarding = new Forwarding({
+    const deps: ForwardingDeps & PeerAttemptDeps = {
       self: { peerId: 'self' },
       peerName: (peerId) => peerId,
       clock,
@@ -159,8 +160,10 @@ describe('an abandoned result', () => {
           trailer: () => null,
           batches: result.batches as AsyncIterableIterator<EngineBatch, undefined>,
         }),
-    })
+    }
+    const forwarding = new Forwarding(deps)
     const outcome = await forwarding.along({
+      ask: (...attempt) => askPeer(deps, ...attempt),
       chain: ['a'],
       request: request(),
       signal,

@@ -3,7 +3,7 @@ import { createRandom } from '../../../../src/base/core/random.ts'
 import { toRequest } from '../../../../src/client/request.ts'
 import { parseNodeOptions } from '../../../../src/node/config/options.ts'
 import { entryOf } from '../../../../src/node/databases/database-routing.ts'
-import { decide } from '../../../../src/queries/routing/core/decide.ts'
+import { decide, READ, testRouter } from '../../../support/routing.ts'
 import { parseRoutingOptions } from '../../../../src/queries/routing/core/options.ts'
 import { GB_BYTES, type Prices } from '../../../../src/queries/routing/core/prices.ts'
 import type {
@@ -63,7 +63,7 @@ class Router {
   readonly pricing = new PriceRouting(20, () => 80)
   readonly #random = createRandom(1)
 
-  decide(asked: Asked = {}): { readonly usual: Decision; readonly revised: Decision } {
+  decide(asked: Asked = {}): { readonly usual: Decision; readonly priced: Decision } {
     const { local = absent, peers = [near, cheap], sql = 'SELECT 1', nowMs = 0 } = asked
     const request: RouteRequest = {
       database: 'users',
@@ -78,12 +78,17 @@ class Router {
     const input = { nowMs, request, local, peers: () => peers, random, options, explain: true }
     const usual = decide(input)
     const statement = { database: 'users', sql, parameters: [], access: request.access }
-    return { usual, revised: this.pricing.revise(usual, input, statement) }
+    const visited = request.forwarded ? ['entry'] : []
+    const { router, clock } = testRouter({ local, peers, pricing: this.pricing })
+    clock.advance(nowMs)
+    const routed = { ...READ, ...statement, visited, explain: true }
+    const question = { request: routed, hints: request.hints, tables: [], random }
+    return { usual, priced: router.plan(question, local) }
   }
 
   target(asked: Asked = {}): string | undefined {
-    const { revised } = this.decide(asked)
-    return revised.kind === 'forward' ? revised.chain[0] : revised.kind
+    const { priced } = this.decide(asked)
+    return priced.kind === 'forward' ? priced.chain[0] : priced.kind
   }
 
   async run(sql: string, engineMs: number, bytes: number): Promise<void> {
@@ -93,7 +98,7 @@ class Router {
     const { batches } = this.pricing.learning({
       format: 'raw',
       header: new Uint8Array(0),
-      route: reportOf(this.decide({ sql }).revised),
+      route: reportOf(this.decide({ sql }).priced),
       batches: result(),
       trailer: () => ({ rows: 1, engineMs, load: null }),
     })
@@ -117,15 +122,15 @@ function reportOf({ explanation: { reason, strategy, candidates, price } }: Deci
 
 describe('a read that leaves its node', () => {
   it('goes to the cheapest copy, with the usual one as its fallback', () => {
-    const { revised } = new Router().decide()
-    expect(revised).toMatchObject({ kind: 'forward', chain: ['cheap', 'near'], ifNobody: null })
-    expect(revised.explanation.reason).toContain('cheap is cheaper than near and within 20 ms')
+    const { priced } = new Router().decide()
+    expect(priced).toMatchObject({ kind: 'forward', chain: ['cheap', 'near'], ifNobody: null })
+    expect(priced.explanation.reason).toContain('cheap is cheaper than near and within 20 ms')
   })
 
   it('is decided as before if nobody states a price', () => {
     const [local, ...peers] = [absent, near, cheap].map((node) => ({ ...node, prices: undefined }))
-    const { usual, revised } = new Router().decide({ local, peers } as Asked)
-    expect(revised).toBe(usual)
+    const { usual, priced } = new Router().decide({ local, peers } as Asked)
+    expect(priced).toEqual({ ...usual, level: 'latest' })
   })
 
   it('measures the bound from the nearest copy; hints override the database, and 0 is off', () => {
@@ -133,7 +138,7 @@ describe('a read that leaves its node', () => {
     router.pricing.setWishes('users', { withinMs: 12 })
     expect(router.target()).toBe('near')
     expect(router.target({ hints: { withinMs: 13 } })).toBe('cheap')
-    expect(router.decide({ hints: { withinMs: 0 } }).revised.explanation.price).toBeUndefined()
+    expect(router.decide({ hints: { withinMs: 0 } }).priced.explanation.price).toBeUndefined()
   })
 
   it.each<[string, Partial<PeerView>, Partial<RouteHints>?]>([
@@ -162,8 +167,8 @@ describe('a read that leaves its node', () => {
   })
 
   it('says why it did not go to a cheaper copy that is near enough', () => {
-    const { revised } = new Router().decide({ peers: [near, { ...cheap, inFlightFromHere: 2 }] })
-    expect(revised.explanation.reason).toContain('; cheap is cheaper, but busy or still warming up')
+    const { priced } = new Router().decide({ peers: [near, { ...cheap, inFlightFromHere: 2 }] })
+    expect(priced.explanation.reason).toContain('; cheap is cheaper, but busy or still warming up')
   })
 
   it('is placed by the time and size that its kind of statement had', async () => {
@@ -171,7 +176,7 @@ describe('a read that leaves its node', () => {
     await router.run('SELECT * FROM big WHERE id > 1', 10, 8 << 20)
     await router.run('SELECT sum(x) FROM big WHERE id > 1', 2_000, 100)
     expect(router.target({ sql: 'select * from big where id > 2' })).toBe('near')
-    const { price } = router.decide({ sql: 'SELECT sum(x) FROM big WHERE id > 2' }).revised
+    const { price } = router.decide({ sql: 'SELECT sum(x) FROM big WHERE id > 2' }).priced
       .explanation
     const expectedCost = 2 * 0.001 + (0.02 * 100) / GB_BYTES
     expect(price?.expectedCost).toBeCloseTo(expectedCost, 12)
@@ -205,7 +210,7 @@ describe('a healthy node', () => {
   it('keeps a read unless the query or the database asks for the cheapest', () => {
     const router = new Router()
     expect(router.target({ local: healthy })).toBe('local')
-    expect(router.decide({ local: healthy, hints: { cheapest: true } }).revised).toMatchObject({
+    expect(router.decide({ local: healthy, hints: { cheapest: true } }).priced).toMatchObject({
       chain: ['cheap'],
       ifNobody: 'local',
     })
@@ -230,7 +235,7 @@ describe('a healthy node', () => {
 describe('prices in explanations', () => {
   it('survive the wire, and say where a price is missing', () => {
     const peers = [near, cheap, peerView({ peerId: 'old', site: away })]
-    const report = reportOf(new Router().decide({ peers }).revised)
+    const report = reportOf(new Router().decide({ peers }).priced)
     expect(decodeRoute(encodeRoute(report))).toEqual(report)
     expect(report.candidates.map(({ price }) => price && candidatePriceText(price))).toEqual(
       expect.arrayContaining([

@@ -1,28 +1,11 @@
 import { describe, expect, it } from 'vitest'
-import { decide } from '../../../../src/queries/routing/core/decide.ts'
-import { parseRoutingOptions } from '../../../../src/queries/routing/core/options.ts'
+import { OpenSessions } from '../../../../src/queries/placement/open-sessions.ts'
 import type { LocalView, PeerView } from '../../../../src/queries/routing/core/types.ts'
-import { ReadBalance } from '../../../../src/queries/routing/read-balance.ts'
+import { Claim } from '../../../../src/queries/routing/read-balance.ts'
 import { NO_HINTS, type RouteHints } from '../../../../src/sql/hints.ts'
 import { peerView } from '../../../support/contracts/strategy.ts'
-import { VirtualClock } from '../../../support/clock.ts'
+import { GATEWAY, READ, testRouter } from '../../../support/routing.ts'
 
-const gateway: LocalView = {
-  peerId: 'self',
-  name: 'self',
-  role: null,
-  ready: false,
-  draining: false,
-  overloaded: false,
-  overloadReason: null,
-  site: { datacenter: '', rack: '' },
-  cpuPercent: 10,
-  memoryPercent: 20,
-  inFlight: 0,
-  inFlightMax: Infinity,
-  excessRatio: 0,
-  lagMs: 0,
-}
 const calm = { role: 'primary', ready: true } as const
 const warm = { ...calm, cpuPercent: 50 }
 const hot = { overloaded: true, cpuPercent: 90 }
@@ -46,38 +29,19 @@ interface Setup {
 
 /** The router prefers `a`, which is nearer than `b`. */
 function open({ counts, a, b, hints = {}, recentMs = 30, strategy = 'nearest', ...rest }: Setup) {
-  const local = { ...gateway, ...rest.local }
+  const local = { ...GATEWAY, ...rest.local }
   const peers = [
     peerView({ peerId: 'a', role: 'primary', latencyMs: 1, ...a }),
     peerView({ peerId: 'b', role: 'replica', latencyMs: 4, ...b }),
   ]
-  const options = parseRoutingOptions()
-  const clock = new VirtualClock()
-  const balance = new ReadBalance({
-    selfPeerId: 'self',
-    distanceMsTo: (peerId) =>
-      rest.distanceMs ?? peers.find((peer) => peer.peerId === peerId)?.latencyMs ?? null,
-    clock,
-    localView: () => local,
-    peerViews: () => peers,
-    coresFor: () => rest.cores ?? 32,
-    strategyOf: () => strategy,
-    waitingForPosition: () => ({ now: rest.waiting ?? 0, mean: rest.waiting ?? 0 }),
-    options,
-  })
+  const deps = testRouter({ ...rest, local, peers, strategy })
+  const { router, balance, clock } = deps
+  const sessions = new OpenSessions(deps, router)
   for (const [at, peerId] of ['a', 'b', 'self'].entries())
     Object.assign(balance.at(peerId), { count: counts[at] ?? 0, recentMs })
-  const place = (access: 'read' | 'write' = 'read', claim = balance.claim()): string => {
-    const request = {
-      database: 'db',
-      access,
-      priority: 'normal',
-      forwarded: false,
-      lastResort: false,
-      hints: { ...NO_HINTS, ...hints },
-    } as const
-    const input = { nowMs: 0, request, local, peers: () => peers, random: () => 0, options }
-    const decision = claim.revise(decide(input), input)
+  const place = (access: 'read' | 'write' = 'read', claim = new Claim()): string => {
+    const question = { request: { ...READ, access }, hints: { ...NO_HINTS, ...hints }, tables: [] }
+    const decision = router.plan(question, local, claim)
     return decision.kind === 'forward' ? decision.chain.join() : decision.kind
   }
   return {
@@ -85,7 +49,8 @@ function open({ counts, a, b, hints = {}, recentMs = 30, strategy = 'nearest', .
     place,
     local,
     clock,
-    leaves: (peerId: string) => balance.shouldLeave(peerId, 'db', hints),
+    leaves: (peerId: string) =>
+      sessions.shouldMove({ database: 'db', hints }, { peerId, leavesFor: 'queue' }),
   }
 }
 
@@ -214,7 +179,7 @@ describe('the reads of sessions', () => {
 
   it('count at their copy until they have a connection, and at one copy only', () => {
     const { balance, place } = open({ counts: [2, 1] })
-    const claim = balance.claim()
+    const claim = new Claim()
     place('read', claim)
     expect(place('read', claim)).toBe('b,a')
     expect([balance.at('a').count, balance.at('b').count]).toEqual([2, 2])

@@ -1,6 +1,5 @@
 import { describe, expect, it } from 'vitest'
 import { type RouteHints, NO_HINTS } from '../../../../src/sql/hints.ts'
-import { parseRoutingOptions } from '../../../../src/queries/routing/core/options.ts'
 import type { LocalView, PeerView } from '../../../../src/queries/routing/core/types.ts'
 import { createRandom } from '../../../../src/base/core/random.ts'
 import { Admission } from '../../../../src/queries/admission/core/admission.ts'
@@ -12,6 +11,8 @@ import {
   type RouteExplainerDeps,
 } from '../../../../src/queries/routing/route-explainer.ts'
 import type { SessionTarget } from '../../../../src/queries/placement/sessions.ts'
+import { testRouter } from '../../../support/routing.ts'
+import { parseRoutingOptions } from '../../../../src/queries/routing/core/options.ts'
 
 const local: LocalView = {
   peerId: 'self',
@@ -82,16 +83,22 @@ function setUp({
     ofDatabase: new Map(),
     random: createRandom(3),
   })
+  const here = { ...local, ...input.local }
+  const { router, databases, readTimes, balance } = testRouter({
+    local: here,
+    peers,
+    cores: 2,
+    strategies: (database) => strategies.of(database),
+  })
   const deps: RouteExplainerDeps = {
     self: { peerId: 'self', name: 'local1' },
-    clock: { nowMs: () => 1_000 },
-    peerViews: () => [...peers],
-    databases: { names: () => [] },
+    databases,
+    readTimes,
     peerName: (peerId) => `name-${peerId}`,
     routeTo,
     refusalOf,
-    strategies: (database) => strategies.of(database),
     sessions: {
+      positionOf: () => null,
       targetOf: (database, name) =>
         target ??
         (name === null ? null : { why: 'session', peerId: `${database}/${name}`, forMs: null }),
@@ -102,10 +109,9 @@ function setUp({
     },
     admission: new Admission({ limitMax: 3 }),
     ...(look === undefined ? {} : { sharedReads: look }),
-    routing: parseRoutingOptions(),
   }
   const explain = () =>
-    explainRoute(deps, {
+    explainRoute(deps, router, {
       database: 'db',
       sql: 'SELECT 1',
       parameters: [],
@@ -114,9 +120,9 @@ function setUp({
       priority: 'normal',
       ...input,
       hints: { ...NO_HINTS, ...hints, session: session ?? null },
-      local: { ...local, ...input.local },
+      local: here,
     })
-  return { explain, strategies }
+  return { explain, strategies, readTimes, balance }
 }
 const verdicts = (setup: Setup): Array<readonly [string, string, string]> =>
   setUp(setup)
@@ -327,7 +333,7 @@ describe('an explained decision', () => {
       decision: 'forward',
       hotspotRatio: 0.25,
       hotspots: [{ table: 't', ratePerSecond: 1_200 }],
-      reason: 'The query prefers another node',
+      reason: 'The query reads a hotspot',
     })
     expect(
       setUp({ hotspot: 0.25, hints: { localOnly: true }, peers: [peer('a')] }).explain(),
@@ -444,4 +450,19 @@ describe('an explained decision', () => {
       view.target?.name,
     ])
   })
+})
+
+it('a read that is too cheap to forward is explained as local', () => {
+  const { explain, readTimes } = setUp({ local: overloaded, peers: [peer('a')] })
+  expect(explain().decision).toBe('forward')
+  const read = { database: 'db', peerId: 'self', sql: 'SELECT 2', isRead: true, running: 1 }
+  readTimes.handleEnd({ ...read, durationMs: 0.2 })
+  expect(explain().decision).toBe('local')
+})
+
+it('a read that would leave a local queue is explained as forwarded', () => {
+  const { explain, balance } = setUp({ local: { cpuPercent: 50 }, peers: [peer('a')] })
+  Object.assign(balance.at('self'), { count: 4, recentMs: 30 })
+  expect(explain().candidates.map(({ verdict }) => verdict)).toEqual(['fallback', 'chosen'])
+  expect(balance.at('a').count).toBe(0)
 })

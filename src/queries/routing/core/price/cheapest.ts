@@ -1,6 +1,5 @@
 /**
- * Revises a decision by price. The router has decided by health, freshness and load; the read then
- * moves only to a cheaper copy that is healthy, has room (room.ts) and is near enough.
+ * Puts a cheaper copy first, if it is healthy, has room (room.ts) and is near enough.
  *
  *     cost = price of a second × expected time + price of a GB to here × expected size
  *
@@ -8,34 +7,37 @@
  */
 import type { CandidatePrice } from '../../../../query-protocol/core/route-explanation.ts'
 import { eligibilityOf, tiers } from '../candidates.ts'
-import type { DecideInput } from '../decide.ts'
-import { explainCandidates, measuredLatencyMs } from '../explain-candidates.ts'
-import type { RoutingOptions } from '../options.ts'
-import { GB_BYTES, pricePerGb, pricePerSecond } from '../prices.ts'
+import { withFirst, type Choice, type Situation } from '../choice.ts'
+import { measuredLatencyMs } from '../explain-candidates.ts'
+import { GB_BYTES, hasPrices, pricePerGb, pricePerSecond } from '../prices.ts'
 import { nearest } from '../strategies/nearest.ts'
-import type { Decision, LocalView, PeerView } from '../types.ts'
+import type { LocalView, PeerView } from '../types.ts'
 import type { Work } from './expected-work.ts'
 import type { Room } from './room.ts'
 
 type Copy = LocalView | PeerView
 
-export interface PriceInput extends Omit<DecideInput, 'peers'> {
-  readonly options: RoutingOptions
-  readonly peers: readonly PeerView[]
-  readonly work: Work
+export interface Pricing {
+  readonly work: () => Work
   /** How much further away than the nearest healthy copy the cheapest may be. */
   readonly withinMs: number
-  readonly cpuThresholdPercent: number
-  readonly room: Room
+  /** Whether the read may leave a healthy node for a cheaper one. */
+  readonly wantsCheapest: boolean
+  readonly cpuThresholdPercent: () => number
+  readonly room: Pick<Room, 'chanceAt'>
 }
 
 /** Returns the function that prices the query at a copy. */
-export function pricerOf({ local, peers, work }: PriceInput): (copy: Copy) => CandidatePrice {
+export function pricerOf(
+  { local, peers }: Situation,
+  pricing: Pricing,
+): (copy: Copy) => CandidatePrice {
+  const work = pricing.work()
   const here = local.site.datacenter
   const perGbOf = ({ site: { datacenter }, prices }: Copy): number | null =>
     pricePerGb({ datacenter, prices }, here)
   let [perGbMax, perSecondMax] = [0, 0]
-  for (const copy of [local, ...peers]) {
+  for (const copy of [local, ...peers()]) {
     const perGb = copy.site.datacenter === here ? copy.prices?.perGb : perGbOf(copy)
     perGbMax = Math.max(perGbMax, perGb ?? 0)
     perSecondMax = Math.max(perSecondMax, pricePerSecond(copy) ?? 0)
@@ -49,81 +51,54 @@ export function pricerOf({ local, peers, work }: PriceInput): (copy: Copy) => Ca
   }
 }
 
-/** Returns the decision with its price, and the copy that it has chosen. */
-export function byPrice(
-  decision: Decision,
-  input: PriceInput,
-): { readonly decision: Decision; readonly chosen: Copy } {
-  const { request, local, peers, options, nowMs, strategy = nearest } = input
-  const before = decision.kind === 'forward' ? decision.chain : []
-  const chain = before.flatMap((peerId) => peers.find((peer) => peer.peerId === peerId) ?? [])
-  const priceAt = pricerOf(input)
-  const usual = chain[0] ?? local
-  const { cheaper, full } = findCheaper(input, chain[0], (copy) => priceAt(copy).expectedCost)
-  const chosen = cheaper ?? usual
-  const { expectedCost } = priceAt(chosen)
-  const price = { expectedCost, expectedSaving: priceAt(usual).expectedCost - expectedCost }
+/** Returns the choice with its price; null where prices play no part. */
+export function byPrice(usual: Choice, situation: Situation, pricing: Pricing): Choice | null {
+  const { request, local, peers, options } = situation
+  const { withinMs, wantsCheapest } = pricing
+  const [first] = usual.chain
+  if (withinMs <= 0 || (first === undefined ? !wantsCheapest : usual.isRelief)) return null
+  const { pinnedTo, stickTo, warmAt } = request.hints
+  const { peerId, name } = first ?? local
+  if ([pinnedTo, stickTo, warmAt].includes(peerId) || !hasPrices(local, peers())) return null
+  const priceAt = pricerOf(situation, pricing)
+  const costAt = (copy: Copy): number => priceAt(copy).expectedCost
+  const { cheaper, full } = findCheaper(situation, pricing, first, costAt)
+  const expectedCost = costAt(cheaper ?? first ?? local)
+  const price = { expectedCost, expectedSaving: costAt(first ?? local) - expectedCost }
   if (cheaper === undefined) {
     const why = full && `; ${full.name} is cheaper, but busy or still warming up`
-    const reason = decision.explanation.reason + (why ?? '')
-    return {
-      chosen,
-      decision: { ...decision, explanation: { ...decision.explanation, reason, price } },
-    }
+    return { ...usual, price, reason: usual.reason + (why ?? '') }
   }
-  const order = [cheaper, ...chain.filter((peer) => peer !== cheaper)]
-  order.length = Math.min(order.length, 1 + options.failoverMax)
-  const context = { nowMs, site: local.site, options }
-  const used = input.strategies?.get(decision.explanation.strategy) ?? strategy
   return {
-    chosen,
-    decision: {
-      kind: 'forward',
-      chain: order.map(({ peerId }) => peerId),
-      latencyMs: cheaper.latencyMs,
-      isRelief: false,
-      ifNobody:
-        decision.kind === 'forward'
-          ? decision.ifNobody
-          : decision.kind === 'local'
-            ? 'local'
-            : 'local-overloaded',
-      lastResort: decision.lastResort,
-      explanation: {
-        ...decision.explanation,
-        reason: `${decision.explanation.reason}; ${cheaper.name} is cheaper than ${usual.name} and within ${input.withinMs} ms of the nearest copy`,
-        share: decision.kind === 'forward' ? decision.explanation.share : null,
-        price,
-        candidates:
-          input.explain === true
-            ? explainCandidates(peers, order, { request, local, strategy: used, context })
-            : [],
-      },
-    },
+    ...usual,
+    chain: withFirst(cheaper, usual.chain).slice(0, 1 + options.failoverMax),
+    reason: `${usual.reason}; ${cheaper.name} is cheaper than ${name} and within ${withinMs} ms of the nearest copy`,
+    price,
+    ...(first === undefined && { share: null }),
   }
 }
 
 /**
- * `usual` is the peer that the router has chosen; undefined for this node. `full` is a cheaper peer
+ * `usual` is the peer that the strategy has chosen; undefined for this node. `full` is a cheaper peer
  * that has no room for this read.
  */
 function findCheaper(
-  { request, local, peers, options, nowMs, random, withinMs, room, ...input }: PriceInput,
+  { request, local, peers, options, nowMs, random }: Situation,
+  { withinMs, room, cpuThresholdPercent }: Pricing,
   usual: PeerView | undefined,
   costAt: (copy: Copy) => number,
 ): { readonly cheaper: PeerView | undefined; readonly full: PeerView | undefined } {
-  const { fresh, overloaded } = tiers(peers, eligibilityOf(request, local, options))
+  const { fresh, overloaded } = tiers(peers(), eligibilityOf(request, local, options))
   const latencyOf = (peer: PeerView): number => measuredLatencyMs(peer) ?? Infinity
   const nearestMs = usual === undefined ? 0 : Math.min(...fresh.map(latencyOf))
   const relieved = {
     inFlight: usual?.inFlightThere ?? local.inFlight,
-    cpuThresholdPercent: input.cpuThresholdPercent,
+    cpuThresholdPercent: cpuThresholdPercent(),
   }
   const usualCost = costAt(usual ?? local)
   let lowestCost = usualCost
   let cheapest: PeerView[] = []
   let full: PeerView | undefined
-  // Overloaded peers have no chance, but their windows must shrink.
   for (const peer of [...fresh, ...overloaded]) {
     const cost = latencyOf(peer) - nearestMs <= withinMs ? costAt(peer) : Infinity
     if (cost >= usualCost) continue

@@ -11,8 +11,8 @@ import { shapeOf } from '../../../../sql/shape.ts'
 
 export interface Statement {
   readonly database: string
-  readonly sql: string
-  readonly parameters: readonly unknown[]
+  readonly sql?: string
+  readonly parameters?: readonly unknown[]
 }
 
 export interface Work {
@@ -87,7 +87,7 @@ export class ExpectedWork {
 }
 
 /** Returns the keys of a statement's histories. They are hashes, so that no text is kept. */
-export function keysOf({ database, sql, parameters }: Statement): readonly number[] {
+export function keysOf({ database, sql = '', parameters = [] }: Statement): readonly number[] {
   const text = sql.slice(0, KEY_CHARACTERS_MAX)
   const values = parameters.filter((value) => typeof value !== 'object').join('\n')
   const texts = [`${text}\n${values.slice(0, KEY_CHARACTERS_MAX)}`, shapeOf(text).key, '']

@@ -30,8 +30,26 @@ export class Room {
     peer: PeerView,
     relieved: { readonly inFlight: number; readonly cpuThresholdPercent: number },
   ): number {
+    const { overloaded, inFlightFromHere, capacity } = peer
+    const ofOthers = peer.inFlightThere - inFlightFromHere
+    const isBusy = ofOthers >= relieved.inFlight + IN_FLIGHT_MORE_MAX * capacity
+    if (overloaded || isBusy || peer.expected?.overloaded === true) return 0
+    const window = this.#windowAt(nowMs, peer, relieved.cpuThresholdPercent)
+    return Math.max(0, Math.min(1, window - inFlightFromHere)) * warmthOf(peer)
+  }
+
+  /** Lets the windows follow the load of their peers. Call it for each priced read. */
+  handleLoads(nowMs: number, peers: readonly PeerView[], cpuThresholdPercent: number): void {
+    for (const peer of peers) {
+      if (peer.cpuPercent === null && !this.#windows.has(peer.peerId)) continue
+      const window = this.#windowAt(nowMs, peer, cpuThresholdPercent)
+      this.#windows.set(peer.peerId, { window, atMs: nowMs })
+    }
+  }
+
+  #windowAt(nowMs: number, peer: PeerView, cpuThresholdPercent: number): number {
     const { peerId, overloaded, inFlightFromHere, capacity } = peer
-    const targetPercent = TARGET_RATIO * relieved.cpuThresholdPercent
+    const targetPercent = TARGET_RATIO * cpuThresholdPercent
     // An overloaded peer is idle while it is left alone, which must not widen its window.
     const error = overloaded ? -0.5 : (targetPercent - (peer.cpuPercent ?? 100)) / targetPercent
     const start = Math.max(1, capacity)
@@ -40,11 +58,6 @@ export class Room {
     const grown = last.window * Math.exp(GAIN_PER_SECOND * seconds * error)
     // A window that is not used does not grow.
     const ceiling = Math.max(last.window, start, 2 * inFlightFromHere + 1)
-    const window = Math.max(WINDOW_MIN, Math.min(grown, ceiling))
-    this.#windows.set(peerId, { window, atMs: nowMs })
-    const ofOthers = peer.inFlightThere - inFlightFromHere
-    const isBusy = ofOthers >= relieved.inFlight + IN_FLIGHT_MORE_MAX * capacity
-    if (overloaded || isBusy || peer.expected?.overloaded === true) return 0
-    return Math.max(0, Math.min(1, window - inFlightFromHere)) * warmthOf(peer)
+    return Math.max(WINDOW_MIN, Math.min(grown, ceiling))
   }
 }

@@ -29,7 +29,7 @@ export class CodeVersions {
   async at(database: string, peerId: string): Promise<string | null> {
     const { databases, selfId, ask, clock } = this.#deps
     const owner = databases.get(database)
-    const engine = (peerId === selfId ? owner.local : owner.listedAt(peerId))?.engine
+    const engine = owner.copyAt(peerId)?.engine
     if (engine?.kind === 'postgres') return await (engine as PostgresEngine).codeVersion()
     if (peerId === selfId) return null
     const key = `${peerId} ${database}`

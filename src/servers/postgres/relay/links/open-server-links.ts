@@ -50,7 +50,6 @@ export async function openServerLinks(deps: ServerLinksDeps): Promise<ServerLink
     const targets = new ServerTargets({
       databases,
       placement: queries.service.placement,
-      balance: queries.balance,
       readTimes: routing.readTimes,
       classifier,
       tunnels,

@@ -28,7 +28,6 @@ import type { PartitionDriver } from '../../../../mesh/membership/partitions/par
 import type { OpenSession, OpenSessions } from '../../../../queries/placement/open-sessions.ts'
 import type { Placement } from '../../../../queries/placement/placement.ts'
 import type { WriterWishes } from '../../../../queries/placement/writer-choice.ts'
-import type { ReadBalance } from '../../../../queries/routing/read-balance.ts'
 import type { ReadTimes } from '../../../../queries/routing/read-times.ts'
 import type { RouteReport } from '../../../../query-protocol/wire/types.ts'
 import type { RouteHints } from '../../../../sql/hints.ts'
@@ -38,7 +37,7 @@ import { discardAll, isFresh } from './discard.ts'
 import { queryOn } from './link-query.ts'
 import type { Tunnels } from './tunnels.ts'
 
-export interface TakeRequest extends LinkRequest, Pick<OpenSession, 'isCheap' | 'random'> {
+export interface TakeRequest extends LinkRequest, Pick<OpenSession, 'costMs' | 'random'> {
   readonly database: string
   readonly hints: Partial<RouteHints>
   /** The hints to report in the route, where `hints` were relaxed for a step that reads no data. */
@@ -71,8 +70,7 @@ export interface Target {
 export interface ServerTargetsDeps {
   readonly databases: Pick<Databases, 'get'>
   readonly placement: Pick<Placement, 'connect' | 'openSessions'>
-  readonly readTimes: Pick<ReadTimes, 'areCheap' | 'slownessOf'>
-  readonly balance: Pick<ReadBalance, 'claim' | 'shouldLeave' | 'isSharing'>
+  readonly readTimes: Pick<ReadTimes, 'costMsOf' | 'slownessOf'>
   /** Classifies statements for databases without a local server. */
   readonly classifier: Pick<StatementClassifier, 'kindsOf'>
   readonly tunnels: Pick<Tunnels, 'take'>
@@ -122,12 +120,8 @@ export class ServerTargets {
   }
 
   /** Whether reads and writes may need different servers. */
-  isSplit(database: string, hints: Partial<RouteHints>, isCheap = false): boolean {
-    return (
-      !this.partitions.allows('write') ||
-      this.openSessions.isSplit(database, hints, isCheap) ||
-      (!isCheap && hints.localOnly !== true && this.isSharing(database))
-    )
+  isSplit(database: string, hints: Partial<RouteHints>, costMs?: number): boolean {
+    return !this.partitions.allows('write') || this.openSessions.isSplit(database, hints, costMs)
   }
 
   get openSessions(): OpenSessions {
@@ -136,17 +130,6 @@ export class ServerTargets {
 
   get readTimes(): ServerTargetsDeps['readTimes'] {
     return this.#deps.readTimes
-  }
-
-  /** Whether reads leave the local server because they queue there. Runs for each statement. */
-  isSharing(database: string): boolean {
-    const owner = this.ownerOf(database)
-    return owner.hasOtherCopies && this.#deps.balance.isSharing(database) && owner.cluster === null
-  }
-
-  /** Whether a session's next read should leave the server at a node for a less busy one. */
-  shouldLeave(peerId: string, database: string, hints: Partial<RouteHints>): boolean {
-    return this.#deps.balance.shouldLeave(peerId, database, hints)
   }
 
   /** The minority policy. It also holds for a session that has a connection already. */
@@ -160,7 +143,7 @@ export class ServerTargets {
     readonly route: RouteReport
     readonly isDetour: boolean
   }> {
-    const { clock, placement, balance } = this.#deps
+    const { clock, placement } = this.#deps
     const { database, access, hints, after, receiver, role, timeoutMs = TAKE_TIMEOUT_MS } = asked
     const { isReadOnly } = asked
     const { connect = ({ open }) => open(receiver, access) } = asked
@@ -179,7 +162,6 @@ export class ServerTargets {
     const abort = (): void => limit.abort(asked.signal.reason)
     if (asked.signal.aborted) abort()
     asked.signal.addEventListener('abort', abort)
-    const claim = balance.claim(true)
     const connectTo = (
       peerId: string | null,
       engine: PostgresEngine,
@@ -207,18 +189,17 @@ export class ServerTargets {
         reportedHints: asked.reportedHints,
         after,
         writers: asked.writers,
-        revise: claim.revise,
-        isCheap: asked.isCheap,
+        costMs: asked.costMs,
         random: asked.random,
         signal,
         timeoutMs,
         connectHere,
         connectAt: (peerId, attempt) => {
-          const listed = this.ownerOf(database).listedAt(peerId)
-          if (listed !== undefined) return connectTo(peerId, listed.engine, attempt)
+          const copy = this.ownerOf(database).copyAt(peerId)
+          if (copy?.engine) return connectTo(peerId, copy.engine as PostgresEngine, attempt)
           return connect({
             peerId,
-            isPrimary: this.ownerOf(database).isPrimaryAt(peerId),
+            isPrimary: copy?.isPrimary === true,
             open: (receiver, access) =>
               this.#takeAt(peerId, { ...asked, receiver, access }, attempt),
           })
@@ -229,7 +210,6 @@ export class ServerTargets {
       if (signal.aborted && !asked.signal.aborted) throw signal.reason
       throw isRoleRefusal(error) ? refusedLogin(error) : error
     } finally {
-      claim.end()
       timer.cancel()
       asked.signal.removeEventListener('abort', abort)
     }

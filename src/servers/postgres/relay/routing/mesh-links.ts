@@ -34,6 +34,8 @@ export interface MeshLinksDeps extends SessionLogin {
   /** An open transaction may change its server during a pause. */
   readonly isInTransaction: () => boolean
   readonly handleRoute: (route: RouteReport) => void
+  /** Called before a read that may see less than an earlier one. */
+  readonly handleOlderRows: () => void
   readonly handleSettings: (settings: ReadonlyMap<string, string>) => void
 }
 
@@ -64,8 +66,8 @@ export class MeshLinks implements LinkSource {
   stayReason: StayReason | null = null
   readonly #kept = new KeptLinks()
   #isWritable = false
-  /** Whether the current transaction costs this host more to forward than to run. */
-  #isCheap = false
+  /** See `ReadTimes.costMsOf`, for the current transaction. */
+  #costMs = Infinity
   #isSplitIfCheap = true
   #whyUnsplit: StayReason | null = null
   #chance = { seed: 0, untilMs: -Infinity }
@@ -83,7 +85,7 @@ export class MeshLinks implements LinkSource {
     const { statements, readerStatements, isolation } = sharedFactsOf(deps)
     this.statements = statements
     this.readerStatements = () => readerStatements
-    this.consistency = new SessionConsistency(() => this.#owner)
+    this.consistency = new SessionConsistency(() => this.#owner, deps.handleOlderRows)
     this.blocks = {
       isolation,
       obstacle: () => this.#blockObstacle(),
@@ -109,14 +111,15 @@ export class MeshLinks implements LinkSource {
 
   handleNext(texts: () => readonly string[] | null): void {
     const { inspection, database } = this.#deps
-    this.#isCheap = false
-    this.#isCheap = this.isSplit() && inspection.postgresServers.readTimes.areCheap(database, texts)
+    this.#costMs = Infinity
+    if (this.isSplit())
+      this.#costMs = inspection.postgresServers.readTimes.costMsOf(database, texts)
   }
 
   /** Why reads run at the local primary while statements are not classified; otherwise null. */
   get unsplitReason(): StayReason | null {
     if (!this.#isSplit) return this.#whyUnsplit
-    return this.#isCheap && !this.#isSplitIfCheap ? 'cheap' : null
+    return this.#costMs === 0 && !this.#isSplitIfCheap ? 'cheap' : null
   }
 
   close(): void {
@@ -130,7 +133,9 @@ export class MeshLinks implements LinkSource {
     const recheckMs = this.#isSplit ? RECHECK_SPLIT_MS : RECHECK_MS
     // Sharing must begin at once, because a queue builds up between two regular checks.
     const hasBegun =
-      !this.#isSplit && hints.localOnly !== true && inspection.postgresServers.isSharing(database)
+      !this.#isSplit &&
+      hints.localOnly !== true &&
+      inspection.postgresServers.openSessions.isSharing(database)
     if (hasBegun || hints !== this.#hints || nowMs - this.#checkedAtMs > recheckMs) {
       // A session that asks for another place gives up its server.
       if (hints !== this.#hints && namesPlace(hints) && placeOf(hints) !== placeOf(this.#hints))
@@ -140,10 +145,10 @@ export class MeshLinks implements LinkSource {
       this.#localRoute = null
       const servers = inspection.postgresServers
       this.#isSplit = servers.isSplit(database, hints)
-      this.#isSplitIfCheap = this.#isSplit && servers.isSplit(database, hints, true)
-      this.#whyUnsplit = servers.openSessions.whyStays(database, inspection.peerId, hints, false)
+      this.#isSplitIfCheap = this.#isSplit && servers.isSplit(database, hints, 0)
+      this.#whyUnsplit = servers.openSessions.whyStays(database, inspection.peerId, hints)
     }
-    return this.#isCheap ? this.#isSplitIfCheap : this.#isSplit
+    return this.#costMs === 0 ? this.#isSplitIfCheap : this.#isSplit
   }
 
   workers(): WorkerStatements | null {
@@ -207,7 +212,7 @@ export class MeshLinks implements LinkSource {
         : { hints: placed }
     const opened = new Map<ServerLink, SessionConnection>()
     const request: TakeRequest = {
-      isCheap: this.#isCheap,
+      costMs: this.#costMs,
       random: this.#random(),
       connect: async (target) => {
         const connection = await this.#kept.open(target, receiver, access)
@@ -268,38 +273,33 @@ export class MeshLinks implements LinkSource {
       database,
       inspection: { clock, postgresServers: servers },
     } = this.#deps
-    const hints = this.#deps.hints()
     const takenMs = clock.nowMs()
     let dueMs = takenMs + (isDetour && this.#owner.local !== null ? DETOUR_MS : RECHECK_MS)
-    let wasCheap = this.#isCheap
+    let reviewedCostMs = this.#costMs
     let chance = this.#chance
     let isOutdone = false
     return () => {
       const nowMs = clock.nowMs()
-      const isCheap = this.#isCheap
-      const mayLeave = !isCheap && (!link.state.mayHaveTraces || nowMs - takenMs > TRACES_STAY_MS)
-      isOutdone ||= mayLeave && servers.shouldLeave(peerId, database, hints)
+      const costMs = this.#costMs
+      const session = { database, hints: this.consistency.hintsFor(this.#deps.hints()), costMs }
+      const isCheapHere = costMs === 0 && this.#owner.local !== null
+      if (!isCheapHere && (!link.state.mayHaveTraces || nowMs - takenMs > TRACES_STAY_MS))
+        isOutdone ||= servers.openSessions.shouldMove(session, { peerId, leavesFor: 'queue' })
       const isDue =
         nowMs >= dueMs ||
-        isCheap !== wasCheap ||
+        costMs > 2 * reviewedCostMs ||
+        reviewedCostMs > 2 * costMs ||
         servers.readTimes.slownessOf(this.#owner, peerId) !== null
       if (isOutdone || !isDue) return isOutdone
       // The spread keeps the sessions of a pool from moving all at once.
       dueMs = nowMs + RECHECK_MS * (1 + Math.random())
-      wasCheap = isCheap
+      reviewedCostMs = costMs
       const random = this.#random()
-      const isSettled = chance !== this.#chance
+      const leavesFor = chance === this.#chance ? 'better' : 'any'
       chance = this.#chance
       this.#kept.renew()
       this.#explainStay(peerId)
-      isOutdone = servers.openSessions.hasBetterCopy({
-        database,
-        hints,
-        peerId,
-        isCheap,
-        random,
-        isSettled,
-      })
+      isOutdone = servers.openSessions.shouldMove({ ...session, random }, { peerId, leavesFor })
       return isOutdone
     }
   }
@@ -320,7 +320,7 @@ export class MeshLinks implements LinkSource {
       database,
       peerId,
       hints(),
-      this.#isCheap,
+      this.#costMs,
     )
   }
 

@@ -27,6 +27,15 @@ import { SessionSettings } from '../../settings/session-settings.ts'
 import { SettingError } from '../../settings/setting-error.ts'
 import { startSettings } from '../../settings/start-settings.ts'
 import { PausedMessages } from './paused-messages.ts'
+import { OLDER_ROWS } from '../../../../databases/copies/older-rows.ts'
+
+const OLDER_ROWS_REPORT = {
+  S: 'WARNING',
+  V: 'WARNING',
+  C: '01000',
+  M: OLDER_ROWS.message,
+  H: OLDER_ROWS.nextStep,
+}
 
 const HINT = Buffer.from('/*+')
 const READY_BYTES = 6
@@ -68,6 +77,8 @@ export class RoutedSession implements ClientSession, RelayedSession {
       handleSettings: (settings) => adoptMeshSettings(settings, this.#settings),
       isExplaining: () => this.#settings.isExplaining,
       isInTransaction: () => this.#status === OPEN || this.#status === FAILED,
+      handleOlderRows: () =>
+        deps.output.write(new ServerMessages().notice(OLDER_ROWS_REPORT).take()),
       handleRoute: (route) => this.#handleRoute(route),
     })
     this.#links = links

@@ -34,7 +34,12 @@ export class SessionConsistency {
   /** Covers the session's own writes. Empty without any; null until it has been asked for. */
   #ownPosition: string | null = ''
 
-  constructor(owner: () => Owner) {
+  readonly #warn: () => void
+  #isWarned = false
+
+  /** `warn` tells the client that its reads may see less than earlier ones. */
+  constructor(owner: () => Owner, warn: () => void) {
+    this.#warn = warn
     this.#owner = owner
   }
 
@@ -43,10 +48,15 @@ export class SessionConsistency {
     return this.mayWrite && this.#owner().settings.transactionReads !== 'session'
   }
 
+  /** Returns the hints with the level that the current transaction needs. */
+  hintsFor(hints: Partial<RouteHints>): Partial<RouteHints> {
+    return this.isStrict ? { ...hints, consistency: 'strong' } : hints
+  }
+
   /** What the placement of a read must know. A session that accepts old data still sees its own. */
   async forRead(hints: Partial<RouteHints>): Promise<Pick<TakeRequest, 'hints' | 'after'>> {
     const owner = this.#owner()
-    if (this.isStrict) return { hints: { ...hints, consistency: 'strong' } }
+    if (this.isStrict) return { hints: this.hintsFor(hints) }
     if (this.#ownPosition === '' || owner.consistencyOf(hints) !== 'eventual') return { hints }
     this.#ownPosition = await owner.reads.positions.written(this.#ownPosition)
     return this.#ownPosition === null
@@ -72,14 +82,21 @@ export class SessionConsistency {
 
   /** The client's statements go to the server. On a connection for writes, any query may be one. */
   handleStatements(texts: () => readonly string[] | null): void {
+    const isInDoubt = this.#readsLatest && this.#owner().reads.hasLostSight && !this.#isAtPrimary
+    if (isInDoubt && !this.#isWarned) this.#warn()
+    this.#isWarned = isInDoubt
     if (this.#ownPosition === null) return
     const takesWrites = this.#server === null || (this.mayWrite && this.#isAtPrimary)
     if (takesWrites && texts()?.every(onlySetsUp) !== true) this.#ownPosition = null
   }
 
+  get #readsLatest(): boolean {
+    return this.#server !== null && !this.mayWrite && this.#levelAt(this.#server) === 'latest'
+  }
+
   /** Whether it pays to find out what the next batch commits. */
   get wantsPosition(): boolean {
-    return this.#owner().reads.positions.wantsPositions && this.#isAtPrimary
+    return this.#owner().reads.positions.wantsPositions && this.#isAtPrimary && !this.#readsLatest
   }
 
   /** Takes the answer to `POSITION_VALUE_QUERY` after the batch that was just sent, or `none`. */
@@ -94,7 +111,8 @@ export class SessionConsistency {
   /** Call it before anything is sent to the client, since any answer may report a commit. */
   handleAnswer(): void {
     if (!this.#isWriting || this.#commit === 'none') return
-    if (this.#commit === null) this.#owner().handleWritten()
+    if (this.#readsLatest) this.#owner().reads.positions.handleSeen()
+    else if (this.#commit === null) this.#owner().handleWritten()
     else this.#owner().reads.positions.handleWrittenAt(this.#commit)
   }
 

@@ -21,16 +21,18 @@ describe.skipIf(postgresBin === null)('with a far primary', () => {
   })
   afterAll(() => servers.remove())
 
-  /** Returns a session whose last read ran on the replica. */
-  async function open({ port }: typeof usual) {
+  /** Returns a session that reads at the replica if its node has the recipe, else at the primary. */
+  async function open({ port }: typeof usual, notices: unknown[] = []) {
     const client = new pg.Client(`postgres://mesh@127.0.0.1:${port}/postgres`)
     await client.on('error', () => undefined).connect()
+    client.on('notice', ({ message }) => notices.push(message))
     onTestFinished(() => client.end())
     const ask = async (text: string, name?: string) =>
       [await client.query<{ n: number; port: number }>({ text, ...(name && { name }) })]
         .flat()
         .flatMap(({ rows }) => rows)[0]
-    await until('the replica', async () => (await ask(READ))?.port === servers.replica.port)
+    const server = port === local.port ? servers.replica : servers.primary
+    await until('the server', async () => (await ask(READ))?.port === server.port)
     return ask
   }
 
@@ -38,6 +40,15 @@ describe.skipIf(postgresBin === null)('with a far primary', () => {
     await servers.replica.sql('SELECT pg_wal_replay_pause()')
     onTestFinished(async () => void (await servers.replica.sql('SELECT pg_wal_replay_resume()')))
   }
+
+  it('a long read leaves the primary, as its explanation says', async () => {
+    const ask = await open(usual)
+    const long = `${READ} WHERE (SELECT sum(i) FROM generate_series(1, 500000) i) > 0`
+    await until('the replica', async () => (await ask(long))?.port === servers.replica.port)
+    const explain = async (sql: string) => (await usual.node.rdb(['db:explain-route', 'postgres', sql])).stdout
+    expect(await explain(long)).toContain(`Forwarded to 127.0.0.1:${servers.replica.port}`)
+    await until('a short read', async () => (await ask(READ).then(() => explain(READ))).includes('for the idle primary'))
+  })
 
   it('a write brings its position, so that reads do not ask for it', async () => {
     const [reader, writer] = [await open(local), await open(local)]
@@ -87,22 +98,27 @@ describe.skipIf(postgresBin === null)('with a far primary', () => {
     expect([await ask(strong, 'last'), await ask(strong, 'first')]).toMatchObject([{ n }, { n }])
   })
 
-  it('a read has all that the primary has reported, while that restarts', async () => {
-    const reader = await servers.startNode()
-    const query = () => reader.node.rdb(['db:query', 'postgres', READ, '--timeout', '2s'])
-    await expect.poll(async () => (await query()).stdout).toContain(String(servers.replica.port))
-    const n = Number(await servers.primary.sql('TABLE visits'))
+  it('no read goes back in silence while the primary restarts', async () => {
+    const [quiet, busy] = [await servers.startNode(), await servers.startNode()]
+    const query = () => quiet.node.rdb(['db:query', 'postgres', READ, '--timeout', '2s'])
+    const notices: unknown[] = []
+    const ask = await open(busy, notices)
+    await open(quiet)
+    const n = Number(await servers.primary.sql('TABLE visits')) + 1
     await pauseReplica()
     await servers.primary.sql(WRITE)
-    await servers.primary.sql('SELECT pg_stat_statements_reset()')
-    // A read that goes straight to the primary asks for no position.
-    await until('a question', async () => {
-      expect((await query()).stdout).toContain(`"n":${n + 1}`)
-      return Number(await servers.primary.sql(QUESTIONS)) > 0
-    })
+    expect((await query()).stdout).toContain(`"n":${n}`)
+    const readUntilReplica = async () => {
+      for (;;) {
+        const row = await ask(READ)
+        if (row?.port === servers.replica.port) return row.n === n || notices.length > 0
+      }
+    }
+    const isInOrder = readUntilReplica()
     await servers.primary.stop('fast')
-    expect((await query()).stderr).toContain('ERR_TOO_STALE')
+    expect((await query()).stderr).toMatch(/ERR_TOO_STALE|may lack commits/)
     await servers.replica.sql('SELECT pg_wal_replay_resume()')
-    await expect.poll(async () => (await query()).stdout).toContain(`"n":${n + 1}`)
+    await expect.poll(async () => (await query()).stdout).toContain(`"n":${n}`)
+    expect(await isInOrder).toBe(true)
   })
 })

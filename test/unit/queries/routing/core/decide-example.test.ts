@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { decide } from '../../../../../src/queries/routing/core/decide.ts'
+import { decide } from '../../../../support/routing.ts'
 import { NO_HINTS } from '../../../../../src/sql/hints.ts'
 import { createRandom } from '../../../../../src/base/core/random.ts'
 import { peerView } from '../../../../support/contracts/strategy.ts'

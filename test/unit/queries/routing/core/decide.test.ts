@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import { decide, type DecideInput } from '../../../../../src/queries/routing/core/decide.ts'
+import { decide, type DecideInput } from '../../../../support/routing.ts'
 import { type RouteHints, NO_HINTS } from '../../../../../src/sql/hints.ts'
 import {
   createStrategy,

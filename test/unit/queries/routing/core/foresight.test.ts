@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest'
 import { createRandom } from '../../../../../src/base/core/random.ts'
-import { decide } from '../../../../../src/queries/routing/core/decide.ts'
+import { decide } from '../../../../support/routing.ts'
 import type {
   Decision,
   LocalView,

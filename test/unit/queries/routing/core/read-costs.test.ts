@@ -4,7 +4,7 @@ import { ReadCosts } from '../../../../../src/queries/routing/core/read-costs.ts
 function after(runs: number, durationMs: number, coresEach = 1) {
   const costs = new ReadCosts()
   costs.handleOther('BEGIN')
-  for (let run = 0; run < runs; run++) costs.handleLocalRead(0, 'q', durationMs, coresEach)
+  for (let run = 0; run < runs; run++) costs.handleRead(0, 'q', durationMs, coresEach)
   return costs
 }
 
@@ -16,7 +16,7 @@ it('tells waiting for a core from work', () => {
 
 it('is not misled by one stall', () => {
   const costs = after(40, 0.2)
-  costs.handleLocalRead(0, 'q', 900, 1)
+  costs.handleRead(0, 'q', 900, 1)
   expect(costs.isCheap('q')).toBe(true)
 })
 

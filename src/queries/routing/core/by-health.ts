@@ -1,6 +1,5 @@
 /**
- * Decides where a query runs. It is a pure function of the request and of what the node knows, so
- * every decision can be replayed and explained.
+ * Finds the copies that may run a query, by their health and load, and lets the strategy order them.
  *
  * Local first: running here saves a hop, and while the node is below its thresholds no peer is even
  * looked at. A read leaves an overloaded node only for a healthy peer that is not overloaded
@@ -21,7 +20,6 @@
  * would make the senders alternate between flooding this node and leaving it idle. If the sender
  * has no better target, it marks the query as a last resort, and the query runs.
  */
-import type { Random } from '../../../base/core/random.ts'
 import {
   eligibilityOf,
   inOrder,
@@ -31,58 +29,22 @@ import {
   type Eligibility,
   type Tiers,
 } from './candidates.ts'
-import { explainCandidates, measuredLatencyMs } from './explain-candidates.ts'
+import { withFirst, type Choice, type Situation } from './choice.ts'
 import { deferExpecting, shareEarly } from './foresight.ts'
 import { forwardedRatio, isRelief } from './load-sharing.ts'
-import { findObstacle, type Obstacle } from './local-obstacle.ts'
-import { parseRoutingOptions, type RoutingOptions } from './options.ts'
+import { findObstacle, prefersRemote, type Obstacle } from './local-obstacle.ts'
+import type { RoutingOptions } from './options.ts'
 import { lowest } from './strategies/choices.ts'
-import { nearest } from './strategies/nearest.ts'
-import { createStrategy } from './strategies/registry.ts'
-import type { RoutingStrategy } from './strategies/strategy.ts'
-import type {
-  Decision,
-  Explanation,
-  LoadShare,
-  LocalView,
-  PeerView,
-  RefusalCode,
-  RouteRequest,
-} from './types.ts'
+import type { LoadShare, LocalView, PeerView, RefusalCode, RouteRequest } from './types.ts'
 
-export interface DecideInput {
-  readonly nowMs: number
-  readonly request: RouteRequest
-  readonly local: LocalView
-  /** In any order. Called at most once, and not for an unexplained query that runs here. */
-  readonly peers: () => readonly PeerView[]
-  readonly random: Random
-  /** Partial options use defaults. A complete object (`parseRoutingOptions`) is faster. */
-  readonly options: Readonly<Partial<RoutingOptions>>
-  /** Strategy of the database; default `nearest`. */
-  readonly strategy?: RoutingStrategy
-  /** Finds the strategy that a hint names, with its cursor (`StrategySet`). */
-  readonly strategies?: { get(name: string): RoutingStrategy }
-  /** Fill `explanation.candidates`; an empty list costs nothing. Default false. */
-  readonly explain?: boolean
-}
-
-type Input = DecideInput & { readonly strategy: RoutingStrategy }
-
-/** @throws MeshError ERR_OPTION_UNKNOWN, ERR_OPTION_INVALID */
-export function decide(given: DecideInput): Decision {
-  const input: Input = { ...given, strategy: strategyOf(given) }
+export function byHealth(input: Situation): Choice {
   const { request, local } = input
   const obstacle = findObstacle(request, local)
   // The hot path: nothing in it grows with the number of peers.
-  if (obstacle === null) return runHere(input, 'local', 'Local node is below its thresholds')
+  if (obstacle === null) return here('local', 'Local node is below its thresholds')
   // Nobody can send a write elsewhere, so an overload is no reason for a warning.
   if (request.access === 'write' && (obstacle.kind === 'overload' || obstacle.kind === 'draining'))
-    return runHere(
-      input,
-      'local',
-      `${obstacle.reason}, but writes to ${request.database} run on its primary`,
-    )
+    return here('local', `${obstacle.reason}, but writes to ${request.database} run on its primary`)
   if (request.forwarded) {
     const { pinnedTo } = request.hints
     const mustRun = request.lastResort || pinnedTo === local.peerId
@@ -92,23 +54,9 @@ export function decide(given: DecideInput): Decision {
       mustRun || (obstacle.kind === 'overload' && input.random() >= local.excessRatio),
     )
   }
-  if (obstacle.kind === 'overload') return decideOverloaded(input, obstacle)
-  return decideEntry(input, obstacle)
-}
-
-/** The only copy has nowhere to send a query, so an overload there is no reason for a warning. */
-function decideOverloaded(input: Input, obstacle: Obstacle): Decision {
-  const { database } = input.request
-  const peers = input.peers()
-  const known = { ...input, peers: () => peers }
-  return peers.some(({ role }) => role !== null)
-    ? decideEntry(known, obstacle)
-    : runHere(known, 'local', `${obstacle.reason}, and no other node serves ${database}`)
-}
-
-/** Decides at the node that a client asked. */
-function decideEntry(input: Input, obstacle: Obstacle): Decision {
-  const { request, local } = input
+  // The only copy has nowhere to send a query, so an overload there is no reason for a warning.
+  if (obstacle.kind === 'overload' && input.peers().every(({ role }) => role === null))
+    return here('local', `${obstacle.reason}, and no other node serves ${request.database}`)
   const { localOnly, pinnedTo } = request.hints
   if (localOnly) return decideHere(input, obstacle, true, ', and the query must run here')
   if (pinnedTo === local.peerId)
@@ -116,18 +64,8 @@ function decideEntry(input: Input, obstacle: Obstacle): Decision {
   return decideAmongPeers(input, obstacle)
 }
 
-/** Ignores the hint of a forwarded query: it may name a strategy that only the entry node has. */
-function strategyOf({
-  request: { forwarded, hints },
-  strategy = nearest,
-  strategies,
-}: DecideInput): RoutingStrategy {
-  if (hints.strategy === null || forwarded) return strategy
-  return strategies === undefined ? createStrategy(hints.strategy) : strategies.get(hints.strategy)
-}
-
-function runHere(input: Input, kind: 'local' | 'local-overloaded', reason: string): Decision {
-  return { kind, lastResort: null, explanation: explain(input, reason) }
+function here(otherwise: Choice['otherwise'], reason: string): Choice {
+  return { chain: [], otherwise, reason }
 }
 
 /**
@@ -135,32 +73,27 @@ function runHere(input: Input, kind: 'local' | 'local-overloaded', reason: strin
  * refuse.
  */
 function decideHere(
-  input: Input,
+  input: Situation,
   { kind, code, reason }: Obstacle,
   mustRun: boolean,
   because = '',
-): Decision {
+): Choice {
   if (kind === 'preference' || kind === 'slow' || kind === 'orphaned')
-    return runHere(input, 'local', reason + because)
-  if (kind === 'draining' && mustRun) return runHere(input, 'local', reason + because)
-  if (kind === 'overload' && mustRun) return runHere(input, 'local-overloaded', reason + because)
+    return here('local', reason + because)
+  if (kind === 'draining' && mustRun) return here('local', reason + because)
+  if (kind === 'overload' && mustRun) return here('local-overloaded', reason + because)
   const isReplica = input.request.access === 'write' && input.local.role === 'replica'
-  return {
-    kind: 'refuse',
-    code: code ?? (isReplica ? 'ERR_NOT_PRIMARY' : 'ERR_NOT_SERVING'),
-    lastResort: null,
-    explanation: explain(input, reason + because),
-  }
+  return here(code ?? (isReplica ? 'ERR_NOT_PRIMARY' : 'ERR_NOT_SERVING'), reason + because)
 }
 
-function decideAmongPeers(input: Input, found: Obstacle): Decision {
-  const { request, local } = input
-  const { preferRemote, stickTo, warmAt } = request.hints
+function decideAmongPeers(input: Situation, found: Obstacle): Choice {
+  const { request, local, options } = input
+  const { stickTo, warmAt } = request.hints
+  const preferRemote = prefersRemote(request)
   const peers = input.peers()
   const obstacle =
     found.wroteOn === undefined ? found : { ...found, reason: describeWrite(found.wroteOn, peers) }
   const { kind, reason } = obstacle
-  const options = complete(input.options)
   const eligibility = eligibilityOf(request, local, options)
   const all = tiers(peers, eligibility)
   const early = kind === 'forecast' ? shareEarly(all, local, options) : null
@@ -170,10 +103,10 @@ function decideAmongPeers(input: Input, found: Obstacle): Decision {
       if (isRelief(peer, local, options)) usable.fresh.push(peer)
   const lastResort = kind === 'hard' || kind === 'overload' ? lastResortOf(usable) : null
   const runsHereAs = kind === 'overload' ? 'local-overloaded' : 'local'
-  const stay = (because: string, share: LoadShare | null = null): Decision => ({
-    kind: runsHereAs,
+  const stay = (because: string, share: LoadShare | null = null): Choice => ({
+    ...here(runsHereAs, reason + because),
     lastResort,
-    explanation: explain(input, reason + because, { peers, chain: [], share }),
+    share,
   })
 
   if (early?.ratio === 0) return stay(', but no peer nearby has room')
@@ -193,7 +126,7 @@ function decideAmongPeers(input: Input, found: Obstacle): Decision {
   const mayDefer = first === undefined && request.access !== 'write'
   const deferred = mayDefer ? deferExpecting(usable, options, input.random) : ''
   const wanted = kind === 'hard' ? 'any' : kind === 'orphaned' ? 'following' : 'healthy'
-  const chain = buildChain(input, usable, { options, wanted, first })
+  const chain = buildChain(input, usable, wanted, first)
   const [chosen] = chain
   if (chosen === undefined) {
     if (kind === 'orphaned') return stay(', and neither does any other copy')
@@ -204,24 +137,17 @@ function decideAmongPeers(input: Input, found: Obstacle): Decision {
       )
     if (kind !== 'hard') return stay(', but no healthy peer can take the query')
     const refusal = refusalOf(input, obstacle, { peers, eligibility })
-    const explanation = explain(input, refusal.reason, { peers, chain, share: null })
-    return { kind: 'refuse', code: refusal.code, lastResort, explanation }
+    return { ...here(refusal.code, refusal.reason), lastResort }
   }
   const isForRelief = kind !== 'hard' && standingOf(chosen, eligibility) === 'overloaded'
+  const relief = isForRelief && kind === 'overload' ? `; ${describeRelief(chosen, local)}` : ''
   return {
-    kind: 'forward',
-    chain: chain.map(({ peerId }) => peerId),
-    latencyMs: measuredLatencyMs(chosen),
+    chain,
+    otherwise: kind === 'hard' ? 'ERR_NO_HEALTHY_PEER' : runsHereAs,
+    reason: reason + relief + deferred,
     isRelief: isForRelief,
-    ifNobody: kind === 'hard' ? null : runsHereAs,
     lastResort,
-    explanation: explain(
-      input,
-      (isForRelief && kind === 'overload'
-        ? `${reason}; ${describeRelief(chosen, local)}`
-        : reason) + deferred,
-      { peers, chain, share: ratio === null ? null : { forwardedRatio: ratio, isKept: false } },
-    ),
+    share: ratio === null ? null : { forwardedRatio: ratio, isKept: false },
   }
 }
 
@@ -254,17 +180,10 @@ function shareOf(local: LocalView, kind: Obstacle['kind'], options: RoutingOptio
  * goes before all others.
  */
 function buildChain(
-  { nowMs, local: { site }, random, strategy }: Input,
+  { nowMs, local: { site }, random, strategy, options }: Situation,
   usable: Tiers,
-  {
-    options,
-    wanted,
-    first,
-  }: {
-    readonly options: RoutingOptions
-    readonly wanted: Parameters<typeof inOrder>[1]
-    readonly first: PeerView | undefined
-  },
+  wanted: Parameters<typeof inOrder>[1],
+  first: PeerView | undefined,
 ): PeerView[] {
   const chain: PeerView[] = []
   const total = 1 + options.failoverMax
@@ -277,14 +196,12 @@ function buildChain(
         : lowest(strategy.score(tier, { options, nowMs, site }), places, null)
     for (const index of order) chain.push(tier[index] as PeerView)
   }
-  return first === undefined
-    ? chain
-    : [first, ...chain.filter((peer) => peer !== first)].slice(0, total)
+  return first === undefined ? chain : withFirst(first, chain).slice(0, total)
 }
 
 /** Why a query is refused that neither this node nor any peer can run. */
 function refusalOf(
-  { request: { database, access, hints }, local }: Input,
+  { request: { database, access, hints }, local }: Situation,
   { code, reason }: Obstacle,
   {
     peers,
@@ -337,42 +254,4 @@ function refusalOf(
 function describeWrite(peerId: string, peers: readonly PeerView[]): string {
   const name = peers.find((peer) => peer.peerId === peerId)?.name
   return `The session last wrote on ${name ?? 'a node that has left'}`
-}
-
-/** `seen` is absent if no peer was considered. */
-function explain(
-  input: Input,
-  reason: string,
-  seen?: {
-    readonly peers: readonly PeerView[]
-    readonly chain: readonly PeerView[]
-    readonly share: LoadShare | null
-  },
-): Explanation {
-  const { nowMs, request, local, strategy } = input
-  return {
-    strategy: strategy.name,
-    reason,
-    candidates:
-      input.explain === true
-        ? explainCandidates(seen?.peers ?? input.peers(), seen?.chain ?? [], {
-            request,
-            local,
-            strategy,
-            context: { nowMs, site: local.site, options: complete(input.options) },
-          })
-        : [],
-    share: seen?.share ?? null,
-  }
-}
-
-const completed = new WeakMap<object, RoutingOptions>()
-
-/** Parses each options object once. */
-function complete(options: Readonly<Partial<RoutingOptions>>): RoutingOptions {
-  const known = completed.get(options)
-  if (known !== undefined) return known
-  const parsed = parseRoutingOptions(options)
-  completed.set(options, parsed)
-  return parsed
 }

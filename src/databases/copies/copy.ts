@@ -1,0 +1,23 @@
+import type { QueryEngine } from '../../engines/engine.ts'
+
+/** One copy of a database: the local one, a listed server, or the one at a peer. */
+export interface Copy {
+  /** Null at a peer. Otherwise this node runs statements there itself. */
+  readonly engine: QueryEngine | null
+  /** Null if a peer has given up its copy. */
+  readonly engineKind: string | null
+  readonly isPrimary: boolean
+  readonly ready: boolean
+  /** Lag behind the primary; null if unknown. */
+  readonly lagMs: number | null
+  /** The shortest recent round trip; null if unmeasured. */
+  readonly roundTripMs: number | null
+  /** False if it would ignore the position that a read carries. */
+  readonly hasPositions: boolean
+  /** Whether it has a position, or gets it within a moment. */
+  reaches(position: string): Promise<boolean>
+  /** The position of its last commit; null unless it answers as the primary. */
+  committed(): Promise<string | null>
+  /** The number of a PostgreSQL primary's next transaction; null without an answer. */
+  nextTransaction(): Promise<string | null>
+}

@@ -1,0 +1,63 @@
+import type { DatabaseOffer } from '../../mesh/membership/core/types.ts'
+import type { DatabaseDeps } from '../database-deps.ts'
+import type { Writer } from '../writer/writer.ts'
+import type { Copy } from './copy.ts'
+import { offerIn } from './remote-copies.ts'
+
+/** The copy at a peer, as its record and its load reports have it now. */
+export class PeerCopy implements Copy {
+  readonly engine = null
+  readonly #peerId: string
+  readonly #database: string
+  readonly #deps: DatabaseDeps
+  readonly #writer: Writer
+
+  constructor(peerId: string, database: string, deps: DatabaseDeps, writer: Writer) {
+    this.#peerId = peerId
+    this.#database = database
+    this.#deps = deps
+    this.#writer = writer
+  }
+
+  get offer(): DatabaseOffer | null {
+    const record = this.#deps.members.member(this.#peerId)?.signed.record
+    return record === undefined ? null : offerIn(record, this.#database)
+  }
+
+  get engineKind(): string | null {
+    return this.offer?.engine ?? null
+  }
+
+  get isPrimary(): boolean {
+    return this.offer?.role === 'primary' && !this.#writer.isRefused(this.#peerId)
+  }
+
+  /** A peer that has not reported which databases are ready counts as ready for all it offers. */
+  get ready(): boolean {
+    return this.#deps.loads.get(this.#peerId)?.readyDatabases?.includes(this.#database) ?? true
+  }
+
+  get lagMs(): number | null {
+    return this.#deps.loads.get(this.#peerId)?.lagsMs[this.#database] ?? null
+  }
+
+  get roundTripMs(): number | null {
+    return this.#deps.roundTripMsTo?.(this.#peerId) ?? null
+  }
+
+  get hasPositions(): boolean {
+    return this.offer?.server !== undefined
+  }
+
+  reaches(position: string): Promise<boolean> {
+    return this.#deps.askReached(this.#peerId, this.#database, position)
+  }
+
+  committed(): Promise<string | null> {
+    return this.#deps.askCommitted(this.#peerId, this.#database)
+  }
+
+  async nextTransaction(): Promise<string | null> {
+    return (await this.#deps.askNextTransaction?.(this.#peerId, this.#database)) ?? null
+  }
+}

@@ -1,0 +1,70 @@
+import { describe, expect, it } from 'vitest'
+import { firstOf } from '../../../../src/queries/routing/core/plan-route.ts'
+import type { PeerView } from '../../../../src/queries/routing/core/types.ts'
+import { NO_HINTS, type RouteHints } from '../../../../src/sql/hints.ts'
+import { peerView } from '../../../support/contracts/strategy.ts'
+import { CONNECTION, GATEWAY, testRouter } from '../../../support/routing.ts'
+
+interface Setup {
+  readonly primary?: Partial<PeerView>
+  readonly replica?: Partial<PeerView>
+  readonly hints?: Partial<RouteHints>
+}
+
+function open({ primary, replica, hints }: Setup = {}) {
+  const near = peerView({ peerId: 'replica', latencyMs: 0.2, ...replica })
+  const far = peerView({ peerId: 'primary', role: 'primary', latencyMs: 70, ...primary })
+  const { router, readTimes, clock } = testRouter({ local: GATEWAY, peers: [near, far] })
+  const run = (sql: string, workMs: number, times: number) => {
+    const read = { database: 'db', peerId: 'replica', sql, isRead: true, running: 1 }
+    while (times-- > 0)
+      readTimes.handleEnd({ ...read, durationMs: Number(near.latencyMs) + workMs })
+  }
+  const question = (sql: string) => ({
+    request: CONNECTION,
+    hints: { ...NO_HINTS, ...hints },
+    tables: [],
+    costMs: readTimes.costMsOf('db', () => [sql]),
+  })
+  run('report', 20, 10)
+  run('look-up', 0.5, 100)
+  return {
+    clock,
+    run,
+    placeOf: (sql: string) => firstOf(router.plan(question(sql), GATEWAY), 'self'),
+    leaves: (peerId: string, sql: string) =>
+      router.shouldMove(question(sql), { peerId, leavesFor: 'better' }),
+  }
+}
+
+describe('a read that must ask a far primary', () => {
+  it.each<[string, string, string, Setup]>([
+    ['primary', 'is short', 'look-up', {}],
+    ['primary', 'is new, and most are short', 'other', {}],
+    ['replica', 'is long', 'report', {}],
+    ['primary', 'is shorter than the way to the replica', 'report', { replica: { latencyMs: 30 } }],
+    ['primary', 'would wait for the lag', 'report', { replica: { lagMs: 150 } }],
+    ['replica', 'need not see every commit', 'look-up', { hints: { consistency: 'node' } }],
+    ['replica', 'names a strategy', 'look-up', { hints: { strategy: 'locality' } }],
+    ['replica', 'would meet a busy host', 'look-up', { primary: { cpuPercent: 60 } }],
+    ['replica', 'would meet a drill', 'look-up', { primary: { overloaded: true } }],
+    ['replica', 'would meet a slow server', 'look-up', { primary: { isSlowed: true } }],
+  ])('runs at the %s if it %s', (place, _if, sql, setup) => {
+    expect(open(setup).placeOf(sql)).toBe(place)
+  })
+
+  it('leaves the primary while the short reads of this node would queue there', () => {
+    const { run, placeOf, clock } = open()
+    run('look-up', 0.5, 5_000)
+    clock.advance(5_000)
+    expect(placeOf('look-up')).toBe('replica')
+    clock.advance(5_000)
+    expect(placeOf('look-up')).toBe('primary')
+  })
+
+  it('takes its session along', () => {
+    const { leaves } = open()
+    expect([leaves('replica', 'look-up'), leaves('primary', 'look-up')]).toEqual([true, false])
+    expect([leaves('replica', 'report'), leaves('primary', 'report')]).toEqual([false, true])
+  })
+})
