@@ -45,9 +45,12 @@ describe.skipIf(postgresBin === null)('with a far primary', () => {
     const ask = await open(usual)
     const long = `${READ} WHERE (SELECT sum(i) FROM generate_series(1, 500000) i) > 0`
     await until('the replica', async () => (await ask(long))?.port === servers.replica.port)
-    const explain = async (sql: string) => (await usual.node.rdb(['db:explain-route', 'postgres', sql])).stdout
+    const explain = async (sql: string) =>
+      (await usual.node.rdb(['db:explain-route', 'postgres', sql])).stdout
     expect(await explain(long)).toContain(`Forwarded to 127.0.0.1:${servers.replica.port}`)
-    await until('a short read', async () => (await ask(READ).then(() => explain(READ))).includes('for the idle primary'))
+    await until('a short read', async () =>
+      (await ask(READ).then(() => explain(READ))).includes('for the idle primary'),
+    )
   })
 
   it('a write brings its position, so that reads do not ask for it', async () => {
@@ -110,7 +113,11 @@ describe.skipIf(postgresBin === null)('with a far primary', () => {
     expect((await query()).stdout).toContain(`"n":${n}`)
     const readUntilReplica = async () => {
       for (;;) {
-        const row = await ask(READ)
+        // The statement that the primary has when it stops fails, as on a direct connection.
+        const row = await ask(READ).catch((error: unknown) => {
+          expect(error).toMatchObject({ code: '08007' })
+          return undefined
+        })
         if (row?.port === servers.replica.port) return row.n === n || notices.length > 0
       }
     }

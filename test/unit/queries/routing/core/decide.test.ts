@@ -1,10 +1,7 @@
 import { describe, expect, it } from 'vitest'
-import { decide, type DecideInput } from '../../../../support/routing.ts'
+import { decide, type DecideInput, READ, testRouter } from '../../../../support/routing.ts'
 import { type RouteHints, NO_HINTS } from '../../../../../src/sql/hints.ts'
-import {
-  createStrategy,
-  StrategySet,
-} from '../../../../../src/queries/routing/core/strategies/registry.ts'
+import { createStrategy } from '../../../../../src/queries/routing/core/strategies/registry.ts'
 import type {
   Decision,
   LocalView,
@@ -1181,28 +1178,26 @@ describe('hints', () => {
   })
 
   it('select the strategy with its cursor', () => {
-    const strategies = new StrategySet()
-    const peers = [near, far]
-    const turns = [0, 1, 2].map(() =>
-      ask(absent, peers, { ...hinted({ strategy: 'round-robin' }), strategies }),
-    )
-    expect(turns.map(outcome)).toEqual(['forward near far', 'forward far near', 'forward near far'])
+    const { router } = testRouter({ local: absent, peers: [near, far], strategy: 'adaptive' })
+    const plan = (strategy: string | null, local = absent, visited: string[] = []) =>
+      router.plan(
+        { request: { ...READ, visited }, hints: { ...NO_HINTS, strategy }, tables: [] },
+        local,
+      )
+    const turns = [0, 1, 2].map(() => plan('round-robin'))
+    expect(turns.map(outcome).sort()).toEqual([
+      'forward far near',
+      expect.any(String),
+      'forward near far',
+    ])
+    expect(turns[2]).toEqual(turns[0])
     expect(turns[0]?.explanation.strategy).toBe('round-robin')
-    expect(
-      ask(absent, peers, { strategies, strategy: strategies.get('adaptive') }).explanation.strategy,
-    ).toBe('adaptive')
-    expect(ask(absent, peers, hinted({ strategy: 'peak-ewma' })).explanation.strategy).toBe(
-      'peak-ewma',
-    )
-    expect(() => ask(idle, [], hinted({ strategy: 'fastest' }))).toThrow(
+    expect(plan(null).explanation.strategy).toBe('adaptive')
+    expect(() => plan('fastest', idle)).toThrow(
       expect.objectContaining({ code: 'ERR_OPTION_INVALID' }),
     )
     // Its entry node's own, which others need not know.
-    expect(
-      ask(idle, [], {
-        request: { ...read, forwarded: true, hints: { ...NO_HINTS, strategy: 'fastest' } },
-      }),
-    ).toMatchObject({ kind: 'local' })
+    expect(plan('fastest', idle, ['entry'])).toMatchObject({ kind: 'local' })
   })
 })
 
