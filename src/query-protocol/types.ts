@@ -27,6 +27,8 @@ export interface QueryResponse extends EngineResult {
   readonly compression?: Codec | null
   /** True for a write that may have committed. Only the node's own queries have it. */
   readonly isWrite?: boolean
+  /** The trailer's position as soon as it is known: for a small result, before it is read. */
+  position?(): string | null
   /** Null until `batches` has been read to the end. */
   trailer(): QueryTrailer | null
 }

@@ -74,8 +74,8 @@ export class ReadPositions {
   #covered = { writes: 0, position: '' }
   /** The positions that are about to follow their writes, and the end of the wait for each. */
   readonly #coming = new Map<object, Promise<void>>()
-  /** The last of those positions. */
-  #brought = ''
+  /** Counts the positions that writes have brought. */
+  #brought = 0
   #hasNodeReads = false
   readonly #questions = { asked: 0, answered: 0 }
   /** When a read last waited for the primary, to see every commit. */
@@ -117,6 +117,12 @@ export class ReadPositions {
     return this.#hasNodeReads && this.#roundTripMs >= FAR_MS
   }
 
+  /** Like `handleWritten`, for a write whose answer has its position. */
+  handlePosition(position: string): void {
+    this.#brought++
+    this.#covered.position = laterPosition(this.#covered.position, position)
+  }
+
   /** Like `handleWritten`, for a write whose position follows its answer. */
   handleWrittenAt(position: Promise<string | null>): void {
     if (!this.#coming.has(position)) this.#coming.set(position, this.#receive(position))
@@ -127,9 +133,8 @@ export class ReadPositions {
     const received = coming.then((position) => (write.position = position))
     await waitAtMost(this.#deps.clock, BROUGHT_WITHIN_MS, received)
     this.#coming.delete(coming)
-    if (write.position === null) return this.handleWritten()
-    this.#brought = write.position
-    this.#covered.position = laterPosition(this.#covered.position, write.position)
+    if (write.position === null) this.handleWritten()
+    else this.handlePosition(write.position)
   }
 
   /** The round trip for which reads have waited within this time; null if none, or a short one. */

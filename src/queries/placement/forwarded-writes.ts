@@ -23,16 +23,31 @@ export function sendRecorded(
   return mayWrite ? sendWrite(owner, request, send) : send(request)
 }
 
+/** Makes a write or a begin ask for the position of its commit, if that saves reads a question. */
+export function askingPosition(owner: Database, request: QueryRequest): QueryRequest {
+  const asks = request.access !== 'read' && owner.reads.positions.wantsPositions
+  return asks ? { ...request, after: request.after ?? '' } : request
+}
+
+/** Records a possible commit. Returns whether the response has brought its position. */
+export function recordCommit(owner: Database, response?: QueryResponse): boolean {
+  const { positions } = owner.reads
+  const position = positions.wantsPositions ? (response?.position?.() ?? null) : null
+  if (position === null) owner.handleWritten()
+  else positions.handlePosition(position)
+  return position !== null
+}
+
 async function sendWrite(
   owner: Database,
   request: QueryRequest,
   send: Send,
 ): Promise<QueryResponse> {
   try {
-    const response = await send(request)
+    const response = await send(askingPosition(owner, request))
     // A write commits before its first row or after its last one.
-    owner.handleWritten()
-    const handleEnded = (): void => owner.handleWritten()
+    if (recordCommit(owner, response)) return response
+    const handleEnded = (): void => void recordCommit(owner, response)
     return { ...response, batches: new PassedBatches(response.batches, { handleEnded }) }
   } catch (error) {
     if (!(error instanceof MeshError) || error.details['started'] !== 'no') owner.handleWritten()

@@ -40,6 +40,7 @@ export async function runLocally(
   try {
     const result = await execute()
     const { format, header, warnings, batches } = result
+    const positionNow = result.position?.bind(result) ?? (() => reached ?? null)
     // From now on an abort ends the query, even if the reader keeps the batches.
     if (signal.aborted) finish()
     else signal.addEventListener('abort', finish, { once: true })
@@ -55,16 +56,17 @@ export async function runLocally(
         handleCompleted: () => {
           // Release first: the reported load is what the next query will find.
           finish()
-          const position = result.position?.() ?? reached
+          const position = positionNow()
           trailer = {
             rows,
             engineMs: clock.nowMs() - startedMs,
             load: localLoad(),
-            ...(position === undefined ? {} : { position }),
+            ...(position === null ? {} : { position }),
           }
         },
         handleEnded: finish,
       }),
+      position: positionNow,
       trailer: () => trailer,
     }
   } catch (error) {

@@ -409,6 +409,7 @@ export class OpenTransactions {
       batches: (async function* () {
         // A commit or rollback has no rows.
       })(),
+      position: () => position,
       trailer: () => ({
         rows: 0,
         engineMs: 0,

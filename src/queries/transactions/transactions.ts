@@ -24,6 +24,7 @@ import { TransactionTable, type TransactionOptions } from './core/transaction-ta
 import { OpenTransactions, type OpenTransactionsDeps } from './open-transactions.ts'
 import { noSuchTransaction } from './engine-transactions.ts'
 import { TransactionReads } from '../placement/consistent-reads.ts'
+import { askingPosition, recordCommit } from '../placement/forwarded-writes.ts'
 import { type PeerTarget, sendTo } from '../placement/peer-attempt.ts'
 import type { Placement } from '../placement/placement.ts'
 import type { PlacementDeps } from '../placement/types.ts'
@@ -185,7 +186,8 @@ export class Transactions {
       ask: async (peer, asked, { controller }) => {
         const target = { ...peer, lost: new AbortController() }
         const own = anySignal([signal, controller.signal])
-        const answer = await this.#askToBegin(target, asked, own).catch((error: unknown) => {
+        const sent = askingPosition(databases.get(database), asked)
+        const answer = await this.#askToBegin(target, sent, own).catch((error: unknown) => {
           throw controller.signal.aborted ? controller.signal.reason : error
         })
         chosen.target = target
@@ -283,15 +285,16 @@ export class Transactions {
     request: QueryRequest,
     signal: AbortSignal,
   ): Promise<QueryResponse> {
-    const noteCommit = (): void => {
-      if (step === 'commit' && access === 'write')
-        this.#deps.placement.handleWritten(database, session, target.peerId)
+    const noteCommit = (response?: QueryResponse): void => {
+      if (step !== 'commit' || access !== 'write') return
+      this.#deps.placement.handleSessionWrite(database, session, target.peerId)
+      recordCommit(this.#deps.databases.get(database), response)
     }
     const explain = (error: unknown): unknown => this.#lossAt(target, error, step)
     try {
       const lifetime = anySignal([signal, target.lost.signal])
       const response = await sendTo(this.#deps, target, request, lifetime)
-      noteCommit()
+      noteCommit(response)
       const batches = new PassedBatches(response.batches, { explain })
       const { transport } = response
       return { ...response, route: route && transport ? { ...route, transport } : route, batches }

@@ -184,6 +184,7 @@ export class ClientQuery {
       transport: this.request.explain ? this.connection?.transport : undefined,
       batches: isReceived ? this.#receiver.receive(iterator, codec) : iterator,
       compression: isReceived ? null : codec,
+      position: () => this.#trailer?.position ?? null,
       trailer: () => (this.#exhausted ? this.#trailer : null),
     })
     return true

@@ -1,6 +1,8 @@
 /** What sessions read, and what that costs the primary, with a near replica and a far primary. */
 import pg from 'pg'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
+import { connect } from '../../../../../src/index.ts'
+import { collect } from '../../../../support/collect.ts'
 import { FarServers } from '../../../../support/processes/far-servers.ts'
 import { until } from '../../../../support/processes/nodes.ts'
 import { postgresBin } from '../../../../support/processes/postgres.ts'
@@ -49,6 +51,20 @@ describe.skipIf(postgresBin === null)('with a far primary', () => {
     const questions = await servers.primary.sql(QUESTIONS)
     // On a busy machine, a position may come too late now and then.
     expect(Number(questions)).toBeLessThan(10)
+  })
+
+  it('the writes and commits of the library bring their positions too', async () => {
+    const reader = await open(local)
+    const client = await connect({ dataDir: local.node.dataDir })
+    onTestFinished(() => client.close())
+    await pauseReplica()
+    const before = Number(await servers.primary.sql('TABLE visits'))
+    await servers.primary.sql('SELECT pg_stat_statements_reset()')
+    await client.query(WRITE, { database: 'postgres' })
+    expect(await reader(READ)).toMatchObject({ n: before + 1 })
+    await client.transaction('postgres', async (one) => collect((await one.query(WRITE)).rows()))
+    expect(await reader(READ)).toMatchObject({ n: before + 2 })
+    expect(Number(await servers.primary.sql(QUESTIONS))).toBe(0)
   })
 
   it.each([
