@@ -173,8 +173,7 @@ async function isSpared(
       served.epoch === wanted.timeline
     )
   }
-  // No earlier answer will do: commits share a position until its state is taken.
-  const changed = isOnTimeline() ? await follower.changedTables.ask() : null
+  const changed = wanted && isOnTimeline() ? await follower.changedTables(wanted.lsn) : null
   return changed !== null && (await ignores(changed)) && isOnTimeline()
 }
 

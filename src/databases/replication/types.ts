@@ -66,6 +66,8 @@ export interface StateAnswer {
   readonly relation: Relation
   /** The state has all that was committed until this long after the question arrived. */
   readonly freshMs: number
+  /** `freshMs` counts from this much later. Negative if the state was requested ahead. */
+  readonly queuedMs?: number | undefined
   /** Whether the asker may take the writes over. Absent unless coordination records the writer. */
   readonly mayTakeOver?: boolean | undefined
   /** Whether the source answers a `TablesQuestion`. Earlier releases would close the stream. */

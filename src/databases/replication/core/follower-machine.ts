@@ -38,6 +38,8 @@ export interface SourceAnswer extends StateSummary {
   readonly sharesFiles: boolean
   /** The state has all that was committed until this long after the question arrived. */
   readonly freshMs: number
+  /** `freshMs` counts from this much later. Negative if the state was requested ahead. */
+  readonly queuedMs?: number | undefined
 }
 
 /** Why a follower keeps its state until an operator decides. */
@@ -127,6 +129,11 @@ export class FollowerMachine {
       : stalenessMs
   }
 
+  /** Whether each commit is wanted at once, because the copy is a DuckDB file that is being read. */
+  isWanted(nowMs: number): boolean {
+    return (this.#held?.stamp.mark ?? null) !== null && nowMs - this.#readAtMs < READ_WITHIN_MS
+  }
+
   nextDeadlineMs(): number | null {
     const askAtMs = this.#step.kind === 'resting' ? this.#step.untilMs : Infinity
     const atMs = Math.min(askAtMs, this.#isOrphaned ? Infinity : this.#orphanedAtMs)
@@ -164,7 +171,7 @@ export class FollowerMachine {
 
   handleAnswer(nowMs: number, answer: SourceAnswer): FollowerEffect | null {
     if (this.#step.kind !== 'asking') return null
-    const freshAtMs = Math.min(nowMs, this.#step.sinceMs + answer.freshMs)
+    const freshAtMs = Math.min(nowMs, this.#step.sinceMs + (answer.queuedMs ?? 0) + answer.freshMs)
     const { stamp, digest, isEmpty } = answer
     this.#refusal = this.#judge(answer)
     if (this.#refusal !== null) return this.#rest(nowMs + (this.#isUrged ? 0 : RETRY_MS_MAX))
@@ -187,8 +194,7 @@ export class FollowerMachine {
     this.#held = state
     this.#isWhole = isWhole
     this.#confirm(nowMs, freshAtMs)
-    const isWanted = state.stamp.mark !== null && nowMs - this.#readAtMs < READ_WITHIN_MS
-    const isPaced = !isWanted || this.#promptStates >= BACK_TO_BACK.states
+    const isPaced = !this.isWanted(nowMs) || this.#promptStates >= BACK_TO_BACK.states
     if (isPaced) this.#promptStates = 0
     return this.#rest(isPaced && !this.#isUrged ? sinceMs + PACE_MS : nowMs)
   }

@@ -59,8 +59,6 @@ const SILENT_AFTER_MS = 10 * 60_000
 export class Follower implements Publisher {
   readonly store: CopyStore
   readonly guard: Guard
-  /** Asks the source which tables have changed since the served state. Null stands for all. */
-  readonly changedTables: SharedQuestion<readonly string[]>
   /** See `StateAnswer.mayTakeOver`; from the last answer of the source. */
   mayTakeOver: boolean | undefined
   /** The epoch of the writer's record by which the served state was last judged. */
@@ -73,6 +71,9 @@ export class Follower implements Publisher {
   readonly #changes: Changes
   readonly #machine: FollowerMachine
   readonly #timer: MachineTimer
+  readonly #tablesQuestion: SharedQuestion<readonly string[]>
+  /** The source's last list of changed tables, and a state that it had taken before the question. */
+  #changed: { readonly tables: readonly string[]; readonly upTo: StateVersion } | null = null
   #held: HeldState | null
   #connected: { readonly peers: Peers; readonly fetcher: Fetcher } | null = null
   #answered: { readonly state: State; readonly source: PeerCopy } | null = null
@@ -103,7 +104,7 @@ export class Follower implements Publisher {
     this.#held = held
     this.#firstCopyLog = new FirstCopyLog(deps)
     this.#changes = new Changes(clock)
-    this.changedTables = new SharedQuestion({
+    this.#tablesQuestion = new SharedQuestion({
       // A failing source is reported by the question for its next state.
       ask: () => this.#askTables().catch(() => null),
       timeoutMs: STATE_WAIT_MS,
@@ -253,6 +254,15 @@ export class Follower implements Publisher {
     this.#machine.urge(this.#deps.clock.nowMs())
     this.#perform(null)
     return await this.#changes.until(holds, withinMs, signal)
+  }
+
+  /** The tables that may differ between the served state and a later one. Null stands for all. */
+  async changedTables(sequence: bigint): Promise<readonly string[] | null> {
+    const known = this.#changed
+    // Commits share a position until its state is taken, so an answer from before that may lack some.
+    if (known !== null && known.upTo.run === this.served?.run && known.upTo.sequence >= sequence)
+      return known.tables
+    return await this.#tablesQuestion.ask()
   }
 
   /** Call it before each query and transaction. See `Guard.vet`. */
@@ -425,7 +435,8 @@ export class Follower implements Publisher {
     this.#lacksSource = source?.isUp !== true
     if (source?.isUp !== true) throw peers.unfit() ?? noSourceError(database, source)
     const missed = this.#missed.slice(0, MISSED_MAX)
-    const { state, ...answer } = await fetcher.askState(source, { held, holdMs, missed })
+    const isWanted = this.#machine.isWanted(clock.nowMs())
+    const { state, ...answer } = await fetcher.askState(source, { held, holdMs, missed }, isWanted)
     const { stamp, digest, files, description } = state
     if (description.kind === 'duckdb' && isNewerDuckDb(description.duckdb))
       throw followError(
@@ -453,9 +464,10 @@ export class Follower implements Publisher {
     const head = state?.files.get(state.description.root)?.hashes[0]
     if (state === null || state.stamp.mark === null || head === undefined) return null
     const { run, mark } = state.stamp
-    return (
-      (await this.#connected?.fetcher.askTables({ run, head, logBytes: mark.logBytes })) ?? null
-    )
+    const upTo = this.#answered?.state.stamp
+    const tables = await this.#connected?.fetcher.askTables({ run, head, logBytes: mark.logBytes })
+    if (tables && upTo?.run === run) this.#changed = { tables, upTo }
+    return tables ?? null
   }
 
   async #serve(state: State, wallMs = this.#deps.clock.wallMs()): Promise<void> {

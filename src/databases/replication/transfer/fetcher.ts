@@ -11,6 +11,7 @@ import { hashOf } from '../hashes.ts'
 import type { Peers, StateAnswer, StateQuestion, TablesQuestion, Traffic } from '../types.ts'
 import { Link } from './link.ts'
 import { REQUESTS_MAX } from './served-link.ts'
+import { StateQueue } from './state-queue.ts'
 
 export interface WantedBlock extends BlockPlace {
   readonly hash: string
@@ -38,6 +39,8 @@ const AVOIDED_MS = 10_000
 /** A first copy may begin before the other followers are known, or measured. */
 const CHOSEN_MS = 500
 const ROOM_WAIT_MS = 60_000
+/** From this round trip on, asking ahead is worth the further states that the source takes. */
+const AHEAD_FROM_MS = 15
 
 export class Fetcher {
   readonly #deps: FetcherDeps
@@ -50,6 +53,7 @@ export class Fetcher {
   readonly #requests = new Semaphore({ slots: REQUESTS_MAX - 1, waitingMax: Infinity })
   readonly #turns = new Semaphore({ slots: 1, waitingMax: Infinity })
   #source: string | null = null
+  #states: StateQueue | null = null
   /** The bytes that came with the last state. */
   #logEnd: Uint8Array = new Uint8Array(0)
 
@@ -60,13 +64,19 @@ export class Fetcher {
     deps.signal.addEventListener('abort', () => this.#closeLinks(() => true), { once: true })
   }
 
-  /** @throws MeshError */
-  async askState(source: PeerCopy, question: StateQuestion): Promise<StateAnswer> {
+  /** `isWanted`: later states are wanted as soon as they exist. @throws MeshError */
+  async askState(
+    source: PeerCopy,
+    question: StateQuestion,
+    isWanted = false,
+  ): Promise<StateAnswer> {
     this.#source = source.peerId
     // Only the requests for blocks keep to a limit of the bandwidth.
     const wantsLogEnd = this.#deps.bandwidthBytes === null
     const link = await this.#link(source)
-    const { logEnd, ...answer } = await link.askState({ ...question, wantsLogEnd })
+    if (this.#states?.link !== link) this.#states = new StateQueue(link, this.#deps.clock)
+    const asksAhead = isWanted && wantsLogEnd && (source.roundTripMs ?? 0) >= AHEAD_FROM_MS
+    const { logEnd, ...answer } = await this.#states.next({ ...question, wantsLogEnd }, asksAhead)
     this.#logEnd = logEnd
     return answer
   }

@@ -43,14 +43,23 @@ export interface FetchedBlock {
   readonly wireBytes: number
 }
 
+export interface ReceivedState extends StateAnswer {
+  /** Unchecked, and may be empty. */
+  readonly logEnd: Uint8Array
+}
+
+type Received = Frame<Answer> & { readonly state: State | null }
+
 type Question<Message = Request> = Message extends Request
   ? Omit<Message, 'id' | 'database'>
   : never
 
 export class Link {
+  /** Whether several requests for states may be open. Earlier releases would close the stream. */
+  queuesStates = false
   readonly #deps: LinkDeps
   readonly #stream: MessageStream
-  readonly #asked = new Map<number, PromiseWithResolvers<Frame<Answer>>>()
+  readonly #asked = new Map<number, PromiseWithResolvers<Received>>()
   #lastId = 0
   /** The last state that the peer has sent. It sends only how the next differs. */
   #state: State | null = null
@@ -98,30 +107,21 @@ export class Link {
     return this.#stream.reason === null
   }
 
-  /** Ask for one state at a time. `logEnd` is unchecked, and may be empty. @throws MeshError */
-  async askState({
-    held,
-    holdMs,
-    missed,
-    wantsLogEnd,
-  }: StateQuestion): Promise<StateAnswer & { readonly logEnd: Uint8Array }> {
-    const question = { held, holdMs, missed: [...missed], wantsLogEnd }
-    const { message, bytes: logEnd } = await this.#ask({ type: 'state', ...question })
-    try {
-      if (message.type !== 'state') throw new Error(`it is of the type ${message.type}`)
-      const { stamp, digest, relation, freshMs, description = this.#state?.description } = message
-      if (description === undefined) throw new Error('it does not describe the database')
-      const isSame = description === this.#state?.description
-      const files = this.#changed.finish(description, isSame)
-      if (digest !== (files === this.#state?.files ? this.#state.digest : digestOf(files)))
-        throw new Error('its files do not have its digest')
-      this.#state = { stamp, description, files, digest }
-      this.#changed = new ChangedFiles(files)
-      this.#namesTables = message.namesTables === true
-      return { state: this.#state, relation, freshMs, mayTakeOver: message.mayTakeOver, logEnd }
-    } catch (error) {
-      throw this.#refuse(error)
-    }
+  /**
+   * Ask for one state at a time, unless the peer `queuesStates`.
+   * @param isNext asks for the state after those of the open requests
+   * @throws MeshError
+   */
+  async askState(
+    { held, holdMs, missed, wantsLogEnd }: StateQuestion,
+    isNext = false,
+  ): Promise<ReceivedState> {
+    const question = { held, holdMs, missed: [...missed], wantsLogEnd, ...(isNext && { isNext }) }
+    const { message, bytes: logEnd, state } = await this.#ask({ type: 'state', ...question })
+    if (message.type !== 'state' || state === null)
+      throw this.#refuse(new Error(`it is of the type ${message.type}`))
+    const { relation, freshMs, queuedMs, mayTakeOver } = message
+    return { state, relation, freshMs, queuedMs, mayTakeOver, logEnd }
   }
 
   /** Returns null if the peer lacks the block. @throws MeshError */
@@ -151,10 +151,10 @@ export class Link {
     this.#stream.close()
   }
 
-  #ask(question: Question): Promise<Frame<Answer>> {
+  #ask(question: Question): Promise<Received> {
     if (this.#stream.reason !== null) return Promise.reject(this.#stream.reason)
     const { database, clock } = this.#deps
-    const answer = Promise.withResolvers<Frame<Answer>>()
+    const answer = Promise.withResolvers<Received>()
     if (this.#asked.size === 0) this.#heardMs = clock.nowMs()
     this.#asked.set(++this.#lastId, answer)
     this.#silence ??= clock.setTimer(SILENCE_MS, () => this.#checkSilence())
@@ -172,12 +172,25 @@ export class Link {
       return
     }
     const asked = this.#asked.get(message.id)
+    if (message.type === 'state' && asked !== undefined) this.#finishState(message)
     this.#asked.delete(message.id)
-    if (message.type !== 'error') asked?.resolve(frame)
+    if (message.type !== 'error') asked?.resolve({ ...frame, state: this.#state })
     else {
       const code = isErrorCode(message.code) ? message.code : 'ERR_FOLLOW'
       asked?.reject(new MeshError(code, message.message, { nextStep: message.nextStep }))
     }
+  }
+
+  #finishState(message: Extract<Answer, { type: 'state' }>): void {
+    const { stamp, digest, description = this.#state?.description } = message
+    if (description === undefined) throw new Error('it does not describe the database')
+    const files = this.#changed.finish(description, description === this.#state?.description)
+    if (digest !== (files === this.#state?.files ? this.#state.digest : digestOf(files)))
+      throw new Error('its files do not have its digest')
+    this.#state = { stamp, description, files, digest }
+    this.#changed = new ChangedFiles(files)
+    this.#namesTables = message.namesTables === true
+    this.queuesStates = message.queuedMs !== undefined
   }
 
   #checkSilence(): void {

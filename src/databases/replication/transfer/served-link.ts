@@ -18,6 +18,7 @@ const CHANGES_A_FRAME = 128
 const PUSHED_BYTES_MAX = 16 * 1024
 const WORKING_MS = 2_000
 const ERROR_CHARACTERS_MAX = 2_000
+const REPLACED = new MeshError('ERR_FOLLOW', 'a later request for a state has replaced this one')
 
 export interface ServedLinkDeps {
   /**
@@ -39,7 +40,9 @@ export class ServedLink {
   readonly #closing = new AbortController()
   #open = 0
   #sent: State | null = null
-  #isAnsweringState = false
+  /** Ends the open requests for states. */
+  #queue = new AbortController()
+  #lastState: Promise<unknown> = Promise.resolve()
   #working: Timer | null = null
 
   constructor(stream: ByteStream, deps: ServedLinkDeps) {
@@ -53,6 +56,7 @@ export class ServedLink {
       onViolation: deps.onDropped,
       onClose: (reason) => {
         this.#closing.abort(reason)
+        this.#queue.abort(reason)
         this.#working?.cancel()
       },
     })
@@ -69,8 +73,7 @@ export class ServedLink {
 
   #receive(request: Request): void {
     // An answer that is on its way out still counts, although the peer may have it already.
-    if (this.#open >= 2 * REQUESTS_MAX || (request.type === 'state' && this.#isAnsweringState))
-      throw new Error('too many requests are open')
+    if (this.#open >= 2 * REQUESTS_MAX) throw new Error('too many requests are open')
     this.#open++
     this.#working ??= this.#deps.clock.setTimer(WORKING_MS, () => this.#reportWorking())
     background(this.#answer(request), (error) => this.close(error))
@@ -78,9 +81,9 @@ export class ServedLink {
 
   async #answer(request: Request): Promise<void> {
     try {
+      if (request.type === 'state') return await this.#queueState(request)
       const copy = this.#deps.copyOf(request.database)
-      if (request.type === 'state') await this.#answerState(request, copy)
-      else if (request.type === 'block') await this.#answerBlock(request, copy)
+      if (request.type === 'block') await this.#answerBlock(request, copy)
       else {
         const tables = (await copy.answerTables?.(request)) ?? null
         copy.traffic.sentBytes += this.#send({ id: request.id, type: 'tables', tables })
@@ -99,30 +102,43 @@ export class ServedLink {
     }
   }
 
+  /** Answers requests for states in their order. One without `isNext` ends those before it. */
+  #queueState(request: RequestOf<'state'>): Promise<void> {
+    const { clock } = this.#deps
+    if (request.isNext !== true) {
+      this.#queue.abort(REPLACED)
+      this.#queue = new AbortController()
+    }
+    const [{ signal }, arrivedMs] = [this.#queue, clock.nowMs()]
+    const answered = this.#lastState.then(() => {
+      signal.throwIfAborted()
+      const held = request.isNext === true ? (this.#sent?.stamp ?? request.held) : request.held
+      return this.#answerState({ ...request, held }, clock.nowMs() - arrivedMs, signal)
+    })
+    this.#lastState = Promise.allSettled([answered])
+    return answered
+  }
+
   async #answerState(
     request: RequestOf<'state'>,
-    copy: Publisher & { readonly traffic: Traffic },
+    queuedMs: number,
+    signal: AbortSignal,
   ): Promise<void> {
-    const { id } = request
-    const remote = this.#remote
+    const { id, database } = request
+    const [copy, remote] = [this.#deps.copyOf(database), this.#remote]
     const question = remote.kind === 'peer' ? { ...request, asker: remote.peerId } : request
-    this.#isAnsweringState = true
-    try {
-      const { state, ...verdict } = await copy.answerState(question, this.signal)
-      const { stamp, description, files, digest } = state
-      const logEnd = await this.#logEnd(request, state, copy)
-      for (const changes of inFrames(changesBetween(this.#sent?.files ?? NO_FILES, files))) {
-        // The last changes and the answer share a send.
-        await this.#stream.writer.flushed()
-        copy.traffic.sentBytes += this.#send({ id, type: 'changes', changes })
-      }
-      const described = description === this.#sent?.description ? {} : { description }
-      const answer = { id, type: 'state', stamp, digest, ...verdict, ...described } as const
-      copy.traffic.sentBytes += this.#send(answer, logEnd)
-      this.#sent = state
-    } finally {
-      this.#isAnsweringState = false
+    const { state, ...verdict } = await copy.answerState(question, signal)
+    const { stamp, description, files, digest } = state
+    const logEnd = await this.#logEnd(request, state, copy)
+    for (const changes of inFrames(changesBetween(this.#sent?.files ?? NO_FILES, files))) {
+      // The last changes and the answer share a send.
+      await this.#stream.writer.flushed()
+      copy.traffic.sentBytes += this.#send({ id, type: 'changes', changes })
     }
+    const described = description === this.#sent?.description ? {} : { description }
+    const answer = { id, type: 'state', stamp, digest, ...verdict, ...described } as const
+    copy.traffic.sentBytes += this.#send({ ...answer, queuedMs: Math.floor(queuedMs) }, logEnd)
+    this.#sent = state
   }
 
   /** Returns the few bytes by which the log has grown, which saves the asker a request. */

@@ -52,6 +52,8 @@ const requestSchema = z.discriminatedUnion('type', [
     holdMs: count.max(HOLD_MS_MAX),
     missed: z.array(place).max(MISSED_MAX),
     wantsLogEnd: z.boolean().optional(),
+    /** Waits for the open requests for states. The last state that is sent then replaces `held`. */
+    isNext: z.boolean().optional(),
   }),
   z.object({
     ...request,
@@ -98,6 +100,7 @@ const answerSchema = z.discriminatedUnion('type', [
     digest: z.string().max(64),
     relation: z.enum(RELATIONS),
     freshMs: z.number(),
+    queuedMs: z.number().optional(),
     mayTakeOver: z.boolean().optional(),
     namesTables: z.boolean().optional(),
   }),

@@ -1,6 +1,6 @@
 /** A follower that lacks a commit answers only the reads which that commit cannot change. */
 import { DuckDBInstance } from '@duckdb/node-api'
-import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
+import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
 import { callControlOnce } from '../../../../src/base/control/control-client.ts'
 import { systemClock } from '../../../../src/base/time/system-clock.ts'
 import { ChangedTables } from '../../../../src/databases/replication/source/changed-tables.ts'
@@ -141,8 +141,19 @@ describe('a follower that is behind', () => {
       'a read at the follower',
       async () => (await answeredBy('FROM flights')) === 'follower',
     )
-    // These take the follower a minute, and are too few for a checkpoint.
-    for (let commit = 0; commit < 3; commit++)
+    // This takes the follower 20 s, and is too little for a checkpoint.
+    await ask(source, 'shop', 'INSERT INTO payments (amount) SELECT random() FROM range(100000)')
+  })
+
+  it('remembers which tables the state changes that it fetches', async () => {
+    const asked = vi.spyOn(ChangedTables.prototype, 'since')
+    onTestFinished(() => asked.mockRestore())
+    await vi.waitFor(async () => {
+      asked.mockClear()
+      expect([await answeredBy('FROM flights'), asked.mock.calls]).toEqual(['follower', []])
+    }, 4_000)
+    // The other tests also lack commits of which no state is taken yet.
+    for (let commit = 0; commit < 2; commit++)
       await ask(source, 'shop', 'INSERT INTO payments (amount) SELECT random() FROM range(100000)')
   })
 

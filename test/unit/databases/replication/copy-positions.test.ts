@@ -156,7 +156,7 @@ describe('a follower', () => {
     [{ problem: 'a full disk' }, 30_000, [250]],
     [{ isOrphaned: true }, 30_000, [0]],
   ])('keeps a read from an overloaded source: %j, %i ms', async (fields, timeoutMs, waitsMs) => {
-    const changedTables = { ask: () => Promise.resolve(null) }
+    const changedTables = () => Promise.resolve(null)
     const follower = followerOf({
       isSourceOverloaded: true,
       problem: null,
