@@ -53,6 +53,8 @@ export interface ReadPositionsDeps {
   readonly primary: () => PrimaryInUse | null
   /** Whether the primary, or the source of data files, is known to answer. */
   readonly isPrimaryUp: () => boolean
+  /** Whether the primary has become a follower, and its successor is not known yet. */
+  readonly isHandingOver?: () => boolean
   /** Asks a primary that is not the local copy for its last commit's position. Never rejects. */
   readonly askCommitted: () => Promise<string | null>
   /** The shortest recent round trip to the primary; 0 if it is not known. */
@@ -80,6 +82,8 @@ export class ReadPositions {
   readonly #questions = { asked: 0, answered: 0 }
   /** When a read last waited for the primary, to see every commit. */
   #waitedAtMs = -Infinity
+  /** The timeline of the last primary that has handed over, and the end of the wait for the next. */
+  #handover = { timeline: 0, untilMs: -Infinity }
   #timer: Timer | null = null
   /** The current second, and the questions that writes have scheduled in it. */
   #second = { untilMs: -Infinity, questions: 0 }
@@ -114,7 +118,11 @@ export class ReadPositions {
 
   /** Whether writes should bring positions, because reads would ask a far primary for them. */
   get wantsPositions(): boolean {
-    return this.#hasNodeReads && this.#roundTripMs >= FAR_MS
+    return this.#hasNodeReads && this.isPrimaryFar
+  }
+
+  get isPrimaryFar(): boolean {
+    return this.#roundTripMs >= FAR_MS
   }
 
   /** Like `handleWritten`, for a write whose answer has its position. */
@@ -140,7 +148,7 @@ export class ReadPositions {
   /** The round trip for which reads have waited within this time; null if none, or a short one. */
   questionMs(withinMs: number): number | null {
     const hasWaited = this.#deps.clock.nowMs() - this.#waitedAtMs < withinMs
-    return hasWaited && this.#roundTripMs >= FAR_MS ? this.#roundTripMs : null
+    return hasWaited && this.isPrimaryFar ? this.#roundTripMs : null
   }
 
   get #roundTripMs(): number {
@@ -211,11 +219,22 @@ export class ReadPositions {
       const askedMs = clock.nowMs()
       const position = await this.#waitForPrimary()
       if (position !== null) return position
-      if (!isPrimaryUp()) return await this.required(peerId, 'node')
+      const isMoving = this.#awaitsSuccessor()
+      if (!isMoving && !isPrimaryUp()) return await this.required(peerId, 'node')
       const isSilent = this.#ofPrimary.isOverdue || clock.nowMs() - askedMs > ASK_AGAIN_MS
-      if (!isSilent || clock.nowMs() >= untilMs) return null
+      if (!(isSilent || isMoving) || clock.nowMs() >= untilMs) return null
       await pause(clock, ASK_AGAIN_MS)
     }
+  }
+
+  /** A successor takes writes before this node hears of it. If none comes, the primary is down. */
+  #awaitsSuccessor(): boolean {
+    const { isHandingOver, primary, clock } = this.#deps
+    if (isHandingOver?.() !== true) return false
+    const timeline = primary()?.timeline ?? 0
+    if (this.#handover.timeline !== timeline)
+      this.#handover = { timeline, untilMs: clock.nowMs() + SILENT_PRIMARY_MS }
+    return clock.nowMs() < this.#handover.untilMs
   }
 
   async #waitForPrimary(): Promise<string | null> {

@@ -35,7 +35,13 @@ export function withPosition<T>(
   signal: AbortSignal,
   run: (request: QueryRequest) => Promise<T>,
 ): Promise<T> {
-  return needsNothing(read) ? run(request) : runAfter(read, request, signal, run)
+  return needsNothing(read) ? run(asItIs(read, request)) : runAfter(read, request, signal, run)
+}
+
+/** @throws MeshError ERR_TOO_STALE if a read was sent to the primary, and the writes have moved */
+export function checkPrimary(database: Database, peerId: string, request: QueryRequest): void {
+  if (request.expectsPrimary === true && !database.isPrimaryAt(peerId))
+    throw behindError(database.name, peerId, 'latest')
 }
 
 /**
@@ -106,6 +112,15 @@ export class TransactionReads {
 /** Whether the copy may answer as it is. */
 function needsNothing({ database, peerId, consistency }: ReadAtCopy): boolean {
   return database.reads.knownRequiredAt(peerId, consistency) === ''
+}
+
+/** A read without a position. Only a DuckDB primary itself knows whether it still is one. */
+function asItIs(
+  { database, peerId, consistency }: ReadAtCopy,
+  request: QueryRequest,
+): QueryRequest {
+  const expectsPrimary = consistency === 'latest' && database.isSourceAt(peerId)
+  return expectsPrimary ? { ...request, expectsPrimary } : request
 }
 
 async function runAfter<T>(

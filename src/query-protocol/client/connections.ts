@@ -84,7 +84,7 @@ export class QueryConnections {
   async warm(target: string, signal?: AbortSignal): Promise<void> {
     const cancelled = (): MeshError =>
       notStarted('ERR_QUERY_CANCELLED', 'the caller cancelled the connection')
-    if (signal?.aborted === true) throw cancelled()
+    if (this.#closed || signal?.aborted === true) throw cancelled()
     const opened = this.#connection(target).opened.catch((error: unknown) => {
       if (error instanceof MeshError) throw error
       throw new MeshError(

@@ -162,6 +162,9 @@ function readRequest(): Request {
       case 23:
         request.outwaitsPause = reader.bool()
         break
+      case 24:
+        request.expectsPrimary = reader.bool()
+        break
       default:
         reader.skip(tag)
     }

@@ -131,6 +131,7 @@ export function encodeRequest(
   if (request.dividesIntegers === true) writer.uint32(21, 1)
   if (request.isReadOnly === true) writer.uint32(22, 1)
   if (request.outwaitsPause === true) writer.uint32(23, 1)
+  if (request.expectsPrimary === true) writer.uint32(24, 1)
   const bytes = writer.finishAs(field.request)
   if (bytes.length > frameBytesMax) {
     throw new MeshError(
@@ -181,6 +182,7 @@ export function decodeRequest(wire: Request): QueryRequest | null {
     dividesIntegers: wire.dividesIntegers,
     isReadOnly: wire.isReadOnly,
     outwaitsPause: wire.outwaitsPause,
+    expectsPrimary: wire.expectsPrimary,
     transaction:
       step === undefined
         ? undefined

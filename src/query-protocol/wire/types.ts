@@ -62,6 +62,8 @@ export interface QueryRequest {
   readonly isReadOnly?: boolean | undefined
   /** The timeout is a default, which a pause of the database does not use up (../paused.ts). */
   readonly outwaitsPause?: boolean | undefined
+  /** Only the primary may answer this forwarded read. Nodes up to version 0.5 ignore it. */
+  readonly expectsPrimary?: boolean | undefined
   /**
    * Number of rows after which the client stops reading on purpose, so that the query log does not
    * call the query cancelled. Not sent to other nodes.

@@ -404,6 +404,7 @@ export interface Request {
   dividesIntegers?: boolean
   isReadOnly?: boolean
   outwaitsPause?: boolean
+  expectsPrimary?: boolean
 }
 
 export namespace Request {
@@ -535,6 +536,11 @@ export namespace Request {
           w.bool(obj.outwaitsPause)
         }
 
+        if (obj.expectsPrimary != null) {
+          w.uint32(192)
+          w.bool(obj.expectsPrimary)
+        }
+
         if (opts.lengthDelimited !== false) {
           w.ldelim()
         }
@@ -663,6 +669,10 @@ export namespace Request {
             }
             case 23: {
               obj.outwaitsPause = reader.bool()
+              break
+            }
+            case 24: {
+              obj.expectsPrimary = reader.bool()
               break
             }
             default: {
