@@ -75,6 +75,10 @@ export class Database {
       local: () => this.#local,
       primary: () => this.primary,
       isPrimaryUp: () => this.#answeringPrimary() !== undefined,
+      isHandingOver: () => {
+        const offer = this.#offerAt(this.primary?.peerId ?? '')
+        return offer?.engine === 'duckdb' && offer.server?.report?.state === 'standby'
+      },
       hasPositionsAt: (peerId) =>
         this.#ownAt(peerId) !== null || this.#offerAt(peerId)?.server !== undefined,
       roundTripMs: () => {

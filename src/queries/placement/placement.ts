@@ -18,7 +18,7 @@ import { namesPlace, NO_HINTS, type RouteHints } from '../../sql/hints.ts'
 import type { Decision, LocalView } from '../routing/core/types.ts'
 import { forPeer } from '../routing/forwarded-hints.ts'
 import { withoutPrice } from '../routing/price-routing.ts'
-import { atPrimary, withPosition } from './consistent-reads.ts'
+import { atPrimary, checkPrimary, withPosition } from './consistent-reads.ts'
 import { decideRound } from './decide-round.ts'
 import { exhaustedError } from './exhausted-error.ts'
 import { sendRecorded } from './forwarded-writes.ts'
@@ -364,6 +364,7 @@ export class Placement {
     const { self, databases } = this.#deps
     const database = databases.get(request.database)
     const isEntry = request.visited.length === 0
+    if (!isEntry) checkPrimary(database, peerId, request)
     // The entry node takes this copy for the primary, which it may have ceased to be.
     const isUnchecked =
       hints.consistency === 'strong' &&
