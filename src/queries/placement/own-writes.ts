@@ -94,6 +94,9 @@ export class OwnWrites {
   /** Remembers the position that the answer ends with. */
   learning(response: QueryResponse, database: string, session: string | null): QueryResponse {
     if (session === null) return response
+    // The client may go on without reading the result of its write.
+    const early = response.position?.() ?? null
+    if (early !== null) this.#deps.sessions.handlePosition(database, session, early)
     const batches = new PassedBatches(response.batches, {
       handleCompleted: () => {
         const position = response.trailer()?.position
