@@ -67,6 +67,7 @@ export async function openRouting(deps: RoutingDeps): Promise<RoutingPlane> {
     })
     closers.add('query connections', () => connections.close())
     connections.onPeerLoad(load.handleDigest)
+    load.listeners.add({ handleReading: () => connectToFarPrimaries(deps, connections) })
     const experience = closers.keep('experience', openExperience(deps))
     const refusals = new PeerRefusals(clock)
     const readTimes = new ReadTimes({
@@ -105,6 +106,20 @@ export async function openRouting(deps: RoutingDeps): Promise<RoutingPlane> {
       counters: () => ({ experience: experience.counters, compression: compression.counters }),
     }
   })
+}
+
+/** Opens the streams for the writes of local followers ahead, since each takes six round trips. */
+function connectToFarPrimaries(
+  { databases, log }: RoutingDeps,
+  connections: QueryConnections,
+): void {
+  for (const { local, primary, reads } of databases.served()) {
+    if (local?.engine.kind !== 'duckdb' || local.isOrphaned || primary === null) continue
+    if (!reads.positions.isPrimaryFar) continue
+    connections.warm(primary.peerId).catch((err: unknown) => {
+      log.debug({ err }, 'no stream to a primary was opened; the next query tries again')
+    })
+  }
 }
 
 function openExperience(deps: RoutingDeps): PeerExperience {
