@@ -39,6 +39,8 @@ export class SessionPositions {
       if (transaction?.step === 'commit' && response.format === 'raw')
         for (const [name, position] of readPositions(response.header))
           this.#learn(`${name}/${session}`, position)
+      // The caller may go on without reading the result of its write.
+      this.#learn(key, response.position?.())
       const batches = new PassedBatches(response.batches, {
         handleCompleted: () => {
           this.#learn(key, response.trailer()?.position)

@@ -186,6 +186,24 @@ describe('with a follower that is behind', () => {
     expect((await runRdb(['db:query', 'sales', READ, ...flags])).stdout).toMatch(`\n${serial}`)
   })
 
+  it('a session reads a write whose result it has not read to the end', async () => {
+    const { node } = sites.bare
+    const session = { database: 'sales', session: 'unread', route: 'consistency=eventual' }
+    await collect(await node.query(nextWrite(), { ...session, session: 'other' }))
+    const result = await node.query(nextWrite(), session)
+    const atFollower = { ...session, route: 'consistency=eventual, label=follower', timeoutMs: 900 }
+    await expect(read('bare', atFollower)).rejects.toMatchObject({ code: 'ERR_TOO_STALE' })
+    await collect(result)
+  })
+
+  it('a transaction with a snapshot has the level of its session', async () => {
+    const client = new pg.Client(`postgres://a@127.0.0.1:${sites.follower.postgres.port}/sales`)
+    await client.connect()
+    await client.query("SET reedbase.consistency = 'eventual'")
+    await client.query('BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY')
+    expect((await client.query(READ).finally(() => client.end())).rows).toEqual([{ n: old }])
+  })
+
   it('a session reads its own writes, even if it accepts old data', async () => {
     const { node, postgres } = sites.follower
     const session = { database: 'sales', session: 's', route: 'consistency=eventual' }

@@ -369,7 +369,9 @@ export class MeshWork {
 
   async #begin(access: 'read' | 'write'): Promise<void> {
     const { timeoutMs, ...begin } = this.#request('BEGIN', [])
-    const hints = { ...this.#settings.strictHintOf(''), ...this.#lockHints }
+    const { consistency } = this.#settings.hintsOf('')
+    const level = access === 'read' && consistency ? { consistency } : {}
+    const hints = { ...level, ...this.#settings.strictHintOf(''), ...this.#lockHints }
     // The timeout of this request would limit the whole transaction, and not one statement.
     const request = { ...begin, access, hints, timeoutMs: TIMEOUT_MS_MAX }
     const timeoutError = (): MeshError =>
