@@ -57,3 +57,11 @@ it('a session goes on behind a write that was lost', async () => {
   await ask(null)
   expect(sent).toEqual(['', '7/2/0/0'])
 })
+
+it('a session has the position of a write whose result nobody reads', async () => {
+  const { positions, ask, sent } = setUp()
+  const response = { ...respond([]), position: () => '7/1/0/10' }
+  await positions.send(request(), () => Promise.resolve(response), 's')
+  await ask(null)
+  expect(sent).toEqual(['7/1/0/10'])
+})

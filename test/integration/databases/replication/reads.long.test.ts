@@ -1,8 +1,9 @@
 /** What each kind of client reads at the source, at a follower, and at a node without a copy. */
 import { mkdir, writeFile } from 'node:fs/promises'
 import pg from 'pg'
-import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
 import { callControlOnce } from '../../../../src/base/control/control-client.ts'
+import { ReadPositions } from '../../../../src/databases/copies/read-positions.ts'
 import type { MeshNode, NodeSettings, QueryOptions } from '../../../../src/index.ts'
 import { collect } from '../../../support/collect.ts'
 import { ask, CopyMesh, untilLocal } from '../../../support/copies.ts'
@@ -144,6 +145,17 @@ describe('with a follower that keeps up', () => {
   })
 })
 
+it('a snapshot of a strong session at the follower asks for the last commit', async () => {
+  const { postgres } = sites.follower
+  await postgres.query(READ)
+  await postgres.query("SET reedbase.consistency = 'strong'")
+  const asked = vi.spyOn(ReadPositions.prototype, 'required')
+  onTestFinished(() => asked.mockRestore())
+  await postgres.query('BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY')
+  await postgres.query(`${READ}; COMMIT; RESET reedbase.consistency`)
+  expect(asked.mock.calls.flat()).toContain('strong')
+})
+
 describe('with a follower that is behind', () => {
   let old: number
   beforeAll(async () => {
@@ -194,14 +206,6 @@ describe('with a follower that is behind', () => {
     const atFollower = { ...session, route: 'consistency=eventual, label=follower', timeoutMs: 900 }
     await expect(read('bare', atFollower)).rejects.toMatchObject({ code: 'ERR_TOO_STALE' })
     await collect(result)
-  })
-
-  it('a transaction with a snapshot has the level of its session', async () => {
-    const client = new pg.Client(`postgres://a@127.0.0.1:${sites.follower.postgres.port}/sales`)
-    await client.connect()
-    await client.query("SET reedbase.consistency = 'eventual'")
-    await client.query('BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY')
-    expect((await client.query(READ).finally(() => client.end())).rows).toEqual([{ n: old }])
   })
 
   it('a session reads its own writes, even if it accepts old data', async () => {
