@@ -81,6 +81,10 @@ export class Database {
       local: () => this.#local,
       primary: () => this.primary,
       isPrimaryUp: () => this.#answeringPrimary() !== undefined,
+      isHandingOver: () => {
+        const { offer } = this.#atPeer(this.primary?.peerId ?? '')
+        return offer?.engine === 'duckdb' && offer.server?.report?.state === 'standby'
+      },
       roundTripMs: () => this.roundTripMs,
       askCommitted: () => this.#askCommitted(),
     })

@@ -10,7 +10,7 @@ import { NO_HINTS, type RouteHints } from '../../sql/hints.ts'
 import { forPeer } from '../routing/forwarded-hints.ts'
 import { Claim } from '../routing/read-balance.ts'
 import { Router } from '../routing/router.ts'
-import { atPrimary, withPosition } from './consistent-reads.ts'
+import { atPrimary, checkPrimary, withPosition } from './consistent-reads.ts'
 import { Dispatch } from './dispatch.ts'
 import { sendRecorded } from './forwarded-writes.ts'
 import { connectionFor, OpenSessions } from './open-sessions.ts'
@@ -215,6 +215,7 @@ export class Placement {
     if (request.access === 'write') return run(request)
     const { database, peerId, hints, consistency } = visit
     const isHere = peerId === this.#deps.self.peerId
+    if (request.visited.length > 0) checkPrimary(database, peerId, request)
     // The entry node takes this copy for the primary, which it may have ceased to be.
     const isUnchecked =
       hints.consistency === 'strong' && isHere && database.local?.engine.kind === 'duckdb'

@@ -1,8 +1,9 @@
 /** What each kind of client reads at the source, at a follower, and at a node without a copy. */
 import { mkdir, writeFile } from 'node:fs/promises'
 import pg from 'pg'
-import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
 import { callControlOnce } from '../../../../src/base/control/control-client.ts'
+import { ReadPositions } from '../../../../src/databases/copies/read-positions.ts'
 import type { MeshNode, NodeSettings, QueryOptions } from '../../../../src/index.ts'
 import { collect } from '../../../support/collect.ts'
 import { ask, CopyMesh, untilLocal } from '../../../support/copies.ts'
@@ -144,6 +145,17 @@ describe('with a follower that keeps up', () => {
   })
 })
 
+it('a snapshot of a strong session at the follower asks for the last commit', async () => {
+  const { postgres } = sites.follower
+  await postgres.query(READ)
+  await postgres.query("SET reedbase.consistency = 'strong'")
+  const asked = vi.spyOn(ReadPositions.prototype, 'required')
+  onTestFinished(() => asked.mockRestore())
+  await postgres.query('BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY')
+  await postgres.query(`${READ}; COMMIT; RESET reedbase.consistency`)
+  expect(asked.mock.calls.flat()).toContain('strong')
+})
+
 describe('with a follower that is behind', () => {
   let old: number
   beforeAll(async () => {
@@ -184,6 +196,16 @@ describe('with a follower that is behind', () => {
     await ask(sites.follower.node, 'sales', nextWrite())
     const flags = ['--data-dir', mesh.at('follower'), '--format', 'csv']
     expect((await runRdb(['db:query', 'sales', READ, ...flags])).stdout).toMatch(`\n${serial}`)
+  })
+
+  it('a session reads a write whose result it has not read to the end', async () => {
+    const { node } = sites.bare
+    const session = { database: 'sales', session: 'unread', route: 'consistency=eventual' }
+    await collect(await node.query(nextWrite(), { ...session, session: 'other' }))
+    const result = await node.query(nextWrite(), session)
+    const atFollower = { ...session, route: 'consistency=eventual, label=follower', timeoutMs: 900 }
+    await expect(read('bare', atFollower)).rejects.toMatchObject({ code: 'ERR_TOO_STALE' })
+    await collect(result)
   })
 
   it('a session reads its own writes, even if it accepts old data', async () => {
