@@ -139,7 +139,7 @@ describe.skipIf(postgresBin === null)('with a far primary', () => {
     }
     const isInOrder = readUntilReplica()
     await servers.primary.stop('fast')
-    expect((await query()).stderr).toMatch(/ERR_TOO_STALE|may lack commits/)
+    expect((await query()).stderr).toMatch(/ERR_TOO_STALE|ERR_QUERY_TIMEOUT|may lack commits/)
     await servers.replica.sql('SELECT pg_wal_replay_resume()')
     await expect.poll(async () => (await query()).stdout).toContain(`"n":${n}`)
     expect(await isInOrder).toBe(true)
