@@ -82,7 +82,7 @@ export class ReadPositions {
   readonly #questions = { asked: 0, answered: 0 }
   /** When a read last waited for the primary, to see every commit. */
   #waitedAtMs = -Infinity
-  /** The timeline of the last primary that has handed over, and the end of the wait for the next. */
+  /** The timeline of the last handover, and the end of the wait for its successor. */
   #handover = { timeline: 0, untilMs: -Infinity }
   #timer: Timer | null = null
   /** The current second, and the questions that writes have scheduled in it. */

@@ -47,7 +47,7 @@ async function sendWrite(
     const response = await send(askingPosition(owner, request))
     // A write commits before its first row or after its last one.
     if (recordCommit(owner, response)) return response
-    const handleEnded = (): void => void recordCommit(owner, response)
+    const handleEnded = (): boolean => recordCommit(owner, response)
     return { ...response, batches: new PassedBatches(response.batches, { handleEnded }) }
   } catch (error) {
     if (!(error instanceof MeshError) || error.details['started'] !== 'no') owner.handleWritten()

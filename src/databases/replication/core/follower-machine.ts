@@ -129,7 +129,7 @@ export class FollowerMachine {
       : stalenessMs
   }
 
-  /** Whether each commit is wanted at once, because the copy is a DuckDB file that is being read. */
+  /** Whether each commit is wanted at once: the copy is a DuckDB file that is being read. */
   isWanted(nowMs: number): boolean {
     return (this.#held?.stamp.mark ?? null) !== null && nowMs - this.#readAtMs < READ_WITHIN_MS
   }

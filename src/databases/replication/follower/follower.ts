@@ -72,7 +72,7 @@ export class Follower implements Publisher {
   readonly #machine: FollowerMachine
   readonly #timer: MachineTimer
   readonly #tablesQuestion: SharedQuestion<readonly string[]>
-  /** The source's last list of changed tables, and a state that it had taken before the question. */
+  /** The source's last list of changed tables, and a state that it had taken before that. */
   #changed: { readonly tables: readonly string[]; readonly upTo: StateVersion } | null = null
   #held: HeldState | null
   #connected: { readonly peers: Peers; readonly fetcher: Fetcher } | null = null
@@ -259,7 +259,7 @@ export class Follower implements Publisher {
   /** The tables that may differ between the served state and a later one. Null stands for all. */
   async changedTables(sequence: bigint): Promise<readonly string[] | null> {
     const known = this.#changed
-    // Commits share a position until its state is taken, so an answer from before that may lack some.
+    // Commits share a position until its state is taken, so an earlier answer may lack some.
     if (known !== null && known.upTo.run === this.served?.run && known.upTo.sequence >= sequence)
       return known.tables
     return await this.#tablesQuestion.ask()
