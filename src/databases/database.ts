@@ -4,7 +4,7 @@
  * placement and the views for operators all ask it.
  */
 import { COORDINATOR_GROUP, isCitus } from '../base/core/clusters.ts'
-import { DEFAULT_CONSISTENCY } from '../base/core/consistency.ts'
+import { DEFAULT_CONSISTENCY, type ReadLevel } from '../base/core/consistency.ts'
 import { hasLabels } from '../base/core/labels.ts'
 import { MeshError } from '../base/errors.ts'
 import type { AskedPosition, WaitingRead, QueryEngine } from '../engines/engine.ts'
@@ -24,7 +24,6 @@ import { ExpectedReturn } from './copies/core/expected-return.ts'
 import type { Copy } from './copies/copy.ts'
 import { PeerCopy } from './copies/peer-copy.ts'
 import { FreshReads } from './copies/fresh-reads.ts'
-import type { ReadLevel } from './copies/read-positions.ts'
 import { findRemoteCopies, offerIn, type RemoteCopy } from './copies/remote-copies.ts'
 import { TableComparison } from './copies/table-comparison.ts'
 import type { DatabaseDeps, ReadSettings } from './database-deps.ts'

@@ -1,9 +1,10 @@
 /** Decides whether a copy has what a read must see, and how long the read waits for it. */
+import type { ReadLevel } from '../../base/core/consistency.ts'
 import { pause, waitAtMost } from '../../base/time/clock.ts'
 import { SharedQuestion } from '../../base/time/shared-question.ts'
 import { isSameTimeline, laterPosition } from '../../query-protocol/core/position.ts'
 import type { Copy } from './copy.ts'
-import { ReadPositions, type ReadLevel, type ReadPositionsDeps } from './read-positions.ts'
+import { ReadPositions, type ReadPositionsDeps } from './read-positions.ts'
 import { ReplicaProgress } from './replica-progress.ts'
 
 /** Longest wait of a read that cannot leave its replica, and the pause between two checks. */

@@ -37,8 +37,6 @@ const ASK_AGAIN_MS = 50
 /** Weight of the latest question in the mean number of reads that share one. */
 const LATEST_WEIGHT = 1 / 16
 
-export type { ReadLevel }
-
 /** Returns the name that users know a level by. */
 export function shownLevel(level: ReadLevel): Consistency {
   return level === 'latest' ? 'strong' : level

@@ -3,9 +3,9 @@
  * the read carries it to the copy as `after`, like the position of a session's own write. A copy
  * that is behind refuses the read, and own-writes.ts passes it on.
  */
+import type { ReadLevel } from '../../base/core/consistency.ts'
 import { MeshError } from '../../base/errors.ts'
 import { unlessAborted } from '../../base/unless-aborted.ts'
-import type { ReadLevel } from '../../databases/copies/read-positions.ts'
 import type { Database } from '../../databases/database.ts'
 import { isSameTimeline, laterPosition } from '../../query-protocol/core/position.ts'
 import type { QueryResponse } from '../../query-protocol/types.ts'

@@ -5,9 +5,10 @@
  *
  * A read that must see other commits, because of its consistency, is passed on in the same way.
  */
+import type { ReadLevel } from '../../base/core/consistency.ts'
 import { MeshError } from '../../base/errors.ts'
 import { pause, type Clock } from '../../base/time/clock.ts'
-import { shownLevel, type ReadLevel } from '../../databases/copies/read-positions.ts'
+import { shownLevel } from '../../databases/copies/read-positions.ts'
 import { laterPosition } from '../../query-protocol/core/position.ts'
 import { PassedBatches } from '../../query-protocol/passed-batches.ts'
 import type { QueryResponse } from '../../query-protocol/types.ts'

@@ -3,8 +3,7 @@
  * session takes a connection; this class checks it again while the session keeps the connection,
  * and reports the session's writes to the owner of the database.
  */
-import { DEFAULT_CONSISTENCY } from '../../../../base/core/consistency.ts'
-import type { ReadLevel } from '../../../../databases/copies/read-positions.ts'
+import { DEFAULT_CONSISTENCY, type ReadLevel } from '../../../../base/core/consistency.ts'
 import type { Database } from '../../../../databases/database.ts'
 import { positionIn } from '../../../../engines/postgres/server-positions.ts'
 import type { RouteHints } from '../../../../sql/hints.ts'
