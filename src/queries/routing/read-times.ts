@@ -1,6 +1,6 @@
 /**
  * Learns from the statements of this node's clients which PostgreSQL servers are slow, what reads
- * cost, and whether they would keep the primary busy. All kinds of client report here, so one rule holds for all.
+ * cost, and whether they would keep the primary busy. All kinds of client report here.
  */
 import type { Clock } from '../../base/time/clock.ts'
 import type { Database } from '../../databases/database.ts'

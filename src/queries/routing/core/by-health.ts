@@ -1,5 +1,5 @@
 /**
- * Finds the copies that may run a query, by their health and load, and lets the strategy order them.
+ * Finds the copies that may run a query, by health and load, and lets the strategy order them.
  *
  * Local first: running here saves a hop, and while the node is below its thresholds no peer is even
  * looked at. A read leaves an overloaded node only for a healthy peer that is not overloaded

@@ -79,8 +79,8 @@ export function byPrice(usual: Choice, situation: Situation, pricing: Pricing): 
 }
 
 /**
- * `usual` is the peer that the strategy has chosen; undefined for this node. `full` is a cheaper peer
- * that has no room for this read.
+ * `usual` is the peer that the strategy has chosen; undefined for this node. `full` is a cheaper
+ * peer that has no room for this read.
  */
 function findCheaper(
   { request, local, peers, options, nowMs, random }: Situation,

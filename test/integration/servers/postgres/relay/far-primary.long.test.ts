@@ -23,7 +23,7 @@ describe.skipIf(postgresBin === null)('with a far primary', () => {
   })
   afterAll(() => servers.remove())
 
-  /** Returns a session that reads at the replica if its node has the recipe, else at the primary. */
+  /** Returns a session that reads at the replica with the recipe, else at the primary. */
   async function open({ port }: typeof usual, notices: unknown[] = []) {
     const client = new pg.Client(`postgres://mesh@127.0.0.1:${port}/postgres`)
     await client.on('error', () => undefined).connect()
