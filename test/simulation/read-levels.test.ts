@@ -64,7 +64,9 @@ async function simulate(seed: number) {
   const write = async () => {
     await upTo(1_500)
     const server = primary
-    const state = await ask(server, () => ({ ...server, lsn: ++server.lsn }))
+    const state = await ask(server, () =>
+      server === primary ? { ...server, lsn: ++server.lsn } : null,
+    )
     if (state === null) return
     if (random() < 0.5) reads.positions.handleWritten()
     else reads.positions.handleWrittenAt(upTo(30).then(() => positionOf(state)))

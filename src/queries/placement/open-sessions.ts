@@ -3,17 +3,22 @@
  * of their own, and whether the router would still choose the present one.
  */
 import { ALL_WRITERS } from '../../base/core/clusters.ts'
+import type { Access } from '../../engines/engine.ts'
 import { NO_HINTS, namesPlace, type RouteHints } from '../../sql/hints.ts'
 import type { HeldCopy } from '../routing/core/held-copy.ts'
 import { canRelieve } from '../routing/core/load-sharing.ts'
 import { findObstacle } from '../routing/core/local-obstacle.ts'
+import { firstOf } from '../routing/core/plan-route.ts'
 import { hasPrices } from '../routing/core/prices.ts'
 import type { StayReason } from '../routing/core/stay-reasons.ts'
-import type { Router, RouterDeps } from '../routing/router.ts'
+import type { RouteQuestion, Router, RouterDeps } from '../routing/router.ts'
 import { FROM_CLIENT, type Routable } from './routable.ts'
 import type { ConnectRequest } from './types.ts'
 
-export type OpenSession = Pick<ConnectRequest<unknown>, 'database' | 'hints' | 'costMs' | 'random'>
+export type OpenSession = Pick<
+  ConnectRequest<unknown>,
+  'database' | 'hints' | 'costMs' | 'statements' | 'random'
+>
 type Deps = Pick<
   RouterDeps,
   'self' | 'databases' | 'localView' | 'peerViews' | 'pricing' | 'balance'
@@ -72,11 +77,15 @@ export class OpenSessions {
   }
 
   /** Whether a session should take a new connection for its next read. */
-  shouldMove({ database, hints, costMs, random }: OpenSession, held: HeldCopy): boolean {
+  shouldMove(session: OpenSession, held: HeldCopy): boolean {
     if (held.leavesFor === 'queue' && !this.#router.isBusy(held.peerId)) return false
-    const request = connectionFor({ database, hints, access: 'read' })
-    const question = { request, hints: { ...NO_HINTS, ...hints }, tables: [], costMs, random }
-    return this.#router.shouldMove(question, held)
+    return this.#router.shouldMove(questionOf(session, 'read'), held)
+  }
+
+  /** The copy that a new connection would lead to; null if there is none. */
+  copyFor(session: OpenSession, access: Access): string | null {
+    const local = this.#deps.localView(session.database)
+    return firstOf(this.#router.preview(questionOf(session, access), local)[0], local.peerId)
   }
 
   /** Why a read that may move runs at a copy; null if that is a replica at another node. */
@@ -105,6 +114,11 @@ export class OpenSessions {
     if (!isLocal && database.local !== null) return null
     return others.some(canRelieve) ? 'has-room' : 'no-other-copy'
   }
+}
+
+function questionOf(session: OpenSession, access: Access): RouteQuestion {
+  const request = connectionFor({ ...session, access })
+  return { ...session, request, hints: { ...NO_HINTS, ...session.hints }, tables: [] }
 }
 
 export function connectionFor(

@@ -60,7 +60,7 @@ export interface PlacedRequest extends Terms {
 /** The session of a client that speaks the database's own protocol, and needs a connection. */
 export interface ConnectRequest<Connection> extends Pick<
   Terms,
-  'reportedHints' | 'costMs' | 'random' | 'writers' | 'signal'
+  'reportedHints' | 'costMs' | 'statements' | 'random' | 'writers' | 'signal'
 > {
   readonly database: string
   /** `write`: the next transaction may write. */

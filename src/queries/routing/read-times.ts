@@ -6,6 +6,7 @@ import type { Clock } from '../../base/time/clock.ts'
 import type { Database } from '../../databases/database.ts'
 import type { Databases } from '../../databases/databases.ts'
 import type { LoadMonitor } from '../../mesh/load/core/load-monitor.ts'
+import { WORTH_MOVING_MS } from './core/less-busy.ts'
 import { canRelieve } from './core/load-sharing.ts'
 import type { RoutingOptions } from './core/options.ts'
 import { ReadCosts } from './core/read-costs.ts'
@@ -64,13 +65,16 @@ export class ReadTimes {
    * What the dearest of the statements costs a server: 0 if it is not worth a move, and Infinity if
    * its cost is no reason to keep it. A drill and full memory move all reads.
    */
-  costMsOf(name: string, texts: () => readonly string[] | null): number {
+  costMsOf(name: string, texts: () => readonly string[] | null, isTransaction = false): number {
     const { databases, monitor } = this.#deps
     const database = databases.get(name)
     const costs = this.#learned.get(database)?.costs
     if (costs === undefined) return Infinity
-    if (this.questionMsOf(database) !== null)
-      return texts()?.reduce((ms, sql) => Math.max(ms, costs.costMs(outlineOf(sql))), 0) ?? Infinity
+    if (this.questionMsOf(database) !== null) {
+      const leastMs = isTransaction ? costs.transactionMs(this.#deps.clock.nowMs()) : 0
+      const dearer = (ms: number, sql: string): number => Math.max(ms, costs.costMs(outlineOf(sql)))
+      return texts()?.reduce(dearer, leastMs) ?? Infinity
+    }
     if (database.local === null || monitor.drill) return Infinity
     if (monitor.memoryPercent > monitor.thresholdsFor(name).memoryPercent) return Infinity
     return texts()?.every((sql) => costs.isCheap(outlineOf(sql))) === true ? 0 : Infinity
@@ -106,7 +110,8 @@ export class ReadTimes {
     if (isRead && isPostgres) slow.handleRead(nowMs, { peerId, outline, durationMs: workMs })
     if (isRead && isFar) {
       costs.handleRead(nowMs, outline(), workMs, 1)
-      if (copy.isPrimary || costs.isCheap(outline())) demand.handleRead(nowMs, workMs)
+      if (copy.isPrimary || costs.costMs(outline()) < WORTH_MOVING_MS)
+        demand.handleRead(nowMs, workMs)
     }
     if (database.local === null) return
     if (!isRead) costs.handleOther(outline())

@@ -47,7 +47,7 @@ export interface RouterDeps {
   readonly clock: Clock
 }
 
-export interface RouteQuestion extends Pick<RouteRequest, 'costMs' | 'isHot'> {
+export interface RouteQuestion extends Pick<RouteRequest, 'costMs' | 'statements' | 'isHot'> {
   readonly request: Routable
   readonly hints: RouteHints
   /** The tables that a statement reads, if the local engine knows them. */
@@ -108,7 +108,15 @@ export class Router {
 
   #inputFor(question: RouteQuestion, local: LocalView, isPreview: boolean): PlanInput {
     const { databases, strategies, pricing, requestProbes, routing, clock } = this.#deps
-    const { request, hints, among, costMs, isHot, random = this.#deps.random } = question
+    const {
+      request,
+      hints,
+      among,
+      costMs,
+      statements,
+      isHot,
+      random = this.#deps.random,
+    } = question
     const { database, priority, lastResort, explain } = request
     const { access } = among ?? request
     const forwarded = request.visited.length > 0
@@ -120,7 +128,17 @@ export class Router {
     let peers: readonly PeerView[] | null = forwarded ? [] : null
     return {
       nowMs: clock.nowMs(),
-      request: { database, access, priority, forwarded, lastResort, hints, costMs, isHot },
+      request: {
+        database,
+        access,
+        priority,
+        forwarded,
+        lastResort,
+        hints,
+        costMs,
+        statements,
+        isHot,
+      },
       level,
       local,
       peers: () => {

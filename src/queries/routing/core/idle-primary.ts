@@ -5,13 +5,14 @@
  */
 import { eligibilityOf, isSlow, standingOf } from './candidates.ts'
 import { isRefusal, withFirst, type Choice, type Situation } from './choice.ts'
-import { BUSY_CPU_PERCENT, followsQueues, type Queues } from './less-busy.ts'
+import { BUSY_CPU_PERCENT, followsQueues, WORTH_MOVING_MS, type Queues } from './less-busy.ts'
 import { prefersRemote } from './local-obstacle.ts'
-import { WORTH_FORWARDING_MS } from './read-costs.ts'
 import type { PeerView } from './types.ts'
 
 /** A read may take the way to a replica if it lasts this many times as long as that. */
 const COST_PER_DETOUR = 4
+/** The work of the node and the primary for one question. */
+const ASKING_MS = 0.5
 
 export function byQuestion(usual: Choice, situation: Situation, queues: Queues): Choice | null {
   const [first] = usual.chain
@@ -22,12 +23,16 @@ export function byQuestion(usual: Choice, situation: Situation, queues: Queues):
   const replica = usual.chain.find((peer) => peer !== primary)
   if (replica === undefined) return null
   const questionMs = queues.questionMs ?? 0
+  const detourMs = queues.distanceMsTo(replica.peerId) ?? 0
+  const { costMs = Infinity, statements = Infinity } = situation.request
+  // BEGIN and COMMIT ask no question, so a nearer replica answers those two sooner.
+  if (statements * (detourMs + ASKING_MS) < 2 * (questionMs - detourMs)) return null
   const shortBelowMs = Math.max(
-    WORTH_FORWARDING_MS,
-    COST_PER_DETOUR * (queues.distanceMsTo(replica.peerId) ?? 0),
+    WORTH_MOVING_MS,
+    COST_PER_DETOUR * detourMs,
     (replica.lagMs ?? 0) - questionMs,
   )
-  if ((situation.request.costMs ?? Infinity) >= shortBelowMs) return null
+  if (costMs >= shortBelowMs) return null
   return {
     ...usual,
     chain: withFirst(primary, usual.chain),

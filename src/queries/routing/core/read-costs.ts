@@ -23,6 +23,7 @@ const RUNS_MAX = 32
  * A costly statement is measured again after this multiple of its cost, which takes 1 % of a core.
  */
 const MEASURE_AGAIN_RATIO = 100 * RUNS_MIN
+const REPORTS_WITHIN_MS = 600_000
 const STATEMENTS_MAX = 2_048
 
 interface Cost {
@@ -40,6 +41,7 @@ export class ReadCosts {
   /** The time that forwarding saves on an average read. */
   #meanSavedMs = 0
   #reads = 0
+  #reportAtMs = -Infinity
 
   /** A statement such as BEGIN counts as an average read, since any may follow it. */
   isCheap(outline: string): boolean {
@@ -56,6 +58,11 @@ export class ReadCosts {
     return this.#meanSavedMs < WORTH_FORWARDING_MS ? 0 : this.#meanSavedMs
   }
 
+  /** A transaction cannot leave the primary, so it costs as much as a report that may follow. */
+  transactionMs(nowMs: number): number {
+    return nowMs - this.#reportAtMs < REPORTS_WITHIN_MS ? Infinity : 0
+  }
+
   handleRead(nowMs: number, outline: string, durationMs: number, coresEach: number): void {
     const costMs = durationMs * Math.min(1, coresEach)
     const cost = this.#costs.get(outline) ?? this.#measureAnew(nowMs, outline)
@@ -64,6 +71,9 @@ export class ReadCosts {
     if (costMs >= WORTH_FORWARDING_MS) cost.costlyMs = Math.min(cost.costlyMs, costMs)
     cost.measuredAtMs = nowMs
     this.#reads++
+    // A first run may only have found cold caches.
+    if (cost.runs > 1 && cost.cheapRatio === 0 && cost.costlyMs >= SURELY_COSTLY_MS)
+      this.#reportAtMs = nowMs
     this.#addToMean(cost)
   }
 

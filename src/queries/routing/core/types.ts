@@ -24,6 +24,8 @@ export interface RouteRequest {
   readonly hints: RouteHints
   /** What the read costs a server; 0 if that is less than forwarding it (read-costs.ts). */
   readonly costMs?: number | undefined
+  /** Present for a transaction: the number of statements that its session's last ones had. */
+  readonly statements?: number | undefined
   /** The read belongs to the share that leaves because its table is a hotspot. */
   readonly isHot?: boolean | undefined
 }

@@ -54,6 +54,8 @@ export interface LinkSource {
   readonly consistency?: {
     /** Set during a transaction that may write, although it was placed like a read. */
     mayWrite: boolean
+    /** Whether short reads may run at the primary only because it is far. */
+    readonly isPrimaryFar: boolean
     handleStatements(texts: () => readonly string[] | null): void
     readonly wantsPosition: boolean
     handleCommit(answer: Promise<string | null> | 'none'): void

@@ -84,7 +84,8 @@ export class QueueDriver {
     if (failure !== null && isFatal(failure)) this.#forwarder.end(failure)
     else if (link.isCancelled && isCancellable(batch)) await this.#failAsCancelled(batch)
     // Without a primary, the replica's own error says more.
-    else if (failure !== null) await this.#refuse(batch, delivery.refusal ?? failure)
+    else if (failure !== null)
+      await this.#refuse(batch, delivery.doubt ?? delivery.refusal ?? failure)
     else {
       const takesAll = delivery.block === null && guard === null
       return this.#forward(this.#forwarder.portionOf(takesAll ? messages : batch))

@@ -197,7 +197,7 @@ export class RelaySession implements ClientSession, LinkReceiver {
   }
 
   #handleFailure(loss: LinkLoss): void {
-    const { machine, link, listening, session, guard } = this.#parts
+    const { machine, link, listening, session, guard, access, source } = this.#parts
     const forwarder = this.#forwarder
     const pin = link.pin ?? (listening.needsLink ? 'LISTEN' : null)
     const { isInTransaction, isStateUnknown, isWithinMessage, errors } = machine
@@ -215,6 +215,7 @@ export class RelaySession implements ClientSession, LinkReceiver {
       wasInBlock: isEmpty ? isInTransaction : wasInBlock,
       isAnswered,
       isReadOnly: (link.isOnReplica && !link.isOnWorker) || guard !== null,
+      fitsReplica: access.current === 'read' && source.consistency?.isPrimaryFar === true,
     }
     const next = session.delivery.handleLost({ ...lost, batches: forwarder.detach() })
     link.handleFailed(isWithinMessage || end !== null)

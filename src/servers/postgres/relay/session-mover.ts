@@ -54,7 +54,9 @@ export class SessionMover {
       await this.#takeBlockToPrimary(messages)
     if (link.isOnReplica && (!isIdle || link.isPinned)) await this.#catchUp(messages)
     if (this.#hasLoss) return
+    if (delivery.doubt !== null && need === 'write') throw new ServerRefusal(delivery.doubt)
     await this.connect(need)
+    if (delivery.doubt !== null && !link.isOnStandby) throw new ServerRefusal(delivery.doubt)
     if (isIdle && access.mayWrite && !access.mayBeginHere) await this.#checkIsolation()
     if (link.isShared) await this.#checkCode(messages)
     if (!this.#hasLoss && delivery.block !== null && machine.isIdle)
@@ -251,7 +253,11 @@ export class SessionMover {
         ? 'write'
         : asked
     if (link.current !== null && machine.isIdle && !link.updatePin()) {
-      const isUnfit = need() !== access.current || link.current.fits?.() === false
+      const next = need()
+      const maySwitch = next !== access.current && source.expectsPrimary?.() === true
+      if (maySwitch && link.current.switchTo?.(next === 'read' ? next : 'write') === true)
+        access.current = next
+      const isUnfit = next !== access.current || link.current.fits?.() === false
       if (isUnfit || (await source.consistency?.confirm()) === false) await this.#leave()
     }
     // No placement checks a session that stays where it is.

@@ -20,18 +20,20 @@ function open({ primary, replica, hints }: Setup = {}) {
     while (times-- > 0)
       readTimes.handleEnd({ ...read, durationMs: Number(near.latencyMs) + workMs })
   }
-  const question = (sql: string) => ({
+  const question = (sql: string, statements?: number) => ({
     request: CONNECTION,
     hints: { ...NO_HINTS, ...hints },
     tables: [],
-    costMs: readTimes.costMsOf('db', () => [sql]),
+    costMs: readTimes.costMsOf('db', () => [sql], statements !== undefined),
+    statements,
   })
   run('report', 20, 10)
   run('look-up', 0.5, 100)
   return {
     clock,
     run,
-    placeOf: (sql: string) => firstOf(router.plan(question(sql), GATEWAY), 'self'),
+    placeOf: (sql: string, statements?: number) =>
+      firstOf(router.plan(question(sql, statements), GATEWAY), 'self'),
     leaves: (peerId: string, sql: string) =>
       router.shouldMove(question(sql), { peerId, leavesFor: 'better' }),
   }
@@ -60,6 +62,20 @@ describe('a read that must ask a far primary', () => {
     expect(placeOf('look-up')).toBe('replica')
     clock.advance(5_000)
     expect(placeOf('look-up')).toBe('primary')
+  })
+
+  it('begins a transaction at the replica if BEGIN and COMMIT save more than the reads lose', () => {
+    expect(open().placeOf('BEGIN', 20)).toBe('replica')
+    const { placeOf } = open({ primary: { latencyMs: 2.5 } })
+    expect([placeOf('BEGIN', 1), placeOf('BEGIN', 20)]).toEqual(['replica', 'primary'])
+  })
+
+  it('begins a transaction at the replica while reports may follow', () => {
+    const { run, placeOf } = open({ replica: { latencyMs: 50 } })
+    expect(placeOf('BEGIN', 1)).toBe('primary')
+    run('export', 400, 2)
+    run('look-up', 0.5, 200)
+    expect([placeOf('BEGIN', 1), placeOf('look-up')]).toEqual(['replica', 'primary'])
   })
 
   it('takes its session along', () => {

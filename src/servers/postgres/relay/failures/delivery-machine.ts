@@ -1,6 +1,6 @@
 /**
  * Decides whether a client's messages are sent again, and what becomes of its transaction block,
- * after a server has lost or refused them. A message is sent again only if it cannot have written.
+ * after a server has lost or refused them. A message is sent again only if it cannot write twice.
  *
  *     sending ── lost with work ──▶ judging ── harmless ──▶ resending ── taken ──▶ sending
  *        │                             └── anything else: the client is told ──▶ sending
@@ -24,6 +24,8 @@ export interface Loss extends Omit<LostWork, 'kinds' | 'isPipeline'> {
   /** The SQL that they run; null if it is not known. */
   readonly texts: readonly string[] | null
   readonly isInTransaction: boolean
+  /** Whether they were placed as reads, which a replica could have taken as well. */
+  readonly fitsReplica?: boolean
 }
 
 type State =
@@ -64,6 +66,11 @@ export class DeliveryMachine {
   /** Whether the client's block was lost while it was idle, and the client has not been told. */
   #isLossUntold = false
   #refusal: ReportFields | null = null
+  /**
+   * Set while a read is sent again that the primary has lost. It may have written through a view,
+   * so only a standby may run it. Otherwise this is its error.
+   */
+  doubt: ReportFields | null = null
 
   get state(): State['name'] {
     return this.#state.name
@@ -117,12 +124,13 @@ export class DeliveryMachine {
   /** `isFailed` means that the server's transaction block has failed. */
   handleAnswered(isFailed: boolean): void {
     this.#losses = 0
+    this.doubt = null
     if (!isFailed || !this.isBlockLost) this.#block = null
   }
 
   /** The node has failed a batch itself. A block that the client has begun fails, too. */
   handleFailed(isInBlock: boolean): void {
-    this.#refusal = null
+    this.#refusal = this.doubt = null
     this.#block = isInBlock ? FAILED_BLOCK : null
   }
 
@@ -164,13 +172,17 @@ export class DeliveryMachine {
       messages === null ||
       firstBatch(messages).length < messages.length
     const fate = fateOf({ ...loss, kinds, isPipeline })
-    if (fate === 'rerun' && messages !== null && this.#losses < LOSSES_MAX) {
+    const isLoneRead = fate === 'unknown' && loss.fitsReplica === true && !wasInBlock && !isPipeline
+    const fitsStandby =
+      isLoneRead && fateOf({ ...loss, kinds, isPipeline, isReadOnly: true }) === 'rerun'
+    if (fitsStandby) this.doubt = FATE_REPORTS.unknown
+    if ((fate === 'rerun' || fitsStandby) && messages !== null && this.#losses < LOSSES_MAX) {
       this.#block = wasInBlock ? FAILED_BLOCK : null
       this.#state = { name: 'resending', messages }
       return { kind: 'resend' }
     }
     this.#state = SENDING
-    const report = FATE_REPORTS[fate === 'unknown' ? 'unknown' : 'undone']
+    const report = this.doubt ?? FATE_REPORTS[fate === 'unknown' ? 'unknown' : 'undone']
     // Where the state of the block is not known, end the session as a lost server would.
     if (kinds === null || isPipeline) return { kind: 'end', report: asFatal(report) }
     return { kind: 'fail', report, isOpen, isInBlock: isInBlockAfter(kinds, wasInBlock) }

@@ -37,7 +37,8 @@ import { discardAll, isFresh } from './discard.ts'
 import { queryOn } from './link-query.ts'
 import type { Tunnels } from './tunnels.ts'
 
-export interface TakeRequest extends LinkRequest, Pick<OpenSession, 'costMs' | 'random'> {
+export interface TakeRequest
+  extends LinkRequest, Pick<OpenSession, 'costMs' | 'statements' | 'random'> {
   readonly database: string
   readonly hints: Partial<RouteHints>
   /** The hints to report in the route, where `hints` were relaxed for a step that reads no data. */
@@ -70,7 +71,7 @@ export interface Target {
 export interface ServerTargetsDeps {
   readonly databases: Pick<Databases, 'get'>
   readonly placement: Pick<Placement, 'connect' | 'openSessions'>
-  readonly readTimes: Pick<ReadTimes, 'costMsOf' | 'slownessOf'>
+  readonly readTimes: Pick<ReadTimes, 'costMsOf' | 'questionMsOf' | 'slownessOf'>
   /** Classifies statements for databases without a local server. */
   readonly classifier: Pick<StatementClassifier, 'kindsOf'>
   readonly tunnels: Pick<Tunnels, 'take'>
@@ -190,6 +191,7 @@ export class ServerTargets {
         after,
         writers: asked.writers,
         costMs: asked.costMs,
+        statements: asked.statements,
         random: asked.random,
         signal,
         timeoutMs,

@@ -23,6 +23,8 @@ import { SessionConsistency } from './session-consistency.ts'
 import { sharedFactsOf, type SessionLogin } from './shared-facts.ts'
 import { cancelledError } from '../../../../engines/engine-errors.ts'
 import type { Activity } from '../../session.ts'
+import type { OpenSession } from '../../../../queries/placement/open-sessions.ts'
+import { statementsOf } from '../state/statement-forms.ts'
 
 export interface MeshLinksDeps extends SessionLogin {
   /** Present if the client may only read. */
@@ -68,6 +70,9 @@ export class MeshLinks implements LinkSource {
   #isWritable = false
   /** See `ReadTimes.costMsOf`, for the current transaction. */
   #costMs = Infinity
+  /** The statements within the session's recent blocks; `#expected` only while one begins. */
+  #blockStatements = 1
+  #expected: number | undefined
   #isSplitIfCheap = true
   #whyUnsplit: StayReason | null = null
   #chance = { seed: 0, untilMs: -Infinity }
@@ -85,7 +90,7 @@ export class MeshLinks implements LinkSource {
     const { statements, readerStatements, isolation } = sharedFactsOf(deps)
     this.statements = statements
     this.readerStatements = () => readerStatements
-    this.consistency = new SessionConsistency(() => this.#owner, deps.handleOlderRows)
+    this.consistency = new SessionConsistency(() => this.#owner, statements, deps.handleOlderRows)
     this.blocks = {
       isolation,
       obstacle: () => this.#blockObstacle(),
@@ -110,10 +115,19 @@ export class MeshLinks implements LinkSource {
   }
 
   handleNext(texts: () => readonly string[] | null): void {
-    const { inspection, database } = this.#deps
+    const { readTimes } = this.#deps.inspection.postgresServers
+    const { consistency } = this
+    const batches = consistency.takeBatches()
+    if (this.#expected !== undefined && batches > 0)
+      this.#blockStatements = (this.#blockStatements + Math.max(1, batches - 2)) / 2
     this.#costMs = Infinity
-    if (this.isSplit())
-      this.#costMs = inspection.postgresServers.readTimes.costMsOf(database, texts)
+    if (!this.isSplit()) return
+    consistency.isPrimaryFar = readTimes.questionMsOf(this.#owner) !== null
+    const begins =
+      consistency.isPrimaryFar &&
+      texts()?.some((sql) => statementsOf(sql)[0]?.form === 'begin') === true
+    this.#expected = begins ? this.#blockStatements : undefined
+    this.#costMs = readTimes.costMsOf(this.#deps.database, texts, begins)
   }
 
   /** Why reads run at the local primary while statements are not classified; otherwise null. */
@@ -213,6 +227,7 @@ export class MeshLinks implements LinkSource {
     const opened = new Map<ServerLink, SessionConnection>()
     const request: TakeRequest = {
       costMs: this.#costMs,
+      statements: this.#expected,
       random: this.#random(),
       connect: async (target) => {
         const connection = await this.#kept.open(target, receiver, access)
@@ -251,42 +266,70 @@ export class MeshLinks implements LinkSource {
     this.#isWritable = connection.isWritable
     this.#explainStay(peerId)
     if (isDetour && this.stayReason !== null) this.stayReason = 'replica-behind'
-    const isMovable = access === 'read' && !asksOwn && cluster === null
-    const isOutdone = isMovable ? this.#reviewer(peerId, link, isDetour) : null
-    const takenMs = inspection.clock.nowMs()
-    return new RoutedLink(connection, consistency, () => {
+    const isAllowed = (wanted: Access): boolean => {
       if (isExplaining() || hints !== this.#deps.hints() || cluster !== owner.cluster) return false
-      if (!inspection.postgresServers.partitions.allows(access)) return false
+      if (!inspection.postgresServers.partitions.allows(wanted)) return false
       if (inspection.pauses.has(database)) return false
       // Once the split ends, statements are not classified, so writes would reach this server.
-      if ((isSplit && !this.isSplit()) || wasPrimary !== owner.isPrimaryAt(peerId)) return false
-      if (isOutdone !== null) return !isOutdone()
-      // Another writer, or a shorter way to this one, may have come.
-      const mayRemain = route.decision !== 'forward' || link.state.mayHaveTraces
-      return mayRemain || inspection.clock.nowMs() - takenMs <= SETTLED_MS
+      return (!isSplit || this.isSplit()) && wasPrimary === owner.isPrimaryAt(peerId)
+    }
+    const checkFor = (wanted: Access, isMovable: boolean): (() => boolean) => {
+      const isOutdone = isMovable ? this.#reviewer(peerId, link, isDetour) : null
+      const takenMs = inspection.clock.nowMs()
+      return () => {
+        if (!isAllowed(wanted)) return false
+        if (isOutdone !== null) return !isOutdone()
+        // Another writer, or a shorter way to this one, may have come.
+        const mayRemain = route.decision !== 'forward' || link.state.mayHaveTraces
+        return mayRemain || inspection.clock.nowMs() - takenMs <= SETTLED_MS
+      }
+    }
+    const fits = checkFor(access, access === 'read' && !asksOwn && cluster === null)
+    // To leave a far primary and take it again would cost a round trip.
+    return new RoutedLink(connection, consistency, fits, (wanted) => {
+      if (
+        !consistency.isPrimaryFar ||
+        cluster !== null ||
+        !connection.isWritable ||
+        !isAllowed(wanted)
+      )
+        return null
+      const session = { ...this.#sessionOn(link), random: this.#random() }
+      if (inspection.postgresServers.openSessions.copyFor(session, wanted) !== peerId) return null
+      consistency.handleTaken(wanted === 'read' ? { peerId, hints } : null)
+      return checkFor(wanted, wanted === 'read')
     })
+  }
+
+  #sessionOn(link: ServerLink): OpenSession {
+    // The question for traces at the primary would use up what a block saves at a replica.
+    const isDearToLeave = this.#isWritable && link.state.mayHaveTraces
+    const hints = this.consistency.hintsFor(this.#deps.hints())
+    return {
+      database: this.#deps.database,
+      hints,
+      costMs: this.#costMs,
+      statements: isDearToLeave ? undefined : this.#expected,
+    }
   }
 
   /** Returns the check before each transaction whether another copy should have the reads. */
   #reviewer(peerId: string, link: ServerLink, isDetour: boolean): () => boolean {
-    const {
-      database,
-      inspection: { clock, postgresServers: servers },
-    } = this.#deps
+    const { clock, postgresServers: servers } = this.#deps.inspection
     const takenMs = clock.nowMs()
     let dueMs = takenMs + (isDetour && this.#owner.local !== null ? DETOUR_MS : RECHECK_MS)
-    let reviewedCostMs = this.#costMs
+    let [reviewedCostMs, wasBlock] = [this.#costMs, this.#expected !== undefined]
     let chance = this.#chance
     let isOutdone = false
     return () => {
       const nowMs = clock.nowMs()
-      const costMs = this.#costMs
-      const session = { database, hints: this.consistency.hintsFor(this.#deps.hints()), costMs }
+      const [session, costMs] = [this.#sessionOn(link), this.#costMs]
       const isCheapHere = costMs === 0 && this.#owner.local !== null
       if (!isCheapHere && (!link.state.mayHaveTraces || nowMs - takenMs > TRACES_STAY_MS))
         isOutdone ||= servers.openSessions.shouldMove(session, { peerId, leavesFor: 'queue' })
       const isDue =
         nowMs >= dueMs ||
+        wasBlock !== (this.#expected !== undefined) ||
         costMs > 2 * reviewedCostMs ||
         reviewedCostMs > 2 * costMs ||
         servers.readTimes.slownessOf(this.#owner, peerId) !== null
@@ -294,6 +337,7 @@ export class MeshLinks implements LinkSource {
       // The spread keeps the sessions of a pool from moving all at once.
       dueMs = nowMs + RECHECK_MS * (1 + Math.random())
       reviewedCostMs = costMs
+      wasBlock = this.#expected !== undefined
       const random = this.#random()
       const leavesFor = chance === this.#chance ? 'better' : 'any'
       chance = this.#chance

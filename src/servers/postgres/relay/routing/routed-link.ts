@@ -1,13 +1,18 @@
+import type { Access } from '../../../../engines/engine.ts'
 import type { ServerLink } from '../../../../engines/postgres/links/server-link.ts'
 import type { SessionConnection } from '../links/kept-links.ts'
 import type { SessionConsistency } from './session-consistency.ts'
+
+/** Returns the check for another access; null if that needs another connection. */
+type Refit = (access: Access) => (() => boolean) | null
 
 /** Wraps a link, and tells the session whether its target still fits. */
 export class RoutedLink implements ServerLink {
   readonly #link: ServerLink
   readonly #consistency: SessionConsistency
   readonly #setAside: () => void
-  readonly #fits: () => boolean
+  #fits: () => boolean
+  readonly #refit: Refit
   readonly state: ServerLink['state']
   readonly isForSession: boolean
 
@@ -15,17 +20,25 @@ export class RoutedLink implements ServerLink {
     { link, setAside }: SessionConnection,
     consistency: SessionConsistency,
     fits: () => boolean,
+    refit: Refit,
   ) {
     this.#consistency = consistency
     this.#setAside = setAside
     this.#link = link
     this.#fits = fits
+    this.#refit = refit
     this.isForSession = link.isForSession
     this.state = link.state
   }
 
   fits(): boolean {
     return this.#fits()
+  }
+
+  switchTo(access: Access): boolean {
+    const fits = this.#refit(access)
+    this.#fits = fits ?? this.#fits
+    return fits !== null
   }
 
   write(messages: Buffer): boolean {

@@ -9,6 +9,9 @@ import { positionIn } from '../../../../engines/postgres/server-positions.ts'
 import type { RouteHints } from '../../../../sql/hints.ts'
 import type { TakeRequest } from '../links/server-targets.ts'
 import { marksOf } from '../state/statement-text.ts'
+import { background } from '../../../../base/background.ts'
+import type { StatementKind } from '../../../../engines/postgres/statements/statement-kinds.ts'
+import type { StatementAccess } from '../statement-access.ts'
 
 type Owner = Pick<
   Database,
@@ -24,6 +27,12 @@ interface ReadServer {
 export class SessionConsistency {
   /** Set during a transaction that may write, although it was placed like a read. */
   mayWrite = false
+  /** Set while short reads may run at the primary only because it is far. */
+  isPrimaryFar = false
+  /** Whether the current transaction has sent the primary more than a replica could run. */
+  #hasWritten = false
+  #batches = 0
+  readonly #statements: StatementAccess
   readonly #owner: () => Owner
   #server: ReadServer | null = null
   /** Whether the server has been sent statements that may commit something. */
@@ -37,7 +46,8 @@ export class SessionConsistency {
   #isWarned = false
 
   /** `warn` tells the client that its reads may see less than earlier ones. */
-  constructor(owner: () => Owner, warn: () => void) {
+  constructor(owner: () => Owner, statements: StatementAccess, warn: () => void) {
+    this.#statements = statements
     this.#warn = warn
     this.#owner = owner
   }
@@ -81,7 +91,10 @@ export class SessionConsistency {
 
   /** The client's statements go to the server. On a connection for writes, any query may be one. */
   handleStatements(texts: () => readonly string[] | null): void {
-    const isInDoubt = this.#readsLatest && this.#owner().reads.hasLostSight && !this.#isAtPrimary
+    this.#batches++
+    if (this.mayWrite && this.#isAtPrimary) this.#hasWritten ||= !this.#onlyReads(texts)
+    const isInDoubt =
+      !this.isStrict && this.#readsLatest && this.#owner().reads.hasLostSight && !this.#isAtPrimary
     if (isInDoubt && !this.#isWarned) this.#warn()
     this.#isWarned = isInDoubt
     if (this.#ownPosition === null) return
@@ -89,8 +102,29 @@ export class SessionConsistency {
     if (takesWrites && texts()?.every(onlySetsUp) !== true) this.#ownPosition = null
   }
 
+  /** A text that is not known yet counts as a write. */
+  #onlyReads(texts: () => readonly string[] | null): boolean {
+    if (!this.isPrimaryFar) return false
+    const all = texts()
+    if (this.#statements.valid(all) === null) background(this.#statements.find(all))
+    const isRead = ({ server, effect }: StatementKind): boolean =>
+      server === 'any' && effect !== 'write'
+    return this.#statements.known(all)?.every((kind) => kind.step !== null || isRead(kind)) === true
+  }
+
+  /** Returns the number of batches since the last call. Call it between two transactions. */
+  takeBatches(): number {
+    const batches = this.#batches
+    this.#batches = 0
+    return batches
+  }
+
   get #readsLatest(): boolean {
-    return this.#server !== null && !this.mayWrite && this.#levelAt(this.#server) === 'latest'
+    return (
+      this.#server !== null &&
+      !this.#hasWritten &&
+      this.#owner().consistencyOf(this.#server.hints) === 'latest'
+    )
   }
 
   /** Whether it pays to find out what the next batch commits. */
@@ -117,7 +151,7 @@ export class SessionConsistency {
 
   /** The server has answered everything, and no transaction is open. */
   handleIdle(): void {
-    this.#isWriting = false
+    this.#isWriting = this.#hasWritten = false
   }
 
   /** As `confirm`, if that is known without a question; otherwise false. */

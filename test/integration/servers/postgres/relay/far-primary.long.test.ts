@@ -43,6 +43,21 @@ describe.skipIf(postgresBin === null)('with a far primary', () => {
     onTestFinished(async () => void (await servers.replica.sql('SELECT pg_wal_replay_resume()')))
   }
 
+  it('a read that writes through a view is not repeated at the primary', async () => {
+    await servers.primary.sql(`CREATE SEQUENCE runs;
+      CREATE FUNCTION run() RETURNS bool LANGUAGE sql
+        AS $$SELECT nextval('runs'); SELECT pg_sleep(60); SELECT true$$;
+      CREATE VIEW running AS SELECT run()`)
+    const ask = await open(usual)
+    const failure = ask('TABLE running').catch((error: unknown) => error)
+    await expect.poll(() => servers.primary.sql('SELECT is_called FROM runs')).toBe('t')
+    await servers.primary.stop('fast')
+    await servers.primary.start()
+    expect(await failure).toMatchObject({ code: '08007' })
+    expect(await servers.primary.sql('SELECT last_value FROM runs')).toBe('1')
+    await until('a read', () => ask(READ))
+  })
+
   it('a long read leaves the primary, as its explanation says', async () => {
     const ask = await open(usual)
     const long = `${READ} WHERE (SELECT sum(i) FROM generate_series(1, 500000) i) > 0`
@@ -129,7 +144,7 @@ describe.skipIf(postgresBin === null)('with a far primary', () => {
     expect((await query()).stdout).toContain(`"n":${n}`)
     const readUntilReplica = async () => {
       for (;;) {
-        // The statement that the primary has when it stops fails, as on a direct connection.
+        // The statement that the primary has when it stops fails if its answer has begun.
         const row = await ask(READ).catch((error: unknown) => {
           expect(error).toMatchObject({ code: '08007' })
           return undefined
