@@ -278,6 +278,12 @@ export class Database {
     if (this.isReplicated) this.reads.positions.handleWritten()
   }
 
+  /** Call it when a copy has answered a statement, before its client hears of it. */
+  handleSeenAt(peerId: string): void {
+    if (this.#ownConsistency === 'latest' && this.isReplicated && this.isPrimaryAt(peerId))
+      this.reads.positions.handleSeen()
+  }
+
   /** Whether the copy at a node is the primary. */
   isPrimaryAt(peerId: string): boolean {
     return this.copyAt(peerId)?.isPrimary === true

@@ -106,7 +106,7 @@ async function simulate(seed: number) {
     const isWarned = level === 'latest' && (await reads.mayGoBackAt(server.peerId))
     const answer = await ask(server, () => server.lsn)
     if (answer === null || primary.timeline !== timeline) return
-    if (level === 'latest' && isAtPrimary) reads.positions.handleSeen()
+    if (level === 'latest' && isAtPrimary) reads.positions.handleSeen(random() < 0.5)
     if (level === 'latest') last.shown = Math.max(last.shown, answer)
     const least = isWarned ? written : level === 'latest' && wasUp ? lsn : due
     if (answer < least) seen.faults.push(`seed ${seed}, ${level}: ${answer} < ${least}`)

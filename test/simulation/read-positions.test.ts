@@ -62,3 +62,19 @@ it("a strong read waits one round trip, and a read of its node's writes none", a
   expect(Math.max(...strong)).toBeLessThan(1.05 * TRIP_MS)
   expect(Math.max(...node)).toBeLessThan(1)
 })
+
+it('reads at a primary that is down do not hold up the level node', () => {
+  const primary = { isUp: true }
+  const positions = new ReadPositions({
+    self: { peerId: 'self' },
+    local: () => null,
+    primary: () => null,
+    isPrimaryUp: () => primary.isUp,
+    askCommitted: () => Promise.resolve(null),
+    clock: new VirtualClock(),
+  })
+  positions.handleSeen(true)
+  expect(positions.known('copy', 'node')).toBeNull()
+  primary.isUp = false
+  expect([positions.known('copy', 'node'), positions.hasUncovered]).toEqual(['', true])
+})

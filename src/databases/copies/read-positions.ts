@@ -66,9 +66,11 @@ export class ReadPositions {
   lastOfPrimary = ''
   /** The reads that wait for the primary's position now, and for a recent question on average. */
   readonly waiting = { now: 0, mean: 0 }
-  /** Counts reads at the primary, too. `#lastWrite` is the number of the last real write. */
+  /** Counts the reads at the primary, and those that `lastOfPrimary` covers. */
+  readonly #reads = { seen: 0, covered: 0 }
+  /** The last of them that may have written through a function, and a position after it. */
+  readonly #hidden = { read: 0, position: '' }
   #writes = 0
-  #lastWrite = 0
   /** The position that covers the first `writes` writes; empty before the first one. */
   #covered = { writes: 0, position: '' }
   /** The positions that are about to follow their writes, and the end of the wait for each. */
@@ -106,26 +108,27 @@ export class ReadPositions {
 
   /** Call it when a write may have been committed, before its client hears of it. */
   handleWritten(): void {
-    this.#lastWrite = ++this.#writes
+    this.#writes++
     this.#askSoon()
   }
 
-  /** Call it when the primary has answered a `latest` read, before its client hears of it. */
-  handleSeen(): void {
-    this.#writes++
+  /** Call it when the primary has answered a read, before its client hears of it. */
+  handleSeen(mayHaveWritten = false): void {
+    this.#reads.seen++
+    if (mayHaveWritten) this.#hidden.read = this.#reads.seen
     this.#waitedAtMs = this.#deps.clock.nowMs()
     this.#askSoon()
   }
 
   /** Whether a client may have seen commits beyond `lastOfPrimary` at the primary. */
   get hasUncovered(): boolean {
-    return this.#covered.writes < this.#writes
+    return this.#reads.covered < this.#reads.seen
   }
 
   #askSoon(): void {
     this.#timer ??= this.#deps.clock.setTimer(this.#nextDelayMs(), () => {
       this.#timer = null
-      if (this.#isOutdated()) background(this.#ofPrimary.ask())
+      if (this.#isOutdated() || this.hasUncovered) background(this.#ofPrimary.ask())
     })
   }
 
@@ -172,8 +175,8 @@ export class ReadPositions {
   known(peerId: string, consistency: ReadLevel): string | null {
     if (consistency === 'eventual') return ''
     this.#hasNodeReads ||= consistency === 'node'
-    const mustAsk = consistency !== 'node' || this.#leavesLocal(peerId) || this.#isOutdated()
-    return mustAsk || this.#coming.size > 0 ? null : this.#covered.position
+    const mustAsk = consistency !== 'node' || this.#leavesLocal(peerId)
+    return mustAsk || this.#coming.size > 0 ? null : this.#ofWrites()
   }
 
   /**
@@ -204,7 +207,7 @@ export class ReadPositions {
   async written(earlier: string | null = null): Promise<string | null> {
     if (earlier !== null && !this.isSuperseded(earlier)) return earlier
     if (this.#coming.size > 0) await Promise.all(this.#coming.values())
-    return this.#isOutdated() ? await this.#ofPrimary.ask() : this.#covered.position
+    return this.#ofWrites() ?? (await this.#ofPrimary.ask())
   }
 
   /** The position of the last commit if the local copy is the primary, otherwise null. */
@@ -233,19 +236,11 @@ export class ReadPositions {
       const position = await this.#waitForPrimary()
       if (position !== null) return position
       const isMoving = this.#awaitsSuccessor()
-      if (!isMoving && !isPrimaryUp()) return await this.#withoutPrimary(peerId)
+      if (!isMoving && !isPrimaryUp()) return await this.required(peerId, 'node')
       const isSilent = this.#ofPrimary.isOverdue || clock.nowMs() - askedMs > ASK_AGAIN_MS
       if (!(isSilent || isMoving) || clock.nowMs() >= untilMs) return null
       await pause(clock, ASK_AGAIN_MS)
     }
-  }
-
-  /** Reads go on as long as the positions of the node's writes are known. */
-  async #withoutPrimary(peerId: string): Promise<string | null> {
-    await Promise.all(this.#coming.values())
-    const { writes, position } = this.#covered
-    const isKnown = writes >= this.#lastWrite && !this.isSuperseded(position)
-    return isKnown ? position : await this.required(peerId, 'node')
   }
 
   /** A successor takes writes before this node hears of it. If none comes, the primary is down. */
@@ -277,13 +272,23 @@ export class ReadPositions {
     return peerId !== this.#deps.self.peerId && this.#deps.local()?.ready === true
   }
 
+  /** Null if the primary must be asked. While it is down, its reads do not count as writes. */
+  #ofWrites(): string | null {
+    if (this.#isOutdated()) return null
+    const { read, position } = this.#hidden
+    if (read === 0 || !this.#deps.isPrimaryUp()) return this.#covered.position
+    if (this.#reads.covered < read || this.isSuperseded(position)) return null
+    return laterPosition(this.#covered.position, position)
+  }
+
   #isOutdated(): boolean {
-    return this.hasUncovered || this.isSuperseded(this.#covered.position)
+    return this.#covered.writes < this.#writes || this.isSuperseded(this.#covered.position)
   }
 
   async #askPrimary(): Promise<string | null> {
     const { local, askCommitted } = this.#deps
     const [writes, brought, number] = [this.#writes, this.#brought, ++this.#questions.asked]
+    const { seen } = this.#reads
     this.waiting.mean += (this.waiting.now - this.waiting.mean) * LATEST_WEIGHT
     const isHere = local()?.isSource === true && local()?.ready === true
     const position = await (isHere ? this.#ofLocal.ask() : askCommitted())
@@ -291,6 +296,9 @@ export class ReadPositions {
     if (position === null || number < this.#questions.answered) return position
     this.#questions.answered = number
     this.lastOfPrimary = position
+    if (this.#reads.covered < this.#hidden.read || this.isSuperseded(this.#hidden.position))
+      this.#hidden.position = position
+    this.#reads.covered = seen
     // Only a write that has ended since the question can lie beyond the answer.
     const since = brought === this.#brought ? '' : this.#covered.position
     if (this.#isOutdated()) this.#covered = { writes, position: laterPosition(position, since) }

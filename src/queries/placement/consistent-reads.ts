@@ -12,6 +12,7 @@ import type { QueryResponse } from '../../query-protocol/types.ts'
 import type { QueryRequest } from '../../query-protocol/wire/types.ts'
 import { behindError, copyBehind, isAfterWrite } from './own-writes.ts'
 import { ANSWER_MS } from './waits.ts'
+import { OLDER_ROWS } from '../../databases/copies/older-rows.ts'
 
 /** The statement with which clients set a level that has one snapshot for the transaction. */
 const KEEPS_SNAPSHOT = /^SET TRANSACTION ISOLATION LEVEL (?:REPEATABLE READ|SERIALIZABLE)$/i
@@ -42,6 +43,19 @@ export function withPosition<R extends Pick<QueryRequest, 'after'>, T>(
 export function checkPrimary(database: Database, peerId: string, request: QueryRequest): void {
   if (request.expectsPrimary === true && !database.isPrimaryAt(peerId))
     throw behindError(database.name, peerId, 'latest')
+}
+
+/** Notes what a read may have seen at the primary, or warns if it may see less than such a one. */
+export async function inOrder(
+  { database, peerId, consistency }: ReadAtCopy,
+  run: () => Promise<QueryResponse>,
+): Promise<QueryResponse> {
+  const mayGoBack = consistency === 'latest' && (await database.reads.mayGoBackAt(peerId))
+  const response = await run()
+  database.handleSeenAt(peerId)
+  return mayGoBack
+    ? { ...response, warnings: [OLDER_ROWS, ...(response.warnings ?? [])] }
+    : response
 }
 
 /**
@@ -79,6 +93,10 @@ export class TransactionReads {
     this.#read = read
     // A transaction on DuckDB stays on the state that its begin was placed for.
     this.#checks = read.database.engineKindAt(read.peerId) === 'duckdb' ? 'none' : 'each'
+  }
+
+  get consistency(): ReadLevel {
+    return this.#read.consistency
   }
 
   /** Null if the statement may run at once. @throws MeshError ERR_TOO_STALE, from the promise */

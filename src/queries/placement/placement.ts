@@ -3,14 +3,13 @@
  * copy (dispatch.ts), and differ only in what they do there.
  */
 import { anySignal } from '../../base/any-signal.ts'
-import { OLDER_ROWS } from '../../databases/copies/older-rows.ts'
 import type { QueryResponse } from '../../query-protocol/types.ts'
 import type { QueryRequest, RouteReport } from '../../query-protocol/wire/types.ts'
 import { NO_HINTS, type RouteHints } from '../../sql/hints.ts'
 import { forPeer } from '../routing/forwarded-hints.ts'
 import { Claim } from '../routing/read-balance.ts'
 import { Router } from '../routing/router.ts'
-import { atPrimary, checkPrimary, withPosition } from './consistent-reads.ts'
+import { atPrimary, checkPrimary, inOrder, withPosition } from './consistent-reads.ts'
 import { Dispatch } from './dispatch.ts'
 import { sendRecorded } from './forwarded-writes.ts'
 import { connectionFor, OpenSessions } from './open-sessions.ts'
@@ -220,27 +219,11 @@ export class Placement {
     const isUnchecked =
       hints.consistency === 'strong' && isHere && database.local?.engine.kind === 'duckdb'
     if (request.visited.length > 0 && !isUnchecked) return run(request)
+    const ordered: Run = (sent) => (isHere ? run(sent) : inOrder(visit, () => run(sent)))
     if (consistency === 'strong' && database.isSourceAt(peerId))
       return isHere
         ? atPrimary(visit, request, signal, run)
-        : run({ ...request, hints: { ...request.hints, consistency: 'strong' } })
-    return withPosition(
-      visit,
-      request,
-      signal,
-      consistency === 'latest' ? inOrder(visit, run) : run,
-    )
-  }
-}
-
-/** Notes what a read may have seen at the primary, or warns if it may see less than such a one. */
-function inOrder({ database, peerId }: Visit, run: Run): Run {
-  return async (request) => {
-    const mayGoBack = await database.reads.mayGoBackAt(peerId)
-    const response = await run(request)
-    if (database.isReplicated && database.isPrimaryAt(peerId)) database.reads.positions.handleSeen()
-    return mayGoBack
-      ? { ...response, warnings: [OLDER_ROWS, ...(response.warnings ?? [])] }
-      : response
+        : ordered({ ...request, hints: { ...request.hints, consistency: 'strong' } })
+    return withPosition(visit, request, signal, ordered)
   }
 }

@@ -23,7 +23,7 @@ import type { QueryRequest, RouteReport, TransactionStep } from '../../query-pro
 import { TransactionTable, type TransactionOptions } from './core/transaction-table.ts'
 import { OpenTransactions, type OpenTransactionsDeps } from './open-transactions.ts'
 import { noSuchTransaction } from './engine-transactions.ts'
-import { TransactionReads } from '../placement/consistent-reads.ts'
+import { inOrder, TransactionReads } from '../placement/consistent-reads.ts'
 import { askingPosition, recordCommit } from '../placement/forwarded-writes.ts'
 import { type PeerTarget, sendTo } from '../placement/peer-attempt.ts'
 import type { Placement } from '../placement/placement.ts'
@@ -116,7 +116,12 @@ export class Transactions {
     const owner = this.#deps.databases.get(request.database)
     const isAtWorker = step === 'statement' && pinned.target === null && owner.isWorker
     if (isAtWorker && (await owner.needsCoordinator(request.sql))) throw workerError(owner.name)
-    const response = await this.#handleStep(id, pinned, step, request, context)
+    const run = (): Promise<QueryResponse> => this.#handleStep(id, pinned, step, request, context)
+    if (step === 'statement' && pinned.target !== null) {
+      const consistency = pinned.reads?.consistency ?? 'strong'
+      return await inOrder({ database: owner, peerId: pinned.target.peerId, consistency }, run)
+    }
+    const response = await run()
     return step === 'commit'
       ? this.#deps.placement.learning(response, pinned.database, pinned.session)
       : response

@@ -27,6 +27,8 @@ import { FollowedInstance } from './followed-instance.ts'
 import { SchemaVersion } from '../schema-version.ts'
 
 const WAITING_MAX = 4_096
+/** DuckDB says this if a state is attached while it binds a statement. */
+const REPLACED = 'was already used by a different database in this transaction'
 
 interface OpenState {
   /** The path of the file, without symbolic links. */
@@ -90,7 +92,12 @@ export class FollowedFile implements DuckDbEngine {
   }
 
   execute(request: EngineRequest): Promise<EngineResult> {
-    return this.#start(request, ({ engine }) => engine.execute(request))
+    const run = ({ engine }: FollowedInstance): Promise<EngineResult> => engine.execute(request)
+    return this.#start(request, run).catch((error: unknown) => {
+      if (!(error instanceof MeshError) || !error.message.includes(REPLACED)) throw error
+      // Nothing is attached beside work that needs all commits.
+      return this.#start(null, run)
+    })
   }
 
   begin(options: BeginOptions): Promise<EngineTransaction> {

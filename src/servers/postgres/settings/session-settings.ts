@@ -27,6 +27,7 @@ import { readSettingStatement, type SettingCall } from './setting-statement.ts'
 import { startSettings } from './start-settings.ts'
 import { dateStyle, readMs } from './value-forms.ts'
 import type { QueryWarning } from '../../../query-protocol/core/warnings.ts'
+import { OLDER_ROWS } from '../../../databases/copies/older-rows.ts'
 
 /** The access that a session currently has at the local copy of its database. */
 export interface CopyAccess {
@@ -159,7 +160,11 @@ export class SessionSettings {
   /** Returns the notices for the warnings of a result, unless the client wants none. */
   noticesOf(warnings: readonly QueryWarning[] = []): readonly ReportFields[] {
     const level = this.#valueOf('client_min_messages')
-    return level === 'warning' || level === 'error' ? [] : warnings.map(warningNotice)
+    return warnings.flatMap((warning) => {
+      if (warning.kind === OLDER_ROWS.kind)
+        return this.warningsOf([{ message: OLDER_ROWS.message, hint: OLDER_ROWS.nextStep }])
+      return level === 'warning' || level === 'error' ? [] : warningNotice(warning)
+    })
   }
 
   /** Returns the warnings for differences from PostgreSQL, unless the client wants errors only. */

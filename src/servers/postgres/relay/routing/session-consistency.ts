@@ -15,7 +15,13 @@ import type { StatementAccess } from '../statement-access.ts'
 
 type Owner = Pick<
   Database,
-  'consistencyOf' | 'handleWritten' | 'isPrimaryAt' | 'primary' | 'reads' | 'settings'
+  | 'consistencyOf'
+  | 'handleSeenAt'
+  | 'handleWritten'
+  | 'isPrimaryAt'
+  | 'primary'
+  | 'reads'
+  | 'settings'
 >
 
 /** The server of a connection that was taken for reads. */
@@ -98,7 +104,8 @@ export class SessionConsistency {
     if (isInDoubt && !this.#isWarned) this.#warn()
     this.#isWarned = isInDoubt
     if (this.#ownPosition === null) return
-    const takesWrites = this.#server === null || (this.mayWrite && this.#isAtPrimary)
+    const takesWrites =
+      this.#server === null || ((this.mayWrite || this.#readsLatest) && this.#isAtPrimary)
     if (takesWrites && texts()?.every(onlySetsUp) !== true) this.#ownPosition = null
   }
 
@@ -143,8 +150,9 @@ export class SessionConsistency {
 
   /** Call it before anything is sent to the client, since any answer may report a commit. */
   handleAnswer(): void {
-    if (!this.#isWriting || this.#commit === 'none') return
-    if (this.#readsLatest) this.#owner().reads.positions.handleSeen()
+    if (!this.#isWriting) return
+    if (this.#commit === 'none') this.#owner().handleSeenAt(this.#owner().primary?.peerId ?? '')
+    else if (this.#readsLatest) this.#owner().reads.positions.handleSeen(true)
     else if (this.#commit === null) this.#owner().handleWritten()
     else this.#owner().reads.positions.handleWrittenAt(this.#commit)
   }

@@ -55,7 +55,17 @@ describe.skipIf(postgresBin === null)('with a far primary', () => {
     await servers.primary.start()
     expect(await failure).toMatchObject({ code: '08007' })
     expect(await servers.primary.sql('SELECT last_value FROM runs')).toBe('1')
-    await until('a read', () => ask(READ))
+    const n = await servers.primary.sql(`WITH written AS (${WRITE}) TABLE written`)
+    await expect.poll(() => servers.replica.sql('TABLE visits')).toBe(n)
+  })
+
+  it('a session sees what its read has written through a view', async () => {
+    await servers.primary.sql(`CREATE FUNCTION visit() RETURNS int LANGUAGE sql AS '${WRITE}';
+      CREATE VIEW visiting AS SELECT visit() AS n`)
+    const ask = await open(usual)
+    await pauseReplica()
+    const { n } = (await ask('TABLE visiting')) ?? {}
+    expect(await ask(`/*+ rdb: consistency=eventual */ ${READ}`)).toMatchObject({ n })
   })
 
   it('a long read leaves the primary, as its explanation says', async () => {
@@ -64,7 +74,9 @@ describe.skipIf(postgresBin === null)('with a far primary', () => {
     await until('the replica', async () => (await ask(long))?.port === servers.replica.port)
     const explain = async (sql: string) =>
       (await usual.node.rdb(['db:explain-route', 'postgres', sql])).stdout
-    expect(await explain(long)).toContain(`Forwarded to 127.0.0.1:${servers.replica.port}`)
+    await expect
+      .poll(() => explain(long))
+      .toContain(`Forwarded to 127.0.0.1:${servers.replica.port}`)
     await until('a short read', async () =>
       (await ask(READ).then(() => explain(READ))).includes('for the idle primary'),
     )
