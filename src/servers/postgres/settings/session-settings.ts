@@ -163,7 +163,7 @@ export class SessionSettings {
     return warnings.flatMap((warning) => {
       if (warning.kind === OLDER_ROWS.kind)
         return this.warningsOf([{ message: OLDER_ROWS.message, hint: OLDER_ROWS.nextStep }])
-      return level === 'warning' || level === 'error' ? [] : warningNotice(warning)
+      return level === 'warning' || level === 'error' ? [] : [warningNotice(warning)]
     })
   }
 
