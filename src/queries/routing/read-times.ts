@@ -71,9 +71,11 @@ export class ReadTimes {
     const costs = this.#learned.get(database)?.costs
     if (costs === undefined) return Infinity
     if (this.questionMsOf(database) !== null) {
+      if (this.isPrimaryBusy(database)) return Infinity
       const leastMs = isTransaction ? costs.transactionMs(this.#deps.clock.nowMs()) : 0
       const dearer = (ms: number, sql: string): number => Math.max(ms, costs.costMs(outlineOf(sql)))
-      return texts()?.reduce(dearer, leastMs) ?? Infinity
+      const costMs = texts()?.reduce(dearer, leastMs) ?? Infinity
+      return costMs < WORTH_MOVING_MS ? 0 : costMs
     }
     if (database.local === null || monitor.drill) return Infinity
     if (monitor.memoryPercent > monitor.thresholdsFor(name).memoryPercent) return Infinity

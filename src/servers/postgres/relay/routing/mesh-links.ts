@@ -329,7 +329,7 @@ export class MeshLinks implements LinkSource {
         isOutdone ||= servers.openSessions.shouldMove(session, { peerId, leavesFor: 'queue' })
       const isDue =
         nowMs >= dueMs ||
-        wasBlock !== (this.#expected !== undefined) ||
+        (costMs < Infinity && wasBlock !== (this.#expected !== undefined)) ||
         costMs > 2 * reviewedCostMs ||
         reviewedCostMs > 2 * costMs ||
         servers.readTimes.slownessOf(this.#owner, peerId) !== null
