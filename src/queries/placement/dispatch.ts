@@ -64,7 +64,7 @@ export class Dispatch {
     const { waits } = this.#deps
     const { hints } = errand
     const session = request.visited.length === 0 ? hints.session : null
-    const round: Round<R, A> = { ...errand, request, session, lacking, isLast: true }
+    const round: Round<R, A> = { request, session, lacking, isLast: true, ...errand }
     if (waits === undefined) return this.#placeOnce(round)
     return waits.run(round, (changed, isLast) =>
       this.#placeOnce(changed === hints && isLast ? round : { ...round, hints: changed, isLast }),

@@ -117,13 +117,14 @@ export class OpenSessions {
 }
 
 function questionOf(session: OpenSession, access: Access): RouteQuestion {
-  const request = connectionFor({ ...session, access })
-  return { ...session, request, hints: { ...NO_HINTS, ...session.hints }, tables: [] }
+  const { database, hints, costMs, statements, random } = session
+  const request = connectionFor({ database, hints, access })
+  return { request, hints: { ...NO_HINTS, ...hints }, tables: [], costMs, statements, random }
 }
 
 export function connectionFor(
   session: Pick<ConnectRequest<unknown>, 'database' | 'access' | 'hints' | 'after'>,
 ): Routable {
   const { database, access, hints, after } = session
-  return { ...FROM_CLIENT, database, access, priority: hints.priority ?? 'normal', after }
+  return { database, access, priority: hints.priority ?? 'normal', after, ...FROM_CLIENT }
 }

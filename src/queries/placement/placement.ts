@@ -101,8 +101,13 @@ export class Placement {
     const { request, signal, deadlineMs, tables, runHere, ask } = placed
     const hints = this.#withSession(request, placed.hints, tables)
     const errand: Errand<QueryRequest, QueryResponse> = {
-      ...placed,
+      signal,
+      deadlineMs,
       hints,
+      tables,
+      remote: placed.remote,
+      watch: placed.watch,
+      isHot: placed.isHot,
       costMs: read.costMs,
       claim: read.claim,
       here: (asked, visit, route) =>
@@ -146,7 +151,11 @@ export class Placement {
       run: (covered: Routable) => Promise<T>,
     ): Promise<T> => (access === 'write' ? run(sent) : withPosition(visit, sent, signal, run))
     const errand: Errand<Routable, { connection: Connection; route: RouteReport | null }> = {
-      ...asked,
+      signal,
+      costMs: asked.costMs,
+      statements: asked.statements,
+      random: asked.random,
+      reportedHints: asked.reportedHints,
       hints: this.#withSession(request, { ...NO_HINTS, ...asked.hints }, []),
       tables: [],
       remote: null,
@@ -175,8 +184,10 @@ export class Placement {
     }
     try {
       return await this.#ownWrites.onFreshCopy({
-        ...errand,
         request,
+        hints: errand.hints,
+        signal,
+        deadlineMs: errand.deadlineMs,
         place: async (covered, lacking) => {
           const { connection, route } = await this.dispatch.run(errand, covered, lacking)
           return { connection, route: route as RouteReport, isDetour: lacking.size > 0 }

@@ -45,7 +45,10 @@ interface Terms extends Omit<RouteQuestion, 'request' | 'lacking' | 'among'> {
 }
 
 /** A query or a begin with a known access, and what to do with it at its target. */
-export interface PlacedRequest extends Terms {
+export interface PlacedRequest extends Pick<
+  Terms,
+  'signal' | 'deadlineMs' | 'hints' | 'tables' | 'remote' | 'watch' | 'isHot'
+> {
   readonly request: QueryRequest
   /** Replaces the way a peer is asked, for the begin of a transaction. */
   readonly ask?: ForwardInput<QueryRequest, QueryResponse>['ask']
