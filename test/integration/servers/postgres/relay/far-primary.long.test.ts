@@ -154,6 +154,7 @@ describe.skipIf(postgresBin === null)('with a far primary', () => {
     await pauseReplica()
     await servers.primary.sql(WRITE)
     expect((await query()).stdout).toContain(`"n":${n}`)
+    expect(await ask(READ)).toMatchObject({ n })
     const readUntilReplica = async () => {
       for (;;) {
         // The statement that the primary has when it stops fails if its answer has begun.
