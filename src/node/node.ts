@@ -120,7 +120,9 @@ export async function startNode(given: NodeOptions, deps: StartDeps): Promise<In
     })
     closers.keep('watch of copies', copyWatch)
     closers.keep('failovers', openFailovers({ ...mesh, databases, coordination }))
-    const routing = closers.keep('routing', await openRouting({ ...mesh, databases }))
+    const { options, plugins, publish, clock, random } = context
+    const forRoutes = { options, publish, membership, load, latency, databases, clock, random, log }
+    const routing = closers.keep('routing', await openRouting({ ...forRoutes, memberViews }))
     const { readTimes, readShares } = routing
     const databaseViews = new DatabaseViews({
       ...mesh,
@@ -142,11 +144,15 @@ export async function startNode(given: NodeOptions, deps: StartDeps): Promise<In
     }
     const forecast = closers.keep('forecast', openForecast(routed))
     serveDailyLoad(messages, forecast)
-    const queries = closers.keep('queries', await openQueries({ ...routed, ...measurements }))
+    const forQueries = { plugins, engines, discovery, pauses, routing }
+    const queries = await openQueries({ ...forRoutes, ...forQueries, ...measurements })
+    closers.keep('queries', queries)
     queries.pricing.onSaved = cost.handleSaved
     const twoPhase = openTwoPhase({ ...routed, messages, coordination, queries })
     closers.keep('transactions across databases', twoPhase)
-    const serverLinks = await openServerLinks({ ...routed, queries })
+    const { placement } = queries.service
+    const forLinks = { engines, membership, databases, routing, placement, clock, log }
+    const serverLinks = await openServerLinks(forLinks)
     closers.keep('server links', serverLinks)
     const postgresClients = await openClientServices(routed)
     const steering = await openSteering(routed)

@@ -23,13 +23,13 @@ import { PeerRefusals } from './refusals.ts'
 import { ServiceWatch } from './service-times.ts'
 import type { RoutingEventView } from './views.ts'
 
-export interface RoutingDeps extends PlaneDeps {
+export interface RoutingDeps extends Pick<PlaneDeps, 'clock' | 'random' | 'log'> {
   readonly options: QueriesOptions
   readonly publish: (event: RoutingEventView) => void
   readonly membership: MembershipPlane
   readonly load: LoadPlane
-  readonly latency: LatencyPlane
-  readonly memberViews: MemberViews
+  readonly latency: Pick<LatencyPlane, 'health' | 'peers' | 'service' | 'twoHop'>
+  readonly memberViews: Pick<MemberViews, 'list'>
   readonly databases: Databases
 }
 

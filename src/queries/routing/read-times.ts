@@ -62,7 +62,7 @@ export class ReadTimes {
   }
 
   /**
-   * What the dearest of the statements costs a server: 0 if it is not worth a move, and Infinity if
+   * Returns the cost of the dearest statement: 0 if it is not worth a move, and Infinity if
    * its cost is no reason to keep it. A drill and full memory move all reads.
    */
   costMsOf(name: string, texts: () => readonly string[] | null, isTransaction = false): number {

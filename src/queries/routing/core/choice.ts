@@ -1,4 +1,4 @@
-/** What the rules of a plan (plan-route.ts) know, and the order of copies that they work out. */
+/** The input of a plan's rules (plan-route.ts), and the order of copies that they work out. */
 import type { Random } from '../../../base/core/random.ts'
 import type { RoutePrice } from '../../../query-protocol/core/route-explanation.ts'
 import type { RoutingOptions } from './options.ts'
@@ -26,7 +26,7 @@ export interface Situation {
 export interface Choice {
   /** The peers to ask, the first one first. */
   readonly chain: readonly PeerView[]
-  /** What happens if there is no peer, or none answers. */
+  /** The outcome if there is no peer, or none answers. */
   readonly otherwise: 'local' | 'local-overloaded' | RefusalCode
   readonly reason: string
   /** The first peer is overloaded too, but better than this node. */

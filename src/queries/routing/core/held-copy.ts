@@ -7,7 +7,7 @@ import { firstOf, planRoute, type PlanInput } from './plan-route.ts'
 export interface HeldCopy {
   /** The copy that the session reads at. */
   readonly peerId: string
-  /** What it would leave for: a shorter queue, a clearly better copy, or any that is planned. */
+  /** Its reason to leave: a shorter queue, a clearly better copy, or any that is planned. */
   readonly leavesFor: 'queue' | 'better' | 'any'
 }
 

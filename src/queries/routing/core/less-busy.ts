@@ -51,7 +51,7 @@ export interface NodeStatements {
   recentMs: number
 }
 
-/** What this node knows at once about the waits at the copies, from its own statements. */
+/** The waits at the copies, which this node knows at once from its own statements. */
 export interface Queues {
   /** A session stays for many statements, so even short ones are worth the least busy copy. */
   readonly isSession: boolean

@@ -17,7 +17,7 @@ import { hasPrices } from './prices.ts'
 import type { Decision, Explanation } from './types.ts'
 
 export interface PlanInput extends Situation {
-  /** What the read must see. Default `eventual`. */
+  /** The read's consistency. Default `eventual`. */
   readonly level?: ReadLevel
   /** Absent where prices play no part. */
   readonly pricing?: Pricing | undefined

@@ -22,7 +22,7 @@ export interface RouteRequest {
   /** The forwarding node has no better target, so overload is no reason to refuse. */
   readonly lastResort: boolean
   readonly hints: RouteHints
-  /** What the read costs a server; 0 if that is less than forwarding it (read-costs.ts). */
+  /** The read's cost to a server; 0 if that is less than forwarding it (read-costs.ts). */
   readonly costMs?: number | undefined
   /** Present for a transaction: the number of statements that its session's last ones had. */
   readonly statements?: number | undefined

@@ -5,19 +5,19 @@ import type { Databases } from '../../../../databases/databases.ts'
 import type { Engines } from '../../../../databases/local/open-engines.ts'
 import { StatementClassifier } from '../../../../engines/postgres/statements/classifier.ts'
 import type { MembershipPlane } from '../../../../mesh/membership/open-membership.ts'
-import type { Queries } from '../../../../queries/open-queries.ts'
+import type { Placement } from '../../../../queries/placement/placement.ts'
 import type { RoutingPlane } from '../../../../queries/routing/open-routing.ts'
 import { MULTIPLEXED_TUNNELS_PROTOCOL, TUNNEL_PROTOCOL } from './tunnel-frames.ts'
 import { SERVED_PER_PEER_MAX, ServedTunnels } from './served-tunnels.ts'
 import { ServerTargets } from './server-targets.ts'
 import { Tunnels } from './tunnels.ts'
 
-export interface ServerLinksDeps extends PlaneDeps {
-  readonly engines: Engines
+export interface ServerLinksDeps extends Pick<PlaneDeps, 'clock' | 'log'> {
+  readonly engines: Pick<Engines, 'engines'>
   readonly membership: MembershipPlane
   readonly databases: Databases
-  readonly routing: RoutingPlane
-  readonly queries: Queries
+  readonly routing: Pick<RoutingPlane, 'readTimes' | 'refusals'>
+  readonly placement: Placement
 }
 
 export interface ServerLinksPlane extends Stoppable {
@@ -27,7 +27,7 @@ export interface ServerLinksPlane extends Stoppable {
 }
 
 export async function openServerLinks(deps: ServerLinksDeps): Promise<ServerLinksPlane> {
-  const { engines, membership, databases, routing, queries, clock, log } = deps
+  const { engines, membership, databases, routing, placement, clock, log } = deps
   return await openPlane(log, async (closers) => {
     const { mesh, nameOf, self, permissions, partitions } = membership
     const tunnels = new Tunnels({ streams: mesh, nameOf, clock })
@@ -49,7 +49,7 @@ export async function openServerLinks(deps: ServerLinksDeps): Promise<ServerLink
     closers.add('the parser of sessions', () => classifier.close())
     const targets = new ServerTargets({
       databases,
-      placement: queries.service.placement,
+      placement,
       readTimes: routing.readTimes,
       classifier,
       tunnels,
