@@ -30,6 +30,8 @@ export interface DatabaseDeps extends RemoteCopiesDeps {
   ) => Promise<AskedPosition | null>
   /** Asks a peer for the position of its primary's last commit. Never rejects. */
   readonly askCommitted: (peerId: string, database: string) => Promise<string | null>
+  /** Asks a peer how far its copy has got. Never rejects. */
+  readonly askShown?: (peerId: string, database: string) => Promise<string | null>
   /** Asks a peer whether its copy has a position, or gets it within a moment. Never rejects. */
   readonly askReached: (peerId: string, database: string, position: string) => Promise<boolean>
   /** Asks a peer for `nextTransaction` of its primary. Never rejects. */

@@ -252,6 +252,12 @@ export class Database {
     return level === 'latest' && this.#rulesOutPrimary(hints) ? DEFAULT_CONSISTENCY : level
   }
 
+  /** Whether a client's reads are compared with each other: by default, at a replica's node. */
+  comparesReads({ consistency, maxStalenessMs }: Partial<RouteHints>): boolean {
+    const chosen = consistency ?? maxStalenessMs ?? this.settings.consistency
+    return chosen === undefined && this.#local?.isSource === false && this.isReplicated
+  }
+
   #rulesOutPrimary({ zone = null, labels = null }: Partial<RouteHints>): boolean {
     if (zone === null && labels === null) return false
     return !this.candidates().some(({ peerId, role, member }) => {
@@ -520,7 +526,7 @@ export class Database {
   settle(): void {
     const { self } = this.#deps
     for (const id of [self.peerId, ...this.#listed.map(({ address }) => address)])
-      this.reads.progress.forget(id)
+      this.reads.forget(id)
     // Without its list the database would forget which listed server was its primary.
     const mayOpen = this.#deps.discovers === true && this.#localSinceMs === -Infinity
     if (!mayOpen) this.#writer.handleListed(this.#listed)
@@ -531,7 +537,7 @@ export class Database {
 
   /** Takes a member's copy from its record, or null. Returns whether `settle` must follow. */
   handleOffer(record: MemberRecord, offer: DatabaseOffer | null): boolean {
-    this.reads.progress.forget(record.peerId)
+    this.reads.forget(record.peerId)
     if (offer !== null && /^0\.[0-4]\./.test(record.softwareVersion)) this.#older.add(record.peerId)
     else this.#older.delete(record.peerId)
     if (offer === null) return this.#holders.delete(record.peerId) && this.handleGone(record.peerId)
@@ -562,7 +568,7 @@ export class Database {
     this.#holders.delete(peerId)
     this.#older.delete(peerId)
     this.#returning.delete(peerId)
-    this.reads.progress.forget(peerId)
+    this.reads.forget(peerId)
   }
 
   /** The member with this record restarts, and should be back within `withinMs`. */
@@ -590,7 +596,7 @@ export class Database {
     this.#unsubscribe?.()
     this.#writer.stop()
     this.#waitingWrites.stop()
-    this.reads.positions.stop()
+    this.reads.stop()
   }
 
   #atPeer(peerId: string): PeerCopy {

@@ -20,6 +20,7 @@ import {
   POSITION_BYTES_MAX,
   POSITION_PROTOCOL,
   POSITION_TYPE,
+  SHOWN,
   type PositionRequest,
 } from './writer/wire/position.ts'
 
@@ -69,6 +70,7 @@ export async function openDatabases(deps: OpenDatabasesDeps): Promise<Databases>
     roundTripMsTo: (peerId) => latency.peers.summary(peerId)?.minMs ?? undefined,
     askPosition: (primary, database, mayBeShared) => positions.ask(primary, database, mayBeShared),
     askCommitted: (peerId, database) => positions.askCommitted(peerId, database),
+    askShown: (peerId, database) => positions.askShown(peerId, database),
     askNextTransaction: (peerId, database) => positions.askNextTransaction(peerId, database),
     askReached: (peerId, database, position) => positions.askReached(peerId, database, position),
     announce: (offers) => membership.driver.updateSelf({ databases: offers }),
@@ -120,6 +122,7 @@ async function answer(databases: Databases, request: PositionRequest): Promise<s
   if (about === null) return (await database.local?.engine.failover?.position()) ?? ''
   if (about === NEXT_TRANSACTION)
     return (await database.local?.engine.failover?.nextTransaction?.()) ?? NO_POSITION
+  if (about === SHOWN) return (await database.reads.positions.shownHere()) ?? NO_POSITION
   if (about === COMMITTED) return (await database.reads.positions.committedHere()) ?? NO_POSITION
   return (await database.local?.reaches(about)) === true ? about : NO_POSITION
 }

@@ -1,6 +1,6 @@
 /**
- * Clients of a node that lists three servers, under delay, lag, restarts and promotions. Each read
- * is held against the log of commits, which the node does not know.
+ * Clients of a node with three servers, listed or at peers, under delay, lag, restarts and
+ * promotions. Each read is held against the log of commits, which the node does not know.
  */
 import { expect, it } from 'vitest'
 import type { ReadLevel } from '../../src/base/core/consistency.ts'
@@ -38,7 +38,8 @@ async function simulate(seed: number) {
     get ready() {
       return server.isUp
     },
-    engine: { currentPosition: () => ask(server, () => positionOf(server)) },
+    address: server.peerId,
+    shown: () => ask(server, () => positionOf(server)),
     reaches: async (text: string) => {
       const { timeline, lsn = 0n } = readPosition(text) ?? {}
       return (await ask(server, () => server.timeline === timeline && server.lsn >= lsn)) === true
@@ -48,7 +49,7 @@ async function simulate(seed: number) {
     self: { peerId: 'self' },
     copies: {
       isReplicated: true,
-      listed: copies,
+      listed: seed % 2 === 0 ? copies : [],
       copyAt: (id) => copies['abc'.indexOf(id)] ?? null,
     },
     local: () => null,

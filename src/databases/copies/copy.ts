@@ -16,6 +16,8 @@ export interface Copy {
   readonly hasPositions: boolean
   /** Whether it has a position, or gets it within a moment. */
   reaches(position: string): Promise<boolean>
+  /** A position that covers all that it has shown; null without an answer. */
+  shown(): Promise<string | null>
   /** The position of its last commit; null unless it answers as the primary. */
   committed(): Promise<string | null>
   /** The number of a PostgreSQL primary's next transaction; null without an answer. */

@@ -1,26 +1,28 @@
 /** Decides whether a copy has what a read must see, and how long the read waits for it. */
 import type { ReadLevel } from '../../base/core/consistency.ts'
-import { pause, waitAtMost } from '../../base/time/clock.ts'
+import { dropOldest } from '../../base/core/recent-map.ts'
+import { pause } from '../../base/time/clock.ts'
 import { SharedQuestion } from '../../base/time/shared-question.ts'
 import { isSameTimeline, laterPosition } from '../../query-protocol/core/position.ts'
+import { ClientRecord } from './client-record.ts'
 import type { Copy } from './copy.ts'
 import { ReadPositions, type ReadPositionsDeps } from './read-positions.ts'
 import { ReplicaProgress } from './replica-progress.ts'
+import { SeenStates } from './seen-states.ts'
 
 /** Longest wait of a read that cannot leave its replica, and the pause between two checks. */
 const CATCH_UP_MS = 10_000
 const CATCH_UP_POLL_MS = 50
 /** Reads wait this long for the positions of the replicas. */
 const ANSWER_MS = 1_000
+const USED_MAX = 64
 /** The lag is measured twice a second, so only a longer one shows that waiting is in vain. */
 const HOPELESS_LAG_MS = 2_000
-/** Time for a lagging replica to say that it has a position already. */
-const GLANCE_MS = 10
 
 export interface FreshReadsDeps extends ReadPositionsDeps {
   readonly copies: {
     readonly isReplicated: boolean
-    readonly listed: readonly Copy[]
+    readonly listed: ReadonlyArray<{ readonly address: string }>
     copyAt(peerId: string): Copy | null
   }
 }
@@ -29,18 +31,31 @@ export class FreshReads {
   readonly #deps: FreshReadsDeps
   readonly positions: ReadPositions
   readonly progress: ReplicaProgress
+  readonly #seen: SeenStates
+  /** Stands for all queries that name no session. */
+  readonly anyClient = new ClientRecord()
   readonly #ofReplicas: SharedQuestion<unknown>
+  /** The replicas that `latest` reads have been sent to. */
+  readonly #used = new Set<string>()
 
   constructor(deps: FreshReadsDeps) {
     this.#deps = deps
     this.positions = new ReadPositions(deps)
     const { copies, clock } = deps
-    this.progress = new ReplicaProgress({
-      ask: (peerId, position) => copies.copyAt(peerId)?.reaches(position) ?? Promise.resolve(false),
+    const ask = (peerId: string, position: string): Promise<boolean> =>
+      copies.copyAt(peerId)?.reaches(position) ?? Promise.resolve(false)
+    this.progress = new ReplicaProgress({ ask, clock })
+    this.#seen = new SeenStates({
+      ask,
+      positionAt: (peerId) => this.#shownAt(peerId),
+      isSuperseded: (position) => this.positions.isSuperseded(position),
       clock,
     })
     this.#ofReplicas = new SharedQuestion<unknown>({
-      ask: () => Promise.all(copies.listed.map((copy) => this.#raiseFloor(copy))),
+      ask: () => {
+        const all = new Set([...copies.listed.map(({ address }) => address), ...this.#used])
+        return Promise.all([...all].map((peerId) => this.#raiseFloor(peerId)))
+      },
       timeoutMs: ANSWER_MS,
       clock,
     })
@@ -71,27 +86,65 @@ export class FreshReads {
 
   /**
    * While a PostgreSQL primary is down, a read must still see all that it has reported, and all
-   * that any listed replica could have shown.
+   * that any replica could have shown.
    */
   async #withFloor(peerId: string, position: string): Promise<string> {
     const { copies, isPrimaryUp } = this.#deps
-    if (isPrimaryUp() || copies.copyAt(peerId)?.engineKind !== 'postgres') return position
-    if (copies.listed.length > 0) await this.#ofReplicas.ask()
+    dropOldest(this.#used.add(peerId), USED_MAX)
+    if (isPrimaryUp()) return position
+    if (copies.listed.length > 0 || this.#used.size > 1) await this.#ofReplicas.ask()
+    if (copies.copyAt(peerId)?.engineKind !== 'postgres') return position
     const floor = this.positions.lastOfPrimary
     return this.positions.isSuperseded(floor) ? position : laterPosition(position, floor)
   }
 
-  async #raiseFloor({ ready, engine }: Copy): Promise<void> {
+  async #raiseFloor(peerId: string): Promise<void> {
     const { positions } = this
-    const replayed = (ready ? await engine?.currentPosition?.() : null) ?? ''
+    const copy = this.#deps.copies.copyAt(peerId)
+    const replayed = (copy?.ready === true ? await copy.shown() : null) ?? ''
+    // A peer that is silent would hold up every read.
+    if (replayed === '') this.#used.delete(peerId)
     const floor = positions.lastOfPrimary
     if (floor === '' ? !positions.isSuperseded(replayed) : isSameTimeline(floor, replayed))
       positions.lastOfPrimary = laterPosition(floor, replayed)
   }
 
+  /** The primary answers for a replica that cannot, or that still reports an old timeline. */
+  async #shownAt(peerId: string): Promise<string | null> {
+    const shown = (await this.#deps.copies.copyAt(peerId)?.shown()) ?? null
+    if (shown !== null && !this.positions.isSuperseded(shown)) return shown
+    return (await this.#deps.askCommitted()) ?? shown
+  }
+
+  /** Call it when a server may have restarted, since it then replays a part of its log again. */
+  forget(peerId: string): void {
+    this.progress.forget(peerId)
+    this.#seen.forget(peerId)
+  }
+
+  stop(): void {
+    this.positions.stop()
+    this.#seen.stop()
+  }
+
   /** Whether the primary went down before it could say what the last reads there have seen. */
   get hasLostSight(): boolean {
     return this.positions.hasUncovered && !this.#deps.isPrimaryUp()
+  }
+
+  /** Call it when a copy has answered a read of a client, before the client hears of it. */
+  handleRead(client: ClientRecord, peerId: string): void {
+    const { self, copies } = this.#deps
+    // A read that leaves this node must have the local copy's state in any case.
+    if (peerId !== self.peerId && copies.copyAt(peerId)?.hasPositions === true)
+      this.#seen.handleRead(client, peerId)
+  }
+
+  /** Whether a copy may lack what a client has read at others. Null if it surely does not. */
+  lacksSeen(client: ClientRecord | null, peerId: string): Promise<boolean> | null {
+    if (client === null || this.#seen.isKnownAt(client, peerId)) return null
+    if (this.#deps.copies.copyAt(peerId)?.isPrimary === true) return null
+    return this.#seen.isMissingAt(client, peerId)
   }
 
   /** Whether a `latest` read at a copy may see less than an earlier one. */
@@ -120,12 +173,10 @@ export class FreshReads {
   async isTooFarBehind(peerId: string, position: string): Promise<boolean> {
     const { progress } = this
     if (progress.hasReached(peerId, position) || !this.isLagging(peerId)) return false
-    if (!progress.isAsking(peerId))
-      await waitAtMost(this.#deps.clock, GLANCE_MS, progress.reaches(peerId, position))
-    return !progress.hasReached(peerId, position)
+    return !(await progress.glance(peerId, position))
   }
 
-  /** As `isTooFarBehind`, by what is known without a question. */
+  /** Whether a replica is known to be too far behind for a read, without a question. */
   isRuledOut(peerId: string, level: ReadLevel): boolean {
     if (!this.isLagging(peerId)) return false
     const position = this.knownRequiredAt(peerId, level) ?? this.positions.lastOfPrimary

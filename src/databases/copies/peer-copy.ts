@@ -53,6 +53,11 @@ export class PeerCopy implements Copy {
     return this.#deps.askReached(this.#peerId, this.#database, position)
   }
 
+  async shown(): Promise<string | null> {
+    if (this.isPrimary) return await this.committed()
+    return (await this.#deps.askShown?.(this.#peerId, this.#database)) ?? null
+  }
+
   committed(): Promise<string | null> {
     return this.#deps.askCommitted(this.#peerId, this.#database)
   }

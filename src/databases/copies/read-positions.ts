@@ -210,6 +210,11 @@ export class ReadPositions {
     return this.#ofWrites() ?? (await this.#ofPrimary.ask())
   }
 
+  /** A position that covers all that the local copy has shown; null if it is unknown. */
+  shownHere(): Promise<string | null> {
+    return this.#ofLocal.ask()
+  }
+
   /** The position of the last commit if the local copy is the primary, otherwise null. */
   async committedHere(): Promise<string | null> {
     return this.#deps.local()?.isSource === true ? await this.#ofLocal.ask() : null

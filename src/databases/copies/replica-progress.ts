@@ -3,18 +3,20 @@
  * counts as lagging. No read waits for it then; questions in the background show when it is back.
  */
 import { background } from '../../base/background.ts'
-import type { Clock } from '../../base/time/clock.ts'
+import { waitAtMost, type Clock } from '../../base/time/clock.ts'
 
 /** A replica counts as lagging for this long after it last missed a position. */
 const LAGGING_MS = 2_000
 /** It is back sooner if it gets this many positions in a row in time. */
 const RECOVERED_AFTER = 3
 const PROBE_AFTER_MISS_MS = 100
+/** Time for a lagging replica to say that it has a position already. */
+const GLANCE_MS = 10
 
 export interface ReplicaProgressDeps {
   /** Whether a copy has a position, or gets it within a moment. Never rejects. */
   readonly ask: (peerId: string, position: string) => Promise<boolean>
-  readonly clock: Pick<Clock, 'nowMs'>
+  readonly clock: Clock
 }
 
 interface Progress {
@@ -38,10 +40,6 @@ export class ReplicaProgress {
     return position === '' || this.#replicas.get(peerId)?.reached === position
   }
 
-  isAsking(peerId: string): boolean {
-    return this.#of(peerId).asked !== null
-  }
-
   isLagging(peerId: string): boolean {
     const replica = this.#replicas.get(peerId)
     if (replica === undefined || replica.reachedInARow >= RECOVERED_AFTER) return false
@@ -63,6 +61,13 @@ export class ReplicaProgress {
     return hasReached
   }
 
+  /** Whether a lagging replica has a position already. */
+  async glance(peerId: string, position: string): Promise<boolean> {
+    if (this.#of(peerId).asked === null)
+      await waitAtMost(this.#deps.clock, GLANCE_MS, this.reaches(peerId, position))
+    return this.hasReached(peerId, position)
+  }
+
   /** Asks a lagging replica for a position, without waiting for the answer. */
   probe(peerId: string, position: string): void {
     const replica = this.#of(peerId)
@@ -77,7 +82,6 @@ export class ReplicaProgress {
     replica.reachedInARow = 0
   }
 
-  /** Call it when a server may have restarted, since it then replays a part of its log again. */
   forget(peerId: string): void {
     this.#replicas.delete(peerId)
   }

@@ -71,8 +71,12 @@ export class LocalCopy<Engine extends QueryEngine = QueryEngine> implements Copy
     }
   }
 
+  async shown(): Promise<string | null> {
+    return (await this.engine.currentPosition?.()) ?? null
+  }
+
   async committed(): Promise<string | null> {
-    return this.isSource ? ((await this.engine.currentPosition?.()) ?? null) : null
+    return this.isSource ? await this.shown() : null
   }
 
   async nextTransaction(): Promise<string | null> {

@@ -18,6 +18,7 @@ import {
   POSITION_BYTES_MAX,
   POSITION_PROTOCOL,
   POSITION_TYPE,
+  SHOWN,
   type PositionRequest,
 } from './wire/position.ts'
 
@@ -83,6 +84,11 @@ export class PositionRequests {
     // A released node reports only the written position, which covers all synchronous commits.
     if (answer.length === 0) return await this.#position(peerId, { database, about: null })
     return decodePosition(answer)
+  }
+
+  /** How far the copy at a peer has got; null from older peers. Never rejects. */
+  askShown(peerId: string, database: string): Promise<string | null> {
+    return this.#position(peerId, { database, about: SHOWN })
   }
 
   /** The next transaction ID of a peer's primary; null from older peers. Never rejects. */

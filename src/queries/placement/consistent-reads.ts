@@ -6,13 +6,14 @@
 import type { ReadLevel } from '../../base/core/consistency.ts'
 import { MeshError } from '../../base/errors.ts'
 import { unlessAborted } from '../../base/unless-aborted.ts'
+import type { ClientRecord } from '../../databases/copies/client-record.ts'
+import { OLDER_ROWS } from '../../databases/copies/older-rows.ts'
 import type { Database } from '../../databases/database.ts'
 import { isSameTimeline, laterPosition } from '../../query-protocol/core/position.ts'
 import type { QueryResponse } from '../../query-protocol/types.ts'
 import type { QueryRequest } from '../../query-protocol/wire/types.ts'
 import { behindError, copyBehind, isAfterWrite } from './own-writes.ts'
 import { ANSWER_MS } from './waits.ts'
-import { OLDER_ROWS } from '../../databases/copies/older-rows.ts'
 
 /** The statement with which clients set a level that has one snapshot for the transaction. */
 const KEEPS_SNAPSHOT = /^SET TRANSACTION ISOLATION LEVEL (?:REPEATABLE READ|SERIALIZABLE)$/i
@@ -45,14 +46,19 @@ export function checkPrimary(database: Database, peerId: string, request: QueryR
     throw behindError(database.name, peerId, 'latest')
 }
 
-/** Notes what a read may have seen at the primary, or warns if it may see less than such a one. */
+/** Notes what a read has seen, and warns if that may be less than an earlier one has. */
 export async function inOrder(
   { database, peerId, consistency }: ReadAtCopy,
+  client: ClientRecord | null,
   run: () => Promise<QueryResponse>,
 ): Promise<QueryResponse> {
-  const mayGoBack = consistency === 'latest' && (await database.reads.mayGoBackAt(peerId))
+  const { reads } = database
+  const doubt =
+    consistency === 'latest' ? reads.mayGoBackAt(peerId) : reads.lacksSeen(client, peerId)
+  const mayGoBack = doubt !== null && (await doubt)
   const response = await run()
   database.handleSeenAt(peerId)
+  if (client !== null) reads.handleRead(client, peerId)
   return mayGoBack
     ? { ...response, warnings: [OLDER_ROWS, ...(response.warnings ?? [])] }
     : response
@@ -86,10 +92,12 @@ export async function atPrimary(
  */
 export class TransactionReads {
   readonly #read: ReadAtCopy
+  readonly client: ClientRecord | null
   /** `next`: the next statement takes the snapshot that all later ones read. */
   #checks: 'each' | 'next' | 'none'
 
-  constructor(read: ReadAtCopy) {
+  constructor(read: ReadAtCopy, client: ClientRecord | null = null) {
+    this.client = client
     this.#read = read
     // A transaction on DuckDB stays on the state that its begin was placed for.
     this.#checks = read.database.engineKindAt(read.peerId) === 'duckdb' ? 'none' : 'each'

@@ -3,6 +3,8 @@
  * copy (dispatch.ts), and differ only in what they do there.
  */
 import { anySignal } from '../../base/any-signal.ts'
+import type { ClientRecord } from '../../databases/copies/client-record.ts'
+import type { Database } from '../../databases/database.ts'
 import type { QueryResponse } from '../../query-protocol/types.ts'
 import type { QueryRequest, RouteReport } from '../../query-protocol/wire/types.ts'
 import { NO_HINTS, type RouteHints } from '../../sql/hints.ts'
@@ -209,6 +211,13 @@ export class Placement {
     this.#deps.databases.get(database).handleWritten()
   }
 
+  /** The record that a read is compared with; null if its level needs or wants none. */
+  clientOf(database: Database, hints: RouteHints): ClientRecord | null {
+    if (!database.comparesReads(hints)) return null
+    if (hints.session === null) return database.reads.anyClient
+    return this.#deps.sessions.recordOf(database.name, hints.session)
+  }
+
   /** Adds the node that the session or its tables prefer. Only the entry node knows them. */
   #withSession(request: Routable, hints: RouteHints, tables: readonly string[]): RouteHints {
     if (request.visited.length > 0) return hints
@@ -230,7 +239,9 @@ export class Placement {
     const isUnchecked =
       hints.consistency === 'strong' && isHere && database.local?.engine.kind === 'duckdb'
     if (request.visited.length > 0 && !isUnchecked) return run(request)
-    const ordered: Run = (sent) => (isHere ? run(sent) : inOrder(visit, () => run(sent)))
+    const client = this.clientOf(database, hints)
+    const ordered: Run =
+      isHere && client === null ? run : (sent) => inOrder(visit, client, () => run(sent))
     if (consistency === 'strong' && database.isSourceAt(peerId))
       return isHere
         ? atPrimary(visit, request, signal, run)

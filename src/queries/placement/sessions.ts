@@ -6,7 +6,7 @@
  * it.
  */
 import { RecentMap } from '../../base/core/recent-map.ts'
-import { laterPosition } from '../../query-protocol/core/position.ts'
+import { ClientRecord } from '../../databases/copies/client-record.ts'
 import { affinityKeyOf, type SessionAffinity, sessionKeyOf } from '../routing/core/affinity.ts'
 import type { PeerView } from '../routing/core/types.ts'
 import type { RouteHints } from '../../sql/hints.ts'
@@ -37,16 +37,14 @@ export interface SessionTarget {
   readonly forMs: number | null
 }
 
-/** Maximum number of remembered sessions that wrote. The oldest is forgotten first. */
-const WRITERS_MAX = 10_000
+/** Maximum number of remembered writers, and of readers. The oldest is forgotten first. */
+const SESSIONS_MAX = 10_000
 
 export class Sessions {
   readonly #deps: SessionsDeps
-  /** The last write of each session, oldest first. */
-  readonly #writes = new Map<string, { readonly peerId: string; readonly untilMs: number }>()
-
-  /** Position of the last write of each session, the latest used last. */
-  readonly #positions = new RecentMap<string, string>(WRITERS_MAX)
+  readonly #writers = new RecentMap<string, ClientRecord>(SESSIONS_MAX)
+  /** Kept apart, so that no number of readers makes the node forget a write. */
+  readonly #readers = new RecentMap<string, ClientRecord>(SESSIONS_MAX)
   /** Databases whose engines report positions. */
   readonly #positioned = new Set<string>()
 
@@ -54,8 +52,9 @@ export class Sessions {
     this.#deps = deps
   }
 
-  get writers(): number {
-    return this.#writes.size
+  recordOf(database: string, session: string): ClientRecord {
+    const key = keyOf(database, session)
+    return this.#writers.get(key) ?? this.#renew(this.#readers, key)
   }
 
   /** Returns the target of a query, or null if it may run anywhere. Changes nothing. */
@@ -72,14 +71,13 @@ export class Sessions {
       return peerId === null ? null : { why: 'tables', peerId, forMs: null }
     }
     const key = keyOf(database, session)
-    const write = this.#writes.get(key)
-    if (write !== undefined && write.untilMs > nowMs) {
-      const { peerId, untilMs } = write
+    const write = this.#recentWrite(key)
+    if (write !== null) {
       // Without its position the write is under way, or its answer was lost. In a failover its node
       // may be gone, and the session must go on elsewhere.
       return this.#positioned.has(database)
-        ? { why: 'session', peerId, forMs: null }
-        : { why: 'written', peerId, forMs: untilMs - nowMs }
+        ? { why: 'session', peerId: write.peerId, forMs: null }
+        : write
     }
     const peerId = affinity.peerOf(nowMs, key)
     return peerId === null ? null : { why: 'session', peerId, forMs: null }
@@ -92,34 +90,24 @@ export class Sessions {
     peerId: string,
   ): void {
     if (session === null) return
-    const { affinity, readYourWritesMs, clock } = this.#deps
+    const { affinity, clock } = this.#deps
     const nowMs = clock.nowMs()
     const key = keyOf(database, session)
-    if (access === 'read') {
-      // A read that had to follow its write binds nothing, or writers would stay with the primary.
-      if ((this.#writes.get(key)?.untilMs ?? 0) <= nowMs) affinity.bind(nowMs, key, peerId)
-      return
-    }
-    this.#writes.delete(key)
-    this.#writes.set(key, { peerId, untilMs: nowMs + readYourWritesMs })
-    for (const [oldest, { untilMs }] of this.#writes) {
-      if (untilMs > nowMs && this.#writes.size <= WRITERS_MAX) break
-      this.#writes.delete(oldest)
-    }
+    if (access !== 'read') this.#renew(this.#writers, key).pending = { peerId, atMs: nowMs }
+    // A read that had to follow its write binds nothing, or writers would stay with the primary.
+    else if (this.#recentWrite(key) === null) affinity.bind(nowMs, key, peerId)
   }
 
   /** Null if the session wrote nothing, or its engine has no positions. */
   positionOf(database: string, session: string): string | null {
-    return this.#positions.get(keyOf(database, session)) ?? null
+    const position = this.#writers.get(keyOf(database, session))?.position ?? ''
+    return position === '' ? null : position
   }
 
   /** Records where the session's last write is. From now on it may read on any copy. */
   handlePosition(database: string, session: string, position: string): void {
-    const key = keyOf(database, session)
     this.#positioned.add(database)
-    this.#writes.delete(key)
-    const known = this.#positions.get(key)
-    this.#positions.set(key, known === undefined ? position : laterPosition(known, position))
+    this.#renew(this.#writers, keyOf(database, session)).handlePosition(position)
   }
 
   /** Records that a peer answered a read of those tables. */
@@ -148,6 +136,21 @@ export class Sessions {
     return warmth === null
       ? peers
       : peers.map((peer) => ({ ...peer, warmTables: warmth.get(peer.peerId) ?? 0 }))
+  }
+
+  #renew(records: Map<string, ClientRecord>, key: string): ClientRecord {
+    const record = records.get(key) ?? this.#readers.get(key) ?? new ClientRecord()
+    records.set(key, record)
+    return record
+  }
+
+  /** The node of a write that has no position, for as long as reads must follow it there. */
+  #recentWrite(key: string): SessionTarget | null {
+    const { readYourWritesMs, clock } = this.#deps
+    const write = this.#writers.get(key)?.pending ?? null
+    if (write === null) return null
+    const forMs = write.atMs + readYourWritesMs - clock.nowMs()
+    return forMs > 0 ? { why: 'written', peerId: write.peerId, forMs } : null
   }
 }
 

@@ -88,7 +88,7 @@ export type Answer = Pick<QueryResponse, 'route' | 'transport'>
 /** A request at one of its copies, with the hints that have led there. */
 export type Visit = ReadAtCopy & { readonly hints: RouteHints }
 
-/** What a request does at the local copy, and what at another. */
+/** A request with its work at the local copy, and at another. */
 export interface Errand<R, A> extends Terms {
   readonly here: (request: R, visit: Visit, route: RouteReport) => Promise<A>
   readonly there: (

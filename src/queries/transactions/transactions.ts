@@ -117,9 +117,10 @@ export class Transactions {
     const isAtWorker = step === 'statement' && pinned.target === null && owner.isWorker
     if (isAtWorker && (await owner.needsCoordinator(request.sql))) throw workerError(owner.name)
     const run = (): Promise<QueryResponse> => this.#handleStep(id, pinned, step, request, context)
-    if (step === 'statement' && pinned.target !== null) {
-      const consistency = pinned.reads?.consistency ?? 'strong'
-      return await inOrder({ database: owner, peerId: pinned.target.peerId, consistency }, run)
+    const { consistency = 'strong', client = null } = pinned.reads ?? {}
+    if (step === 'statement' && (pinned.target !== null || client !== null)) {
+      const { peerId } = pinned.target ?? this.#deps.self
+      return await inOrder({ database: owner, peerId, consistency }, client, run)
     }
     const response = await run()
     return step === 'commit'
@@ -206,7 +207,10 @@ export class Transactions {
     const peerId = chosen.target?.peerId ?? self.peerId
     const reads =
       access === 'read' && request.visited.length === 0
-        ? new TransactionReads({ database: owner, peerId, consistency: owner.consistencyOf(hints) })
+        ? new TransactionReads(
+            { database: owner, peerId, consistency: owner.consistencyOf(hints) },
+            this.#deps.placement.clientOf(owner, hints),
+          )
         : null
     return this.#pin(id, { ...pinned, reads, route: routeOfStep(response.route) }, response)
   }

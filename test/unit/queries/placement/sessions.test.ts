@@ -124,15 +124,14 @@ describe('sessions', () => {
     }
   })
 
-  it('remember a limited number of writers', () => {
-    const { clock, sessions } = setUp()
-    for (let session = 0; session < 10_100; session++)
+  it('remember a limited number of writers, however many others read', () => {
+    const { sessions } = setUp()
+    for (let session = 0; session < 10_100; session++) {
       sessions.handleQuery({ database: 'db', access: 'write' }, `s${session}`, 'p')
-    expect(sessions.writers).toBe(10_000)
-    expect(withTarget(NO_HINTS, sessions.targetOf('db', 's0', []))).toBe(NO_HINTS)
-    clock.advance(5_000)
-    sessions.handleQuery({ database: 'db', access: 'write' }, 'late', 'p')
-    expect(sessions.writers).toBe(1)
+      sessions.recordOf('db', `reader${session}`)
+    }
+    expect(sessions.targetOf('db', 's99', [])).toBeNull()
+    expect(sessions.targetOf('db', 's100', [])).toMatchObject({ why: 'written', peerId: 'p' })
   })
 })
 

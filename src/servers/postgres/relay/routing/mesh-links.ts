@@ -90,7 +90,12 @@ export class MeshLinks implements LinkSource {
     const { statements, readerStatements, isolation } = sharedFactsOf(deps)
     this.statements = statements
     this.readerStatements = () => readerStatements
-    this.consistency = new SessionConsistency(() => this.#owner, statements, deps.handleOlderRows)
+    this.consistency = new SessionConsistency(
+      () => this.#owner,
+      statements,
+      deps.handleOlderRows,
+      deps.inspection.clock,
+    )
     this.blocks = {
       isolation,
       obstacle: () => this.#blockObstacle(),
@@ -230,6 +235,9 @@ export class MeshLinks implements LinkSource {
       statements: this.#expected,
       random: this.#random(),
       connect: async (target) => {
+        const server = { peerId: target.peerId ?? inspection.peerId, hints: placed }
+        const compared = access === 'read' ? consistency.beforeReadsAt(server) : null
+        if (compared !== null) await compared
         const connection = await this.#kept.open(target, receiver, access)
         opened.set(connection.link, connection)
         return connection.link

@@ -4,6 +4,8 @@
  * and reports the session's writes to the owner of the database.
  */
 import { DEFAULT_CONSISTENCY, type ReadLevel } from '../../../../base/core/consistency.ts'
+import type { Clock } from '../../../../base/time/clock.ts'
+import { ClientRecord } from '../../../../databases/copies/client-record.ts'
 import type { Database } from '../../../../databases/database.ts'
 import { positionIn } from '../../../../engines/postgres/server-positions.ts'
 import type { RouteHints } from '../../../../sql/hints.ts'
@@ -15,6 +17,7 @@ import type { StatementAccess } from '../statement-access.ts'
 
 type Owner = Pick<
   Database,
+  | 'comparesReads'
   | 'consistencyOf'
   | 'handleSeenAt'
   | 'handleWritten'
@@ -45,14 +48,16 @@ export class SessionConsistency {
   #isWriting = false
   /** The position that follows the answer to the batch under way; `none` if it commits nothing. */
   #commit: Promise<string | null> | 'none' | null = null
-  /** Covers the session's own writes. Empty without any; null until it has been asked for. */
-  #ownPosition: string | null = ''
-
+  readonly #record = new ClientRecord()
+  /** Whether the session's server may lack what it has read at another. */
+  #lacksSeen = false
+  readonly #clock: Clock
   readonly #warn: () => void
   #isWarned = false
 
   /** `warn` tells the client that its reads may see less than earlier ones. */
-  constructor(owner: () => Owner, statements: StatementAccess, warn: () => void) {
+  constructor(owner: () => Owner, statements: StatementAccess, warn: () => void, clock: Clock) {
+    this.#clock = clock
     this.#statements = statements
     this.#warn = warn
     this.#owner = owner
@@ -68,15 +73,24 @@ export class SessionConsistency {
     return this.isStrict ? { ...hints, consistency: 'strong' } : hints
   }
 
-  /** What the placement of a read must know. A session that accepts old data still sees its own. */
+  /** Returns the terms of a read. A session that accepts old data still sees its own writes. */
   async forRead(hints: Partial<RouteHints>): Promise<Pick<TakeRequest, 'hints' | 'after'>> {
     const owner = this.#owner()
     if (this.isStrict) return { hints: this.hintsFor(hints) }
-    if (this.#ownPosition === '' || owner.consistencyOf(hints) !== 'eventual') return { hints }
-    this.#ownPosition = await owner.reads.positions.written(this.#ownPosition)
-    return this.#ownPosition === null
-      ? { hints: { ...hints, consistency: DEFAULT_CONSISTENCY } }
-      : { hints, after: this.#ownPosition }
+    const known = this.#record.pending === null ? this.#record.position : null
+    if (known === '' || owner.consistencyOf(hints) !== 'eventual') return { hints }
+    const after = await owner.reads.positions.written(known)
+    if (after === null) return { hints: { ...hints, consistency: DEFAULT_CONSISTENCY } }
+    this.#record.handlePosition(after)
+    return { hints, after }
+  }
+
+  /** Compares a server with those that the session has read at. Null if that needs no wait. */
+  beforeReadsAt({ peerId, hints }: ReadServer): Promise<unknown> | null {
+    const owner = this.#owner()
+    this.#lacksSeen = false
+    const doubt = owner.comparesReads(hints) ? owner.reads.lacksSeen(this.#record, peerId) : null
+    return doubt?.then((lacks) => (this.#lacksSeen = lacks)) ?? null
   }
 
   /** The session has a new connection: for reads at this server, or else for writes. */
@@ -99,14 +113,16 @@ export class SessionConsistency {
   handleStatements(texts: () => readonly string[] | null): void {
     this.#batches++
     if (this.mayWrite && this.#isAtPrimary) this.#hasWritten ||= !this.#onlyReads(texts)
-    const isInDoubt =
-      !this.isStrict && this.#readsLatest && this.#owner().reads.hasLostSight && !this.#isAtPrimary
+    const mayGoBack = this.#lacksSeen || (this.#readsLatest && this.#owner().reads.hasLostSight)
+    const isInDoubt = mayGoBack && !this.isStrict && !this.#isAtPrimary
     if (isInDoubt && !this.#isWarned) this.#warn()
     this.#isWarned = isInDoubt
-    if (this.#ownPosition === null) return
+    if (this.#record.pending !== null) return
     const takesWrites =
       this.#server === null || ((this.mayWrite || this.#readsLatest) && this.#isAtPrimary)
-    if (takesWrites && texts()?.every(onlySetsUp) !== true) this.#ownPosition = null
+    if (!takesWrites || texts()?.every(onlySetsUp) === true) return
+    const peerId = this.#owner().primary?.peerId ?? ''
+    this.#record.pending = { peerId, atMs: this.#clock.nowMs() }
   }
 
   /** A text that is not known yet counts as a write. */
@@ -150,7 +166,12 @@ export class SessionConsistency {
 
   /** Call it before anything is sent to the client, since any answer may report a commit. */
   handleAnswer(): void {
-    if (!this.#isWriting) return
+    const server = this.#server
+    if (!this.#isWriting) {
+      if (server !== null && this.#owner().comparesReads(server.hints))
+        this.#owner().reads.handleRead(this.#record, server.peerId)
+      return
+    }
     if (this.#commit === 'none') this.#owner().handleSeenAt(this.#owner().primary?.peerId ?? '')
     else if (this.#readsLatest) this.#owner().reads.positions.handleSeen(true)
     else if (this.#commit === null) this.#owner().handleWritten()
@@ -162,7 +183,7 @@ export class SessionConsistency {
     this.#isWriting = this.#hasWritten = false
   }
 
-  /** As `confirm`, if that is known without a question; otherwise false. */
+  /** Whether the server is known to have what a read must see now. */
   isConfirmed(): boolean {
     const server = this.#server
     if (server === null) return true
@@ -193,7 +214,7 @@ export class SessionConsistency {
     )
   }
 
-  /** As `confirm`, with a longer wait, for a session that cannot simply leave its server. */
+  /** Waits longer than `confirm`, for a session that cannot simply leave its server. */
   async catchUp(limits: Parameters<Owner['reads']['untilReadableAt']>[2]): Promise<boolean> {
     const server = this.#server
     if (server === null) return true

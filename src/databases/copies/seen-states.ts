@@ -1,0 +1,116 @@
+/**
+ * Finds out whether a client of a replica's node, as it changes its copy, may see less than before.
+ * That changes no route: if such reads went to the primary, each would keep the next one there for
+ * as long as the replica lags.
+ *
+ * A read at a peer does not say how far that copy had got. So the peer is asked afterwards, once
+ * for all reads since the last question.
+ */
+import { background } from '../../base/background.ts'
+import { waitAtMost, type Clock, type Timer } from '../../base/time/clock.ts'
+import type { ClientRecord } from './client-record.ts'
+import { ReplicaProgress, type ReplicaProgressDeps } from './replica-progress.ts'
+
+/** The time between two questions that no read waits for. */
+const ASK_EVERY_MS = 100
+/** A client that has read at more copies forgets the one that it left first. */
+const COPIES_MAX = 16
+/** A peer that is silent for this long may hang, and must not hold up reads elsewhere. */
+const ANSWER_MS = 1_000
+
+/** The state of a copy, as some reads have seen it. */
+export interface SeenState {
+  readonly peerId: string
+  /** Absent until the copy is asked. Resolves to null if there is no answer. */
+  position?: Promise<string | null>
+  /** The copies that are known to have this state. */
+  readonly reachedBy: Set<string>
+}
+
+export interface SeenStatesDeps extends ReplicaProgressDeps {
+  /** Returns a position that covers all that a copy has shown, or null. Never rejects. */
+  readonly positionAt: (peerId: string) => Promise<string | null>
+  readonly isSuperseded: (position: string) => boolean
+  readonly clock: Clock
+}
+
+export class SeenStates {
+  readonly #deps: SeenStatesDeps
+  /** Apart from the router's, for which a miss here is no reason to avoid a replica. */
+  readonly #progress: ReplicaProgress
+  readonly #unasked = new Map<string, SeenState>()
+  #timer: Timer | null = null
+  #nextMs = -Infinity
+
+  constructor(deps: SeenStatesDeps) {
+    this.#deps = deps
+    this.#progress = new ReplicaProgress(deps)
+  }
+
+  /** Call it when a peer has answered a read, before the client hears of it. */
+  handleRead(client: ClientRecord, peerId: string): void {
+    const state = this.#unasked.get(peerId) ?? this.#add(peerId)
+    if (client.seen.includes(state)) return
+    client.seen = [...client.seen.filter((one) => one.peerId !== peerId), state].slice(-COPIES_MAX)
+  }
+
+  /** Whether a copy is known to have all that the client has read. */
+  isKnownAt({ seen }: ClientRecord, peerId: string): boolean {
+    return seen.every(({ reachedBy }) => reachedBy.has(peerId))
+  }
+
+  /** Whether a copy may lack what the client has read, even after a moment's wait. */
+  async isMissingAt(client: ClientRecord, peerId: string): Promise<boolean> {
+    const answers = await Promise.all(client.seen.map((one) => this.#reaches(client, peerId, one)))
+    return answers.includes(false)
+  }
+
+  forget(peerId: string): void {
+    this.#progress.forget(peerId)
+  }
+
+  stop(): void {
+    this.#timer?.cancel()
+  }
+
+  async #reaches(client: ClientRecord, peerId: string, state: SeenState): Promise<boolean> {
+    if (state.reachedBy.has(peerId)) return true
+    const position = await this.#positionOf(state)
+    // No copy will ever confirm such a state. What a failover has lost no longer exists.
+    if (position === null || this.#deps.isSuperseded(position)) {
+      client.seen = client.seen.filter((one) => one !== state)
+      return position !== null
+    }
+    const progress = this.#progress
+    const isReached = await (progress.isLagging(peerId)
+      ? progress.glance(peerId, position)
+      : progress.reaches(peerId, position))
+    if (isReached) state.reachedBy.add(peerId)
+    return isReached
+  }
+
+  #add(peerId: string): SeenState {
+    const { clock } = this.#deps
+    const state = { peerId, reachedBy: new Set([peerId]) }
+    this.#unasked.set(peerId, state)
+    this.#timer ??= clock.setTimer(Math.max(0, this.#nextMs - clock.nowMs()), () => {
+      this.#timer = null
+      this.#nextMs = clock.nowMs() + ASK_EVERY_MS
+      for (const one of this.#unasked.values()) background(this.#positionOf(one))
+    })
+    return state
+  }
+
+  #positionOf(state: SeenState): Promise<string | null> {
+    return (state.position ??= this.#ask(state.peerId))
+  }
+
+  async #ask(peerId: string): Promise<string | null> {
+    const { positionAt, clock } = this.#deps
+    this.#unasked.delete(peerId)
+    let position: string | null = null
+    const answered = positionAt(peerId).then((answer) => (position = answer))
+    await waitAtMost(clock, ANSWER_MS, answered)
+    return position
+  }
+}

@@ -1,0 +1,61 @@
+import { expect, it } from 'vitest'
+import { ClientRecord } from '../../../../src/databases/copies/client-record.ts'
+import { SeenStates } from '../../../../src/databases/copies/seen-states.ts'
+import { VirtualClock } from '../../../support/clock.ts'
+
+const NEVER = new Promise<never>(() => undefined)
+
+/** A copy without a position hangs. */
+function setUp(positions: Record<string, number>, lost = '') {
+  const clock = new VirtualClock()
+  const asked: string[] = []
+  const states = new SeenStates({
+    positionAt: (peerId) => {
+      asked.push(peerId)
+      return peerId in positions ? Promise.resolve(String(positions[peerId])) : NEVER
+    },
+    ask: (peerId, position) => Promise.resolve((positions[peerId] ?? 0) >= Number(position)),
+    isSuperseded: (position) => position === lost,
+    clock,
+  })
+  return { clock, asked, states, client: new ClientRecord() }
+}
+
+it('compares a copy with the state soon after the read, not with a later one', async () => {
+  const positions = { peer: 2, local: 1 }
+  const { clock, states, client } = setUp(positions)
+  states.handleRead(client, 'peer')
+  await clock.pass(100)
+  positions.peer = 3
+  expect(await states.isMissingAt(client, 'local')).toBe(true)
+  positions.local = 2
+  expect(await states.isMissingAt(client, 'local')).toBe(false)
+  expect(states.isKnownAt(client, 'local')).toBe(true)
+  states.handleRead(client, 'peer')
+  expect(await states.isMissingAt(client, 'local')).toBe(true)
+})
+
+it('asks ten times a second for clients that stay with their peer', async () => {
+  const { clock, asked, states, client } = setUp({ peer: 1 })
+  for (let ms = 0; ms < 950; ms++) {
+    states.handleRead(client, 'peer')
+    await clock.pass(1)
+  }
+  expect(asked).toHaveLength(10)
+  expect(states.isKnownAt(client, 'peer')).toBe(true)
+})
+
+it('doubts once after a peer that hangs', async () => {
+  const { clock, states, client } = setUp({ local: 1 })
+  states.handleRead(client, 'peer')
+  const isMissing = states.isMissingAt(client, 'local')
+  await clock.pass(1_000)
+  expect(await isMissing).toBe(true)
+  expect(states.isKnownAt(client, 'local')).toBe(true)
+})
+
+it('forgets a state from before a failover', async () => {
+  const { states, client } = setUp({ peer: 2, local: 1 }, '2')
+  states.handleRead(client, 'peer')
+  expect(await states.isMissingAt(client, 'local')).toBe(false)
+})
