@@ -1,17 +1,12 @@
 /** Does the work of a session: runs its queries in the mesh, and holds their results. */
 import { anySignal } from '../../../../../base/any-signal.ts'
 import { background } from '../../../../../base/background.ts'
-import { toRequest } from '../../../../../client/request.ts'
-import { SessionPositions } from '../../../../../client/session-positions.ts'
 import type { QueryValue } from '../../../../../query-protocol/core/query-value.ts'
-import type { Timer } from '../../../../../base/time/clock.ts'
 import { decodeDescription, toDescription } from '../../../../../query-protocol/description.ts'
 import type { QueryResponse } from '../../../../../query-protocol/types.ts'
 import type { QueryRequest } from '../../../../../query-protocol/wire/types.ts'
 import { withDeadline } from '../../../../../base/time/with-deadline.ts'
 import { MeshError, notStarted } from '../../../../../base/errors.ts'
-import { readOnlyTransactionError } from '../../../../../engines/engine-errors.ts'
-import { isWriteForbidden } from '../../../../../query-protocol/core/client-rights.ts'
 import { findHintComments } from '../../../../../sql/hint-comments.ts'
 import { decodeHints, type RouteHints } from '../../../../../sql/hints.ts'
 import { CURRENT_MARK, SERIALIZABLE_MARK } from '../../../../../sql/isolation-marks.ts'
@@ -33,22 +28,22 @@ import { openCopyOut, type RunQuery } from '../../encoding/copy/copy-out.ts'
 import type { CopyStatement } from '../../encoding/copy/copy-statement.ts'
 import { typeOfField } from '../../encoding/types.ts'
 import type { SessionDeps } from '../../../session.ts'
-import { engineZone } from '../../engine-zone.ts'
 import type { SessionSettings } from '../../../settings/session-settings.ts'
-import type { Description, Fetched, Opened, Work, WorkResults } from '../machine/work.ts'
+import type { Description, Opened, Work, WorkResults } from '../machine/work.ts'
 import { LockWork } from '../locks/lock-work.ts'
 import { SessionError } from '../../../session-error.ts'
 import { readViolation } from '../violations.ts'
 import { MeshTransaction } from './mesh-transaction.ts'
+import { NO_ROWS, OpenCursors } from './open-cursors.ts'
 import { SchemaWork } from './schema-work.ts'
 import { SessionCopy } from './session-copy.ts'
+import { SessionRequests } from './session-requests.ts'
 import { untilNoConflict } from './until-no-conflict.ts'
 import { ResultCursor } from './result-cursor.ts'
 import { readToEnd } from '../../../../../query-protocol/results/encoded-result.ts'
 
 type WorkOf<Kind extends Work['kind']> = Extract<Work, { readonly kind: Kind }>
 
-const KEEP_ALIVE_MS = 10_000
 const CHANGES_TABLES: ReadonlySet<string> = new Set(['CREATE', 'ALTER', 'DROP', 'COMMENT'])
 
 interface RunOptions {
@@ -58,19 +53,6 @@ interface RunOptions {
   readonly hinted?: string
 }
 
-interface Cursor {
-  fetch(rowsMax: number, formats: readonly number[]): Promise<Fetched>
-  close(): Promise<void>
-  /** Buffers the remaining rows, so that the transaction can run another statement. */
-  hold?(): Promise<void>
-  keepAlive?(): void
-}
-
-const NO_ROWS: Cursor = {
-  fetch: () => Promise.resolve({ messages: Buffer.alloc(0), rows: 0, isAtEnd: true }),
-  close: () => Promise.resolve(),
-}
-
 export class MeshWork {
   readonly #deps: SessionDeps
   readonly #settings: SessionSettings
@@ -78,16 +60,15 @@ export class MeshWork {
   readonly #planner: Planner
   readonly #copy: SessionCopy
   readonly #locks: LockWork
-  readonly #positions = new SessionPositions()
+  readonly #requests: SessionRequests
   readonly #closed = new AbortController()
-  readonly #cursors = new Map<number, Cursor>()
+  readonly #cursors: OpenCursors
   #transaction: MeshTransaction | null = null
   /** Resolves when the latest commit or rollback has ended. */
   #ending: Promise<unknown> = Promise.resolve()
   /** Null without a transaction that may write, and for engines other than DuckDB. */
   #schema: SchemaWork | null = null
   #running = new AbortController()
-  #keepAliveTimer: Timer | null = null
   /** Takes the data of COPY FROM STDIN. */
   #incoming: CopyIn | null = null
   readonly #ask: RunQuery = (sql, parameters) => this.#run(sql, parameters)
@@ -96,6 +77,8 @@ export class MeshWork {
     this.#deps = deps
     this.#settings = settings
     const { inspection, login } = deps
+    this.#requests = new SessionRequests(deps, settings)
+    this.#cursors = new OpenCursors(inspection.clock)
     this.#locks = new LockWork(deps, settings, () => this.close())
     this.#copy = new SessionCopy(inspection, login.database)
     const session: CatalogSession = {
@@ -128,10 +111,9 @@ export class MeshWork {
       case 'open':
         return await this.#open(work)
       case 'fetch':
-        return await this.#fetch(work)
+        return await this.#cursors.fetch(work.cursor, work.rowsMax, work.formats)
       case 'close':
-        await this.#cursors.get(work.cursor)?.close()
-        this.#drop(work.cursor)
+        await this.#cursors.close(work.cursor)
         return null
       case 'copy-out':
         return await this.#copyOut(work)
@@ -178,7 +160,7 @@ export class MeshWork {
     this.#closed.abort()
     // A commit cannot be cancelled, and the next holder of the locks must see it.
     background(this.#ending.then(() => this.#locks.close()))
-    this.#keepAliveTimer?.cancel()
+    this.#cursors.stop()
   }
 
   async #lock({ lock, mayWait }: WorkOf<'lock'>): Promise<boolean> {
@@ -228,7 +210,7 @@ export class MeshWork {
         ...decodeHints(findHintComments(hinted).texts.join()),
       }
       return this.#dispatch(
-        { ...this.#request(question, parameters), ...access },
+        { ...this.#requests.create(question, parameters), ...access },
         hints,
         {},
         signal,
@@ -275,7 +257,7 @@ export class MeshWork {
     if (plan.change !== undefined && this.#locks.hasLocks) await this.#locks.confirm(signal)
     const changed = plan.change === undefined ? null : await this.#change(plan.change, sql)
     if (changed !== null) {
-      this.#cursors.set(cursor, NO_ROWS)
+      this.#cursors.add(cursor, NO_ROWS)
       this.#planner.types.forget()
       return {
         columns: [],
@@ -291,8 +273,7 @@ export class MeshWork {
     )
 
     const opened = new ResultCursor(response, this.#formats)
-    this.#cursors.set(cursor, opened)
-    if (this.#cursors.size === 1) this.#keepAlive()
+    this.#cursors.add(cursor, opened)
     if (plan.afterwards !== undefined)
       await readToEnd((await this.#run(plan.afterwards, [])).batches)
     const { route } = response
@@ -333,7 +314,7 @@ export class MeshWork {
     const source =
       plan === null ? statement.source : ({ kind: 'query', sql: plan.sql, offset: 0 } as const)
     const opened = await openCopyOut({ ...statement, source }, run, { ...this.#formats, isDuckDb })
-    this.#cursors.set(cursor, opened)
+    this.#cursors.add(cursor, opened)
     const { columnCount, isBinary, warnings } = opened
     return {
       columnCount,
@@ -345,30 +326,8 @@ export class MeshWork {
     }
   }
 
-  async #fetch({ cursor, rowsMax, formats }: WorkOf<'fetch'>): Promise<Fetched> {
-    const found = this.#cursors.get(cursor)
-    if (found === undefined) throw new SessionError('34000', 'the result was closed')
-    const fetched = await found.fetch(rowsMax, formats)
-    if (fetched.isAtEnd && fetched.rows < rowsMax) this.#drop(cursor)
-    return fetched
-  }
-
-  #drop(cursor: number): void {
-    this.#cursors.delete(cursor)
-    if (this.#cursors.size === 0) this.#keepAliveTimer?.cancel()
-  }
-
-  /** Keeps results open while their client pauses. */
-  #keepAlive(): void {
-    this.#keepAliveTimer?.cancel()
-    this.#keepAliveTimer = this.#deps.inspection.clock.setTimer(KEEP_ALIVE_MS, () => {
-      for (const cursor of this.#cursors.values()) cursor.keepAlive?.()
-      this.#keepAlive()
-    })
-  }
-
   async #begin(access: 'read' | 'write'): Promise<void> {
-    const { timeoutMs, ...begin } = this.#request('BEGIN', [])
+    const { timeoutMs, ...begin } = this.#requests.create('BEGIN', [])
     const { consistency } = this.#settings.hintsOf('')
     const level = access === 'read' && consistency ? { consistency } : {}
     const hints = { ...level, ...this.#settings.strictHintOf(''), ...this.#lockHints }
@@ -378,7 +337,7 @@ export class MeshWork {
       notStarted('ERR_QUERY_TIMEOUT', `the transaction did not begin within ${timeoutMs} ms`)
     this.#transaction = await withDeadline(
       { clock: this.#deps.inspection.clock, timeoutMs, signal: this.#closed.signal, timeoutError },
-      (signal) => MeshTransaction.begin(this.#send, request, signal),
+      (signal) => MeshTransaction.begin(this.#requests.send, request, signal),
     )
     this.#planner.types.handleTransaction(true)
     if (access === 'read' || !this.#catalog.isDuckDb) return
@@ -434,7 +393,7 @@ export class MeshWork {
     await this.#holdCursors()
     const transaction = this.#transaction as MeshTransaction
     try {
-      return await transaction.execute(this.#request(sql, []), this.#signal)
+      return await transaction.execute(this.#requests.create(sql, []), this.#signal)
     } catch (error) {
       throw withoutPosition(error)
     }
@@ -446,8 +405,8 @@ export class MeshWork {
 
   /** Reads outside of the session's transaction, as a write: those run on the primary only. */
   async #readCommitted(sql: string): Promise<ListedObjects> {
-    const request = { ...this.#request(sql, []), access: 'write' } as const
-    return await textRows(await this.#send(request, this.#signal))
+    const request = { ...this.#requests.create(sql, []), access: 'write' } as const
+    return await textRows(await this.#requests.send(request, this.#signal))
   }
 
   /** Like `#readCommitted`; null if the primary's engine lacks DuckDB's `duckdb_…()` functions. */
@@ -475,7 +434,7 @@ export class MeshWork {
     this.#transaction = null
     this.#schema = null
     this.#planner.types.handleTransaction(false)
-    const ending = transaction?.end(step, this.#request(step.toUpperCase(), []))
+    const ending = transaction?.end(step, this.#requests.create(step.toUpperCase(), []))
     this.#ending = Promise.allSettled([ending])
     await ending
     if (schema?.hasChangedTables === true) this.#catalog.handleChange()
@@ -524,7 +483,7 @@ export class MeshWork {
       const hints = { ...this.#lockHints, ...this.#settings.hintsOf(hinted) }
       const strict = this.#settings.strictHintOf(hinted)
       const dispatch = (mark: string): Promise<QueryResponse> =>
-        this.#dispatch(this.#request(ask(text + mark), parameters), hints, strict, signal)
+        this.#dispatch(this.#requests.create(ask(text + mark), parameters), hints, strict, signal)
       return await (this.#schema?.send(dispatch) ?? dispatch(''))
     } catch (error) {
       throw errorOfPlan(await this.#withKeyName(error, resolved), plan)
@@ -544,7 +503,7 @@ export class MeshWork {
     signal: AbortSignal,
   ): Promise<QueryResponse> {
     if (this.#transaction === null)
-      return await this.#sendAlone({ ...request, hints: { ...route, ...strict } }, signal)
+      return await this.#requests.sendAlone({ ...request, hints: { ...route, ...strict } }, signal)
     await this.#holdCursors()
     return await this.#transaction.execute({ ...request, hints: strict }, signal)
   }
@@ -562,45 +521,7 @@ export class MeshWork {
 
   /** Buffers all open results, because a transaction runs one statement at a time. */
   async #holdCursors(): Promise<void> {
-    if (this.#transaction === null) return
-    for (const cursor of this.#cursors.values()) await cursor.hold?.()
-  }
-
-  /** A session reads its own writes at any consistency if the database has followers. */
-  readonly #send = (
-    request: QueryRequest,
-    signal: AbortSignal,
-    rights = this.#deps.rights,
-  ): Promise<QueryResponse> => {
-    const { inspection } = this.#deps
-    const { isReplicated } = inspection.postgresServers.ownerOf(request.database)
-    const send = (asked: QueryRequest): Promise<QueryResponse> =>
-      inspection.query(asked, signal, rights)
-    return isReplicated ? this.#positions.send(request, send, 'own') : send(request)
-  }
-
-  /**
-   * Sends a query outside of the engine's transactions. A read-only session gives up its right to
-   * write, so that a read that turns out to write is refused.
-   */
-  async #sendAlone(request: QueryRequest, signal: AbortSignal): Promise<QueryResponse> {
-    if (!this.#settings.asksReadOnly) return await this.#send(request, signal)
-    const { login, rights } = this.#deps
-    const reader = { client: login.user, databases: 'all', ...rights, writes: false } as const
-    try {
-      return await this.#send(request, signal, reader)
-    } catch (error) {
-      if (!isWriteForbidden(error, reader)) throw error
-      throw readOnlyTransactionError({ started: 'no' }, error)
-    }
-  }
-
-  #request(sql: string, parameters: readonly QueryValue[]): QueryRequest {
-    const timeoutMs = this.#settings.statementTimeoutMs ?? TIMEOUT_MS_MAX
-    const request = toRequest(sql, { database: this.#deps.login.database, parameters, timeoutMs })
-    const timeZone = engineZone(this.#settings.get('TimeZone'))
-    const dividesIntegers = this.#settings.get('reedbase.dialect') !== 'duckdb'
-    return { ...request, dividesIntegers, ...(timeZone === null ? {} : { timeZone }) }
+    if (this.#transaction !== null) await this.#cursors.holdAll()
   }
 }
 
