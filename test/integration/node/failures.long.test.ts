@@ -2,7 +2,7 @@
 import { createSocket } from 'node:dgram'
 import { connect as connectTcp } from 'node:net'
 import { randomBytes } from 'node:crypto'
-import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished } from 'vitest'
+import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest'
 import { connect } from '../../../src/client/connect.ts'
 import type { MeshError } from '../../../src/base/errors.ts'
 import {
@@ -33,6 +33,8 @@ let mesh: TestMesh
 let up: NodeProcess[]
 let newcomers = 0
 beforeAll(async () => {
+  // A newcomer's first query starts its engine, and must not make it count as slow.
+  vi.stubEnv('REEDBASE_ROUTING_CHOICE_SLOW_MARGIN', '1m')
   mesh = await TestMesh.create()
   up = await mesh.startAll(['local1', 'remote1', 'remote2'], { args })
 })
@@ -267,6 +269,10 @@ describe('a peer that is killed', () => {
   it('before the first row is replaced by the next peer without an error', async () => {
     const [local, ...peers] = up as [NodeProcess, ...NodeProcess[]]
     await overload(local)
+    // A query gets its peers once, and a newcomer may not be among the healthy ones yet.
+    await expect
+      .poll(async () => (await local.rdb(['db:explain-route', 'numbers', slowSql])).stdout)
+      .toMatch(/(?:remote|newcomer)\d.*fallback/)
     const running = startRdb([
       'db:query',
       'numbers',

@@ -1,10 +1,11 @@
 import { expect, it, vi } from 'vitest'
 import { ReplicaProgress } from '../../../../src/databases/copies/replica-progress.ts'
+import { VirtualClock } from '../../../support/clock.ts'
 
 function open() {
-  const world = { nowMs: 0, keepsUp: true }
+  const world = { clock: new VirtualClock(), keepsUp: true }
   const ask = vi.fn(() => Promise.resolve(world.keepsUp))
-  return { world, ask, progress: new ReplicaProgress({ ask, clock: { nowMs: () => world.nowMs } }) }
+  return { world, ask, progress: new ReplicaProgress({ ask, clock: world.clock }) }
 }
 
 it('asks once for a position, until the server may have restarted', async () => {
@@ -26,6 +27,6 @@ it('takes a replica for lagging until it has kept up three times, or for 2 s', a
     await progress.reaches('b', position)
   }
   expect([progress.isLagging('b'), progress.isLagging('c')]).toEqual([false, true])
-  world.nowMs = 2_000
+  world.clock.advance(2_000)
   expect(progress.isLagging('c')).toBe(false)
 })
