@@ -54,6 +54,10 @@ it('never gets the old rows of the former primary', async () => {
   await untilLocal(giver, database, 'FROM t', '1')
   expect.soft(await staleRoutes(), 'before any news').toEqual([])
 
+  for (const role of ['replica', 'primary'])
+    await until(role, () =>
+      withheld.mock.calls.some(([patch]) => patch.databases?.[0]?.role === role),
+    )
   announce('replica')
   await until('the news of the giver', async () => (await primaryAtApp()) === undefined)
   expect.soft(await staleRoutes(), 'without a primary').toEqual([])

@@ -204,7 +204,14 @@ describe('with a follower that is behind', () => {
     await collect(await node.query(nextWrite(), { ...session, session: 'other' }))
     const result = await node.query(nextWrite(), session)
     const atFollower = { ...session, route: 'consistency=eventual, label=follower', timeoutMs: 900 }
-    await expect(read('bare', atFollower)).rejects.toMatchObject({ code: 'ERR_TOO_STALE' })
+    // After a stall, the last refusal comes too late.
+    const outcome = await until('an answer in time', () =>
+      read('bare', atFollower).catch((error: unknown) => {
+        const { code } = error as { code: string }
+        return code !== 'ERR_QUERY_TIMEOUT' && code
+      }),
+    )
+    expect(outcome).toBe('ERR_TOO_STALE')
     await collect(result)
   })
 

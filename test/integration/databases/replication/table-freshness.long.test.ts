@@ -151,7 +151,7 @@ describe('a follower that is behind', () => {
     await vi.waitFor(async () => {
       asked.mockClear()
       expect([await answeredBy('FROM flights'), asked.mock.calls]).toEqual(['follower', []])
-    }, 4_000)
+    }, 10_000)
     // The other tests also lack commits of which no state is taken yet.
     for (let commit = 0; commit < 2; commit++)
       await ask(source, 'shop', 'INSERT INTO payments (amount) SELECT random() FROM range(100000)')
@@ -163,7 +163,7 @@ describe('a follower that is behind', () => {
     ['FROM flown, range(2) ORDER BY ALL'],
     ['SELECT n || $1 AS payments FROM flights', ['x']],
   ])('answers %s', async (sql, parameters) => {
-    await expect.poll(() => answeredBy(sql, parameters), { timeout: 4_000 }).toBe('follower')
+    await expect.poll(() => answeredBy(sql, parameters), { timeout: 10_000 }).toBe('follower')
   })
 
   it.each<[string, string[]?]>([

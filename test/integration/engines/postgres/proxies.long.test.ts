@@ -60,6 +60,9 @@ describe.skipIf(postgresBin === null)('a proxy', () => {
     await node.ready()
     await node.drill(5, 5)
     await mesh.untilAllSee(mesh.nodes)
+    await until('the primary', async () =>
+      (await node.nodes('d')).nodes.some(({ role }) => role === 'primary'),
+    )
     const address = await until('the port', async () => (await node.status()).postgres)
     const open = async (): Promise<Connection> => {
       const connection = await Connection.open(Number(address.split(':')[1]), 'd')
@@ -89,7 +92,12 @@ describe.skipIf(postgresBin === null)('a proxy', () => {
     await until('a read at the replica', async () =>
       (await readOwnWrites(open)).includes(String(current.port)),
     )
-    expect(await node.log()).toContain('leads to more than one server')
+    // Only reads at the same time are sure to need a new connection.
+    const clients = await Promise.all(Array.from({ length: 8 }, open))
+    await until('the warning', async () => {
+      await Promise.all(clients.map((one) => one.rows('SELECT pg_sleep(0.02)')))
+      return (await node.log()).includes('leads to more than one server')
+    })
   })
 
   it('that has moved to another replica takes no position along', async () => {
