@@ -168,7 +168,7 @@ export class SessionConsistency {
   handleAnswer(): void {
     const server = this.#server
     if (!this.#isWriting) {
-      if (server !== null && this.#owner().comparesReads(server.hints))
+      if (server !== null && this.#owner().comparesReads(server.hints) && !this.#isAtPrimary)
         this.#owner().reads.handleRead(this.#record, server.peerId)
       return
     }
