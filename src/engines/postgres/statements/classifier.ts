@@ -112,7 +112,7 @@ export class StatementClassifier {
   ): Promise<readonly StatementKind[]> {
     const isCurrent = version === null || (await (elsewhere ?? this.#code).catchUp(version))
     const kinds: StatementKind[] = []
-    for (const parsed of await this.#parser.kinds(sql)) {
+    for (const parsed of await this.formsOf(sql)) {
       const kind = isCurrent ? parsed : { ...parsed, harmless: undefined }
       const { functions, tables, uses } = kind
       const isRead = await (elsewhere?.areReads(functions) ?? this.#areReads(functions))

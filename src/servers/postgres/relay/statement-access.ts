@@ -8,11 +8,12 @@ import { MeshError } from '../../../base/errors.ts'
 import { MOMENT } from '../../../engines/postgres/statements/code-text.ts'
 import { WRITE, type StatementKind } from '../../../engines/postgres/statements/statement-kinds.ts'
 import { StoredCode } from '../../../engines/postgres/statements/stored-code.ts'
+import { withoutValues } from '../../../engines/postgres/statements/without-values.ts'
 import { dependsOnStringSetting } from '../../../sql/lexer.ts'
 import { marksOf } from './state/statement-text.ts'
 
-/** The code behind a statement's names may be replaced. */
-const VALID_MS = 5_000
+/** The code behind a statement's names may be replaced. Judging it again needs no parse. */
+const VALID_MS = 1_000
 const ENTRIES_MAX = 1024
 const CACHED_CHARACTERS_MAX = 8 << 20
 const WARM_UP_SQL = 'SELECT count(*) FROM pg_catalog.pg_class WHERE oid BETWEEN $1 AND $2'
@@ -71,7 +72,7 @@ export class StatementAccess {
     if (texts === null) return null
     const all: StatementKind[] = []
     for (const sql of texts) {
-      const known = this.#known.get(sql)
+      const known = this.#known.get(withoutValues(sql))
       if (known === undefined || known.validUntilMs < nowMs) return null
       for (const kind of known.kinds) all.push(kind)
     }
@@ -82,9 +83,10 @@ export class StatementAccess {
   async find(texts: readonly string[] | null, version: string | null = null): Promise<Kinds> {
     if (texts === null) return null
     const all: Array<readonly StatementKind[]> = []
-    for (const sql of texts) {
+    for (const text of texts) {
+      const sql = withoutValues(text)
       const isOutdated = version !== null && this.#known.get(sql)?.version !== version
-      const kinds = (isOutdated ? null : this.valid([sql])) ?? (await this.#find(sql, version))
+      const kinds = (isOutdated ? null : this.valid([text])) ?? (await this.#find(sql, version))
       if (kinds === null) return null
       all.push(kinds)
     }
@@ -113,7 +115,8 @@ export class StatementAccess {
   }
 
   /** Remembers that a replica has refused the text, so that it goes to the primary from now on. */
-  handleRefused(sql: string): void {
+  handleRefused(text: string): void {
+    const sql = withoutValues(text)
     const known = this.#known.get(sql)
     if (known !== undefined)
       this.#known.set(sql, { ...known, kinds: known.kinds.map(atPrimary), isRefused: true })

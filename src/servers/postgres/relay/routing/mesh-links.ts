@@ -9,6 +9,7 @@ import type { Database } from '../../../../databases/database.ts'
 import type { Access } from '../../../../engines/engine.ts'
 import type { PostgresEngine } from '../../../../engines/postgres/engine-options.ts'
 import type { ServerLink } from '../../../../engines/postgres/links/server-link.ts'
+import { withoutValues } from '../../../../engines/postgres/statements/without-values.ts'
 import type { WorkerStatements } from '../../../../engines/postgres/statements/worker-statements.ts'
 import { refuseStrongReads, type Home } from '../../../../queries/placement/writer-choice.ts'
 import type { StayReason } from '../../../../queries/routing/core/stay-reasons.ts'
@@ -130,7 +131,7 @@ export class MeshLinks implements LinkSource {
     consistency.isPrimaryFar = readTimes.questionMsOf(this.#owner) !== null
     const begins =
       consistency.isPrimaryFar &&
-      texts()?.some((sql) => statementsOf(sql)[0]?.form === 'begin') === true
+      texts()?.some((sql) => statementsOf(withoutValues(sql))[0]?.form === 'begin') === true
     this.#expected = begins ? this.#blockStatements : undefined
     this.#costMs = readTimes.costMsOf(this.#deps.database, texts, begins)
   }

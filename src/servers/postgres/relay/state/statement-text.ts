@@ -2,15 +2,16 @@
  * Reads from a client's text when to ask the server for the state of its session, and which names
  * the text has used. The text decides only about state that the server does not report.
  */
+import { LruMap } from '../../../../base/core/lru-map.ts'
 import {
   LASTING_FUNCTIONS,
   namesIn,
   settingsIn,
 } from '../../../../engines/postgres/statements/code-text.ts'
+import { withoutValues } from '../../../../engines/postgres/statements/without-values.ts'
 import { dependsOnStringSetting, SqlLexer } from '../../../../sql/lexer.ts'
 import { nameValue } from '../../../../sql/quoting.ts'
 import { withoutComments } from '../../../../sql/statements.ts'
-import { RecentMap } from '../../../../base/core/recent-map.ts'
 
 export interface TextMarks {
   /** Names as `namesIn` returns them. Any may be a function, a view or a table with triggers. */
@@ -93,21 +94,17 @@ export const UNKNOWN_TEXT: TextMarks = {
   borrowsColumns: false,
 }
 
-const CACHED_CHARACTERS_MAX = 4 << 10
-/** Outside quotes and names, the digits of a number mark nothing. */
-const NUMBER = /(?<=[ (,=<>-])\d+/g
-const QUOTE = /['"$]/
-const cached = new RecentMap<string, TextMarks>(1_000)
+const cached = new LruMap<TextMarks>(1_000, 4 << 20)
 
 export function marksOf(text: string): TextMarks {
-  if (text.length > CACHED_CHARACTERS_MAX) return readMarks(text)
-  const outline = QUOTE.test(text) ? text : text.replace(NUMBER, '0')
-  let marks = cached.get(outline)
-  if (marks === undefined) cached.set(outline, (marks = readMarks(outline)))
+  if (text.length > SEARCHED_CHARACTERS_MAX) return readMarks(text)
+  const shared = withoutValues(text)
+  let marks = cached.get(shared)
+  if (marks === undefined) cached.set(shared, (marks = readMarks(shared)))
   return marks
 }
 
-function readMarks(text: string): TextMarks {
+export function readMarks(text: string): TextMarks {
   const isLong = text.length > SEARCHED_CHARACTERS_MAX
   const marks: Marks = { ...UNKNOWN_TEXT, mayLeaveState: isLong || dependsOnStringSetting(text) }
   if (marks.mayLeaveState && SETS.test(text)) markSettings(marks, text)
