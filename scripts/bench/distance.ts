@@ -4,6 +4,8 @@
  */
 import { setTimeout as delay } from 'node:timers/promises'
 import pg from 'pg'
+import { connect } from '../../src/index.ts'
+import { collect } from '../../test/support/collect.ts'
 import { FarNodes, FarServers } from '../../test/support/processes/far-servers.ts'
 import { until } from '../../test/support/processes/nodes.ts'
 import { readFlags } from '../flags.ts'
@@ -15,6 +17,7 @@ type Work = () => Promise<unknown>
 interface Ports {
   readonly here: number
   readonly elsewhere: number
+  readonly dataDir: string
 }
 
 interface PostgresLayout {
@@ -140,15 +143,17 @@ async function besideWrites(
 async function startNodes(servers: FarServers, layout: PostgresLayout): Promise<Ports> {
   const { roundTripMs, settings, hasTwoNodes = false } = layout
   const elsewhere = servers.primary.port
-  if (!hasTwoNodes)
-    return { here: (await servers.startNode(settings, flags.checkout)).port, elsewhere }
+  if (!hasTwoNodes) {
+    const { node, port } = await servers.startNode(settings, flags.checkout)
+    return { here: port, elsewhere, dataDir: node.dataDir }
+  }
   const nodes = await FarNodes.create(roundTripMs)
   closers.push(() => nodes.remove())
   const serving = (port: number): string =>
     `postgres=postgres://mesh@127.0.0.1:${port}/postgres?sslmode=disable`
   await nodes.start(['--db', serving(elsewhere)])
-  const { port } = await nodes.start(['--db', serving(servers.replica.port) + settings])
-  return { here: port, elsewhere }
+  const { node, port } = await nodes.start(['--db', serving(servers.replica.port) + settings])
+  return { here: port, elsewhere, dataDir: node.dataDir }
 }
 
 async function onPostgres(name: string, layout: PostgresLayout): Promise<void> {
@@ -156,7 +161,7 @@ async function onPostgres(name: string, layout: PostgresLayout): Promise<void> {
   if (flags.checkout !== undefined && !isDefault) return
   const servers = await FarServers.create(layout.roundTripMs, SCHEMA)
   closers.push(() => servers.remove())
-  const { here, elsewhere } = await startNodes(servers, layout)
+  const { here, elsewhere, dataDir } = await startNodes(servers, layout)
   const [direct, reader] = [await clientAt(servers.farPort), await clientAt(here)]
   const writers = { none: null, here: await clientAt(here), elsewhere: await clientAt(elsewhere) }
   await Promise.all([page(reader, false), write(writers.here)])
@@ -176,6 +181,13 @@ async function onPostgres(name: string, layout: PostgresLayout): Promise<void> {
     () => write(direct),
     () => write(writers.here),
   )
+  if (layout.roundTripMs !== REGIONS_MS) return
+  const library = await connect({ dataDir })
+  closers.push(() => library.close())
+  const update = async (): Promise<unknown> =>
+    await collect(await library.query('UPDATE others SET n = n + 1', { database: 'postgres' }))
+  await Promise.all([update(), update(), update()])
+  await countTrips(`${name}, a write of the library`, WRITE_TRIPS_MAX, update)
 }
 
 async function onDuckDb(name: string): Promise<void> {

@@ -8,7 +8,7 @@ import { MeshError } from '../../base/errors.ts'
 import { builtInType } from './results/type-catalog.ts'
 
 export interface BoundParameters {
-  readonly values: unknown[]
+  readonly values: Array<string | Buffer | null>
   readonly types: readonly number[]
 }
 

@@ -360,7 +360,6 @@ export class Engine implements PostgresEngine {
       const on = await this.#timelines.acquire(this.#pool, signal, access)
       run = new QueryRun({
         on,
-        access,
         signal,
         timeoutMs: request.timeoutMs ?? null,
         positionIn: this.#positions.reader(request.wantsPosition),

@@ -7,7 +7,7 @@ import { type EngineResult, takesServerRows } from '../../query-protocol/results
 import { textsOf, locateRows } from '../../query-protocol/results/postgres/server-rows.ts'
 import type { ClientPool } from './pool/client-pool.ts'
 import type { PooledConnection } from './pool/pooled-connection.ts'
-import type { RowsRead, TextRow } from './connections/query-run.ts'
+import type { RowsRead, TextRow } from './connections/portal.ts'
 import { ReadRun } from './connections/read-run.ts'
 import { parameterTypes, parameterValues } from './parameters.ts'
 import type { ResultDescription } from './wire/message-reader.ts'

@@ -1,17 +1,15 @@
 /**
- * Runs one query on a pooled connection. A read runs in a read-only transaction, so that a
- * misclassified write fails. A write that returns rows is committed after its last row, so that the
- * caller sees an error of the commit. The connection is released exactly once, and is closed if
- * something may still run on it.
+ * Runs one write on a pooled connection. It is committed in a round trip of its own, so that a
+ * failure before that is known to have changed nothing. The connection is released exactly once,
+ * and is closed if something may still run on it.
  */
 import type pg from 'pg'
-import type Cursor from 'pg-cursor'
 import type { Access } from '../../engine.ts'
 import { background, guarded } from '../../../base/background.ts'
-import type { DescribedColumn } from '../results/type-catalog.ts'
+import type { BoundParameters } from '../parameters.ts'
 import { POSITION_QUERY, type PositionReader } from '../server-positions.ts'
 import { asText, clearingAtEnd, clearSession } from './mesh-client.ts'
-import { typedCursor } from './typed-cursor.ts'
+import { Portal, type RowsRead } from './portal.ts'
 import { cancelledError } from '../../engine-errors.ts'
 import { limitOf } from '../wire/server-session.ts'
 import { sqlString } from '../../../sql/quoting.ts'
@@ -26,7 +24,6 @@ export interface RunClient {
 
 export interface QueryRunDeps {
   readonly on: RunClient
-  readonly access: Access
   readonly signal: AbortSignal
   /** The server's `statement_timeout`; null: its own setting. */
   readonly timeoutMs: number | null
@@ -37,18 +34,9 @@ export interface QueryRunDeps {
   readonly release: (state: 'clean' | 'broken') => void
 }
 
-export type TextRow = ReadonlyArray<string | null>
-
-export interface RowsRead {
-  readonly columns: readonly DescribedColumn[]
-  readonly rows: readonly TextRow[]
-  readonly isLast: boolean
-  /** Rows that the statement changed, once it has ended; null where it counts none. */
-  readonly count: number | null
-}
-
 /** Time for the server to answer a cancellation, or to clear a connection for its next user. */
 export const GRACE_MS = 5_000
+const TIMEOUTS = ['statement_timeout', 'idle_in_transaction_session_timeout']
 
 /** A statement on a connection, by itself or within a transaction. */
 export type StatementRun = Pick<
@@ -57,15 +45,16 @@ export type StatementRun = Pick<
 >
 
 export class QueryRun {
+  readonly access: Access = 'write'
   readonly #deps: QueryRunDeps
-  #cursor: Cursor<TextRow> | null = null
+  #portal: Portal | null = null
   #position: string | null = null
   #inTransaction = false
   #isBroken = false
   #pending: Promise<unknown> | null = null
   #ending: Promise<void> | null = null
   #mayBeCommitted = false
-  /** Resolves when the connection closes; its cursor would otherwise wait for ever. */
+  /** Resolves when the connection closes. */
   readonly #lost: Promise<void>
   readonly #onLost: () => void
   /** The write is done and will be committed; only its rows are still being read. */
@@ -89,10 +78,6 @@ export class QueryRun {
 
   get signal(): AbortSignal {
     return this.#deps.signal
-  }
-
-  get access(): Access {
-    return this.#deps.access
   }
 
   /** Whether the server may have committed the write. */
@@ -125,21 +110,13 @@ export class QueryRun {
     throw new Error('the connection ended')
   }
 
-  /** Opens a cursor for `read`. */
-  async open(sql: string, values: unknown[], types: readonly number[]): Promise<void> {
-    const {
-      access,
-      timeoutMs,
-      on: { client },
-    } = this.#deps
+  /** Prepares for `read`, which sends the statement together with its BEGIN. */
+  open(sql: string, bound: BoundParameters): void {
+    const { timeoutMs, on } = this.#deps
     const limits =
-      timeoutMs === null
-        ? ''
-        : `; SET LOCAL statement_timeout = ${limitOf(timeoutMs)}; SET LOCAL idle_in_transaction_session_timeout = ${limitOf(timeoutMs)}`
+      timeoutMs === null ? [] : TIMEOUTS.map((name) => `SET LOCAL ${name} = ${limitOf(timeoutMs)}`)
     this.#inTransaction = true
-    await this.#call(() => client.query(`BEGIN ${access === 'read' ? 'READ ONLY' : ''}${limits}`))
-    this.#cursor = typedCursor<TextRow>(sql, values, types)
-    client.query(this.#cursor)
+    this.#portal = new Portal(on.client, sql, bound, ['BEGIN', ...limits])
   }
 
   /** From now on the write is committed, whether or not its reader takes all rows. */
@@ -155,14 +132,7 @@ export class QueryRun {
 
   /** Reads up to `rowsMax` more rows. */
   read(rowsMax: number): Promise<RowsRead> {
-    const cursor = this.#cursor as Cursor<TextRow>
-    // Drop a failed or finished cursor at once: closing it would wait for a response that has
-    // already arrived.
-    return this.#call(() =>
-      readCursor(cursor, rowsMax, () => {
-        this.#cursor = null
-      }),
-    )
+    return this.#call(() => (this.#portal as Portal).read(rowsMax))
   }
 
   /** Runs a write without rows outside a transaction, because some are not allowed inside one. */
@@ -186,11 +156,9 @@ export class QueryRun {
    */
   async commit(): Promise<void> {
     const {
-      access,
       positionIn,
       on: { client },
     } = this.#deps
-    if (access === 'read') return
     if (this.#inTransaction) {
       this.#mayBeCommitted = true
       this.#position = (
@@ -240,7 +208,6 @@ export class QueryRun {
       !this.#isBroken &&
       (await this.#inGrace(async () => {
         await this.#pending?.catch(() => undefined)
-        await this.#cursor?.close()
         if (this.#inTransaction)
           await client.query((commitsOnEnd ? 'COMMIT' : 'ROLLBACK') + clearingAtEnd(client))
         // A function may have left settings, locks or temporary tables.
@@ -322,27 +289,4 @@ export function cut(client: pg.ClientBase): void {
   ;(
     client as pg.ClientBase & { readonly connection?: { readonly stream: { destroy(): void } } }
   ).connection?.stream.destroy()
-}
-
-/**
- * Reads rows from a cursor. Calls `onOver` before the promise settles if the cursor has failed or
- * returned its last row; the cursor must not be closed after that.
- */
-export function readCursor(
-  cursor: Cursor<TextRow>,
-  rowsMax: number,
-  onOver: () => void,
-): Promise<RowsRead> {
-  return new Promise((resolve, reject) => {
-    cursor.read(rowsMax, (error: Error | null | undefined, rows, result) => {
-      if (error !== null && error !== undefined) {
-        onOver()
-        reject(error)
-        return
-      }
-      const isLast = rows.length < rowsMax
-      if (isLast) onOver()
-      resolve({ columns: result?.fields ?? [], rows, isLast, count: result?.rowCount ?? null })
-    })
-  })
 }

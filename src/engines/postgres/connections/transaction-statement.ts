@@ -1,16 +1,9 @@
 /** One statement of a transaction: runs it, reads its rows, and stops it when its reader leaves. */
 import type pg from 'pg'
-import type Cursor from 'pg-cursor'
-import {
-  cut,
-  GRACE_MS,
-  readCursor,
-  type RowsRead,
-  type TextRow,
-  singleStatement,
-} from './query-run.ts'
+import type { BoundParameters } from '../parameters.ts'
+import { cut, GRACE_MS, singleStatement } from './query-run.ts'
 import { background, guarded } from '../../../base/background.ts'
-import { typedCursor } from './typed-cursor.ts'
+import { Portal, type RowsRead } from './portal.ts'
 import { cancelledError } from '../../engine-errors.ts'
 
 /** Grace period for rows that are being computed when their reader abandons the result. */
@@ -34,7 +27,7 @@ export class TransactionStatement {
   readonly #onAbort = guarded((): void => {
     this.#abandon()
   })
-  #cursor: Cursor<TextRow> | null = null
+  #portal: Portal | null = null
   #isPending = false
   #isStreaming = false
   #isAbandoned = false
@@ -59,21 +52,14 @@ export class TransactionStatement {
     return this.#isAbandoned
   }
 
-  /** Opens a cursor for `read`. */
-  async open(sql: string, values: unknown[], types: readonly number[]): Promise<void> {
-    if (this.#isAbandoned) throw cancelledError()
-    this.#cursor = typedCursor<TextRow>(sql, values, types)
-    this.#deps.client.query(this.#cursor)
+  /** Prepares for `read`. */
+  open(sql: string, bound: BoundParameters): void {
+    this.#portal = new Portal(this.#deps.client, sql, bound)
   }
 
   /** Reads up to `rowsMax` more rows. */
   read(rowsMax: number): Promise<RowsRead> {
-    const cursor = this.#cursor as Cursor<TextRow>
-    return this.#call(() =>
-      readCursor(cursor, rowsMax, () => {
-        this.#cursor = null
-      }),
-    )
+    return this.#call(() => (this.#portal as Portal).read(rowsMax))
   }
 
   async runAlone(sql: string, values: unknown[]): Promise<void> {
@@ -97,7 +83,7 @@ export class TransactionStatement {
     else background(this.end())
   }
 
-  /** Resolves when the cursor is closed. Idempotent; never rejects. */
+  /** Resolves when the portal is closed. Idempotent; never rejects. */
   end(): Promise<void> {
     if (this.#isPending) this.#abandon()
     else this.#ending ??= this.#end()
@@ -108,9 +94,7 @@ export class TransactionStatement {
     const { signal, lost, onEnded, onBroken } = this.#deps
     clearTimeout(this.#grace)
     signal.removeEventListener('abort', this.#onAbort)
-    const cursor = this.#cursor
-    this.#cursor = null
-    if (cursor !== null) await Promise.race([cursor.close().catch(onBroken), lost])
+    if (this.#portal !== null) await Promise.race([this.#portal.close().catch(onBroken), lost])
     onEnded()
     this.#resolveEnded()
   }

@@ -5,7 +5,7 @@
 import type { EngineBatch } from '../../../query-protocol/results/encoded-result.ts'
 import { encodeArrowBatch } from '../../../query-protocol/results/arrow-batch.ts'
 import type { ColumnData, ColumnField } from '../../../query-protocol/results/column-field.ts'
-import type { RowsRead, TextRow } from '../connections/query-run.ts'
+import type { RowsRead, TextRow } from '../connections/portal.ts'
 import {
   dimensionsOf,
   parseArrayLiteral,

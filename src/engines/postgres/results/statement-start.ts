@@ -18,7 +18,7 @@ interface StartContext {
 export async function startStatement(
   run: StatementRun,
   sql: string,
-  { values, types }: BoundParameters,
+  bound: BoundParameters,
   { access, facts }: Inspection,
   { catalog, formats }: StartContext,
 ): Promise<{ readonly start: EncodedStart; readonly encoder: ResultEncoder }> {
@@ -34,10 +34,10 @@ export async function startStatement(
     typesOf: (columns) => catalog.typesOf(columns),
   })
   if (access === 'write' && !mayReturnRows(facts)) {
-    await run.runAlone(sql, values)
+    await run.runAlone(sql, bound.values)
     return { start: encodeNothing(), encoder }
   }
-  await run.open(sql, values, types)
+  run.open(sql, bound)
   const start = await encoder.start()
   if (encoder.columnCount > 0) return { start, encoder }
   const isCounted = facts.kind !== 'SelectStmt' && count !== null

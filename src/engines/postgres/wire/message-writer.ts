@@ -53,11 +53,11 @@ export class MessageWriter extends MessageBuffer {
     return this.end(start)
   }
 
-  /** Runs a portal to its end. */
-  execute(portal = ''): this {
+  /** Runs a portal for `rowsMax` rows, or with 0 to its end. */
+  execute(portal = '', rowsMax = 0): this {
     const start = this.begin('E')
     this.text(portal)
-    this.out.int32(0)
+    this.out.int32(rowsMax)
     return this.end(start)
   }
 

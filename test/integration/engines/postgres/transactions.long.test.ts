@@ -178,6 +178,26 @@ describe.skipIf(postgresBin === null)('transactions of a PostgreSQL server', () 
     await until('the connection to be closed', () => engine.counts().running === 0)
   })
 
+  it('are not idle while their reader pauses within a result', async () => {
+    const transaction = await (engine.begin as NonNullable<PostgresEngine['begin']>)({
+      access: 'write',
+      signal: never,
+      idleTimeoutMs: 1_500,
+    })
+    const sql = 'SELECT generate_series(1, 100000)'
+    const result = await transaction.execute({ sql, parameters: [], signal: never })
+    await server.sql('SELECT pg_sleep(3.5)')
+    expect((await collect(result)).rows).toHaveLength(100_000)
+    await transaction.commit()
+  })
+
+  it('can drop a table whose rows they have just read', async () => {
+    const transaction = await begin()
+    await execute(transaction, 'TABLE naps')
+    expect(await execute(transaction, 'DROP TABLE naps')).toEqual([])
+    await transaction.rollback()
+  })
+
   it('have timeouts at the server, too', async () => {
     const transaction = await begin()
     const shown = async (name: string): Promise<unknown> =>
