@@ -2,7 +2,7 @@
 import { createSocket } from 'node:dgram'
 import { connect as connectTcp } from 'node:net'
 import { randomBytes } from 'node:crypto'
-import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest'
+import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished } from 'vitest'
 import { connect } from '../../../src/client/connect.ts'
 import type { MeshError } from '../../../src/base/errors.ts'
 import {
@@ -33,9 +33,8 @@ let mesh: TestMesh
 let up: NodeProcess[]
 let newcomers = 0
 beforeAll(async () => {
-  // A newcomer's first query starts its engine, and must not make it count as slow.
-  vi.stubEnv('REEDBASE_ROUTING_CHOICE_SLOW_MARGIN', '1m')
   mesh = await TestMesh.create()
+  mesh.isPatient = true
   up = await mesh.startAll(['local1', 'remote1', 'remote2'], { args })
 })
 beforeEach(async () => {

@@ -26,12 +26,12 @@ export class FarServers {
   /** Leads to the primary with the delay. The replica's log takes the same way. */
   readonly farPort: number
   readonly #line: Worker
-  readonly #mesh: TestMesh
+  readonly mesh: TestMesh
 
   private constructor(servers: [TestServer, TestServer], line: [Worker, number], mesh: TestMesh) {
     ;[this.primary, this.replica] = servers
     ;[this.#line, this.farPort] = line
-    this.#mesh = mesh
+    this.mesh = mesh
   }
 
   static async create(roundTripMs: number, schema: string): Promise<FarServers> {
@@ -49,7 +49,7 @@ export class FarServers {
   async startNode(settings = '', checkout?: string): Promise<ServingNode> {
     const hosts = `127.0.0.1:${this.farPort},127.0.0.1:${this.replica.port}`
     const url = `postgres://mesh@${hosts}/postgres?servers=all&sslmode=disable`
-    const node = await this.#mesh.start(`app${this.#mesh.nodes.length}`, {
+    const node = await this.mesh.start(`app${this.mesh.nodes.length}`, {
       checkout,
       args: ['--postgres-listen', '127.0.0.1:0'],
       databaseArgs: ['--db', `postgres=${url}${settings}`],
@@ -58,7 +58,7 @@ export class FarServers {
   }
 
   async remove(): Promise<void> {
-    await this.#mesh.stop()
+    await this.mesh.stop()
     await Promise.all([this.#line.terminate(), this.primary.remove(), this.replica.remove()])
   }
 }

@@ -88,6 +88,8 @@ export async function until<T>(
   }
 }
 
+const PATIENT = 'latencyThreshold: 60s\nrouting: { choice: { slowMargin: 1m } }\n'
+
 export interface RuntimeFile {
   readonly pid: number
   readonly peerId: string
@@ -213,6 +215,8 @@ export class NodeProcess {
  * ['--http-listen', 'auto']` they do.
  */
 export class TestMesh {
+  /** Keeps a stall of the host, or a cold engine, from making a copy count as slow or far. */
+  isPatient = false
   readonly folder: string
   readonly nodes: NodeProcess[] = []
 
@@ -252,6 +256,7 @@ export class TestMesh {
     if (key === 'shared')
       await copyFile(join(this.folder, 'key', 'keyring'), join(dataDir, 'keyring'))
     if (key === 'own') await runRdb(['keys:generate', '--data-dir', dataDir])
+    if (this.isPatient) await writeFile(join(dataDir, 'reedbase.yaml'), PATIENT)
     const database = join(this.folder, dataDirName, 'numbers')
     await mkdir(database, { recursive: true })
     await writeFile(join(database, 'primes.csv'), 'n,prime\n1,2\n2,3\n3,5\n4,7\n')

@@ -3,7 +3,7 @@
  * that the server gives them directly. After each step a canary must find no setting and no lock on
  * the pooler's server connections. `CANARY_SEEDS=500` runs the long form.
  */
-import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
 import { Chance } from '../../../../conformance/differential/chance.ts'
 import { Connection } from '../../../../conformance/differential/connection.ts'
 import {
@@ -128,10 +128,8 @@ describe.skipIf(postgresBin === null || pgbouncerBin === null)('tenants', () => 
       ['rotating', 'pool_mode = transaction', 'server_round_robin = 1'],
     ] as const)
       bouncers.set(name, await TestBouncer.start(primary, settings))
-    // A stall of the test's host must not make a server count as slow.
-    vi.stubEnv('REEDBASE_ROUTING_CHOICE_SLOW_MARGIN', '1m')
-    vi.stubEnv('REEDBASE_LATENCY_THRESHOLD', '60s')
     mesh = await TestMesh.create()
+    mesh.isPatient = true
     const args = ['--postgres-listen', '127.0.0.1:0', '--cpu-threshold', '100']
     const urls = [['direct', primary], ...bouncers] as const
     besidePrimary = await mesh.start('primary', {

@@ -1,6 +1,6 @@
 /** What sessions read, and what that costs the primary, with a near replica and a far primary. */
 import pg from 'pg'
-import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
 import { connect } from '../../../../../src/index.ts'
 import { collect } from '../../../../support/collect.ts'
 import { FarServers } from '../../../../support/processes/far-servers.ts'
@@ -17,9 +17,8 @@ describe.skipIf(postgresBin === null)('with a far primary', () => {
   let local: typeof usual
 
   beforeAll(async () => {
-    // A stall of the test's host must not make a server count as slow.
-    vi.stubEnv('REEDBASE_ROUTING_CHOICE_SLOW_MARGIN', '1m')
     servers = await FarServers.create(30, 'CREATE TABLE visits AS SELECT 0 AS n')
+    servers.mesh.isPatient = true
     usual = await servers.startNode()
     local = await servers.startNode(',consistency=node,transactionReads=session')
   })
