@@ -252,10 +252,10 @@ export class Database {
     return level === 'latest' && this.#rulesOutPrimary(hints) ? DEFAULT_CONSISTENCY : level
   }
 
-  /** Whether a client's reads are compared with each other: by default, at a replica's node. */
-  comparesReads({ consistency, maxStalenessMs }: Partial<RouteHints>): boolean {
-    const chosen = consistency ?? maxStalenessMs ?? this.settings.consistency
-    return chosen === undefined && this.#local?.isSource === false && this.isReplicated
+  /** Whether a read is recorded, because a later one at the default level could see less. */
+  recordsRead(hints: Partial<RouteHints>): boolean {
+    const mayGoBack = this.#local === null ? this.#rulesOutPrimary(hints) : !this.#local.isSource
+    return mayGoBack && this.settings.consistency === undefined && this.isReplicated
   }
 
   #rulesOutPrimary({ zone = null, labels = null }: Partial<RouteHints>): boolean {
@@ -558,6 +558,7 @@ export class Database {
   /** A member failed or left. Returns whether `settle` must follow. */
   handleGone(peerId: string): boolean {
     const node = { peerId, name: peerId }
+    this.reads.forget(peerId)
     this.#tables.forget(peerId)
     this.#writer.checkRivals(node, null)
     return this.#writer.handleOffer(node, null)

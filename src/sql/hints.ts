@@ -242,3 +242,8 @@ export const NO_HINTS: RouteHints = Object.freeze({
   stickTo: null,
   warmAt: null,
 })
+
+/** Whether the hints say what a read must see. */
+export function namesLevel({ consistency, maxStalenessMs }: Partial<RouteHints>): boolean {
+  return (consistency ?? maxStalenessMs ?? null) !== null
+}

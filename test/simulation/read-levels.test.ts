@@ -82,7 +82,11 @@ async function simulate(seed: number) {
     await upTo(3_000)
     const failed = primary
     failed.isUp = false
-    await pause(clock, 200 + random() * 1_500)
+    await pause(clock, 200 + random() * 1_000)
+    const second = anyServer()
+    second.isUp = false
+    await upTo(800)
+    second.isUp = second !== failed
     const next = anyServer()
     if (next !== failed && next.timeline === failed.timeline) {
       // The commits that the new primary lacks are lost, and the others are rewound.

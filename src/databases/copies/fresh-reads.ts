@@ -32,11 +32,12 @@ export class FreshReads {
   readonly positions: ReadPositions
   readonly progress: ReplicaProgress
   readonly #seen: SeenStates
-  /** Stands for all queries that name no session. */
-  readonly anyClient = new ClientRecord()
+  readonly #clients = new WeakMap<object, ClientRecord>()
   readonly #ofReplicas: SharedQuestion<unknown>
   /** The replicas that `latest` reads have been sent to. */
   readonly #used = new Set<string>()
+  /** Those of them that have given no position since the primary went down. */
+  readonly #silent = new Set<string>()
 
   constructor(deps: FreshReadsDeps) {
     this.#deps = deps
@@ -47,7 +48,8 @@ export class FreshReads {
     this.progress = new ReplicaProgress({ ask, clock })
     this.#seen = new SeenStates({
       ask,
-      positionAt: (peerId) => this.#shownAt(peerId),
+      positionAt: (peerId) => copies.copyAt(peerId)?.shown() ?? Promise.resolve(null),
+      askCommitted: deps.askCommitted,
       isSuperseded: (position) => this.positions.isSuperseded(position),
       clock,
     })
@@ -91,8 +93,11 @@ export class FreshReads {
   async #withFloor(peerId: string, position: string): Promise<string> {
     const { copies, isPrimaryUp } = this.#deps
     dropOldest(this.#used.add(peerId), USED_MAX)
-    if (isPrimaryUp()) return position
-    if (copies.listed.length > 0 || this.#used.size > 1) await this.#ofReplicas.ask()
+    if (isPrimaryUp()) {
+      if (this.#silent.size > 0) this.#silent.clear()
+      return position
+    }
+    await this.#ofReplicas.ask()
     if (copies.copyAt(peerId)?.engineKind !== 'postgres') return position
     const floor = this.positions.lastOfPrimary
     return this.positions.isSuperseded(floor) ? position : laterPosition(position, floor)
@@ -102,24 +107,22 @@ export class FreshReads {
     const { positions } = this
     const copy = this.#deps.copies.copyAt(peerId)
     const replayed = (copy?.ready === true ? await copy.shown() : null) ?? ''
-    // A peer that is silent would hold up every read.
-    if (replayed === '') this.#used.delete(peerId)
+    if (replayed !== '') this.#silent.delete(peerId)
+    // It is not asked again, because it would hold up every read.
+    else if (this.#used.delete(peerId)) dropOldest(this.#silent.add(peerId), USED_MAX)
     const floor = positions.lastOfPrimary
     if (floor === '' ? !positions.isSuperseded(replayed) : isSameTimeline(floor, replayed))
       positions.lastOfPrimary = laterPosition(floor, replayed)
-  }
-
-  /** The primary answers for a replica that cannot, or that still reports an old timeline. */
-  async #shownAt(peerId: string): Promise<string | null> {
-    const shown = (await this.#deps.copies.copyAt(peerId)?.shown()) ?? null
-    if (shown !== null && !this.positions.isSuperseded(shown)) return shown
-    return (await this.#deps.askCommitted()) ?? shown
   }
 
   /** Call it when a server may have restarted, since it then replays a part of its log again. */
   forget(peerId: string): void {
     this.progress.forget(peerId)
     this.#seen.forget(peerId)
+    if (!this.#used.has(peerId) || !this.#deps.isPrimaryUp()) return
+    // The primary's next answer covers what the replica has shown.
+    this.#used.delete(peerId)
+    this.positions.handleSeen()
   }
 
   stop(): void {
@@ -127,9 +130,18 @@ export class FreshReads {
     this.#seen.stop()
   }
 
-  /** Whether the primary went down before it could say what the last reads there have seen. */
-  get hasLostSight(): boolean {
-    return this.positions.hasUncovered && !this.#deps.isPrimaryUp()
+  /** Whether the primary is down, and nobody can say what reads at other copies have seen. */
+  hasLostSightAt(peerId: string): boolean {
+    const isOtherSilent = this.#silent.size > Number(this.#silent.has(peerId))
+    const isUnknown = this.positions.hasUncovered || isOtherSilent || this.#ofReplicas.isOverdue
+    return isUnknown && !this.#deps.isPrimaryUp()
+  }
+
+  /** Returns the record of a connection. All queries without one share a record. */
+  recordOf(connection: object = this): ClientRecord {
+    let record = this.#clients.get(connection)
+    if (record === undefined) this.#clients.set(connection, (record = new ClientRecord()))
+    return record
   }
 
   /** Call it when a copy has answered a read of a client, before the client hears of it. */
@@ -141,8 +153,8 @@ export class FreshReads {
   }
 
   /** Whether a copy may lack what a client has read at others. Null if it surely does not. */
-  lacksSeen(client: ClientRecord | null, peerId: string): Promise<boolean> | null {
-    if (client === null || this.#seen.isKnownAt(client, peerId)) return null
+  lacksSeen(client: ClientRecord, peerId: string): Promise<boolean> | null {
+    if (this.#seen.isKnownAt(client, peerId)) return null
     if (this.#deps.copies.copyAt(peerId)?.isPrimary === true) return null
     return this.#seen.isMissingAt(client, peerId)
   }
@@ -152,7 +164,7 @@ export class FreshReads {
     const { copies, isPrimaryUp } = this.#deps
     const copy = copies.copyAt(peerId)
     if (!copies.isReplicated || copy?.isPrimary !== false || isPrimaryUp()) return false
-    if (this.hasLostSight) return true
+    if (this.hasLostSightAt(peerId)) return true
     if (copy.engineKind === 'postgres') return false
     // A follower is not held to the floor, because it gets nothing more from a source that is down.
     const floor = this.positions.lastOfPrimary

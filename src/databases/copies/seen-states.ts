@@ -1,5 +1,5 @@
 /**
- * Finds out whether a client of a replica's node, as it changes its copy, may see less than before.
+ * Finds out whether a client, as it changes its copy, may see less than before.
  * That changes no route: if such reads went to the primary, each would keep the next one there for
  * as long as the replica lags.
  *
@@ -16,13 +16,14 @@ const ASK_EVERY_MS = 100
 /** A client that has read at more copies forgets the one that it left first. */
 const COPIES_MAX = 16
 /** A peer that is silent for this long may hang, and must not hold up reads elsewhere. */
-const ANSWER_MS = 1_000
+const ANSWER_MS = 500
 
 /** The state of a copy, as some reads have seen it. */
 export interface SeenState {
   readonly peerId: string
   /** Absent until the copy is asked. Resolves to null if there is no answer. */
   position?: Promise<string | null>
+  isAskedAgain?: boolean
   /** The copies that are known to have this state. */
   readonly reachedBy: Set<string>
 }
@@ -30,6 +31,8 @@ export interface SeenState {
 export interface SeenStatesDeps extends ReplicaProgressDeps {
   /** Returns a position that covers all that a copy has shown, or null. Never rejects. */
   readonly positionAt: (peerId: string) => Promise<string | null>
+  /** The same for the primary. */
+  readonly askCommitted: () => Promise<string | null>
   readonly isSuperseded: (position: string) => boolean
   readonly clock: Clock
 }
@@ -61,7 +64,7 @@ export class SeenStates {
 
   /** Whether a copy may lack what the client has read, even after a moment's wait. */
   async isMissingAt(client: ClientRecord, peerId: string): Promise<boolean> {
-    const answers = await Promise.all(client.seen.map((one) => this.#reaches(client, peerId, one)))
+    const answers = await Promise.all(client.seen.map((one) => this.#reaches(peerId, one)))
     return answers.includes(false)
   }
 
@@ -73,18 +76,20 @@ export class SeenStates {
     this.#timer?.cancel()
   }
 
-  async #reaches(client: ClientRecord, peerId: string, state: SeenState): Promise<boolean> {
+  async #reaches(peerId: string, state: SeenState): Promise<boolean> {
     if (state.reachedBy.has(peerId)) return true
     const position = await this.#positionOf(state)
-    // No copy will ever confirm such a state. What a failover has lost no longer exists.
-    if (position === null || this.#deps.isSuperseded(position)) {
-      client.seen = client.seen.filter((one) => one !== state)
-      return position !== null
+    if (position === null) {
+      if (state.isAskedAgain !== true) background(this.#askAgain(state))
+      return false
     }
     const progress = this.#progress
-    const isReached = await (progress.isLagging(peerId)
-      ? progress.glance(peerId, position)
-      : progress.reaches(peerId, position))
+    // Commits that a failover has lost no longer exist.
+    const isReached =
+      this.#deps.isSuperseded(position) ||
+      (await (progress.isLagging(peerId)
+        ? progress.glance(peerId, position)
+        : progress.reaches(peerId, position)))
     if (isReached) state.reachedBy.add(peerId)
     return isReached
   }
@@ -102,15 +107,28 @@ export class SeenStates {
   }
 
   #positionOf(state: SeenState): Promise<string | null> {
+    if (state.position === undefined) this.#unasked.delete(state.peerId)
     return (state.position ??= this.#ask(state.peerId))
   }
 
+  async #askAgain(state: SeenState): Promise<void> {
+    state.isAskedAgain = true
+    state.position = Promise.resolve(await this.#ask(state.peerId))
+    state.isAskedAgain = false
+  }
+
+  /** The primary answers for a replica that cannot, or that still reports an old timeline. */
   async #ask(peerId: string): Promise<string | null> {
-    const { positionAt, clock } = this.#deps
-    this.#unasked.delete(peerId)
+    const { positionAt, askCommitted, isSuperseded } = this.#deps
+    const shown = await this.#inTime(positionAt(peerId))
+    if (shown !== null && !isSuperseded(shown)) return shown
+    return (await this.#inTime(askCommitted())) ?? shown
+  }
+
+  async #inTime(question: Promise<string | null>): Promise<string | null> {
     let position: string | null = null
-    const answered = positionAt(peerId).then((answer) => (position = answer))
-    await waitAtMost(clock, ANSWER_MS, answered)
+    const answered = question.then((answer) => (position = answer))
+    await waitAtMost(this.#deps.clock, ANSWER_MS, answered)
     return position
   }
 }

@@ -27,6 +27,12 @@ export interface ReadAtCopy {
   readonly mayLeave?: boolean
 }
 
+export interface Reader {
+  readonly record: ClientRecord
+  /** False if the client has chosen a level, which then says all that the read must see. */
+  readonly isCompared: boolean
+}
+
 /**
  * Runs a read with the position that its copy must have.
  * @throws MeshError ERR_TOO_STALE if the copy may not answer, and what `run` throws
@@ -49,19 +55,26 @@ export function checkPrimary(database: Database, peerId: string, request: QueryR
 /** Notes what a read has seen, and warns if that may be less than an earlier one has. */
 export async function inOrder(
   { database, peerId, consistency }: ReadAtCopy,
-  client: ClientRecord | null,
+  reader: Reader | null,
   run: () => Promise<QueryResponse>,
 ): Promise<QueryResponse> {
   const { reads } = database
-  const doubt =
-    consistency === 'latest' ? reads.mayGoBackAt(peerId) : reads.lacksSeen(client, peerId)
+  const lacks = reader?.isCompared === true ? reads.lacksSeen(reader.record, peerId) : null
+  const doubt = consistency === 'latest' ? reads.mayGoBackAt(peerId) : lacks
   const mayGoBack = doubt !== null && (await doubt)
   const response = await run()
   database.handleSeenAt(peerId)
-  if (client !== null) reads.handleRead(client, peerId)
-  return mayGoBack
-    ? { ...response, warnings: [OLDER_ROWS, ...(response.warnings ?? [])] }
-    : response
+  if (reader !== null) reads.handleRead(reader.record, peerId)
+  return mayGoBack ? warned(response) : response
+}
+
+function isWarned({ warnings = [] }: Pick<QueryResponse, 'warnings'>): boolean {
+  return warnings.includes(OLDER_ROWS)
+}
+
+function warned(response: QueryResponse): QueryResponse {
+  if (isWarned(response)) return response
+  return { ...response, warnings: [OLDER_ROWS, ...(response.warnings ?? [])] }
 }
 
 /**
@@ -92,19 +105,22 @@ export async function atPrimary(
  */
 export class TransactionReads {
   readonly #read: ReadAtCopy
-  readonly client: ClientRecord | null
+  #wasWarned: boolean
   /** `next`: the next statement takes the snapshot that all later ones read. */
   #checks: 'each' | 'next' | 'none'
 
-  constructor(read: ReadAtCopy, client: ClientRecord | null = null) {
-    this.client = client
+  constructor(read: ReadAtCopy, begun: Pick<QueryResponse, 'warnings'>) {
+    this.#wasWarned = isWarned(begun)
     this.#read = read
     // A transaction on DuckDB stays on the state that its begin was placed for.
     this.#checks = read.database.engineKindAt(read.peerId) === 'duckdb' ? 'none' : 'each'
   }
 
-  get consistency(): ReadLevel {
-    return this.#read.consistency
+  /** Runs a statement. A snapshot keeps its warning, even when its copy has caught up. */
+  async run(reader: Reader | null, run: () => Promise<QueryResponse>): Promise<QueryResponse> {
+    const response = await inOrder(this.#read, reader, run)
+    this.#wasWarned = isWarned(response) || (this.#wasWarned && this.#checks === 'none')
+    return this.#wasWarned ? warned(response) : response
   }
 
   /** Null if the statement may run at once. @throws MeshError ERR_TOO_STALE, from the promise */

@@ -3,15 +3,14 @@
  * copy (dispatch.ts), and differ only in what they do there.
  */
 import { anySignal } from '../../base/any-signal.ts'
-import type { ClientRecord } from '../../databases/copies/client-record.ts'
 import type { Database } from '../../databases/database.ts'
 import type { QueryResponse } from '../../query-protocol/types.ts'
 import type { QueryRequest, RouteReport } from '../../query-protocol/wire/types.ts'
-import { NO_HINTS, type RouteHints } from '../../sql/hints.ts'
+import { namesLevel, NO_HINTS, type RouteHints } from '../../sql/hints.ts'
 import { forPeer } from '../routing/forwarded-hints.ts'
 import { Claim } from '../routing/read-balance.ts'
 import { Router } from '../routing/router.ts'
-import { atPrimary, checkPrimary, inOrder, withPosition } from './consistent-reads.ts'
+import { atPrimary, checkPrimary, inOrder, withPosition, type Reader } from './consistent-reads.ts'
 import { Dispatch } from './dispatch.ts'
 import { sendRecorded } from './forwarded-writes.ts'
 import { connectionFor, OpenSessions } from './open-sessions.ts'
@@ -211,11 +210,14 @@ export class Placement {
     this.#deps.databases.get(database).handleWritten()
   }
 
-  /** The record that a read is compared with; null if its level needs or wants none. */
-  clientOf(database: Database, hints: RouteHints): ClientRecord | null {
-    if (!database.comparesReads(hints)) return null
-    if (hints.session === null) return database.reads.anyClient
-    return this.#deps.sessions.recordOf(database.name, hints.session)
+  /** Null if the read is not recorded. */
+  readerOf(database: Database, { connection }: QueryRequest, hints: RouteHints): Reader | null {
+    if (!database.recordsRead(hints)) return null
+    const record =
+      hints.session === null
+        ? database.reads.recordOf(connection)
+        : this.#deps.sessions.recordOf(database.name, hints.session)
+    return { record, isCompared: !namesLevel(hints) }
   }
 
   /** Adds the node that the session or its tables prefer. Only the entry node knows them. */
@@ -239,9 +241,9 @@ export class Placement {
     const isUnchecked =
       hints.consistency === 'strong' && isHere && database.local?.engine.kind === 'duckdb'
     if (request.visited.length > 0 && !isUnchecked) return run(request)
-    const client = this.clientOf(database, hints)
+    const reader = this.readerOf(database, request, hints)
     const ordered: Run =
-      isHere && client === null ? run : (sent) => inOrder(visit, client, () => run(sent))
+      isHere && reader === null ? run : (sent) => inOrder(visit, reader, () => run(sent))
     if (consistency === 'strong' && database.isSourceAt(peerId))
       return isHere
         ? atPrimary(visit, request, signal, run)

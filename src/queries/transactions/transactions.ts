@@ -23,7 +23,7 @@ import type { QueryRequest, RouteReport, TransactionStep } from '../../query-pro
 import { TransactionTable, type TransactionOptions } from './core/transaction-table.ts'
 import { OpenTransactions, type OpenTransactionsDeps } from './open-transactions.ts'
 import { noSuchTransaction } from './engine-transactions.ts'
-import { inOrder, TransactionReads } from '../placement/consistent-reads.ts'
+import { TransactionReads, type Reader } from '../placement/consistent-reads.ts'
 import { askingPosition, recordCommit } from '../placement/forwarded-writes.ts'
 import { type PeerTarget, sendTo } from '../placement/peer-attempt.ts'
 import type { Placement } from '../placement/placement.ts'
@@ -55,6 +55,7 @@ interface Pinned {
   readonly route: RouteReport | null
   /** Null for a transaction that may write, or that entered the mesh at another node. */
   readonly reads: TransactionReads | null
+  readonly reader: Reader | null
 }
 
 interface Context {
@@ -117,12 +118,13 @@ export class Transactions {
     const isAtWorker = step === 'statement' && pinned.target === null && owner.isWorker
     if (isAtWorker && (await owner.needsCoordinator(request.sql))) throw workerError(owner.name)
     const run = (): Promise<QueryResponse> => this.#handleStep(id, pinned, step, request, context)
-    const { consistency = 'strong', client = null } = pinned.reads ?? {}
-    if (step === 'statement' && (pinned.target !== null || client !== null)) {
-      const { peerId } = pinned.target ?? this.#deps.self
-      return await inOrder({ database: owner, peerId, consistency }, client, run)
-    }
+    const { reads, reader, target } = pinned
+    if (step === 'statement' && reads !== null) return await reads.run(reader, run)
     const response = await run()
+    if (step === 'statement' && target !== null) owner.handleSeenAt(target.peerId)
+    // A commit covers what its transaction has read at the primary, but a rollback does not.
+    if (step === 'rollback' && reads === null && reader !== null && target !== null)
+      owner.reads.handleRead(reader.record, target.peerId)
     return step === 'commit'
       ? this.#deps.placement.learning(response, pinned.database, pinned.session)
       : response
@@ -209,10 +211,12 @@ export class Transactions {
       access === 'read' && request.visited.length === 0
         ? new TransactionReads(
             { database: owner, peerId, consistency: owner.consistencyOf(hints) },
-            this.#deps.placement.clientOf(owner, hints),
+            response,
           )
         : null
-    return this.#pin(id, { ...pinned, reads, route: routeOfStep(response.route) }, response)
+    const reader =
+      request.visited.length === 0 ? this.#deps.placement.readerOf(owner, request, hints) : null
+    return this.#pin(id, { ...pinned, reads, reader, route: routeOfStep(response.route) }, response)
   }
 
   /** @throws MeshError ERR_PROTOCOL, ERR_OVERLOADED */

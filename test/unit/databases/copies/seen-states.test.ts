@@ -9,11 +9,13 @@ const NEVER = new Promise<never>(() => undefined)
 function setUp(positions: Record<string, number>, lost = '') {
   const clock = new VirtualClock()
   const asked: string[] = []
+  const positionAt = (peerId: string) => {
+    asked.push(peerId)
+    return peerId in positions ? Promise.resolve(String(positions[peerId])) : NEVER
+  }
   const states = new SeenStates({
-    positionAt: (peerId) => {
-      asked.push(peerId)
-      return peerId in positions ? Promise.resolve(String(positions[peerId])) : NEVER
-    },
+    positionAt,
+    askCommitted: () => positionAt('primary'),
     ask: (peerId, position) => Promise.resolve((positions[peerId] ?? 0) >= Number(position)),
     isSuperseded: (position) => position === lost,
     clock,
@@ -45,17 +47,20 @@ it('asks ten times a second for clients that stay with their peer', async () => 
   expect(states.isKnownAt(client, 'peer')).toBe(true)
 })
 
-it('doubts once after a peer that hangs', async () => {
-  const { clock, states, client } = setUp({ local: 1 })
+it('doubts after a peer that hangs, until the primary answers for it', async () => {
+  const positions: Record<string, number> = { local: 1 }
+  const { clock, states, client } = setUp(positions)
   states.handleRead(client, 'peer')
-  const isMissing = states.isMissingAt(client, 'local')
+  await clock.pass(2_000)
+  positions['primary'] = 1
+  expect(await states.isMissingAt(client, 'local')).toBe(true)
+  expect(await states.isMissingAt(client, 'local')).toBe(true)
   await clock.pass(1_000)
-  expect(await isMissing).toBe(true)
-  expect(states.isKnownAt(client, 'local')).toBe(true)
+  expect(await states.isMissingAt(client, 'local')).toBe(false)
 })
 
 it('forgets a state from before a failover', async () => {
-  const { states, client } = setUp({ peer: 2, local: 1 }, '2')
+  const { states, client } = setUp({ peer: 2, primary: 2, local: 1 }, '2')
   states.handleRead(client, 'peer')
   expect(await states.isMissingAt(client, 'local')).toBe(false)
 })

@@ -113,6 +113,7 @@ describe('a statement of a read-only transaction', () => {
     const untilReadableAt = vi.fn(() => Promise.resolve(copy.isReadable))
     const reads = new TransactionReads(
       readOf({ engineKindAt: () => engine, knownRequiredAt: () => copy.required, untilReadableAt }),
+      {},
     )
     const admit = (sql = 'SELECT 1', aborts = signal) =>
       reads.admit({ sql, timeoutMs: 9_000 } as QueryRequest, aborts)

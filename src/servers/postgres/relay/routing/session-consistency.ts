@@ -8,7 +8,7 @@ import type { Clock } from '../../../../base/time/clock.ts'
 import { ClientRecord } from '../../../../databases/copies/client-record.ts'
 import type { Database } from '../../../../databases/database.ts'
 import { positionIn } from '../../../../engines/postgres/server-positions.ts'
-import type { RouteHints } from '../../../../sql/hints.ts'
+import { namesLevel, type RouteHints } from '../../../../sql/hints.ts'
 import type { TakeRequest } from '../links/server-targets.ts'
 import { marksOf } from '../state/statement-text.ts'
 import { background } from '../../../../base/background.ts'
@@ -17,13 +17,13 @@ import type { StatementAccess } from '../statement-access.ts'
 
 type Owner = Pick<
   Database,
-  | 'comparesReads'
   | 'consistencyOf'
   | 'handleSeenAt'
   | 'handleWritten'
   | 'isPrimaryAt'
   | 'primary'
   | 'reads'
+  | 'recordsRead'
   | 'settings'
 >
 
@@ -87,9 +87,8 @@ export class SessionConsistency {
 
   /** Compares a server with those that the session has read at. Null if that needs no wait. */
   beforeReadsAt({ peerId, hints }: ReadServer): Promise<unknown> | null {
-    const owner = this.#owner()
     this.#lacksSeen = false
-    const doubt = owner.comparesReads(hints) ? owner.reads.lacksSeen(this.#record, peerId) : null
+    const doubt = namesLevel(hints) ? null : this.#owner().reads.lacksSeen(this.#record, peerId)
     return doubt?.then((lacks) => (this.#lacksSeen = lacks)) ?? null
   }
 
@@ -113,7 +112,9 @@ export class SessionConsistency {
   handleStatements(texts: () => readonly string[] | null): void {
     this.#batches++
     if (this.mayWrite && this.#isAtPrimary) this.#hasWritten ||= !this.#onlyReads(texts)
-    const mayGoBack = this.#lacksSeen || (this.#readsLatest && this.#owner().reads.hasLostSight)
+    const mayGoBack =
+      this.#lacksSeen ||
+      (this.#readsLatest && this.#owner().reads.hasLostSightAt(this.#server?.peerId ?? ''))
     const isInDoubt = mayGoBack && !this.isStrict && !this.#isAtPrimary
     if (isInDoubt && !this.#isWarned) this.#warn()
     this.#isWarned = isInDoubt
@@ -168,7 +169,7 @@ export class SessionConsistency {
   handleAnswer(): void {
     const server = this.#server
     if (!this.#isWriting) {
-      if (server !== null && this.#owner().comparesReads(server.hints) && !this.#isAtPrimary)
+      if (server !== null && this.#owner().recordsRead(server.hints) && !this.#isAtPrimary)
         this.#owner().reads.handleRead(this.#record, server.peerId)
       return
     }

@@ -86,14 +86,32 @@ describe.skipIf(postgresBin === null)("at a lagging replica's node", () => {
     await expect.poll(() => read('local-only')).toEqual({ n, warnings: [] })
   })
 
-  it("a session's read-only transaction says so too", async () => {
+  it('a snapshot says so even when its replica has caught up', async () => {
     const n = await fallBehind()
-    await expect.poll(() => read('label=is=ahead, session=own')).toEqual({ n, warnings: [] })
-    const inBlock = await node().transaction(database, (one) => one.query(READ).then(shown), {
-      readOnly: true,
-      route: 'local-only, session=own',
+    const chosen = 'label=is=ahead, session=own, consistency=eventual'
+    await expect.poll(() => read(chosen)).toEqual({ n, warnings: [] })
+    const older = { n: n - 1, warnings: ['older-rows'] }
+    const route = 'local-only, session=own'
+    await node().transaction(
+      database,
+      async (one) => {
+        await shown(await one.query('SET TRANSACTION ISOLATION LEVEL REPEATABLE READ'))
+        expect(await shown(await one.query(READ))).toEqual(older)
+        await resume()
+        await expect.poll(() => read(route)).toEqual({ n, warnings: [] })
+        expect(await shown(await one.query(READ))).toEqual(older)
+      },
+      { readOnly: true, route },
+    )
+  })
+
+  it('a query after a transaction that was rolled back says so', async () => {
+    const n = await fallBehind()
+    const undone = node().transaction(database, async (one) => {
+      throw new Error(`saw ${String((await shown(await one.query(READ))).n)}`)
     })
-    expect(inBlock).toEqual({ n: n - 1, warnings: ['older-rows'] })
+    await expect(undone).rejects.toThrow(`saw ${n}`)
+    expect(await read('local-only')).toEqual({ n: n - 1, warnings: ['older-rows'] })
   })
 
   it('a PostgreSQL client is warned once, and no other one', async () => {

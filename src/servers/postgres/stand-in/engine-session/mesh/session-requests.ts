@@ -55,6 +55,11 @@ export class SessionRequests {
     const request = toRequest(sql, { database: this.#deps.login.database, parameters, timeoutMs })
     const timeZone = engineZone(this.#settings.get('TimeZone'))
     const dividesIntegers = this.#settings.get('reedbase.dialect') !== 'duckdb'
-    return { ...request, dividesIntegers, ...(timeZone === null ? {} : { timeZone }) }
+    return {
+      ...request,
+      connection: this,
+      dividesIntegers,
+      ...(timeZone === null ? {} : { timeZone }),
+    }
   }
 }
