@@ -1,5 +1,14 @@
 import { laterPosition } from '../../query-protocol/core/position.ts'
-import type { SeenState } from './seen-states.ts'
+
+/** The state of a copy, as some reads have seen it. */
+export interface SeenState {
+  readonly peerId: string
+  /** Absent until the copy is asked. Resolves to null if there is no answer. */
+  position?: Promise<string | null>
+  isAskedAgain?: boolean
+  /** The copies that are known to have this state. */
+  readonly reachedBy: Set<string>
+}
 
 /** The writes and reads of one client in one database, which its next read must not fall behind. */
 export class ClientRecord {

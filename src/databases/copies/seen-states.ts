@@ -8,7 +8,7 @@
  */
 import { background } from '../../base/background.ts'
 import { waitAtMost, type Clock, type Timer } from '../../base/time/clock.ts'
-import type { ClientRecord } from './client-record.ts'
+import type { ClientRecord, SeenState } from './client-record.ts'
 import { ReplicaProgress, type ReplicaProgressDeps } from './replica-progress.ts'
 
 /** The time between two questions that no read waits for. */
@@ -17,16 +17,6 @@ const ASK_EVERY_MS = 100
 const COPIES_MAX = 16
 /** A peer that is silent for this long may hang, and must not hold up reads elsewhere. */
 const ANSWER_MS = 500
-
-/** The state of a copy, as some reads have seen it. */
-export interface SeenState {
-  readonly peerId: string
-  /** Absent until the copy is asked. Resolves to null if there is no answer. */
-  position?: Promise<string | null>
-  isAskedAgain?: boolean
-  /** The copies that are known to have this state. */
-  readonly reachedBy: Set<string>
-}
 
 export interface SeenStatesDeps extends ReplicaProgressDeps {
   /** Returns a position that covers all that a copy has shown, or null. Never rejects. */

@@ -1,4 +1,4 @@
-/** A request to place: a query, the begin of a transaction, or a session's need for a connection. */
+/** A query, the begin of a transaction, or a session's need for a connection. */
 import type { QueryRequest } from '../../query-protocol/wire/types.ts'
 
 export type Routable = Pick<

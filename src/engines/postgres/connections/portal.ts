@@ -55,7 +55,10 @@ export class Portal {
     let tag = ''
     this.#isSuspended = false
     this.#client.query({
-      submit: ({ stream }: pg.Connection) => void stream.write(messages),
+      submit: ({ stream }: pg.Connection) => {
+        // A returned value would count as an error.
+        stream.write(messages)
+      },
       handleRowDescription: ({ fields }: { fields: DescribedColumn[] }) => (this.#columns = fields),
       handleDataRow: ({ fields }: { fields: TextRow }) => rows.push(fields),
       handleCommandComplete: ({ text }: { text: string }) => (tag = text),
