@@ -31,6 +31,8 @@ interface PostgresLayout {
 const ROUNDS = 3
 /** A round repeats its work for this long, so that short pages meet writes too. */
 const ROUND_MS = 400
+/** The first reads pay for starting the parser and compiling the node's code. */
+const WARM_UP_MS = 3_000
 const READS = 20
 const REGIONS_MS = 70
 const WRITE_EVERY_MS = 100
@@ -76,10 +78,10 @@ function report(row: string, figure: number, unit: string, most: number, ms: num
   console.log(`${row.padEnd(50)} ${target}, ${ms.toFixed(1)} ms`)
 }
 
-async function roundMs(work: Work): Promise<number> {
+async function roundMs(work: Work, forMs = ROUND_MS): Promise<number> {
   const startedMs = performance.now()
   let times = 0
-  for (; performance.now() - startedMs < ROUND_MS; times++) await work()
+  for (; performance.now() - startedMs < forMs; times++) await work()
   return (performance.now() - startedMs) / times
 }
 
@@ -164,7 +166,7 @@ async function onPostgres(name: string, layout: PostgresLayout): Promise<void> {
   const { here, elsewhere, dataDir } = await startNodes(servers, layout)
   const [direct, reader] = [await clientAt(servers.farPort), await clientAt(here)]
   const writers = { none: null, here: await clientAt(here), elsewhere: await clientAt(elsewhere) }
-  await Promise.all([page(reader, false), write(writers.here)])
+  await roundMs(() => Promise.all([page(reader, false), write(writers.here)]), WARM_UP_MS)
   for (const begins of [false, true])
     for (const [place, writer] of Object.entries(writers))
       await besideWrites(writer, 'visits', (written) =>

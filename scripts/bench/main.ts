@@ -7,7 +7,7 @@ const fromSources = (line: string): Run => script(`scripts/bench/${line}`, FROM_
 process.exitCode = await runMenu('bench', {
   everyday: ['everyday statements, beside the last release', built('everyday/main.ts')],
   overload: ['what three servers carry, beside Pgpool-II', built('overload/main.ts')],
-  distance: ['pages with a far primary, beside a direct connection', built('distance.ts')],
+  distance: ['pages with a far primary, beside a direct connection', fromSources('distance.ts')],
   'postgres-server': ['the PostgreSQL port, beside PgBouncer', built('postgres-server.mjs')],
   postgres: ['the library on PostgreSQL, beside pg', built('postgres.mjs')],
   writes: ['commits on DuckDB, beside 0.3.0', built('writes/main.ts')],
