@@ -1,10 +1,16 @@
 /** The parser's worker thread: parses statements and replies with their facts. */
+import { createRequire } from 'node:module'
 import { setFlagsFromString } from 'node:v8'
 import { parentPort } from 'node:worker_threads'
-import { hasSqlDetails, loadModule, parseSync } from 'libpg-query'
+import type * as PgQuery from 'libpg-query'
 import { shortenStatement } from './long-statement.ts'
 import { readFacts, type StatementFacts } from './statement-facts.ts'
 import { readKinds, type StatementKind } from './statement-kinds.ts'
+
+// Node 24 may abort the process if a thread ends while it imports CommonJS (nodejs/node#63323).
+const { hasSqlDetails, loadModule, parseSync } = createRequire(import.meta.url)(
+  'libpg-query',
+) as typeof PgQuery
 
 export type ParserAnswer =
   | { readonly kind: 'facts'; readonly facts: StatementFacts }
