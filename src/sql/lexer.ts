@@ -41,6 +41,8 @@ const DOLLAR_TAG = /\$(?:[A-Za-z_\u0080-\uffff][\w\u0080-\uffff]*)?\$/y
 const RADIX_NUMBER = /0(?:x_?[\da-f]|o_?[0-7]|b_?[01])\w*/iy
 const EXPONENT = /e[+-]?(?=\d)/iy
 const STRING_PREFIX = /(?:[ebxn]|u&)(?=')|u&(?=")/iy
+/** Words, quoted names and the commonest marks. It ends before a string's prefix. */
+const NAMES = /(?:"[^"]*"|[ \n,()=]|\.(?=["a-z])|[A-Za-z_]\w*(?![\w$'&\u0080-\uffff])){1,1000}/y
 /** An operator with one of these characters may end in a sign. `=-` is two operators. */
 const KEEPS_SIGN = /[~!@#%^&|`?]/
 
@@ -104,6 +106,12 @@ export class SqlLexer {
       const kind = this.nextWithComments()
       if (kind !== 'comment') return kind
     }
+  }
+
+  /** Passes quickly over names and marks, but over no literal, comment or semicolon. */
+  nextAfterNames(): TokenKind | null {
+    this.end = this.#match(NAMES, this.end)
+    return this.nextWithComments()
   }
 
   nextWithComments(): TokenKind | null {

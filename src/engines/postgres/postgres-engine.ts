@@ -122,6 +122,10 @@ export class Engine implements PostgresEngine {
       termsOf: (user) => this.#verifiers.termsOf(user),
       cancel: (on) => this.#cancel(on),
       server: new ServerLife(() => this.#watch),
+      code: {
+        ask: async () => (this.#watch.isHost ? await this.#askCode(VERSION_QUERY) : null),
+        roundTripMs: () => this.roundTripMs ?? 0,
+      },
     }
     this.#links = new ServerLinks(links)
     this.transactionsMax = Math.max(1, Math.floor(TRANSACTIONS_RATIO * target.connectionsMax))
@@ -412,7 +416,14 @@ export class Engine implements PostgresEngine {
       const reader = isReadOnly && role === undefined ? this.#reader : null
       return await (reader?.links ?? this.#links).borrow(
         receiver,
-        (use) => this.#timelines.acquire(reader?.pool ?? this.#pool, signal, access, use),
+        {
+          acquire: (use) =>
+            this.#timelines.acquire(reader?.pool ?? this.#pool, signal, access, use),
+          mayServe: (on) =>
+            this.isReady() &&
+            (access === 'read' || this.role === 'primary') &&
+            this.#timelines.isChecked(on, access),
+        },
         role,
       )
     } catch (error) {

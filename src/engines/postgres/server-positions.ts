@@ -112,9 +112,9 @@ export class ServerPositions {
   /** Implements `QueryEngine.currentPosition`. */
   async current(): Promise<string | null> {
     const { watch } = this.#deps
-    const lineage = lineageOf(watch.state)
-    if (lineage === null) return null
-    const isPrimary = watch.state.role === 'primary'
+    const { state } = watch
+    if (state.history === null) return null
+    const isPrimary = state.role === 'primary'
     if (isPrimary && this.#isSnapshotSteady && (watch.roundTripMs ?? 0) < FAR_MS) {
       const snapshot = (await watch.queryServer(SNAPSHOT_QUERY, []))?.[0]?.[0]
       if (this.#committed !== null && this.#committed.snapshot === snapshot)
@@ -125,7 +125,7 @@ export class ServerPositions {
     const [lsnText, , , , snapshot] = row
     if (typeof snapshot !== 'string') {
       const lsn = parseLsn(lsnText ?? '')
-      return lsn === null ? null : writePosition({ ...lineage, lsn })
+      return lsn === null ? null : writePosition({ ...(lineageOf(state) as Lineage), lsn })
     }
     // While no transaction ends, the log grows only by records that no read needs, such as those of
     // open transactions. The server may not send them to its replicas for many seconds.

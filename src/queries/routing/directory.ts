@@ -82,7 +82,7 @@ export class PeerDirectory {
       prices,
       role: local?.role ?? null,
       ready: local?.ready ?? false,
-      ...(owner.listed.length > 0 && { listsServers: true }),
+      listsServers: owner.listed.length > 0,
       draining: selfState === 'left',
       // No other node has a private database, and its queries do not queue.
       overloaded: local?.isPrivate !== true && (load.overloaded || isQueueing),
@@ -106,15 +106,12 @@ export class PeerDirectory {
           ? monitor.expectedOverload(load.thresholds)
           : null,
       // The node that forwarded the query has compared already.
-      ...(isForwarded
-        ? {}
-        : {
-            comparison:
-              this.#slowHere(owner, peerId) ??
-              admission.services.compare(database, admission.queueRatio, () =>
-                this.#elsewhere(database),
-              ),
-          }),
+      comparison: isForwarded
+        ? null
+        : (this.#slowHere(owner, peerId) ??
+          admission.services.compare(database, admission.queueRatio, () =>
+            this.#elsewhere(database),
+          )),
     }
   }
 

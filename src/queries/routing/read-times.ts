@@ -6,6 +6,7 @@ import type { Clock } from '../../base/time/clock.ts'
 import type { Database } from '../../databases/database.ts'
 import type { Databases } from '../../databases/databases.ts'
 import type { LoadMonitor } from '../../mesh/load/core/load-monitor.ts'
+import { perShape, shapeOf } from '../../sql/postgres-shape.ts'
 import { WORTH_MOVING_MS } from './core/less-busy.ts'
 import { canRelieve } from './core/load-sharing.ts'
 import type { RoutingOptions } from './core/options.ts'
@@ -18,10 +19,6 @@ import type { LocalView, PeerView } from './core/types.ts'
 const IDLE_CPU_PERCENT = 50
 const OUTLINE_CHARACTERS_MAX = 1_000
 const VALUES = /'[^']*'|\b\d[\d., ]*/g
-
-const OUTLINES_MAX = 512
-/** The outlines of recent texts. */
-const outlines = new Map<string, string>()
 
 export interface ReadTimesDeps {
   readonly selfPeerId: string
@@ -144,14 +141,12 @@ export class ReadTimes {
   }
 }
 
-/** Leaves out the values. Two statements that get the same outline only share their estimates. */
-function outlineOf(sql: string): string {
+/** Leaves out the values that a shape keeps. Statements with one outline share their estimates. */
+const outlineOfShape = perShape((text) =>
   // The copy keeps a long text from staying in memory behind its slice.
-  if (sql.length > OUTLINE_CHARACTERS_MAX)
-    return Buffer.from(sql.slice(-OUTLINE_CHARACTERS_MAX)).toString().replace(VALUES, '?')
-  let outline = outlines.get(sql)
-  if (outline !== undefined) return outline
-  if (outlines.size >= OUTLINES_MAX) outlines.clear()
-  outlines.set(sql, (outline = sql.replace(VALUES, '?')))
-  return outline
+  Buffer.from(text.slice(-OUTLINE_CHARACTERS_MAX)).toString().replace(VALUES, '?'),
+)
+
+function outlineOf(sql: string): string {
+  return outlineOfShape(shapeOf(sql))
 }

@@ -3,6 +3,8 @@
  * replicated system, the number of its timeline, and the offset in the log. A failover starts a new
  * timeline. Within one timeline, later writes have higher LSNs.
  */
+import { RecentMap } from '../../base/core/recent-map.ts'
+
 export interface Position {
   readonly system: string
   readonly timeline: number
@@ -12,8 +14,17 @@ export interface Position {
 const form = /^(\d{1,20})\/(\d{1,10})\/([0-9A-Fa-f]{1,8})\/([0-9A-Fa-f]{1,8})$/
 const lowBits = 32n
 
+/** Each read at a replica compares the same few positions several times. */
+const recent = new RecentMap<string, Position | null>(16)
+
 /** Null if the text is no position. */
 export function readPosition(text: string): Position | null {
+  let position = recent.get(text)
+  if (position === undefined) recent.set(text, (position = parsePosition(text)))
+  return position
+}
+
+function parsePosition(text: string): Position | null {
   const [, system, timeline, high, low] = form.exec(text) ?? []
   return system === undefined || high === undefined || low === undefined
     ? null

@@ -11,6 +11,7 @@ import { parametersOf } from '../target/connection-parameters.ts'
 import { serverRefusal } from '../target/login-rules.ts'
 import type { SessionAttributes } from '../target/parameter-names.ts'
 import { addressOf, endpointsOf, type ServerEndpoint } from '../target/server-addresses.ts'
+import { repeaterOf } from '../watch/repeated-query.ts'
 import { StatementNames } from '../watch/statement-names.ts'
 import type { WatchClient, WatchLogin } from '../watch/watch-connection.ts'
 import type { ConnectionTarget, FoundServer } from './connection-target.ts'
@@ -51,6 +52,9 @@ export class ServerSearch implements WatchClient {
   #client: pg.Client | null = null
   /** Null behind a pooler, which may lose prepared statements. */
   #prepared: StatementNames | null = null
+  /** The prepared statements that have run before, by their texts. */
+  readonly #repeaters = new Map<string, ReturnType<typeof repeaterOf>>()
+  #isPipelined = false
   login: WatchLogin | undefined
 
   constructor(deps: ServerSearchDeps) {
@@ -164,15 +168,23 @@ export class ServerSearch implements WatchClient {
   }
 
   query(query: Parameters<WatchClient['query']>[0]): ReturnType<WatchClient['query']> {
-    if (this.#client === null) return Promise.reject(new Error('not connected'))
-    return this.#client.query(this.#prepared?.named(query) ?? query)
+    const client = this.#client
+    if (client === null) return Promise.reject(new Error('not connected'))
+    const repeat = this.#repeaters.get(query.text)
+    if (repeat !== undefined && !this.#isPipelined) return repeat()
+    const named = this.#prepared?.named(query) ?? query
+    return client.query(named).then((result) => {
+      if (repeat === undefined && 'name' in named && query.values.length === 0)
+        this.#repeaters.set(query.text, repeaterOf(client, String(named.name)))
+      return result
+    })
   }
 
   /** Call it while no query is under way. A pooler may mix up the answers of a pipeline. */
   setPipelined(isWanted: boolean): boolean {
     const pipeline = isWanted && this.#prepared !== null
-    Object.assign(this.#client ?? {}, { pipeline })
-    return pipeline
+    if (pipeline !== this.#isPipelined) Object.assign(this.#client ?? {}, { pipeline })
+    return (this.#isPipelined = pipeline)
   }
 
   async end(): Promise<void> {

@@ -36,6 +36,11 @@ export class TimelineCheck {
     return await this.check(pool, await pool.acquire(signal, use), signal, access)
   }
 
+  isChecked(on: PooledConnection, access: Access): boolean {
+    const { inUse } = this.#failover
+    return access === 'read' || inUse === null || isCurrent(this.#lineages.get(on), inUse)
+  }
+
   /** Returns the connection, or releases it. @throws MeshError ERR_NOT_PRIMARY */
   async check(
     pool: ClientPool,
@@ -45,7 +50,7 @@ export class TimelineCheck {
   ): Promise<PooledConnection> {
     // The newest timeline that this node knows.
     const { inUse } = this.#failover
-    if (access === 'read' || inUse === null || isCurrent(this.#lineages.get(on), inUse)) return on
+    if (inUse === null || this.isChecked(on, access)) return on
     try {
       const lineage = (await this.#ask(pool, on, signal)) ?? inUse
       // The simple query has removed the session's unnamed statement.

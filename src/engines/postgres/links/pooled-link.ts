@@ -19,9 +19,17 @@ export interface PooledLinkDeps {
   readonly cancel: (on: PooledConnection) => Promise<boolean>
 }
 
+export interface Borrower {
+  readonly receiver: LinkReceiver
+  readonly again: () => ServerLink | null
+  /** Whether it has used its last connection to the end of its turn, while others waited. */
+  hadTurn: boolean
+}
+
 export class PooledLink implements ServerLink, Holder {
   readonly #deps: PooledLinkDeps
   readonly on: PooledConnection
+  readonly #borrower: Borrower
   readonly #receiver: LinkReceiver
   readonly #socket: Socket
   readonly state: LinkState
@@ -47,7 +55,7 @@ export class PooledLink implements ServerLink, Holder {
   readonly #onDrain = (): void => this.#receiver.handleDrained()
   readonly #onClose: () => void
 
-  constructor(deps: PooledLinkDeps, on: PooledConnection, receiver: LinkReceiver) {
+  constructor(deps: PooledLinkDeps, on: PooledConnection, borrower: Borrower) {
     const { server, isForSession } = deps
     const { run } = server
     this.#onClose = () => {
@@ -58,7 +66,8 @@ export class PooledLink implements ServerLink, Holder {
     this.isForSession = isForSession
     this.on = on
     on.holder = this
-    this.#receiver = receiver
+    this.#borrower = borrower
+    this.#receiver = borrower.receiver
     this.state = on.linkState as LinkState
     this.#socket = on.session.handOver((chunk) => this.#receive(chunk))
     this.#socket.on('drain', this.#onDrain)
@@ -94,9 +103,12 @@ export class PooledLink implements ServerLink, Holder {
   }
 
   park(): void {
+    if (this.#isOver) return
     const { size, budget } = this.#deps.pool
     const nowMs = performance.now()
     this.#keptUntilMs = this.#turn.keepUntilMs(nowMs, size, budget.waiters)
+    this.#borrower.hadTurn = this.#keptUntilMs === nowMs && budget.hasWaiters
+    budget.parked.set(this.on.slot, this)
     // A connection that is no longer pinned returns to the pool.
     if (this.#isDue || this.isDetached) this.take()
     else if ((this.#keptUntilMs === nowMs || this.#timer === null) && this.isWanted) this.reclaim()
@@ -105,7 +117,12 @@ export class PooledLink implements ServerLink, Holder {
   unpark(): boolean {
     const wasParked = this.#keptUntilMs !== Infinity
     this.#keptUntilMs = Infinity
+    if (wasParked) this.#deps.pool.budget.parked.delete(this.on.slot)
     return wasParked
+  }
+
+  again(): ServerLink | null {
+    return this.#borrower.again()
   }
 
   get dueMs(): number {

@@ -3,6 +3,7 @@
  * itself. Between transactions it is parked: the session gets it back, unless another caller needs
  * it first.
  */
+import { CodeReading } from './code-reading.ts'
 
 /** How the server has described a statement; null for a part that it has not described. */
 export interface StatementShape {
@@ -15,13 +16,6 @@ export interface StatementShape {
 export interface PreparedStatement extends StatementShape {
   /** The client's Parse message. */
   readonly message: Buffer
-}
-
-/** The version of the stored code that a session has last read. A pool's connections share it. */
-export interface CodeReading {
-  /** Counts up to put the ends of statements and the readings in order. */
-  step: number
-  latest: { readonly version: string; readonly step: number } | null
 }
 
 /** Traces of earlier sessions on a connection. */
@@ -40,14 +34,20 @@ export interface LinkState {
   readonly processId: number
   /** A transaction pooler gives the server's session to others between two transactions. */
   readonly isShared: boolean
+  /** It is known that no pooler of any kind stands before the server. */
+  readonly isDirect: boolean
   readonly code: CodeReading
 }
 
 /** The state of a connection on which nothing has run since its login or DISCARD ALL. */
 export function freshState(
   reported: Map<string, string>,
-  { processId = 0, isShared = false }: Partial<Pick<LinkState, 'processId' | 'isShared'>> = {},
-  code: CodeReading = { step: 0, latest: null },
+  {
+    processId = 0,
+    isShared = false,
+    isDirect = false,
+  }: Partial<Pick<LinkState, 'processId' | 'isShared' | 'isDirect'>> = {},
+  code = new CodeReading(),
 ): LinkState {
   return {
     prepared: new Map(),
@@ -57,6 +57,7 @@ export function freshState(
     reported,
     processId,
     isShared,
+    isDirect,
     code,
   }
 }
@@ -160,6 +161,8 @@ export interface ServerLink {
   park(): void
   /** Takes the parked connection back. Returns false if another caller has it. */
   unpark(): boolean
+  /** Borrows another connection like this one, which has gone. Null unless one is free at once. */
+  again?(): ServerLink | null
   /** Whether the next transaction may run here. Absent: always. */
   fits?(): boolean
   /** Goes on to serve another access if a new connection would lead here, too. Says whether. */

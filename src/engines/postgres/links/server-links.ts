@@ -7,10 +7,10 @@ import { background, guarded } from '../../../base/background.ts'
 import type { RoleLogin } from '../connections/role-login.ts'
 import type { SessionUse } from '../pool/client-pool.ts'
 import type { PooledConnection } from '../pool/pooled-connection.ts'
-import { PooledLink, type PooledLinkDeps } from './pooled-link.ts'
+import { CodeReading, type VersionSource } from './code-reading.ts'
+import { type Borrower, PooledLink, type PooledLinkDeps } from './pooled-link.ts'
 import { type ServerFacts, ServerFactsReader } from './server-facts.ts'
 import { freshState, IN_HOT_STANDBY, type LinkReceiver, type ServerLink } from './server-link.ts'
-import { type CodeReading } from './server-link.ts'
 
 /** Age up to which the server's facts serve a session that is not new. */
 const FACTS_MS = 1_000
@@ -28,6 +28,14 @@ const SILENT_MS = 3_000
 export interface ServerLinksDeps extends PooledLinkDeps {
   /** Implemented by `RoleVerifiers.termsOf`. */
   readonly termsOf: (user: string) => Promise<string | null>
+  readonly code: VersionSource
+}
+
+export interface Lender {
+  /** @throws MeshError */
+  readonly acquire: (use: SessionUse) => Promise<PooledConnection>
+  /** Whether `acquire` would give this connection without a question. */
+  readonly mayServe: (on: PooledConnection) => boolean
 }
 
 export class ServerLinks {
@@ -38,15 +46,16 @@ export class ServerLinks {
   #hasLoginTriggers = false
   #loadedAt: string | null = null
   #reloads = 0
-  readonly #code: CodeReading = { step: 0, latest: null }
-  /** Sessions that have had a connection. */
-  readonly #known = new WeakSet<LinkReceiver>()
+  readonly #code: CodeReading
+  /** Sessions that have asked for a connection. */
+  readonly #borrowers = new WeakMap<LinkReceiver, Borrower>()
   #isAskingForLocks = false
   #silence: NodeJS.Timeout | undefined
 
   constructor(deps: ServerLinksDeps) {
     const { pool, server } = deps
     this.#deps = deps
+    this.#code = new CodeReading(deps.code)
     this.#facts = new ServerFactsReader(
       (sql) => server.queryServer(sql, [pool.limits.names.database]),
       (facts) => this.#handleFacts(facts),
@@ -67,30 +76,44 @@ export class ServerLinks {
    */
   async borrow(
     receiver: LinkReceiver,
-    acquire: (use: SessionUse) => Promise<PooledConnection>,
+    { acquire, mayServe }: Lender,
     login?: RoleLogin,
   ): Promise<ServerLink> {
-    const { server, termsOf } = this.#deps
+    const { server, pool, termsOf } = this.#deps
     const askedMs = performance.now()
+    const known = this.#borrowers.get(receiver)
     // A peer does not say which of its sessions are new.
-    const isNew = receiver.handleWanted === undefined && !this.#known.has(receiver)
+    const isNew = receiver.handleWanted === undefined && known === undefined
     const sinceMs = askedMs - (isNew ? this.#facts.ageForLogin(askedMs) : FACTS_MS)
     if (!this.#facts.isReadSince(sinceMs)) await this.#facts.readSince(sinceMs)
-    if (isNew) this.#known.add(receiver)
     const needsUnused = this.#hasLoginTriggers
     const isVerified = login?.keys !== undefined && login.isAccepted !== true && !needsUnused
     const role = login && { login, askedMs, terms: isVerified ? await termsOf(login.user) : null }
-    const on = await acquire({ role, defaults: () => this.#defaults, needsUnused })
+    const use = { role, defaults: () => this.#defaults, needsUnused, hadTurn: known?.hadTurn }
+    const { run } = server
+    const again = (): ServerLink | null => {
+      const isSame = server.run === run && !this.#hasLoginTriggers && pool.knownDefaults() !== null
+      const on = isSame ? pool.acquireFree(use, mayServe) : undefined
+      return on === undefined ? null : this.#lend(on, borrower)
+    }
+    const borrower = { receiver, again, hadTurn: false }
+    this.#borrowers.set(receiver, borrower)
+    const link = this.#lend(await acquire(use), borrower)
+    link.isSingleUse = needsUnused
+    return link
+  }
+
+  #lend(on: PooledConnection, borrower: Borrower): PooledLink {
+    const { server } = this.#deps
     on.linkState ??= freshState(
       on.reported,
-      { processId: on.backendPid, isShared: on.client.isShared },
+      { processId: on.backendPid, isShared: on.client.isShared, isDirect: on.isDirect },
       this.#code,
     )
     // PostgreSQL 13 does not report this, and an idle connection has not reported a promotion yet.
     if (!server.isStandby || !on.reported.has(IN_HOT_STANDBY))
       on.reported.set(IN_HOT_STANDBY, server.isStandby ? 'on' : 'off')
-    const link = new PooledLink(this.#deps, on, receiver)
-    link.isSingleUse = needsUnused
+    const link = new PooledLink(this.#deps, on, borrower)
     // Callers that already wait have not asked for this connection yet.
     if (link.isWanted) link.askBack()
     return link

@@ -45,6 +45,7 @@ export interface SessionUse {
   readonly defaults: () => string
   /** The connection must have had no other user. */
   readonly needsUnused: boolean
+  readonly hadTurn?: boolean | undefined
 }
 
 /** `any`: a query or a transaction of the mesh. */
@@ -63,8 +64,9 @@ export class ClientPool implements BudgetMember {
   readonly limits: PoolLimits
   readonly asked: number
   readonly #logins = new AcceptedLogins()
-  /** In the order of their last release. */
   readonly #open = new Map<Slot, PooledConnection>()
+  /** The open connections that nobody has, in the order of their release. */
+  readonly #released = new Map<Slot, PooledConnection>()
   readonly #connecting = new Set<pg.Client>()
   readonly #closing = new Map<PooledConnection, Promise<void>>()
   /** Ends the wait of each caller. */
@@ -93,7 +95,10 @@ export class ClientPool implements BudgetMember {
   }
 
   get waiting(): number {
-    return [...this.#waits.values()].filter((use) => typeof use !== 'object').length
+    let waiting = 0
+    for (const { limits, waiters } of this.budget.waiting)
+      if (limits.includes(this.limits.queries)) waiting += waiters.size
+    return waiting
   }
 
   get size(): number {
@@ -125,6 +130,22 @@ export class ClientPool implements BudgetMember {
     if (this.#closed === null && !signal.aborted) return on
     this.release(on, 'clean')
     throw signal.aborted ? cancelledError() : closedError()
+  }
+
+  /** Returns a connection for an open session, if one needs no wait, no login and no query. */
+  acquireFree(
+    use: SessionUse,
+    mayServe: (on: PooledConnection) => boolean,
+  ): PooledConnection | undefined {
+    const login = use.role?.login
+    if (this.#closed !== null || (login !== undefined && login.isAccepted !== true))
+      return undefined
+    const group = this.limits.groupOf('session', login?.user ?? this.limits.names.user)
+    const on = this.budget.makeRoom(group) ? this.#findIdle(use) : undefined
+    if (on === undefined || needsReset(on, use) || !mayServe(on)) return undefined
+    this.#released.delete(on.slot)
+    this.budget.set(on.slot, 'used', group.limits)
+    return on
   }
 
   async #find(use: PoolUse, signal: AbortSignal): Promise<PooledConnection> {
@@ -224,10 +245,12 @@ export class ClientPool implements BudgetMember {
       const onAbort = (): void => refuse(cancelledError())
       const waiter: Waiter = {
         sinceMs,
+        hadTurn: typeof use === 'object' && use.hadTurn === true,
         findIdle: () => this.#findIdle(use)?.slot,
         mayOpen: () => typeof use !== 'object' || this.#mayLogIn(use.role),
         grant: (slot, replaced) => {
           end()
+          this.#released.delete(slot)
           resolve({ slot, closing: replaced.map((one) => this.budget.occupants.get(one)?.close()) })
         },
       }
@@ -257,7 +280,8 @@ export class ClientPool implements BudgetMember {
     return idle.findLast((on) => !needsReset(on, use)) ?? idle.at(-1)
   }
 
-  #servesSession({ role, needsUnused, ...use }: SessionUse): (on: PooledConnection) => boolean {
+  #servesSession(use: SessionUse): (on: PooledConnection) => boolean {
+    const { role, needsUnused } = use
     const roleId = role === undefined ? null : this.#logins.find(role)?.id
     const defaults = use.defaults()
     const takesOldDefaults = !this.#mayLogIn(role)
@@ -269,7 +293,7 @@ export class ClientPool implements BudgetMember {
   }
 
   get #idle(): PooledConnection[] {
-    return [...this.#open.values()].filter(({ slot }) => slot.state === 'idle')
+    return [...this.#released.values()].filter(({ slot }) => slot.state === 'idle')
   }
 
   async #connect(
@@ -347,8 +371,8 @@ export class ClientPool implements BudgetMember {
     const { slot } = on
     if (isDiscarded) on.session.handleDiscarded()
     const isKept = state === 'clean' && this.#closed === null && this.#isAtServer(on)
-    if (!isKept || !this.#open.delete(slot)) return background(on.close())
-    this.#open.set(slot, on)
+    if (!isKept || !this.#open.has(slot)) return background(on.close())
+    this.#released.set(slot, on)
     this.#timer ??= setInterval(
       guarded(() => this.#expire()),
       GROWN_IDLE_MS / 2,
@@ -396,6 +420,7 @@ export class ClientPool implements BudgetMember {
 
   async #close(on: PooledConnection, end = logOut): Promise<void> {
     if (!this.#open.delete(on.slot)) return await this.#closing.get(on)
+    this.#released.delete(on.slot)
     this.budget.set(on.slot, 'used')
     const closing = end(on).finally(() => {
       this.#closing.delete(on)

@@ -73,6 +73,8 @@ export class ServerBudget {
   readonly #limits = new Map<LimitName, Limit>()
   readonly #rooms = new Map<string, Room>()
   readonly occupants = new WeakMap<Slot, Occupant>()
+  /** Connections whose sessions are between two transactions, the longest idle first. */
+  readonly parked = new Map<Slot, Holder>()
   /** Connections that sessions keep outside the pools. They count like those of other programs. */
   readonly detached = new Limit()
   /** Logins that only ask for the method take a connection, too. Each has a client waiting. */
@@ -154,6 +156,16 @@ export class ServerBudget {
     this.#reclaimFor(group)
   }
 
+  /** Returns whether the group may use an idle connection now. May take a parked one for that. */
+  makeRoom(group: Group): boolean {
+    if (this.hasWaiters) return false
+    const nowMs = performance.now()
+    const full = group.fullLimit(nowMs)
+    if (full === null) return true
+    this.#checkSoon()
+    return this.#reclaimDue(full, group.own, nowMs) && group.fullLimit(nowMs) === null
+  }
+
   giveUp(group: Group, waiter: Waiter): void {
     this.#queue.remove(group, waiter)
   }
@@ -173,6 +185,10 @@ export class ServerBudget {
 
   wanting(slot: Slot): readonly Group[] {
     return this.#queue.wanting(slot)
+  }
+
+  get waiting(): ReadonlySet<Group> {
+    return this.#queue.waiting
   }
 
   get waiters(): number {
@@ -197,28 +213,31 @@ export class ServerBudget {
   /** Frees a connection that a session does not use, if possible one that needs no new login. */
   #reclaimFor({ blockedBy, own, waiters }: Group): boolean {
     if (blockedBy === null || waiters.size === 0) return false
-    const nowMs = performance.now()
     return (
-      this.#reclaim(blockedBy, nowMs - READING_MS) ||
-      this.#reclaim(own, nowMs) ||
+      this.#reclaimDue(blockedBy, own, performance.now()) ||
       this.#reclaim(blockedBy, Infinity) ||
       this.#askBack(blockedBy)
     )
   }
 
-  /** Takes the connection that has been due longest, if that was before the time. */
+  #reclaimDue(full: Limit, own: Limit, nowMs: number): boolean {
+    const hasOthers = full.slots.size > own.slots.size
+    return (hasOthers && this.#reclaim(full, nowMs - READING_MS)) || this.#reclaim(own, nowMs)
+  }
+
+  /** Takes the connection that has been parked longest, of those that were due before the time. */
   #reclaim({ slots }: Limit, beforeMs: number): boolean {
-    let longest: Holder | null = null
-    for (const slot of slots) {
-      const holder = this.occupants.get(slot)?.holder ?? null
-      if (holder !== null && holder.dueMs < (longest?.dueMs ?? beforeMs)) longest = holder
+    for (const [slot, holder] of this.parked) {
+      if (holder.dueMs >= beforeMs || !slots.has(slot)) continue
+      holder.reclaim()
+      return true
     }
-    longest?.reclaim()
-    return longest !== null
+    return false
   }
 
   #askBack({ slots }: Limit): boolean {
-    return [...slots].some((slot) => this.occupants.get(slot)?.holder?.askBack() === true)
+    for (const slot of slots) if (this.occupants.get(slot)?.holder?.askBack() === true) return true
+    return false
   }
 
   #checkSoon(): void {

@@ -2,9 +2,10 @@
  * Classifies statements as reads or writes with PostgreSQL's parser and the function catalog. A
  * statement that cannot be proven to read counts as a write.
  */
-import { hash } from 'node:crypto'
+import { MeshError } from '../../../base/errors.ts'
 import { forbidden } from '../../../query-protocol/core/client-rights.ts'
 import { dependsOnStringSetting } from '../../../sql/lexer.ts'
+import { type Shape, shapeOf } from '../../../sql/postgres-shape.ts'
 import type { Access } from '../../engine.ts'
 import { LruMap } from '../../../base/core/lru-map.ts'
 import { FunctionCatalog, type CatalogQuery } from './function-catalog.ts'
@@ -22,10 +23,8 @@ import { systemClock } from '../../../base/time/system-clock.ts'
 import { VERSION_QUERY } from './stored-code.ts'
 import { dependsOnCode } from './code-catalog.ts'
 
-const CACHE_ENTRIES_MAX = 1024
-/** Longer statements are cached by their hash. */
-const KEY_CHARACTERS_MAX = 8192
 const MISJUDGED_MAX = 256
+const MISJUDGED_CHARACTERS_MAX = 32 << 20
 /** Longer than the query's own timeouts. */
 const VERSION_TIMEOUT_MS = 15_000
 const EXPORTS_SNAPSHOT = /^(?:pg_catalog\.)?pg_export_snapshot$/
@@ -53,6 +52,23 @@ function notHarmless(): Error {
   return forbidden('the statement is not known to be harmless', 'the client is read-only')
 }
 
+async function parseOnce<Found>(
+  sql: string,
+  known: WeakMap<Shape, Found>,
+  parse: (sql: string) => Promise<Found>,
+): Promise<Found> {
+  const shape = shapeOf(sql)
+  try {
+    const found = known.get(shape) ?? (await parse(shape.text))
+    known.set(shape, found)
+    return found
+  } catch (error) {
+    // A syntax error must point into the client's own text.
+    if (error instanceof MeshError && error.code === 'ERR_SQL') return await parse(sql)
+    throw error
+  }
+}
+
 export class StatementClassifier {
   readonly #parser: SharedParser
   readonly #functions: FunctionCatalog
@@ -60,11 +76,10 @@ export class StatementClassifier {
   /** The map of the code that `#functions` holds for. */
   #functionsMap: CodeCatalog['map'] = null
   readonly #version: SharedQuestion<string>
-  readonly #facts = new LruMap<StatementFacts>(CACHE_ENTRIES_MAX)
-  readonly #forms = new LruMap<readonly StatementKind[]>(CACHE_ENTRIES_MAX)
+  readonly #facts = new WeakMap<Shape, StatementFacts>()
+  readonly #forms = new WeakMap<Shape, readonly StatementKind[]>()
   /** Statements that look like reads but write, for example through a view. */
-  readonly #misjudged = new LruMap<true>(MISJUDGED_MAX)
-  #long: { readonly sql: string; readonly key: string } | null = null
+  readonly #misjudged = new LruMap<true>(MISJUDGED_MAX, MISJUDGED_CHARACTERS_MAX)
 
   constructor(
     query: CatalogQuery,
@@ -91,7 +106,7 @@ export class StatementClassifier {
     checkStatement(facts, isInTransaction)
     const access =
       hasFormOfRead(facts) &&
-      this.#misjudged.get(this.#keyOf(sql)) === undefined &&
+      this.#misjudged.get(sql) === undefined &&
       (await this.#areReads(facts.functions)) &&
       // A replica would grant a lock without asking the primary.
       ((await this.#code.effectsOf(facts)) & (Effect.leavesState | Effect.locks)) === 0
@@ -162,11 +177,8 @@ export class StatementClassifier {
   }
 
   /** Returns the kinds by the parser alone, from a cache. @throws MeshError as `kindsOf` */
-  async formsOf(sql: string): Promise<readonly StatementKind[]> {
-    const key = this.#keyOf(sql)
-    const kinds = this.#forms.get(key) ?? (await this.#parser.kinds(sql))
-    this.#forms.set(key, kinds)
-    return kinds
+  formsOf(sql: string): Promise<readonly StatementKind[]> {
+    return parseOnce(sql, this.#forms, (text) => this.#parser.kinds(text))
   }
 
   /** Returns the statement's traits; null if it does not parse. */
@@ -174,30 +186,18 @@ export class StatementClassifier {
     return await this.#factsOf(sql).then(traitsOf, () => null)
   }
 
-  async #factsOf(sql: string): Promise<StatementFacts> {
-    const key = this.#keyOf(sql)
-    const known = this.#facts.get(key)
-    if (known !== undefined) return known
-    const facts = await this.#parser.parse(sql)
-    this.#facts.set(key, facts)
-    return facts
-  }
-
-  #keyOf(sql: string): string {
-    if (sql.length <= KEY_CHARACTERS_MAX) return sql
-    // Remember the last hash: the same statement is looked up several times in a row.
-    if (this.#long?.sql !== sql) this.#long = { sql, key: hash('sha256', sql) }
-    return this.#long.key
+  #factsOf(sql: string): Promise<StatementFacts> {
+    return parseOnce(sql, this.#facts, (text) => this.#parser.parse(text))
   }
 
   /** The server found that the statement writes, whatever its form. */
   handleWrite(sql: string): void {
-    this.#misjudged.set(this.#keyOf(sql), true)
+    this.#misjudged.set(sql, true)
   }
 
   /** Tables that the latest inspection of the statement found; empty once it is forgotten. */
   tablesOf(sql: string): readonly string[] {
-    return this.#facts.get(this.#keyOf(sql))?.tables ?? []
+    return this.#facts.get(shapeOf(sql))?.tables ?? []
   }
 
   forget(): void {

@@ -4,7 +4,13 @@
  * apart, so the map errs towards an effect.
  */
 import { isHarmlessFunction, showsEscape } from '../read-only/harmless-code.ts'
-import { LASTING_FUNCTIONS, namesIn, settingsIn, transactionSettingsIn } from './code-text.ts'
+import {
+  LASTING_FUNCTIONS,
+  namesIn,
+  onlyHandlesRows,
+  settingsIn,
+  transactionSettingsIn,
+} from './code-text.ts'
 import { ROLE_SETTING, serverFor } from './statement-kinds.ts'
 import { HARMLESS_VOLATILE } from './statement-policy.ts'
 
@@ -37,11 +43,14 @@ export const Effect = {
   hidesLocalSetting: 4096,
   /** Ends its transaction, as a procedure may. */
   commits: 8192,
+  /** May take a column's default from a sequence. */
+  usesSequence: 16384,
 } as const
 
 /**
  * A row of `CODE_QUERY`.
  * - `function`, with its body; `volatile`: a volatile function in C.
+ * - `trigger`: a trigger's function in PL/pgSQL, with its body; `fires`: a table's use of one.
  * - `read`, `write`: code that runs when a relation is read, or changed.
  * - `opaque`: a foreign table, or a domain with its checks.
  * - `primary`: a sequence or an unlogged table.
@@ -49,7 +58,17 @@ export const Effect = {
  *   name, as behind a symbol, or as the check of a domain within another type.
  */
 export type StoredObject = readonly [
-  kind: 'function' | 'volatile' | 'read' | 'write' | 'opaque' | 'primary' | 'cascade' | 'operator',
+  kind:
+    | 'function'
+    | 'volatile'
+    | 'trigger'
+    | 'fires'
+    | 'read'
+    | 'write'
+    | 'opaque'
+    | 'primary'
+    | 'cascade'
+    | 'operator',
   name: string,
   code: string | null,
 ]
@@ -66,6 +85,8 @@ const COMMITS = /(?:commit|rollback)\s*(?:[;(]|and\b)/i
 /** `row.name` may call a function. It is mostly a column, so only effects on settings count. */
 const FIELD = /\.\s*"?(\w+)/g
 const OF_SETTINGS = Effect.tiesTransaction | Effect.hidesLocalSetting | Effect.leavesState
+const ANY_CHANGE = '!'
+const OF_ANY_CHANGE = Effect.runs | Effect.usesSequence
 const WRITES = /\b(?:insert|update|delete|merge|truncate)\b/i
 /** Functions that read relations which the statement names only in a string, or not at all. */
 const READ_ANY = ['table', 'schema', 'database'].flatMap((what) => [
@@ -105,15 +126,16 @@ export class CodeMap {
     }
     const settingNames = new Set<string>()
     const localNames = new Set<string>()
-    const hasTriggers = objects.some(([kind]) => kind === 'write')
     const withBody = new Set(objects.flatMap(([kind, name]) => (kind === 'function' ? name : [])))
     for (const [kind, written, code] of objects) {
       const name = written.toLowerCase()
       const key = keyOf(kind, name)
       if (kind === 'primary') this.#add(key, Effect.needsPrimary)
-      else if (kind === 'cascade') this.#add(key, hasTriggers ? Effect.runs : 0)
-      else if (kind === 'volatile') this.#add(key, HARMLESS_VOLATILE.has(name) ? 0 : Effect.runs)
-      else if (kind !== 'read' && kind !== 'operator') this.#add(key, Effect.runs)
+      if (mayDoAnything(kind, name, code)) this.#add(key, Effect.runs)
+      if (kind === 'trigger') this.#add(key, Effect.tiesTransaction)
+      // The version does not cover foreign keys and partitions, so a cascade may reach any table.
+      if (kind === 'cascade') uses(key, ANY_CHANGE)
+      if (kind === 'write' || kind === 'fires') uses(ANY_CHANGE, key)
       if (kind === 'volatile' && (withBody.has(written) || !HARMLESS_VOLATILE.has(name))) {
         this.#volatile.add(name)
         // Behind a view it may lock a table, or catch the replica's refusal of its write.
@@ -141,6 +163,8 @@ export class CodeMap {
       for (const [, field = ''] of code.toLowerCase().matchAll(FIELD))
         if (withBody.has(field)) uses(key, `.${field}`)
       for (const one of WRITES.test(code) ? [...used, ...used.map(changeOf)] : used) uses(key, one)
+      // A change of a view is one of its table.
+      if (kind === 'read') for (const one of used) uses(changeOf(name), changeOf(one))
     }
     for (const [kind, name] of objects)
       if (kind === 'read' || kind === 'opaque')
@@ -177,7 +201,8 @@ export class CodeMap {
   #spread(users: ReadonlyMap<string, readonly string[]>): void {
     const changed = [...users.keys()]
     for (let name = changed.pop(); name !== undefined; name = changed.pop()) {
-      const effects = this.#effectsOf(name) & (name.startsWith('.') ? OF_SETTINGS : ~0)
+      const passed = name === ANY_CHANGE ? OF_ANY_CHANGE : name.startsWith('.') ? OF_SETTINGS : ~0
+      const effects = this.#effectsOf(name) & passed
       for (const user of users.get(name) ?? []) if (this.#add(user, effects)) changed.push(user)
     }
   }
@@ -209,17 +234,24 @@ export function stateShownBy(code: string): number {
   )
 }
 
+function mayDoAnything(kind: StoredObject[0], name: string, code: string | null): boolean {
+  if (kind === 'volatile') return !HARMLESS_VOLATILE.has(name) && name !== 'pg_notify'
+  if (kind === 'trigger') return code === null || !onlyHandlesRows(code)
+  return kind === 'function' || kind === 'write' || kind === 'opaque'
+}
+
 function changeOf(table: string): string {
   return `${table}!`
 }
 
 function keyOf(kind: StoredObject[0], name: string): string {
-  if (kind === 'function' || kind === 'volatile') return `${name}(`
-  if (kind === 'write' || kind === 'cascade') return changeOf(name)
+  if (kind === 'function' || kind === 'volatile' || kind === 'trigger') return `${name}(`
+  if (kind === 'write' || kind === 'fires' || kind === 'cascade') return changeOf(name)
   return kind === 'operator' ? '' : name
 }
 
 function builtInEffects(name: string): number {
+  if (name === 'insert' || name === 'default') return Effect.usesSequence
   if (NOW.test(name)) return Effect.readsNow
   if (CLOCK.test(name)) return Effect.readsClock
   if (name.endsWith('(') && LASTING_FUNCTIONS.has(name.slice(0, -1))) return PINNING | Effect.lasts

@@ -21,9 +21,6 @@ export const LASTING_FUNCTIONS: ReadonlySet<string> = new Set([
   'dblink_connect_u',
 ])
 
-/** Words that the server reads as a time, by the clock of the transaction. */
-export const MOMENT = /\b(?:now|today|tomorrow|yesterday)\b/i
-
 /** A name before a comment counts as a call, since the parenthesis may follow. */
 const WORD = /(?<![\p{L}\p{N}_$])([\p{L}_][\p{L}\p{N}_$]*)(\s*(?:\(|--|\/\*))?/gu
 const QUOTED = /"((?:[^"]|""){1,63})"(\s*(?:\(|--|\/\*))?/g
@@ -36,6 +33,25 @@ const COMPUTED_SET = /['$]\s*set\s+(?:session\s+)?[\w."]*['$%]/i
 
 /** Captures the name, unless it is computed, or spelt with keywords other than ROLE. */
 const LOCAL_SET = /\bset\s+local\b\s*(?:(role(?=\s)|[\w$."]+(?=\s*=|\s+to\b)))?/gi
+
+/** In PL/pgSQL a command begins only after one of these. */
+const BEFORE_COMMAND = /^(?:;|BEGIN|THEN|ELSE|LOOP|IN|FOR|IS)$/
+/** The commands that may change a session, or run code that they do not name. */
+const OTHER_COMMAND =
+  /^(?:ALTER|ANALY[SZ]E|CALL|CLOSE|CLUSTER|COPY|CREATE|DEALLOCATE|DISCARD|DO|DROP|EXPLAIN|FETCH|GRANT|IMPORT|(?:UN)?LISTEN|LOAD|MOVE|OPEN|PREPARE|REASSIGN|REFRESH|REINDEX|(?:RE)?SET|REVOKE|SECURITY|COMMENT|TRUNCATE)$/
+/** Computed SQL, objects of the session, and names that the server may read otherwise. */
+const UNCERTAIN = /\b(?:execute|cursor|pg_settings|pg_temp\w*|temp|temporary)\b|u&|\w{64}/i
+
+/** Whether a body in PL/pgSQL can change its session only through the code that it names. */
+export function onlyHandlesRows(body: string): boolean {
+  if (UNCERTAIN.test(body) || dependsOnStringSetting(body)) return false
+  const lexer = new SqlLexer(body, 'postgres')
+  for (let last = ''; lexer.next() !== null; last = lexer.text.toUpperCase()) {
+    if (BEFORE_COMMAND.test(last) && OTHER_COMMAND.test(lexer.keyword)) return false
+    if (lexer.kind !== 'string' && /[^\0-\x7f]/.test(lexer.text)) return false
+  }
+  return true
+}
 
 /** Returns the names in lower case. A name that is called is also there as `name(`. */
 export function namesIn(text: string): string[] {

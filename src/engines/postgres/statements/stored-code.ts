@@ -52,22 +52,26 @@ export const CODE_QUERY = `SET LOCAL search_path = pg_catalog, pg_temp; SET LOCA
 WITH stored AS (
   SELECT oid, proname, prosrc, prokind FROM pg_proc WHERE oid >= ${FIRST_USER_OID} AND (prokind = 'a'
     OR prolang NOT IN (SELECT oid FROM pg_language WHERE lanname IN ('c', 'internal')))
+), triggers AS (
+  SELECT oid FROM pg_proc WHERE oid >= ${FIRST_USER_OID} AND prorettype = 'trigger'::regtype
+    AND prolang = (SELECT oid FROM pg_language WHERE lanname = 'plpgsql')
 ), trees (kind, relation, tree) AS (
   SELECT CASE ev_type WHEN '1' THEN 'read' ELSE 'write' END, ev_class, ev_action::text
     FROM pg_rewrite WHERE oid >= ${FIRST_USER_OID}
   UNION ALL SELECT 'read', polrelid, concat(polqual, polwithcheck) FROM pg_policy
-  UNION ALL SELECT 'write', tgrelid, 'funcid ' || tgfoid FROM pg_trigger WHERE NOT tgisinternal
+  UNION ALL SELECT CASE WHEN tgfoid IN (TABLE triggers) AND concat(tgqual) !~ ':funcid |COERCETODOMAIN' THEN 'fires' ELSE 'write' END,
+    tgrelid, 'funcid ' || tgfoid FROM pg_trigger WHERE NOT tgisinternal
   UNION ALL SELECT 'write', adrelid, adbin::text FROM pg_attrdef
     WHERE oid IN (SELECT objid FROM ${USES_OF_FUNCTIONS})
   UNION ALL SELECT 'write', conrelid, conbin::text FROM pg_constraint
     WHERE oid IN (SELECT objid FROM ${USES_OF_FUNCTIONS})
 ), objects (kind, name, code) AS (
-  SELECT 'function', proname, CASE
+  SELECT CASE WHEN oid IN (TABLE triggers) THEN 'trigger' ELSE 'function' END, proname, CASE
     WHEN prokind = 'a' THEN (SELECT aggtransfn || '(' || aggfinalfn || '(' FROM pg_aggregate WHERE aggfnoid = oid)
     WHEN prosrc = '' THEN pg_get_functiondef(oid) ELSE prosrc END FROM stored
   UNION ALL SELECT 'function', proname, pg_get_expr(proargdefaults, 0) FROM pg_proc
     WHERE oid IN (SELECT oid FROM stored) AND proargdefaults::text ~ ':funcid |SQLVALUEFUNCTION'
-  UNION ALL SELECT DISTINCT 'volatile', proname, NULL FROM pg_proc WHERE provolatile = 'v'
+  UNION ALL SELECT DISTINCT 'volatile', proname, NULL FROM pg_proc WHERE provolatile = 'v' AND oid NOT IN (TABLE triggers)
   UNION ALL SELECT kind, relname, (
     SELECT string_agg(DISTINCT CASE used[1]
       WHEN 'relid' THEN (SELECT quote_ident(relname) FROM pg_class WHERE oid = used[2]::oid)

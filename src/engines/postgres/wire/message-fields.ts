@@ -3,7 +3,12 @@ import { MESSAGE_HEAD_BYTES } from './message-splitter.ts'
 
 /** Reads a string that ends in a zero byte. */
 export function textAt(bytes: Buffer, start: number): string {
-  return bytes.toString('utf8', start, bytes.indexOf(0, start))
+  return bytes[start] === 0 ? '' : bytes.toString('utf8', start, bytes.indexOf(0, start))
+}
+
+/** Returns the offset after a name, which is mostly empty. */
+export function afterName(bytes: Buffer, start: number): number {
+  return (bytes[start] === 0 ? start : bytes.indexOf(0, start)) + 1
 }
 
 /** Does what `textAt` does, but decodes nothing if the string is the `likely` one, in ASCII. */

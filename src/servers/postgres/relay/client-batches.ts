@@ -1,6 +1,6 @@
 /** Reads the batches in a client's messages, and the SQL that they run. */
 import { FrontendMessage } from '../../../engines/postgres/wire/message-types.ts'
-import { textAt } from '../../../engines/postgres/wire/message-fields.ts'
+import { afterName, textAt } from '../../../engines/postgres/wire/message-fields.ts'
 import { MESSAGE_HEAD_BYTES, messageEnd } from '../../../engines/postgres/wire/message-splitter.ts'
 
 export const NO_BYTES: Buffer = Buffer.alloc(0)
@@ -91,11 +91,29 @@ export interface MessageTexts {
   readonly run: readonly string[] | null
 }
 
+/** The text of the commonest batches: one query, or one run of a new statement without a name. */
+function onlyTextIn(messages: Buffer): string | null {
+  const body = MESSAGE_HEAD_BYTES
+  let at = messages.length === 0 ? 0 : messageEnd(messages, 0)
+  if (messages[0] === FrontendMessage.query && at === messages.length) return textAt(messages, body)
+  if (messages[0] !== parse || messages[body] !== 0 || messages[body + 1] === 0) return null
+  if (messages[at] !== bind || messages[at + body] !== 0 || messages[at + body + 1] !== 0)
+    return null
+  at = messageEnd(messages, at)
+  if (messages[at] === describe) at = messageEnd(messages, at)
+  if (messages[at] !== execute || messages[at + body] !== 0) return null
+  at = messageEnd(messages, at)
+  const isLast = messages[at] === FrontendMessage.sync && at + body === messages.length
+  return isLast ? textAt(messages, body + 1) : null
+}
+
 /** Returns the SQL of the messages. `textOf` looks up statements prepared earlier. */
 export function textsIn(
   messages: Buffer,
   textOf: (name: string) => string | undefined,
 ): MessageTexts {
+  const only = onlyTextIn(messages)
+  if (only !== null) return { named: [only], run: [only] }
   const named = new Set<string>()
   const run: Array<string | undefined> = []
   const parsed = new Map<string, string>()
@@ -112,13 +130,13 @@ export function textsIn(
       run.push(sql)
     } else if (type === parse) {
       const name = textAt(messages, body)
-      const sql = textAt(messages, messages.indexOf(0, body) + 1)
+      const sql = textAt(messages, afterName(messages, body))
       // Once the messages are sent, `textOf` returns this text in place of the earlier one.
       if (lookedUp.has(name)) run.push(undefined)
       parsed.set(name, sql)
       named.add(sql)
     } else if (type === bind) {
-      const name = textAt(messages, messages.indexOf(0, body) + 1)
+      const name = textAt(messages, afterName(messages, body))
       if (!parsed.has(name)) lookedUp.add(name)
       const sql = parsed.get(name) ?? textOf(name)
       // The text is empty if the session had too many statements to save it.

@@ -43,10 +43,19 @@ export class Forwarder {
   isBusy(): boolean {
     const { machine, link, session, guard } = this.#parts
     if (!machine.isReady || machine.isHolding || machine.errors.fatal !== null) return true
+    if (link.reset?.isSent === true) return true
     if (machine.isBatchOpen)
       return link.isOnReplica && !this.sent.isAnswered && this.sent.isPreparation
     const takesOneBatch = link.isOnReplica || session.delivery.block !== null || guard !== null
     return (takesOneBatch || (link.isShared && !machine.isCopying)) && !machine.isQuiet
+  }
+
+  /** Whether the connection may get all the messages now. */
+  takes(messages: Buffer): boolean {
+    if (this.isBusy() || this.#parts.machine.setUpError !== null) return false
+    return (
+      this.portionOf(messages).length === messages.length && this.codeQuestion(messages) === null
+    )
   }
 
   /** Returns those of the messages that the connection may get before it has answered any. */
@@ -65,7 +74,8 @@ export class Forwarder {
 
   /** Tells the client the settings that differ on its connection, but not the server's role. */
   reportSettings(): void {
-    const { machine, output } = this.#parts
+    const { machine, output, link } = this.#parts
+    if (link.reset !== null) return
     const reports = machine.reportedSettings
       .takeReports()
       .filter(([name]) => name !== IN_HOT_STANDBY)
@@ -131,7 +141,7 @@ export class Forwarder {
 
   #write(messages: Buffer): void {
     const { link, session, output } = this.#parts
-    if (link.current?.write(messages) !== false) return
+    if (link.write(messages)) return
     session.isLinkFull = true
     output.setReading(false)
   }
@@ -142,6 +152,20 @@ export class Forwarder {
     if (!session.isLinkFull) return
     session.isLinkFull = false
     output.setReading(session.readsClient)
+  }
+
+  /** Takes the answer to the connection's reset from the bytes. Returns as `LeadingReset.push`. */
+  afterReset(chunk: Buffer): Buffer | ReportFields | null {
+    const { link, machine } = this.#parts
+    const { reset } = link
+    if (reset?.isSent !== true) return chunk
+    const outcome = reset.push(chunk)
+    if (outcome !== null) machine.handleReset(Buffer.isBuffer(outcome))
+    if (!Buffer.isBuffer(outcome)) return outcome
+    link.reset = null
+    for (const messages of reset.held) this.#write(messages)
+    this.wake()
+    return outcome
   }
 
   /** Passes the server's bytes on. Returns a replica's refusal, which the client has not seen. */
@@ -183,8 +207,7 @@ export class Forwarder {
   #passDescription(chunk: Buffer): void {
     const { link, machine } = this.#parts
     this.#pass(chunk)
-    if (chunk.length > 0 && this.#replicaAnswer.isDescription)
-      link.current?.write(machine.endPreparation())
+    if (chunk.length > 0 && this.#replicaAnswer.isDescription) link.write(machine.endPreparation())
     this.wake()
   }
 
@@ -196,7 +219,7 @@ export class Forwarder {
     if (machine.isTerminated) return output.end()
     const next = machine.next()
     if (session.state === 'closed' && link.isShared) return
-    if (next !== null) this.#parts.link.current?.write(next)
+    if (next !== null) link.write(next)
     if (!machine.isReady) return
     this.wake()
     if (!machine.isIdle) return
@@ -237,7 +260,7 @@ export class Forwarder {
       isFailed: machine.isFailed,
     })
     const question = this.replicaBlock.question()
-    if (question !== null) link.current?.write(machine.askAfterBatch(question))
+    if (question !== null) link.write(machine.askAfterBatch(question))
   }
 
   textsOf(messages: Buffer): MessageTexts {

@@ -48,6 +48,10 @@ export interface LinkSource {
   refusalOf?(access: Access): MeshError | null
   /** @throws MeshError */
   take(request: LinkRequest): Promise<ServerLink>
+  /** Repeats the last `take` for this access without a wait; null if that cannot be done. */
+  takeAgain?(access: Access, receiver: LinkReceiver): ServerLink | null
+  /** The next connections have to be placed anew. */
+  forgetRoutes?(): void
   /** PeerId of the node beside the server of the last connection. Absent: the local node. */
   readonly servedBy?: string | undefined
   /** Checks that the server of the last connection has what a read must see. Absent: it has. */

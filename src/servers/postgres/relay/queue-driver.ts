@@ -24,8 +24,15 @@ export class QueueDriver {
     this.#mover = mover
   }
 
-  async run(): Promise<void> {
+  /** `needsOnlyConfirming`: the first messages fit the connection if its server is fresh enough. */
+  async run(needsOnlyConfirming: boolean): Promise<void> {
     const { session, machine, link, output } = this.#parts
+    if (needsOnlyConfirming) {
+      await this.#mover.confirm()
+      const isReady = link.current !== null && !link.isPinned && !this.#forwarder.isBusy()
+      const step = isReady && !link.isCancelled ? session.takeStep(true) : null
+      if (step?.kind === 'send') this.#forward(step.messages)
+    }
     while (session.hasSteps) {
       await this.#forwarder.untilReady()
       const step = session.takeStep(machine.isIdle)

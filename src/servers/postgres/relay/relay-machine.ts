@@ -6,6 +6,7 @@
  * sent and answered, and puts batches of its own between the client's: to set up a connection, and
  * to ask for the state of the session after a statement that may have changed it.
  */
+import { background } from '../../../base/background.ts'
 import type { LinkState } from '../../../engines/postgres/links/server-link.ts'
 import { StoredCode } from '../../../engines/postgres/statements/stored-code.ts'
 import { MessageWriter } from '../../../engines/postgres/wire/message-writer.ts'
@@ -16,6 +17,7 @@ import { lostWith } from './failures/lost-work.ts'
 import { ServerErrors } from './failures/server-errors.ts'
 import type { Listening } from './listening/listening.ts'
 import { ClientStatements } from './state/client-statements.ts'
+import { LeadingReset } from './state/leading-reset.ts'
 import { ReportedSettings } from './state/reported-settings.ts'
 import { SessionTracker, type Question } from './state/session-tracker.ts'
 import { StatementChecks } from './state/statement-checks.ts'
@@ -25,12 +27,9 @@ import { Responses } from './translation/responses.ts'
 import { Restores, runOwn } from './translation/restores.ts'
 import { PoolerRequests } from './pooler/pooler-requests.ts'
 import { SharedSession } from './pooler/shared-session.ts'
-import { settingsQuery } from './state/session-state.ts'
+import { COMMON_SETTINGS, settingsQuery } from './state/session-state.ts'
 
 const SYNC_MESSAGE = new MessageWriter().sync().take()
-/** Settings that drivers send, and that need no right. */
-const COMMON_SETTINGS =
-  /^(?:application_name|client_encoding|datestyle|timezone|extra_float_digits)$/i
 const STATE_LOST = lostWith('what a function may have left there')
 
 export interface RelayMachineDeps {
@@ -47,6 +46,8 @@ export interface RelayMachineDeps {
   readonly listening?: Listening
   /** Ends the session, because this state was lost with a pooler's server session. */
   readonly onStateLost?: (state: string) => void
+  /** Called when `next` may go on, after an answer that has come on another connection. */
+  readonly resume?: () => void
 }
 
 export class RelayMachine {
@@ -187,6 +188,7 @@ export class RelayMachine {
 
   /** Whether the client's messages may be sent. */
   get isReady(): boolean {
+    if (this.#tracker.reading !== null) return false
     return !this.#batches.isAwaited && this.#deps.listening?.isMoving !== true
   }
 
@@ -213,6 +215,34 @@ export class RelayMachine {
 
   /** Begins to use a connection. Returns what to send first, or null. */
   attach(link: LinkState): Buffer | null {
+    this.#use(link)
+    return this.#setUp(link) ?? this.next()
+  }
+
+  /** Whether settings and prepared statements are all that the session brings to a connection. */
+  get travelsLight(): boolean {
+    return this.#tracker.isKnown && this.channels.length === 0
+  }
+
+  /**
+   * Begins to use a connection whose reset can go with the first batch; otherwise returns null. The
+   * server reports settings only after that batch, so the reset must change none of them.
+   */
+  attachWithReset(link: LinkState): LeadingReset | null {
+    const mayLead = link.isDirect && this.travelsLight && this.#tracker.mustReset(link)
+    if (!mayLead || !this.reportedSettings.areKnown(link.reported)) return null
+    this.#use(link)
+    this.#tracker.handleLeadingReset(link)
+    return new LeadingReset(this.#tracker.settings, link.reported)
+  }
+
+  /** Takes the outcome of that reset. If it has failed, none of the client's statements has run. */
+  handleReset(hasSucceeded: boolean): void {
+    if (hasSucceeded) this.#tracker.handleSetUp(this.#link as LinkState)
+    else this.#tracker.forgetStatements()
+  }
+
+  #use(link: LinkState): void {
     this.#link = link
     this.#pooler = link.isShared ? this.#openPooler(link) : null
     this.#restores.followsDiscard = !link.isShared
@@ -221,7 +251,6 @@ export class RelayMachine {
     this.#responses.reset()
     this.#setUpError = null
     this.#deps.listening?.moveIn()
-    return this.#setUp(link) ?? this.next()
   }
 
   #openPooler(link: LinkState): PoolerRequests {
@@ -263,7 +292,7 @@ export class RelayMachine {
   next(): Buffer | null {
     const link = this.#link as LinkState
     const tracker = this.#tracker
-    if (this.isInTransaction) return null
+    if (this.isInTransaction || tracker.reading !== null) return null
     const step = this.#pooler?.hold.next() ?? null
     if (step !== null) return this.ask(step)
     tracker.handleTransactionEnd(link)
@@ -272,13 +301,26 @@ export class RelayMachine {
     const { listening } = this.#deps
     if (listening?.isMoving === true) return this.#moveListening(listening)
     const question = tracker.ask(link)
+    const isReading = this.#followReading()
     if (question !== null) return this.ask(question)
+    if (isReading) return null
     if (tracker.mustRestore) return this.#setUp(link)
     const mustMove = this.#isLeaving && this.pin === null
     this.#isLeaving = false
     if (!mustMove || listening === undefined) return null
     listening.moveOut(() => this.#responses.splitter.heldBytes === 0)
     return this.#moveListening(listening)
+  }
+
+  #followReading(): boolean {
+    const { reading } = this.#tracker
+    const goOn = (): void => {
+      if (this.#tracker.reading !== reading) return
+      this.#tracker.reading = null
+      this.#deps.resume?.()
+    }
+    background(reading?.then(goOn))
+    return reading !== null
   }
 
   #moveListening(listening: Listening): Buffer | null {

@@ -9,7 +9,7 @@ import type { StayReason } from '../../../queries/routing/core/stay-reasons.ts'
 import { writeForbidden } from '../../../query-protocol/core/client-rights.ts'
 import type { Activity, ClientSession, SessionDeps } from '../session.ts'
 import { guardedReceiver, UNEXPECTED } from '../unexpected.ts'
-import { NO_BYTES } from './client-batches.ts'
+import { endsBatch, lastTypeIn, NO_BYTES } from './client-batches.ts'
 import { endOfSession, lostWith } from './failures/lost-work.ts'
 import { CONFLICT_CODES } from './failures/replica-answer.ts'
 import { reportOf } from './failures/report.ts'
@@ -92,6 +92,7 @@ export class RelaySession implements ClientSession, LinkReceiver {
         source.handleSettings?.(reported)
       },
       onStateLost: (state) => this.#forwarder.end(lostWith(state)),
+      resume: guarded(() => this.#forwarder.settleIfQuiet(), this.#fail),
       processId,
       pin: () => link.pinIfAllowed(),
       listening,
@@ -106,6 +107,7 @@ export class RelaySession implements ClientSession, LinkReceiver {
       machine,
       listening,
       receiver,
+      delivery: session.delivery,
     })
     return { output, clock, source, link, session, machine, access, runs, listening, guard }
   }
@@ -157,25 +159,39 @@ export class RelaySession implements ClientSession, LinkReceiver {
     const { session, machine, link, access } = this.#parts
     const messages = session.takeDue(received, this.#isSplit)
     if (messages.length === 0) return
-    const isAdmitted = session.admit(hints, machine.isIdle)
-    if (isAdmitted && machine.isIdle) access.announce(messages)
-    const isReady = link.unpark(machine.isIdle) && isAdmitted && !this.#forwarder.isBusy()
-    const isWhole = this.#forwarder.portionOf(messages).length === messages.length
-    const isKnown = this.#forwarder.codeQuestion(messages) === null
-    if (isReady && isWhole && isKnown && access.fits(messages, machine.isIdle))
-      return this.#forwarder.toServer(messages)
+    const { isIdle } = machine
+    const isAdmitted = session.admit(hints, isIdle)
+    if (isAdmitted && isIdle) access.announce(messages)
+    const hasLink = link.unpark(isIdle) || (isAdmitted && this.#takeAgain(messages))
+    const fits =
+      hasLink && isAdmitted && this.#forwarder.takes(messages) && access.fits(messages, isIdle)
+    if (fits && access.isFresh(messages, isIdle)) return this.#forwarder.toServer(messages)
     session.enqueue({ messages, hints })
     // The first messages may wait while the client is read, so that its end is noticed.
     if (session.state === 'queueing') this.#parts.output.setReading(false)
-    this.#takeSteps()
+    this.#takeSteps(fits && isIdle && !link.isPinned)
   }
 
-  #takeSteps(): void {
-    if (this.#parts.session.startQueueing()) background(this.#driver.run(), this.#fail)
+  /** Replaces a connection that another session has taken. Returns whether the new one is ready. */
+  #takeAgain(messages: Buffer): boolean {
+    const { link, access, machine } = this.#parts
+    if (link.current !== null || !endsBatch(lastTypeIn(messages))) return false
+    if (!access.fits(messages, true) || !this.#mover.takeAgain(access.current)) return false
+    if (machine.isReady) this.#forwarder.reportSettings()
+    return machine.isReady
+  }
+
+  #takeSteps(needsOnlyConfirming = false): void {
+    if (this.#parts.session.startQueueing())
+      background(this.#driver.run(needsOnlyConfirming), this.#fail)
     this.#forwarder.wake()
   }
 
-  handleData(chunk: Buffer): void {
+  handleData(received: Buffer): void {
+    const chunk = this.#forwarder.afterReset(received)
+    if (chunk === null) return
+    if (!Buffer.isBuffer(chunk))
+      return this.#mover.leaveUnreset(chunk) ? this.#takeSteps() : this.handleLost('failed')
     const refusal = this.#forwarder.toClient(chunk)
     if (refusal === null) return
     if (this.#mover.leaveRefusing(refusal)) this.#takeSteps()
@@ -244,6 +260,7 @@ export class RelaySession implements ClientSession, LinkReceiver {
     const isRunning = !machine.isQuiet && machine.isReady
     link.isCancelled = session.needsLink && (!isRunning || machine.isBatchOpen)
     link.cancelWaits()
+    if (link.reset !== null) link.reset.isCancelled = isRunning
     if (isRunning) link.current?.cancel()
   }
 

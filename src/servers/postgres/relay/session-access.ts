@@ -91,6 +91,8 @@ export class SessionAccess {
 
   /** Returns the statements of texts in the messages that were last judged. */
   judged(texts: readonly string[] | null): Kinds {
+    const only = texts?.length === 1 ? this.#judged.get(texts[0] as string) : undefined
+    if (only !== undefined) return only
     const all = texts?.map(
       (sql) => this.#judged.get(sql) ?? this.#deps.source.statements.known([sql]),
     )
@@ -120,14 +122,20 @@ export class SessionAccess {
    */
   fits(messages: Buffer, isIdle: boolean): boolean {
     if (this.#isLimited || this.hasOldNow) return false
+    return this.#takesAll(isIdle) || this.#suits(messages, isIdle)
+  }
+
+  /** Whether the server is known to have all that those messages must see. */
+  isFresh(messages: Buffer, isIdle: boolean): boolean {
+    if (this.#takesAll(isIdle)) return true
+    return this.#deps.source.consistency?.isConfirmed() !== false || this.areSteps(messages)
+  }
+
+  #takesAll(isIdle: boolean): boolean {
     const { source, replica } = this.#deps
+    if (!isIdle && this.#isAtPrimary) return true
     // A transaction on a replica or a worker is judged even after a split has ended.
-    const takesAll = !source.isSplit() && source.isAtWorker !== true && replica() === null
-    if (takesAll || (!isIdle && this.#isAtPrimary)) return true
-    return (
-      this.#suits(messages, isIdle) &&
-      (source.consistency?.isConfirmed() !== false || this.areSteps(messages))
-    )
+    return replica() === null && source.isAtWorker !== true && !source.isSplit()
   }
 
   /** Whether the open transaction has a connection that takes anything. */

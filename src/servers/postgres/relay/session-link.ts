@@ -11,12 +11,14 @@ import {
   type ServerLink,
 } from '../../../engines/postgres/links/server-link.ts'
 import type { SessionDeps } from '../session.ts'
+import type { DeliveryMachine } from './failures/delivery-machine.ts'
 import { ServerRefusal } from './failures/report.ts'
 import { TOO_MANY_PINS } from './failures/server-errors.ts'
 import type { LinkSource } from './link-source.ts'
 import type { Listening } from './listening/listening.ts'
 import type { RelayMachine } from './relay-machine.ts'
 import type { Need } from './session-access.ts'
+import type { LeadingReset } from './state/leading-reset.ts'
 
 /** After a server has failed, a session waits this long for another one. */
 const RECOVERY_MS = 10_000
@@ -27,12 +29,15 @@ export interface SessionLinkDeps extends Pick<SessionDeps, 'inspection' | 'login
   readonly machine: RelayMachine
   readonly listening: Listening
   readonly receiver: LinkReceiver
+  readonly delivery: Pick<DeliveryMachine, 'isPlain'>
 }
 
 export class SessionLink {
   readonly #deps: SessionLinkDeps
   #receiver: ReplaceableReceiver
   current: ServerLink | null = null
+  /** The reset of the connection, until the server has confirmed it. */
+  reset: LeadingReset | null = null
   /** A replica gets one batch at a time, so that each can still go to the primary instead. */
   isOnReplica = false
   /** A Citus worker counts as a replica whose primary is the coordinator, but it takes writes. */
@@ -92,7 +97,7 @@ export class SessionLink {
 
   /** Takes a connection and sets it up. After a failure it waits for a server. @throws MeshError */
   async take(need: Need): Promise<void> {
-    const { inspection, machine } = this.#deps
+    const { inspection } = this.#deps
     const { signal } = this
     let link: ServerLink | null = null
     while (link === null)
@@ -108,14 +113,36 @@ export class SessionLink {
       link.release('clean')
       throw cancelledError()
     }
+    this.#attach(link, need)
+  }
+
+  /** Returns to the server that has last served this need, if a connection is free. Says whether. */
+  takeAgain(need: Need): boolean {
+    const { source, machine, delivery } = this.#deps
+    if (this.#isClosed || !delivery.isPlain || !machine.travelsLight) return false
+    const isAccess = need === 'read' || need === 'write'
+    const link = (isAccess ? source.takeAgain?.(need, this.#receiver) : null) ?? null
+    if (link !== null) this.#attach(link, need)
+    return link !== null
+  }
+
+  #attach(link: ServerLink, need: Need): void {
+    const { source, machine, delivery } = this.#deps
     this.current = link
     this.updatePin()
-    this.isOnWorker = this.#deps.source.isAtWorker === true
+    this.isOnWorker = source.isAtWorker === true
     this.isOnReplica = this.isOnWorker || (need !== 'write' && isStandby(link.state))
-    const first = machine.attach(link.state)
+    this.reset = delivery.isPlain ? machine.attachWithReset(link.state) : null
+    const first = this.reset === null ? machine.attach(link.state) : null
     if (first !== null) link.write(first)
     if (this.#failure !== null) this.#report('session-moved', this.#failure.peerId)
     this.#failure = null
+  }
+
+  /** Returns false when the server takes no more. */
+  write(messages: Buffer): boolean {
+    const due = this.reset?.pass(messages) ?? messages
+    return due.length === 0 || this.current?.write(due) !== false
   }
 
   /** With `pool=session`, a session keeps one connection to the primary. @throws MeshError */
@@ -166,7 +193,7 @@ export class SessionLink {
 
   /** Takes a parked connection back. Returns whether the client's messages may run on it. */
   unpark(beginsTransaction: boolean): boolean {
-    if (this.#isParked && this.current?.unpark() === false) this.current = null
+    if (this.#isParked && this.current?.unpark() === false) this.current = this.reset = null
     this.#isParked = false
     return this.current !== null && (!beginsTransaction || this.current.fits?.() !== false)
   }
@@ -183,7 +210,7 @@ export class SessionLink {
     const { machine } = this.#deps
     machine.leave()
     const question = machine.next()
-    if (question !== null) this.current?.write(question)
+    if (question !== null) this.write(question)
     return !machine.isReady
   }
 
@@ -229,7 +256,7 @@ export class SessionLink {
   }
 
   forget(): void {
-    this.current = null
+    this.current = this.reset = null
     this.#isParked = false
     this.#isPinned = false
     this.isWanted = false
@@ -237,6 +264,7 @@ export class SessionLink {
 
   /** The server has failed, so `take` waits for another, unless the session ends with it. */
   handleFailed(endsSession: boolean): void {
+    this.#deps.source.forgetRoutes?.()
     this.#failure ??= { atMs: this.#deps.inspection.clock.nowMs(), peerId: this.#servedBy }
     if (endsSession) this.#report('session-lost', this.#servedBy)
   }

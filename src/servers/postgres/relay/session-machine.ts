@@ -77,7 +77,7 @@ export class SessionMachine {
   admit(hints: Hints, isIdle: boolean): boolean {
     if (this.#state !== 'passing') return false
     this.#useHints(hints, isIdle)
-    return this.delivery.block === null
+    return this.delivery.block === null && !this.#refusals.isSkipping
   }
 
   #useHints(hints: Hints, isIdle: boolean): void {

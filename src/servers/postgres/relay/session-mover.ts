@@ -16,7 +16,7 @@ import {
 } from './failures/client-block.ts'
 import { FATE_REPORTS } from './failures/lost-work.ts'
 import { CONFLICT_CODES, isReplicaRefusal } from './failures/replica-answer.ts'
-import { asFatal, ServerRefusal } from './failures/report.ts'
+import { asFatal, isFatal, ServerRefusal } from './failures/report.ts'
 import type { Forwarder } from './forwarder.ts'
 import type { Need } from './session-access.ts'
 import type { SessionParts } from './session-parts.ts'
@@ -70,7 +70,7 @@ export class SessionMover {
     for (let questions = 0; questions < 2; questions++) {
       const question = this.#forwarder.codeQuestion(messages)
       if (question === null) return
-      link.current?.write(machine.ask(question))
+      link.write(machine.ask(question))
       await this.#forwarder.untilReady()
     }
   }
@@ -82,7 +82,7 @@ export class SessionMover {
     if (this.#hasLoss || current === null) return
     // Behind a transaction pooler, the question would not get the session's settings.
     if (link.isOnReplica && !(link.isShared && access.hasOwnIsolation)) {
-      current.write(machine.ask(isolationQuestion(current.state)))
+      link.write(machine.ask(isolationQuestion(current.state)))
       await this.#forwarder.untilReady()
       if (link.current === current && access.mayBeginHere) return
       access.hasOtherIsolation = link.current === current
@@ -167,6 +167,23 @@ export class SessionMover {
     return true
   }
 
+  /**
+   * Closes a connection whose reset has failed, so that the skipped messages go to the next.
+   * Returns false if they are not at hand.
+   */
+  leaveUnreset(error: ReportFields): boolean {
+    const { link, session, runs } = this.#parts
+    const { messages, isEmpty } = this.#forwarder.sent
+    link.isCancelled ||= link.reset?.isCancelled === true
+    link.release('broken')
+    if (messages === null || isEmpty) return false
+    session.delivery.handleSkipped(messages)
+    this.#forwarder.detach()
+    if (isFatal(error)) link.handleFailed(false)
+    runs.handleLost(undefined)
+    return true
+  }
+
   #mayLeave(): boolean {
     const { link, session } = this.#parts
     return link.isOnReplica && !link.isPinned && session.delivery.block === null
@@ -190,7 +207,7 @@ export class SessionMover {
   ): Promise<void> {
     const { machine, link, session, clock } = this.#parts
     session.delivery.handleMoved(this.#blockToReopen(refusal, next), cause)
-    link.current?.write(machine.ask({ sql: 'ROLLBACK', finish: () => undefined }))
+    link.write(machine.ask({ sql: 'ROLLBACK', finish: () => undefined }))
     await waitAtMost(clock, ROLLBACK_MS, this.#forwarder.untilReady())
     if (machine.isIdle) await this.#leave()
     if (link.current !== null) this.#forwarder.abandon()
@@ -204,7 +221,7 @@ export class SessionMover {
     const query = machine.reopenBlock(block, (error) => {
       outcome.isRefused ||= error !== null && error['C'] !== FAILED_ON_PURPOSE
     })
-    link.current?.write(query)
+    link.write(query)
     await this.#forwarder.untilReady()
     if (link.current !== null) this.#forwarder.reportSettings()
     if (refusal === null || !outcome.isRefused) return
@@ -258,8 +275,9 @@ export class SessionMover {
       if (maySwitch && link.current.switchTo?.(next === 'read' ? next : 'write') === true)
         access.current = next
       const isUnfit = next !== access.current || link.current.fits?.() === false
-      if (isUnfit || (await source.consistency?.confirm()) === false) await this.#leave()
+      await (isUnfit ? this.#leave() : this.confirm())
     }
+    if (link.current === null && this.takeAgain(need())) await this.confirm()
     // No placement checks a session that stays where it is.
     const isStaying = link.isPinned && machine.isIdle
     const refusal = isStaying ? source.refusalOf?.(asked === 'write' ? asked : 'read') : null
@@ -278,10 +296,27 @@ export class SessionMover {
       this.#forwarder.reportSettings()
   }
 
+  /** See `SessionLink.takeAgain`. The server has yet to be confirmed for a read. */
+  takeAgain(need: Need): boolean {
+    if (!this.#parts.link.takeAgain(need)) return false
+    this.#parts.access.current = need
+    this.#forwarder.replicaBlock.clear()
+    return true
+  }
+
+  /** Leaves a server that lacks what the next transaction must see. */
+  async confirm(): Promise<void> {
+    const { source } = this.#parts
+    if ((await source.consistency?.confirm()) !== false) return
+    source.forgetRoutes?.()
+    await this.#leave()
+  }
+
   /** @throws ServerRefusal unless the primary takes the settings that a replica has refused */
   async #handleSetUpError(error: ReportFields): Promise<void> {
-    const { link } = this.#parts
+    const { link, source } = this.#parts
     link.release('dirty')
+    source.forgetRoutes?.()
     // Such settings would fail each statement, also the one that resets them.
     if (!link.isOnReplica && WRONG_SETTING.test(error['C'] ?? ''))
       throw new ServerRefusal(asFatal(error))

@@ -3,19 +3,15 @@
  * to different servers, if their user may only read, or after a failure.
  */
 import { background } from '../../../base/background.ts'
-import { LruMap } from '../../../base/core/lru-map.ts'
 import { MeshError } from '../../../base/errors.ts'
-import { MOMENT } from '../../../engines/postgres/statements/code-text.ts'
 import { WRITE, type StatementKind } from '../../../engines/postgres/statements/statement-kinds.ts'
 import { StoredCode } from '../../../engines/postgres/statements/stored-code.ts'
-import { withoutValues } from '../../../engines/postgres/statements/without-values.ts'
 import { dependsOnStringSetting } from '../../../sql/lexer.ts'
+import { MOMENT, type Shape, shapeOf } from '../../../sql/postgres-shape.ts'
 import { marksOf } from './state/statement-text.ts'
 
 /** The code behind a statement's names may be replaced. Judging it again needs no parse. */
 const VALID_MS = 1_000
-const ENTRIES_MAX = 1024
-const CACHED_CHARACTERS_MAX = 8 << 20
 const WARM_UP_SQL = 'SELECT count(*) FROM pg_catalog.pg_class WHERE oid BETWEEN $1 AND $2'
 
 /**
@@ -40,7 +36,7 @@ type Parse = (sql: string, version: string | null) => Promise<readonly Statement
 
 export class StatementAccess {
   readonly #parse: Parse
-  readonly #known = new LruMap<Known>(ENTRIES_MAX, CACHED_CHARACTERS_MAX)
+  readonly #known = new WeakMap<Shape, Known>()
   /** The database's stored code, as far as the sessions have read it from the catalog. */
   readonly code = new StoredCode()
   #isWarm = false
@@ -72,8 +68,9 @@ export class StatementAccess {
     if (texts === null) return null
     const all: StatementKind[] = []
     for (const sql of texts) {
-      const known = this.#known.get(withoutValues(sql))
+      const known = this.#known.get(shapeOf(sql))
       if (known === undefined || known.validUntilMs < nowMs) return null
+      if (texts.length === 1) return known.kinds
       for (const kind of known.kinds) all.push(kind)
     }
     return all
@@ -84,23 +81,24 @@ export class StatementAccess {
     if (texts === null) return null
     const all: Array<readonly StatementKind[]> = []
     for (const text of texts) {
-      const sql = withoutValues(text)
-      const isOutdated = version !== null && this.#known.get(sql)?.version !== version
-      const kinds = (isOutdated ? null : this.valid([text])) ?? (await this.#find(sql, version))
+      const shape = shapeOf(text)
+      const isOutdated = version !== null && this.#known.get(shape)?.version !== version
+      const kinds = (isOutdated ? null : this.valid([text])) ?? (await this.#find(shape, version))
       if (kinds === null) return null
       all.push(kinds)
     }
     return all.flat()
   }
 
-  async #find(sql: string, version: string | null): Promise<Kinds> {
+  async #find(shape: Shape, version: string | null): Promise<Kinds> {
+    const sql = shape.text
     // The parser does not know the session's setting that decides where such statements end.
     if (dependsOnStringSetting(sql) && /;\s*\S/.test(sql)) return null
     try {
       const found = (await this.#parse(sql, version)).map((kind) => withMarks(kind, sql))
-      const isRefused = this.#known.get(sql)?.isRefused === true
+      const isRefused = this.#known.get(shape)?.isRefused === true
       const kinds = isRefused ? found.map(atPrimary) : found
-      this.#known.set(sql, {
+      this.#known.set(shape, {
         kinds,
         validUntilMs: performance.now() + VALID_MS,
         // A refusal may only mean that the catalog could not be read.
@@ -116,10 +114,10 @@ export class StatementAccess {
 
   /** Remembers that a replica has refused the text, so that it goes to the primary from now on. */
   handleRefused(text: string): void {
-    const sql = withoutValues(text)
-    const known = this.#known.get(sql)
+    const shape = shapeOf(text)
+    const known = this.#known.get(shape)
     if (known !== undefined)
-      this.#known.set(sql, { ...known, kinds: known.kinds.map(atPrimary), isRefused: true })
+      this.#known.set(shape, { ...known, kinds: known.kinds.map(atPrimary), isRefused: true })
   }
 }
 

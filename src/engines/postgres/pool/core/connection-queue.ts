@@ -43,6 +43,9 @@ export class Group {
   readonly limits: readonly Limit[]
   readonly #alwaysUsesReserve: boolean
   readonly waiters = new Set<Waiter>()
+  /** Those of them that have not just had a turn. Every second connection goes to one of these. */
+  readonly rested = new Set<Waiter>()
+  servesRested = false
   /** When it last got a connection, or began to wait. */
   servedMs = 0
   /** The limit that its waiters wait for; null if they only wait for their turn to log in. */
@@ -60,6 +63,16 @@ export class Group {
   get first(): Waiter | undefined {
     return this.waiters.values().next().value
   }
+
+  get next(): Waiter | undefined {
+    return (this.servesRested ? this.rested.values().next().value : undefined) ?? this.first
+  }
+
+  /** Returns the limit that has no room for another caller, or null. */
+  fullLimit(nowMs: number, isStalled = false): Limit | null {
+    const { limits, usesReserve } = this
+    return limits.find((one) => one.inUse >= one.max(nowMs, usesReserve, isStalled)) ?? null
+  }
 }
 
 export interface Slot {
@@ -70,6 +83,7 @@ export interface Slot {
 
 export interface Waiter {
   readonly sinceMs: number
+  readonly hadTurn?: boolean
   findIdle(): Slot | undefined
   /** False if only an open connection can serve it. */
   mayOpen(): boolean
@@ -91,6 +105,7 @@ export class ConnectionQueue {
   add(nowMs: number, group: Group, waiter: Waiter): void {
     if (group.waiters.size === 0) group.servedMs = nowMs
     group.waiters.add(waiter)
+    if (waiter.hadTurn !== true) group.rested.add(waiter)
     this.waiters++
     this.waiting.add(group)
     this.serve(nowMs)
@@ -98,6 +113,7 @@ export class ConnectionQueue {
 
   remove(group: Group, waiter: Waiter): void {
     if (group.waiters.delete(waiter)) this.waiters--
+    group.rested.delete(waiter)
     if (group.waiters.size === 0) this.waiting.delete(group)
   }
 
@@ -137,11 +153,9 @@ export class ConnectionQueue {
   }
 
   #serveFirst(nowMs: number, group: Group): boolean {
-    const { limits, usesReserve } = group
-    const waiter = group.first as Waiter
-    const isStalled = nowMs - group.servedMs >= PASSED_OVER_MS
-    group.blockedBy =
-      limits.find((one) => one.inUse >= one.max(nowMs, usesReserve, isStalled)) ?? null
+    const { limits } = group
+    const waiter = group.next as Waiter
+    group.blockedBy = group.fullLimit(nowMs, nowMs - group.servedMs >= PASSED_OVER_MS)
     if (group.blockedBy !== null) return false
     const idle = waiter.findIdle()
     if (idle === undefined && !waiter.mayOpen()) {
@@ -154,6 +168,7 @@ export class ConnectionQueue {
     this.set(nowMs, slot, idle === undefined ? 'opening' : 'used', limits)
     if (idle === undefined) this.#opening.add(slot)
     group.servedMs = nowMs
+    group.servesRested = waiter === group.first
     this.remove(group, waiter)
     waiter.grant(slot, replaced)
     return true

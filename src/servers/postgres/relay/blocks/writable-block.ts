@@ -2,7 +2,7 @@
  * A block that a plain BEGIN has opened may write at any time, so it must always be able to leave
  * its replica. Only what is known to allow that runs there. Anything else moves the block first.
  */
-import { MOMENT } from '../../../../engines/postgres/statements/code-text.ts'
+import { MOMENT } from '../../../../sql/postgres-shape.ts'
 import {
   ROLE_SETTING,
   type StatementKind,

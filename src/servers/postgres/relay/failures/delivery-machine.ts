@@ -4,7 +4,7 @@
  *
  *     sending ── lost with work ──▶ judging ── harmless ──▶ resending ── taken ──▶ sending
  *        │                             └── anything else: the client is told ──▶ sending
- *        └── refused by a replica ──▶ resending
+ *        └── refused by a replica, or skipped ──▶ resending
  */
 import type { ReportFields } from '../../wire/server-messages.ts'
 import type { LostBatches } from '../batches.ts'
@@ -91,6 +91,11 @@ export class DeliveryMachine {
     return this.#block
   }
 
+  /** Whether the next messages go out for the first time, and need no block to be reopened. */
+  get isPlain(): boolean {
+    return this.#losses === 0 && this.#block === null
+  }
+
   get isBlockLost(): boolean {
     return this.#block === FAILED_BLOCK
   }
@@ -138,6 +143,11 @@ export class DeliveryMachine {
   handleRefused(report: ReportFields, messages: Buffer, block: ReopenedBlock | null): void {
     this.#block = block
     this.#refusal = report
+    this.handleSkipped(messages)
+  }
+
+  /** The server has not run the messages. */
+  handleSkipped(messages: Buffer): void {
     this.#losses++
     this.#state = { name: 'resending', messages }
   }

@@ -14,6 +14,10 @@ export class Refusals {
   /** The status to report at the end of the refused batch; null while none is being skipped. */
   #status: 'I' | 'E' | null = null
 
+  get isSkipping(): boolean {
+    return this.#status !== null
+  }
+
   /** `isOpen` means that the client has yet to end the batch. */
   refuse(report: ReportFields, isOpen: boolean, isInBlock: boolean): Buffer {
     const status = isInBlock ? 'E' : 'I'

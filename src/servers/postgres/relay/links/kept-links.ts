@@ -20,6 +20,8 @@ export interface SessionConnection {
   readonly isWritable: boolean
   /** Parks the connection for later. The session must know all that it has left there. */
   readonly setAside: () => void
+  /** Returns the session's connection to the same server, or a free one; otherwise null. */
+  readonly again: () => SessionConnection | null
 }
 
 interface Place {
@@ -42,11 +44,8 @@ export class KeptLinks {
    */
   async open(target: Target, session: LinkReceiver, access: Access): Promise<SessionConnection> {
     const place = this.#placeAt(target, session)
-    if (place.kept?.isWritable === false && target.isPrimary) release(place)
-    const { kept } = place
-    place.kept = null
-    place.receiver.current = session
-    if (kept?.link.unpark() === true) return kept
+    const kept = takeKept(place, target.isPrimary)
+    if (kept !== null) return kept
     if (access === 'read' && target.isPrimary)
       try {
         return await this.#open(target, place, 'write')
@@ -77,7 +76,15 @@ export class KeptLinks {
   }
 
   async #open(target: Target, place: Place, access: Access): Promise<SessionConnection> {
-    const link = await target.open(place.receiver, access)
+    return this.#connectionOf(await target.open(place.receiver, access), place, access === 'write')
+  }
+
+  #connectionOf(link: ServerLink, place: Place, isWritable: boolean): SessionConnection {
+    const again = (): SessionConnection | null => {
+      const kept = takeKept(place, isWritable)
+      const next = kept === null ? (link.again?.() ?? null) : null
+      return next === null ? kept : this.#connectionOf(next, place, isWritable)
+    }
     const setAside = (): void => {
       place.kept = connection
       place.receiver.current = {
@@ -92,9 +99,17 @@ export class KeptLinks {
       if (this.#isClosed) release(place)
       else link.park()
     }
-    const connection = { link, isWritable: access === 'write', setAside }
+    const connection = { link, isWritable, setAside, again }
     return connection
   }
+}
+
+function takeKept(place: Place, mustBeWritable: boolean): SessionConnection | null {
+  if (place.kept?.isWritable === false && mustBeWritable) release(place)
+  const { kept } = place
+  place.kept = null
+  place.receiver.current = place.session
+  return kept?.link.unpark() === true ? kept : null
 }
 
 function release(place: Place, how: 'dirty' | 'broken' = 'dirty'): void {

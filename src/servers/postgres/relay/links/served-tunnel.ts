@@ -195,6 +195,7 @@ export class ServedTunnel implements TunnelHandler {
           reported: link.state.reported,
           processId: link.state.processId,
           ...(link.state.isShared && { isShared: true }),
+          ...(link.state.isDirect && { isDirect: true }),
           mayPin: link.mayPin(),
           isForSession: link.isForSession,
           ...(take.role !== undefined && { user: take.role.user, isPooled: true }),

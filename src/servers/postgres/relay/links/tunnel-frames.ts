@@ -65,6 +65,8 @@ export interface TakenBody {
   readonly isSingleUse?: boolean
   /** Whether the connection leads through a transaction pooler. */
   readonly isShared?: boolean
+  /** Whether it leads through no pooler at all. */
+  readonly isDirect?: boolean
 }
 
 const HEAD_BYTES = 5
@@ -120,8 +122,8 @@ export function takenFrame(taken: TakenBody): Buffer {
 }
 
 export function readTaken(body: Buffer): TakenBody {
-  const { id, reported, processId, mayPin, isForSession, user, isPooled, isSingleUse, isShared } =
-    readObject(body)
+  const { id, reported, processId, mayPin, isForSession, user, ...flags } = readObject(body)
+  const { isPooled, isSingleUse, isShared, isDirect } = flags
   const entries = Object.entries(typeof reported === 'object' && reported !== null ? reported : {})
   return {
     id: Number(id),
@@ -132,6 +134,7 @@ export function readTaken(body: Buffer): TakenBody {
     ...(isPooled === true && { isPooled }),
     ...(isSingleUse === true && { isSingleUse }),
     ...(isShared === true && { isShared }),
+    ...(isDirect === true && { isDirect }),
     reported: new Map(
       entries.filter((entry): entry is [string, string] => typeof entry[1] === 'string'),
     ),

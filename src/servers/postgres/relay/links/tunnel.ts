@@ -2,6 +2,7 @@
  * The near end of a stream to a peer's PostgreSQL server. It serves one session after the other,
  * each with a `TunnelLink` that the session uses like a local connection.
  */
+import type { CodeReading } from '../../../../engines/postgres/links/code-reading.ts'
 import {
   freshState,
   type LinkState,
@@ -50,6 +51,7 @@ export class Tunnel implements TunnelHandler, Asking {
   #isAsking = false
   #request: WaitingSession | null = null
   use = ''
+  #code: CodeReading | undefined
   /** The database and role of the request; null if it names no role. */
   #asRole: { readonly database: string; readonly user: string } | null = null
   /** When the connection was borrowed from the peer. */
@@ -93,11 +95,12 @@ export class Tunnel implements TunnelHandler, Asking {
   /** @throws MeshError ERR_PEER_UNREACHABLE, or the error of the peer's engine */
   async take(
     body: Omit<TakeBody, 'id'>,
-    session: Omit<WaitingSession, 'answer'>,
+    { code, ...session }: Omit<WaitingSession, 'answer'> & { readonly code: CodeReading },
     signal: AbortSignal,
   ): Promise<ServerLink> {
     const answer = Promise.withResolvers<ServerLink>()
     this.#request = { ...session, answer }
+    this.#code = code
     this.#others.add(this)
     const onAbort = guarded((): void => this.abort(signal.reason as Error))
     if (signal.aborted) onAbort()
@@ -154,7 +157,7 @@ export class Tunnel implements TunnelHandler, Asking {
     const request = this.#endRequest()
     this.#borrowedMs = this.#clock.nowMs()
     if (request !== null)
-      this.#assign(request, taken, freshState(new Map(taken.reported), taken), false)
+      this.#assign(request, taken, freshState(new Map(taken.reported), taken, this.#code), false)
     else {
       this.#stream.send(tunnelFrame(TunnelKind.release))
       this.#handleIdle(this)

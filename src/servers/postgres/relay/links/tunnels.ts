@@ -1,4 +1,6 @@
 /** Streams to the PostgreSQL servers of peers. Idle streams are pooled for the next session. */
+import { RecentMap } from '../../../../base/core/recent-map.ts'
+import { CodeReading } from '../../../../engines/postgres/links/code-reading.ts'
 import type { LinkReceiver, ServerLink } from '../../../../engines/postgres/links/server-link.ts'
 import { MeshError, notStarted } from '../../../../base/errors.ts'
 import type { Timer } from '../../../../base/time/clock.ts'
@@ -11,6 +13,7 @@ import { useOf, WaitingSessions } from './waiting-sessions.ts'
 /** Limit for the streams to one peer. Some wait for a connection that no session needs any more. */
 export const TUNNELS_MAX = 2 * SLOTS + PINNED_MAX
 const IDLE_MS = 60_000
+const READINGS_MAX = 1_000
 
 interface Peer {
   readonly open: Set<Tunnel>
@@ -27,6 +30,8 @@ interface Peer {
 export class Tunnels {
   readonly #deps: TunnelStreamsDeps
   readonly #peers = new Map<string, Peer>()
+  /** By peer and database. */
+  readonly #readings = new RecentMap<string, CodeReading>(READINGS_MAX)
   readonly counters = { opened: 0, taken: 0 }
 
   constructor(deps: TunnelStreamsDeps) {
@@ -44,13 +49,16 @@ export class Tunnels {
     signal: AbortSignal,
   ): Promise<ServerLink> {
     const peer = this.#peer(peerId)
+    const server = `${peerId} ${body.database}`
+    const code = this.#readings.get(server) ?? new CodeReading()
+    this.#readings.set(server, code)
     const slot = await peer.slots.acquire(signal)
     try {
       const tunnel =
         peer.waiting.takeLeft(useOf(body)) ??
         peer.idle.pop() ??
         (await this.#open(peerId, peer, signal))
-      const link = await tunnel.take(body, { receiver, slot }, signal)
+      const link = await tunnel.take(body, { receiver, slot, code }, signal)
       this.counters.taken++
       return link
     } catch (error) {

@@ -8,19 +8,20 @@ import { MeshError } from '../../../../base/errors.ts'
 import type { Database } from '../../../../databases/database.ts'
 import type { Access } from '../../../../engines/engine.ts'
 import type { PostgresEngine } from '../../../../engines/postgres/engine-options.ts'
-import type { ServerLink } from '../../../../engines/postgres/links/server-link.ts'
-import { withoutValues } from '../../../../engines/postgres/statements/without-values.ts'
+import type { LinkReceiver, ServerLink } from '../../../../engines/postgres/links/server-link.ts'
 import type { WorkerStatements } from '../../../../engines/postgres/statements/worker-statements.ts'
 import { refuseStrongReads, type Home } from '../../../../queries/placement/writer-choice.ts'
 import type { StayReason } from '../../../../queries/routing/core/stay-reasons.ts'
 import type { RouteReport } from '../../../../query-protocol/wire/types.ts'
 import { namesPlace, type RouteHints } from '../../../../sql/hints.ts'
+import { shapeOf } from '../../../../sql/postgres-shape.ts'
 import { KeptLinks, type SessionConnection } from '../links/kept-links.ts'
 import type { ServerTargets, TakeRequest } from '../links/server-targets.ts'
 import { localLinks, type LinkRequest, type LinkSource } from '../link-source.ts'
 import type { StatementAccess } from '../statement-access.ts'
-import { RoutedLink } from './routed-link.ts'
+import { type Fits, RoutedLink } from './routed-link.ts'
 import { SessionConsistency } from './session-consistency.ts'
+import { RECHECK_MS, type RecentChecks, SessionSplit, type Split } from './session-split.ts'
 import { sharedFactsOf, type SessionLogin } from './shared-facts.ts'
 import { cancelledError } from '../../../../engines/engine-errors.ts'
 import type { Activity } from '../../session.ts'
@@ -42,9 +43,8 @@ export interface MeshLinksDeps extends SessionLogin {
   readonly handleSettings: (settings: ReadonlyMap<string, string>) => void
 }
 
-/** Intervals for rechecking the load. A split session waits longer, so that it does not flap. */
-const RECHECK_MS = 250
-const RECHECK_SPLIT_MS = 3_000
+/** For this long, one session's review of a server stands for those of the others there. */
+const SHARED_REVIEW_MS = 25
 /**
  * A session that has run code stays at a busy server for this long, since leaving costs a query.
  */
@@ -55,6 +55,7 @@ const TRACES_STAY_MS = 1_000
 const SETTLED_MS = 5_000
 /** A session that avoided a lagging local replica tries it again after this time. */
 const DETOUR_MS = 1_000
+
 export class MeshLinks implements LinkSource {
   servedBy: string | undefined
   isAtWorker = false
@@ -65,8 +66,7 @@ export class MeshLinks implements LinkSource {
   readonly statements: StatementAccess
   readonly readerStatements: () => StatementAccess
   readonly blocks: NonNullable<LinkSource['blocks']>
-  /** Why reads that may move run at the present server; null if they have moved. */
-  stayReason: StayReason | null = null
+  readonly #stayReasons = new Map<string | undefined, StayReason | null>()
   readonly #kept = new KeptLinks()
   #isWritable = false
   /** See `ReadTimes.costMsOf`, for the current transaction. */
@@ -74,21 +74,22 @@ export class MeshLinks implements LinkSource {
   /** The statements within the session's recent blocks; `#expected` only while one begins. */
   #blockStatements = 1
   #expected: number | undefined
-  #isSplitIfCheap = true
-  #whyUnsplit: StayReason | null = null
   #chance = { seed: 0, untilMs: -Infinity }
   readonly consistency: SessionConsistency
   /** Whether the client has got its greeting. Until then, a connection reads no data. */
   hasGreeted = false
-  #isSplit = true
-  #hints: Partial<RouteHints> | null = null
-  #checkedAtMs = -Infinity
+  readonly #checks: Map<string, RecentChecks>
+  #split: SessionSplit | null = null
+  /** Repeats the last placement for each access, as long as it fits. */
+  readonly #routes = new Map<Access, (receiver: LinkReceiver) => ServerLink | null>()
+  #readsOutlastWrites = false
   /** While the local primary takes everything, its route holds until the next check. */
-  #localRoute: RouteReport | null = null
+  #local: { readonly route: RouteReport; readonly split: Split | undefined } | null = null
 
   constructor(deps: MeshLinksDeps) {
     this.#deps = deps
-    const { statements, readerStatements, isolation } = sharedFactsOf(deps)
+    const { statements, readerStatements, isolation, checks } = sharedFactsOf(deps)
+    this.#checks = checks
     this.statements = statements
     this.readerStatements = () => readerStatements
     this.consistency = new SessionConsistency(
@@ -131,15 +132,21 @@ export class MeshLinks implements LinkSource {
     consistency.isPrimaryFar = readTimes.questionMsOf(this.#owner) !== null
     const begins =
       consistency.isPrimaryFar &&
-      texts()?.some((sql) => statementsOf(withoutValues(sql))[0]?.form === 'begin') === true
+      texts()?.some((sql) => statementsOf(shapeOf(sql).text)[0]?.form === 'begin') === true
     this.#expected = begins ? this.#blockStatements : undefined
     this.#costMs = readTimes.costMsOf(this.#deps.database, texts, begins)
   }
 
   /** Why reads run at the local primary while statements are not classified; otherwise null. */
   get unsplitReason(): StayReason | null {
-    if (!this.#isSplit) return this.#whyUnsplit
-    return this.#costMs === 0 && !this.#isSplitIfCheap ? 'cheap' : null
+    const split = this.#split?.last
+    if (split?.isSplit === false) return split.whyUnsplit
+    return this.#costMs === 0 && split?.isSplitIfCheap === false ? 'cheap' : null
+  }
+
+  /** Why reads that may move run at the present server; null if they have moved. */
+  get stayReason(): StayReason | null {
+    return this.#stayReasons.get(this.servedBy) ?? null
   }
 
   close(): void {
@@ -147,28 +154,15 @@ export class MeshLinks implements LinkSource {
   }
 
   isSplit(): boolean {
-    const { inspection, database } = this.#deps
     const hints = this.#deps.hints()
-    const nowMs = inspection.clock.nowMs()
-    const recheckMs = this.#isSplit ? RECHECK_SPLIT_MS : RECHECK_MS
-    // Sharing must begin at once, because a queue builds up between two regular checks.
-    const hasBegun =
-      !this.#isSplit &&
-      hints.localOnly !== true &&
-      inspection.postgresServers.openSessions.isSharing(database)
-    if (hasBegun || hints !== this.#hints || nowMs - this.#checkedAtMs > recheckMs) {
+    if (hints !== this.#split?.hints) {
       // A session that asks for another place gives up its server.
-      if (hints !== this.#hints && namesPlace(hints) && placeOf(hints) !== placeOf(this.#hints))
+      if (namesPlace(hints) && placeOf(hints) !== placeOf(this.#split?.hints ?? null))
         this.#home.peerId = null
-      this.#hints = hints
-      this.#checkedAtMs = nowMs
-      this.#localRoute = null
-      const servers = inspection.postgresServers
-      this.#isSplit = servers.isSplit(database, hints)
-      this.#isSplitIfCheap = this.#isSplit && servers.isSplit(database, hints, 0)
-      this.#whyUnsplit = servers.openSessions.whyStays(database, inspection.peerId, hints)
+      this.#split = new SessionSplit(this.#deps, hints, this.#checks)
     }
-    return this.#costMs === 0 ? this.#isSplitIfCheap : this.#isSplit
+    const split = this.#split.current()
+    return this.#costMs === 0 ? split.isSplitIfCheap : split.isSplit
   }
 
   workers(): WorkerStatements | null {
@@ -194,6 +188,14 @@ export class MeshLinks implements LinkSource {
 
   refusalOf(access: Access): MeshError | null {
     return this.#deps.inspection.postgresServers.partitions.refusalOf(access)
+  }
+
+  takeAgain(access: Access, receiver: LinkReceiver): ServerLink | null {
+    return this.#routes.get(access)?.(receiver) ?? null
+  }
+
+  forgetRoutes(): void {
+    this.#routes.clear()
   }
 
   /** @throws MeshError */
@@ -230,6 +232,9 @@ export class MeshLinks implements LinkSource {
       : access === 'read' && !isDataless
         ? await consistency.forRead(hints)
         : { hints: placed }
+    this.#routes.delete(access)
+    const localRoute =
+      (this.#local?.split === this.#split?.last ? this.#local?.route : null) ?? null
     const opened = new Map<ServerLink, SessionConnection>()
     const request: TakeRequest = {
       costMs: this.#costMs,
@@ -247,7 +252,7 @@ export class MeshLinks implements LinkSource {
       hints: wishes.hints,
       reportedHints: !this.hasGreeted || isDataless || consistency.isStrict ? hints : undefined,
       after: wishes.after,
-      localRoute: role === undefined && !isExplaining() && !isSplit ? this.#localRoute : null,
+      localRoute: role === undefined && !isExplaining() && !isSplit ? localRoute : null,
       writers: {
         home: this.#home,
         isSession: true,
@@ -261,20 +266,13 @@ export class MeshLinks implements LinkSource {
     const { link, route, isDetour } = await (asksOwn
       ? this.#takeGreeted(request)
       : this.#servers.take(request))
-    handleRoute(route)
-    this.servedBy = route.executedBy.peerId
-    this.isAtWorker = isCitus(owner.cluster) && !owner.isCoordinatorAt(this.servedBy)
-    const isLocal = route.decision !== 'forward' && access === 'write'
-    this.#localRoute = isLocal && !this.isAtWorker && !this.isSplit() ? route : null
-    consistency.handleTaken(
-      access === 'read' ? { peerId: route.executedBy.peerId, hints: placed } : null,
-    )
     const { peerId } = route.executedBy
-    const connection = opened.get(link) as SessionConnection
+    this.isAtWorker = isCitus(owner.cluster) && !owner.isCoordinatorAt(peerId)
+    const isLocal = route.decision !== 'forward' && access === 'write'
+    const takesAll = isLocal && !this.isAtWorker && !this.isSplit()
+    this.#local = takesAll ? { route, split: this.#split?.last } : null
     const wasPrimary = owner.isPrimaryAt(peerId)
-    this.#isWritable = connection.isWritable
-    this.#explainStay(peerId)
-    if (isDetour && this.stayReason !== null) this.stayReason = 'replica-behind'
+    this.#explainStay(peerId, isDetour)
     const isAllowed = (wanted: Access): boolean => {
       if (isExplaining() || hints !== this.#deps.hints() || cluster !== owner.cluster) return false
       if (!inspection.postgresServers.partitions.allows(wanted)) return false
@@ -282,37 +280,50 @@ export class MeshLinks implements LinkSource {
       // Once the split ends, statements are not classified, so writes would reach this server.
       return (!isSplit || this.isSplit()) && wasPrimary === owner.isPrimaryAt(peerId)
     }
-    const checkFor = (wanted: Access, isMovable: boolean): (() => boolean) => {
-      const isOutdone = isMovable ? this.#reviewer(peerId, link, isDetour) : null
+    const checkFor = (wanted: Access, isMovable: boolean): Fits => {
+      const isOutdone = isMovable ? this.#reviewer(peerId, isDetour) : null
       const takenMs = inspection.clock.nowMs()
-      return () => {
+      return (hasTraces) => {
         if (!isAllowed(wanted)) return false
-        if (isOutdone !== null) return !isOutdone()
+        if (isOutdone !== null) return !isOutdone(hasTraces)
         // Another writer, or a shorter way to this one, may have come.
-        const mayRemain = route.decision !== 'forward' || link.state.mayHaveTraces
+        const mayRemain = route.decision !== 'forward' || hasTraces
         return mayRemain || inspection.clock.nowMs() - takenMs <= SETTLED_MS
       }
     }
     const fits = checkFor(access, access === 'read' && !asksOwn && cluster === null)
     // To leave a far primary and take it again would cost a round trip.
-    return new RoutedLink(connection, consistency, fits, (wanted) => {
-      if (
-        !consistency.isPrimaryFar ||
-        cluster !== null ||
-        !connection.isWritable ||
-        !isAllowed(wanted)
-      )
-        return null
-      const session = { ...this.#sessionOn(link), random: this.#random() }
+    const refit = (wanted: Access, hasTraces: boolean): Fits | null => {
+      if (!consistency.isPrimaryFar || cluster !== null) return null
+      if (!this.#isWritable || !isAllowed(wanted)) return null
+      const session = { ...this.#sessionOn(hasTraces), random: this.#random() }
       if (inspection.postgresServers.openSessions.copyFor(session, wanted) !== peerId) return null
+      this.forgetRoutes()
       consistency.handleTaken(wanted === 'read' ? { peerId, hints } : null)
       return checkFor(wanted, wanted === 'read')
-    })
+    }
+    const use = (connection: SessionConnection): ServerLink => {
+      handleRoute(route)
+      this.servedBy = peerId
+      this.#isWritable = connection.isWritable
+      consistency.handleTaken(access === 'read' ? { peerId, hints: placed } : null)
+      if (access === 'write' && !this.#readsOutlastWrites) this.#routes.delete('read')
+      if (access === 'read') this.#readsOutlastWrites = consistency.mayReturnAfterWrite(hints)
+      return new RoutedLink(connection, consistency, fits, refit)
+    }
+    const first = opened.get(link) as SessionConnection
+    if (about === undefined && cluster === null && !isDetour && !link.isForSession)
+      this.#routes.set(access, (asking) => {
+        const isValid = asking === receiver && owner === this.#owner && owner.copyAt(peerId)?.ready
+        const next = isValid === true && fits(false) ? first.again() : null
+        return next && use(next)
+      })
+    return use(first)
   }
 
-  #sessionOn(link: ServerLink): OpenSession {
+  #sessionOn(hasTraces: boolean): OpenSession {
     // The question for traces at the primary would use up what a block saves at a replica.
-    const isDearToLeave = this.#isWritable && link.state.mayHaveTraces
+    const isDearToLeave = this.#isWritable && hasTraces
     const hints = this.consistency.hintsFor(this.#deps.hints())
     return {
       database: this.#deps.database,
@@ -323,26 +334,25 @@ export class MeshLinks implements LinkSource {
   }
 
   /** Returns the check before each transaction whether another copy should have the reads. */
-  #reviewer(peerId: string, link: ServerLink, isDetour: boolean): () => boolean {
+  #reviewer(peerId: string, isDetour: boolean): (hasTraces: boolean) => boolean {
     const { clock, postgresServers: servers } = this.#deps.inspection
     const takenMs = clock.nowMs()
     let dueMs = takenMs + (isDetour && this.#owner.local !== null ? DETOUR_MS : RECHECK_MS)
     let [reviewedCostMs, wasBlock] = [this.#costMs, this.#expected !== undefined]
     let chance = this.#chance
     let isOutdone = false
-    return () => {
+    return (hasTraces) => {
       const nowMs = clock.nowMs()
-      const [session, costMs] = [this.#sessionOn(link), this.#costMs]
+      const [session, costMs] = [this.#sessionOn(hasTraces), this.#costMs]
       const isCheapHere = costMs === 0 && this.#owner.local !== null
-      if (!isCheapHere && (!link.state.mayHaveTraces || nowMs - takenMs > TRACES_STAY_MS))
+      if (!isCheapHere && (!hasTraces || nowMs - takenMs > TRACES_STAY_MS))
         isOutdone ||= servers.openSessions.shouldMove(session, { peerId, leavesFor: 'queue' })
-      const isDue =
-        nowMs >= dueMs ||
+      const hasChanged =
         (costMs < Infinity && wasBlock !== (this.#expected !== undefined)) ||
         costMs > 2 * reviewedCostMs ||
         reviewedCostMs > 2 * costMs ||
         servers.readTimes.slownessOf(this.#owner, peerId) !== null
-      if (isOutdone || !isDue) return isOutdone
+      if (isOutdone || (nowMs < dueMs && !hasChanged)) return isOutdone
       // The spread keeps the sessions of a pool from moving all at once.
       dueMs = nowMs + RECHECK_MS * (1 + Math.random())
       reviewedCostMs = costMs
@@ -351,8 +361,16 @@ export class MeshLinks implements LinkSource {
       const leavesFor = chance === this.#chance ? 'better' : 'any'
       chance = this.#chance
       this.#kept.renew()
-      this.#explainStay(peerId)
+      const isCommon = costMs === Infinity && leavesFor === 'better' && !hasChanged && !isDetour
+      const stays = isCommon && !this.consistency.isStrict ? this.#split?.recent.stays : undefined
+      const stay = stays?.get(peerId)
+      if (stay !== undefined && nowMs - stay.atMs < SHARED_REVIEW_MS) {
+        this.#stayReasons.set(peerId, stay.reason)
+        return false
+      }
+      const reason = this.#explainStay(peerId)
       isOutdone = servers.openSessions.shouldMove({ ...session, random }, { peerId, leavesFor })
+      if (!isOutdone) stays?.set(peerId, { atMs: nowMs, reason })
       return isOutdone
     }
   }
@@ -367,14 +385,12 @@ export class MeshLinks implements LinkSource {
     return createRandom(this.#chance.seed)
   }
 
-  #explainStay(peerId: string): void {
+  #explainStay(peerId: string, isDetour = false): StayReason | null {
     const { inspection, database, hints } = this.#deps
-    this.stayReason = inspection.postgresServers.openSessions.whyStays(
-      database,
-      peerId,
-      hints(),
-      this.#costMs,
-    )
+    const { openSessions } = inspection.postgresServers
+    const reason = openSessions.whyStays(database, peerId, hints(), this.#costMs)
+    this.#stayReasons.set(peerId, isDetour && reason !== null ? 'replica-behind' : reason)
+    return reason
   }
 
   get #servers(): Pick<ServerTargets, 'take'> {

@@ -3,15 +3,17 @@ import type { ServerLink } from '../../../../engines/postgres/links/server-link.
 import type { SessionConnection } from '../links/kept-links.ts'
 import type { SessionConsistency } from './session-consistency.ts'
 
+/** Whether the next transaction may run at the server. See `LinkState.mayHaveTraces`. */
+export type Fits = (hasTraces: boolean) => boolean
 /** Returns the check for another access; null if that needs another connection. */
-type Refit = (access: Access) => (() => boolean) | null
+type Refit = (access: Access, hasTraces: boolean) => Fits | null
 
 /** Wraps a link, and tells the session whether its target still fits. */
 export class RoutedLink implements ServerLink {
   readonly #link: ServerLink
   readonly #consistency: SessionConsistency
   readonly #setAside: () => void
-  #fits: () => boolean
+  #fits: Fits
   readonly #refit: Refit
   readonly state: ServerLink['state']
   readonly isForSession: boolean
@@ -19,7 +21,7 @@ export class RoutedLink implements ServerLink {
   constructor(
     { link, setAside }: SessionConnection,
     consistency: SessionConsistency,
-    fits: () => boolean,
+    fits: Fits,
     refit: Refit,
   ) {
     this.#consistency = consistency
@@ -32,11 +34,11 @@ export class RoutedLink implements ServerLink {
   }
 
   fits(): boolean {
-    return this.#fits()
+    return this.#fits(this.state.mayHaveTraces)
   }
 
   switchTo(access: Access): boolean {
-    const fits = this.#refit(access)
+    const fits = this.#refit(access, this.state.mayHaveTraces)
     this.#fits = fits ?? this.#fits
     return fits !== null
   }

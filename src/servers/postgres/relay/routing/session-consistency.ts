@@ -92,6 +92,11 @@ export class SessionConsistency {
     return doubt?.then((lacks) => (this.#lacksSeen = lacks)) ?? null
   }
 
+  /** Whether `confirm` alone can tell that the last reads' server still serves after a write. */
+  mayReturnAfterWrite(hints: Partial<RouteHints>): boolean {
+    return !this.#lacksSeen && this.#owner().consistencyOf(hints) !== 'eventual'
+  }
+
   /** The session has a new connection: for reads at this server, or else for writes. */
   handleTaken(server: ReadServer | null): void {
     this.#server = server

@@ -9,6 +9,7 @@
  */
 import type { PreparedStatement } from '../../../../engines/postgres/links/server-link.ts'
 import { marksOf, type TextMarks } from './statement-text.ts'
+import { afterName, textAt } from '../../../../engines/postgres/wire/message-fields.ts'
 import { MessageWriter } from '../../../../engines/postgres/wire/message-writer.ts'
 import { MESSAGE_HEAD_BYTES } from '../../../../engines/postgres/wire/message-splitter.ts'
 
@@ -164,8 +165,7 @@ export class ClientStatements {
     message: Buffer,
     { batch, after, describer }: Required<Pick<Awaited, 'batch' | 'after' | 'describer'>>,
   ): Statement {
-    const textStart = message.indexOf(0, MESSAGE_HEAD_BYTES) + 1
-    const sql = message.toString('utf8', textStart, message.indexOf(0, textStart))
+    const sql = textAt(message, afterName(message, MESSAGE_HEAD_BYTES))
     const saved = this.isFull ? NO_BYTES : Buffer.from(message)
     const marks = marksOf(sql)
     const statement = {
@@ -216,7 +216,8 @@ export class ClientStatements {
 
   /** Handles ParseComplete or CloseComplete. Returns the message that it answers. */
   handleAcknowledged(): Awaited | undefined {
-    const awaited = this.#awaited.shift()
+    // `shift` calls into V8's runtime.
+    const awaited = this.#awaited.length === 1 ? this.#awaited.pop() : this.#awaited.shift()
     if (awaited === undefined || awaited.name === null || awaited.isOurs) return awaited
     const { name, statement } = awaited
     this.#unchecked.delete(name)

@@ -1,3 +1,5 @@
+import { IN_HOT_STANDBY } from '../../../../engines/postgres/links/server-link.ts'
+
 /** Tracks the settings that a client knows, and those that its server connection has reported. */
 export class ReportedSettings {
   #ofClient = new Map<string, string>()
@@ -42,6 +44,13 @@ export class ReportedSettings {
     })
     if (changed.length > 0) this.#ofClient = new Map(reported)
     return changed
+  }
+
+  /** Whether the client knows all these settings, apart from the server's role. */
+  areKnown(reported: ReadonlyMap<string, string>): boolean {
+    for (const name of reported.keys())
+      if (this.#ofClient.get(name) !== reported.get(name) && name !== IN_HOT_STANDBY) return false
+    return true
   }
 
   /** The client's `application_name`. */

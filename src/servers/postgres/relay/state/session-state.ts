@@ -28,8 +28,10 @@ export const UNREADABLE_VALUE = '?'
 /** `lastval()` fails if it has no value, so a block passes it on in a local setting. */
 const READ_LASTVAL = `DO 'BEGIN PERFORM pg_catalog.set_config(''reedbase_relay.lastval'', pg_catalog.lastval()::pg_catalog.text, true); EXCEPTION WHEN insufficient_privilege THEN PERFORM pg_catalog.set_config(''reedbase_relay.lastval'', ''${UNREADABLE_VALUE}'', true); WHEN OTHERS THEN NULL; END'`
 
-/** Returns the version of the stored code, a space, and `lastval()` if it has a value. */
-export const LASTVAL_QUERY = `${READ_LASTVAL}; SELECT pg_catalog.concat(${CODE_VERSION}, ' ', pg_catalog.current_setting('reedbase_relay.lastval', true))`
+/** Asks for the version of the stored code if wanted, a space, and `lastval()` if it has one. */
+export function lastvalQuery(withVersion: boolean): string {
+  return `${READ_LASTVAL}; SELECT pg_catalog.concat(${withVersion ? CODE_VERSION : "''"}, ' ', pg_catalog.current_setting('reedbase_relay.lastval', true))`
+}
 
 /** State that pins a session to its connection. The first match is reported. */
 const PINS = {
@@ -120,15 +122,23 @@ export function readState(value: string): SessionState {
 /** Settings that need the rights of the login's own user, and so come last. */
 const LAST = ['session_authorization', 'role']
 
+/** Settings that drivers send, and that need no right. */
+export const COMMON_SETTINGS =
+  /^(?:application_name|client_encoding|datestyle|timezone|extra_float_digits)$/i
+
 /** Returns the query that applies the settings: equal for equal settings, empty for none. */
 export function settingsQuery(settings: ReadonlyMap<string, string>): string {
-  const first = [...settings.keys()].filter((name) => !LAST.includes(name)).sort()
-  return [...first, ...LAST.filter((name) => settings.has(name))]
-    .map((name) => {
-      const value = settings.get(name) as string
-      return `SELECT pg_catalog.set_config(${quote(name)}, ${quote(value)}, false)`
-    })
+  return inOrder(settings)
+    .map(([name, value]) => configStatement(name, value))
     .join('; ')
+}
+
+export function inOrder(settings: ReadonlyMap<string, string>): Array<[string, string]> {
+  return [...settings].sort(([a], [b]) => LAST.indexOf(a) - LAST.indexOf(b) || (a < b ? -1 : 1))
+}
+
+export function configStatement(name: string, value: string): string {
+  return `SELECT pg_catalog.set_config(${quote(name)}, ${quote(value)}, false)`
 }
 
 /** Returns a connection to the settings of its login. */

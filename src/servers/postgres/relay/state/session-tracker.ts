@@ -10,12 +10,16 @@ import {
   type LinkState,
 } from '../../../../engines/postgres/links/server-link.ts'
 import { Effect } from '../../../../engines/postgres/statements/code-map.ts'
-import { CODE_QUERY, type StoredCode } from '../../../../engines/postgres/statements/stored-code.ts'
+import {
+  CODE_QUERY,
+  type StoredCode,
+  VERSION_QUERY,
+} from '../../../../engines/postgres/statements/stored-code.ts'
 import { keptByPooler } from '../pooler/carried-settings.ts'
 import type { ClientStatements } from './client-statements.ts'
 import {
-  LASTVAL_QUERY,
   lastvalAnswer,
+  lastvalQuery,
   lastvalStatement,
   readState,
   RESET_QUERY,
@@ -25,7 +29,6 @@ import {
   type SessionState,
 } from './session-state.ts'
 import { isStateTag, type TextMarks } from './statement-text.ts'
-import { VERSION_QUERY } from '../../../../engines/postgres/statements/stored-code.ts'
 
 /** A query of the relay's own. `finish` takes its value, or null if the server refused it. */
 export interface Question {
@@ -38,6 +41,8 @@ const NAMES_MAX = 4_000
 /** Limit for the settings that are tracked by name for a session. */
 const SETTING_NAMES_MAX = 512
 export const UNREPORTED = 'state that the server does not report'
+/** Stands for the user of a connection until its reset has succeeded. */
+const SOMEBODY = {}
 
 export class SessionTracker {
   readonly #statements: ClientStatements
@@ -56,6 +61,10 @@ export class SessionTracker {
   #mayHaveState = false
   #hasWritten = false
   #hasLoadedCode = false
+  #hasAskedLastval = false
+  #hasSharedReading = false
+  /** The reading of the code's version that the session waits for, together with others. */
+  reading: Promise<unknown> | null = null
   /** When the last of them ended, as a step of `CodeReading`. */
   #endedStep = Infinity
   /** Whether those statements ran on a connection that is lost. */
@@ -150,6 +159,7 @@ export class SessionTracker {
 
   handleText(marks: TextMarks, link: LinkState): void {
     this.#endedStep = Infinity
+    this.#hasAskedLastval = this.#hasSharedReading = false
     if (marks.changesState) this.#mustAsk = true
     if (marks.hasLocalSet) this.#hasLocalSet = true
     if (marks.hasLastingState) this.#hasLastingState = true
@@ -234,7 +244,7 @@ export class SessionTracker {
   }
 
   handleTransactionEnd(link: LinkState): void {
-    if (this.#endedStep === Infinity) this.#endedStep = ++link.code.step
+    if (this.#endedStep === Infinity) this.#endedStep = link.code.nextStep()
     this.#isHiddenSettingReset = false
     this.#hasLocalSet = false
   }
@@ -250,13 +260,13 @@ export class SessionTracker {
     // A transaction pooler would pass the question to any of its server sessions.
     if (link.isShared && this.#mustAsk) this.#code.doubt()
     if (this.isKnown || link.isShared) {
-      this.#forgetStatements()
+      this.forgetStatements()
       return null
     }
     // Only a session that leaves reads the code: a migration changes it with each statement.
     if (this.#isLeaving && this.#needsCode) return this.#loadCode()
     if (!this.#hasRunNoCode) return this.#askState(link)
-    return this.#hasWritten ? this.#askLastval() : this.#askVersion(link)
+    return this.#askVersion(link)
   }
 
   get #needsCode(): boolean {
@@ -280,7 +290,8 @@ export class SessionTracker {
     return isCurrent || this.#hasLoadedCode
   }
 
-  #forgetStatements(): void {
+  /** Also for statements that the server has skipped. */
+  forgetStatements(): void {
     this.#mustAsk = false
     this.#isLeaving = false
     this.#mayHaveState = false
@@ -299,36 +310,32 @@ export class SessionTracker {
     if (!this.#isInDoubt) return false
     if (this.#names.size > 0 && !this.#hasLoadedCode) return this.#loadCode()
     const isLost = this.#has(Effect.leavesState)
-    this.#forgetStatements()
+    this.forgetStatements()
     return isLost
   }
 
-  /** Returns null if another session has read the known version after these statements. */
-  #askVersion({ code }: LinkState): Question | null {
-    const { latest } = code
-    if (latest !== null && latest.step > this.#endedStep && this.#code.hasVersion(latest.version)) {
-      this.#forgetStatements()
+  /** Makes sure that the statements have run the code of the map, and saves `lastval()`. */
+  #askVersion({ code, isDirect }: LinkState): Question | null {
+    const read = code.versionAfter(this.#endedStep)
+    const isCurrent = read !== null && this.#code.hasVersion(read)
+    if (!isCurrent && isDirect && !this.#hasSharedReading) this.reading = code.read()
+    this.#hasSharedReading = true
+    const asksVersion = !isCurrent && this.reading === null
+    const asksLastval = this.#hasWritten && !this.#hasAskedLastval && this.#has(Effect.usesSequence)
+    if (!asksVersion && !asksLastval) {
+      if (isCurrent) this.forgetStatements()
       return null
     }
-    const { map } = this.#code
-    const step = ++code.step
+    this.#hasAskedLastval ||= asksLastval
+    const [{ map }, step] = [this.#code, code.nextStep()]
     return {
-      sql: VERSION_QUERY,
-      finish: (version) => {
-        if (version !== null) code.latest = { version, step }
-        if (version === null || this.#isBasedOn(version, map)) this.#forgetStatements()
-      },
-    }
-  }
-
-  #askLastval(): Question {
-    const { map } = this.#code
-    return {
-      sql: LASTVAL_QUERY,
+      sql: asksLastval ? lastvalQuery(asksVersion) : VERSION_QUERY,
       finish: (value) => {
-        const [version, lastValue = UNREADABLE_VALUE] = value?.split(' ') ?? []
-        this.#handleLastValue(lastValue === '' ? null : lastValue)
-        if (version === undefined || this.#isBasedOn(version, map)) this.#forgetStatements()
+        const [version = null, lastValue = UNREADABLE_VALUE] = value?.split(' ') ?? []
+        if (asksLastval) this.#handleLastValue(lastValue === '' ? null : lastValue)
+        if (!asksVersion) return
+        code.add(step, version)
+        if (version === null || this.#isBasedOn(version, map)) this.forgetStatements()
       },
     }
   }
@@ -351,7 +358,7 @@ export class SessionTracker {
         if (state === null || this.#isBasedOn(state.version, map)) {
           this.#hasHiddenSetting ||= this.#has(Effect.hidesSetting)
           this.#hasLastingState ||= this.#has(Effect.lasts)
-          this.#forgetStatements()
+          this.forgetStatements()
         } else this.#mayHaveState = true
         if (state !== null) this.#handleState(state, link)
         else {
@@ -406,16 +413,24 @@ export class SessionTracker {
     return new Map([...settings, ...missing])
   }
 
-  /**
-   * Returns the queries that make the connection this session's, often none. The server resets it
-   * after any other user.
-   */
+  /** The server resets a connection after any other user. */
+  mustReset(link: LinkState): boolean {
+    if (link.user !== this) return link.user !== null
+    return link.mayHaveTraces && link !== this.#sequencesOn && !isStandby(link)
+  }
+
+  /** Records that a `LeadingReset` comes before all else on the connection. */
+  handleLeadingReset(link: LinkState): void {
+    handleDiscarded(link)
+    this.#hasLastValue = this.#mustRestore = false
+    link.user = SOMEBODY
+    link.settings = this.#settings
+  }
+
+  /** Returns the queries that make the connection this session's, often none. */
   setUp(link: LinkState): string[] {
-    const isOwn = link.user === this
-    const hasOwnSequences = isOwn && link === this.#sequencesOn
-    const mustReset = isOwn
-      ? link.mayHaveTraces && !hasOwnSequences && !isStandby(link)
-      : link.user !== null
+    const mustReset = this.mustReset(link)
+    this.#hasLastValue &&= !mustReset && link.user === this && link === this.#sequencesOn
     const mustSet = mustReset || link.settings !== this.#settings
     // The last user's timeouts must not end the reset.
     const hasObstacles = mustReset
@@ -428,25 +443,26 @@ export class SessionTracker {
     }
     const applied = link.isShared ? settingsQuery(keptByPooler(this.#values)) : this.#settings
     if (mustSet && applied !== '') queries.push(applied)
-    this.#hasLastValue &&= hasOwnSequences && !mustReset
     this.#mustRestore = false
-    link.user = this
+    link.user = mustReset ? SOMEBODY : this
     // The settings are unknown until the server has run the queries.
     link.settings = queries.length > 0 ? null : this.#settings
     return queries
   }
 
   handleSetUp(link: LinkState): void {
+    link.user = this
     link.settings = this.#settings
   }
 
   handleLost(): void {
+    this.reading = null
     this.#isInDoubt = this.#mayHaveState || this.#names.size > 0
     this.#isLeaving = false
     this.#hasLoadedCode = false
     // An INSERT may have changed the value unseen.
     if (this.#isInDoubt) this.#lastValue = null
-    else this.#forgetStatements()
+    else this.forgetStatements()
     this.#mustAsk = false
     this.#isAsking = false
     this.#mustRestore = false

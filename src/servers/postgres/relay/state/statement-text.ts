@@ -2,15 +2,14 @@
  * Reads from a client's text when to ask the server for the state of its session, and which names
  * the text has used. The text decides only about state that the server does not report.
  */
-import { LruMap } from '../../../../base/core/lru-map.ts'
 import {
   LASTING_FUNCTIONS,
   namesIn,
   settingsIn,
 } from '../../../../engines/postgres/statements/code-text.ts'
-import { withoutValues } from '../../../../engines/postgres/statements/without-values.ts'
 import { dependsOnStringSetting, SqlLexer } from '../../../../sql/lexer.ts'
 import { nameValue } from '../../../../sql/quoting.ts'
+import { perShape, shapeOf } from '../../../../sql/postgres-shape.ts'
 import { withoutComments } from '../../../../sql/statements.ts'
 
 export interface TextMarks {
@@ -94,14 +93,10 @@ export const UNKNOWN_TEXT: TextMarks = {
   borrowsColumns: false,
 }
 
-const cached = new LruMap<TextMarks>(1_000, 4 << 20)
+const marksOfShape = perShape(readMarks)
 
 export function marksOf(text: string): TextMarks {
-  if (text.length > SEARCHED_CHARACTERS_MAX) return readMarks(text)
-  const shared = withoutValues(text)
-  let marks = cached.get(shared)
-  if (marks === undefined) cached.set(shared, (marks = readMarks(shared)))
-  return marks
+  return text.length > SEARCHED_CHARACTERS_MAX ? readMarks(text) : marksOfShape(shapeOf(text))
 }
 
 export function readMarks(text: string): TextMarks {
@@ -164,7 +159,7 @@ function markStatement(
   if (command === 'execute' || command === 'fetch') marks.borrowsColumns = true
   if (runsNoCode) return
   const names = command === 'do' ? namesIn(sql) : words.map((word) => word.toLowerCase())
-  marks.names = [...marks.names, ...names, ...calls]
+  marks.names = [...new Set([...marks.names, ...names, ...calls])]
   markWords(marks, words)
 }
 

@@ -1,6 +1,10 @@
 /** Records a client's messages, and adds what its present server connection needs for them. */
 import type { LinkState } from '../../../../engines/postgres/links/server-link.ts'
-import { likelyTextAt, textAt } from '../../../../engines/postgres/wire/message-fields.ts'
+import {
+  afterName,
+  likelyTextAt,
+  textAt,
+} from '../../../../engines/postgres/wire/message-fields.ts'
 import {
   MESSAGE_HEAD_BYTES,
   messageEnd,
@@ -147,7 +151,7 @@ export class Requests {
   }
 
   #bind(messages: Buffer, body: number): void {
-    const nameAt = messages[body] === 0 ? body + 1 : messages.indexOf(0, body) + 1
+    const nameAt = afterName(messages, body)
     this.#boundName = likelyTextAt(messages, nameAt, this.#boundName)
     const statement = this.#use(this.#boundName)
     if (!this.#handleRun(statement?.marks ?? UNKNOWN_TEXT))
@@ -253,5 +257,5 @@ function asksForShape(following: Buffer, name: string): boolean {
   if (following[0] === FrontendMessage.describe)
     return following[body] === OF_STATEMENT && textAt(following, body + 1) === name
   if (following[0] !== FrontendMessage.bind || name !== '') return false
-  return following[following.indexOf(0, body) + 1] === 0
+  return following[afterName(following, body)] === 0
 }

@@ -31,10 +31,12 @@ function open() {
     server: new ServerLife(() => watch),
     pool: pool as unknown as ClientPool,
     termsOf: () => Promise.resolve(null),
+    code: { ask: () => Promise.resolve(null), roundTripMs: () => 0 },
     isForSession: false,
     cancel: () => Promise.resolve(true),
   })
-  const borrow = (receiver: HeldReceiver) => links.borrow(receiver, () => Promise.resolve(on))
+  const borrow = (receiver: HeldReceiver) =>
+    links.borrow(receiver, { acquire: () => Promise.resolve(on), mayServe: () => true })
   return { links, borrow, watch }
 }
 

@@ -1,9 +1,9 @@
 import fc from 'fast-check'
 import { parse } from 'libpg-query'
 import { expect, it } from 'vitest'
-import { MOMENT } from '../../../../../src/engines/postgres/statements/code-text.ts'
+import { readFacts } from '../../../../../src/engines/postgres/statements/statement-facts.ts'
 import { readKinds } from '../../../../../src/engines/postgres/statements/statement-kinds.ts'
-import { withoutValues } from '../../../../../src/engines/postgres/statements/without-values.ts'
+import { MOMENT, shapeOf } from '../../../../../src/sql/postgres-shape.ts'
 import { readMarks } from '../../../../../src/servers/postgres/relay/state/statement-text.ts'
 
 /** `?` stands for a value, and `~` for a gap. */
@@ -13,6 +13,7 @@ const TEMPLATES = [
   'WITH w AS (DELETE FROM t WHERE a =~? RETURNING *)~TABLE w',
   'INSERT~INTO t VALUES (?, $1)~',
   'UPDATE t SET~a = ?',
+  'SELECT 1,2,?,?, ?,?::d,~?,g(?) FROM t1.u2 WHERE a$1=? AND é1 IN(1,2,3,?,?,?~)',
   'SELECT set_config~(?, ?, ?)',
   'SELECT U&"set\\005fconfig"(?, ?, ?)',
   'SELECT "current_setting"(?) FROM t',
@@ -41,7 +42,13 @@ const statement = fc.constantFrom(...TEMPLATES).chain((template) => {
 })
 
 async function analyse(sql: string) {
-  return { kinds: readKinds(await parse(sql)), marks: readMarks(sql), isTimed: MOMENT.test(sql) }
+  const tree: unknown = await parse(sql)
+  return {
+    kinds: readKinds(tree),
+    facts: readFacts(tree),
+    marks: readMarks(sql),
+    isTimed: MOMENT.test(sql),
+  }
 }
 
 it('leaves all that the full analysis finds', async () => {
@@ -49,8 +56,8 @@ it('leaves all that the full analysis finds', async () => {
   let shared = 0
   for (const sql of fc.sample(texts, { seed: 1, numRuns: 3_000 })) {
     const [full] = await Promise.allSettled([analyse(sql)])
-    if (full.status === 'rejected' || withoutValues(sql) === sql) continue
-    expect(await analyse(withoutValues(sql)), sql).toEqual(full.value)
+    if (full.status === 'rejected' || shapeOf(sql).text === sql) continue
+    expect(await analyse(shapeOf(sql).text), sql).toEqual(full.value)
     shared++
   }
   expect(shared).toBeGreaterThan(500)
@@ -58,5 +65,6 @@ it('leaves all that the full analysis finds', async () => {
 
 it('is the same for other literals and trace comments', () => {
   const sent = (n: number) => `SELECT "t"."a" FROM "t" WHERE b = ${n} AND c = 'x${n}' /*id='${n}'*/`
-  expect(withoutValues(sent(1))).toBe(withoutValues(sent(234)))
+  expect(shapeOf(sent(1))).toBe(shapeOf(sent(234)))
+  expect(shapeOf('SELECT a IN (1,2,3,4,5)')).toBe(shapeOf('SELECT a IN (6,5,4,3,2,1)'))
 })

@@ -1,0 +1,98 @@
+/**
+ * Statements for PostgreSQL that differ only in their literals and comments have one shape, and are
+ * analysed once. Whoever learns something about a shape keeps it in a `WeakMap`, so that the bound
+ * on the shapes holds for all of it.
+ */
+import { LruMap } from '../base/core/lru-map.ts'
+import { dependsOnStringSetting, SqlLexer } from './lexer.ts'
+
+export interface Shape {
+  /** SQL of the same kind, which is never sent. It keeps its values if one of them may matter. */
+  readonly text: string
+}
+
+/** Words that the server reads as a time, by the clock of the transaction. */
+export const MOMENT = /\b(?:now|today|tomorrow|yesterday)\b/i
+/** In other commands a string may be code, or the value of a setting. */
+const COMMAND = /^(?:SELECT|WITH|VALUES|INSERT|UPDATE|DELETE|MERGE|BEGIN|COMMIT|ROLLBACK)$/
+/** The strings of these functions name settings or hold SQL. An escape could spell such a name. */
+const TAKES_STRINGS = /set_config|current_setting|crosstab|connectby|xpath_table|u&/i
+/** Such a string is a time, or a function may run it. */
+const MATTERS = new RegExp(`${MOMENT.source}|\\bset\\b|${TAKES_STRINGS.source}`, 'i')
+const DECIMAL = /^[\d.]+$/
+/** No syntax needs a longer list of literals. */
+const LISTED_MAX = 4
+const CHARACTERS_MAX = 64 << 10
+
+const shapes = new LruMap<Shape>(4_096, 4 << 20)
+/** These are kept apart, so that a bulk load displaces no other shape. */
+const longShapes = new LruMap<Shape>(64, 8 << 20)
+/** A text with parameters is likely to come again as it is, which saves its scan. */
+const repeated = new LruMap<Shape>(1_024, 1 << 20)
+const takesStrings = perShape((text) => TAKES_STRINGS.test(text))
+/** A statement is looked up several times on its way. */
+let last = { sql: '', shape: { text: '' } }
+
+export function shapeOf(sql: string): Shape {
+  if (sql !== last.sql) last = { sql, shape: find(sql) }
+  return last.shape
+}
+
+/** Returns a function that runs `analyse` once for each shape. */
+export function perShape<Found>(analyse: (text: string) => Found): (shape: Shape) => Found {
+  const known = new WeakMap<Shape, Found>()
+  return (shape) => {
+    let found = known.get(shape)
+    if (found === undefined) known.set(shape, (found = analyse(shape.text)))
+    return found
+  }
+}
+
+function find(sql: string): Shape {
+  if (sql.length > CHARACTERS_MAX) return recordOf(sql, longShapes)
+  if (!sql.includes('$1')) return scan(sql)
+  let shape = repeated.get(sql)
+  if (shape === undefined) repeated.set(sql, (shape = scan(sql)))
+  return shape
+}
+
+function scan(sql: string): Shape {
+  const shape = recordOf(withoutValues(sql) ?? sql)
+  return takesStrings(shape) ? recordOf(sql) : shape
+}
+
+function recordOf(text: string, records = shapes): Shape {
+  let shape = records.get(text)
+  if (shape === undefined) records.set(text, (shape = { text }))
+  return shape
+}
+
+function withoutValues(sql: string): string | null {
+  if (dependsOnStringSetting(sql) || sql.includes('\0')) return null
+  const lexer = new SqlLexer(sql, 'postgres')
+  let [text, copied, isFirst, listed] = ['', 0, true, 0]
+  while ((isFirst ? lexer.nextWithComments() : lexer.nextAfterNames()) !== null) {
+    const { kind } = lexer
+    if (!lexer.isClosed) return null
+    if (kind !== 'comment') {
+      if (isFirst && !COMMAND.test(lexer.keyword)) return null
+      isFirst = lexer.isMark(';')
+    }
+    if (kind === 'string' && MATTERS.test(lexer.text)) return null
+    const blank = blankFor(lexer)
+    if (blank === null) continue
+    const before = sql.slice(copied, lexer.start)
+    listed = kind === 'comment' ? 0 : before === ',' || before === ', ' ? listed + 1 : 1
+    if (listed <= LISTED_MAX) text += before + blank
+    copied = lexer.end
+  }
+  text += sql.slice(copied)
+  return text.length > CHARACTERS_MAX ? null : text
+}
+
+/** Null keeps the token. Spaces keep a replacement from joining its neighbours. */
+function blankFor(token: SqlLexer): string | null {
+  if (token.kind === 'comment') return ' '
+  if (token.kind === 'number') return DECIMAL.test(token.text) ? ' 1 ' : null
+  return token.kind === 'string' && token.text.startsWith("'") ? " '' " : null
+}
