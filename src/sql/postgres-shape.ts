@@ -23,19 +23,27 @@ const DECIMAL = /^[\d.]+$/
 /** No syntax needs a longer list of literals. */
 const LISTED_MAX = 4
 const CHARACTERS_MAX = 64 << 10
+const RECENT_MAX = 16
 
 const shapes = new LruMap<Shape>(4_096, 4 << 20)
 /** These are kept apart, so that a bulk load displaces no other shape. */
 const longShapes = new LruMap<Shape>(64, 8 << 20)
-/** A text with parameters is likely to come again as it is, which saves its scan. */
-const repeated = new LruMap<Shape>(1_024, 1 << 20)
 const takesStrings = perShape((text) => TAKES_STRINGS.test(text))
-/** A statement is looked up several times on its way. */
-let last = { sql: '', shape: { text: '' } }
+/** A statement is looked up several times on its way. Comparing costs less than a hash. */
+const recent = Array.from({ length: RECENT_MAX }, () => ({ sql: '', shape: { text: '' } }))
+let newest = 0
+let lastLong: Shape = { text: '' }
 
 export function shapeOf(sql: string): Shape {
-  if (sql !== last.sql) last = { sql, shape: find(sql) }
-  return last.shape
+  if (sql.length > CHARACTERS_MAX)
+    return (lastLong = sql === lastLong.text ? lastLong : recordOf(sql, longShapes))
+  for (let age = 0; age < RECENT_MAX; age++) {
+    const known = recent[(newest + age) % RECENT_MAX]
+    if (known?.sql === sql) return known.shape
+  }
+  const shape = scan(sql)
+  recent[(newest = (newest || RECENT_MAX) - 1)] = { sql, shape }
+  return shape
 }
 
 /** Returns a function that runs `analyse` once for each shape. */
@@ -46,14 +54,6 @@ export function perShape<Found>(analyse: (text: string) => Found): (shape: Shape
     if (found === undefined) known.set(shape, (found = analyse(shape.text)))
     return found
   }
-}
-
-function find(sql: string): Shape {
-  if (sql.length > CHARACTERS_MAX) return recordOf(sql, longShapes)
-  if (!sql.includes('$1')) return scan(sql)
-  let shape = repeated.get(sql)
-  if (shape === undefined) repeated.set(sql, (shape = scan(sql)))
-  return shape
 }
 
 function scan(sql: string): Shape {

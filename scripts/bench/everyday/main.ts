@@ -7,6 +7,8 @@ import { RELEASED_VERSIONS } from '../../../test/released/recordings.ts'
 import { readFlags, refuse } from '../../flags.ts'
 import { CHECKOUT } from '../../lab/lab-node.ts'
 import { withOtherBuild } from '../other-build.ts'
+import { LOADS } from './cost-loads.ts'
+import { type CostResult, CostSite } from './cost.ts'
 import { compare, type Comparison } from './rounds.ts'
 import { type Row, ROWS } from './rows.ts'
 import { Site, startServer } from './site.ts'
@@ -18,14 +20,16 @@ Runs everyday statements through this checkout and the last release, in interlea
 Needs a quiet machine, and: apt-get install postgresql pgbouncer
 
   --against BUILD  a built checkout, or one of ${RELEASED_VERSIONS.join(', ')} (default ${LAST_RELEASE})
+  --cost           compare the CPU time for a statement with PgBouncer's instead (Linux)
   --only TEXT      only the rows whose name has this text
   --rounds N       rounds for each row (default 5)
-  --check          exit with 1 if a row is more than 20 % slower
+  --check          exit with 1 if a row is more than 20 % slower, or misses a target of --cost
   --json           print the results as JSON`
 
 const { values: flags } = readFlags(usage, {
   options: {
     against: { type: 'string', default: LAST_RELEASE },
+    cost: { type: 'boolean', default: false },
     only: { type: 'string', default: '' },
     rounds: { type: 'string', default: '5' },
     check: { type: 'boolean', default: false },
@@ -33,11 +37,15 @@ const { values: flags } = readFlags(usage, {
   },
 })
 const rounds = Number(flags.rounds)
-const rows = ROWS.filter(({ name }) => name.toLowerCase().includes(flags.only.toLowerCase()))
+const isChosen = ({ name }: Pick<Row, 'name'>): boolean =>
+  name.toLowerCase().includes(flags.only.toLowerCase())
+const rows = ROWS.filter(isChosen)
+const offered = flags.cost ? LOADS : ROWS
 if (!Number.isInteger(rounds) || rounds < 1) refuse('--rounds takes a whole number above 0')
-if (rows.length === 0)
-  refuse(`no row has "${flags.only}" in its name:\n${ROWS.map(({ name }) => name).join('\n')}`)
+if (!offered.some(isChosen))
+  refuse(`no row has "${flags.only}" in its name:\n${offered.map(({ name }) => name).join('\n')}`)
 if (postgresBin === null) refuse('this bench needs PostgreSQL: apt-get install postgresql')
+if (flags.cost && pgbouncerBin === null) refuse('--cost needs: apt-get install pgbouncer')
 
 type Result = Pick<Row, 'name' | 'unit'> & Comparison
 
@@ -82,13 +90,33 @@ async function measureAll(otherBuild: string): Promise<Result[]> {
   return results
 }
 
+async function measureCosts(): Promise<CostResult[]> {
+  await using cleanUp = new AsyncDisposableStack()
+  const site = new CostSite()
+  await site.start(CHECKOUT, cleanUp)
+  const results: CostResult[] = []
+  for (const load of LOADS.filter(isChosen)) {
+    interrupt.signal.throwIfAborted()
+    for (const result of await site.compare(load, rounds)) {
+      const cells = Object.entries(result.figures).map(
+        ([name, value]) =>
+          `${name} ${value.toFixed(2)}${result.missed.includes(name) ? ' MISSED' : ''}`,
+      )
+      print(result.name, cells.join(', '))
+      results.push(result)
+    }
+  }
+  return results
+}
+
 // The servers would outlive a process that a signal ends at once.
 const interrupt = new AbortController()
 for (const signal of ['SIGINT', 'SIGTERM']) process.on(signal, () => interrupt.abort())
 try {
-  const results = await withOtherBuild(flags.against, measureAll)
+  const results = await (flags.cost ? measureCosts() : withOtherBuild(flags.against, measureAll))
   if (flags.json) process.stdout.write(`${JSON.stringify(results)}\n`)
-  if (flags.check && results.some(({ isSlower }) => isSlower)) process.exitCode = 1
+  const fails = results.some((one) => ('missed' in one ? one.missed.length > 0 : one.isSlower))
+  if (flags.check && fails) process.exitCode = 1
 } catch (error) {
   if (!interrupt.signal.aborted) throw error
   process.exitCode = 130

@@ -57,7 +57,7 @@ export class SessionAccess {
   /** Whether those messages call `set_config(…, true)`. */
   setsConfig = false
   /** The kinds of their statements, which the shared cache may drop while they run. */
-  readonly #judged = new Map<string, Kinds>()
+  #judged: (sql: string) => Kinds | undefined = () => undefined
   #mayWrite = false
   /** Set while a read-only block goes on at the primary after it has read `now()` on a replica. */
   hasOldNow = false
@@ -91,11 +91,9 @@ export class SessionAccess {
 
   /** Returns the statements of texts in the messages that were last judged. */
   judged(texts: readonly string[] | null): Kinds {
-    const only = texts?.length === 1 ? this.#judged.get(texts[0] as string) : undefined
-    if (only !== undefined) return only
-    const all = texts?.map(
-      (sql) => this.#judged.get(sql) ?? this.#deps.source.statements.known([sql]),
-    )
+    const only = texts?.length === 1 ? this.#judged(texts[0] as string) : undefined
+    if (only) return only
+    const all = texts?.map((sql) => this.#judged(sql) ?? this.#deps.source.statements.known([sql]))
     return all?.every((kinds) => kinds !== null) === true ? all.flat() : null
   }
 
@@ -163,13 +161,13 @@ export class SessionAccess {
     const { source, textsOf } = this.#deps
     const texts = textsOf(messages).named ?? []
     this.setsConfig = kinds?.some(({ setsConfig }) => setsConfig) === true
-    this.#judged.clear()
-    for (const sql of texts) {
-      const known = texts.length === 1 ? kinds : source.statements.known([sql])
-      if (known === null) return null
-      this.#judged.set(sql, known)
+    if (texts.length === 1) {
+      this.#judged = (sql) => (sql === texts[0] ? kinds : undefined)
+      return kinds
     }
-    return kinds
+    const known = new Map(texts.map((sql) => [sql, source.statements.known([sql])]))
+    this.#judged = (sql) => known.get(sql)
+    return [...known.values()].includes(null) ? null : kinds
   }
 
   #mustAskIsolation(kinds: Kinds): boolean {

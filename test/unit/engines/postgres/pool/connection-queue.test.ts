@@ -118,3 +118,20 @@ it('leaves a part of a CONNECTION LIMIT, but fills a small one for a stalled que
   expect(shares(false)).toEqual([1, 2, 4, 30])
   expect(shares(true)).toEqual([1, 2, 5, 30])
 })
+
+it('gives every second connection to a caller that has not just had a turn', () => {
+  let max = 0
+  const [queue, group] = [new ConnectionQueue(() => Infinity), new Group([new Limit(() => max)])]
+  let order = ''
+  for (const name of 'ABCDab')
+    queue.add(0, group, {
+      sinceMs: 0,
+      hadTurn: name < 'a',
+      findIdle: () => undefined,
+      mayOpen: () => true,
+      grant: () => (order += name),
+    })
+  max = 6
+  queue.serve(0)
+  expect(order).toBe('AaBbCD')
+})

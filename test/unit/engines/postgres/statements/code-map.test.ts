@@ -29,8 +29,8 @@ it.each([
   ['SELECT local_tenant(1, 2), rename(1)', 'runs escapes tiesTransaction hidesLocalSetting'],
   ['SELECT tenant(1)', 'runs leavesState tiesTransaction'],
   ['SELECT enter (1)', 'runs leavesState pins hidesSetting tiesTransaction'],
-  ['INSERT INTO orders', 'runs leavesState pins'],
-  ['SELECT "order"()', 'runs leavesState pins'],
+  ['INSERT INTO orders', 'runs leavesState pins usesSequence'],
+  ['SELECT "order"()', 'runs leavesState pins usesSequence'],
   ['TABLE locker', 'locks'],
   ['TABLE standbys', 'asksOwnServer'],
   ['TABLE cached_again', 'needsPrimary'],
@@ -42,4 +42,25 @@ it.each([
 
 it('lists the settings that the code names', () => {
   expect(map.settingNames).toEqual(['app.tenant'])
+})
+
+it.each([
+  ['new.at = now()', false],
+  ["UPDATE totals SET n = n + 1; PERFORM pg_notify('set', 'x')", false],
+  ["IF new.n < 0 THEN RAISE 'do not; set it'; END IF", false],
+  ['IF true THEN /* update t */ RESET work_mem; END IF', true],
+  ['FOR r IN SELECT FROM t FOR UPDATE LOOP SET ROLE a; END LOOP', true],
+  ['FOR r IN EXECUTE q LOOP END LOOP', true],
+  ['DEALLOCATE ALL', true],
+  ['PERFORM helper()', true],
+  ['DELETE FROM ruled', true],
+])('a trigger with "%s" may do anything: %s', (body, runs) => {
+  const withTrigger = new CodeMap([
+    ['volatile', 'pg_notify', null],
+    ['function', 'helper', 'SELECT 1'],
+    ['write', 'ruled', ''],
+    ['trigger', 'touch', `BEGIN ${body}; RETURN new; END`],
+    ['fires', 'items', 'touch('],
+  ])
+  expect((withTrigger.effectsOf(['items'], true) & Effect.runs) !== 0).toBe(runs)
 })

@@ -1,0 +1,137 @@
+/** Two clients of a node take turns on its only connection. */
+import { mkdtemp, rm } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import pg from 'pg'
+import { afterAll, afterEach, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
+import { PooledLink } from '../../../../../src/engines/postgres/links/pooled-link.ts'
+import { createNode, type OperatedNode } from '../../../../../src/index.ts'
+import { ServerTargets } from '../../../../../src/servers/postgres/relay/links/server-targets.ts'
+import { freePort } from '../../../../support/processes/free-port.ts'
+import { until } from '../../../../support/processes/nodes.ts'
+import { postgresBin, TestServer } from '../../../../support/processes/postgres.ts'
+
+const touch = (body: string) => `CREATE OR REPLACE FUNCTION touch() RETURNS trigger
+  LANGUAGE plpgsql AS $$ BEGIN ${body}; RETURN new; END $$`
+
+describe.skipIf(postgresBin === null)('a connection that passes to another client', () => {
+  let server: TestServer
+  let folder: string
+  let node: OperatedNode
+  let port: number
+
+  beforeAll(async () => {
+    server = await TestServer.create()
+    await server.sql(`CREATE TABLE items AS SELECT 1 AS n, now() AS at;
+      CREATE VIEW shown AS TABLE items; CREATE TABLE notes (id serial, tenant text);
+      ${touch('NULL')};
+      CREATE TRIGGER touch BEFORE UPDATE ON items FOR EACH ROW EXECUTE FUNCTION touch()`)
+    folder = await mkdtemp(join(tmpdir(), 'reedbase-handover-'))
+    port = await freePort()
+    node = await createNode({
+      name: 'app',
+      dataDir: folder,
+      listen: '127.0.0.1:0',
+      postgres: { listen: `127.0.0.1:${port}` },
+      databases: { shop: server.url('postgres', '?connections=2') },
+    })
+  })
+  afterEach(() => vi.restoreAllMocks())
+  afterAll(async () => {
+    await node.stop('the test is over')
+    await server.remove()
+    await rm(folder, { recursive: true })
+  })
+
+  async function open() {
+    const client = new pg.Client({ host: '127.0.0.1', port, user: 'mesh', database: 'shop' })
+    await client.on('error', () => undefined).connect()
+    onTestFinished(() => client.end())
+    return async (text: string, values: unknown[] = []) =>
+      (await client.query<unknown[]>({ text, values, rowMode: 'array' })).rows?.[0]?.[0]
+  }
+
+  function watchWrites(): () => string[] {
+    const spy = vi.spyOn(PooledLink.prototype, 'write')
+    return () => spy.mock.calls.map(([messages]) => messages.toString())
+  }
+
+  it('is reset in the round trip of the statement, which cannot undo that', async () => {
+    const [one, two] = [await open(), await open()]
+    await two("SET app.tenant = 'two'")
+    await one("SET app.tenant = 'one'")
+    const writes = watchWrites()
+    await expect(two('SELECT 1 / 0')).rejects.toMatchObject({ code: '22012' })
+    expect(writes()).toEqual([expect.stringMatching(/DISCARD ALL[^]*1 \/ 0/)])
+    expect(await two('SHOW app.tenant')).toBe('two')
+  })
+
+  it('needs no placement while it is free', async () => {
+    const [one, two] = [await open(), await open()]
+    const placed = vi.spyOn(ServerTargets.prototype, 'take')
+    await until('a handover without a placement', async () => {
+      await one('SHOW work_mem')
+      // Meanwhile the first client's turn ends.
+      await server.sql('SELECT pg_sleep(0.01)')
+      placed.mockClear()
+      await two('SHOW work_mem')
+      return placed.mock.calls.length === 0
+    })
+    expect(await two('SELECT pg_backend_pid()')).toBe(await one('SELECT pg_backend_pid()'))
+  })
+
+  it.each([
+    ['a query', "''", []],
+    ['a batch', '$1', ['']],
+  ])('runs %s once, and elsewhere, if the reset fails', async (_, empty, values) => {
+    await server.sql('TRUNCATE notes')
+    const [one, two] = [await open(), await open()]
+    await two("SET app.tenant = 'two'")
+    const pid = await two('SELECT pg_backend_pid()')
+    await one("SET app.tenant = 'one'")
+    await one('SHOW app.tenant')
+    const spy = vi.spyOn(PooledLink.prototype, 'write')
+    spy.mockImplementationOnce(function (this: PooledLink, messages) {
+      const broken = messages.toString('latin1').replace('DISCARD ALL', 'DISCARD ILL')
+      return this.write(Buffer.from(broken, 'latin1'))
+    })
+    const insert = `INSERT INTO notes (tenant) VALUES (current_setting('app.tenant') || ${empty})`
+    expect(await two(`${insert} RETURNING pg_backend_pid()`, values)).not.toBe(pid)
+    expect(await server.sql("SELECT string_agg(tenant, ' ') FROM notes")).toBe('two')
+  })
+
+  it('runs nothing for a client whose role has gone', async () => {
+    await server.sql('TRUNCATE notes; CREATE ROLE stays; CREATE ROLE goes')
+    const [one, two] = [await open(), await open()]
+    await two('SET ROLE goes')
+    await one('SET ROLE stays')
+    await server.sql('DROP ROLE goes')
+    await expect(two('INSERT INTO notes DEFAULT VALUES')).rejects.toThrow('"goes" does not exist')
+    expect(await server.sql('SELECT count(*) FROM notes')).toBe('0')
+  })
+
+  it('costs no scan of the settings after an ordinary trigger, and keeps lastval()', async () => {
+    await server.sql(touch('new.at = now(); INSERT INTO notes DEFAULT VALUES'))
+    const [one, two] = [await open(), await open()]
+    const writes = watchWrites()
+    await one('UPDATE items SET n = n + 1')
+    await two('SELECT 1')
+    expect(writes().join()).not.toContain('pg_settings')
+    expect(await one('SELECT lastval()')).toBe(await server.sql('SELECT max(id) FROM notes'))
+  })
+
+  it.each([
+    ['items', "SET work_mem = '7MB'"],
+    ['shown', "PERFORM set_config('work_mem', '7MB', false)"],
+    ['items', "EXECUTE 'S' || 'ET work_mem = 7168'"],
+    ['items', "UPDATE pg_settings SET setting = 7168 WHERE name = 'work_mem'"],
+  ])('loses nothing if the trigger behind %s has just become %s', async (table, body) => {
+    const [one, two] = [await open(), await open()]
+    for (const code of ['new.at = now()', body]) {
+      await server.sql(touch(code))
+      await one(`UPDATE ${table} SET n = n + 1`)
+      expect(await two('SHOW work_mem')).toBe('4MB')
+    }
+    expect(await one('SHOW work_mem')).toBe('7MB')
+  })
+})
