@@ -7,13 +7,20 @@ import {
 import { MeshError } from '../../base/errors.ts'
 import { builtInType } from './results/type-catalog.ts'
 
-export interface BoundParameters {
-  readonly values: Array<string | Buffer | null>
+export interface BoundStatement {
+  readonly sql: string
+  readonly values: ReadonlyArray<string | Buffer | null>
+  /** An OID for each parameter, 0 to let the server infer it. */
   readonly types: readonly number[]
 }
 
+/** @throws MeshError ERR_SQL */
+export function bind(sql: string, parameters: readonly QueryValue[]): BoundStatement {
+  return { sql, values: parameterValues(parameters), types: parameterTypes(parameters) }
+}
+
 /** OIDs for the server's parser; 0 where it is to infer the type. */
-export function parameterTypes(parameters: readonly QueryValue[]): number[] {
+function parameterTypes(parameters: readonly QueryValue[]): number[] {
   return parameters.map((value) =>
     value instanceof TypedValue ? (builtInType(value.type)?.oid ?? 0) : 0,
   )

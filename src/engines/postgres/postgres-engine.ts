@@ -1,7 +1,5 @@
 /** The engine for a database of a PostgreSQL server. The server stores and replicates the data. */
 import { randomUUID } from 'node:crypto'
-import { anySignal } from '../../base/any-signal.ts'
-import { background } from '../../base/background.ts'
 import { ALL_WRITERS, type ClusterMembership } from '../../base/core/clusters.ts'
 import { MeshError } from '../../base/errors.ts'
 import type { Log } from '../../base/log.ts'
@@ -14,13 +12,11 @@ import type {
   EngineRequest,
   EngineTransaction,
 } from '../engine.ts'
-import { streamResult } from '../result-stream.ts'
 import { CitusMember } from './citus.ts'
 import { cancelByKey } from './connections/cancel-request.ts'
 import { ClientPool } from './pool/client-pool.ts'
 import type { PooledConnection } from './pool/pooled-connection.ts'
 import { readerTarget, type ConnectionTarget } from './connections/connection-target.ts'
-import { QueryRun, type StatementRun } from './connections/query-run.ts'
 import { rolesMismatch, type RoleLogin } from './connections/role-login.ts'
 import { RoleVerifiers } from './connections/role-verifiers.ts'
 import { TimelineCheck } from './connections/timeline-check.ts'
@@ -30,23 +26,22 @@ import { PostgresFailover } from './failover.ts'
 import { ServerLife } from './links/server-life.ts'
 import type { LinkReceiver, ServerLink } from './links/server-link.ts'
 import { ServerLinks, type ServerLinksDeps } from './links/server-links.ts'
-import { parameterTypes, parameterValues } from './parameters.ts'
 import { PostgresPrepared } from './prepared-transactions.ts'
 import { ReaderRole } from './read-only/reader-role.ts'
-import { Reads, type FailedRead, type ReadsDeps } from './reads.ts'
+import { Reads, type FailedRequest, type ReadsDeps } from './reads.ts'
 import { ServerRowsHeaders } from './results/server-rows-result.ts'
-import { startStatement } from './results/statement-start.ts'
+import { RunResults } from './results/run-results.ts'
 import { TypeCatalog } from './results/type-catalog.ts'
 import { isConnectionLost, isMisjudged, meshErrorOf, unreachableError } from './server-error.ts'
 import { ServerPositions } from './server-positions.ts'
 import type { ServerWatch } from './server-watch.ts'
-import { StatementClassifier, type Inspection } from './statements/classifier.ts'
+import { StatementClassifier } from './statements/classifier.ts'
 import { shareParser } from './statements/shared-parsers.ts'
 import type { StatementKind } from './statements/statement-kinds.ts'
-import { isDoneByFirstRow } from './statements/statement-policy.ts'
 import { CODE_QUERY } from './statements/stored-code.ts'
 import { WorkerStatements } from './statements/worker-statements.ts'
 import { Transactions, type TransactionsDeps } from './transactions.ts'
+import { executeWrite, type WritesDeps } from './writes.ts'
 import { type PoolView, viewsOf } from './pool/pool-view.ts'
 import { addressOf } from './target/server-addresses.ts'
 import { askCatalog } from './watch/catalog-connection.ts'
@@ -83,6 +78,7 @@ export class Engine implements PostgresEngine {
   readonly #verifiers: RoleVerifiers
   readonly #headers: ServerRowsHeaders
   readonly #reads: Reads
+  readonly #writes: WritesDeps
   /** Null if read-only clients run as the node's role. */
   readonly #reader: ReaderRole | null
   readonly #listeners = new Set<() => void>()
@@ -177,8 +173,7 @@ export class Engine implements PostgresEngine {
     this.#headers = new ServerRowsHeaders(this.#types)
     const reads: ReadsDeps = {
       pool: this.#pool,
-      types: this.#types,
-      headers: this.#headers,
+      results: new RunResults(this.#types, this.#headers),
       cancel: (on) => this.#cancel(on),
       explain: (error, failed) => this.#explain(error, failed),
     }
@@ -193,13 +188,14 @@ export class Engine implements PostgresEngine {
       cancel: (on) => this.#cancel(on),
       poll: () => this.#watch.poll(),
       isPrimary: () => this.role === 'primary',
-      start: (run, request, inspection) => this.#start(run, request, inspection),
-      finish: (run) => this.#finish(run),
+      results: reads.results,
       forget: () => {
         this.#forget()
       },
     }
     this.#transactions = new Transactions(transactions)
+    const { timelines, classifier, positions, closing, forget } = transactions
+    this.#writes = { ...reads, timelines, classifier, positions, closing, forget }
     const reader = readerTarget(target)
     this.#reader = reader && new ReaderRole(reader, { log, links, reads, transactions })
     const readerPools = this.#reader?.pools ?? []
@@ -332,58 +328,7 @@ export class Engine implements PostgresEngine {
       return await (this.#reader?.reads ?? this.#reads).execute(request)
     }
     if (access === 'read') return await this.#reads.execute(request)
-    const signal = anySignal([request.signal, this.#closing.signal])
-    const startedMs = performance.now()
-    let delivered = false
-    let run: QueryRun | null = null
-    const fail = async (error: unknown): Promise<MeshError> => {
-      const isOverdue = performance.now() - startedMs >= (request.timeoutMs ?? Infinity)
-      await run?.rollback()
-      // Poll now, so that the next query finds the server marked as down, or as a replica.
-      if (isConnectionLost(error) || (error as { readonly code?: unknown }).code === '25006')
-        await this.#watch.poll()
-      const reported = meshErrorOf(error, {
-        sql: request.sql,
-        access: run === null ? 'read' : access,
-        isConnecting: run === null,
-        // Among several writers, a write that has reached one server goes to no other.
-        isUndone: run === null || (!run.mayBeCommitted && !this.failover.hasEquals),
-        isOverdue,
-        aborted: signal.aborted,
-        delivered,
-        isPrimary: this.role === 'primary',
-      })
-      if (isMisjudged(reported)) this.#classifier.handleWrite(request.sql)
-      return reported
-    }
-    try {
-      const on = await this.#timelines.acquire(this.#pool, signal, access)
-      run = new QueryRun({
-        on,
-        signal,
-        timeoutMs: request.timeoutMs ?? null,
-        positionIn: this.#positions.reader(request.wantsPosition),
-        cancel: () => this.#cancel(on),
-        release: (state) => {
-          this.#pool.release(on, state, true)
-        },
-      })
-      if (on.client.isShared)
-        await this.#classifier.checkLeavesNothing(request.sql, inspection.facts)
-      const { start, encoder } = await this.#start(run, request, inspection)
-      delivered = true
-      if (isDoneByFirstRow(inspection.facts)) run.commitOnEnd()
-      const result = streamResult({
-        start,
-        encoder,
-        finish: () => this.#finish(run as QueryRun),
-        leave: () => (run as QueryRun).end(),
-        fail,
-      })
-      return { ...result, position: () => run?.position ?? null }
-    } catch (error) {
-      throw await fail(error)
-    }
+    return await executeWrite(this.#writes, request, inspection)
   }
 
   /** Asks the server to cancel a running statement. The node's role may cancel only its own. */
@@ -444,40 +389,22 @@ export class Engine implements PostgresEngine {
     )
   }
 
-  async #explain(error: unknown, { request, ...run }: FailedRead): Promise<MeshError> {
-    // If the server is known to be down, a poll would only delay the retry on another copy.
-    if ((isConnectionLost(error) && this.isReady()) || codeOf(error) === '25006')
-      await this.#watch.poll()
+  async #explain(error: unknown, { request, ...run }: FailedRequest): Promise<MeshError> {
+    // Poll now, so that the next query finds the server marked as down, or as a replica. If it is
+    // known to be down, a poll would only delay the retry of a read on another copy.
+    const mayPoll = run.access === 'write' || this.isReady()
+    if ((isConnectionLost(error) && mayPoll) || codeOf(error) === '25006') await this.#watch.poll()
     const reported = meshErrorOf(error, {
       ...run,
       sql: request.sql,
-      access: 'read',
+      access: run.isConnecting === true ? 'read' : run.access,
+      // Among several writers, a write that has reached one server goes to no other.
+      isUndone: run.isUndone === true && !this.failover.hasEquals,
       aborted: request.signal.aborted || this.#closing.signal.aborted,
       isPrimary: this.role === 'primary',
     })
     if (isMisjudged(reported)) this.#classifier.handleWrite(request.sql)
     return reported
-  }
-
-  async #start(
-    run: StatementRun,
-    { sql, parameters, formats }: EngineRequest,
-    inspection: Inspection,
-  ): ReturnType<typeof startStatement> {
-    const bound = { values: parameterValues(parameters), types: parameterTypes(parameters) }
-    const started = await startStatement(run, sql, bound, inspection, {
-      catalog: this.#types,
-      formats,
-    })
-    if (started.start.complete) await this.#finish(run)
-    return started
-  }
-
-  async #finish(run: Pick<StatementRun, 'access' | 'commit' | 'end'>): Promise<void> {
-    await run.commit()
-    if (run.access === 'write') this.#forget()
-    // The response does not wait for the connection's release.
-    background(run.end())
   }
 
   /** The watch answers the question for a version. Reading all code would hold up its polls. */

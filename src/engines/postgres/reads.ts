@@ -1,48 +1,34 @@
-/**
- * Runs reads outside transactions. Readers that can decode the server's rows get them unchanged;
- * for others they are encoded here.
- */
+/** Runs reads outside transactions. */
+import { background } from '../../base/background.ts'
+import type { EngineResult } from '../../query-protocol/results/encoded-result.ts'
+import { cancelledError } from '../engine-errors.ts'
 import type { EngineRequest } from '../engine.ts'
-import { type EngineResult, takesServerRows } from '../../query-protocol/results/encoded-result.ts'
-import { textsOf, locateRows } from '../../query-protocol/results/postgres/server-rows.ts'
+import { streamResult } from '../result-stream.ts'
+import type { QueryRun } from './connections/query-run.ts'
+import { type Loan, ReadTurns, singleLoan, startRead } from './connections/read-turns.ts'
+import { bind } from './parameters.ts'
 import type { ClientPool } from './pool/client-pool.ts'
 import type { PooledConnection } from './pool/pooled-connection.ts'
-import type { RowsRead, TextRow } from './connections/portal.ts'
-import { ReadRun } from './connections/read-run.ts'
-import { parameterTypes, parameterValues } from './parameters.ts'
-import type { ResultDescription } from './wire/message-reader.ts'
-import { encodeNothing, ResultEncoder } from './results/result-encoder.ts'
-import { streamResult, SMALL_RESULT_BYTES_MAX } from '../result-stream.ts'
-import {
-  hasLateTimes,
-  ServerRowsBatches,
-  type ServerRowsHeaders,
-} from './results/server-rows-result.ts'
+import type { RunResults } from './results/run-results.ts'
+import type { FailedRun } from './server-error.ts'
 import { checkStrings } from './statements/classifier.ts'
-import type { TypeCatalog } from './results/type-catalog.ts'
-import { cancelledError } from '../engine-errors.ts'
-import { type Loan, ReadTurns, singleLoan } from './connections/read-turns.ts'
 
 export interface ReadsDeps {
   readonly pool: ClientPool
-  readonly types: TypeCatalog
-  readonly headers: ServerRowsHeaders
+  readonly results: RunResults
   /** Asks the server to cancel the connection's running statement. */
   readonly cancel: (on: PooledConnection) => Promise<boolean>
   /** Translates an error of the server or the pool for the caller. */
-  readonly explain: (error: unknown, failed: FailedRead) => Promise<Error>
+  readonly explain: (error: unknown, failed: FailedRequest) => Promise<Error>
 }
 
-export interface FailedRead {
+export interface FailedRequest extends Omit<FailedRun, 'sql' | 'aborted' | 'isPrimary'> {
   readonly request: EngineRequest
-  /** Whether the caller of the read has rows already. */
-  readonly delivered: boolean
-  /** The read failed before it got a connection. */
-  readonly isConnecting: boolean
-  /** The statement's timeout has passed. */
-  readonly isOverdue: boolean
 }
 
+/** Grace period before an abandoned read is cancelled: its rest is often in flight already. */
+const ABANDON_GRACE_MS = 20
+const finish = (): Promise<void> => Promise.resolve()
 const noPosition = (): null => null
 
 export class Reads {
@@ -54,13 +40,14 @@ export class Reads {
   }
 
   async execute(request: EngineRequest): Promise<EngineResult> {
-    const { headers } = this.#deps
     const startedMs = performance.now()
-    let run: ReadRun | null = null
+    let run: QueryRun | null = null
+    const leave = (): Promise<void> => Promise.resolve(background(run?.end(ABANDON_GRACE_MS)))
     const fail = (error: unknown, delivered = true): Promise<Error> => {
-      run?.leave()
+      background(leave())
       return this.#deps.explain(error, {
         request,
+        access: 'read',
         delivered,
         isConnecting: run === null,
         isOverdue: performance.now() - startedMs >= (request.timeoutMs ?? Infinity),
@@ -68,21 +55,9 @@ export class Reads {
     }
     try {
       run = await this.#start(request)
-      // Wait for all of a small result, so that it goes as one message.
-      if (!run.hasEnded) await run.wait(SMALL_RESULT_BYTES_MAX)
-      const description = run.description as ResultDescription
-      if (takesServerRows(request.formats)) {
-        const known = headers.known(description)
-        const header = known === undefined ? await headers.find(description) : known
-        if (header !== null && !hasLateTimes(description, run.peek()))
-          return {
-            format: 'postgres',
-            header,
-            batches: new ServerRowsBatches(run, fail),
-            position: noPosition,
-          }
-      }
-      return await this.#encode(run, description, fail)
+      const { start, encoder } = await this.#deps.results.ofStream(run, request)
+      if (start.complete && !run.isComplete) await leave()
+      return { ...streamResult({ start, encoder, finish, leave, fail }), position: noPosition }
     } catch (error) {
       throw await fail(error, false)
     }
@@ -96,15 +71,10 @@ export class Reads {
     return await turns.borrow(signal)
   }
 
-  async #start(request: EngineRequest): Promise<ReadRun> {
-    const { sql, parameters, signal, timeoutMs, isReadOnly = false } = request
+  async #start(request: EngineRequest): Promise<QueryRun> {
+    const { sql, parameters, signal, timeoutMs = null, isReadOnly = false } = request
     const { cancel } = this.#deps
-    const statement = {
-      sql,
-      values: parameterValues(parameters),
-      types: parameterTypes(parameters),
-      timeoutMs: timeoutMs ?? null,
-    }
+    const { values, types } = bind(sql, parameters)
     const { on, isKept, release } = await this.#borrow(request)
     try {
       if (signal.aborted) throw cancelledError()
@@ -113,49 +83,7 @@ export class Reads {
       release('clean')
       throw error
     }
-    return new ReadRun({
-      on,
-      statement: { isKept, ...statement },
-      signal,
-      cancel: () => cancel(on),
-      release,
-    })
+    const read = { sql, values, types, timeoutMs, isKept }
+    return startRead({ on, release }, read, signal, () => cancel(on))
   }
-
-  async #encode(
-    run: ReadRun,
-    { columns }: ResultDescription,
-    fail: (error: unknown) => Promise<Error>,
-  ): Promise<EngineResult> {
-    const encoder = new ResultEncoder({
-      read: async (): Promise<RowsRead> => {
-        await run.wait(0)
-        const taken = run.take()
-        const rows = taken === null ? [] : readRows(taken.bytes, columns.length)
-        return { columns, rows, isLast: run.hasEnded, count: null }
-      },
-      typesOf: (described) => this.#deps.types.typesOf(described),
-    })
-    const start = columns.length === 0 ? encodeNothing() : await encoder.start()
-    if (columns.length === 0) run.leave()
-    const result = streamResult({
-      start,
-      encoder,
-      finish: () => Promise.resolve(),
-      leave: () => {
-        run.leave()
-        return Promise.resolve()
-      },
-      fail,
-    })
-    return { ...result, position: noPosition }
-  }
-}
-
-function readRows(messages: Buffer, columnCount: number): TextRow[] {
-  const located = locateRows(columnCount, messages)
-  const columns = Array.from({ length: columnCount }, (_, column) => textsOf(located, column))
-  return Array.from({ length: located.rowCount }, (_, row) =>
-    columns.map((texts) => texts[row] as string | null),
-  )
 }

@@ -39,7 +39,7 @@ const CONNECTION_LOST = new Set([
   'ENOTFOUND',
   'EAI_AGAIN',
 ])
-/** The error of `pg` for a query on a connection that had already closed. */
+/** The error of `pg` and of `ServerSession` for a query on a connection that had already closed. */
 const NEVER_SENT = /is not queryable$/
 const TOO_MANY = new Set(['53300', '53400'])
 

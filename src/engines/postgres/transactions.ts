@@ -10,19 +10,12 @@ import type { ClientPool } from './pool/client-pool.ts'
 import type { PooledConnection } from './pool/pooled-connection.ts'
 import { PostgresTransaction } from './connections/engine-transaction.ts'
 import type { TimelineCheck } from './connections/timeline-check.ts'
-import type { StatementRun } from './connections/query-run.ts'
-import type { TransactionStatement } from './connections/transaction-statement.ts'
-import { streamResult } from '../result-stream.ts'
-import type { startStatement } from './results/statement-start.ts'
+import type { QueryRun } from './connections/query-run.ts'
+import type { RunResults } from './results/run-results.ts'
 import { isConnectionLost, meshErrorOf, transactionErrorOf } from './server-error.ts'
 import { readOnlyTransactionError } from '../engine-errors.ts'
 import type { ServerPositions } from './server-positions.ts'
-import {
-  changesData,
-  checkStrings,
-  type Inspection,
-  type StatementClassifier,
-} from './statements/classifier.ts'
+import { changesData, checkStrings, type StatementClassifier } from './statements/classifier.ts'
 import { checkBehindPooler } from './statements/statement-policy.ts'
 import { connectionSlots } from './connections/connection-slots.ts'
 import type { Semaphore } from '../../base/semaphore.ts'
@@ -46,12 +39,7 @@ export interface TransactionsDeps {
   /** Polls the server's state at once. */
   readonly poll: () => Promise<void>
   readonly isPrimary: () => boolean
-  readonly start: (
-    run: StatementRun,
-    request: EngineRequest,
-    inspection: Inspection,
-  ) => ReturnType<typeof startStatement>
-  readonly finish: (run: StatementRun) => Promise<void>
+  readonly results: RunResults
   /** Clears the catalog caches. */
   readonly forget: () => void
 }
@@ -114,8 +102,8 @@ export class Transactions {
           releaseSlot()
         },
         traitsOf: (sql) => classifier.traitsOf(sql),
-        start: (statement, request) =>
-          this.#start(statement, request, {
+        start: (run, request) =>
+          this.#start(run, request, {
             access,
             timeoutMs: timeoutMs ?? Infinity,
             isPooled: !on.isDirect,
@@ -142,7 +130,7 @@ export class Transactions {
   }
 
   async #start(
-    statement: TransactionStatement,
+    run: QueryRun,
     request: EngineRequest,
     {
       access: transactionAccess,
@@ -164,8 +152,7 @@ export class Transactions {
     }
     const fail = async (error: unknown): Promise<MeshError> => {
       const isOverdue = performance.now() - startedMs >= timeoutMs
-      statement.fail()
-      await statement.end()
+      await run.fail()
       if (isConnectionLost(error)) await this.#deps.poll()
       return transactionErrorOf(error, {
         sql: request.sql,
@@ -177,25 +164,12 @@ export class Transactions {
         isPrimary: this.#deps.isPrimary(),
       })
     }
-    const run = {
-      access: inspection.access,
-      commit: () => Promise.resolve(),
-      end: () => statement.end(),
-      runAlone: statement.runAlone.bind(statement),
-      open: statement.open.bind(statement),
-      read: statement.read.bind(statement),
+    const finish = (): Promise<void> => {
+      if (inspection.access === 'write') this.#deps.forget()
+      return run.end()
     }
     try {
-      const { start, encoder } = await this.#deps.start(run, request, inspection)
-      if (start.complete) await statement.end()
-      else statement.markStreaming()
-      return streamResult({
-        start,
-        encoder,
-        finish: () => this.#deps.finish(run),
-        leave: () => statement.end(),
-        fail,
-      })
+      return await this.#deps.results.ofStatement(run, request, inspection, { finish, fail })
     } catch (error) {
       throw await fail(error)
     }

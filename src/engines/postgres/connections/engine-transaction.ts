@@ -1,6 +1,6 @@
 /**
  * A transaction of several statements, which holds a pooled connection until it ends. Abandoning a
- * result closes its cursor, and the transaction survives. A statement that the server cancels or
+ * result closes its portal, and the transaction survives. A statement that the server cancels or
  * refuses breaks the transaction; the server then accepts only a rollback.
  *
  * The server gets its own idle and statement timeouts, in case the node hangs.
@@ -13,22 +13,15 @@ import { isConnectionLost, textOf, transactionErrorOf } from '../server-error.ts
 import type { PositionReader } from '../server-positions.ts'
 import { sqlString } from '../../../sql/quoting.ts'
 import { replicated } from './replicated.ts'
-import {
-  commitOn,
-  commitPreparedOn,
-  cut,
-  GRACE_MS,
-  type RunClient,
-  succeedsInGrace,
-} from './query-run.ts'
+import { cut, GRACE_MS, QueryRun, type RunClient } from './query-run.ts'
+import { commitOn, commitPreparedOn, succeedsInGrace } from './transaction-end.ts'
 import { limitOf } from '../wire/server-session.ts'
 import { clearingAtEnd, clearSession } from './mesh-client.ts'
 import { Savepoints, type StatementTraits } from '../statements/statement-traits.ts'
-import { TransactionStatement } from './transaction-statement.ts'
 import { cancelledError, transactionBusyError, abortedError } from '../../engine-errors.ts'
 
 export interface PostgresTransactionDeps {
-  readonly on: RunClient & { readonly isDirect?: boolean }
+  readonly on: RunClient
   readonly access: Access
   readonly signal: AbortSignal
   /** Aborts when the engine closes, which waits for the connection. */
@@ -40,15 +33,15 @@ export interface PostgresTransactionDeps {
   /** Maximum wait for a lock; null or absent: the server's own setting. */
   readonly lockTimeoutMs?: number | null
   /** Asks the server to cancel the connection's running statement. */
-  readonly cancel: (backendPid: number) => Promise<boolean>
+  readonly cancel: () => Promise<boolean>
   readonly release: (state: 'clean' | 'broken') => void
   /** Reads the commit's position; absent if the caller does not want it. */
   readonly positionIn?: PositionReader | undefined
   readonly onLost?: ((error: MeshError) => void) | undefined
   /** Never throws: `start` reports an invalid statement. */
   readonly traitsOf: (sql: string) => Promise<StatementTraits | null>
-  /** Runs a statement through `open` and `read`, or `runAlone`; throws MeshError. */
-  readonly start: (statement: TransactionStatement, request: EngineRequest) => Promise<EngineResult>
+  /** Runs a statement up to its first batch; throws MeshError. */
+  readonly start: (statement: QueryRun, request: EngineRequest) => Promise<EngineResult>
 }
 
 /** After this time without a response the server counts as down, and another copy may be tried. */
@@ -57,20 +50,21 @@ const BEGIN_TIMEOUT_MS = 10_000
 const COMMIT_TIMEOUT_MS = 30_000
 /** The server's idle timeout is this multiple of the node's, so that the node's fires first. */
 const SERVER_IDLE_FACTOR = 2
+/** Grace period for rows that are being computed when their reader abandons the result. */
+const ABANDON_GRACE_MS = 1_000
 
 export class PostgresTransaction implements EngineTransaction {
   readonly #deps: PostgresTransactionDeps
   readonly #onAbort = (): void => {
     background(this.rollback())
   }
-  readonly #lost: Promise<void>
   readonly #onLost: () => void
   #isLost = false
   #hasBegun = false
   #isBroken = false
   #wasInterrupted = false
   readonly #savepoints = new Savepoints()
-  #statement: TransactionStatement | null = null
+  #statement: QueryRun | null = null
   #ending: Promise<void> | null = null
   #position: string | null = null
   #isPreparing = false
@@ -79,11 +73,8 @@ export class PostgresTransaction implements EngineTransaction {
 
   private constructor(deps: PostgresTransactionDeps) {
     this.#deps = deps
-    const { promise, resolve } = Promise.withResolvers<void>()
-    this.#lost = promise
     this.#onLost = () => {
       this.#isLost = true
-      resolve()
       // A commit or rollback in progress reports its own outcome.
       if (this.#ending === null && this.#hasBegun)
         deps.onLost?.(
@@ -139,7 +130,7 @@ export class PostgresTransaction implements EngineTransaction {
   async execute(request: EngineRequest): Promise<EngineResult> {
     const { on, cancel, start, traitsOf } = this.#deps
     const traits = await traitsOf(request.sql)
-    if (this.#statement?.isAbandoned === true) await this.#statement.ended
+    if (this.#statement?.isEnding === true) await this.#statement.end()
     const savepoint = traits?.savepoint ?? null
     this.#checkIdle(savepoint?.step === 'return')
     if (this.#preparedAs !== null) throw transactionBusyError()
@@ -147,25 +138,21 @@ export class PostgresTransaction implements EngineTransaction {
       this.#isBroken = true
       throw cancelledError()
     }
-    const statement = new TransactionStatement({
-      client: on.client,
+    const statement = new QueryRun({
+      on,
       signal: request.signal,
-      lost: this.#lost,
-      interrupt: () => {
-        this.#isBroken = true
-        this.#wasInterrupted = true
-        return cancel(on.backendPid)
-      },
-      onBroken: () => {
-        this.#isBroken = true
-      },
-      onEnded: () => {
-        if (this.#statement === statement) this.#statement = null
+      cancel,
+      closesPortal: true,
+      onEnd: ({ hasFailed, wasCancelled }) => {
+        this.#isBroken ||= hasFailed || wasCancelled
+        this.#wasInterrupted ||= wasCancelled
+        this.#statement = null
       },
     })
     this.#statement = statement
     try {
       const result = await start(statement, request)
+      statement.graceMs = ABANDON_GRACE_MS
       if (savepoint !== null) this.#savepoints.handle(savepoint)
       if (savepoint?.step === 'return') this.#isBroken = false
       return result
@@ -202,7 +189,7 @@ export class PostgresTransaction implements EngineTransaction {
 
   async prepare(name: string): Promise<void> {
     const { on, closing, access } = this.#deps
-    if (this.#statement?.isAbandoned === true) await this.#statement.ended
+    if (this.#statement?.isEnding === true) await this.#statement.end()
     this.#checkIdle()
     // Only the role that has prepared a transaction may finish it, and no setting of a client may
     // keep it from the standby. Deferred triggers run first, as the client's role.
@@ -242,7 +229,7 @@ export class PostgresTransaction implements EngineTransaction {
   }
 
   async commit(): Promise<void> {
-    if (this.#statement?.isAbandoned === true) await this.#statement.ended
+    if (this.#statement?.isEnding === true) await this.#statement.end()
     try {
       this.#checkIdle()
     } catch (error) {
@@ -310,17 +297,13 @@ export class PostgresTransaction implements EngineTransaction {
       signal,
     } = this.#deps
     signal.removeEventListener('abort', this.#onAbort)
-    const statement = this.#statement
     const isDone =
       !this.#isLost &&
       !this.#isPreparing &&
-      (await succeedsInGrace(async () => {
-        if (statement !== null) {
-          statement.interrupt()
-          await statement.ended
-        }
+      (await succeedsInGrace(client, async () => {
+        await this.#statement?.end(0)
         if (this.#preparedAs === null) await client.query(`ROLLBACK${clearingAtEnd(client)}`)
-      }, this.#lost))
+      }))
     if (isDone) await this.#clearAndRelease()
     else this.#release('broken')
   }
@@ -332,7 +315,7 @@ export class PostgresTransaction implements EngineTransaction {
     } = this.#deps
     // A cancel request may still be in flight, and would hit the connection's next user.
     const isClean =
-      !this.#wasInterrupted && (await succeedsInGrace(() => clearSession(client), this.#lost))
+      !this.#wasInterrupted && (await succeedsInGrace(client, () => clearSession(client)))
     this.#release(isClean ? 'clean' : 'broken')
   }
 

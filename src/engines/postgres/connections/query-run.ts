@@ -1,287 +1,243 @@
 /**
- * Runs one write on a pooled connection. It is committed in a round trip of its own, so that a
- * failure before that is known to have changed nothing. The connection is released exactly once,
- * and is closed if something may still run on it.
+ * Runs one statement on a connection: sends it, holds its rows for the reader, and stops it when
+ * the reader leaves. Reads, writes and transactions add only what surrounds the statement.
+ *
+ * A read by itself is streamed: it takes one round trip, and the socket pauses while the queue is
+ * full. Only a cancel request stops a stream, and that would undo a transaction. So other
+ * statements are read from a portal in portions, each in one round trip.
  */
 import type pg from 'pg'
-import type { Access } from '../../engine.ts'
 import { background, guarded } from '../../../base/background.ts'
-import type { BoundParameters } from '../parameters.ts'
-import { POSITION_QUERY, type PositionReader } from '../server-positions.ts'
-import { asText, clearingAtEnd, clearSession } from './mesh-client.ts'
-import { Portal, type RowsRead } from './portal.ts'
+import { buffersMade } from '../../../base/process/buffer-collection.ts'
+import type { EngineBatch } from '../../../query-protocol/results/encoded-result.ts'
 import { cancelledError } from '../../engine-errors.ts'
-import { limitOf } from '../wire/server-session.ts'
-import { sqlString } from '../../../sql/quoting.ts'
+import type { BoundStatement } from '../parameters.ts'
+import { NO_COLUMNS, type ResultDescription } from '../wire/message-reader.ts'
+import { MessageWriter } from '../wire/message-writer.ts'
+import type { RowReceiver, ServerRead, ServerSession } from '../wire/server-session.ts'
 import { replicated } from './replicated.ts'
 
 export interface RunClient {
   /** False behind a pooler, where the session may be another one for each transaction. */
   readonly isDirect?: boolean
   readonly client: pg.ClientBase
+  readonly session: ServerSession
   readonly backendPid: number
 }
 
 export interface QueryRunDeps {
   readonly on: RunClient
+  /** Ends the run when it aborts. */
   readonly signal: AbortSignal
-  /** The server's `statement_timeout`; null: its own setting. */
-  readonly timeoutMs: number | null
-  /** Reads the position of a write; absent if the caller does not want it. */
-  readonly positionIn?: PositionReader | undefined
-  /** Asks the server to cancel the connection's running statement. */
-  readonly cancel: (backendPid: number) => Promise<boolean>
-  readonly release: (state: 'clean' | 'broken') => void
+  /** Asks the server to cancel the running statement. After false, the connection is cut. */
+  readonly cancel: () => Promise<boolean>
+  /** The transaction outlasts the run, so the rest of an abandoned result must be freed. */
+  readonly closesPortal?: boolean
+  /**
+   * Called once, when the run needs the connection no more: after `end`, or as soon as the server
+   * has sent all of a stream. If `wasCancelled`, the request may still hit a later statement.
+   */
+  readonly onEnd: (outcome: RunOutcome) => Promise<void> | void
+}
+
+export interface RunOutcome {
+  readonly hasFailed: boolean
+  readonly wasCancelled: boolean
 }
 
 /** Time for the server to answer a cancellation, or to clear a connection for its next user. */
 export const GRACE_MS = 5_000
-const TIMEOUTS = ['statement_timeout', 'idle_in_transaction_session_timeout']
+const QUEUED_BYTES_MAX = 512 << 10
 
-/** A statement on a connection, by itself or within a transaction. */
-export type StatementRun = Pick<
-  QueryRun,
-  'access' | 'open' | 'read' | 'runAlone' | 'commit' | 'end'
->
-
-export class QueryRun {
-  readonly access: Access = 'write'
+export class QueryRun implements RowReceiver {
+  /** The result's columns, once the server has responded. */
+  description: ResultDescription = NO_COLUMNS
+  tag: string | null = ''
+  /** How long the server may go on after `end`, before the statement is cancelled. */
+  graceMs = 0
   readonly #deps: QueryRunDeps
-  #portal: Portal | null = null
-  #position: string | null = null
-  #inTransaction = false
-  #isBroken = false
-  #pending: Promise<unknown> | null = null
-  #ending: Promise<void> | null = null
-  #mayBeCommitted = false
-  /** Resolves when the connection closes. */
-  readonly #lost: Promise<void>
-  readonly #onLost: () => void
-  /** The write is done and will be committed; only its rows are still being read. */
-  #commitsOnEnd = false
-  readonly #onAbort = guarded((): void => {
-    if (this.#pending === null || this.#commitsOnEnd) background(this.end())
-    else background(this.#interrupt())
-  })
+  readonly #ended = Promise.withResolvers<void>()
+  readonly #onAbort = guarded((): void => background(this.end()))
+  /** Holds the messages for the next portion; null unless a portal is open. */
+  #portal: MessageWriter | null = null
+  #isStreamed = false
+  /** The server owes a response. */
+  #isBusy = false
+  #isEnding = false
+  #hasEnded = false
+  #hasFailed = false
+  #wasCancelled = false
+  #error: Error | null = null
+  #queue: Buffer[] = []
+  #queuedBytes = 0
+  #queuedRows = 0
+  #wake: (() => void) | null = null
+  #timer: NodeJS.Timeout | undefined
 
   constructor(deps: QueryRunDeps) {
     this.#deps = deps
-    const { promise, resolve } = Promise.withResolvers<void>()
-    this.#lost = promise
-    this.#onLost = () => {
-      this.#isBroken = true
-      resolve()
-    }
-    deps.on.client.on('end', this.#onLost)
     deps.signal.addEventListener('abort', this.#onAbort, { once: true })
   }
 
-  get signal(): AbortSignal {
-    return this.#deps.signal
+  /** Whether all rows have come, and no error. */
+  get isComplete(): boolean {
+    return !this.#isBusy && this.#portal === null && this.#error === null
   }
 
-  /** Whether the server may have committed the write. */
-  get mayBeCommitted(): boolean {
-    return this.#mayBeCommitted || this.#commitsOnEnd
+  get isEnding(): boolean {
+    return this.#isEnding
   }
 
-  /** Position of the write after its commit; null if it is unknown or unwanted. */
-  get position(): string | null {
-    return this.#position
-  }
-
-  async #call<T>(work: () => Promise<T>): Promise<T> {
-    if (this.#deps.signal.aborted || this.#ending !== null) throw cancelledError()
-    const pending = Promise.race([work(), this.#untilLost()])
-    this.#pending = pending
-    try {
-      return await pending
-    } finally {
-      this.#pending = null
-    }
-  }
-
-  /** Rejects after the connection has ended, and after the error that the server sent with it. */
-  async #untilLost(): Promise<never> {
-    await this.#lost
-    await new Promise((resolve) => {
-      setImmediate(resolve)
-    })
-    throw new Error('the connection ended')
-  }
-
-  /** Prepares for `read`, which sends the statement together with its BEGIN. */
-  open(sql: string, bound: BoundParameters): void {
-    const { timeoutMs, on } = this.#deps
-    const limits =
-      timeoutMs === null ? [] : TIMEOUTS.map((name) => `SET LOCAL ${name} = ${limitOf(timeoutMs)}`)
-    this.#inTransaction = true
-    this.#portal = new Portal(on.client, sql, bound, ['BEGIN', ...limits])
-  }
-
-  /** From now on the write is committed, whether or not its reader takes all rows. */
-  commitOnEnd(): void {
-    this.#commitsOnEnd = true
-  }
-
-  /** Ends the run and rolls back its write. */
-  async rollback(): Promise<void> {
-    this.#commitsOnEnd = false
-    await this.end()
-  }
-
-  /** Reads up to `rowsMax` more rows. */
-  read(rowsMax: number): Promise<RowsRead> {
-    return this.#call(() => (this.#portal as Portal).read(rowsMax))
-  }
-
-  /** Runs a write without rows outside a transaction, because some are not allowed inside one. */
-  async runAlone(sql: string, values: unknown[]): Promise<void> {
-    const {
-      timeoutMs,
-      on: { client, isDirect },
-    } = this.#deps
-    // Behind a pooler the setting would affect other clients; the node enforces the deadline.
-    if (timeoutMs !== null && isDirect !== false)
-      await this.#call(() => client.query(`SET statement_timeout = ${limitOf(timeoutMs)}`))
-    await this.#call(() => {
-      this.#mayBeCommitted = true
-      return replicated(client, () => client.query(singleStatement(sql, values)))
-    })
+  /** Sends a read in a transaction of its own. */
+  stream(read: ServerRead): void {
+    this.#isStreamed = this.#isBusy = true
+    this.#deps.on.session.read(read, this)
   }
 
   /**
-   * Commits a write. Call it after the last row.
-   * @throws the server's error, after which a write has not happened
+   * Prepares a statement, which the first `fetch` sends. It needs a transaction block, in which a
+   * portal outlasts a Sync. If one of the commands `before` fails, the statement does not run.
    */
-  async commit(): Promise<void> {
-    const {
-      positionIn,
-      on: { client },
-    } = this.#deps
-    if (this.#inTransaction) {
-      this.#mayBeCommitted = true
-      this.#position = (
-        await this.#call(() => replicated(client, () => commitOn(client, positionIn)))
-      ).position
-      this.#inTransaction = false
-    } else if (positionIn !== undefined)
-      // The write has taken effect, even if this query fails.
-      this.#position = await this.#call(() => client.query(textQuery(POSITION_QUERY))).then(
-        ({ rows: [row = []] }) => positionIn(row),
-        () => null,
+  open({ sql, values, types }: BoundStatement, before: readonly string[] = []): void {
+    const writer = new MessageWriter()
+    for (const command of before) writer.command(command)
+    this.#portal = writer.parse('', sql, types).bind('', values).describePortal('')
+  }
+
+  /** Runs a statement without rows. Outside a transaction block, the server commits it at once. */
+  async runWhole(statement: BoundStatement): Promise<void> {
+    this.open({ ...statement, types: [] })
+    await replicated(this.#deps.on.client, () => this.fetch(0))
+  }
+
+  /** Runs a command of `pg` before or after the statement. It is stopped like the statement. */
+  async command<T>(send: () => Promise<T>): Promise<T> {
+    this.#beginRequest()
+    return await send().finally(() => this.#settle())
+  }
+
+  /**
+   * Queues a portion of up to `rowsMax` rows, or the next rows of a stream. A portion is awaited
+   * even after `end`, because only the server knows whether a write has happened.
+   */
+  async fetch(rowsMax: number): Promise<void> {
+    if (this.#portal !== null) {
+      this.#beginRequest()
+      this.#deps.on.session.send(this.#portal.execute('', rowsMax).sync().take(), this)
+    }
+    await this.wait(this.#isStreamed ? 0 : Infinity)
+  }
+
+  /**
+   * Resolves when the server has responded in full, or more than `bytesMin` are queued.
+   * @throws the server's error; MeshError ERR_QUERY_CANCELLED
+   */
+  async wait(bytesMin: number): Promise<void> {
+    while (this.#error === null && this.#isBusy && this.#queuedBytes <= bytesMin)
+      await new Promise<void>((resolve) => {
+        this.#wake = resolve
+      })
+    if (this.#error !== null) throw this.#error
+  }
+
+  /** Returns the queued DataRow messages, and keeps them. */
+  peek(): Buffer {
+    if (this.#queue.length > 1) {
+      this.#queue = [Buffer.concat(this.#queue)]
+      buffersMade(2 * this.#queuedBytes)
+    }
+    return this.#queue[0] ?? Buffer.alloc(0)
+  }
+
+  /** Returns the queued DataRow messages; null if there are none. @throws as `wait` */
+  take(): EngineBatch | null {
+    if (this.#error !== null) throw this.#error
+    const taken = this.#queuedRows === 0 ? null : { bytes: this.peek(), rows: this.#queuedRows }
+    this.#emptyQueue()
+    return taken
+  }
+
+  /** Ends the run, and resolves after `onEnd`. A second call can only cancel at once, with 0. */
+  end(graceMs = this.graceMs): Promise<void> {
+    this.#isEnding = true
+    if (this.#isStreamed) {
+      this.#error ??= cancelledError()
+      this.#emptyQueue()
+      this.#wake?.()
+    }
+    if (!this.#isBusy) this.#settle()
+    else if (graceMs === 0) this.#cancel()
+    else
+      this.#timer ??= setTimeout(
+        guarded(() => this.#cancel()),
+        graceMs,
       )
+    return this.#ended.promise
+  }
+
+  /** Ends the run because its result cannot be delivered, unless the reader has left before. */
+  fail(): Promise<void> {
+    this.#hasFailed ||= !this.#isEnding
+    return this.end()
+  }
+
+  handleRows(messages: Buffer, rows: number): void {
+    if (this.#error !== null) return
+    this.#queue.push(messages)
+    this.#queuedBytes += messages.length
+    this.#queuedRows += rows
+    if (this.#isStreamed && this.#queuedBytes > QUEUED_BYTES_MAX) this.#deps.on.session.pause()
+    this.#wake?.()
+  }
+
+  handleEnd(error: Error | null): void {
+    this.#error ??= error
+    this.#hasFailed ||= error !== null
+    if (error !== null || this.tag !== null) this.#portal = null
+    this.#settle()
+    this.#wake?.()
+  }
+
+  #beginRequest(): void {
+    if (this.#isEnding || this.#deps.signal.aborted) throw cancelledError()
+    this.#isBusy = true
+  }
+
+  #emptyQueue(): void {
+    this.#queue = []
+    this.#queuedBytes = this.#queuedRows = 0
+    // After the response, the connection may belong to another run.
+    if (this.#isBusy) this.#deps.on.session.resume()
   }
 
   /** Cancels the statement at the server, and cuts the connection if it does not stop in time. */
-  async #interrupt(): Promise<void> {
-    this.#isBroken = true
-    const pending = this.#pending
-    await this.#inGrace(async () => {
-      if (!(await this.#deps.cancel(this.#deps.on.backendPid))) cut(this.#deps.on.client)
-      await pending
-    })
+  #cancel(): void {
+    if (this.#wasCancelled) return
+    this.#wasCancelled = true
+    const cutOff = (): void => {
+      if (this.#isBusy) cut(this.#deps.on.client)
+    }
+    clearTimeout(this.#timer)
+    this.#timer = setTimeout(cutOff, GRACE_MS)
+    this.#deps.cancel().then((isSent) => isSent || cutOff(), cutOff)
   }
 
-  #inGrace(work: () => Promise<void>): Promise<boolean> {
-    return succeedsInGrace(work, this.#lost, () => cut(this.#deps.on.client))
-  }
-
-  /**
-   * Resolves when the connection is released. Rolls back unless `commit` or `commitOnEnd` was
-   * called. Idempotent; never rejects.
-   */
-  end(): Promise<void> {
-    return (this.#ending ??= this.#end())
-  }
-
-  async #end(): Promise<void> {
-    const {
-      signal,
-      release,
-      on: { client },
-    } = this.#deps
+  /** Records that the server owes nothing, and gives up the connection if the run is over. */
+  #settle(): void {
+    this.#isBusy = false
+    if (this.#hasEnded || !(this.#isEnding || this.#isStreamed)) return
+    this.#hasEnded = true
+    const { on, signal, closesPortal = false, onEnd } = this.#deps
+    clearTimeout(this.#timer)
     signal.removeEventListener('abort', this.#onAbort)
-    const commitsOnEnd = this.#commitsOnEnd
-    if (this.#pending !== null && !commitsOnEnd) await this.#interrupt()
-    const isClean =
-      !this.#isBroken &&
-      (await this.#inGrace(async () => {
-        await this.#pending?.catch(() => undefined)
-        if (this.#inTransaction)
-          await client.query((commitsOnEnd ? 'COMMIT' : 'ROLLBACK') + clearingAtEnd(client))
-        // A function may have left settings, locks or temporary tables.
-        await clearSession(client)
-      }))
-    client.removeListener('end', this.#onLost)
-    release(isClean && !this.#isBroken ? 'clean' : 'broken')
+    const handleEnd = (error: Error | null): void => {
+      const hasFailed = this.#hasFailed || error !== null
+      this.#ended.resolve(onEnd({ hasFailed, wasCancelled: this.#wasCancelled }))
+    }
+    if (closesPortal && this.#portal !== null && this.tag === null)
+      on.session.send(this.#portal.closePortal('').sync().take(), { handleEnd })
+    else handleEnd(null)
   }
-}
-
-/** Commits, and reads the position in the same round trip. */
-export async function commitOn(
-  client: pg.ClientBase,
-  positionIn: PositionReader | undefined,
-): Promise<{ readonly command: string; readonly position: string | null }> {
-  const commit = `COMMIT${clearingAtEnd(client)}`
-  const query = positionIn === undefined ? commit : textQuery(`${commit}; ${POSITION_QUERY}`)
-  // For several statements `pg` returns several results.
-  const results = [await client.query<Array<string | null>>(query)].flat()
-  const position = positionIn?.(results.at(-1)?.rows[0] ?? []) ?? null
-  return { command: results[0]?.command ?? '', position }
-}
-
-/** Commits a prepared transaction, which must be the only statement of its message. */
-export async function commitPreparedOn(
-  client: pg.ClientBase,
-  name: string,
-  positionIn: PositionReader | undefined,
-): ReturnType<typeof commitOn> {
-  const { command } = await replicated(client, () =>
-    client.query(`COMMIT PREPARED ${sqlString(name)}`),
-  )
-  if (positionIn === undefined) return { command, position: null }
-  const { rows } = await client.query<Array<string | null>>(textQuery(POSITION_QUERY))
-  return { command, position: positionIn(rows[0] ?? []) }
-}
-
-function textQuery(text: string): pg.QueryArrayConfig {
-  return { text, rowMode: 'array', types: asText }
-}
-
-/** Asks for the extended protocol, because the simple one would take several statements. */
-export function singleStatement(
-  sql: string,
-  values: unknown[],
-): pg.QueryArrayConfig & { queryMode: 'extended' } {
-  return { ...textQuery(sql), values, queryMode: 'extended' }
-}
-
-/** Returns whether the work succeeded within the grace period, and before the connection closed. */
-export async function succeedsInGrace(
-  work: () => Promise<void>,
-  lost: Promise<void>,
-  onTooLate?: () => void,
-): Promise<boolean> {
-  const { promise: tooLate, resolve } = Promise.withResolvers<boolean>()
-  const timer = setTimeout(
-    guarded(() => {
-      onTooLate?.()
-      resolve(false)
-    }),
-    GRACE_MS,
-  )
-  // A failure needs no report: the caller drops the connection.
-  const isDone = await Promise.race([
-    work().then(
-      () => true,
-      () => false,
-    ),
-    tooLate,
-    lost.then(() => false),
-  ])
-  clearTimeout(timer)
-  return isDone
 }
 
 /** Destroys the client's socket, which fails its running query. */

@@ -7,7 +7,8 @@ import { background, guarded } from '../../../base/background.ts'
 import { cancelledError } from '../../engine-errors.ts'
 import type { ClientPool } from '../pool/client-pool.ts'
 import type { PooledConnection } from '../pool/pooled-connection.ts'
-import { ReadRun } from './read-run.ts'
+import type { ServerRead } from '../wire/server-session.ts'
+import { QueryRun, type QueryRunDeps } from './query-run.ts'
 
 /** A client is busy while it sends this many reads within `BUSY_MS`. */
 const BUSY_READS = 32
@@ -138,5 +139,24 @@ export class ReadTurns {
 
 function reset(on: PooledConnection, release: Loan['release']): void {
   const signal = AbortSignal.timeout(RESET_MS)
-  new ReadRun({ on, statement: ONLY_RESET, signal, cancel: () => Promise.resolve(false), release })
+  startRead({ on, release }, ONLY_RESET, signal, () => Promise.resolve(false))
+}
+
+/** Starts a read. It returns the connection as soon as the server has sent everything. */
+export function startRead(
+  { on, release }: Pick<Loan, 'on' | 'release'>,
+  read: ServerRead,
+  signal: AbortSignal,
+  cancel: QueryRunDeps['cancel'],
+): QueryRun {
+  const onEnd: QueryRunDeps['onEnd'] = ({ wasCancelled }) => {
+    on.interrupt = null
+    release(wasCancelled ? 'broken' : 'clean')
+  }
+  const run = new QueryRun({ on, signal, cancel, onEnd })
+  // A response that has arrived already saves the connection.
+  run.graceMs = 1
+  on.interrupt = () => background(run.end())
+  run.stream(read)
+  return run
 }

@@ -1,18 +1,22 @@
 /**
- * Turns the rows of a cursor into encoded batches of bounded size; reads only as many rows ahead as
+ * Turns the rows of a run into encoded batches of bounded size; reads only as many rows ahead as
  * one batch is expected to hold.
  */
 import type { EngineBatch } from '../../../query-protocol/results/encoded-result.ts'
 import { encodeArrowBatch } from '../../../query-protocol/results/arrow-batch.ts'
 import type { ColumnData, ColumnField } from '../../../query-protocol/results/column-field.ts'
-import type { RowsRead, TextRow } from '../connections/portal.ts'
+import type { QueryRun } from '../connections/query-run.ts'
 import {
   dimensionsOf,
   parseArrayLiteral,
 } from '../../../query-protocol/results/postgres/array-literal.ts'
 import { columnDataOf } from '../../../query-protocol/results/postgres/column-data.ts'
-import { convertColumn } from '../../../query-protocol/results/postgres/server-rows.ts'
-import { fieldOf, type DescribedColumn, type PostgresType } from './type-catalog.ts'
+import {
+  convertColumn,
+  locateRows,
+  textsOf,
+} from '../../../query-protocol/results/postgres/server-rows.ts'
+import { fieldOf, type PostgresType, type TypeCatalog } from './type-catalog.ts'
 import {
   arrowStart,
   BATCH_BYTES_TARGET,
@@ -29,13 +33,13 @@ const GROWTH_MAX = 8
 /** Bytes counted for each value beside its text. */
 const VALUE_BYTES = 4
 
-export interface EncoderDeps {
-  readonly read: (rowsMax: number) => Promise<RowsRead>
-  readonly typesOf: (columns: readonly DescribedColumn[]) => Promise<readonly PostgresType[]>
-}
+type TextRow = ReadonlyArray<string | null>
 
 export class ResultEncoder {
-  readonly #deps: EncoderDeps
+  /** The number of rows that are read so far. */
+  rowCount = 0
+  readonly #run: QueryRun
+  readonly #catalog: TypeCatalog
   #types: readonly PostgresType[] = []
   #fields: readonly ColumnField[] = []
   /** Rows that are read but not yet in a batch. */
@@ -44,18 +48,15 @@ export class ResultEncoder {
   #rowsNext = ROWS_FIRST
   #ended = false
 
-  constructor(deps: EncoderDeps) {
-    this.#deps = deps
-  }
-
-  /** The number of columns, known after `start`. */
-  get columnCount(): number {
-    return this.#fields.length
+  constructor(run: QueryRun, catalog: TypeCatalog) {
+    this.#run = run
+    this.#catalog = catalog
   }
 
   /** Reads until the result has ended or outgrown a small one, and chooses the format by that. */
   async start(): Promise<EncodedStart> {
-    const { columns } = await this.#read()
+    await this.#read()
+    const { columns } = this.#run.description
     if (columns.length === 0) {
       while (!this.#ended) {
         this.#take(this.#rows.length)
@@ -64,7 +65,7 @@ export class ResultEncoder {
       return encodeNothing()
     }
     while (!this.#ended && this.#bytes <= SMALL_RESULT_BYTES_MAX) await this.#read()
-    this.#types = await this.#deps.typesOf(columns)
+    this.#types = await this.#catalog.typesOf(columns)
     this.#fields = columns.map((column, index) =>
       fieldOf(column, this.#types[index] as PostgresType, this.#dimensions(index)),
     )
@@ -92,18 +93,24 @@ export class ResultEncoder {
     return { bytes: encodeArrowBatch(this.#fields, this.#columns(this.#take(rows)), rows), rows }
   }
 
-  async #read(): Promise<RowsRead> {
-    const read = await this.#deps.read(this.#rowsNext)
+  async #read(): Promise<void> {
+    const run = this.#run
+    await run.fetch(this.#rowsNext)
+    const { columns } = run.description
+    const read = locateRows(columns.length, run.take()?.bytes ?? new Uint8Array())
+    const texts = columns.map((_, column) => textsOf(read, column))
     let bytes = 0
-    for (const row of read.rows) {
+    for (let index = 0; index < read.rowCount; index++) {
+      const row = texts.map((column) => column[index] as string | null)
       let rowBytes = 0
       for (const value of row) rowBytes += VALUE_BYTES + (value?.length ?? 0)
       bytes += rowBytes
       this.#rows.push({ row, bytes: rowBytes })
     }
     this.#bytes += bytes
-    this.#ended = read.isLast
-    const perRow = Math.max(1, bytes / Math.max(1, read.rows.length))
+    this.#ended = run.isComplete
+    this.rowCount += read.rowCount
+    const perRow = Math.max(1, bytes / Math.max(1, read.rowCount))
     this.#rowsNext = Math.max(
       1,
       Math.min(
@@ -112,7 +119,6 @@ export class ResultEncoder {
         BATCH_ROWS_MAX,
       ),
     )
-    return read
   }
 
   #take(rows: number): TextRow[] {

@@ -1,11 +1,8 @@
 /** Passes rows on as the server sent them, to readers that can decode that. */
-import type { EngineBatch } from '../../../query-protocol/results/encoded-result.ts'
 import { encodeColumnsHeader } from '../../../query-protocol/results/columns-format.ts'
 import { locateRows } from '../../../query-protocol/results/postgres/server-rows.ts'
 import type { ResultDescription } from '../wire/message-reader.ts'
-import type { ReadRun } from '../connections/read-run.ts'
 import { type DescribedColumn, fieldOf, type TypeCatalog } from './type-catalog.ts'
-import { BATCH_BYTES_TARGET } from '../../result-stream.ts'
 
 /** OIDs of the timestamp types. */
 const TIMESTAMP = 1114
@@ -70,39 +67,4 @@ export function hasLateTimes({ columns }: ResultDescription, messages: Buffer): 
 
 function isTimestamp({ dataTypeID }: DescribedColumn): boolean {
   return dataTypeID === TIMESTAMP || dataTypeID === TIMESTAMPTZ
-}
-
-export class ServerRowsBatches implements AsyncIterableIterator<EngineBatch> {
-  readonly #run: ReadRun
-  readonly #fail: (error: unknown) => Promise<Error>
-  #isOver = false
-
-  constructor(run: ReadRun, fail: (error: unknown) => Promise<Error>) {
-    this.#run = run
-    this.#fail = fail
-  }
-
-  [Symbol.asyncIterator](): this {
-    return this
-  }
-
-  async next(): Promise<IteratorResult<EngineBatch, undefined>> {
-    if (this.#isOver) return { done: true, value: undefined }
-    try {
-      if (!this.#run.hasEnded) await this.#run.wait(BATCH_BYTES_TARGET)
-    } catch (error) {
-      this.#isOver = true
-      throw await this.#fail(error)
-    }
-    const value = this.#run.take()
-    if (value !== null) return { done: false, value }
-    this.#isOver = true
-    return { done: true, value: undefined }
-  }
-
-  return(): Promise<IteratorResult<EngineBatch, undefined>> {
-    this.#isOver = true
-    this.#run.leave()
-    return Promise.resolve({ done: true, value: undefined })
-  }
 }

@@ -44,6 +44,8 @@ export interface ResultDescription {
   readonly columns: readonly DescribedColumn[]
 }
 
+export const NO_COLUMNS: ResultDescription = { columns: [] }
+
 /** Reads the body of a RowDescription. */
 export function readColumns(body: Buffer): DescribedColumn[] {
   const columns: DescribedColumn[] = []

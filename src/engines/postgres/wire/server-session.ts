@@ -1,6 +1,6 @@
 /**
- * Runs reads on one connection, each in one round trip. The `pg` client has opened the connection
- * and logged in, and may use it between reads.
+ * Exchanges the messages of statements with the server. The `pg` client has opened the connection
+ * and logged in, and may use it between two exchanges.
  *
  * A read runs in a read-only transaction. The code behind it may still leave settings or locks, so
  * the server resets the session in the same round trip, unless the client keeps the connection.
@@ -10,22 +10,21 @@ import type { Socket } from 'node:net'
 import type pg from 'pg'
 import {
   MessageReader,
+  NO_COLUMNS,
   type ResultDescription,
   type MessageHandler,
   readColumns,
   readError,
 } from './message-reader.ts'
-import { type BoundValue, MessageWriter } from './message-writer.ts'
+import { textAt } from './message-fields.ts'
+import type { BoundStatement } from '../parameters.ts'
+import { MessageWriter } from './message-writer.ts'
 import { type PreparedStatement, PreparedStatements } from './prepared-statements.ts'
 import { guarded } from '../../../base/background.ts'
 import { readFrom, writeTo } from '../../../base/streams/direct-socket.ts'
 import { newSeed } from '../connections/reseed.ts'
 
-export interface ServerStatement {
-  readonly sql: string
-  readonly values: readonly BoundValue[]
-  /** An OID for each parameter, 0 to let the server infer it. */
-  readonly types: readonly number[]
+export interface ServerRead extends BoundStatement {
   /** The server's `statement_timeout`; null: its own setting. */
   readonly timeoutMs: number | null
   /** The client keeps the connection, and leaves the reset to a later read. */
@@ -33,10 +32,12 @@ export interface ServerStatement {
 }
 
 export interface RowReceiver {
-  /** Called before the first rows. */
-  handleDescription(description: ResultDescription): void
+  /** The session sets it before the first rows. */
+  description?: ResultDescription
+  /** The session sets it during `send`: the latest command tag, or null if more rows follow. */
+  tag?: string | null
   /** Whole DataRow messages, as the server sent them. */
-  handleRows(messages: Buffer, rows: number): void
+  handleRows?(messages: Buffer, rows: number): void
   /** Called once, at the end. The session is free again unless its connection is lost. */
   handleEnd(error: Error | null): void
 }
@@ -47,34 +48,41 @@ const RESETS = ['SET SESSION AUTHORIZATION DEFAULT', 'RESET ALL', 'CLOSE ALL', '
 const CLEAN_UP = `SELECT WHERE CASE WHEN pg_catalog.num_nulls(pg_catalog.pg_advisory_unlock_all(), pg_catalog.setseed($1)) >= 0
   THEN EXISTS (SELECT FROM pg_catalog.pg_prepared_statement() WHERE from_sql) END`
 const CLEAN_UP_NAME = 'reedbase_clean_up'
-const NOTHING: ResultDescription = { columns: [] }
 /** All sessions share one writer, because writing is synchronous. */
 const writer = new MessageWriter()
 const BEGIN = writer.command('BEGIN READ ONLY').take()
 const COMMIT = writer.command('COMMIT').sync().take()
+const FLUSH = writer.flush().take()
 const ROLLBACK = writer.command('ROLLBACK').take()
 const COMMIT_AND_RESET = Buffer.concat(
   ['COMMIT', ...RESETS].map((sql) => writer.command(sql).take()),
 )
 
-interface Run {
-  readonly statement: ServerStatement
+interface Exchange {
   readonly receiver: RowReceiver
+  error: Error | null
+}
+
+interface Read extends Exchange {
+  readonly statement: ServerRead
   readonly prepared: PreparedStatement | null
   /** An earlier run has prepared it, and the server may not know it any more. */
   wasPrepared: boolean
   /** Commands that have yet to complete before the reset begins. */
   commands: number
-  error: Error | null
 }
 
+/** The client of `pg`, with a field that its type definitions leave out. */
+type Client = pg.Client & { readonly readyForQuery?: boolean }
+
 export class ServerSession implements MessageHandler {
+  readonly #client: Client
   readonly #socket: Socket
   readonly #reader = new MessageReader()
   readonly #prepared = new PreparedStatements()
   /** The connection has its own server session; there is no pooler in between. */
   readonly #isOwn: boolean
-  #run: Run | null = null
+  #run: Exchange | Read | null = null
   /** Receives all data from the server while a link has borrowed the connection. */
   #borrower: ((chunk: Buffer) => void) | null = null
   #hasCleanUp = false
@@ -89,19 +97,20 @@ export class ServerSession implements MessageHandler {
     this.#end(this.#run?.error ?? new Error('the server closed the connection'))
   })
 
-  constructor(client: pg.ClientBase, isOwn: boolean) {
+  constructor(client: Client, isOwn: boolean) {
     this.#isOwn = isOwn
-    this.#socket = (
-      client as pg.ClientBase & { readonly connection: { stream: Socket } }
-    ).connection.stream
+    this.#client = client
+    this.#socket = client.connection.stream as Socket
     const clientListeners = this.#socket.listeners('data') as Array<(chunk: Buffer) => void>
     this.#socket.removeAllListeners('data')
     readFrom(this.#socket, (chunk) => {
       if (this.#borrower !== null) this.#borrower(chunk)
-      else if (this.#run === null) for (const listener of clientListeners) listener(chunk)
+      else if (this.#run === null || client.readyForQuery === false)
+        for (const listener of clientListeners) listener(chunk)
       else this.#receive(chunk)
     })
     this.#socket.on('close', this.#onClosed)
+    client.on('error', () => (this.#isClosed = true))
   }
 
   /** Whether reads have left prepared statements. */
@@ -121,9 +130,9 @@ export class ServerSession implements MessageHandler {
     return this.#socket
   }
 
-  /** Starts a read. Only one may run at a time. */
-  start(statement: ServerStatement, receiver: RowReceiver): void {
-    const run: Run = {
+  /** Runs a read in one round trip. */
+  read(statement: ServerRead, receiver: RowReceiver): void {
+    const run: Read = {
       statement,
       receiver,
       prepared: this.#isOwn ? this.#prepared.get(statement.sql, statement.types) : null,
@@ -131,9 +140,24 @@ export class ServerSession implements MessageHandler {
       commands: 0,
       error: null,
     }
+    this.#start(run, () => this.#sendRead(run))
+  }
+
+  /** Sends messages that end with a Sync, and passes the response on. */
+  send(messages: Buffer, receiver: RowReceiver): void {
+    this.#start({ receiver, error: null }, () => writeTo(this.#socket, messages))
+  }
+
+  /** Starts an exchange. Only one may run at a time. */
+  #start(run: Exchange, send: () => void): void {
     this.#run = run
-    if (this.#isClosed) process.nextTick(this.#onClosed)
-    else this.#send(run)
+    if (this.#isClosed) {
+      run.error = new Error('the connection has closed and is not queryable')
+      process.nextTick(this.#onClosed)
+    }
+    // `pg` reports an error before its ReadyForQuery has come, which must not end this exchange.
+    else if (this.#client.readyForQuery === false) this.#client.once('drain', send)
+    else send()
   }
 
   /** Pauses the socket, so that back-pressure stops the server. */
@@ -149,7 +173,7 @@ export class ServerSession implements MessageHandler {
     this.#socket.resume()
   }
 
-  #send(run: Run): void {
+  #sendRead(run: Read): void {
     const { timeoutMs, isKept = false } = run.statement
     for (const name of this.#prepared.takeForgotten()) writer.closeStatement(name)
     writer.append(BEGIN)
@@ -168,12 +192,12 @@ export class ServerSession implements MessageHandler {
     writeTo(this.#socket, writer.bind(name, [newSeed()]).execute().sync().take())
   }
 
-  #ask(run: Run): void {
+  #ask(run: Read): void {
     const { prepared, statement, receiver } = run
     const { sql, values, types } = statement
     if (prepared !== null && prepared.name !== '' && prepared.description !== null) {
       run.wasPrepared = true
-      receiver.handleDescription(prepared.description)
+      receiver.description = prepared.description
     } else {
       if (prepared !== null && prepared.description !== null)
         prepared.name = this.#prepared.nextName()
@@ -192,15 +216,33 @@ export class ServerSession implements MessageHandler {
   }
 
   handleRows(messages: Buffer, rows: number): void {
-    if (this.#run?.commands === 0) this.isDirty = this.#isOwn
-    else this.#run?.receiver.handleRows(messages, rows)
+    const run = this.#run
+    if (run !== null && 'statement' in run && run.commands === 0) this.isDirty = this.#isOwn
+    else run?.receiver.handleRows?.(messages, rows)
   }
 
   handleMessage(type: string, body: Buffer): void {
     const run = this.#run
     if (run === null) return
+    if ('statement' in run) this.#handleRead(run, type, body)
+    else if (type === 'T') run.receiver.description = { columns: readColumns(body) }
+    else if (type === 'C') run.receiver.tag = textAt(body, 0)
+    else if (type === 's') run.receiver.tag = null
+    else if (type === 'E') run.error ??= readError(body)
+    else if (type === 'N') this.#client.emit('notice', readError(body))
+    else if (type === 'S') {
+      const [parameterName, parameterValue] = body.toString().split('\0')
+      this.#client.connection.emit('parameterStatus', { parameterName, parameterValue })
+    } else if (type === 'Z') {
+      // Any message stops the server's timer for idle transactions. A slow reader is not idle.
+      if (run.receiver.tag === null && run.error === null) writeTo(this.#socket, FLUSH)
+      this.#end(run.error)
+    }
+  }
+
+  #handleRead(run: Read, type: string, body: Buffer): void {
     if (type === 'T') this.#describe(run, { columns: readColumns(body) })
-    else if (type === 'n') this.#describe(run, NOTHING)
+    else if (type === 'n') this.#describe(run, NO_COLUMNS)
     else if (type === 'C' || type === 'I') run.commands = Math.max(0, run.commands - 1)
     else if (type === 'E' && run.commands === 0) this.isDirty = true
     else if (type === 'E') run.error ??= readError(body)
@@ -209,12 +251,12 @@ export class ServerSession implements MessageHandler {
     else if (type === 'Z') this.#handleReady(run, String.fromCharCode(body[0] as number))
   }
 
-  #describe(run: Run, description: ResultDescription): void {
+  #describe(run: Read, description: ResultDescription): void {
     if (run.prepared !== null) run.prepared.description = description
-    run.receiver.handleDescription(description)
+    run.receiver.description = description
   }
 
-  #handleReady(run: Run, transaction: string): void {
+  #handleReady(run: Read, transaction: string): void {
     if (transaction !== 'I') {
       run.commands = 1
       return this.#sendEnd(ROLLBACK)
@@ -231,7 +273,7 @@ export class ServerSession implements MessageHandler {
       this.#prepared.forget(prepared)
       if (wasPrepared && isOutdated(error)) {
         Object.assign(run, { wasPrepared: false, error: null })
-        this.#send(run)
+        this.#sendRead(run)
         return
       }
     }

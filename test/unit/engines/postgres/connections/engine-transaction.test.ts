@@ -2,8 +2,10 @@
 import { EventEmitter } from 'node:events'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 import { PostgresTransaction } from '../../../../../src/engines/postgres/connections/engine-transaction.ts'
-import { TransactionStatement } from '../../../../../src/engines/postgres/connections/transaction-statement.ts'
-import type { RunClient } from '../../../../../src/engines/postgres/connections/query-run.ts'
+import {
+  QueryRun,
+  type RunClient,
+} from '../../../../../src/engines/postgres/connections/query-run.ts'
 
 class FakeClient extends EventEmitter {
   readonly asked: string[] = []
@@ -164,17 +166,14 @@ describe('a connection that is lost', () => {
 describe('a statement that the server was told to stop, and does not', () => {
   it('is cut off after 5 s', async () => {
     const client = new FakeClient(/SELECT/)
-    client.query = () => new Promise(() => undefined)
     const caller = new AbortController()
-    const statement = new TransactionStatement({
-      client: client as never,
+    const statement = new QueryRun({
+      on: { client, session: { send: () => undefined } } as unknown as RunClient,
       signal: caller.signal,
-      lost: new Promise(() => undefined),
-      interrupt: () => Promise.resolve(true),
-      onBroken: () => undefined,
-      onEnded: () => undefined,
+      cancel: () => Promise.resolve(true),
+      onEnd: () => undefined,
     })
-    statement.runAlone('SELECT 1', []).catch(() => undefined)
+    statement.runWhole({ sql: 'SELECT 1', values: [], types: [] }).catch(() => undefined)
     caller.abort()
     await vi.advanceTimersByTimeAsync(4_999)
     expect(client.isCut).toBe(false)

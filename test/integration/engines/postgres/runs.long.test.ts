@@ -1,0 +1,117 @@
+/** How a statement ends: as a read, as a write, and within a transaction. */
+import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest'
+import type { EngineRequest, EngineTransaction } from '../../../../src/engines/engine.ts'
+import type { PostgresEngine } from '../../../../src/engines/postgres/engine-options.ts'
+import { openPostgres } from '../../../../src/engines/postgres/open-postgres.ts'
+import type { EngineResult } from '../../../../src/query-protocol/results/encoded-result.ts'
+import { collect } from '../../../support/contracts/query-engine.ts'
+import { silentLog } from '../../../support/log.ts'
+import { until } from '../../../support/processes/nodes.ts'
+import { postgresBin, TestServer } from '../../../support/processes/postgres.ts'
+
+const never = new AbortController().signal
+const ALL_FORMATS = 0xff
+const INSERT_MANY = 'INSERT INTO items SELECT generate_series(1, 100000) RETURNING n'
+const request = (sql: string, signal = never): EngineRequest => ({
+  sql,
+  parameters: [],
+  signal,
+  formats: ALL_FORMATS,
+})
+const leave = async ({ batches }: EngineResult): Promise<unknown> =>
+  await batches[Symbol.asyncIterator]().return?.()
+
+describe.skipIf(postgresBin === null)('a statement at a PostgreSQL server', () => {
+  let server: TestServer
+  let engine: PostgresEngine
+  beforeAll(async () => {
+    server = await TestServer.create()
+    await server.sql(`CREATE TABLE items (n int); CREATE TABLE gate (); CREATE TABLE naps (n int);
+      CREATE FUNCTION add(int) RETURNS int LANGUAGE sql AS 'INSERT INTO items VALUES ($1) RETURNING n';
+      CREATE FUNCTION gated() RETURNS int STABLE LANGUAGE plpgsql AS 'BEGIN RETURN (SELECT count(*) FROM gate); END';
+      CREATE FUNCTION nap() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN PERFORM pg_sleep(100); RETURN NULL; END';
+      CREATE CONSTRAINT TRIGGER nap AFTER INSERT ON naps INITIALLY DEFERRED FOR EACH ROW EXECUTE FUNCTION nap()`)
+    engine = await openPostgres({ database: 'items', url: server.url(), log: silentLog })
+  })
+  beforeEach(() => server.sql('TRUNCATE items'))
+  afterAll(async () => {
+    await engine.close()
+    await server.remove()
+  })
+
+  const begin = (): Promise<EngineTransaction> =>
+    (engine.begin as NonNullable<PostgresEngine['begin']>)({ access: 'write', signal: never })
+  const released = (): Promise<unknown> => until('the release', () => engine.counts().running === 0)
+  const count = (table = 'items'): Promise<string> => server.sql(`SELECT count(*) FROM ${table}`)
+  const waitsFor = (event: string): Promise<unknown> =>
+    until(
+      event,
+      async () => (await count(`pg_stat_activity WHERE wait_event = '${event}'`)) === '1',
+    )
+
+  it('reports an error that arrives while the reader of a read pauses', async () => {
+    const holder = await begin()
+    await holder.execute(request('LOCK gate'))
+    const sql = `SELECT repeat('x', 1000), CASE WHEN n = 200 THEN 1 / gated() END
+      FROM generate_series(1, 300) n`
+    const result = await engine.execute(request(sql))
+    expect(result.format).toBe('postgres')
+    await holder.rollback()
+    await released()
+    await expect(collect(result)).rejects.toMatchObject({ details: { kind: '22012' } })
+  })
+
+  it('commits a write that is done when its reader leaves or aborts', async () => {
+    await leave(await engine.execute(request(INSERT_MANY)))
+    expect(await count()).toBe('100000')
+    const caller = new AbortController()
+    await engine.execute(request(INSERT_MANY, caller.signal))
+    caller.abort()
+    await released()
+    expect(await count()).toBe('200000')
+  })
+
+  it('undoes a SELECT that still writes when its reader leaves', async () => {
+    await leave(await engine.execute(request('SELECT add(n) FROM generate_series(1, 100000) n')))
+    expect(await count()).toBe('0')
+  })
+
+  it('undoes a write with a late value that cannot be passed on', async () => {
+    const sql = `${INSERT_MANY}, CASE WHEN n < 90000 THEN ARRAY[1] ELSE ARRAY[[1]] END`
+    const result = await engine.execute(request(sql))
+    await expect(collect(result)).rejects.toMatchObject({ details: { kind: 'Conversion' } })
+    expect(await count()).toBe('0')
+  })
+
+  it('cancels a write during its commit', async () => {
+    const caller = new AbortController()
+    const writing = engine.execute(request('INSERT INTO naps VALUES (1)', caller.signal))
+    await waitsFor('PgSleep')
+    caller.abort()
+    await expect(writing).rejects.toMatchObject({ code: 'ERR_QUERY_CANCELLED' })
+    expect(await count('naps')).toBe('0')
+  })
+
+  it.each([
+    ['INSERT INTO items SELECT 1 FROM pg_sleep(100)', 'ERR_NOT_SERVING'],
+    ['INSERT INTO naps VALUES (1)', 'ERR_QUERY_AMBIGUOUS'],
+    ['DO $$ BEGIN PERFORM pg_sleep(100); END $$', 'ERR_QUERY_AMBIGUOUS'],
+  ])('reports a lost connection during %s as %s', async (sql, code) => {
+    const failure = engine.execute(request(sql)).catch((error: unknown) => error)
+    await waitsFor('PgSleep')
+    await server.sql(
+      "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE wait_event = 'PgSleep'",
+    )
+    expect(await failure).toMatchObject({ code })
+  })
+
+  it('counts rows without columns, and frees an abandoned result, in a transaction', async () => {
+    const transaction = await begin()
+    await leave(await transaction.execute(request(INSERT_MANY)))
+    const { rows } = await collect(await transaction.execute(request('SELECT FROM items')))
+    expect(rows).toHaveLength(100_000)
+    await leave(await transaction.execute(request('TABLE items')))
+    await transaction.execute(request('TRUNCATE items'))
+    await transaction.commit()
+  })
+})
