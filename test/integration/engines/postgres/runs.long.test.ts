@@ -27,10 +27,14 @@ describe.skipIf(postgresBin === null)('a statement at a PostgreSQL server', () =
   beforeAll(async () => {
     server = await TestServer.create()
     await server.sql(`CREATE TABLE items (n int); CREATE TABLE gate (); CREATE TABLE naps (n int);
-      CREATE FUNCTION add(int) RETURNS int LANGUAGE sql AS 'INSERT INTO items VALUES ($1) RETURNING n';
-      CREATE FUNCTION gated() RETURNS int STABLE LANGUAGE plpgsql AS 'BEGIN RETURN (SELECT count(*) FROM gate); END';
-      CREATE FUNCTION nap() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN PERFORM pg_sleep(100); RETURN NULL; END';
-      CREATE CONSTRAINT TRIGGER nap AFTER INSERT ON naps INITIALLY DEFERRED FOR EACH ROW EXECUTE FUNCTION nap()`)
+      CREATE FUNCTION add(int) RETURNS int LANGUAGE sql
+        AS 'INSERT INTO items VALUES ($1) RETURNING n';
+      CREATE FUNCTION gated() RETURNS int STABLE LANGUAGE plpgsql
+        AS 'BEGIN RETURN (SELECT count(*) FROM gate); END';
+      CREATE FUNCTION nap() RETURNS trigger LANGUAGE plpgsql
+        AS 'BEGIN PERFORM pg_sleep(100); RETURN NULL; END';
+      CREATE CONSTRAINT TRIGGER nap AFTER INSERT ON naps INITIALLY DEFERRED
+        FOR EACH ROW EXECUTE FUNCTION nap()`)
     engine = await openPostgres({ database: 'items', url: server.url(), log: silentLog })
   })
   beforeEach(() => server.sql('TRUNCATE items'))
