@@ -110,6 +110,7 @@ class Write {
   async #release({ hasFailed, wasCancelled }: RunOutcome): Promise<void> {
     const { client } = this.#on
     const end = this.#isDone && !hasFailed ? 'COMMIT' : 'ROLLBACK'
+    this.mayBeCommitted ||= end === 'COMMIT'
     const isClean =
       !wasCancelled &&
       (await succeedsInGrace(client, async () => {

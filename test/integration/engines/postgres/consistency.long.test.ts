@@ -251,11 +251,16 @@ describe.skipIf(postgresBin === null)('the consistency of reads', () => {
     await read('pg2', insert())
     expect(await read('pg2', count())).toMatchObject({ n: 1, at: 'pg1' })
     await primary.stop()
-    await expect(
-      nodeOf('pg2').query(count(), { database, timeoutMs: 2_000 }),
-    ).rejects.toMatchObject({
-      code: 'ERR_TOO_STALE',
-    })
+    // A stall just before the deadline turns the refusal into a timeout.
+    const outcome = await until('an outcome before the deadline', () =>
+      nodeOf('pg2')
+        .query(count(), { database, timeoutMs: 2_000 })
+        .then(
+          () => 'answered',
+          ({ code }: { code: string }) => code !== 'ERR_QUERY_TIMEOUT' && code,
+        ),
+    )
+    expect(outcome).toBe('ERR_TOO_STALE')
     // The replica has everything that was committed through this node.
     expect(await read('entry', count())).toMatchObject({ n: 0, at: 'pg2' })
     await replica.promote()
