@@ -134,17 +134,18 @@ export class PooledLink implements ServerLink, Holder {
     return budget.hasWaiters && budget.wanting(this.on.slot).length > 0
   }
 
-  reclaim(): void {
-    const leftMs = this.#keptUntilMs - performance.now()
-    if (leftMs <= 0) this.take()
+  /** `readMs` is a time up to which the client's messages have been read. */
+  reclaim(readMs = performance.now()): void {
+    const leftMs = this.#keptUntilMs - readMs
+    if (leftMs <= 0) return this.take()
+    if (leftMs === Infinity || this.#timer !== null) return
+    const onDue = guarded((dueMs: number): void => {
+      this.#timer = null
+      if (this.isWanted) this.reclaim(dueMs)
+    })
     // The client's next message may have come already, so the sockets are read first.
-    else if (leftMs !== Infinity) this.#timer ??= setTimeout(setImmediate, leftMs, this.#onDue)
+    this.#timer = setTimeout(() => setImmediate(onDue, performance.now()), leftMs)
   }
-
-  readonly #onDue = guarded((): void => {
-    this.#timer = null
-    if (this.isWanted) this.reclaim()
-  })
 
   /** Takes the parked connection from its session, as soon as that knows what it leaves. */
   take(): void {

@@ -19,9 +19,9 @@ const USES_OF_FUNCTIONS = `pg_catalog.pg_depend
   WHERE refclassid = 'pg_catalog.pg_proc'::pg_catalog.regclass AND refobjid >= ${FIRST_USER_OID}`
 const DOMAIN_CHECKS = `pg_catalog.pg_constraint WHERE contypid >= ${FIRST_USER_OID}`
 /** Views, and tables with rules or policies. Renaming one changes its row in `pg_class`. */
-const RELATIONS_WITH_CODE = `pg_catalog.pg_class WHERE oid = ANY (ARRAY(
+const RELATIONS_WITH_CODE = `(SELECT (SELECT xmin FROM pg_catalog.pg_class WHERE oid = ev_class) FROM (
   SELECT ev_class FROM pg_catalog.pg_rewrite WHERE oid >= ${FIRST_USER_OID}
-  UNION ALL SELECT polrelid FROM pg_catalog.pg_policy))`
+  UNION SELECT polrelid FROM pg_catalog.pg_policy) AS named) AS relations`
 const ONLY_AT_PRIMARY = `pg_catalog.pg_class
   WHERE relpersistence = 'u' OR relkind = 'S' AND relpersistence = 'p'`
 

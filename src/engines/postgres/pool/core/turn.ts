@@ -1,9 +1,9 @@
 /**
  * Decides how long a session keeps its connection while others wait for one. Passing it on costs
- * about as much as ten short statements, so a client that sends one after the other has a turn.
+ * about as much as four short statements, so a client that sends one after the other has a turn.
  */
 
-const TRANSACTIONS_MAX = 64
+const TRANSACTIONS_MAX = 16
 const TURN_MS_MAX = 500
 /** Turns are so short that all waiters get theirs within this time. */
 const ROUND_MS = 2_000

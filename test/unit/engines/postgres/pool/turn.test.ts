@@ -2,7 +2,7 @@ import { expect, it } from 'vitest'
 import { Turn } from '../../../../../src/engines/postgres/pool/core/turn.ts'
 
 it.each([
-  [1, 10, 64],
+  [1, 10, 16],
   [50, 10, 10],
   [600, 10, 1],
   [1, 2_000, 10],
