@@ -106,12 +106,13 @@ export class PeerDirectory {
           ? monitor.expectedOverload(load.thresholds)
           : null,
       // The node that forwarded the query has compared already.
-      comparison: isForwarded
-        ? null
-        : (this.#slowHere(owner, peerId) ??
-          admission.services.compare(database, admission.queueRatio, () =>
-            this.#elsewhere(database),
-          )),
+      comparison:
+        isForwarded || local === null
+          ? null
+          : (this.#slowHere(owner, peerId) ??
+            admission.services.compare(database, admission.queueRatio, () =>
+              this.#elsewhere(database),
+            )),
     }
   }
 

@@ -130,8 +130,9 @@ export class PooledLink implements ServerLink, Holder {
   }
 
   get isWanted(): boolean {
-    const { budget } = this.#deps.pool
-    return budget.hasWaiters && budget.wanting(this.on.slot).length > 0
+    for (const { blockedBy } of this.#deps.pool.budget.waiting)
+      if (blockedBy?.slots.has(this.on.slot) === true) return true
+    return false
   }
 
   /** `readMs` is a time up to which the client's messages have been read. */

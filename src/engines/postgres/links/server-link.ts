@@ -151,6 +151,8 @@ export interface ServerLink {
   readonly isForSession: boolean
   /** The connection must not pass to another session, because a login trigger has prepared it. */
   readonly isSingleUse?: boolean
+  /** Others wait for the connection, so that the session has it only for its turn. */
+  readonly isWanted?: boolean
   /** Returns false when the server takes no more: wait for `handleDrained`. */
   write(messages: Buffer): boolean
   pause(): void

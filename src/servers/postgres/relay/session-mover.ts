@@ -306,8 +306,11 @@ export class SessionMover {
 
   /** Leaves a server that lacks what the next transaction must see. */
   async confirm(): Promise<void> {
-    const { source } = this.#parts
-    if ((await source.consistency?.confirm()) !== false) return
+    const { source, runs } = this.#parts
+    runs.setWaiting(true)
+    const isFresh = await source.consistency?.confirm()
+    runs.setWaiting(false)
+    if (isFresh !== false) return
     source.forgetRoutes?.()
     await this.#leave()
   }

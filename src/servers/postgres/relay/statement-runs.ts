@@ -51,6 +51,12 @@ export class StatementRuns {
     this.#deps = deps
   }
 
+  /** A read counts at its replica while it waits for a position, or a full one would seem idle. */
+  setWaiting(isWaiting: boolean): void {
+    if (isWaiting) this.#deps?.observer.handleBusy()
+    else this.#deps?.observer.handleQuiet()
+  }
+
   handleParse(sql: string): void {
     this.#text = sql
   }

@@ -283,11 +283,11 @@ export class MeshLinks implements LinkSource {
     const checkFor = (wanted: Access, isMovable: boolean): Fits => {
       const isOutdone = isMovable ? this.#reviewer(peerId, isDetour) : null
       const takenMs = inspection.clock.nowMs()
-      return (hasTraces) => {
+      return (held) => {
         if (!isAllowed(wanted)) return false
-        if (isOutdone !== null) return !isOutdone(hasTraces)
+        if (isOutdone !== null) return !isOutdone(held)
         // Another writer, or a shorter way to this one, may have come.
-        const mayRemain = route.decision !== 'forward' || hasTraces
+        const mayRemain = route.decision !== 'forward' || held?.state.mayHaveTraces === true
         return mayRemain || inspection.clock.nowMs() - takenMs <= SETTLED_MS
       }
     }
@@ -315,7 +315,7 @@ export class MeshLinks implements LinkSource {
     if (about === undefined && cluster === null && !isDetour && !link.isForSession)
       this.#routes.set(access, (asking) => {
         const isValid = asking === receiver && owner === this.#owner && owner.copyAt(peerId)?.ready
-        const next = isValid === true && fits(false) ? first.again() : null
+        const next = isValid === true && fits(null) ? first.again() : null
         return next && use(next)
       })
     return use(first)
@@ -334,18 +334,21 @@ export class MeshLinks implements LinkSource {
   }
 
   /** Returns the check before each transaction whether another copy should have the reads. */
-  #reviewer(peerId: string, isDetour: boolean): (hasTraces: boolean) => boolean {
+  #reviewer(peerId: string, isDetour: boolean): (held: ServerLink | null) => boolean {
     const { clock, postgresServers: servers } = this.#deps.inspection
     const takenMs = clock.nowMs()
     let dueMs = takenMs + (isDetour && this.#owner.local !== null ? DETOUR_MS : RECHECK_MS)
     let [reviewedCostMs, wasBlock] = [this.#costMs, this.#expected !== undefined]
     let chance = this.#chance
     let isOutdone = false
-    return (hasTraces) => {
+    return (held) => {
+      const hasTraces = held?.state.mayHaveTraces === true
       const nowMs = clock.nowMs()
       const [session, costMs] = [this.#sessionOn(hasTraces), this.#costMs]
       const isCheapHere = costMs === 0 && this.#owner.local !== null
-      if (!isCheapHere && (!hasTraces || nowMs - takenMs > TRACES_STAY_MS))
+      // After its turn, the session goes to the shortest queue anyway.
+      const isInTurn = this.#owner.local === null && held?.isWanted === true
+      if (!isCheapHere && !isInTurn && (!hasTraces || nowMs - takenMs > TRACES_STAY_MS))
         isOutdone ||= servers.openSessions.shouldMove(session, { peerId, leavesFor: 'queue' })
       const hasChanged =
         (costMs < Infinity && wasBlock !== (this.#expected !== undefined)) ||

@@ -3,8 +3,8 @@ import type { ServerLink } from '../../../../engines/postgres/links/server-link.
 import type { SessionConnection } from '../links/kept-links.ts'
 import type { SessionConsistency } from './session-consistency.ts'
 
-/** Whether the next transaction may run at the server. See `LinkState.mayHaveTraces`. */
-export type Fits = (hasTraces: boolean) => boolean
+/** Whether the next transaction may run at the server. */
+export type Fits = (held: ServerLink | null) => boolean
 /** Returns the check for another access; null if that needs another connection. */
 type Refit = (access: Access, hasTraces: boolean) => Fits | null
 
@@ -34,7 +34,7 @@ export class RoutedLink implements ServerLink {
   }
 
   fits(): boolean {
-    return this.#fits(this.state.mayHaveTraces)
+    return this.#fits(this.#link)
   }
 
   switchTo(access: Access): boolean {
