@@ -57,6 +57,7 @@ import {
   prepareStatement,
   queryOn,
 } from './statements/open-statement.ts'
+import { noteWrite } from './statements/quick-insert.ts'
 import { ANY } from './statements/table-uses.ts'
 import type { HeldTables } from '../files/tables/held-tables.ts'
 import type { CheckTables, LiveTables } from '../files/tables/live-tables.ts'
@@ -80,6 +81,7 @@ interface Execution extends Omit<OpenOptions, 'schema'> {
   readonly signal: AbortSignal
 }
 
+type Started = readonly [EncodedStart, ResultEncoder]
 type Run = Pick<QueryRun, 'connection' | 'call' | 'opened' | 'fetch' | 'fetchAhead'>
 
 /** The data files as a transaction found them at its begin. */
@@ -88,6 +90,8 @@ interface TransactionTables {
   readonly check: CheckTables
 }
 
+/** A longer insert has enough rows that its caller may want to cancel it. */
+const QUICK_CHARS_MAX = 8_192
 const TRANSACTIONS_MAX_DEFAULT = 32
 const NO_STATEMENT: NamedSql = { sql: '', written: '', aliases: [] }
 
@@ -248,12 +252,20 @@ export class Engine implements DuckDbEngine {
     const { outline, references, callsMacro } = request.inspection
     const run = this.#runOn(await this.#pool.acquire(signal), request, signal)
     const fail = (error: unknown): Promise<MeshError> => this.#fail(run, request, error)
+    const respond = ([start, encoder]: Started): EngineResult => {
+      // The response does not wait for the connection's release.
+      if (start.complete || signal.aborted) background(run.end())
+      return resultOf(run, start, encoder, fail)
+    }
+    const mayBeQuick = access === 'write' && this.#isFile && request.sql.length <= QUICK_CHARS_MAX
     let writer: Writer | null = null
     try {
       if (isDescription) {
         await this.#checkMarks(run, request, this.#isFile ? this.writers.schema : null, 'read')
         return await this.#describe(run, request)
       }
+      const inserted = mayBeQuick ? await this.#insertQuickly(run, request) : null
+      if (inserted !== null) return respond(inserted)
       if (access === 'write') writer = await run.beginWrite(this.writers)
       const isWritable = this.#writeRefusal === null
       let schema = writer?.schema ?? (isWritable ? this.writers.schema : null)
@@ -279,15 +291,39 @@ export class Engine implements DuckDbEngine {
       if (writer === null && references?.computesName === false && callsMacro === false)
         schema?.provenReads.set(outline, true)
       const start = await encoder.start()
+      if (writer !== null && mayBeQuick && start.complete) await noteWrite(outline, writer, run)
       if (writer !== null) await run.commit(this.writers, writer)
-      // The response does not wait for the connection's release.
-      if (start.complete || signal.aborted) background(run.end())
-      return resultOf(run, start, encoder, fail)
+      return respond([start, encoder])
     } catch (error) {
       throw await fail(error)
     } finally {
       if (writer !== null) this.#handleWrite(writer.changesSchema)
     }
+  }
+
+  /** Runs an insert without BEGIN and COMMIT. Returns null if the statement needs them. */
+  async #insertQuickly(run: QueryRun, request: NamedRequest): Promise<Started | null> {
+    const [{ schema }, { outline }] = [this.writers, request.inspection]
+    if (schema?.quickInserts.get(outline) !== true) return null
+    const { isSerializable, locks } = readMarks(request.sql)
+    if (isSerializable || locks.length > 0) return null
+    const insert = async (writer: Writer): Promise<duckdb.Result> => {
+      await this.#checkMarks(run, request, schema, 'write')
+      await writer.claim((await this.#classifier.uses.read(outline)).changes)
+      const opening = openStatement(run, request, { isWhole: true, schema })
+      return (await opening.finally(() => this.#handleWrite(false))).result
+    }
+    return await run.uninterrupted(async () => {
+      const result = await this.writers.autocommit(run.connection, schema, insert)
+      if (result === null) return null
+      try {
+        const encoder = new ResultEncoder(result, run)
+        return [await encoder.start(), encoder] as const
+      } catch (cause) {
+        const message = 'the insert is committed, but its result cannot be read'
+        throw new MeshError('ERR_QUERY_AMBIGUOUS', message, { cause })
+      }
+    })
   }
 
   #checkMarks(

@@ -24,7 +24,8 @@ const LISTS = {
     WHERE NOT internal`,
   triggers: 'table_name, event_manipulation, sql FROM system.main.duckdb_triggers()',
   /** The tables that compute more for a new row than a constant or its number. */
-  computing: String.raw`table_name FROM system.main.duckdb_tables() WHERE system.main.regexp_matches(
+  computing: String.raw`table_name, sql FROM system.main.duckdb_tables()
+    WHERE system.main.regexp_matches(
     system.main.regexp_replace(sql, 'DEFAULT\((nextval\(''[^'']*''\)|''[^'']*''|[\d.]+)\)', '', 'g'),
     'DEFAULT|CHECK|GENERATED')`,
   keys: `table_name, system.main.to_json(constraint_column_names)
@@ -45,6 +46,8 @@ export class SchemaVersion {
   readonly provenReads = new LruMap<true>(ENTRIES_MAX, KEY_CHARACTERS_MAX)
   /** The outlines of updates that have changed few rows the last time. */
   readonly smallUpdates = new LruMap<true>(ENTRIES_MAX, KEY_CHARACTERS_MAX)
+  /** Counts the successes of each single write by its outline, until `isQuickInsert` answers. */
+  readonly quickInserts = new LruMap<number | boolean>(ENTRIES_MAX, KEY_CHARACTERS_MAX)
   readonly #lists = new Map<keyof typeof LISTS, List>()
   #keys: readonly ForeignKey[] | null = null
 

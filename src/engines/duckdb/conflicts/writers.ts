@@ -84,8 +84,9 @@ export class Writers implements WriterDeps {
   async commit(writer: Writer, signal: AbortSignal): Promise<void> {
     await writer.occupy()
     // A serializable writer commits alone, so that its check holds until others can see it.
+    // A change of the schema waits too, because `autocommit` may not have its snapshot yet.
     const earlier = [...this.#committing].filter(
-      (one) => one.isSerializable || writer.isSerializable,
+      (one) => one.isSerializable || writer.isSerializable || writer.changesSchema,
     )
     this.#committing.add(writer)
     for (const { ended } of earlier) await ended
@@ -96,6 +97,35 @@ export class Writers implements WriterDeps {
       // After a failure DuckDB has either undone the commit, or given the database up.
       await writer.connection.frame('commit')
     })
+    this.#handleCommitted(writer)
+  }
+
+  /**
+   * Runs work whose last call of DuckDB commits by itself. All its calls see `schema`. Returns
+   * null, without running it, if that version is outdated or another writer commits alone.
+   */
+  async autocommit<T>(
+    connection: EngineConnection,
+    schema: SchemaVersion,
+    work: (writer: Writer) => Promise<T>,
+  ): Promise<T | null> {
+    if (schema !== this.schema || [...this.#committing].some((one) => one.isSerializable))
+      return null
+    const writer = new Writer(connection, schema, true, this)
+    this.#open.add(writer)
+    this.#committing.add(writer)
+    this.#commits++
+    try {
+      await writer.occupy()
+      const value = await work(writer)
+      this.#handleCommitted(writer)
+      return value
+    } finally {
+      this.end(writer)
+    }
+  }
+
+  #handleCommitted(writer: Writer): void {
     if (writer.changesSchema) this.#schema = new SchemaVersion()
     const changes = [...writer.footprint].filter(([, use]) => !use.startsWith('lock'))
     this.end(writer)

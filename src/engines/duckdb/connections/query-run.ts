@@ -33,6 +33,7 @@ export class QueryRun {
   #inTransaction = false
   #writing: { readonly writers: Writers; readonly writer: Writer } | null = null
   #leavesState = false
+  #isUninterrupted = false
   #calls = 0
   #ending: Promise<void> | null = null
   #ahead: Promise<duckdb.DataChunk | null> | null = null
@@ -64,6 +65,7 @@ export class QueryRun {
     const { connection, threads } = this.#deps
     const signal = this.#callSignal
     if (signal.aborted || this.#ending !== null) throw cancelledError()
+    if (this.#isUninterrupted) return await work(connection.raw)
     return await this.#asCall(() =>
       threads.run(signal, () => interruptible(connection.raw, signal, () => work(connection.raw))),
     )
@@ -94,6 +96,14 @@ export class QueryRun {
     if (this.#ending !== null) throw cancelledError()
     await this.#asCall(() => writers.commit(writer, this.#deps.signal))
     this.#inTransaction = false
+  }
+
+  /** Holds one thread for the work. Cancelling refuses its next `call`, but interrupts none. */
+  async uninterrupted<T>(work: () => Promise<T>): Promise<T> {
+    this.#isUninterrupted = true
+    return await this.#asCall(() => this.#deps.threads.run(this.signal, work)).finally(() => {
+      this.#isUninterrupted = false
+    })
   }
 
   /** Keeps a cancellation from ending the run during the work. */
