@@ -3,7 +3,6 @@
  * the mesh allow. A connection held between transactions is released when it no longer fits.
  */
 import { isCitus } from '../../../../base/core/clusters.ts'
-import { createRandom, type Random } from '../../../../base/core/random.ts'
 import { MeshError } from '../../../../base/errors.ts'
 import type { Database } from '../../../../databases/database.ts'
 import type { Access } from '../../../../engines/engine.ts'
@@ -19,9 +18,10 @@ import { KeptLinks, type SessionConnection } from '../links/kept-links.ts'
 import type { ServerTargets, TakeRequest } from '../links/server-targets.ts'
 import { localLinks, type LinkRequest, type LinkSource } from '../link-source.ts'
 import type { StatementAccess } from '../statement-access.ts'
+import { ReadReviews, SETTLED_MS } from './read-reviews.ts'
 import { type Fits, RoutedLink } from './routed-link.ts'
 import { SessionConsistency } from './session-consistency.ts'
-import { RECHECK_MS, type RecentChecks, SessionSplit, type Split } from './session-split.ts'
+import { type RecentChecks, SessionSplit, type Split } from './session-split.ts'
 import { sharedFactsOf, type SessionLogin } from './shared-facts.ts'
 import { cancelledError } from '../../../../engines/engine-errors.ts'
 import type { Activity } from '../../session.ts'
@@ -43,19 +43,6 @@ export interface MeshLinksDeps extends SessionLogin {
   readonly handleSettings: (settings: ReadonlyMap<string, string>) => void
 }
 
-/** For this long, one session's review of a server stands for those of the others there. */
-const SHARED_REVIEW_MS = 25
-/**
- * A session that has run code stays at a busy server for this long, since leaving costs a query.
- */
-const TRACES_STAY_MS = 1_000
-/**
- * After this time a session draws its chances anew, and follows small differences between copies.
- */
-const SETTLED_MS = 5_000
-/** A session that avoided a lagging local replica tries it again after this time. */
-const DETOUR_MS = 1_000
-
 export class MeshLinks implements LinkSource {
   servedBy: string | undefined
   isAtWorker = false
@@ -66,7 +53,7 @@ export class MeshLinks implements LinkSource {
   readonly statements: StatementAccess
   readonly readerStatements: () => StatementAccess
   readonly blocks: NonNullable<LinkSource['blocks']>
-  readonly #stayReasons = new Map<string | undefined, StayReason | null>()
+  readonly #reviews: ReadReviews
   readonly #kept = new KeptLinks()
   #isWritable = false
   /** See `ReadTimes.costMsOf`, for the current transaction. */
@@ -74,7 +61,6 @@ export class MeshLinks implements LinkSource {
   /** The statements within the session's recent blocks; `#expected` only while one begins. */
   #blockStatements = 1
   #expected: number | undefined
-  #chance = { seed: 0, untilMs: -Infinity }
   readonly consistency: SessionConsistency
   /** Whether the client has got its greeting. Until then, a connection reads no data. */
   hasGreeted = false
@@ -98,6 +84,17 @@ export class MeshLinks implements LinkSource {
       deps.handleOlderRows,
       deps.inspection.clock,
     )
+    const { inspection, database, hints, isExplaining } = deps
+    this.#reviews = new ReadReviews({
+      inspection,
+      database,
+      hints,
+      isExplaining,
+      session: (hasTraces) => this.#sessionOn(hasTraces),
+      isBlock: () => this.#expected !== undefined,
+      stays: () => (this.consistency.isStrict ? undefined : this.#split?.recent.stays),
+      onReview: () => this.#kept.renew(),
+    })
     this.blocks = {
       isolation,
       obstacle: () => this.#blockObstacle(),
@@ -146,7 +143,7 @@ export class MeshLinks implements LinkSource {
 
   /** Why reads that may move run at the present server; null if they have moved. */
   get stayReason(): StayReason | null {
-    return this.#stayReasons.get(this.servedBy) ?? null
+    return this.#reviews.stayReasons.get(this.servedBy) ?? null
   }
 
   close(): void {
@@ -239,7 +236,7 @@ export class MeshLinks implements LinkSource {
     const request: TakeRequest = {
       costMs: this.#costMs,
       statements: this.#expected,
-      random: this.#random(),
+      random: this.#reviews.random(),
       connect: async (target) => {
         const server = { peerId: target.peerId ?? inspection.peerId, hints: placed }
         const compared = access === 'read' ? consistency.beforeReadsAt(server) : null
@@ -272,7 +269,7 @@ export class MeshLinks implements LinkSource {
     const takesAll = isLocal && !this.isAtWorker && !this.isSplit()
     this.#local = takesAll ? { route, split: this.#split?.last } : null
     const wasPrimary = owner.isPrimaryAt(peerId)
-    this.#explainStay(peerId, isDetour)
+    this.#reviews.explainStay(peerId, isDetour)
     const isAllowed = (wanted: Access): boolean => {
       if (isExplaining() || hints !== this.#deps.hints() || cluster !== owner.cluster) return false
       if (!inspection.postgresServers.partitions.allows(wanted)) return false
@@ -281,11 +278,11 @@ export class MeshLinks implements LinkSource {
       return (!isSplit || this.isSplit()) && wasPrimary === owner.isPrimaryAt(peerId)
     }
     const checkFor = (wanted: Access, isMovable: boolean): Fits => {
-      const isOutdone = isMovable ? this.#reviewer(peerId, isDetour) : null
+      const review = isMovable ? this.#reviews.begin(peerId, isDetour) : null
       const takenMs = inspection.clock.nowMs()
       return (held) => {
         if (!isAllowed(wanted)) return false
-        if (isOutdone !== null) return !isOutdone(held)
+        if (review !== null) return review(held)
         // Another writer, or a shorter way to this one, may have come.
         const mayRemain = route.decision !== 'forward' || held?.state.mayHaveTraces === true
         return mayRemain || inspection.clock.nowMs() - takenMs <= SETTLED_MS
@@ -296,7 +293,7 @@ export class MeshLinks implements LinkSource {
     const refit = (wanted: Access, hasTraces: boolean): Fits | null => {
       if (!consistency.isPrimaryFar || cluster !== null) return null
       if (!this.#isWritable || !isAllowed(wanted)) return null
-      const session = { ...this.#sessionOn(hasTraces), random: this.#random() }
+      const session = { ...this.#sessionOn(hasTraces), random: this.#reviews.random() }
       if (inspection.postgresServers.openSessions.copyFor(session, wanted) !== peerId) return null
       this.forgetRoutes()
       consistency.handleTaken(wanted === 'read' ? { peerId, hints } : null)
@@ -321,7 +318,7 @@ export class MeshLinks implements LinkSource {
     return use(first)
   }
 
-  #sessionOn(hasTraces: boolean): OpenSession {
+  #sessionOn(hasTraces: boolean): OpenSession & { readonly costMs: number } {
     // The question for traces at the primary would use up what a block saves at a replica.
     const isDearToLeave = this.#isWritable && hasTraces
     const hints = this.consistency.hintsFor(this.#deps.hints())
@@ -331,69 +328,6 @@ export class MeshLinks implements LinkSource {
       costMs: this.#costMs,
       statements: isDearToLeave ? undefined : this.#expected,
     }
-  }
-
-  /** Returns the check before each transaction whether another copy should have the reads. */
-  #reviewer(peerId: string, isDetour: boolean): (held: ServerLink | null) => boolean {
-    const { clock, postgresServers: servers } = this.#deps.inspection
-    const takenMs = clock.nowMs()
-    let dueMs = takenMs + (isDetour && this.#owner.local !== null ? DETOUR_MS : RECHECK_MS)
-    let [reviewedCostMs, wasBlock] = [this.#costMs, this.#expected !== undefined]
-    let chance = this.#chance
-    let isOutdone = false
-    return (held) => {
-      const hasTraces = held?.state.mayHaveTraces === true
-      const nowMs = clock.nowMs()
-      const [session, costMs] = [this.#sessionOn(hasTraces), this.#costMs]
-      const isCheapHere = costMs === 0 && this.#owner.local !== null
-      // After its turn, the session goes to the shortest queue anyway.
-      const isInTurn = this.#owner.local === null && held?.isWanted === true
-      if (!isCheapHere && !isInTurn && (!hasTraces || nowMs - takenMs > TRACES_STAY_MS))
-        isOutdone ||= servers.openSessions.shouldMove(session, { peerId, leavesFor: 'queue' })
-      const hasChanged =
-        (costMs < Infinity && wasBlock !== (this.#expected !== undefined)) ||
-        costMs > 2 * reviewedCostMs ||
-        reviewedCostMs > 2 * costMs ||
-        servers.readTimes.slownessOf(this.#owner, peerId) !== null
-      if (isOutdone || (nowMs < dueMs && !hasChanged)) return isOutdone
-      // The spread keeps the sessions of a pool from moving all at once.
-      dueMs = nowMs + RECHECK_MS * (1 + Math.random())
-      reviewedCostMs = costMs
-      wasBlock = this.#expected !== undefined
-      const random = this.#random()
-      const leavesFor = chance === this.#chance ? 'better' : 'any'
-      chance = this.#chance
-      this.#kept.renew()
-      const isCommon = costMs === Infinity && leavesFor === 'better' && !hasChanged && !isDetour
-      const stays = isCommon && !this.consistency.isStrict ? this.#split?.recent.stays : undefined
-      const stay = stays?.get(peerId)
-      if (stay !== undefined && nowMs - stay.atMs < SHARED_REVIEW_MS) {
-        this.#stayReasons.set(peerId, stay.reason)
-        return false
-      }
-      const reason = this.#explainStay(peerId)
-      isOutdone = servers.openSessions.shouldMove({ ...session, random }, { peerId, leavesFor })
-      if (!isOutdone) stays?.set(peerId, { atMs: nowMs, reason })
-      return isOutdone
-    }
-  }
-
-  /**
-   * Returns the same chances for some seconds, so that only a change of the mesh moves the session.
-   */
-  #random(): Random {
-    const nowMs = this.#deps.inspection.clock.nowMs()
-    if (nowMs >= this.#chance.untilMs || this.#deps.isExplaining())
-      this.#chance = { seed: Math.random() * 2 ** 32, untilMs: nowMs + SETTLED_MS }
-    return createRandom(this.#chance.seed)
-  }
-
-  #explainStay(peerId: string, isDetour = false): StayReason | null {
-    const { inspection, database, hints } = this.#deps
-    const { openSessions } = inspection.postgresServers
-    const reason = openSessions.whyStays(database, peerId, hints(), this.#costMs)
-    this.#stayReasons.set(peerId, isDetour && reason !== null ? 'replica-behind' : reason)
-    return reason
   }
 
   get #servers(): Pick<ServerTargets, 'take'> {
