@@ -9,8 +9,10 @@ import type { SchemaView } from './read-tables.ts'
 /** Only an insert that has succeeded this often is worth listing the macros, which is slow. */
 export const RUNS_BEFORE_QUICK = 32
 /** Quick functions, and the keywords that may stand before a parenthesis. */
-const QUICK =
-  /^(?:nextval|now|uuid|gen_random_uuid|length|error|cast|decimal|enum|values|default|check|key|unique|and|or|not|in|when|then|else)$/
+const QUICK: ReadonlySet<string> = new Set([
+  ...'nextval now uuid gen_random_uuid length error'.split(' '),
+  ...'cast decimal enum values default check key unique and or not in when then else'.split(' '),
+])
 /** Matches queries, upserts, patterns, and the clocks that DuckDB reads while it prepares. */
 const NOT_QUICK =
   /^(?:SELECT|FROM|ON|I?LIKE|GLOB|SIMILAR|!?~.*|LOCALTIME.*|CURRENT_(?:DATE|TIME))$/i
@@ -40,13 +42,13 @@ async function isQuickInsert(outline: string, view: SchemaView): Promise<boolean
     triggers.every(([, event]) => event !== 'INSERT') &&
     definitions.every(([, sql = '']) => isQuick(sql)) &&
     ![...(await schema.list('macros', query)).keys()].some(
-      (name) => QUICK.test(name) || classifier.ownFunctions.known.has(name),
+      (name) => QUICK.has(name) || classifier.ownFunctions.known.has(name),
     )
   )
 }
 
 function isQuick(sql: string): boolean {
   const { tokens } = outlineSql(sql)
-  const areCallsQuick = [...calledNames(tokens)].every((name) => QUICK.test(name))
+  const areCallsQuick = [...calledNames(tokens)].every((name) => QUICK.has(name))
   return areCallsQuick && !tokens.some(({ text }) => NOT_QUICK.test(text))
 }
