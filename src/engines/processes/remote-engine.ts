@@ -193,11 +193,9 @@ export class RemoteEngine implements QueryEngine {
     })
     if (outline === null || schemaWrites !== this.#schemaWrites) return found.access
     this.#statements.set(sql, found)
-    // Reads that differ only in their values are alike, unless a value names a table.
-    if (
-      found.access === 'read' &&
-      found.tables.every((name) => outline.toLowerCase().includes(name))
-    )
+    // Reads and inserts that differ only in their values are alike, unless a value names a table.
+    const mayShare = found.access === 'read' || /^\s*INSERT\b/i.test(outline)
+    if (mayShare && found.tables.every((name) => outline.toLowerCase().includes(name)))
       this.#statements.set(outline, found)
     return found.access
   }
