@@ -93,7 +93,7 @@ export interface LocalView {
   /** The copy misses nothing that was written longer ago than this; at least `lagMs`. */
   readonly stalenessMs?: number | null
   /** Absent if there is nothing to compare. */
-  readonly comparison?: Comparison
+  readonly comparison?: Comparison | null
   /** The forecast, if it expects an overload and the node routes by forecasts. */
   readonly expectedOverload?: ExpectedLoad | null
 }

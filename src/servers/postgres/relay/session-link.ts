@@ -116,7 +116,7 @@ export class SessionLink {
     this.#attach(link, need)
   }
 
-  /** Returns to the server that has last served this need, if a connection is free. Says whether. */
+  /** Returns to the last server for this need, if a connection is free there. Says whether. */
   takeAgain(need: Need): boolean {
     const { source, machine, delivery } = this.#deps
     if (this.#isClosed || !delivery.isPlain || !machine.travelsLight) return false
