@@ -74,7 +74,9 @@ export class RunResults {
     const hasRows = access === 'read' || mayReturnRows(facts)
     if (hasRows) run.open(bind(sql, parameters), before)
     else await run.runWhole(bind(sql, parameters))
-    let start = hasRows ? await encoder.start() : encodeNothing()
+    // A procedure may return its parameters.
+    let start =
+      hasRows || run.description.columns.length > 0 ? await encoder.start() : encodeNothing()
     if (hasRows && run.description.columns.length === 0) {
       const count = COUNT_IN_TAG.exec(run.tag ?? '')?.[1]
       const rows = encoder.rowCount

@@ -85,8 +85,6 @@ const COMMITS = /(?:commit|rollback)\s*(?:[;(]|and\b)/i
 /** `row.name` may call a function. It is mostly a column, so only effects on settings count. */
 const FIELD = /\.\s*"?(\w+)/g
 const OF_SETTINGS = Effect.tiesTransaction | Effect.hidesLocalSetting | Effect.leavesState
-const ANY_CHANGE = '!'
-const OF_ANY_CHANGE = Effect.runs | Effect.usesSequence
 const WRITES = /\b(?:insert|update|delete|merge|truncate)\b/i
 /** Functions that read relations which the statement names only in a string, or not at all. */
 const READ_ANY = ['table', 'schema', 'database'].flatMap((what) => [
@@ -133,9 +131,6 @@ export class CodeMap {
       if (kind === 'primary') this.#add(key, Effect.needsPrimary)
       if (mayDoAnything(kind, name, code)) this.#add(key, Effect.runs)
       if (kind === 'trigger') this.#add(key, Effect.tiesTransaction)
-      // The version does not cover foreign keys and partitions, so a cascade may reach any table.
-      if (kind === 'cascade') uses(key, ANY_CHANGE)
-      if (kind === 'write' || kind === 'fires') uses(ANY_CHANGE, key)
       if (kind === 'volatile' && (withBody.has(written) || !HARMLESS_VOLATILE.has(name))) {
         this.#volatile.add(name)
         // Behind a view it may lock a table, or catch the replica's refusal of its write.
@@ -170,6 +165,8 @@ export class CodeMap {
       if (kind === 'read' || kind === 'opaque')
         for (const one of READ_ANY) uses(one, name.toLowerCase())
     this.#spread(users)
+    this.#addUnseenWays(objects)
+    this.#spread(users)
     const unnamed = this.#effects.get('') ?? 0
     this.#unnamed =
       (unnamed & (Effect.runs | Effect.hidesLocalSetting)) |
@@ -190,6 +187,21 @@ export class CodeMap {
     return (effects & TIES) === 0 ? 0 : effects
   }
 
+  /**
+   * The version covers neither the names of tables, nor foreign keys and partitions. So a change
+   * may have come to reach the code of any other table.
+   */
+  #addUnseenWays(objects: readonly StoredObject[]): void {
+    const keysOf = (...kinds: Array<StoredObject[0]>): string[] =>
+      objects.flatMap(([kind, name]) => (kinds.includes(kind) ? changeOf(name.toLowerCase()) : []))
+    const any = keysOf('write', 'fires').reduce((all, key) => all | this.#effectsOf(key), 0)
+    if ((any & (Effect.runs | Effect.usesSequence)) !== 0)
+      for (const command of ['update', 'delete']) this.#add(command, Effect.usesSequence)
+    for (const key of keysOf('cascade')) this.#add(key, any & Effect.runs)
+    if ((any & Effect.leavesState) !== 0)
+      for (const key of keysOf('fires')) this.#add(key, Effect.runs)
+  }
+
   /** Returns whether that was news. */
   #add(key: string, effects: number): boolean {
     const known = this.#effects.get(key) ?? 0
@@ -201,8 +213,7 @@ export class CodeMap {
   #spread(users: ReadonlyMap<string, readonly string[]>): void {
     const changed = [...users.keys()]
     for (let name = changed.pop(); name !== undefined; name = changed.pop()) {
-      const passed = name === ANY_CHANGE ? OF_ANY_CHANGE : name.startsWith('.') ? OF_SETTINGS : ~0
-      const effects = this.#effectsOf(name) & passed
+      const effects = this.#effectsOf(name) & (name.startsWith('.') ? OF_SETTINGS : ~0)
       for (const user of users.get(name) ?? []) if (this.#add(user, effects)) changed.push(user)
     }
   }

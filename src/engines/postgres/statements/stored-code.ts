@@ -62,9 +62,9 @@ WITH stored AS (
   UNION ALL SELECT CASE WHEN tgfoid IN (TABLE triggers) AND concat(tgqual) !~ ':funcid |COERCETODOMAIN' THEN 'fires' ELSE 'write' END,
     tgrelid, 'funcid ' || tgfoid FROM pg_trigger WHERE NOT tgisinternal
   UNION ALL SELECT 'write', adrelid, adbin::text FROM pg_attrdef
-    WHERE oid IN (SELECT objid FROM ${USES_OF_FUNCTIONS})
+    WHERE oid IN (SELECT objid FROM ${USES_OF_FUNCTIONS}) OR adbin::text LIKE '%:funcid ${SET_CONFIG_OID} %'
   UNION ALL SELECT 'write', conrelid, conbin::text FROM pg_constraint
-    WHERE oid IN (SELECT objid FROM ${USES_OF_FUNCTIONS})
+    WHERE oid IN (SELECT objid FROM ${USES_OF_FUNCTIONS}) OR conbin::text LIKE '%:funcid ${SET_CONFIG_OID} %'
 ), objects (kind, name, code) AS (
   SELECT CASE WHEN oid IN (TABLE triggers) THEN 'trigger' ELSE 'function' END, proname, CASE
     WHEN prokind = 'a' THEN (SELECT aggtransfn || '(' || aggfinalfn || '(' FROM pg_aggregate WHERE aggfnoid = oid)

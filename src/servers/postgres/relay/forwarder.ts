@@ -16,7 +16,7 @@ import {
 } from './client-batches.ts'
 import { lostWith } from './failures/lost-work.ts'
 import { ReplicaAnswer } from './failures/replica-answer.ts'
-import { SentMessages } from './failures/sent-messages.ts'
+import { RECORDED_BYTES_MAX, SentMessages } from './failures/sent-messages.ts'
 import { codeQuestion } from './pooler/code-question.ts'
 import type { SessionParts } from './session-parts.ts'
 import type { Question } from './state/session-tracker.ts'
@@ -53,16 +53,22 @@ export class Forwarder {
   /** Whether the connection may get all the messages now. */
   takes(messages: Buffer): boolean {
     if (this.isBusy() || this.#parts.machine.setUpError !== null) return false
+    if (this.mustAwaitReset(messages)) return false
     return (
       this.portionOf(messages).length === messages.length && this.codeQuestion(messages) === null
     )
   }
 
+  /** Whether the messages are too long to be sent again if the connection's reset fails. */
+  mustAwaitReset(messages: Buffer): boolean {
+    return this.#parts.link.reset !== null && messages.length > RECORDED_BYTES_MAX
+  }
+
   /** Returns those of the messages that the connection may get before it has answered any. */
   portionOf(messages: Buffer): Buffer {
-    const { isOnReplica, isShared } = this.#parts.link
+    const { isOnReplica, isShared, reset } = this.#parts.link
     if (isShared) return firstBatch(messages, endsBatchOrCopy)
-    return isOnReplica ? firstBatch(messages) : messages
+    return isOnReplica || reset !== null ? firstBatch(messages) : messages
   }
 
   /** Returns the question about stored code that must be answered before the messages, or null. */

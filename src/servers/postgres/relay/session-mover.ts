@@ -59,6 +59,10 @@ export class SessionMover {
     if (delivery.doubt !== null && !link.isOnStandby) throw new ServerRefusal(delivery.doubt)
     if (isIdle && access.mayWrite && !access.mayBeginHere) await this.#checkIsolation()
     if (link.isShared) await this.#checkCode(messages)
+    if (this.#forwarder.mustAwaitReset(messages)) {
+      link.write(machine.ask({ sql: '', finish: () => undefined }))
+      await this.#forwarder.untilReady()
+    }
     if (!this.#hasLoss && delivery.block !== null && machine.isIdle)
       await this.#reopen(delivery.block)
     if (access.hasOldNow) await this.#refuseNewNow(messages)

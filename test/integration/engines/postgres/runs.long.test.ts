@@ -109,6 +109,12 @@ describe.skipIf(postgresBin === null)('a statement at a PostgreSQL server', () =
     expect(await failure).toMatchObject({ code })
   })
 
+  it("returns a procedure's result", async () => {
+    await server.sql("CREATE PROCEDURE twice(INOUT n int) LANGUAGE sql AS 'SELECT 2 * n'")
+    const { rows } = await collect(await engine.execute(request('CALL twice(21)')))
+    expect(rows.map((row) => Object.values(row))).toEqual([[42]])
+  })
+
   it('counts rows without columns, and frees an abandoned result, in a transaction', async () => {
     const transaction = await begin()
     await leave(await transaction.execute(request(INSERT_MANY)))

@@ -83,6 +83,7 @@ describe.skipIf(postgresBin === null)('a connection that passes to another clien
   it.each([
     ['a query', "''", []],
     ['a batch', '$1', ['']],
+    ['a long query', `trim('${' '.repeat(300_000)}')`, []],
   ])('runs %s once, and elsewhere, if the reset fails', async (_, empty, values) => {
     await server.sql('TRUNCATE notes')
     const [one, two] = [await open(), await open()]
@@ -117,6 +118,17 @@ describe.skipIf(postgresBin === null)('a connection that passes to another clien
     await one('UPDATE items SET n = n + 1')
     await two('SELECT 1')
     expect(writes().join()).not.toContain('pg_settings')
+    expect(await one('SELECT lastval()')).toBe(await server.sql('SELECT max(id) FROM notes'))
+  })
+
+  it('keeps lastval() after the table of a trigger is renamed', async () => {
+    await server.sql(touch('INSERT INTO notes DEFAULT VALUES'))
+    const [one, two] = [await open(), await open()]
+    await one('UPDATE items SET n = 0')
+    await two('SELECT 1')
+    await server.sql('ALTER TABLE items RENAME TO goods')
+    await one('UPDATE goods SET n = 1')
+    await two('ALTER TABLE goods RENAME TO items')
     expect(await one('SELECT lastval()')).toBe(await server.sql('SELECT max(id) FROM notes'))
   })
 
