@@ -26,7 +26,10 @@ it.each([
   ['SELECT random() FROM order_view', ''],
   ["SELECT nextval('s')", 'runs escapes tiesTransaction'],
   ['SELECT t.add FROM t', 'runs'],
-  ['SELECT local_tenant(1, 2), rename(1)', 'runs escapes tiesTransaction hidesLocalSetting'],
+  [
+    'SELECT local_tenant(1, 2), rename(1)',
+    'runs escapes tiesTransaction hidesLocalSetting usesSequence',
+  ],
   ['SELECT tenant(1)', 'runs leavesState tiesTransaction'],
   ['SELECT enter (1)', 'runs leavesState pins hidesSetting tiesTransaction'],
   ['INSERT INTO orders', 'runs leavesState pins usesSequence'],
@@ -47,7 +50,7 @@ it('lists the settings that the code names', () => {
 it.each([
   ['new.at = now()', false],
   ["UPDATE totals SET n = n + 1; PERFORM pg_notify('set', 'x')", false],
-  ["IF new.n < 0 THEN RAISE 'do not; set it'; END IF", false],
+  ["IF new.n < 0 THEN RAISE 'do not; drop it'; END IF", false],
   ['IF true THEN /* update t */ RESET work_mem; END IF', true],
   ['FOR r IN SELECT FROM t FOR UPDATE LOOP SET ROLE a; END LOOP', true],
   ['FOR r IN EXECUTE q LOOP END LOOP', true],
