@@ -24,6 +24,8 @@ export interface Borrower {
   readonly again: () => ServerLink | null
   /** Whether it has used its last connection to the end of its turn, while others waited. */
   hadTurn: boolean
+  /** Whether it has written or run code on its last connection. */
+  hadTraces: boolean
 }
 
 export class PooledLink implements ServerLink, Holder {
@@ -106,12 +108,19 @@ export class PooledLink implements ServerLink, Holder {
     if (this.#isOver) return
     const { size, budget } = this.#deps.pool
     const nowMs = performance.now()
-    this.#keptUntilMs = this.#turn.keepUntilMs(nowMs, size, budget.waiters)
+    this.#keptUntilMs = this.#turn.keepUntilMs(nowMs, size, budget.waiters, this.#hasLongTurn)
     this.#borrower.hadTurn = this.#keptUntilMs === nowMs && budget.hasWaiters
     budget.parked.set(this.on.slot, this)
     // A connection that is no longer pinned returns to the pool.
     if (this.#isDue || this.isDetached) this.take()
     else if ((this.#keptUntilMs === nowMs || this.#timer === null) && this.isWanted) this.reclaim()
+  }
+
+  /** A session that is dear to move stays longer, while only other busy ones wait. */
+  get #hasLongTurn(): boolean {
+    for (const { rested } of this.#deps.pool.budget.waiting) if (rested.size > 0) return false
+    const { prepared } = this.state
+    return this.#borrower.hadTraces || prepared.size > Number(prepared.has(''))
   }
 
   unpark(): boolean {
@@ -216,6 +225,7 @@ export class PooledLink implements ServerLink, Holder {
     const { on } = this
     const { pool, cancel } = this.#deps
     this.#isOver = true
+    this.#borrower.hadTraces = this.state.mayHaveTraces
     this.unpark()
     this.#socket.resume()
     this.#socket.off('drain', this.#onDrain)

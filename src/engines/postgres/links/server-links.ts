@@ -96,7 +96,7 @@ export class ServerLinks {
       const on = isSame ? pool.acquireFree(use, mayServe) : undefined
       return on === undefined ? null : this.#lend(on, borrower)
     }
-    const borrower = { receiver, again, hadTurn: false }
+    const borrower = { receiver, again, hadTurn: false, hadTraces: known?.hadTraces === true }
     this.#borrowers.set(receiver, borrower)
     const link = this.#lend(await acquire(use), borrower)
     link.isSingleUse = needsUnused

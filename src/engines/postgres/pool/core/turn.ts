@@ -4,6 +4,8 @@
  */
 
 const TRANSACTIONS_MAX = 16
+/** For a session that would have to save its state, or to prepare its statements again. */
+const LONG_TRANSACTIONS_MAX = 64
 const TURN_MS_MAX = 500
 /** Turns are so short that all waiters get theirs within this time. */
 const ROUND_MS = 2_000
@@ -25,10 +27,11 @@ export class Turn {
   }
 
   /** A transaction has ended. Returns until when the connection waits for the next. */
-  keepUntilMs(nowMs: number, connections: number, waiters: number): number {
+  keepUntilMs(nowMs: number, connections: number, waiters: number, isLong = false): number {
     this.#transactions++
     const turnMs = Math.min(TURN_MS_MAX, (ROUND_MS * connections) / waiters)
-    if (this.#transactions >= TRANSACTIONS_MAX || nowMs - this.#beganMs >= turnMs) return nowMs
+    const transactionsMax = isLong ? LONG_TRANSACTIONS_MAX : TRANSACTIONS_MAX
+    if (this.#transactions >= transactionsMax || nowMs - this.#beganMs >= turnMs) return nowMs
     const graceMs = Math.min(GRACE_MS_MAX, GRACE_MS * connections)
     return nowMs + (this.#transactions === 1 ? FIRST_GRACE_RATIO * graceMs : graceMs)
   }

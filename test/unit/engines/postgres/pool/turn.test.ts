@@ -1,6 +1,13 @@
 import { expect, it } from 'vitest'
 import { Turn } from '../../../../../src/engines/postgres/pool/core/turn.ts'
 
+it('is longer for a session that is dear to move', () => {
+  const turn = new Turn(0)
+  let done = 1
+  while (turn.keepUntilMs(done, 10, 10, true) > done) done++
+  expect(done).toBe(64)
+})
+
 it.each([
   [1, 10, 16],
   [50, 10, 10],
