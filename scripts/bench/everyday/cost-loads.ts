@@ -49,7 +49,6 @@ export const LOADS: readonly Load[] = [
   load('5 % writes', '-M extended -c 16', '\\if :id <= 1000', WRITE, '\\else', READ, '\\endif'),
   load('ORM, parameters', '-M extended -c 16', `${ORM} 'gone' LIMIT 21 /*action='show'*/;`),
   load('ORM, literals', '-M simple -c 16', `${ORM} 'user-:id' LIMIT 21 /*trace='00-:id'*/;`),
-  load('results of 1 MB', '-M extended -c 4', 'SELECT * FROM shop_item LIMIT 10000;'),
   load('400 busy clients', '-M extended -c 400', READ),
   load('400 that pause', '-M extended -c 400', pause('200, 1400'), READ),
   load(
@@ -59,4 +58,6 @@ export const LOADS: readonly Load[] = [
     ...five(`\\sleep 5 ms\n${READ}`),
   ),
   { ...load('triggers', '-M extended -c 8', WRITE, ...five(LIST)), hasTriggers: true },
+  // This comes last, because its buffers stay in the node's memory.
+  load('results of 1 MB', '-M extended -c 4', 'SELECT * FROM shop_item LIMIT 10000;'),
 ]

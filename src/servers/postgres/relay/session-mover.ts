@@ -310,8 +310,8 @@ export class SessionMover {
 
   /** Leaves a server that lacks what the next transaction must see. */
   async confirm(): Promise<void> {
-    const { source, runs } = this.#parts
-    runs.setWaiting(true)
+    const { source, runs, link } = this.#parts
+    runs.setWaiting(link.current?.isWanted === true)
     const isFresh = await source.consistency?.confirm()
     runs.setWaiting(false)
     if (isFresh !== false) return

@@ -51,7 +51,7 @@ export class StatementRuns {
     this.#deps = deps
   }
 
-  /** A read counts at its replica while it waits for a position, or a full one would seem idle. */
+  /** Counts a read that waits for a position, so that a replica with a full pool seems busy. */
   setWaiting(isWaiting: boolean): void {
     if (isWaiting) this.#deps?.observer.handleBusy()
     else this.#deps?.observer.handleQuiet()

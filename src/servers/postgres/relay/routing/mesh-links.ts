@@ -43,6 +43,15 @@ export interface MeshLinksDeps extends SessionLogin {
   readonly handleSettings: (settings: ReadonlyMap<string, string>) => void
 }
 
+/** A placement, which serves the session's later transactions as long as it fits. */
+interface Placed {
+  readonly peerId: string
+  readonly fits: Fits
+  /** Makes it the placement of the session's connection. */
+  readonly adopt: () => void
+  readonly takeAgain: (receiver: LinkReceiver) => ServerLink | null
+}
+
 export class MeshLinks implements LinkSource {
   servedBy: string | undefined
   isAtWorker = false
@@ -66,8 +75,7 @@ export class MeshLinks implements LinkSource {
   hasGreeted = false
   readonly #checks: Map<string, RecentChecks>
   #split: SessionSplit | null = null
-  /** Repeats the last placement for each access, as long as it fits. */
-  readonly #routes = new Map<Access, (receiver: LinkReceiver) => ServerLink | null>()
+  readonly #routes = new Map<Access, Placed>()
   #readsOutlastWrites = false
   /** While the local primary takes everything, its route holds until the next check. */
   #local: { readonly route: RouteReport; readonly split: Split | undefined } | null = null
@@ -188,7 +196,7 @@ export class MeshLinks implements LinkSource {
   }
 
   takeAgain(access: Access, receiver: LinkReceiver): ServerLink | null {
-    return this.#routes.get(access)?.(receiver) ?? null
+    return this.#routes.get(access)?.takeAgain(receiver) ?? null
   }
 
   forgetRoutes(): void {
@@ -289,32 +297,44 @@ export class MeshLinks implements LinkSource {
       }
     }
     const fits = checkFor(access, access === 'read' && !asksOwn && cluster === null)
-    // To leave a far primary and take it again would cost a round trip.
-    const refit = (wanted: Access, hasTraces: boolean): Fits | null => {
-      if (!consistency.isPrimaryFar || cluster !== null) return null
-      if (!this.#isWritable || !isAllowed(wanted)) return null
-      const session = { ...this.#sessionOn(hasTraces), random: this.#reviews.random() }
+    // To leave the primary and take it again would cost a question.
+    const refit = (wanted: Access, held: ServerLink): Fits | null => {
+      if (cluster !== null || !this.#isWritable || !isAllowed(wanted)) return null
+      if (!consistency.isPrimaryFar) {
+        const last = this.#routes.get(wanted)
+        if (last?.peerId !== peerId || !last.fits(null)) return null
+        last.adopt()
+        return last.fits
+      }
+      const session = {
+        ...this.#sessionOn(held.state.mayHaveTraces),
+        random: this.#reviews.random(),
+      }
       if (inspection.postgresServers.openSessions.copyFor(session, wanted) !== peerId) return null
       this.forgetRoutes()
       consistency.handleTaken(wanted === 'read' ? { peerId, hints } : null)
       return checkFor(wanted, wanted === 'read')
     }
-    const use = (connection: SessionConnection): ServerLink => {
+    const adopt = (): void => {
       handleRoute(route)
       this.servedBy = peerId
-      this.#isWritable = connection.isWritable
       consistency.handleTaken(access === 'read' ? { peerId, hints: placed } : null)
-      if (access === 'write' && !this.#readsOutlastWrites) this.#routes.delete('read')
       if (access === 'read') this.#readsOutlastWrites = consistency.mayReturnAfterWrite(hints)
+      else if (!this.#readsOutlastWrites) this.#routes.delete('read')
+    }
+    const use = (connection: SessionConnection): ServerLink => {
+      adopt()
+      this.#isWritable = connection.isWritable
       return new RoutedLink(connection, consistency, fits, refit)
     }
     const first = opened.get(link) as SessionConnection
+    const takeAgain = (asking: LinkReceiver): ServerLink | null => {
+      const isValid = asking === receiver && owner === this.#owner && owner.copyAt(peerId)?.ready
+      const next = isValid === true && fits(null) ? first.again() : null
+      return next && use(next)
+    }
     if (about === undefined && cluster === null && !isDetour && !link.isForSession)
-      this.#routes.set(access, (asking) => {
-        const isValid = asking === receiver && owner === this.#owner && owner.copyAt(peerId)?.ready
-        const next = isValid === true && fits(null) ? first.again() : null
-        return next && use(next)
-      })
+      this.#routes.set(access, { peerId, fits, adopt, takeAgain })
     return use(first)
   }
 

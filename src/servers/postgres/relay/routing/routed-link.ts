@@ -6,7 +6,7 @@ import type { SessionConsistency } from './session-consistency.ts'
 /** Whether the next transaction may run at the server. */
 export type Fits = (held: ServerLink | null) => boolean
 /** Returns the check for another access; null if that needs another connection. */
-type Refit = (access: Access, hasTraces: boolean) => Fits | null
+type Refit = (access: Access, held: ServerLink) => Fits | null
 
 /** Wraps a link, and tells the session whether its target still fits. */
 export class RoutedLink implements ServerLink {
@@ -33,12 +33,16 @@ export class RoutedLink implements ServerLink {
     this.state = link.state
   }
 
+  get isWanted(): boolean {
+    return this.#link.isWanted === true
+  }
+
   fits(): boolean {
     return this.#fits(this.#link)
   }
 
   switchTo(access: Access): boolean {
-    const fits = this.#refit(access, this.state.mayHaveTraces)
+    const fits = this.#refit(access, this.#link)
     this.#fits = fits ?? this.#fits
     return fits !== null
   }
