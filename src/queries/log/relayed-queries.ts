@@ -118,7 +118,7 @@ export class RelayedQueries {
     const { run } = query
     const { sql } = run
     if (mode !== 'full') run.sql = ''
-    else if (sql.length > LOGGED_SQL_CHARS_MAX) run.sql = copied(sql.slice(0, LOGGED_SQL_CHARS_MAX))
+    else if (sql.length > LOGGED_SQL_CHARS_MAX) run.sql = startOf(sql)
     query.id = keep(query)
     query.isSlow = isSlow(query.database, { waitedMs: run.durationMs, rows: run.rows })
     if (run.outcome === 'ok' && !query.isSlow && this.#reported >= REPORTED_PER_SECOND) {
@@ -258,7 +258,8 @@ export class RelayedQuery {
   }
 }
 
-/** Copies a text, because a slice would keep the whole original in memory. */
-function copied(text: string): string {
-  return Buffer.from(text).toString()
+/** A slice keeps the whole text in memory, so that of a much longer one is copied. */
+function startOf(sql: string): string {
+  const start = sql.slice(0, LOGGED_SQL_CHARS_MAX)
+  return sql.length > 4 * LOGGED_SQL_CHARS_MAX ? Buffer.from(start).toString() : start
 }
