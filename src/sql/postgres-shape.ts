@@ -19,11 +19,16 @@ const COMMAND = /^(?:SELECT|WITH|VALUES|INSERT|UPDATE|DELETE|MERGE|BEGIN|COMMIT|
 const TAKES_STRINGS = /set_config|current_setting|crosstab|connectby|xpath_table|u&/i
 /** Such a string is a time, or a function may run it. */
 const MATTERS = new RegExp(`${MOMENT.source}|\\bset\\b|${TAKES_STRINGS.source}`, 'i')
+/** One statement without quotes, comments and lists of numbers, which needs no lexer. */
+const PLAIN = /^(?:SELECT|UPDATE|DELETE) (?:[\w .()*=<>+]|,(?! ?\d)){1,500};?$/i
+const INTEGER = /\b\d+\b/g
 const DECIMAL = /^[\d.]+$/
 /** No syntax needs a longer list of literals. */
 const LISTED_MAX = 4
 const CHARACTERS_MAX = 64 << 10
 const RECENT_MAX = 16
+/** Scanning such a text again costs no more than searching for it. */
+const SHORT_CHARACTERS_MAX = 128
 
 const shapes = new LruMap<Shape>(4_096, 4 << 20)
 /** These are kept apart, so that a bulk load displaces no other shape. */
@@ -37,7 +42,8 @@ let lastLong: Shape = { text: '' }
 export function shapeOf(sql: string): Shape {
   if (sql.length > CHARACTERS_MAX)
     return (lastLong = sql === lastLong.text ? lastLong : recordOf(sql, longShapes))
-  for (let age = 0; age < RECENT_MAX; age++) {
+  const compared = sql.length > SHORT_CHARACTERS_MAX ? RECENT_MAX : 1
+  for (let age = 0; age < compared; age++) {
     const known = recent[(newest + age) % RECENT_MAX]
     if (known?.sql === sql) return known.shape
   }
@@ -68,6 +74,7 @@ function recordOf(text: string, records = shapes): Shape {
 }
 
 function withoutValues(sql: string): string | null {
+  if (PLAIN.test(sql)) return sql.replace(INTEGER, '1')
   if (dependsOnStringSetting(sql) || sql.includes('\0')) return null
   const lexer = new SqlLexer(sql, 'postgres')
   let [text, copied, isFirst, listed] = ['', 0, true, 0]

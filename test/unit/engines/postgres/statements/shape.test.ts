@@ -13,6 +13,7 @@ const TEMPLATES = [
   'WITH w AS (DELETE FROM t WHERE a =~? RETURNING *)~TABLE w',
   'INSERT~INTO t VALUES (?, $1)~',
   'UPDATE t SET~a = ?',
+  'SELECT a2, f3(?) FROM t_4 WHERE b=?',
   'SELECT 1,2,?,?, ?,?::d,~?,g(?) FROM t1.u2 WHERE a$1=? AND é1 IN(1,2,3,?,?,?~)',
   'SELECT set_config~(?, ?, ?)',
   'SELECT U&"set\\005fconfig"(?, ?, ?)',
