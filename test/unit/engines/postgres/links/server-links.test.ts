@@ -16,7 +16,7 @@ function open() {
   } as unknown as PooledConnection
   const pool = {
     connections: [on],
-    budget: {},
+    budget: { waiting: [] },
     limits: { names: {} },
     release: () => undefined,
   }
