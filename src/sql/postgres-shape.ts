@@ -17,7 +17,7 @@ export const MOMENT = /\b(?:now|today|tomorrow|yesterday)\b/i
 const COMMAND = /^(?:SELECT|WITH|VALUES|INSERT|UPDATE|DELETE|MERGE|BEGIN|COMMIT|ROLLBACK)$/
 /** The strings of these functions name settings or hold SQL. An escape could spell such a name. */
 const TAKES_STRINGS = /set_config|current_setting|crosstab|connectby|xpath_table|u&/i
-/** Such a string is a time, or a function may run it. */
+/** Matches a string that names a time, or that a function may run as SQL. */
 const MATTERS = new RegExp(`${MOMENT.source}|\\bset\\b|${TAKES_STRINGS.source}`, 'i')
 /** One statement without quotes, comments and lists of numbers, which needs no lexer. */
 const PLAIN = /^(?:SELECT|UPDATE|DELETE) (?:[\w .()*=<>+]|,(?! ?\d)){1,500};?$/i
@@ -27,11 +27,11 @@ const DECIMAL = /^[\d.]+$/
 const LISTED_MAX = 4
 const CHARACTERS_MAX = 64 << 10
 const RECENT_MAX = 16
-/** Scanning such a text again costs no more than searching for it. */
+/** Up to this length, scanning a text costs no more than searching the recent ones. */
 const SHORT_CHARACTERS_MAX = 128
 
 const shapes = new LruMap<Shape>(4_096, 4 << 20)
-/** These are kept apart, so that a bulk load displaces no other shape. */
+/** Long texts are kept apart, so that a bulk load displaces no other shape. */
 const longShapes = new LruMap<Shape>(64, 8 << 20)
 const takesStrings = perShape((text) => TAKES_STRINGS.test(text))
 /** A statement is looked up several times on its way. Comparing costs less than a hash. */

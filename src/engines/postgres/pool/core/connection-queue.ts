@@ -43,7 +43,7 @@ export class Group {
   readonly limits: readonly Limit[]
   readonly #alwaysUsesReserve: boolean
   readonly waiters = new Set<Waiter>()
-  /** Those of them that have not just had a turn. Every second connection goes to one of these. */
+  /** The waiters that have not just had a turn. Every second connection goes to one of these. */
   readonly rested = new Set<Waiter>()
   servesRested = false
   /** When it last got a connection, or began to wait. */

@@ -4,7 +4,7 @@
  */
 
 const TRANSACTIONS_MAX = 16
-/** For a session that would have to save its state, or to prepare its statements again. */
+/** The limit for a session that would have to save its state, or prepare its statements again. */
 const LONG_TRANSACTIONS_MAX = 64
 const TURN_MS_MAX = 500
 /** Turns are so short that all waiters get theirs within this time. */

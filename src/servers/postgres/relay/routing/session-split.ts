@@ -14,7 +14,7 @@ export interface Split {
   readonly atMs: number
 }
 
-/** What the sessions with equal hints have last found, so that not each of them asks the router. */
+/** The router's latest answers, which sessions with equal hints share. */
 export interface RecentChecks {
   split: Split | null
   /** By server: the last review that has let reads of unknown cost stay there. */

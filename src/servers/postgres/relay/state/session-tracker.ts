@@ -290,7 +290,7 @@ export class SessionTracker {
     return isCurrent || this.#hasLoadedCode
   }
 
-  /** Also for statements that the server has skipped. */
+  /** Forgets the recent statements, because their effects are known, or they never ran. */
   forgetStatements(): void {
     this.#mustAsk = false
     this.#isLeaving = false
