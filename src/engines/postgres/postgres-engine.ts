@@ -133,9 +133,9 @@ export class Engine implements PostgresEngine {
       history: this.failover.history,
       primaryPosition: () => this.failover.askPosition(),
       isPrimaryMissing: () => this.failover.isPrimaryMissing,
-      onPoll: () => this.#endStrays(),
+      onPoll: () => this.#followServer(),
       onChange: () => {
-        this.#endStrays()
+        this.#followServer()
         this.#forget()
         this.#positions.handleChange()
         this.prepared.forget()
@@ -229,9 +229,9 @@ export class Engine implements PostgresEngine {
     return fits === null ? null : !fits
   }
 
-  #endStrays(): void {
-    this.#links.endStrays()
-    this.#reader?.links.endStrays()
+  #followServer(): void {
+    this.#links.followServer()
+    this.#reader?.links.followServer()
   }
 
   #notify(): void {

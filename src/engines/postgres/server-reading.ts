@@ -8,6 +8,8 @@ export interface ServerReading extends Omit<ReplicaReading, 'primary'> {
   /** False if the server refuses the WAL functions, so that only its role is known. */
   readonly hasPositions: boolean
   readonly hasCitus: boolean
+  /** Whether the settings keep a replica from cancelling reads for the primary's VACUUM. */
+  readonly allowsLongReads: boolean
   /** Null if the server does not expose a control file. */
   readonly lineage: {
     readonly system: string
@@ -25,6 +27,9 @@ const COLUMNS = `r.recovering,
     extract(epoch FROM clock_timestamp() - pg_last_xact_replay_timestamp()) * 1000,
     EXISTS (SELECT FROM pg_catalog.pg_stat_wal_receiver WHERE pid IS NOT NULL),
     (SELECT extract(epoch FROM clock_timestamp() - last_msg_receipt_time) * 1000 FROM pg_catalog.pg_stat_wal_receiver)`
+/** The last column of each reading that has positions. */
+const LONG_READS = `pg_catalog.current_setting('hot_standby_feedback', true) = 'on'
+    OR pg_catalog.current_setting('max_standby_streaming_delay', true) = '-1'`
 const SOURCE = 'FROM (SELECT pg_catalog.pg_is_in_recovery() AS recovering) r'
 
 /** Tells servers apart, also the replicas of one primary: no two start in the same microsecond. */
@@ -39,7 +44,7 @@ export const TIMELINE_QUERY = `SELECT system_identifier::text, CASE WHEN pg_cata
 
 /**
  * A replica has no current WAL file. Its receiver knows the timeline first, the control file only
- * later. The last column but one only proves that the position of a write can be read.
+ * later. The insert position only proves that the position of a write can be read.
  */
 const READING_WITH_TIMELINE_QUERY = `SELECT ${COLUMNS},
     (SELECT system_identifier FROM pg_catalog.pg_control_system()),
@@ -50,7 +55,8 @@ const READING_WITH_TIMELINE_QUERY = `SELECT ${COLUMNS},
       ELSE ${PRIMARY_TIMELINE} END,
     ${STARTED_US},
     CASE WHEN NOT r.recovering THEN pg_catalog.pg_current_wal_insert_lsn() END,
-    pg_catalog.to_regclass('pg_catalog.pg_dist_local_group') IS NOT NULL
+    pg_catalog.to_regclass('pg_catalog.pg_dist_local_group') IS NOT NULL,
+    ${LONG_READS}
   ${SOURCE}`
 
 /**
@@ -59,7 +65,7 @@ const READING_WITH_TIMELINE_QUERY = `SELECT ${COLUMNS},
  */
 export const READING_QUERIES = [
   READING_WITH_TIMELINE_QUERY,
-  `SELECT ${COLUMNS} ${SOURCE}`,
+  `SELECT ${COLUMNS}, ${LONG_READS} ${SOURCE}`,
   `SELECT r.recovering ${SOURCE}`,
 ] as const
 
@@ -70,6 +76,7 @@ export function readServer(row: ReadonlyArray<string | null>): ServerReading {
     isPrimary: recovering === 'f',
     hasPositions: row.length > 1,
     hasCitus: hasCitus === 't',
+    allowsLongReads: lineage.at(-1) === 't',
     replayed: positionOf(replayed),
     received: positionOf(received),
     commitAgeMs: numberOf(commitAgeMs),

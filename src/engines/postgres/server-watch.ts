@@ -69,6 +69,8 @@ export interface ServerState {
   readonly isOrphaned: boolean
   /** A pooler passes the watch's queries to several servers, so that no position counts. */
   readonly isSeveral?: boolean
+  /** Whether a replica's settings let long reads finish. Absent on a primary. */
+  readonly allowsLongReads?: boolean
 }
 
 /** Poll interval while the server is down or a promotion is expected. */
@@ -384,6 +386,7 @@ export class ServerWatch {
       role: isPrimary ? 'primary' : 'replica',
       history: lineage === null ? null : `${lineage.system}/${lineage.timeline}`,
       ...(isSeveral && { isSeveral }),
+      ...(!isPrimary && { allowsLongReads: reading.allowsLongReads }),
       isOrphaned: !isPrimary && (this.#freshness.isOrphaned(nowMs) || history?.isAstray === true),
       report:
         lineage === null

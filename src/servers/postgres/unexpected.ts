@@ -28,6 +28,7 @@ export function guardedReceiver(receiver: LinkReceiver, end: Ending): LinkReceiv
     },
     handleDrained: guarded(() => receiver.handleDrained(), end),
     handleLost: guarded((loss) => receiver.handleLost(loss), end),
+    handleServerChange: guarded(() => receiver.handleServerChange?.(), end),
     handleUnexpected: end,
     letGo: () => {
       // A session that has failed releases the connection itself, with all that it has left there.

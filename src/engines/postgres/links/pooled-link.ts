@@ -71,6 +71,7 @@ export class PooledLink implements ServerLink, Holder {
     this.#borrower = borrower
     this.#receiver = borrower.receiver
     this.state = on.linkState as LinkState
+    this.state.allowsLongReads = server.allowsLongReads
     this.#socket = on.session.handOver((chunk) => this.#receive(chunk))
     this.#socket.on('drain', this.#onDrain)
     this.#socket.on('close', this.#onClose)
@@ -83,6 +84,14 @@ export class PooledLink implements ServerLink, Holder {
       // The server sent a malformed message.
       this.#socket.destroy(error as Error)
     }
+  }
+
+  /** Passes on what the watch has learned about the server. */
+  followServer(): void {
+    const { allowsLongReads } = this.#deps.server
+    if (this.state.allowsLongReads === allowsLongReads) return
+    this.state.allowsLongReads = allowsLongReads
+    this.#receiver.handleServerChange?.()
   }
 
   write(messages: Buffer): boolean {

@@ -20,6 +20,10 @@ export class ServerLife {
     return this.#watch().state.role === 'replica'
   }
 
+  get allowsLongReads(): boolean {
+    return this.#watch().state.allowsLongReads === true
+  }
+
   /** Identifies the server's current run; undefined if it does not report its start. */
   get run(): unknown {
     return this.#watch().state.report?.startedUs

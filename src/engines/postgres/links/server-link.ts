@@ -37,6 +37,11 @@ export interface LinkState {
   /** It is known that no pooler of any kind stands before the server. */
   readonly isDirect: boolean
   readonly code: CodeReading
+  /**
+   * The server is a replica with `hot_standby_feedback = on` or `max_standby_streaming_delay = -1`,
+   * so that long reads can finish there. Follows a reload. False if a peer does not report it.
+   */
+  allowsLongReads: boolean
 }
 
 /** The state of a connection on which nothing has run since its login or DISCARD ALL. */
@@ -46,7 +51,8 @@ export function freshState(
     processId = 0,
     isShared = false,
     isDirect = false,
-  }: Partial<Pick<LinkState, 'processId' | 'isShared' | 'isDirect'>> = {},
+    allowsLongReads = false,
+  }: Partial<Pick<LinkState, 'processId' | 'isShared' | 'isDirect' | 'allowsLongReads'>> = {},
   code = new CodeReading(),
 ): LinkState {
   return {
@@ -59,6 +65,7 @@ export function freshState(
     isShared,
     isDirect,
     code,
+    allowsLongReads,
   }
 }
 
@@ -95,6 +102,8 @@ export interface LinkReceiver {
    * transactions without parking it, such as a session at another node.
    */
   handleWanted?(): void
+  /** The link's `allowsLongReads` has changed. */
+  handleServerChange?(): void
   /** Ends the session because of a bug in the link, which has been reported. */
   readonly handleUnexpected?: (error: Error) => void
   /**

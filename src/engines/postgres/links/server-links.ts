@@ -182,9 +182,13 @@ export class ServerLinks {
     ).unref()
   }
 
-  /** Ends the use of other servers that the address has led to. Their positions are not known. */
-  endStrays(): void {
-    for (const link of this.#links) if (this.#deps.pool.isStray(link.on)) link.lose('stopped')
+  /** Brings the borrowed connections up to date with the watch. */
+  followServer(): void {
+    for (const link of this.#links) {
+      // The address has led a stray to another server, whose position is not known.
+      if (this.#deps.pool.isStray(link.on)) link.lose('stopped')
+      else link.followServer()
+    }
   }
 
   /** Ends all sessions' use of the server. */

@@ -148,6 +148,18 @@ describe('the watch over a server', () => {
     expect(server.asked.filter((text) => text.includes('pg_control_system'))).toHaveLength(1)
   })
 
+  it.each([[[]], [[...lineage, null, 'f']]])(
+    'follows the settings for long reads',
+    async (rest) => {
+      server.row.push(...rest, 'f')
+      await watch.start()
+      expect(watch.state.allowsLongReads).toBe(false)
+      server.row = server.row.with(-1, 't')
+      await vi.advanceTimersByTimeAsync(500)
+      expect(watch.state.allowsLongReads).toBe(true)
+    },
+  )
+
   it('does not know the lag of a replica that has replayed nothing', async () => {
     server.row = ['t', '0/10', null, null, 'f', null]
     await watch.start()

@@ -17,6 +17,7 @@ import { closeWithFarSide } from '../../../../base/streams/stream-lifetime.ts'
 import {
   failureFrame,
   readTake,
+  serverFrame,
   type TakeBody,
   takenFrame,
   tunnelFrame,
@@ -144,6 +145,10 @@ export class ServedTunnel implements TunnelHandler {
       this.#isWanted = true
       this.recall()
     },
+    handleServerChange: () => {
+      if (this.#taken !== null && this.#link !== null)
+        this.#stream.send(serverFrame(this.#link.state))
+    },
     isQuiet: () => this.#isQuiet,
   }
 
@@ -196,6 +201,7 @@ export class ServedTunnel implements TunnelHandler {
           processId: link.state.processId,
           ...(link.state.isShared && { isShared: true }),
           ...(link.state.isDirect && { isDirect: true }),
+          ...(link.state.allowsLongReads && { allowsLongReads: true }),
           mayPin: link.mayPin(),
           isForSession: link.isForSession,
           ...(take.role !== undefined && { user: take.role.user, isPooled: true }),

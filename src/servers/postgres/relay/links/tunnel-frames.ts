@@ -10,6 +10,7 @@ import { fieldsOf } from '../../../../base/json-fields.ts'
 import { databaseNameForm } from '../../../../base/name-forms.ts'
 import { passwordOf, type RoleLogin } from '../../../../engines/postgres/connections/role-login.ts'
 import { readKeys } from '../../../../engines/postgres/connections/scram-keys.ts'
+import type { LinkState } from '../../../../engines/postgres/links/server-link.ts'
 import { decodeFailure, encodeFailure } from '../../../../query-protocol/wire/failures.ts'
 import { decodeFrame } from '../../../../query-protocol/wire/messages.ts'
 
@@ -34,6 +35,8 @@ export const TunnelKind = {
   wanted: 7,
   /** The session pins the connection, or unpins it. */
   pin: 8,
+  /** The server reports a change of `ServerBody`. Nodes up to version 0.5 do not know it. */
+  server: 9,
 } as const
 
 export interface TakeBody {
@@ -67,7 +70,11 @@ export interface TakenBody {
   readonly isShared?: boolean
   /** Whether it leads through no pooler at all. */
   readonly isDirect?: boolean
+  readonly allowsLongReads?: boolean
 }
+
+/** The facts about a server that may change while a session has its connection. */
+type ServerBody = Pick<LinkState, 'allowsLongReads'>
 
 const HEAD_BYTES = 5
 const CONTROL_BYTES_MAX = 64 << 10
@@ -123,7 +130,7 @@ export function takenFrame(taken: TakenBody): Buffer {
 
 export function readTaken(body: Buffer): TakenBody {
   const { id, reported, processId, mayPin, isForSession, user, ...flags } = readObject(body)
-  const { isPooled, isSingleUse, isShared, isDirect } = flags
+  const { isPooled, isSingleUse, isShared, isDirect, allowsLongReads } = flags
   const entries = Object.entries(typeof reported === 'object' && reported !== null ? reported : {})
   return {
     id: Number(id),
@@ -135,10 +142,20 @@ export function readTaken(body: Buffer): TakenBody {
     ...(isSingleUse === true && { isSingleUse }),
     ...(isShared === true && { isShared }),
     ...(isDirect === true && { isDirect }),
+    ...(allowsLongReads === true && { allowsLongReads }),
     reported: new Map(
       entries.filter((entry): entry is [string, string] => typeof entry[1] === 'string'),
     ),
   }
+}
+
+export function serverFrame({ allowsLongReads }: ServerBody): Buffer {
+  return tunnelFrame(TunnelKind.server, Buffer.from(JSON.stringify({ allowsLongReads })))
+}
+
+export function readServerBody(body: Buffer): ServerBody {
+  const { allowsLongReads } = readObject(body)
+  return { allowsLongReads: allowsLongReads === true }
 }
 
 /** Encodes a failure. `isStarted` means that a statement may have been executed. */

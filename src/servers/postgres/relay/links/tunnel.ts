@@ -19,6 +19,7 @@ import type { Clock } from '../../../../base/time/clock.ts'
 import type { ByteStream } from '../../../../base/streams/streams.ts'
 import {
   readFailure,
+  readServerBody,
   readTaken,
   type TakeBody,
   type TakenBody,
@@ -145,6 +146,8 @@ export class Tunnel implements TunnelHandler, Asking {
     if (kind === TunnelKind.taken) this.#handleTaken(readTaken(body))
     else if (kind === TunnelKind.failure) this.#handleFailure(readFailure(body))
     else if (kind === TunnelKind.wanted) this.#link?.handleWanted()
+    else if (kind === TunnelKind.server && this.#link !== null)
+      Object.assign(this.#link.state, readServerBody(body))
   }
 
   #handleTaken(taken: TakenBody): void {

@@ -18,6 +18,7 @@ function open() {
     connections: [on],
     budget: { waiting: [] },
     limits: { names: {} },
+    isStray: () => false,
     release: () => undefined,
   }
   const watch = {
@@ -39,6 +40,18 @@ function open() {
     links.borrow(receiver, { acquire: () => Promise.resolve(on), mayServe: () => true })
   return { links, borrow, watch }
 }
+
+it('updates a borrowed connection when the replica begins to allow long reads', async () => {
+  const { links, borrow, watch } = open()
+  const receiver = Object.assign(new HeldReceiver(), { handleServerChange: vi.fn() })
+  const { state } = await borrow(receiver)
+  expect(state.allowsLongReads).toBe(false)
+  watch.state = { ...watch.state, allowsLongReads: true }
+  links.followServer()
+  links.followServer()
+  expect(state.allowsLongReads).toBe(true)
+  expect(receiver.handleServerChange).toHaveBeenCalledOnce()
+})
 
 describe('when the watch loses the server', () => {
   afterEach(() => vi.useRealTimers())

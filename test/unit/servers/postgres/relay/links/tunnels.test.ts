@@ -144,6 +144,17 @@ describe('a session with the PostgreSQL server of a peer', () => {
     expect(server.calls).toEqual(['cancel', 'pin', 'unpin'])
   })
 
+  it('learns whether the replica allows long reads', async () => {
+    const { link, server } = await open().take()
+    expect(link.state.allowsLongReads).toBe(false)
+    for (const allowsLongReads of [true, false]) {
+      server.state.allowsLongReads = allowsLongReads
+      server.receiver.handleServerChange?.()
+      await settle()
+      expect(link.state.allowsLongReads).toBe(allowsLongReads)
+    }
+  })
+
   it('holds back whoever sends too fast', async () => {
     const { take, streams } = open(undefined, 'direct')
     const { link, receiver, server } = await take()
