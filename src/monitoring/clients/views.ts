@@ -16,6 +16,9 @@ export interface ClientView {
   readonly connectedWallMs: number
   /** Whether a password has proved the role; null during the login. */
   readonly isProved: boolean | null
+  /** Where its statement or transaction runs. Absent while none does. */
+  readonly server?: string | null
+  readonly processId?: number | null
 }
 
 export interface DatabasePoolView extends PoolView {

@@ -315,6 +315,8 @@ export const LIVE_TABLES: readonly LiveTable[] = [
     ['waiting_ms', 'DOUBLE', ({ waitingMs }) => waitingMs],
     ['is_pinned', 'BOOLEAN', ({ isPinned }) => isPinned],
     ['connected_at', 'TIMESTAMPTZ', ({ connectedWallMs }) => connectedWallMs],
+    ['server', 'VARCHAR', ({ server = null }) => server],
+    ['server_pid', 'BIGINT', ({ processId = null }) => processId],
   ]),
   liveTable('pools', ({ pooling = [], reader = null }) => seenPools(pooling, reader), [
     ['node', 'VARCHAR', ({ node }) => node],

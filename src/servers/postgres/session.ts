@@ -43,12 +43,16 @@ export interface Activity {
   /** The start of the wait, in the states `waiting` and `paused`. */
   readonly sinceMs?: number
   readonly isPinned?: boolean
+  /** Present while a PostgreSQL server works for the session; null if its process is not known. */
+  readonly processId?: number | null
 }
 
 export interface ClientSession {
   readonly activity: Activity
   /** The current `application_name`. Absent: that of the login. */
   readonly application?: string
+  /** The address of the session's last PostgreSQL server, or the name of the node beside it. */
+  readonly server?: string | undefined
   /**
    * Begins the session, and returns the settings to report to the client (`ParameterStatus`). The
    * client sends nothing until then.

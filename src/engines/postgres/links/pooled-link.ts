@@ -71,6 +71,7 @@ export class PooledLink implements ServerLink, Holder {
     this.#borrower = borrower
     this.#receiver = borrower.receiver
     this.state = on.linkState as LinkState
+    this.state.isProcessKnown = false
     this.state.allowsLongReads = server.allowsLongReads
     this.#socket = on.session.handOver((chunk) => this.#receive(chunk))
     this.#socket.on('drain', this.#onDrain)
@@ -148,9 +149,15 @@ export class PooledLink implements ServerLink, Holder {
   }
 
   get isWanted(): boolean {
-    for (const { blockedBy } of this.#deps.pool.budget.waiting)
-      if (blockedBy?.slots.has(this.on.slot) === true) return true
+    const { budget } = this.#deps.pool
+    for (const { blockedBy } of budget.waiting)
+      if (blockedBy?.slots.has(this.on.slot) === true && !budget.spares(this, blockedBy))
+        return true
     return false
+  }
+
+  get isProcessKnown(): boolean {
+    return this.state.isProcessKnown
   }
 
   /** `readMs` is a time up to which the client's messages have been read. */

@@ -32,6 +32,8 @@ export interface LinkState {
   readonly reported: Map<string, string>
   /** The server's process, which notifications name as their sender; 0 if it is not known. */
   readonly processId: number
+  /** The present user has asked for that number, and may be cancelled by it. */
+  isProcessKnown: boolean
   /** A transaction pooler gives the server's session to others between two transactions. */
   readonly isShared: boolean
   /** It is known that no pooler of any kind stands before the server. */
@@ -60,6 +62,7 @@ export function freshState(
     settings: '',
     user: null,
     mayHaveTraces: false,
+    isProcessKnown: false,
     reported,
     processId,
     isShared,

@@ -135,7 +135,7 @@ export class ServerLinks {
     const { limits, budget } = this.#deps.pool
     const nowMs = performance.now()
     const links = this.#links.filter((link) => !link.isDetached)
-    const unused = links.filter(({ dueMs }) => nowMs - dueMs >= PARKED_MS)
+    const unused = links.filter((link) => nowMs - link.dueMs >= PARKED_MS && !link.isProcessKnown)
     for (const link of unused.slice(0, Math.max(0, links.length - limits.sessionsMin))) link.take()
     let isStalled = false
     for (const link of links) {

@@ -36,6 +36,8 @@ const READING_MS = 1_000
 const UNCHECKED_MAX = 7
 /** Stands for a server that has not reported its limits. */
 const UNKNOWN_ROOM: Room = { max: 30, foreign: 0 }
+/** Part of a pool that may stay with clients who know their process, while others wait. */
+const SPARED_RATIO = 1 / 3
 const LOGINS_MIN = 2
 /** Part of the room that logins may take at once, since other nodes may see the same room. */
 const LOGINS_RATIO = 0.2
@@ -44,6 +46,8 @@ const LOGINS_RATIO = 0.2
 export interface Holder {
   /** From when the connection may be taken; Infinity while it is not parked. */
   readonly dueMs: number
+  /** Its client has asked for `pg_backend_pid()`. */
+  readonly isProcessKnown?: boolean
   /** Takes the parked connection when it is due, unless its session returns before. */
   reclaim(): void
   /** Asks a session at another node for the connection. Returns false if it cannot be asked. */
@@ -226,13 +230,21 @@ export class ServerBudget {
   }
 
   /** Takes the connection that has been parked longest, of those that were due before the time. */
-  #reclaim({ slots }: Limit, beforeMs: number): boolean {
+  #reclaim(limit: Limit, beforeMs: number): boolean {
     for (const [slot, holder] of this.parked) {
-      if (holder.dueMs >= beforeMs || !slots.has(slot)) continue
+      if (holder.dueMs >= beforeMs || !limit.slots.has(slot) || this.spares(holder, limit)) continue
       holder.reclaim()
       return true
     }
     return false
+  }
+
+  /** Whether the session keeps its connection, so that its `pg_backend_pid()` stays true. */
+  spares(holder: Holder, { slots }: Limit): boolean {
+    if (holder.isProcessKnown !== true) return false
+    let known = 0
+    for (const slot of slots) if (this.occupants.get(slot)?.holder?.isProcessKnown === true) known++
+    return known <= SPARED_RATIO * slots.size
   }
 
   #askBack({ slots }: Limit): boolean {

@@ -31,6 +31,10 @@ export interface StatementKind {
    * there.
    */
   readonly tie?: 'now' | 'clock' | 'state'
+  /** Its text reads the transaction's time, and only by calls that a constant can replace. */
+  readonly showsNow?: true
+  /** FETCH, MOVE or CLOSE. */
+  readonly usesCursor?: true
   /** The settings that stored code may make during a read; `unknown` if they cannot be listed. */
   readonly codeSettings?: readonly string[] | 'unknown'
   readonly isSavepoint?: true
@@ -134,6 +138,7 @@ function kindOf(node: unknown, isWhole = false): StatementKind {
       }
     case 'FetchStmt':
     case 'ClosePortalStmt':
+      return { ...SESSION, usesCursor: true }
     case 'DeallocateStmt':
     case 'UnlistenStmt':
       return SESSION

@@ -46,6 +46,15 @@ export const STAY_REASONS = {
     nextStep:
       'Keep such statements out of transactions with other reads. A fetch size opens a cursor.',
   },
+  'long-read': {
+    reason: 'the read was long or large, and its replica might have cancelled it',
+    nextStep:
+      'Set hot_standby_feedback = on at the replicas. The primary then keeps dead rows while such reads run.',
+  },
+  'known-process': {
+    reason: 'the session had asked for pg_backend_pid(), and may be cancelled by that number',
+    nextStep: "Cancel with the driver's own function, which follows a read to any server.",
+  },
   pinned: {
     reason: 'the session had state that cannot move',
     nextStep:

@@ -1,5 +1,6 @@
 /** Moves messages between a client and the server connection that its session has at the moment. */
 import { IN_HOT_STANDBY } from '../../../engines/postgres/links/server-link.ts'
+import { LONG_READ_BYTES } from '../../../engines/postgres/long-reads.ts'
 import { POSITION_VALUE_QUERY } from '../../../engines/postgres/server-positions.ts'
 import { ServerMessages, type ReportFields } from '../wire/server-messages.ts'
 import type { LostBatches } from './batches.ts'
@@ -14,29 +15,48 @@ import {
   textsIn,
   type MessageTexts,
 } from './client-batches.ts'
-import { lostWith } from './failures/lost-work.ts'
+import { LongReadWatch } from './failures/long-read-watch.ts'
+import { isInBlockAfter, lostWith } from './failures/lost-work.ts'
 import { ReplicaAnswer } from './failures/replica-answer.ts'
 import { RECORDED_BYTES_MAX, SentMessages } from './failures/sent-messages.ts'
 import { codeQuestion } from './pooler/code-question.ts'
 import type { SessionParts } from './session-parts.ts'
 import type { Question } from './state/session-tracker.ts'
 
+/** So much of a replica's answer is held back if a larger one would not leave the replica. */
+const HELD_BYTES_MAX = 64 << 10
+
 export class Forwarder {
   readonly #parts: SessionParts
+  readonly #leaveLong: () => boolean
   readonly sent = new SentMessages()
   readonly replicaBlock = new MovableBlock()
   readonly #replicaAnswer = new ReplicaAnswer()
   /** The SQL of the messages that were last looked at, as it was before they were sent. */
   #read: { readonly messages: Buffer; readonly texts: MessageTexts } | null = null
-  /** When the replica got its batch, and that batch's calls of `set_config`. */
-  #sentMs = 0
+  readonly #watch: LongReadWatch
+  /** The calls of `set_config` in the replica's batch. */
   #calls: ReturnType<typeof boundCalls> | undefined
   /** Called when the link is ready for the client's messages, or lost. */
   #wake: (() => void) | null = null
+  #warning: ReportFields | null = null
   #whenIdle: (() => void) | null = null
 
-  constructor(parts: SessionParts) {
+  /** `leaveLong` takes a read that proves long or large to the primary, and says whether it has. */
+  constructor(parts: SessionParts, leaveLong: () => boolean) {
     this.#parts = parts
+    this.#leaveLong = leaveLong
+    this.#watch = new LongReadWatch(parts.clock, parts.source.statements.long, leaveLong)
+  }
+
+  /** Whether a replica that may cancel it runs a batch, of which the client has seen nothing. */
+  get limitsRead(): boolean {
+    const { link, access } = this.#parts
+    const { isEmpty, isAnswered, wasInBlock } = this.sent
+    if (!link.isOnReplica || link.current?.state.allowsLongReads !== false) return false
+    return (
+      !isEmpty && !isAnswered && (!wasInBlock || access.keepsMovable) && access.standsForPrimary
+    )
   }
 
   /** Whether the client's messages have to wait for the server's answer, or for its end. */
@@ -91,6 +111,13 @@ export class Forwarder {
     output.write(messages.take())
   }
 
+  /** Sends the client a warning, as soon as it has no part of another message. */
+  warn(report: ReportFields): void {
+    const { machine, output } = this.#parts
+    this.#warning = machine.isWithinMessage ? report : null
+    if (this.#warning === null) output.write(new ServerMessages().notice(report).take())
+  }
+
   /** Waits until the connection takes messages, or is lost. */
   async untilReady(): Promise<void> {
     while (this.#parts.link.current !== null && this.isBusy()) {
@@ -114,7 +141,7 @@ export class Forwarder {
   }
 
   toServer(messages: Buffer): void {
-    const { machine, link, access, source, clock } = this.#parts
+    const { machine, link, access, source } = this.#parts
     source.consistency?.handleStatements(() => this.textsOf(messages).run)
     const wantsPosition =
       source.consistency?.wantsPosition === true && machine.isQuiet && !link.isShared
@@ -123,19 +150,31 @@ export class Forwarder {
       : null
     if (link.isOnReplica) {
       this.textsOf(messages)
-      this.#sentMs = clock.nowMs()
+      this.#watch.handleSentToReplica()
       this.#calls = access.setsConfig
         ? boundCalls(messages, (name) => machine.parseOf(name))
         : undefined
-    }
+    } else if (access.reason === 'long-read' && this.sent.isEmpty)
+      this.#watch.handleSentToPrimary(this.textsOf(messages).run)
     this.sent.add(messages, machine.isInTransaction)
-    this.#write(machine.toServer(messages))
+    this.#write(machine.toServer(messages, access.keptTime))
+    if (link.isOnReplica && access.readsNow) this.#askTime(messages)
     const warning = machine.takeWarning()
-    if (warning !== null) this.#parts.output.write(new ServerMessages().notice(warning).take())
+    if (warning !== null) this.warn(warning)
     if (end === 'in-block') source.consistency?.handleCommit('none')
     else if (end === 'idle' && !machine.isHolding)
       source.consistency?.handleCommit(this.#askPosition())
     this.settleIfQuiet()
+  }
+
+  /** Asks for the block's `now()` in the round trip of its first use, so that it cannot be lost. */
+  #askTime(messages: Buffer): void {
+    const { machine, access } = this.#parts
+    const kinds = access.judged(this.textsOf(messages).run) ?? []
+    if (machine.isHolding || machine.isBatchOpen || !isInBlockAfter(kinds, machine.isInTransaction))
+      return
+    const question = this.replicaBlock.timeQuestion(kinds)
+    if (question !== null) this.#write(machine.askAfterBatch(question))
   }
 
   /** Asks for the position of the batch that was just sent, in the same round trip. */
@@ -179,11 +218,18 @@ export class Forwarder {
     const { link, machine } = this.#parts
     const { sent } = this
     if (!link.isOnReplica || sent.isEmpty || sent.isAnswered) {
+      this.#watch.bytes += chunk.length
       this.#pass(chunk)
       return null
     }
-    const answer = this.#replicaAnswer.push(chunk, machine.isBatchOpen || machine.isHolding)
+    const held = this.#replicaAnswer
+    const isAwaited = machine.isBatchOpen || machine.isHolding
+    let answer = held.push(chunk, isAwaited ? 0 : machine.unanswered)
     if (!Buffer.isBuffer(answer)) return answer
+    if (held.heldBytes > HELD_BYTES_MAX) {
+      if (held.heldBytes > LONG_READ_BYTES ? this.#leaveLong() : this.limitsRead) return null
+      answer = held.take()
+    }
     if (sent.isPreparation) this.#passDescription(answer)
     else this.#pass(answer)
     return null
@@ -203,6 +249,7 @@ export class Forwarder {
       this.sent.isAnswered = true
       if (!output.write(messages)) link.current?.pause()
     }
+    if (this.#warning !== null) this.warn(this.#warning)
     const due = machine.takeDue()
     if (due !== null) this.#write(due)
     if (due !== null || machine.isCopying) this.wake()
@@ -239,6 +286,7 @@ export class Forwarder {
   #handleAnswered(): void {
     const { machine, link, session, access } = this.#parts
     session.delivery.handleAnswered(machine.isFailed)
+    this.#watch.handleAnswered(machine.completed > 0)
     if (link.isOnReplica && machine.isInTransaction) this.#recordBatch()
     else if (link.isOnReplica) {
       if (access.mayWrite && this.replicaBlock.reads > 0) access.habit.handleEndedAtReplica()
@@ -249,10 +297,10 @@ export class Forwarder {
   }
 
   #recordBatch(): void {
-    const { machine, link, access, clock } = this.#parts
+    const { machine, link, access } = this.#parts
     const { messages, wasInBlock } = this.sent
     const texts = messages === null ? null : this.textsOf(messages)
-    const fetchesMore = access.mayWrite && texts?.named?.length === 0
+    const fetchesMore = access.keepsMovable && texts?.named?.length === 0
     // A server that was promoted before the BEGIN lets a function write, which a move would undo.
     const mayHaveWritten =
       access.mayWrite && !wasInBlock && machine.completed > 1 && !link.isOnStandby
@@ -260,13 +308,13 @@ export class Forwarder {
       texts: mayHaveWritten ? null : fetchesMore ? [] : (texts?.run ?? null),
       kindsOf: (sql) => access.judged([sql]),
       calls: this.#calls,
-      durationMs: clock.nowMs() - this.#sentMs,
+      durationMs: this.#watch.elapsedMs,
       completed: machine.completed,
       opensPortal: opensPortal(messages ?? NO_BYTES),
       isFailed: machine.isFailed,
     })
-    const question = this.replicaBlock.question()
-    if (question !== null) link.write(machine.askAfterBatch(question))
+    for (const question of [this.replicaBlock.question(), this.replicaBlock.timeQuestion()])
+      if (question !== null) link.write(machine.askAfterBatch(question, true))
   }
 
   textsOf(messages: Buffer): MessageTexts {

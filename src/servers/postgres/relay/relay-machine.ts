@@ -12,6 +12,7 @@ import { StoredCode } from '../../../engines/postgres/statements/stored-code.ts'
 import { MessageWriter } from '../../../engines/postgres/wire/message-writer.ts'
 import type { ReportFields } from '../wire/server-messages.ts'
 import { Batches, type LostBatches, type OwnBatch } from './batches.ts'
+import type { KeptTime } from './blocks/kept-time.ts'
 import type { ReopenedBlock } from './failures/client-block.ts'
 import { lostWith } from './failures/lost-work.ts'
 import { ServerErrors } from './failures/server-errors.ts'
@@ -147,6 +148,11 @@ export class RelayMachine {
     return this.#batches.isQuiet
   }
 
+  /** The number of batches that the server has got and not answered, with the relay's own. */
+  get unanswered(): number {
+    return this.#batches.current - this.#batches.answered
+  }
+
   /** Whether the server is quiet, and no transaction is open. */
   get isIdle(): boolean {
     return !this.isInTransaction && this.#batches.isQuiet
@@ -268,7 +274,7 @@ export class RelayMachine {
 
   /** Returns a warning about the messages that were last sent, or null. */
   takeWarning(): ReportFields | null {
-    if (this.#pooler === null || this.isWithinMessage) return null
+    if (this.#pooler === null) return null
     const { warning } = this.#pooler.session
     this.#pooler.session.warning = null
     return warning
@@ -283,8 +289,8 @@ export class RelayMachine {
    * Like `ask` for a single statement, which may follow a batch that is under way. It keeps the
    * client's unnamed statement, and a portal that the client has read only in part.
    */
-  askAfterBatch({ sql, finish }: Question): Buffer {
-    this.#batches.addOwn('when-last', ({ value, error }) => finish(error === null ? value : null))
+  askAfterBatch({ sql, finish }: Question, isAwaited: OwnBatch['isAwaited'] = 'when-last'): Buffer {
+    this.#batches.addOwn(isAwaited, ({ value, error }) => finish(error === null ? value : null))
     return runOwn(new MessageWriter(), sql).sync().take()
   }
 
@@ -385,7 +391,8 @@ export class RelayMachine {
   }
 
   /** Returns the client's messages as the server needs them. */
-  toServer(messages: Buffer): Buffer {
+  toServer(messages: Buffer, keptTime: KeptTime | null = null): Buffer {
+    this.#requests.keptTime = keptTime
     if (this.isQuiet) this.#pooler?.beginBatch(this.#responses.block)
     return this.#requests.translate(messages)
   }

@@ -42,7 +42,7 @@ export class RelaySession implements ClientSession, LinkReceiver {
   constructor(deps: SessionDeps, source: LinkSource, observer: StatementObserver | null = null) {
     this.#deps = deps
     this.#parts = this.#buildParts(source, observer)
-    this.#forwarder = new Forwarder(this.#parts)
+    this.#forwarder = new Forwarder(this.#parts, () => this.#leaveLong())
     this.#mover = new SessionMover(this.#parts, this.#forwarder)
     this.#driver = new QueueDriver(this.#parts, this.#forwarder, this.#mover)
   }
@@ -61,6 +61,7 @@ export class RelaySession implements ClientSession, LinkReceiver {
       clock,
       replica: () => (link.isOnReplica ? (link.current?.state ?? null) : null),
       block: () => this.#forwarder.replicaBlock,
+      knowsProcess: () => link.current?.state.isProcessKnown === true,
     })
     access.handleSettings(settings)
     const textOf = (name: string): string | undefined => machine.textOf(name)
@@ -125,8 +126,12 @@ export class RelaySession implements ClientSession, LinkReceiver {
   get activity(): Activity {
     const { machine, session, link } = this.#parts
     const { isPinned } = link
-    if (!machine.isQuiet || session.needsLink) return { state: 'active', isPinned }
-    return { state: machine.isInTransaction ? 'idle in transaction' : 'idle', isPinned }
+    const isActive = !machine.isQuiet || session.needsLink
+    if (!isActive && !machine.isInTransaction) return { state: 'idle', isPinned }
+    const state = isActive ? 'active' : 'idle in transaction'
+    if (link.current === null) return { state, isPinned }
+    const { processId, isShared } = link.current.state
+    return { state, isPinned, processId: isShared || processId === 0 ? null : processId }
   }
 
   /** The hints that came with the messages of the current transaction. */
@@ -198,6 +203,12 @@ export class RelaySession implements ClientSession, LinkReceiver {
     else this.#forwarder.passRefusal()
   }
 
+  #leaveLong(): boolean {
+    const hasLeft = this.#mover.leaveLong()
+    if (hasLeft) this.#takeSteps()
+    return hasLeft
+  }
+
   letGo(): boolean {
     return this.#parts.link.letGo()
   }
@@ -260,7 +271,7 @@ export class RelaySession implements ClientSession, LinkReceiver {
     const isRunning = !machine.isQuiet && machine.isReady
     link.isCancelled = session.needsLink && (!isRunning || machine.isBatchOpen)
     link.cancelWaits()
-    if (link.reset !== null) link.reset.isCancelled = isRunning
+    this.#forwarder.sent.isCancelled = isRunning
     if (isRunning) link.current?.cancel()
   }
 

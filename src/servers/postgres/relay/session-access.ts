@@ -10,9 +10,10 @@ import type { StatementKind } from '../../../engines/postgres/statements/stateme
 import type { StayReason } from '../../../queries/routing/core/stay-reasons.ts'
 import type { ClientRights } from '../../../query-protocol/core/client-rights.ts'
 import { hidesSettings } from './blocks/code-settings.ts'
-import type { MovableBlock } from './blocks/movable-block.ts'
+import { endsBlock, type MovableBlock, readsNow } from './blocks/movable-block.ts'
 import { isReadCommittedOn, ISOLATION_SETTING, READ_COMMITTED } from './blocks/default-isolation.ts'
-import { whyBlockMoves, whyAtPrimary } from './blocks/writable-block.ts'
+import { type TimeReads, whyAtPrimary, whyBlockMoves } from './blocks/block-rules.ts'
+import type { KeptTime } from './blocks/kept-time.ts'
 import { WriteHabit } from './blocks/write-habit.ts'
 import { leavesBatchOpen, type MessageTexts } from './client-batches.ts'
 import type { LinkRequest, LinkSource } from './link-source.ts'
@@ -40,7 +41,9 @@ export interface SessionAccessDeps {
   /** Returns the session's connection if it leads to a replica. */
   readonly replica: () => LinkState | null
   /** Returns the record of the block that is open on a replica. */
-  readonly block: () => Pick<MovableBlock, 'isFull' | 'reads' | 'movesUnnoticed'>
+  readonly block: () => Pick<MovableBlock, 'isFull' | 'reads' | 'movesUnnoticed' | 'hasReadNow'>
+  /** Whether the client has asked for the `pg_backend_pid()` of its connection. */
+  readonly knowsProcess: () => boolean
   readonly clock: Pick<Clock, 'nowMs'>
 }
 
@@ -54,13 +57,17 @@ export class SessionAccess {
   #hasOwnPath = false
   /** Why the last messages that were judged need a particular server. */
   reason: StayReason = 'needs-server'
-  /** Whether those messages call `set_config(…, true)`. */
+  /** Whether those messages call `set_config(…, true)`, and whether they read `now()`. */
   setsConfig = false
+  readsNow = false
   /** The kinds of their statements, which the shared cache may drop while they run. */
   #judged: (sql: string) => Kinds | undefined = () => undefined
   #mayWrite = false
   /** Set while a read-only block goes on at the primary after it has read `now()` on a replica. */
-  hasOldNow = false
+  keptTime: KeptTime | null = null
+  /** Set once a block has read `now()` by a call, and later in a way that cannot be kept. */
+  mixesTimes = false
+  #keepsMovable = false
   /** Set once a replica has shown that the session's default is not READ COMMITTED. */
   hasOtherIsolation = false
   #isolationSetting: string | undefined
@@ -76,6 +83,17 @@ export class SessionAccess {
     return this.#mayWrite
   }
 
+  /** Whether the current block runs at its replica only what lets it leave (block-rules.ts). */
+  get keepsMovable(): boolean {
+    return this.#mayWrite || this.#keepsMovable
+  }
+
+  /** Whether there is a primary, and the session has not chosen a replica by its node or a hint. */
+  get standsForPrimary(): boolean {
+    const { source } = this.#deps
+    return source.expectsPrimary?.() === true && source.blocks?.obstacle() === null
+  }
+
   #setMayWrite(mayWrite: boolean): void {
     const { consistency } = this.#deps.source
     this.#mayWrite = mayWrite
@@ -85,7 +103,8 @@ export class SessionAccess {
   /** Call it with the first messages of a transaction, before any question about them. */
   announce(messages: Buffer): void {
     this.#setMayWrite(false)
-    this.hasOldNow = false
+    this.#keepsMovable = false
+    this.keptTime = null
     this.#deps.source.handleNext?.(() => this.#deps.textsOf(messages).named)
   }
 
@@ -119,7 +138,7 @@ export class SessionAccess {
    * `isIdle` means that they begin a transaction.
    */
   fits(messages: Buffer, isIdle: boolean): boolean {
-    if (this.#isLimited || this.hasOldNow) return false
+    if (this.#isLimited || this.keptTime?.isOver === false) return false
     return this.#takesAll(isIdle) || this.#suits(messages, isIdle)
   }
 
@@ -138,7 +157,7 @@ export class SessionAccess {
 
   /** Whether the open transaction has a connection that takes anything. */
   get #isAtPrimary(): boolean {
-    return this.current === 'write' || (this.#mayWrite && this.#deps.replica() === null)
+    return this.current === 'write' || (this.keepsMovable && this.#deps.replica() === null)
   }
 
   #suits(messages: Buffer, isIdle: boolean): boolean {
@@ -161,6 +180,7 @@ export class SessionAccess {
     const { source, textsOf } = this.#deps
     const texts = textsOf(messages).named ?? []
     this.setsConfig = kinds?.some(({ setsConfig }) => setsConfig) === true
+    this.readsNow = kinds?.some(readsNow) === true
     if (texts.length === 1) {
       this.#judged = (sql) => (sql === texts[0] ? kinds : undefined)
       return kinds
@@ -172,11 +192,20 @@ export class SessionAccess {
 
   #mustAskIsolation(kinds: Kinds): boolean {
     const { blocks } = this.#deps.source
+    const isNeeded = this.#beginsPlain(kinds)
+      ? blocks?.obstacle() === null
+      : this.#beginsReadOnly(kinds)
+    return isNeeded && blocks?.isolation.known() === null
+  }
+
+  #beginsPlain(kinds: Kinds): boolean {
+    return !this.#isLimited && kinds?.[0]?.isPlainBegin === true
+  }
+
+  #beginsReadOnly(kinds: Kinds): boolean {
+    const begin = kinds?.find(({ step }) => step === 'begin')
     return (
-      !this.#isLimited &&
-      kinds?.[0]?.isPlainBegin === true &&
-      blocks?.obstacle() === null &&
-      blocks.isolation.known() === null
+      begin !== undefined && (this.#isLimited || begin.server === 'any') && this.standsForPrimary
     )
   }
 
@@ -228,19 +257,35 @@ export class SessionAccess {
     return mayWrite ? 'member' : 'read'
   }
 
+  #needInBlock(messages: Buffer, kinds: Kinds): Need {
+    const { replica, block, textsOf } = this.#deps
+    this.#keepsMovable &&= this.standsForPrimary
+    if (!this.keepsMovable) return this.#needAtChosenReplica(messages, kinds)
+    const link = replica()
+    const { isFull, hasReadNow } = block()
+    if (link === null || !isStandby(link) || isFull) return this.#needFor('needs-server')
+    if (hasReadNow)
+      this.mixesTimes ||= kinds?.some(({ tie, showsNow }) => tie === 'now' && !showsNow) === true
+    const readOnly = this.#mayWrite ? null : hasReadNow ? 'all' : this.#timeReads
+    const reason = whyBlockMoves(messages, textsOf(messages), kinds, readOnly)
+    return this.#needFor(reason ?? (link.allowsLongReads ? null : this.#whyLong(messages)))
+  }
+
+  get #timeReads(): TimeReads {
+    return this.mixesTimes ? 'none' : 'shown'
+  }
+
+  #whyLong(messages: Buffer): StayReason | null {
+    const { source, textsOf } = this.#deps
+    const isLong = textsOf(messages).named?.some((sql) => source.statements.long.has(sql))
+    return isLong === true && this.standsForPrimary ? 'long-read' : null
+  }
+
   /**
-   * A read-only block asks for the primary where a replica would give another answer. A statement
+   * Such a block asks for the primary only where a replica would give another answer. A statement
    * that may write stays: most volatile functions only read, and a replica refuses the others.
    */
-  #needInBlock(messages: Buffer, kinds: Kinds): Need {
-    if (this.#mayWrite) {
-      const { replica, block, textsOf } = this.#deps
-      const link = replica()
-      const mustLeave = link === null || !isStandby(link) || block().isFull
-      return this.#needFor(
-        mustLeave ? 'needs-server' : whyBlockMoves(messages, textsOf(messages), kinds),
-      )
-    }
+  #needAtChosenReplica(messages: Buffer, kinds: Kinds): Need {
     const expectsPrimary = this.#deps.source.expectsPrimary?.() === true
     const differs = ({ server, effect, isGrantedByReplica }: StatementKind): boolean =>
       isGrantedByReplica === true ||
@@ -265,9 +310,11 @@ export class SessionAccess {
 
   get #movesUnnoticed(): boolean {
     const { reads, movesUnnoticed } = this.#deps.block()
-    const isReadCommitted =
-      !this.hasOwnIsolation && this.#deps.source.blocks?.isolation.known() === true
-    return reads === 0 || (movesUnnoticed && isReadCommitted)
+    return reads === 0 || (movesUnnoticed && this.#isReadCommitted)
+  }
+
+  get #isReadCommitted(): boolean {
+    return !this.hasOwnIsolation && this.#deps.source.blocks?.isolation.known() === true
   }
 
   #needFor(reason: StayReason | null): Need {
@@ -291,12 +338,34 @@ export class SessionAccess {
     return 'writing-session'
   }
 
+  #whyReadOnlyBeginsAtPrimary(
+    messages: Buffer,
+    kinds: readonly StatementKind[],
+  ): StayReason | null {
+    if (this.staysAtPrimary) return 'needs-server'
+    // The plain BEGIN of a read-only user counts as READ ONLY.
+    const others = this.#isLimited ? kinds.filter(({ isPlainBegin }) => !isPlainBegin) : kinds
+    const isWhole = endsBlock(kinds.at(-1))
+    if (!isWhole && !this.#isReadCommitted) return 'transaction-mode'
+    const timeReads = isWhole ? 'all' : this.#timeReads
+    return whyBlockMoves(messages, this.#deps.textsOf(messages), others, timeReads)
+  }
+
   #needOf(messages: Buffer, kinds: Kinds): Need {
-    if (!this.#isLimited && kinds?.[0]?.isPlainBegin === true) {
+    const { knowsProcess, textsOf } = this.#deps
+    const forced =
+      knowsProcess() && this.standsForPrimary ? 'known-process' : this.#whyLong(messages)
+    if (forced !== null) return this.#needFor(forced)
+    if (kinds !== null && this.#beginsPlain(kinds)) {
       const reason =
         this.#whyBeginsAtPrimary() ??
-        whyBlockMoves(messages, this.#deps.textsOf(messages), kinds.slice(1))
+        whyBlockMoves(messages, textsOf(messages), kinds.slice(1), null)
       this.#setMayWrite(reason === null)
+      return this.#needFor(reason)
+    }
+    if (kinds !== null && this.#beginsReadOnly(kinds)) {
+      const reason = this.#whyReadOnlyBeginsAtPrimary(messages, kinds)
+      this.#keepsMovable = reason === null
       return this.#needFor(reason)
     }
     // A read-only user writes nothing, whatever the kind of transaction or the error in the text.

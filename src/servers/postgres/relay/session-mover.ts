@@ -4,14 +4,14 @@ import { cancelledError } from '../../../engines/engine-errors.ts'
 import type { StatementKind } from '../../../engines/postgres/statements/statement-kinds.ts'
 import type { ReportFields } from '../wire/server-messages.ts'
 import { isolationQuestion } from './blocks/default-isolation.ts'
-import { endsBlock } from './blocks/movable-block.ts'
+import { KeptTime, TIME_CHANGED } from './blocks/kept-time.ts'
 import { firstBatch } from './client-batches.ts'
 import {
   BEGUN_ON_WORKER,
   FAILED_ON_PURPOSE,
+  LEFT_AS_LONG,
   REPLICA_BEHIND,
   SNAPSHOT_ON_REPLICA,
-  TIME_ON_REPLICA,
   type ReopenedBlock,
 } from './failures/client-block.ts'
 import { FATE_REPORTS } from './failures/lost-work.ts'
@@ -22,7 +22,7 @@ import type { Need } from './session-access.ts'
 import type { SessionParts } from './session-parts.ts'
 import type { Kinds } from './statement-access.ts'
 
-/** A read-only block waits this long for its replica before it moves to the primary. */
+/** A block waits this long for a replica that it has chosen, before it moves to the primary. */
 const MOVE_BLOCK_AFTER_MS = 1_000
 /** A replica that takes longer to end a block loses the connection, so that the write goes on. */
 const ROLLBACK_MS = 500
@@ -65,7 +65,7 @@ export class SessionMover {
     }
     if (!this.#hasLoss && delivery.block !== null && machine.isIdle)
       await this.#reopen(delivery.block)
-    if (access.hasOldNow) await this.#refuseNewNow(messages)
+    if (access.keptTime?.isOver === false) await this.#keepTime(access.keptTime, messages)
   }
 
   /** Asks for the version of the stored code, and then for the code if that has changed. */
@@ -95,16 +95,11 @@ export class SessionMover {
     await this.connect('write')
   }
 
-  /** @throws ServerRefusal if the messages read `now()` before the end of the block */
-  async #refuseNewNow(messages: Buffer): Promise<void> {
+  async #keepTime(time: KeptTime, messages: Buffer): Promise<void> {
     const { access, source } = this.#parts
-    const kinds = await source.statements.find(this.#forwarder.textsOf(messages).run)
-    const first = kinds?.find((kind) => endsBlock(kind) || kind.tie === 'now')
-    if (first === undefined) return
-    access.hasOldNow = false
-    if (endsBlock(first)) return
-    access.staysAtPrimary = true
-    throw new ServerRefusal(TIME_ON_REPLICA)
+    if (await time.prepare(messages, this.#forwarder.textsOf(messages), source.statements)) return
+    access.mixesTimes = true
+    this.#forwarder.warn(TIME_CHANGED)
   }
 
   /** @throws ServerRefusal if the block cannot move, and the messages must not run where it is */
@@ -127,7 +122,7 @@ export class SessionMover {
 
   /** Leaves a replica that has refused the messages. Returns false if they have to fail there. */
   leaveRefusing(report: ReportFields): boolean {
-    const { link, access, source, session, runs } = this.#parts
+    const { link, access, source } = this.#parts
     const forwarder = this.#forwarder
     const { messages, wasInBlock } = forwarder.sent
     if (link.isOnWorker) return false
@@ -140,27 +135,49 @@ export class SessionMover {
     )
       for (const sql of forwarder.textsOf(messages).named ?? [])
         source.statements.handleRefused(sql)
+    return this.#resendAtPrimary(report)
+  }
+
+  /** Takes a read that has proved long or large to the primary. Returns false if it stays. */
+  leaveLong(): boolean {
+    const { access, source } = this.#parts
+    const texts = this.#forwarder.sentTexts() ?? []
+    if (!this.#forwarder.limitsRead || !this.#resendAtPrimary(LEFT_AS_LONG)) return false
+    access.reason = 'long-read'
+    for (const sql of texts)
+      if (access.judged([sql])?.some(({ effect }) => effect === 'read') === true)
+        source.statements.long.add(sql)
+    return true
+  }
+
+  /** `report` is the client's error if the primary does not take the messages. */
+  #resendAtPrimary(report: ReportFields): boolean {
+    const { link, access, session, runs } = this.#parts
+    const forwarder = this.#forwarder
+    const { messages, wasInBlock, isCancelled } = forwarder.sent
     const texts = forwarder.sentTexts()
     const kinds = access.judged(texts)
     const canMove = wasInBlock ? texts !== null && this.#mayMoveBlock(kinds) : this.#mayLeave()
     if (!canMove || messages === null) return false
     const block = wasInBlock ? this.#blockToReopen(report, kinds) : null
     session.delivery.handleRefused(report, messages, block)
+    link.isCancelled ||= isCancelled
     forwarder.abandon()
     runs.handleLost(undefined)
     return true
   }
 
   /**
-   * Takes a block that may write from a replica that is lost to the primary, where its client
-   * believes it to be. Returns false if there is no such block.
+   * Takes a block from a replica that is lost to the primary. Returns false if there is no block,
+   * or if it cannot move.
    */
   leaveLost(): boolean {
-    const { machine, link, access, session, runs } = this.#parts
+    const { machine, link, access, source, session, runs } = this.#parts
     const forwarder = this.#forwarder
     const { messages, isEmpty, wasInBlock } = forwarder.sent
     const isInBlock = isEmpty ? machine.isInTransaction : wasInBlock
-    if (!access.mayWrite || !isInBlock || !this.#mayMoveBlock(null)) return false
+    const hasPrimary = access.mayWrite || source.blocks?.obstacle() === null
+    if (!hasPrimary || !isInBlock || !this.#mayMoveBlock(null)) return false
     if (messages === null || forwarder.sentTexts() === null) return false
     const block = this.#blockToReopen(FATE_REPORTS.undone, null)
     if (isEmpty) session.delivery.handleMoved(block, FATE_REPORTS.undone)
@@ -177,8 +194,8 @@ export class SessionMover {
    */
   leaveUnreset(error: ReportFields): boolean {
     const { link, session, runs } = this.#parts
-    const { messages, isEmpty } = this.#forwarder.sent
-    link.isCancelled ||= link.reset?.isCancelled === true
+    const { messages, isEmpty, isCancelled } = this.#forwarder.sent
+    link.isCancelled ||= isCancelled
     link.release('broken')
     if (messages === null || isEmpty) return false
     session.delivery.handleSkipped(messages)
@@ -199,7 +216,7 @@ export class SessionMover {
 
   #blockToReopen(refusal: ReportFields, next: Kinds): ReopenedBlock {
     const { replicaBlock } = this.#forwarder
-    this.#parts.access.hasOldNow = replicaBlock.hasReadNow
+    this.#parts.access.keptTime = replicaBlock.hasReadNow ? new KeptTime(replicaBlock.time) : null
     return replicaBlock.reopen(refusal, next)
   }
 
@@ -244,17 +261,18 @@ export class SessionMover {
     const { current } = link
     if (current === null || consistency?.isConfirmed() !== false) return
     const batch = firstBatch(messages)
-    const { run } = this.#forwarder.textsOf(batch)
-    const kinds = access.judged(run) ?? (await statements.find(run))
+    // A statement that is only prepared needs its tables, too.
+    const { run, named } = this.#forwarder.textsOf(batch)
+    const texts = run?.length === 0 ? named : run
+    const kinds = access.judged(texts) ?? (await statements.find(texts))
     if (access.mayWrite ? access.areSteps(batch) : !replicaBlock.takesSnapshot(kinds)) return
     const canMove = machine.isInTransaction && machine.isQuiet && this.#mayMoveBlock(kinds)
-    const isFree = canMove && !replicaBlock.hasReadNow
     const isFresh =
-      isFree && (access.mayWrite || consistency.isLagging())
+      canMove && (access.keepsMovable || consistency.isLagging())
         ? await consistency.confirm()
         : await consistency.catchUp({
             signal: link.signal,
-            ...(isFree && { withinMs: MOVE_BLOCK_AFTER_MS }),
+            ...(canMove && { withinMs: MOVE_BLOCK_AFTER_MS }),
           })
     if (isFresh || link.current !== current) return
     if (link.signal.aborted) throw cancelledError()

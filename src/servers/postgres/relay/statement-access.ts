@@ -4,10 +4,12 @@
  */
 import { background } from '../../../base/background.ts'
 import { MeshError } from '../../../base/errors.ts'
+import { LongReads } from '../../../engines/postgres/long-reads.ts'
 import { WRITE, type StatementKind } from '../../../engines/postgres/statements/statement-kinds.ts'
 import { StoredCode } from '../../../engines/postgres/statements/stored-code.ts'
 import { dependsOnStringSetting } from '../../../sql/lexer.ts'
-import { MOMENT, type Shape, shapeOf } from '../../../sql/postgres-shape.ts'
+import { MOMENT, perShape, type Shape, shapeOf } from '../../../sql/postgres-shape.ts'
+import { NOW_VALUE, withoutTimeCalls } from './blocks/time-calls.ts'
 import { marksOf } from './state/statement-text.ts'
 
 /** The code behind a statement's names may be replaced. Judging it again needs no parse. */
@@ -32,6 +34,13 @@ interface Known {
   readonly isRefused: boolean
 }
 
+/** PREPARE would keep a constant beyond its transaction. */
+const timelessTextOf = perShape((sql) =>
+  /\bprepare\b/i.test(sql) || NOW_VALUE.test(sql) || marksOf(sql).writes
+    ? null
+    : withoutTimeCalls(sql),
+)
+
 type Parse = (sql: string, version: string | null) => Promise<readonly StatementKind[]>
 
 export class StatementAccess {
@@ -39,6 +48,7 @@ export class StatementAccess {
   readonly #known = new WeakMap<Shape, Known>()
   /** The database's stored code, as far as the sessions have read it from the catalog. */
   readonly code = new StoredCode()
+  readonly long = new LongReads()
   #isWarm = false
 
   /** `parse` throws a MeshError for a text that it cannot parse. */
@@ -95,7 +105,8 @@ export class StatementAccess {
     // The parser does not know the session's setting that decides where such statements end.
     if (dependsOnStringSetting(sql) && /;\s*\S/.test(sql)) return null
     try {
-      const found = (await this.#parse(sql, version)).map((kind) => withMarks(kind, sql))
+      const parsed = (await this.#parse(sql, version)).map((kind) => withMarks(kind, sql))
+      const found = (await this.#showsNow(shape)) ? parsed.map(showingNow) : parsed
       const isRefused = this.#known.get(shape)?.isRefused === true
       const kinds = isRefused ? found.map(atPrimary) : found
       this.#known.set(shape, {
@@ -112,6 +123,13 @@ export class StatementAccess {
     }
   }
 
+  /** Whether the text calls `now()` or its kin, and reads that time in no other way. */
+  async #showsNow(shape: Shape): Promise<boolean> {
+    const timeless = timelessTextOf(shape)
+    const kinds = timeless === null ? null : await this.find([timeless])
+    return kinds?.every(({ tie }) => tie !== 'now') === true
+  }
+
   /** Remembers that a replica has refused the text, so that it goes to the primary from now on. */
   handleRefused(text: string): void {
     const shape = shapeOf(text)
@@ -119,6 +137,10 @@ export class StatementAccess {
     if (known !== undefined)
       this.#known.set(shape, { ...known, kinds: known.kinds.map(atPrimary), isRefused: true })
   }
+}
+
+function showingNow(kind: StatementKind): StatementKind {
+  return kind.step === null ? { ...kind, showsNow: true } : kind
 }
 
 function atPrimary(kind: StatementKind): StatementKind {
@@ -132,8 +154,8 @@ function withMarks(kind: StatementKind, sql: string): StatementKind {
     return functions.length > 0 && marksOf(sql).pins ? { ...kind, isGrantedByReplica: true } : kind
   // The relay would pin the session, which must not happen at a replica.
   if (kind.setsConfig === true && marksOf(sql).pins) return { ...WRITE, isGrantedByReplica: true }
-  if (tie !== undefined) return kind
-  if (MOMENT.test(sql)) return { ...kind, tie: 'clock' }
   const isUnrepeatable = effect === 'setting' && (UNREPEATABLE.test(sql) || marksOf(sql).pins)
-  return isUnrepeatable ? { ...kind, tie: 'state' } : kind
+  if (isUnrepeatable) return { ...kind, tie: 'state' }
+  if (NOW_VALUE.test(sql)) return { ...kind, tie: 'now' }
+  return tie === undefined && MOMENT.test(sql) ? { ...kind, tie: 'clock' } : kind
 }

@@ -61,7 +61,7 @@ export class ListedClient implements SteeredClient {
 
   view(): ClientView {
     const { socket, claimedLogin: login } = this.connection
-    const { state, sinceMs, isPinned = false } = this.activity
+    const { state, sinceMs, isPinned = false, processId } = this.activity
     const application = this.session?.application ?? login?.settings.get('application_name') ?? ''
     return {
       id: this.id,
@@ -74,6 +74,7 @@ export class ListedClient implements SteeredClient {
       isPinned,
       connectedWallMs: this.#connectedWallMs,
       isProved: this.isProved,
+      ...(processId !== undefined && { server: this.session?.server ?? null, processId }),
     }
   }
 

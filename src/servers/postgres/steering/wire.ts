@@ -53,10 +53,10 @@ function readQuestion(bytes: Uint8Array): Question | null {
 
 function isClient(value: unknown): value is ClientView {
   const { id, address, database, role, application, state, ...rest } = fieldsOf(value)
-  const { waitingMs, connectedWallMs, isPinned, isProved } = rest
+  const { waitingMs, connectedWallMs, isPinned, isProved, server, processId } = rest
   return (
-    areOf('string', [id, address, database ?? '', role ?? '', application, state]) &&
-    areOf('number', [waitingMs ?? 0, connectedWallMs]) &&
+    areOf('string', [id, address, database ?? '', role ?? '', application, state, server ?? '']) &&
+    areOf('number', [waitingMs ?? 0, connectedWallMs, processId ?? 0]) &&
     areOf('boolean', [isPinned, isProved ?? false])
   )
 }

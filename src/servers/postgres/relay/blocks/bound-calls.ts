@@ -48,7 +48,7 @@ export function boundCalls(
 }
 
 /** Replaces the names with which the body of a message begins. */
-function renamed(message: Buffer, names: readonly string[]): Buffer {
+export function renamed(message: Buffer, names: readonly string[]): Buffer {
   const rest = names.reduce((at: number) => message.indexOf(0, at) + 1, MESSAGE_HEAD_BYTES)
   const head = message.subarray(0, MESSAGE_HEAD_BYTES)
   const copy = Buffer.concat([head, Buffer.from(`${names.join('\0')}\0`), message.subarray(rest)])

@@ -11,7 +11,8 @@ import type { Question } from '../state/session-tracker.ts'
 import { codeSettingsQuery, codeSettingsStep } from './code-settings.ts'
 
 const FAIL_UNLESS_READ_COMMITTED = `SELECT 1 / (pg_catalog.current_setting('transaction_isolation') = 'read committed')::pg_catalog.int4`
-/** A block that may write leaves its replica at the first limit, so it never reaches the second. */
+const TIME_QUERY = `SELECT pg_catalog.to_char(pg_catalog.timezone('UTC', pg_catalog.now()), 'YYYY-MM-DD HH24:MI:SS.US"Z"')`
+/** A block leaves its replica at the first limit. One that has to stay may reach the second. */
 const FULL_BYTES = 16 << 10
 const RECORDED_BYTES_MAX = 4 << 20
 
@@ -36,6 +37,8 @@ export class MovableBlock {
   reads = 0
   readMs = 0
   hasReadNow = false
+  /** The replica's `now()`, once it has been asked. */
+  time: string | null = null
   #hasRead = false
   #hasSet = false
   #hasCursor = false
@@ -64,6 +67,16 @@ export class MovableBlock {
   /** Whether a move would take away neither the block's one snapshot nor its `now()`. */
   get movesUnnoticed(): boolean {
     return this.#snapshots !== 'none' && !this.hasReadNow
+  }
+
+  /** Returns the question for `now()` if the block has read it, or these statements do. */
+  timeQuestion(next: Kinds = null): Question | null {
+    const isNeeded =
+      next === null
+        ? this.hasReadNow && !this.#isFailed
+        : next.some(readsNow) && !next.some(endsBlock)
+    if (this.time !== null || !isNeeded) return null
+    return { sql: TIME_QUERY, finish: (time) => void (this.time = time) }
   }
 
   /** Returns what the replica must be asked right after a batch, or null. */
@@ -113,11 +126,11 @@ export class MovableBlock {
   }
 
   #addStatement(sql: string | Buffer, kind: StatementKind): void {
-    const { snapshot, step, effect, isChained, tie, codeSettings, isSavepoint } = kind
+    const { snapshot, step, effect, isChained, codeSettings, isSavepoint } = kind
     if (codeSettings === 'unknown' || (isSavepoint === true && this.#unread !== null))
       this.#settings = null
     else this.#unread = endsBlock(kind) ? null : (codeSettings ?? this.#unread)
-    this.hasReadNow = !endsBlock(kind) && (this.hasReadNow || tie === 'now')
+    this.hasReadNow = !endsBlock(kind) && (this.hasReadNow || readsNow(kind))
     if (snapshot === 'keeps') this.#snapshots = 'next'
     else if (snapshot === 'takes' && this.#snapshots === 'next') this.#snapshots = 'none'
     if (endsBlock(kind)) {
@@ -128,6 +141,7 @@ export class MovableBlock {
       this.#snapshots = isChained && this.#snapshots !== 'each' ? 'next' : 'each'
       this.#hasRead = false
       this.#hasCursor = false
+      this.time = null
     } else if (effect === 'setting') {
       this.#hasSet ||= step === null
       this.#record(sql)
@@ -165,7 +179,7 @@ export class MovableBlock {
   clear(): void {
     this.#bytes = this.reads = this.readMs = 0
     this.hasReadNow = false
-    this.#unread = null
+    this.#unread = this.time = null
     this.#settings = []
     this.#hasRead = false
     this.#hasSet = false
@@ -179,6 +193,10 @@ function statementsIn(sql: string): string[] {
   return splitAtSemicolons(sql, 'postgres').filter(
     (part) => fromFirstToken(part, 'postgres') !== '',
   )
+}
+
+export function readsNow({ tie, showsNow }: StatementKind): boolean {
+  return tie === 'now' || showsNow === true
 }
 
 export function endsBlock(kind: StatementKind | undefined): boolean {

@@ -51,10 +51,11 @@ export const SNAPSHOT_ON_REPLICA: ReportFields = {
   H: 'Run the whole transaction again. This session now uses the primary.',
 }
 
-/** The error for a read-only block that would show a second value of `now()`. */
-export const TIME_ON_REPLICA: ReportFields = {
-  ...SNAPSHOT_ON_REPLICA,
-  M: 'the transaction has read now() on a replica, and would get another value at the primary',
+/** The error for a long read that has left its replica, and then finds no primary. */
+export const LEFT_AS_LONG: ReportFields = {
+  ...REPLICA_BEHIND,
+  M: 'the read was too long for a replica that may cancel it, and the primary did not take it',
+  H: 'Run it again. With hot_standby_feedback = on, a replica keeps such reads.',
 }
 
 /** The error for a block that needs the Citus coordinator, and cannot leave its worker. */

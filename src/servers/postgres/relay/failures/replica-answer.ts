@@ -11,8 +11,6 @@ import type { ReportFields } from '../../wire/server-messages.ts'
 import { NO_BYTES } from '../client-batches.ts'
 import { isFatal, readReport } from './report.ts'
 
-const HELD_BYTES_MAX = 64 << 10
-
 /** SQLSTATEs with which a standby cancels a statement that conflicts with its recovery. */
 export const CONFLICT_CODES: ReadonlySet<string | undefined> = new Set(['40001', '40P01'])
 /** A write; an unlogged table or SERIALIZABLE; a function that needs a primary. */
@@ -25,8 +23,12 @@ export function isReplicaRefusal({ C, R }: ReportFields): boolean {
 }
 
 export class ReplicaAnswer {
-  #held: Buffer = NO_BYTES
+  /** Whole messages, and the start of the next. */
+  #held: Buffer[] = []
+  #rest: Buffer = NO_BYTES
   #lastType = 0
+  #batches = 0
+  heldBytes = 0
 
   /** Whether the last message that `push` has seen describes the result of a statement. */
   get isDescription(): boolean {
@@ -36,44 +38,48 @@ export class ReplicaAnswer {
   }
 
   /**
-   * Returns the bytes to pass on, or the replica's refusal. `isAwaited` means that the client has
-   * not ended its batch, and may wait for any message.
+   * Returns the bytes to pass on, or the replica's refusal. The answer is whole after so many
+   * `batches`; 0 means that the client may wait for any message.
    */
-  push(chunk: Buffer, isAwaited: boolean): Buffer | ReportFields {
-    const bytes = this.#held.length === 0 ? chunk : Buffer.concat([this.#held, chunk])
-    this.clear()
+  push(chunk: Buffer, batches: number): Buffer | ReportFields {
+    const bytes = this.#rest.length === 0 ? chunk : Buffer.concat([this.#rest, chunk])
+    this.#rest = bytes
+    this.heldBytes += chunk.length
     let at = 0
     while (at + MESSAGE_HEAD_BYTES <= bytes.length) {
       const end = messageEnd(bytes, at)
       // The relay reports a malformed message.
-      if (end < at + MESSAGE_HEAD_BYTES) return bytes
+      if (end < at + MESSAGE_HEAD_BYTES) return this.take()
       if (end > bytes.length) break
       this.#lastType = bytes[at] as number
-      if (this.#lastType === BackendMessage.error) {
+      if (this.#lastType === BackendMessage.ready) this.#batches++
+      else if (this.#lastType === BackendMessage.error) {
         const report = readReport(bytes, at)
-        if (isReplicaRefusal(report)) {
-          this.#held = bytes
-          return report
+        if (isReplicaRefusal(report)) return report
+        if (isFatal(report)) {
+          this.clear()
+          return bytes.subarray(at, end)
         }
-        if (isFatal(report)) return bytes.subarray(at, end)
       }
       at = end
     }
-    const isComplete = at === bytes.length && (isAwaited || this.#lastType === BackendMessage.ready)
-    if (isComplete || bytes.length > HELD_BYTES_MAX) return bytes
-    this.#held = Buffer.from(bytes)
+    if (at === bytes.length && this.#batches >= batches) return this.take()
+    const copy = bytes === chunk ? Buffer.from(chunk) : bytes
+    if (at > 0) this.#held.push(copy.subarray(0, at))
+    this.#rest = copy.subarray(at)
     return NO_BYTES
   }
 
-  /** Returns the answer with the refusal, right after `push` has reported it. */
+  /** Returns all that is held. After a refusal, call it before the last chunk becomes invalid. */
   take(): Buffer {
-    const held = this.#held
+    const all = this.#held.length === 0 ? this.#rest : Buffer.concat([...this.#held, this.#rest])
     this.clear()
-    return held
+    return all
   }
 
   clear(): void {
-    this.#held = NO_BYTES
-    this.#lastType = 0
+    if (this.#held.length > 0) this.#held = []
+    this.#rest = NO_BYTES
+    this.heldBytes = this.#batches = 0
   }
 }

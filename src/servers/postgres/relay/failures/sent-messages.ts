@@ -12,6 +12,8 @@ export class SentMessages {
   #bytes = 0
   /** Whether the client has received part of the response. */
   isAnswered = false
+  /** Whether the client has asked to cancel them. */
+  isCancelled = false
   /** Whether a transaction block was open before the first message. */
   wasInBlock = false
 
@@ -31,7 +33,7 @@ export class SentMessages {
   add(messages: Buffer, isInBlock: boolean): void {
     if (this.#bytes === 0) {
       this.wasInBlock = isInBlock
-      this.isAnswered = false
+      this.isAnswered = this.isCancelled = false
       this.#messages = [messages]
     } else this.#messages.push(messages)
     this.#bytes += messages.length

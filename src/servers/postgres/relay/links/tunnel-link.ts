@@ -61,6 +61,7 @@ export class TunnelLink implements ServerLink {
     this.#deps = deps
     this.#turnEndMs = deps.clock.nowMs() + TURN_MS
     this.state = deps.state
+    this.state.isProcessKnown = false
     this.isForSession = deps.taken.isForSession === true
     this.receiver = deps.receiver
     this.isWanted = deps.isWanted
@@ -95,7 +96,8 @@ export class TunnelLink implements ServerLink {
   park(): void {
     const nowMs = this.#deps.clock.nowMs()
     const graceMs = nowMs < this.#turnEndMs ? GRACE_MS : 0
-    const unwantedMs = this.state.mayHaveTraces ? PARKED_WRITER_MS : PARKED_MS
+    const { isProcessKnown, mayHaveTraces } = this.state
+    const unwantedMs = isProcessKnown ? Infinity : mayHaveTraces ? PARKED_WRITER_MS : PARKED_MS
     const parkedMs = this.isWanted || this.#isWantedHere ? graceMs : unwantedMs
     this.#keptUntilMs = nowMs + graceMs
     if (this.#isDue || this.wasPinned) this.#giveBack()
@@ -104,10 +106,11 @@ export class TunnelLink implements ServerLink {
     else this.#keepUntil(nowMs + parkedMs, nowMs)
   }
 
-  /** A session that has written keeps its connection unless connections are scarce. */
+  /** A session that has written, or knows its process, yields only if connections are scarce. */
   get #isWantedHere(): boolean {
     const { slot, isAnotherAsking } = this.#deps
-    return slot.isWanted() || (!this.state.mayHaveTraces && isAnotherAsking())
+    const { isProcessKnown, mayHaveTraces } = this.state
+    return slot.isWanted() || (!mayHaveTraces && !isProcessKnown && isAnotherAsking())
   }
 
   get #isUnpooled(): boolean {

@@ -103,6 +103,10 @@ export class RoutedSession implements ClientSession, RelayedSession {
     return this.#links.wait ?? this.#relay.activity
   }
 
+  get server(): string | undefined {
+    return this.#route?.executedBy.name
+  }
+
   /** The route of the current transaction. */
   get route(): RouteReport | null {
     return this.#route

@@ -24,8 +24,6 @@ export class LeadingReset {
   readonly #reported: Map<string, string>
   #answer = NO_BYTES
   isSent = false
-  /** The client has cancelled its batch, which may hit the reset instead. */
-  isCancelled = false
   /** The messages to send once the reset has succeeded. */
   readonly held: Buffer[] = []
 

@@ -25,6 +25,8 @@ export interface TextMarks {
   readonly pins: boolean
   readonly listens: boolean
   readonly callsLastval: boolean
+  /** Whether the client may learn the number of its server process. */
+  readonly asksProcess: boolean
   /** Whether it has a SET whose effect ends with the transaction. */
   readonly hasLocalSet: boolean
   /** Whether it may have RESET, DISCARD or `SET … TO DEFAULT`. */
@@ -70,6 +72,8 @@ const UNREADABLE = /[^\0-\x7f]|^u&/i
 const SETS = /\bset(?:_config)?\b/i
 const SETS_SEED = /^set\s+(?:\w+\s+)?"?seed\b|\bset_config"?\s*\(\s*'seed'/i
 const CALL = /\b[a-z_][\w$]{0,62}"?\s?\(/gi
+/** A call that is only compared, as by programs that list the other sessions, tells nothing. */
+const ASKS_PROCESS = /\bpg_backend_pid(?<![=>]\s?(?:pg_catalog\.)?pg_backend_pid)/i
 const RESETS = wordsOf('reset discard')
 
 type Marks = { -readonly [Key in keyof TextMarks]: TextMarks[Key] }
@@ -83,6 +87,7 @@ export const UNKNOWN_TEXT: TextMarks = {
   pins: false,
   listens: false,
   callsLastval: false,
+  asksProcess: false,
   hasLocalSet: false,
   mayReset: false,
   resetsAll: false,
@@ -158,6 +163,7 @@ function markStatement(
   if (command === 'execute') marks.uses = { name: second, isRun: true }
   if (command === 'execute' || command === 'fetch') marks.borrowsColumns = true
   if (runsNoCode) return
+  marks.asksProcess ||= calls.includes('pg_backend_pid(') && ASKS_PROCESS.test(sql)
   const names = command === 'do' ? namesIn(sql) : words.map((word) => word.toLowerCase())
   marks.names = [...new Set([...marks.names, ...names, ...calls])]
   markWords(marks, words)

@@ -11,6 +11,8 @@ import {
 } from '../../../../engines/postgres/wire/message-splitter.ts'
 import { FrontendMessage } from '../../../../engines/postgres/wire/message-types.ts'
 import { MessageWriter } from '../../../../engines/postgres/wire/message-writer.ts'
+import { renamed } from '../blocks/bound-calls.ts'
+import type { KeptTime } from '../blocks/kept-time.ts'
 import { PIN_REFUSED } from '../failures/server-errors.ts'
 import type { Statement } from '../state/client-statements.ts'
 import { marksOf, type TextMarks, UNKNOWN_TEXT } from '../state/statement-text.ts'
@@ -44,6 +46,7 @@ export class Requests {
   /** Name of the statement in the last Bind. */
   #boundName = ''
   isTerminated = false
+  keptTime: KeptTime | null = null
 
   constructor(session: SessionRecords, deps: RequestsDeps) {
     this.#session = session
@@ -116,7 +119,7 @@ export class Requests {
         return
       case FrontendMessage.bind:
         this.#session.batches.isOpen = true
-        this.#bind(messages, body)
+        this.#bind(messages, at, end)
         return
       case FrontendMessage.execute:
         this.#session.batches.isOpen = true
@@ -150,15 +153,30 @@ export class Requests {
     if (own !== null) this.#replacement = Buffer.concat([messages.subarray(at, end), own])
   }
 
-  #bind(messages: Buffer, body: number): void {
+  #bind(messages: Buffer, at: number, end: number): void {
+    const body = at + MESSAGE_HEAD_BYTES
     const nameAt = afterName(messages, body)
     this.#boundName = likelyTextAt(messages, nameAt, this.#boundName)
     const statement = this.#use(this.#boundName)
     if (!this.#handleRun(statement?.marks ?? UNKNOWN_TEXT))
       this.#replacement = new MessageWriter().bind(PIN_REFUSED, []).take()
     const portal = nameAt === body + 1 ? '' : textAt(messages, body)
+    const standIn = statement && this.keptTime?.standInFor(statement.sql, statement.message)
+    if (standIn)
+      this.#replacement ??= this.#bindInstead(standIn, messages.subarray(at, end), portal)
     this.#session.restores.handleBind(portal, statement?.marks.mayReset ? statement.sql : null)
     this.#session.runs.handleBind(portal, statement?.sql ?? '')
+  }
+
+  /** The client's statement is bound first, so that it still fails if its columns have changed. */
+  #bindInstead(parse: Buffer, bind: Buffer, portal: string): Buffer {
+    const { statements, batches } = this.#session
+    const close = new MessageWriter().closeStatement(OWN_STATEMENT).take()
+    const closePortal = new MessageWriter().closePortal(OWN_STATEMENT).take()
+    const before = [close, renamed(bind, [OWN_STATEMENT]), closePortal, parse]
+    statements.awaitOwnRun(batches.current, before.length)
+    statements.awaitOwnRun(batches.current, 1)
+    return Buffer.concat([...before, renamed(bind, [portal, OWN_STATEMENT]), close])
   }
 
   /** Returns the client's statement, after which the server has the same under that name. */
@@ -179,6 +197,7 @@ export class Requests {
     if (pins ? !this.#deps.pin() : this.#session.tracker.mayPin(marks) && !this.#deps.mayPin())
       return false
     this.#session.tracker.handleText(marks, link)
+    link.isProcessKnown ||= marks.asksProcess
     if (marks.callsLastval && this.#batchStart >= 0)
       this.#runFirst(this.#session.tracker.takeLastval(link))
     return true
@@ -234,9 +253,10 @@ export class Requests {
     else {
       if (marks.uses !== null) this.#use(marks.uses.name, marks.uses.isRun)
       const pooler = this.#deps.pooler()
-      if (marks.mayReset || pooler !== null) {
+      if (marks.mayReset || pooler !== null || this.keptTime !== null) {
         const text = queryTextOf(message)
-        const additions = pooler?.inQuery(text.sql)
+        const additions = pooler === null ? [] : pooler.inQuery(text.sql)
+        additions?.unshift(...(this.keptTime?.additionsTo(sql, text.sql) ?? []))
         this.#replacement =
           additions === null ? REFUSED_QUERY : this.#session.restores.inQuery(text, additions)
       }

@@ -187,7 +187,7 @@ function additionFor({ count, end, sets }: Reset): Addition {
   return addition(count, end, sets)
 }
 
-function withAdditions(sql: string, additions: readonly Addition[]): string {
+export function withAdditions(sql: string, additions: readonly Addition[]): string {
   const parts = additions.map(({ end, text }, at) => sql.slice(additions[at - 1]?.end, end) + text)
   return parts.join('') + sql.slice(additions.at(-1)?.end)
 }

@@ -258,13 +258,6 @@ describe.skipIf(postgresBin === null)('reads of an application', () => {
     }
   })
 
-  it('fail a read-only transaction that would show a second now()', async () => {
-    const { ask } = await startMesh(listUrl())
-    await ask('BEGIN READ ONLY; SELECT now()')
-    expect(await ask('SELECT count(*)::int AS v FROM scratch')).toBe(0)
-    await expect(ask('SELECT now()')).rejects.toMatchObject({ code: '40001' })
-  })
-
   it('go on while the primary is down, and leave it alone after a promotion', async () => {
     const app = await start(listUrl())
     await primary.stop('fast')

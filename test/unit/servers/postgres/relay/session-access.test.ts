@@ -20,7 +20,8 @@ function open({ isSplit = true, rights = null as ClientRights | null } = {}): {
 } {
   const access = new SessionAccess({
     replica: () => null,
-    block: () => ({ isFull: false, reads: 0, movesUnnoticed: true }),
+    block: () => ({ isFull: false, reads: 0, movesUnnoticed: true, hasReadNow: false }),
+    knowsProcess: () => false,
     clock: { nowMs: () => 0 },
     source: { isSplit: () => isSplit, statements: parsedStatements() },
     rights,
@@ -152,7 +153,8 @@ describe('a block on a Citus worker', () => {
     const statements = parsedStatements()
     const access = new SessionAccess({
       replica: () => null,
-      block: () => ({ isFull: false, reads: 0, movesUnnoticed: true }),
+      block: () => ({ isFull: false, reads: 0, movesUnnoticed: true, hasReadNow: false }),
+      knowsProcess: () => false,
       clock: { nowMs: () => 0 },
       source: { isSplit: () => false, isAtWorker: true, workers: () => workers, statements },
       rights: null,
