@@ -100,7 +100,7 @@ describe.skipIf(postgresBin === null)('moved reads', () => {
     it('go to the primary if they are long, and start there until one is short', async () => {
       const { ask, onReplica } = await connectTo(way)
       const sleeping = (there: number, here: number) =>
-        `${PORT}, pg_sleep(CASE inet_server_port() WHEN ${replica.port} THEN ${there} ELSE ${here} END)`
+        `${PORT}, pg_sleep(CASE inet_server_port() WHEN ${replica.port} THEN ${there} ELSE ${here.toFixed(1)} END)`
       await onReplica()
       expect(await ask(sleeping(600, 0.6))).toBe(primary.port)
       const running = "SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'PgSleep'"
