@@ -54,6 +54,10 @@ try {
       'Redmine, MediaWiki, PostGraphile and sysbench on replicas',
       lab('./applications/main.ts'),
     ],
+    parity: [
+      'a day of an application, directly and with failing replicas',
+      lab('./parity/main.ts'),
+    ],
     kills: ['a DuckDB primary is killed', lab('./kills/main.ts')],
     copies: ['a DuckDB primary and its followers fail', lab('./copies/main.ts')],
     takeover: ['a follower replaces its primary', lab('./takeover/main.ts')],

@@ -1,0 +1,98 @@
+/** Plans the clients of a day from a seed, and runs them against a server or a node. */
+import { Chance } from '../../../test/conformance/differential/chance.ts'
+import type { DayClock } from './clock.ts'
+import type { Answer, Transcript, Visit } from './events.ts'
+import type { Form } from './forms.ts'
+import { Link } from './link.ts'
+import { Session, type Target } from './session.ts'
+import { CANCEL, LARGE_EXPORTS, longExports, SLOW_EXPORTS } from './work/exports.ts'
+import { MIGRATIONS, VACUUM } from './work/maintenance.ts'
+import { PAGES } from './work/pages.ts'
+import { REPORTS } from './work/reports.ts'
+import type { Work } from './work/work.ts'
+
+/** A slow consumer takes up to 64 KiB in this time. */
+const SLOW_CHUNK_MS = 15
+/** A client that falls this far behind its plan gives up, which the judge reports. */
+const LATE_MAX_MS = 120_000
+
+export interface ClientPlan {
+  readonly isSlow?: boolean
+  readonly visits: ReadonlyArray<Work & { readonly atMs: number; readonly seed: number }>
+}
+
+/** A client's place in the result is its tenant. */
+export function planDay(seed: number, { dayMs, pagesPerClient, conflictMs }: Form): ClientPlan[] {
+  const chance = new Chance(seed)
+  // Each kind of work has its turn before any is repeated.
+  const every = (gapMs: number, works: readonly Work[], fromMs = 0): ClientPlan => {
+    const count = Math.floor((dayMs - fromMs) / gapMs)
+    const chosen: Work[] = []
+    while (chosen.length < count) chosen.push(...chance.some(works, count - chosen.length))
+    return {
+      visits: chosen.map((work, index) => ({
+        ...work,
+        atMs: fromMs + index * gapMs,
+        seed: chance.between(0, 2 ** 30),
+      })),
+    }
+  }
+  const longestMs = conflictMs + 4000
+  return [
+    ...Array.from({ length: 7 }, () => every(dayMs / pagesPerClient, PAGES)),
+    ...Array.from({ length: 2 }, () => every(700, REPORTS)),
+    every(dayMs / LARGE_EXPORTS.length, LARGE_EXPORTS),
+    { ...every(6000, SLOW_EXPORTS), isSlow: true },
+    every(4000, longExports(2000)),
+    every(longestMs + 3000, longExports(longestMs)),
+    every(7000, [CANCEL]),
+    every(1000, [VACUUM]),
+    every(dayMs / 12, MIGRATIONS, dayMs / 8),
+  ]
+}
+
+export async function runDay(
+  plans: readonly ClientPlan[],
+  target: Target,
+  clock: DayClock,
+): Promise<Transcript> {
+  const visits = await Promise.all(
+    plans.map((plan, tenant) => runClient(plan, tenant, target, clock)),
+  )
+  return new Map(
+    visits.flatMap((own) => own.map((visit, index) => [`${visit.client}, visit ${index}`, visit])),
+  )
+}
+
+async function runClient(
+  plan: ClientPlan,
+  tenant: number,
+  target: Target,
+  clock: DayClock,
+): Promise<Visit[]> {
+  const link = plan.isSlow ? await Link.start(target.port, SLOW_CHUNK_MS) : null
+  const answers: Answer[] = []
+  const session = new Session({ ...target, port: link?.port ?? target.port }, clock, (answer) =>
+    answers.push(answer),
+  )
+  const other = new Session(target, clock, (answer) =>
+    answers.push({ ...answer, sql: `${answer.sql} -- second connection` }),
+  )
+  const disconnect = (): void => {
+    session.close()
+    other.close()
+  }
+  const visits: Visit[] = []
+  for (const [index, { kind, run, atMs, seed }] of plan.visits.entries()) {
+    if (clock.nowMs > atMs + LATE_MAX_MS) break
+    await clock.until(atMs)
+    await run({ session, other, tenant, index, chance: new Chance(seed) })
+    // New connections keep one failure from spoiling all later visits.
+    if (answers.some(({ error, isErrorExpected }) => error !== null && !isErrorExpected))
+      disconnect()
+    visits.push({ client: `tenant ${tenant}`, kind, answers: answers.splice(0) })
+  }
+  disconnect()
+  link?.stop()
+  return visits
+}

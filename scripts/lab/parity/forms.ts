@@ -1,0 +1,37 @@
+/** The sizes of the full and the short form. */
+
+export interface Form {
+  readonly seeds: number
+  readonly dayMs: number
+  readonly pagesPerClient: number
+  readonly settings: readonly string[]
+  /** The replicas' max_standby_streaming_delay. */
+  readonly conflictMs: number
+  readonly lagMs: number
+  readonly vanishMs: number
+  /** A short read must take less than this much longer than directly. */
+  readonly addedLimitMs: number
+}
+
+export const FULL: Form = {
+  seeds: 5,
+  dayMs: 60_000,
+  pagesPerClient: 850,
+  settings: [],
+  conflictMs: 30_000,
+  lagMs: 4000,
+  vanishMs: 12_000,
+  addedLimitMs: 2000,
+}
+
+export const SHORT: Form = {
+  seeds: 1,
+  dayMs: 26_000,
+  pagesPerClient: 120,
+  settings: ['max_standby_streaming_delay = 1s'],
+  conflictMs: 1000,
+  lagMs: 1500,
+  vanishMs: 6000,
+  // Leaves room for a busy machine, and still catches a read that waits for a whole stall.
+  addedLimitMs: 3500,
+}
