@@ -35,9 +35,13 @@ export class WireSession {
     return session
   }
 
+  write(...messages: readonly Buffer[]): void {
+    this.#socket.write(Buffer.concat(messages))
+  }
+
   /** Sends messages, and reads up to the next ReadyForQuery. */
   async send(...messages: readonly Buffer[]): Promise<WireAnswer> {
-    this.#socket.write(Buffer.concat(messages))
+    this.write(...messages)
     const answer: WireAnswer = { values: [] }
     for (;;) {
       const { type, body } = await this.#next()

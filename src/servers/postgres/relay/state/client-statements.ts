@@ -8,6 +8,7 @@
  * responses. Its acknowledgements show which statements to carry to the next connection.
  */
 import type { PreparedStatement } from '../../../../engines/postgres/links/server-link.ts'
+import { typedParse } from './statement-shape.ts'
 import { marksOf, type TextMarks } from './statement-text.ts'
 import { afterName, textAt } from '../../../../engines/postgres/wire/message-fields.ts'
 import { MessageWriter } from '../../../../engines/postgres/wire/message-writer.ts'
@@ -125,9 +126,8 @@ export class ClientStatements {
       return [closeMessage(name)]
     }
     this.#prepared.set(name, wanted)
-    return present === undefined || name === ''
-      ? [wanted.message]
-      : [closeMessage(name), wanted.message]
+    const parse = typedParse(wanted, 'built-in')
+    return present === undefined || name === '' ? [parse] : [closeMessage(name), parse]
   }
 
   /** Records that the server refused the messages from `provide`. */
@@ -154,9 +154,12 @@ export class ClientStatements {
     return this.#awaited[0]?.responses
   }
 
-  /** Records a Close of the relay that comes before all awaited messages. */
-  awaitCloseFirst(name: string, batch: number): void {
-    this.#awaited.unshift({ batch, name, statement: null, isOurs: true, wasUnsynced: true })
+  /** Records a Close of the relay, and perhaps its Parse, that come before all awaited messages. */
+  awaitCloseFirst(name: string, batch: number, parsed?: Statement): void {
+    const close = { batch, name, statement: null, isOurs: true, wasUnsynced: true }
+    if (parsed !== undefined)
+      this.#awaited.unshift({ ...close, statement: parsed, describer: 'relay' })
+    this.#awaited.unshift(close)
   }
 
   /** Handles a Parse message of the client, which follows `after` statements in its batch. */

@@ -2,6 +2,9 @@
  * Learns the shape of each statement that a client prepares. When the relay prepares it again on
  * another connection, the client's messages wait until the server has shown the same shape. If it
  * shows another, the statement is closed, and the client gets PostgreSQL's error for that.
+ *
+ * The relay declares the built-in types of the parameters. A user's type may have another OID on
+ * this server, so a second attempt declares it only if the server has inferred a built-in one.
  */
 import type { StatementShape } from '../../../../engines/postgres/links/server-link.ts'
 import { messageEnd } from '../../../../engines/postgres/wire/message-splitter.ts'
@@ -12,7 +15,13 @@ import type { Batches } from '../batches.ts'
 import type { ServerErrors } from '../failures/server-errors.ts'
 import { HeldMessages, HOLD } from '../held-messages.ts'
 import { type ClientStatements, closeMessage, type Statement } from './client-statements.ts'
-import { hasShape, SHAPE_CHANGED } from './statement-shape.ts'
+import {
+  hasParameters,
+  hasShape,
+  SHAPE_CHANGED,
+  takesUserType,
+  typedParse,
+} from './statement-shape.ts'
 
 interface Check {
   readonly name: string
@@ -22,6 +31,8 @@ interface Check {
   readonly within: number | null
   /** Whether the statement was prepared earlier, only to be removed. */
   readonly isLate: boolean
+  /** The check of the second attempt, which has the next `HOLD` whether it is needed or not. */
+  readonly second?: Check
 }
 
 /** The description that the server sends next. */
@@ -31,6 +42,7 @@ interface Describing {
   readonly isCheck: boolean
 }
 
+const FLUSH = new MessageWriter().flush().take()
 const SYNC = new MessageWriter().sync().take()
 /** A Close without effect. Its CloseComplete shows that the next description is for the relay. */
 const MARKER = closeMessage('reedbase_own')
@@ -41,7 +53,7 @@ export class StatementChecks {
   readonly #statements: ClientStatements
   readonly #batches: Batches
   readonly #errors: ServerErrors
-  /** One for each `HOLD`. */
+  /** One for each `HOLD`, except those of second attempts that have not begun. */
   #checks: Check[] = []
   #describing: Describing | null = null
 
@@ -80,25 +92,45 @@ export class StatementChecks {
   #add(messages: Buffer[], check: Check): Buffer[] {
     const { name, told, within, isLate } = check
     const describe = new MessageWriter().describeStatement(name)
+    const mayRetry = told !== null && !isLate && takesUserType(told)
+    const first = mayRetry ? { ...check, second: { ...check } } : check
     if (within !== null) {
       this.#statements.awaitOwn(name, messages.length, within)
       if (this.#statements.synced(name) === null) return messages
-      this.#checks.push(check)
-      return [...messages, describe.flush().take(), HOLD]
+      this.#checks.push(first)
+      return [...messages, describe.flush().take(), HOLD, ...(mayRetry ? [FLUSH, HOLD] : NONE)]
     }
+    this.#addBatch(first)
+    if (told === null) return [...messages, SYNC]
+    this.#checks.push(first)
+    return [...messages, describe.sync().take(), HOLD, ...(mayRetry ? [MARKER, SYNC, HOLD] : NONE)]
+  }
+
+  #addBatch(check: Check): void {
     this.#statements.handleInserted(this.#batches.current)
     this.#batches.addOwn(false, ({ error, shape }) => {
-      if (error !== null && !isLate) this.#refuse(name, error)
-      if (told !== null) this.#finish(error === null ? shape : null)
+      if (error !== null && !check.isLate) this.#refuse(check.name, error)
+      if (this.#checks[0] === check) this.#finish(error === null ? shape : null)
     })
-    if (told === null) return [...messages, SYNC]
-    this.#checks.push(check)
-    return [...messages, describe.sync().take(), HOLD]
+    if (check.second !== undefined) this.#addBatch(check.second)
   }
 
   /** Lets the messages behind the first check go. `found` is null after an error. */
   #finish(found: StatementShape | null): void {
-    const { name, told, isLate } = this.#checks.shift() as Check
+    const check = this.#checks.shift() as Check
+    const { name, told, within, second } = check
+    if (second === undefined || found === null || told === null || hasParameters(found, told)) {
+      this.#release(check, found)
+      if (second !== undefined) this.held.release(NONE)
+      return
+    }
+    this.#checks.unshift(second)
+    if (within !== null) this.#statements.awaitCloseFirst(name, within, told)
+    const describe = new MessageWriter().describeStatement(name).take()
+    this.held.release([closeMessage(name), typedParse(told, 'all'), describe])
+  }
+
+  #release({ name, told, isLate }: Check, found: StatementShape | null): void {
     const isDue = found !== null && (!isLate || this.#statements.takeUnchecked(name))
     if (!isDue || told === null || hasShape(found, told)) return this.held.release([])
     this.#refuse(name, SHAPE_CHANGED)

@@ -2,7 +2,11 @@
  * The parameters and columns of a prepared statement. PostgreSQL never changes them, and drivers
  * rely on that, so a statement that is prepared again must have the same.
  */
-import type { StatementShape } from '../../../../engines/postgres/links/server-link.ts'
+import type {
+  PreparedStatement,
+  StatementShape,
+} from '../../../../engines/postgres/links/server-link.ts'
+import { afterName } from '../../../../engines/postgres/wire/message-fields.ts'
 import { MESSAGE_HEAD_BYTES } from '../../../../engines/postgres/wire/message-splitter.ts'
 import type { ReportFields } from '../../wire/server-messages.ts'
 
@@ -18,6 +22,8 @@ export const SHAPE_CHANGED: ReportFields = {
 
 /** The servers of a cluster give the same type of a user different OIDs, from this one on. */
 const FIRST_USER_OID = 16_384
+/** A parameter of this type gets its type from the statement, as one without a type does. */
+const UNKNOWN_OID = 705
 const LIST_START = MESSAGE_HEAD_BYTES + 2
 /** Offsets in a column of RowDescription, after its name. */
 const TYPE_AT = 6
@@ -26,10 +32,39 @@ const COLUMN_BYTES = 18
 
 /** Whether `found` has all that is known of `told`. */
 export function hasShape(found: StatementShape, told: StatementShape): boolean {
-  return (
-    agrees(found.parameters, told.parameters, parametersIn) &&
-    agrees(found.columns, told.columns, columnsIn)
-  )
+  return hasParameters(found, told) && agrees(found.columns, told.columns, columnsIn)
+}
+
+export function hasParameters(found: StatementShape, told: StatementShape): boolean {
+  return agrees(found.parameters, told.parameters, parametersIn)
+}
+
+export function takesUserType({ parameters }: StatementShape): boolean {
+  return parameters !== null && typesIn(parameters).includes(FIRST_USER_OID)
+}
+
+/**
+ * Returns the client's Parse message with the parameter types that the first server has inferred.
+ * After a migration, a server would infer others.
+ */
+export function typedParse(
+  { message, parameters }: PreparedStatement,
+  types: 'built-in' | 'all',
+): Buffer {
+  if (parameters === null || parameters.length <= LIST_START || message.length === 0) return message
+  const countAt = afterName(message, afterName(message, MESSAGE_HEAD_BYTES))
+  const typed = Buffer.concat([
+    message.subarray(0, countAt),
+    parameters.subarray(MESSAGE_HEAD_BYTES),
+  ])
+  typed.writeInt32BE(typed.length - 1, 1)
+  for (let at = countAt + 2; at < typed.length; at += 4) {
+    const declared = at < message.length ? message.readUInt32BE(at) : 0
+    const isInferred = declared === 0 || declared === UNKNOWN_OID
+    if (!isInferred || (types === 'built-in' && typed.readUInt32BE(at) >= FIRST_USER_OID))
+      typed.writeUInt32BE(declared, at)
+  }
+  return typed
 }
 
 function agrees(found: Buffer | null, told: Buffer | null, read: (one: Buffer) => string): boolean {
@@ -37,9 +72,13 @@ function agrees(found: Buffer | null, told: Buffer | null, read: (one: Buffer) =
 }
 
 function parametersIn(message: Buffer): string {
+  return typesIn(message).join()
+}
+
+function typesIn(message: Buffer): number[] {
   const types: number[] = []
   for (let at = LIST_START; at < message.length; at += 4) types.push(typeAt(message, at))
-  return types.join()
+  return types
 }
 
 /** Leaves out the tables behind the columns, as PostgreSQL does, and the formats of a portal. */

@@ -7,9 +7,11 @@ import { afterAll, afterEach, beforeAll, describe, expect, it, onTestFinished, v
 import { PooledLink } from '../../../../../src/engines/postgres/links/pooled-link.ts'
 import { createNode, type OperatedNode } from '../../../../../src/index.ts'
 import { ServerTargets } from '../../../../../src/servers/postgres/relay/links/server-targets.ts'
+import { client as wire } from '../../../../support/postgres-messages.ts'
 import { freePort } from '../../../../support/processes/free-port.ts'
 import { until } from '../../../../support/processes/nodes.ts'
 import { postgresBin, TestServer } from '../../../../support/processes/postgres.ts'
+import { WireSession } from '../../../../support/wire-session.ts'
 
 const touch = (body: string) => `CREATE OR REPLACE FUNCTION touch() RETURNS trigger
   LANGUAGE plpgsql AS $$ BEGIN ${body}; RETURN new; END $$`
@@ -64,6 +66,75 @@ describe.skipIf(postgresBin === null)('a connection that passes to another clien
     await expect(two('SELECT 1 / 0')).rejects.toMatchObject({ code: '22012' })
     expect(writes()).toEqual([expect.stringMatching(/DISCARD ALL[^]*1 \/ 0/)])
     expect(await two('SHOW app.tenant')).toBe('two')
+  })
+
+  describe('runs a prepared statement after a migration as a direct one does', () => {
+    const FIND = 'SELECT name FROM t WHERE key = $1'
+    const ADD = 'INSERT INTO t (key) VALUES ($1) RETURNING key::text'
+    const ONE = Buffer.from([0, 0, 0, 1])
+    const to = (type: string): string => `ALTER TABLE t ALTER key TYPE ${type}`
+    const wide = (table: string): string =>
+      `CREATE TABLE ${table} AS SELECT 1::bigint AS key, 'wide' AS name`
+
+    it.each([
+      ['int', to('bigint'), FIND, '1'],
+      ['int', to('bigint'), FIND, ONE],
+      ['int', to('bigint'), FIND, '3000000000'],
+      ['int', to('bigint'), 'SELECT key FROM t WHERE key = $1', '1'],
+      ['int', to('bigint'), 'SELECT name FROM t WHERE key = ANY ($1)', '{1}'],
+      ['int', to('text'), FIND, '1'],
+      ['int', to('text'), ADD, ONE],
+      ['int', to('positive'), ADD, ONE],
+      ['int', `DROP TABLE t; ${wide('t')}`, FIND, ONE],
+      ['int', `ALTER TABLE t RENAME TO old; ${wide('t')}`, FIND, ONE],
+      ['int', 'ALTER TABLE t RENAME key TO id', FIND, '1'],
+      ['int', `${wide('next.t')}; SET search_path = next`, FIND, ONE],
+      ['varchar(1)', to('varchar(9)'), ADD, 'longer'],
+      ['varchar(1)', to('text'), ADD, 'longer'],
+      ['grade', "ALTER TYPE grade ADD VALUE '2'; ALTER TYPE grade RENAME TO mark", ADD, '2'],
+      ['grade', to('text'), ADD, '1'],
+      ['grade', to('text'), FIND, '1'],
+      ['grade', `${to('text')}; DROP TYPE grade`, ADD, '1'],
+      ['grade', 'ALTER TABLE t ADD more int', 'SELECT * FROM t WHERE key = $1', '1'],
+      ['grade', 'DROP TABLE t', FIND, '1'],
+      ['positive', to('bigint'), ADD, ONE],
+    ])('%s: %s, then %s', async (type, migration, sql, value) => {
+      const run = (statement: string): Buffer[] => [
+        wire.bind({ statement, values: [value], formats: [Number(value === ONE)] }),
+        wire.execute(),
+        wire.sync(),
+      ]
+      async function play(at: number, database: string): Promise<string[]> {
+        const login = async (): Promise<WireSession> => {
+          const session = await WireSession.open(at, database)
+          onTestFinished(() => session.close())
+          await session.require('SET search_path = app')
+          return session
+        }
+        const [early, unnamed, late] = [await login(), await login(), await login()]
+        await late.require(`DROP SCHEMA IF EXISTS app, next CASCADE;
+          CREATE SCHEMA app; CREATE SCHEMA next;
+          CREATE TYPE grade AS ENUM ('1'); CREATE DOMAIN positive AS int CHECK (value > 0);
+          CREATE TABLE t AS SELECT '1'::${type} AS key, 'tea' AS name`)
+        await early.send(wire.parse(sql, 'a'), wire.parse(sql, 'b', [705]), wire.sync())
+        await unnamed.send(wire.parse(sql), wire.sync())
+        await early.require(migration)
+        const answers = [
+          await late.send(wire.parse(sql, 'a'), ...run('a')),
+          await early.send(...run('a'), ...run('b')),
+          await early.send(),
+          await unnamed.send(...run('')),
+        ]
+        // The statement is prepared again in the middle of a batch.
+        const writes = watchWrites()
+        const begun = early.send(wire.parse('SELECT 42'), wire.flush())
+        await until('the batch', () => at !== port || writes().join().includes('SELECT 42'))
+        early.write(...run('a'))
+        answers.push(await begun, await early.send(...run('a')))
+        return answers.map(({ values, error }) => error?.slice(0, 5) ?? values.join())
+      }
+      expect(await play(port, 'shop')).toEqual(await play(server.port, 'postgres'))
+    })
   })
 
   it('needs no placement while it is free', async () => {
