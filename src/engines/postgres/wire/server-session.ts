@@ -68,6 +68,8 @@ interface Read extends Exchange {
   readonly prepared: PreparedStatement | null
   /** An earlier run has prepared it, and the server may not know it any more. */
   wasPrepared: boolean
+  /** The server has taken the parameters of the command that runs, or that has failed. */
+  isBound: boolean
   /** Commands that have yet to complete before the reset begins. */
   commands: number
 }
@@ -137,6 +139,7 @@ export class ServerSession implements MessageHandler {
       receiver,
       prepared: this.#isOwn ? this.#prepared.get(statement.sql, statement.types) : null,
       wasPrepared: false,
+      isBound: false,
       commands: 0,
       error: null,
     }
@@ -241,6 +244,7 @@ export class ServerSession implements MessageHandler {
   }
 
   #handleRead(run: Read, type: string, body: Buffer): void {
+    if (run.error === null && (type === '2' || type === 'C')) run.isBound = type === '2'
     if (type === 'T') this.#describe(run, { columns: readColumns(body) })
     else if (type === 'n') this.#describe(run, NO_COLUMNS)
     else if (type === 'C' || type === 'I') run.commands = Math.max(0, run.commands - 1)
@@ -271,7 +275,7 @@ export class ServerSession implements MessageHandler {
     if (error !== null && prepared !== null && prepared.name !== '') {
       // The server may or may not still have the statement.
       this.#prepared.forget(prepared)
-      if (wasPrepared && isOutdated(error)) {
+      if (wasPrepared && isOutdated(error, run.isBound)) {
         Object.assign(run, { wasPrepared: false, error: null })
         this.#sendRead(run)
         return
@@ -289,11 +293,13 @@ export class ServerSession implements MessageHandler {
 }
 
 /**
- * Whether the server has lost the prepared statement, or a table change has altered its columns. In
- * both cases the statement did not run.
+ * Whether the server has lost the prepared statement, or a table change has altered its columns or
+ * may have outdated the types of its parameters. In all cases the statement did not run.
  */
-function isOutdated(error: Error): boolean {
+function isOutdated(error: Error, isBound: boolean): boolean {
   const { code, routine } = error as pg.DatabaseError
+  // Invalid values, checks of domains, missing operators and dropped types.
+  if (!isBound && /^(?:22|23|42|XX000)/.test(code ?? '')) return true
   return code === '26000' || (code === '0A000' && routine === 'RevalidateCachedQuery')
 }
 

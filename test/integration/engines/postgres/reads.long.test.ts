@@ -60,6 +60,17 @@ describe.skipIf(postgresBin === null)('reads of a PostgreSQL server', () => {
     expect(await rowsOf(engine, sql)).toEqual([[1, 'item 1']])
   })
 
+  it.each([
+    ['bigint', '3000000000'],
+    ['text', '1'],
+  ])('follow a parameter whose column becomes %s', async (type, key) => {
+    await server.sql(`CREATE TABLE to_${type} AS SELECT 1 AS key`)
+    const sql = `SELECT true FROM to_${type} WHERE key = $1`
+    for (let times = 0; times < 3; times++) await rowsOf(engine, sql, ['1'])
+    await server.sql(`ALTER TABLE to_${type} ALTER key TYPE ${type} USING ${key}`)
+    expect(await rowsOf(engine, sql, [key])).toEqual([[true]])
+  })
+
   it('go on after errors and writes', async () => {
     const sql = 'SELECT 10 / $1::int'
     for (const [divisor, value] of [
