@@ -5,6 +5,17 @@ export function cancelledError(details: Readonly<Record<string, string>> = {}): 
   return new MeshError('ERR_QUERY_CANCELLED', 'The query was cancelled.', { details })
 }
 
+const LOCK_TIMEOUT = 'Lock timeout'
+
+export function lockTimeoutError(timeoutMs: number): MeshError {
+  const message = `other transactions were in the way for ${timeoutMs} ms`
+  return new MeshError('ERR_TRANSACTION_CONFLICT', message, { details: { kind: LOCK_TIMEOUT } })
+}
+
+export function isLockTimeout(error: unknown): boolean {
+  return error instanceof MeshError && error.details['kind'] === LOCK_TIMEOUT
+}
+
 export function closedError(): MeshError {
   return notStarted('ERR_NOT_SERVING', 'The database is being closed on this node.')
 }

@@ -28,6 +28,8 @@ export interface EngineRequest {
    * as well.
    */
   readonly timeoutMs?: number
+  /** Longest wait for other writers. Absent: the engine's own limits. */
+  readonly lockTimeoutMs?: number | undefined
   /** Mask of the formats that the reader can decode. Absent: those before `postgres`. */
   readonly formats?: number | undefined
   /** Time zone for points in time. Absent: the engine's own. Servers have that of their session. */

@@ -430,7 +430,7 @@ export class RemoteEngine implements QueryEngine {
 
   /** @throws EngineEndedError; any MeshError of the engine */
   async #run(request: EngineRequest, access: Access): Promise<Work<EngineResult>> {
-    const { sql, parameters, signal, timeZone, dividesIntegers } = request
+    const { sql, parameters, signal, timeZone, dividesIntegers, lockTimeoutMs } = request
     const { timeoutMs = TIMEOUT_MS_MAX } = request
     const { process, release } = await this.#enter(signal)
     try {
@@ -442,6 +442,7 @@ export class RemoteEngine implements QueryEngine {
           access,
           timeZone,
           dividesIntegers,
+          lockTimeoutMs,
           timeoutMs: limitMs,
         }),
         signal,

@@ -57,9 +57,9 @@ export class RemoteTransaction implements EngineTransaction {
   async execute(request: EngineRequest): Promise<EngineResult> {
     this.#checkOpen()
     this.#checkWhole()
-    const { signal, sql, parameters, timeZone, dividesIntegers } = request
+    const { signal, sql, parameters, timeZone, dividesIntegers, lockTimeoutMs } = request
     if (request.isOwn !== true) this.#checkStatement(sql)
-    const statement = { sql, parameters, timeZone, dividesIntegers }
+    const statement = { sql, parameters, timeZone, dividesIntegers, lockTimeoutMs }
     return await this.#step('statement', statement, signal)
   }
 

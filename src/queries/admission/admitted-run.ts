@@ -34,6 +34,7 @@ export interface AdmittedRequest extends Pick<
   | 'formats'
   | 'timeZone'
   | 'dividesIntegers'
+  | 'lockTimeoutMs'
   | 'isReadOnly'
 > {
   readonly deadlineMs: number
@@ -59,7 +60,7 @@ export async function executeAdmitted(
   request: AdmittedRequest,
 ): Promise<EngineResult> {
   const { sql, parameters, deadlineMs, signal, formats, after, transaction, timeZone } = request
-  const { dividesIntegers, isReadOnly, reader, client } = request
+  const { dividesIntegers, lockTimeoutMs, isReadOnly, reader, client } = request
   const run = new EngineRun(deps, engine, request)
   try {
     if (!run.tryEnter()) await run.enter()
@@ -70,6 +71,7 @@ export async function executeAdmitted(
       formats,
       timeZone,
       dividesIntegers,
+      lockTimeoutMs,
       isReadOnly,
       reader,
       client,

@@ -165,6 +165,9 @@ function readRequest(): Request {
       case 24:
         request.expectsPrimary = reader.bool()
         break
+      case 25:
+        request.lockTimeoutMs = reader.uint32()
+        break
       default:
         reader.skip(tag)
     }

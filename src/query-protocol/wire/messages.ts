@@ -132,6 +132,7 @@ export function encodeRequest(
   if (request.isReadOnly === true) writer.uint32(22, 1)
   if (request.outwaitsPause === true) writer.uint32(23, 1)
   if (request.expectsPrimary === true) writer.uint32(24, 1)
+  if (request.lockTimeoutMs !== undefined) writer.uint32(25, request.lockTimeoutMs)
   const bytes = writer.finishAs(field.request)
   if (bytes.length > frameBytesMax) {
     throw new MeshError(
@@ -183,6 +184,7 @@ export function decodeRequest(wire: Request): QueryRequest | null {
     isReadOnly: wire.isReadOnly,
     outwaitsPause: wire.outwaitsPause,
     expectsPrimary: wire.expectsPrimary,
+    lockTimeoutMs: wire.lockTimeoutMs === 0 ? undefined : wire.lockTimeoutMs,
     transaction:
       step === undefined
         ? undefined

@@ -64,6 +64,8 @@ export interface QueryRequest {
   readonly outwaitsPause?: boolean | undefined
   /** Only the primary may answer this forwarded read. Nodes up to version 0.5 ignore it. */
   readonly expectsPrimary?: boolean | undefined
+  /** The session's `lock_timeout`. Nodes up to version 0.5 ignore it. */
+  readonly lockTimeoutMs?: number | undefined
   /** The same object for all queries of one PostgreSQL client. It does not leave the node. */
   readonly connection?: object
   /**

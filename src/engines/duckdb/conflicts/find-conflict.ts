@@ -4,6 +4,7 @@
  * foreign key against one snapshot only.
  */
 import { MeshError } from '../../../base/errors.ts'
+import { isLockTimeout } from '../../engine-errors.ts'
 import { NotAloneError } from '../file/checkpoints.ts'
 import type { ForeignKey } from '../schema-version.ts'
 import type { SchemaView } from '../statements/read-tables.ts'
@@ -18,7 +19,7 @@ export function conflictError(reason: string): MeshError {
 
 /** Whether waiting may help. To repeat a commit that was not alone would hold all others back. */
 export function isConflict(error: unknown): error is MeshError {
-  if (error instanceof NotAloneError) return false
+  if (error instanceof NotAloneError || isLockTimeout(error)) return false
   return error instanceof MeshError && error.code === 'ERR_TRANSACTION_CONFLICT'
 }
 

@@ -8,13 +8,15 @@ import { anySignal } from '../../../base/any-signal.ts'
 import type { MeshError } from '../../../base/errors.ts'
 import { type Release, Semaphore } from '../../../base/semaphore.ts'
 import { unlessAborted } from '../../../base/unless-aborted.ts'
-import { cancelledError } from '../../engine-errors.ts'
+import { cancelledError, lockTimeoutError } from '../../engine-errors.ts'
 import { ANY } from '../statements/table-uses.ts'
 import { isConflict } from './find-conflict.ts'
 import type { Writer } from './writer.ts'
 import type { Writers } from './writers.ts'
 
 export const TURN_MS = 250
+/** The longest wait for a turn in a queue that keeps moving. */
+const QUEUED_MS_MAX = 5_000
 /** The next single statement starts beside one that has run for this long. */
 const SINGLE_MS = 25
 const PAUSE_FIRST_MS = 5
@@ -31,6 +33,14 @@ export interface Turn {
   readonly forMs: number
 }
 
+/** A turn that has run out, with the number of all such turns at its start and at its end. */
+interface Expiry {
+  readonly start: number
+  readonly end: number
+}
+
+type TurnEnd = Promise<Expiry | null>
+
 const ALL_TABLES: ReadonlySet<string> = new Set([ANY])
 
 export class Turns {
@@ -38,35 +48,53 @@ export class Turns {
   /** The node's admission bounds both queues. */
   readonly #singles = new Semaphore({ slots: 1, waitingMax: Infinity, abortError: cancelledError })
   /** The running and the waiting turns, by their ends. */
-  readonly #turns = new Map<Promise<void>, Turn>()
+  readonly #turns = new Map<TurnEnd, Turn>()
+  #expiries = 0
 
   constructor(writers: Writers) {
     this.#writers = writers
   }
 
-  /** Waits for the earlier turns that exclude this one. @throws MeshError */
-  async take(turn: Turn, signal: AbortSignal): Promise<Release> {
+  /**
+   * Waits for the earlier turns that exclude this one. After `limitMs` it starts beside them,
+   * because their rows may well differ.
+   * @throws MeshError ERR_QUERY_CANCELLED
+   */
+  async take(turn: Turn, signal: AbortSignal, limitMs = Infinity): Promise<Release> {
     const earlier = [...this.#turns].flatMap(([end, other]) => (exclude(turn, other) ? [end] : []))
-    const { promise, resolve } = Promise.withResolvers<void>()
+    const { promise, resolve } = Promise.withResolvers<Expiry | null>()
     this.#turns.set(promise, turn)
-    const release = (): void => {
+    const release = (expiry: Expiry | null = null): void => {
       this.#turns.delete(promise)
-      resolve()
+      resolve(expiry)
     }
     if (earlier.length > 0)
-      await unlessAborted(Promise.all(earlier), signal).catch(() => {
+      await this.#waitFor(earlier, signal, limitMs).catch(() => {
         release()
         throw cancelledError()
       })
-    return atLatestAfter(turn.forMs, release)
+    const start = this.#expiries
+    return atLatestAfter(turn.forMs, release, () => {
+      release(turn.forMs === 0 ? null : { start, end: ++this.#expiries })
+    })
+  }
+
+  async #waitFor(ends: readonly TurnEnd[], signal: AbortSignal, limitMs: number): Promise<void> {
+    const starved = ends.filter((end) => (this.#turns.get(end) as Turn).forMs > TURN_MS)
+    const stalled = Promise.all([untilStalled(ends), ...starved])
+    const limit = Promise.withResolvers<void>()
+    const stop = atLatestAfter(Math.min(limitMs, QUEUED_MS_MAX), limit.resolve)
+    await unlessAborted(Promise.race([Promise.all(ends), stalled, limit.promise]), signal).finally(
+      stop,
+    )
   }
 
   /** The turn of a statement that is a transaction by itself. @throws MeshError */
-  async single(tables: readonly string[], signal: AbortSignal): Promise<Release> {
+  async single(tables: readonly string[], signal: AbortSignal, limitMs?: number): Promise<Release> {
     const turn = { tables: new Set(tables), isAlone: false, forMs: TURN_MS }
-    if (tables.length === 0) return await this.take(turn, signal)
+    if (tables.length === 0) return await this.take(turn, signal, limitMs)
     const leave = atLatestAfter(SINGLE_MS, await this.#singles.acquire(signal))
-    const end = await this.take(turn, signal)
+    const end = await this.take(turn, signal, limitMs)
     return () => {
       end()
       leave()
@@ -78,14 +106,17 @@ export class Turns {
    * its turn. A failed attempt must leave no transaction open.
    * @param tables those of the first turns; a writer that keeps losing takes all
    * @param givesUp gets the time for which the same writers have been open
-   * @throws MeshError ERR_QUERY_CANCELLED; the errors of `attempt`
+   * @throws MeshError ERR_QUERY_CANCELLED; `lockTimeoutError`; the errors of `attempt`
    */
   async repeat<T>(
     tables: ReadonlySet<string>,
     attempt: () => Promise<T>,
     givesUp: (conflict: MeshError, blockedMs: number) => boolean,
     signal: AbortSignal,
+    lockTimeoutMs = Infinity,
   ): Promise<readonly [T, Release]> {
+    const untilMs = performance.now() + lockTimeoutMs
+    const limited = (ms: number): number => Math.max(0, Math.min(ms, untilMs - performance.now()))
     let round = { number: 0, sinceMs: 0, awaited: [] as readonly Writer[] }
     const isRoundOver = (): boolean =>
       !this.#writers.open.some((one) => round.awaited.includes(one))
@@ -99,8 +130,9 @@ export class Turns {
         end = await this.take(
           { tables: isForAll ? ALL_TABLES : tables, isAlone: true, forMs },
           signal,
+          limited(QUEUED_MS_MAX),
         )
-        if (isStarved) await untilEnded(this.#rivals, STARVED_WAIT_MS, signal)
+        if (isStarved) await untilEnded(this.#rivals, limited(STARVED_WAIT_MS), signal)
         startedMs = performance.now()
         return [await attempt(), end]
       } catch (error) {
@@ -109,8 +141,9 @@ export class Turns {
           round = { number: round.number + 1, sinceMs: performance.now(), awaited: this.#rivals }
         if (!isConflict(error) || givesUp(error, performance.now() - round.sinceMs)) throw error
       }
+      if (performance.now() >= untilMs) throw lockTimeoutError(lockTimeoutMs)
       // An attempt holds up other writers, so they get at least as much time as it took.
-      const limitMs = pauseMs + performance.now() - startedMs
+      const limitMs = limited(pauseMs + performance.now() - startedMs)
       // Without an open writer, the cause is a commit, or a reader that keeps a table in use.
       await untilEnded(round.awaited.length > 0 ? round.awaited : null, limitMs, signal)
     }
@@ -133,8 +166,23 @@ function exclude(one: Turn, other: Turn): boolean {
   )
 }
 
-function atLatestAfter(ms: number, release: Release): Release {
-  const timer = setTimeout(release, ms)
+/**
+ * Resolves once two of the turns have run out, one after the other. Their writers stay open, so
+ * more waiting prevents no conflict. A single slow client must not break up a queue of quick ones.
+ */
+function untilStalled(ends: readonly TurnEnd[]): Promise<void> {
+  return new Promise((resolve, reject) => {
+    let first: Expiry | null = null
+    const handleEnd = (expiry: Expiry | null): void => {
+      if (first !== null && expiry !== null && expiry.start >= first.end) resolve()
+      first ??= expiry
+    }
+    for (const end of ends) end.then(handleEnd, reject)
+  })
+}
+
+function atLatestAfter(ms: number, release: Release, expire = release): Release {
+  const timer = setTimeout(expire, ms)
   return () => {
     clearTimeout(timer)
     release()

@@ -16,7 +16,7 @@ import type { Habit, Habits } from './habits.ts'
 import { showsOnlyIds, Steps } from './steps.ts'
 import type { Turns } from './turns.ts'
 
-/** The longest wait for the same writers. The client itself may be one of them. */
+/** The longest wait for the same writers without a lock timeout. The client may be one of them. */
 const BLOCKED_MS_MAX = 5_000
 const WAIT_MS_MAX = 30_000
 
@@ -64,6 +64,8 @@ export class WaitingTransaction implements EngineTransaction {
   #running: Promise<unknown> | null = null
   /** Cancels the latest statement. Its caller may send the next before it has ended. */
   #cancel: AbortSignal | null = null
+  /** The lock timeout of the latest statement also applies to the commit. */
+  #lockTimeoutMs: number | undefined
   #hasShownRows = false
   #isExposed = false
   #isBroken = false
@@ -76,6 +78,7 @@ export class WaitingTransaction implements EngineTransaction {
   execute(request: EngineRequest): Promise<EngineResult> {
     return this.#run(async () => {
       this.#cancel = request.signal
+      this.#lockTimeoutMs = request.lockTimeoutMs
       const summary = await this.#deps.summarize(request)
       if (summary.isLookup && this.#open === null) return await this.#deps.lookUp(request)
       if (this.#open === null) await this.#begin(summary, request.signal)
@@ -145,7 +148,7 @@ export class WaitingTransaction implements EngineTransaction {
     const habit = habits.of(outline)
     habit.handleTaken(taken)
     const turn = habit.turnAt(performance.now())
-    this.#turn = { habit, end: await turns.take(turn, signal) }
+    this.#turn = { habit, end: await turns.take(turn, signal, this.#lockTimeoutMs) }
     // Those before it may have shown that it need not run alone.
     if (turn.isAlone && !habit.turnAt(performance.now()).isAlone) this.#turn.end()
     await this.#reopen(signal)
@@ -194,8 +197,17 @@ export class WaitingTransaction implements EngineTransaction {
     const untilMs = performance.now() + WAIT_MS_MAX
     const isLone = this.#deps.watchLoneliness()
     const givesUp = (error: MeshError, blockedMs: number): boolean =>
-      error === conflict || isLone() || blockedMs > BLOCKED_MS_MAX || performance.now() > untilMs
-    const [value, end] = await this.#deps.turns.repeat(habit.tables, attempt, givesUp, signal)
+      error === conflict ||
+      isLone() ||
+      (this.#lockTimeoutMs === undefined &&
+        (blockedMs > BLOCKED_MS_MAX || performance.now() > untilMs))
+    const [value, end] = await this.#deps.turns.repeat(
+      habit.tables,
+      attempt,
+      givesUp,
+      signal,
+      this.#lockTimeoutMs,
+    )
     this.#turn = { habit, end }
     if (habit.turnAt(performance.now()).forMs === 0) end()
     return value

@@ -9,6 +9,7 @@ import { MeshError } from '../../../base/errors.ts'
 import type { IsolationMarks } from '../../../sql/isolation-marks.ts'
 import { outlineSql, type SqlToken } from '../../../sql/outline.ts'
 import type { Statement } from '../../engine.ts'
+import { lockTimeoutError } from '../../engine-errors.ts'
 import type { EngineConnection } from '../connections/engine-connection.ts'
 import { interruptible } from '../connections/interruptible.ts'
 import { strings } from '../raw-database.ts'
@@ -43,6 +44,7 @@ export interface WriterStatement extends Statement {
   readonly effect: 'read' | 'rows' | 'schema'
   readonly marks: IsolationMarks
   readonly signal: AbortSignal
+  readonly lockTimeoutMs?: number | undefined
 }
 
 export interface WriterDeps {
@@ -148,7 +150,7 @@ export class Writer implements SchemaView {
     )
     const isInPlace = await this.#updatesInPlace(statement, changes)
     if (effect === 'schema' && changes.every(([, change]) => change === 'alter'))
-      await this.#claimDefinitions(changes, statement.signal)
+      await this.#claimDefinitions(changes, statement)
     else await this.claim(isInPlace ? inPlace(changes) : changes)
     if (effect === 'schema' && buildsIndex(statement.sql))
       await this.writers.oldRows.untilGone(this, changes, statement.signal)
@@ -196,14 +198,17 @@ export class Writer implements SchemaView {
   }
 
   /** DuckDB alters the newest rows, so only open writers and other definitions are in the way. */
-  async #claimDefinitions(uses: readonly TableUse[], signal: AbortSignal): Promise<void> {
+  async #claimDefinitions(uses: readonly TableUse[], statement: WriterStatement): Promise<void> {
+    const { signal, lockTimeoutMs = Infinity } = statement
     if (!this.footprint.add(uses)) return
-    const untilMs = performance.now() + ALTER_WAIT_MS
+    const startedMs = performance.now()
     for (const other of this.others)
       while (this.others.includes(other)) {
         const reason = await this.#findConflict(uses, other.footprint)
         if (reason === null) break
-        if (signal.aborted || performance.now() > untilMs) throw conflictError(reason)
+        const waitedMs = performance.now() - startedMs
+        if (waitedMs > lockTimeoutMs) throw lockTimeoutError(lockTimeoutMs)
+        if (signal.aborted || waitedMs > ALTER_WAIT_MS) throw conflictError(reason)
         await sleep(POLL_MS)
       }
     const altered = new Footprint([...this.unseen].filter(([, use]) => use === 'alter'))

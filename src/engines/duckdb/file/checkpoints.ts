@@ -15,7 +15,7 @@ import duckdb from '@duckdb/node-bindings'
 import { MeshError } from '../../../base/errors.ts'
 import type { Log } from '../../../base/log.ts'
 import { unlessAborted } from '../../../base/unless-aborted.ts'
-import { cancelledError, closedError } from '../../engine-errors.ts'
+import { cancelledError, lockTimeoutError, closedError } from '../../engine-errors.ts'
 import type { Access } from '../../engine.ts'
 import { engineThreads } from '../connections/engine-threads.ts'
 import type { WrittenSince } from '../duckdb-options.ts'
@@ -215,12 +215,17 @@ export class Checkpoints {
    * @param haveEnded whether the other transactions that were open at the call have ended
    * @throws MeshError ERR_TRANSACTION_CONFLICT without calling `commit`; ERR_QUERY_AMBIGUOUS
    */
-  async commitAlone(commit: () => Promise<void>, haveEnded: () => boolean): Promise<void> {
+  async commitAlone(
+    commit: () => Promise<void>,
+    haveEnded: () => boolean,
+    lockTimeoutMs?: number,
+  ): Promise<void> {
     // Two of them would wait for each other.
     if (this.#hasAloneCommit) throw new MeshError('ERR_TRANSACTION_CONFLICT', NOT_ALONE)
     this.#hasAloneCommit = true
     try {
-      if (!(await within(OPEN_WAIT_MS, haveEnded))) throw new NotAloneError()
+      if (!(await within(lockTimeoutMs ?? OPEN_WAIT_MS, haveEnded)))
+        throw lockTimeoutMs !== undefined ? lockTimeoutError(lockTimeoutMs) : new NotAloneError()
       await this.#commitPausingOthers(commit)
     } finally {
       this.#hasAloneCommit = false

@@ -8,7 +8,7 @@ import { background } from '../../../base/background.ts'
 import { MeshError, notStarted } from '../../../base/errors.ts'
 import { firstWord } from '../../../sql/statements.ts'
 import type { EngineResult } from '../../../query-protocol/results/encoded-result.ts'
-import { cancelledError } from '../../engine-errors.ts'
+import { cancelledError, lockTimeoutError } from '../../engine-errors.ts'
 import type { BeginOptions, EngineRequest, EngineTransaction } from '../../engine.ts'
 import type { TableDigest, TableReport } from '../../file-tables.ts'
 import { DatabaseTables } from '../../files/tables/database-tables.ts'
@@ -180,9 +180,9 @@ export class DatabaseFileEngine extends Engine {
 
   /** Runs a single statement, and repeats it after a conflict, because applications do not. */
   async #inTurn<T>(request: EngineRequest, attempt: () => Promise<T>): Promise<T> {
-    const { signal } = request
+    const { signal, lockTimeoutMs } = request
     const { taken } = await this.summarize(request)
-    const endFirst = await this.#turns.single(taken, signal)
+    const endFirst = await this.#turns.single(taken, signal, lockTimeoutMs)
     try {
       return await attempt()
     } catch (error) {
@@ -195,6 +195,7 @@ export class DatabaseFileEngine extends Engine {
       attempt,
       this.#watchLoneliness(),
       signal,
+      lockTimeoutMs,
     )
     end()
     return result
@@ -273,9 +274,10 @@ export class DatabaseFileEngine extends Engine {
 
   /** Waits for the open transactions first, so that it is in nobody's way meanwhile. */
   async #executeAlone(request: EngineRequest): Promise<EngineResult> {
-    const { signal } = request
-    // The timeout of the statement ends the wait.
-    await within(Infinity, this.#endOfOpen(signal))
+    const { signal, lockTimeoutMs = Infinity } = request
+    // The timeout of the statement also ends the wait.
+    if (!(await within(lockTimeoutMs, this.#endOfOpen(signal))))
+      throw lockTimeoutError(lockTimeoutMs)
     if (signal.aborted) throw cancelledError({ started: 'no' })
     return await this.#inTurn(request, () => this.#executeInTransaction(request))
   }
@@ -293,6 +295,7 @@ export class DatabaseFileEngine extends Engine {
 
   #guard(transaction: EngineTransaction, mayWrite: boolean, life: AbortSignal): EngineTransaction {
     const kinds = new Set<CommitKind>()
+    let lockTimeoutMs: number | undefined
     // A large transaction writes blocks before its commit.
     const run = <T>(work: () => Promise<T>): Promise<T> =>
       mayWrite ? this.watch.write(work) : work()
@@ -313,6 +316,7 @@ export class DatabaseFileEngine extends Engine {
       execute: async (request) => {
         if (this.#leaving.signal.aborted || this.watch.change() !== null) await checkServed()
         if (mayWrite) kinds.add(this.#kindOf(request))
+        lockTimeoutMs = request.lockTimeoutMs
         return await this.#checked(() =>
           run(() => this.#announced(request, () => transaction.execute(request))),
         )
@@ -322,7 +326,7 @@ export class DatabaseFileEngine extends Engine {
         const commit = (): Promise<void> =>
           mayWrite ? this.#commit(() => transaction.commit()) : transaction.commit()
         const commitAlone = (): Promise<void> =>
-          this.checkpoints.commitAlone(commit, this.#endOfOpen(life, transaction))
+          this.checkpoints.commitAlone(commit, this.#endOfOpen(life, transaction), lockTimeoutMs)
         try {
           await this.#checked(() => (kinds.has('alone') ? commitAlone() : commit()))
         } catch (error) {

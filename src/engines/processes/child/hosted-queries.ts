@@ -103,7 +103,7 @@ const NO_ROWS: EngineResult = {
 }
 
 function engineRequest(
-  { sql, parameters, timeoutMs, timeZone, dividesIntegers, access }: QueryRequest,
+  { sql, parameters, timeoutMs, timeZone, dividesIntegers, lockTimeoutMs, access }: QueryRequest,
   { signal }: QueryContext,
 ): EngineRequest {
   return {
@@ -112,6 +112,7 @@ function engineRequest(
     timeoutMs,
     timeZone,
     dividesIntegers,
+    lockTimeoutMs,
     isWrite: access === 'write',
     signal,
   }

@@ -405,6 +405,7 @@ export interface Request {
   isReadOnly?: boolean
   outwaitsPause?: boolean
   expectsPrimary?: boolean
+  lockTimeoutMs?: number
 }
 
 export namespace Request {
@@ -541,6 +542,11 @@ export namespace Request {
           w.bool(obj.expectsPrimary)
         }
 
+        if (obj.lockTimeoutMs != null) {
+          w.uint32(200)
+          w.uint32(obj.lockTimeoutMs)
+        }
+
         if (opts.lengthDelimited !== false) {
           w.ldelim()
         }
@@ -673,6 +679,10 @@ export namespace Request {
             }
             case 24: {
               obj.expectsPrimary = reader.bool()
+              break
+            }
+            case 25: {
+              obj.lockTimeoutMs = reader.uint32()
               break
             }
             default: {

@@ -112,7 +112,15 @@ export class SessionSettings {
 
   /** The statement timeout; null for none. */
   get statementTimeoutMs(): number | null {
-    const value = this.#valueOf('statement_timeout')
+    return this.#timeoutMs('statement_timeout')
+  }
+
+  get lockTimeoutMs(): number | null {
+    return this.#timeoutMs('lock_timeout')
+  }
+
+  #timeoutMs(name: string): number | null {
+    const value = this.#valueOf(name)
     return value === undefined || value === '0' ? null : readMs(value)
   }
 

@@ -329,6 +329,25 @@ describe('a locking clause', () => {
   })
 })
 
+describe('lock_timeout', () => {
+  it.each([
+    ['SET lock_timeout = 50', set(1, 1), '55P03'],
+    ['SET lock_timeout = 50', 'ALTER TABLE test ADD more int', '55P03'],
+    ['BEGIN; SET LOCAL lock_timeout = 50', `${get(1)} FOR UPDATE`, '55P03'],
+    [`BEGIN; ${set(2, 1)}; SET LOCAL lock_timeout = 50`, set(1, 1), '55P03'],
+    ['SET lock_timeout = 1', set(2, 1), 'ok'],
+    ['BEGIN; SET LOCAL lock_timeout = 1', set(2, 1), 'ok'],
+  ])('after %s, %s beside an open change gives %s', async (before, sql, code) => {
+    for (const client of [b, far]) {
+      await a.query(`BEGIN; ${set(1, 0)}`)
+      await client.query(`SET statement_timeout = '3s'; ${before}`)
+      const outcome = await codeOf(client.query(sql))
+      await Promise.all([a.query('ROLLBACK'), client.query('ROLLBACK; RESET ALL')])
+      expect(outcome).toBe(code)
+    }
+  })
+})
+
 describe('the holder of an advisory lock', () => {
   const LOCK = 'SELECT pg_advisory_xact_lock(7)'
 

@@ -3,6 +3,7 @@
  * whether to retry, reconnect or give up.
  */
 import { type ErrorCode, ERRORS, MeshError } from '../../../../base/errors.ts'
+import { isLockTimeout } from '../../../../engines/engine-errors.ts'
 import { COLUMNS_CHANGED } from '../../../../sql/column-marks.ts'
 import { ProtocolViolation } from '../../wire/client-messages.ts'
 import type { ReportFields } from '../../wire/server-messages.ts'
@@ -157,6 +158,8 @@ function describeError(error: unknown): Described {
   if (error instanceof ProtocolViolation) return { code: '08P01', message: error.message }
   if (!(error instanceof MeshError)) return { code: 'XX000', message: 'this program has a bug' }
   const { code, message, nextStep, details } = error
+  if (isLockTimeout(error))
+    return { code: '55P03', message: 'canceling statement due to lock timeout' }
   const known = KNOWN_MESSAGES[code]
   if (known !== undefined) return { code: '57014', message: known }
   if (code !== 'ERR_SQL')

@@ -286,3 +286,16 @@ it('a migration that commits alone lets an open transaction read on another conn
   await database.run(get(3))
   expect([await second.commit(), await migrated]).toEqual([true, true])
 })
+
+it('ends the wait of a migration that commits alone at its lock timeout', async () => {
+  await database.close()
+  database = await openWritable(SCHEMA, { commitsSchemaAlone: true })
+  const open = await database.begin(add(1))
+  const { signal } = new AbortController()
+  const request = { sql: 'CREATE TABLE report (n INT)', parameters: [], signal, lockTimeoutMs: 20 }
+  await expect(database.engine.execute(request)).rejects.toThrow('in the way for 20 ms')
+  const migration = await database.engine.begin?.({ access: 'write', signal })
+  await migration?.execute(request)
+  await expect(migration?.commit()).rejects.toThrow('in the way for 20 ms')
+  expect(await open.commit()).toBe(true)
+})

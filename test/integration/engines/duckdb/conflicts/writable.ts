@@ -64,6 +64,7 @@ export async function openWritable(
     : openImpatient(path))
   return {
     path,
+    engine,
     run: (sql: string, parameters?: QueryValue[], signal?: AbortSignal) =>
       rowsOf(engine, sql, parameters, signal),
     /** After a conflict the transaction is rolled back, and its later steps do nothing. */

@@ -8,7 +8,6 @@ import { type KeeperSession, MOVING_MS } from '../../advisory-locks/keeper-link.
 import type { LockAnswer } from '../../advisory-locks/lock-messages.ts'
 import type { SessionDeps } from '../../../session.ts'
 import type { SessionSettings } from '../../../settings/session-settings.ts'
-import { readMs } from '../../../settings/value-forms.ts'
 import { ServerMessages } from '../../../wire/server-messages.ts'
 import { SessionError } from '../../../session-error.ts'
 
@@ -110,7 +109,7 @@ export class LockWork {
     const cancel = (): void => limit.abort(new MeshError('ERR_QUERY_CANCELLED', 'cancelled'))
     const timeouts = [
       ['statement', '57014', this.#settings.statementTimeoutMs],
-      ['lock', '55P03', isWait ? readMs(this.#settings.get('lock_timeout')) : null],
+      ['lock', '55P03', isWait ? this.#settings.lockTimeoutMs : null],
     ] as const
     const timers = timeouts.flatMap(([name, code, ms]) =>
       ms === null || ms === 0

@@ -364,12 +364,16 @@ export class MeshWork {
     const isRemote = inspection.engineOf(login.database)?.kind === undefined
     if (isRemote && (await this.#askDuckDb(objectsQuery(['schemas']))) === null) return null
     if (this.#transaction !== null) return (await this.#schema?.change(statement, false)) ?? null
-    const { statementTimeoutMs: timeoutMs } = this.#settings
-    return await untilNoConflict(inspection.clock, this.#signal, timeoutMs, async (isRepeated) => {
-      // Translating a statement changes its text.
-      const anew = isRepeated ? (await this.#planner.plan(sql)).change : undefined
-      return await this.#changeAlone(anew ?? statement)
-    })
+    return await untilNoConflict(
+      inspection.clock,
+      this.#signal,
+      this.#settings,
+      async (isRepeated) => {
+        // Translating a statement changes its text.
+        const anew = isRepeated ? (await this.#planner.plan(sql)).change : undefined
+        return await this.#changeAlone(anew ?? statement)
+      },
+    )
   }
 
   async #changeAlone(statement: SchemaStatement): Promise<readonly string[] | null> {

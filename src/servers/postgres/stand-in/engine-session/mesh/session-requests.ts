@@ -59,6 +59,7 @@ export class SessionRequests {
       ...request,
       connection: this,
       dividesIntegers,
+      lockTimeoutMs: this.#settings.lockTimeoutMs ?? undefined,
       ...(timeZone === null ? {} : { timeZone }),
     }
   }
