@@ -516,6 +516,9 @@ export class Database {
     this.#local = engine === null || this.#list !== null ? null : new LocalCopy(engine)
     this.#localSinceMs = clock.nowMs()
     this.#unsubscribe = engine?.onChange?.(onChange)
+    engine?.failover?.followSilence?.((ask) =>
+      this.reads.silence.unlessSilent(this.#deps.self.peerId, ask),
+    )
     for (const copy of [this.#local, ...this.#listed]) {
       copy?.engine.failover?.followPosition((peerId) => this.askPrimaryPosition(peerId))
       copy?.engine.failover?.followTransactions?.(() => this.#askNextTransaction())

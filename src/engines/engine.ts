@@ -83,6 +83,8 @@ export interface AskedPosition {
   readonly ageMs: number
 }
 
+export type UnlessSilent = (ask: () => Promise<string | null>) => Promise<string | null>
+
 /** The capabilities of engines whose copies are servers that fail over by themselves. */
 export interface FailoverServer {
   /** The server's own report; null while it does not answer or refuses the question. */
@@ -97,6 +99,8 @@ export interface FailoverServer {
   nextTransaction?(): Promise<string | null>
   /** `ask` finds `nextTransaction` of the primary in use. */
   followTransactions?(ask: () => Promise<string | null>): void
+  /** `unlessSilent` ends the wait for a replica's answer with null if that has stalled. */
+  followSilence?(unlessSilent: UnlessSilent): void
   handlePrimary(state: PrimaryState): void
   /** `ask` finds a recent position of the primary in use, or the present one at a given node. */
   followPosition(ask: (peerId?: string) => Promise<AskedPosition | null>): void

@@ -228,6 +228,16 @@ export function namesPlace({
   return localOnly === true || preferRemote === true || (zone ?? labels ?? null) !== null
 }
 
+/** Whether the hints may rule out some copies, instead of only preferring others. */
+export function isBoundToPlace({
+  localOnly,
+  zone,
+  labels,
+  pinnedTo,
+}: Partial<RouteHints>): boolean {
+  return localOnly === true || (zone ?? labels ?? pinnedTo ?? null) !== null
+}
+
 export const NO_HINTS: RouteHints = Object.freeze({
   localOnly: false,
   preferRemote: false,

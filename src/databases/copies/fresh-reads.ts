@@ -9,6 +9,7 @@ import type { Copy } from './copy.ts'
 import { ReadPositions, type ReadPositionsDeps } from './read-positions.ts'
 import { ReplicaProgress } from './replica-progress.ts'
 import { SeenStates } from './seen-states.ts'
+import { SilentReplicas } from './silent-replicas.ts'
 
 /** Longest wait of a read that cannot leave its replica, and the pause between two checks. */
 const CATCH_UP_MS = 10_000
@@ -31,6 +32,7 @@ export class FreshReads {
   readonly #deps: FreshReadsDeps
   readonly positions: ReadPositions
   readonly progress: ReplicaProgress
+  readonly silence: SilentReplicas
   readonly #seen: SeenStates
   readonly #clients = new WeakMap<object, ClientRecord>()
   readonly #ofReplicas: SharedQuestion<unknown>
@@ -43,12 +45,19 @@ export class FreshReads {
     this.#deps = deps
     this.positions = new ReadPositions(deps)
     const { copies, clock } = deps
-    const ask = (peerId: string, position: string): Promise<boolean> =>
-      copies.copyAt(peerId)?.reaches(position) ?? Promise.resolve(false)
+    this.silence = new SilentReplicas({ ...deps, copyAt: (peerId) => copies.copyAt(peerId) })
+    const ask = async (peerId: string, position: string): Promise<boolean> => {
+      const copy = copies.copyAt(peerId)
+      return (
+        (copy && (await this.silence.unlessSilent(peerId, () => copy.reaches(position)))) ?? false
+      )
+    }
     this.progress = new ReplicaProgress({ ask, clock })
     this.#seen = new SeenStates({
       ask,
-      positionAt: (peerId) => copies.copyAt(peerId)?.shown() ?? Promise.resolve(null),
+      positionAt: (peerId) =>
+        (this.silence.isSilent(peerId) ? null : copies.copyAt(peerId)?.shown()) ??
+        Promise.resolve(null),
       askCommitted: deps.askCommitted,
       isSuperseded: (position) => this.positions.isSuperseded(position),
       clock,
@@ -188,8 +197,9 @@ export class FreshReads {
     return !(await progress.glance(peerId, position))
   }
 
-  /** Whether a replica is known to be too far behind for a read, without a question. */
+  /** Whether a replica is known to be silent or too far behind for a read, without a question. */
   isRuledOut(peerId: string, level: ReadLevel): boolean {
+    if (this.silence.isSilent(peerId)) return true
     if (!this.isLagging(peerId)) return false
     const position = this.knownRequiredAt(peerId, level) ?? this.positions.lastOfPrimary
     if (this.progress.hasReached(peerId, position)) return false

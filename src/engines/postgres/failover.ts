@@ -2,7 +2,13 @@
 import { background } from '../../base/background.ts'
 import type { ServerReport } from '../../mesh/membership/core/types.ts'
 import { writePosition } from '../../query-protocol/core/position.ts'
-import type { AskedPosition, DatabaseRole, FailoverServer, PrimaryState } from '../engine.ts'
+import type {
+  AskedPosition,
+  DatabaseRole,
+  FailoverServer,
+  PrimaryState,
+  UnlessSilent,
+} from '../engine.ts'
 import { HistoryCheck } from './history-check.ts'
 import type { ServerWatch } from './server-watch.ts'
 import { NEXT_TRANSACTION_QUERY } from './unsent-log.ts'
@@ -13,6 +19,7 @@ export class PostgresFailover implements FailoverServer {
   #primary: PrimaryState = { refusal: null, inUse: null, isUp: true }
   #askPosition: (peerId?: string) => Promise<AskedPosition | null> = () => Promise.resolve(null)
   askNextTransaction: () => Promise<string | null> = () => Promise.resolve(null)
+  unlessSilent: UnlessSilent = (ask) => ask()
   readonly history = new HistoryCheck({
     watch: () => this.#watch(),
     writers: () => this.#primary.writers ?? [],
@@ -78,6 +85,10 @@ export class PostgresFailover implements FailoverServer {
 
   followTransactions(ask: () => Promise<string | null>): void {
     this.askNextTransaction = ask
+  }
+
+  followSilence(unlessSilent: UnlessSilent): void {
+    this.unlessSilent = unlessSilent
   }
 
   handlePrimary(state: PrimaryState): void {

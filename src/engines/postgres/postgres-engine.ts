@@ -164,7 +164,11 @@ export class Engine implements PostgresEngine {
     const query = this.#watch.query.bind(this.#watch)
     this.#classifier = new StatementClassifier(
       query,
-      (sql, isNeeded) => this.#askCode(sql, isNeeded),
+      // Only routing says that it can do without an answer. Verdicts about rights wait for theirs.
+      (sql, isNeeded) =>
+        isNeeded === false
+          ? this.failover.unlessSilent(() => this.#askCode(sql))
+          : this.#askCode(sql, isNeeded),
       shareParser(),
     )
     this.#types = new TypeCatalog(query)

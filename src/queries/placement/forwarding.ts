@@ -216,6 +216,11 @@ export class Forwarding {
 
   #nextStep({ steps, failed }: Walk): Step | undefined {
     let step = steps.shift()
+    // As in `#leaveSilent`, the budget does not count for leaving a peer that hangs.
+    if (step?.lastResort === false && this.#silent.isSilent(failed.at(-1)?.peerId ?? '')) {
+      this.counters.failovers++
+      return step
+    }
     // When the retry budget is spent, return to a peer that refused only because of its load:
     // waiting there costs the mesh no more than giving up.
     if (step !== undefined && failed.length > 0 && !step.lastResort && !this.#mayRetry())
@@ -409,6 +414,8 @@ export class Forwarding {
     try {
       return await input.ask(target, request, { signal: input.signal, controller })
     } catch (error) {
+      // A session may still wait for its connection at a silent replica.
+      if (!isStatement(request) && copyBehind(error) !== null) controller.abort(error)
       throw explainStrictRefusal(error, this.#deps.peerName(peerId))
     } finally {
       waiting.delete(controller)

@@ -18,6 +18,7 @@ import { behindError, isAfterWrite, OwnWrites } from './own-writes.ts'
 import { askPeer } from './peer-attempt.ts'
 import { isStatement, type Routable } from './routable.ts'
 import { withTarget } from './sessions.ts'
+import { abortIfSilent, dropIfSilent, mayLeaveReplica } from './silent-visits.ts'
 import type {
   Connected,
   ConnectRequest,
@@ -114,17 +115,28 @@ export class Placement {
       here: (asked, visit, route) =>
         this.#consistently(visit, asked, signal, (covered) => {
           read.sentMs = clock.nowMs()
-          if (!isAfterWrite(covered.after)) return runHere(covered, route)
-          return visit.database
-            .untilLocalHas(covered.after, signal, isStatement(covered) ? covered : undefined)
-            .then((position) => runHere(covered, route, position))
+          const run = (): Promise<QueryResponse> => {
+            if (!isAfterWrite(covered.after)) return runHere(covered, route)
+            return visit.database
+              .untilLocalHas(covered.after, signal, isStatement(covered) ? covered : undefined)
+              .then((position) => runHere(covered, route, position))
+          }
+          if (!mayLeaveReplica(covered, visit)) return run()
+          // A begin that is under way stays, since two copies must not begin one transaction.
+          return isStatement(covered)
+            ? dropIfSilent(visit, run, ({ batches }) => batches[Symbol.asyncIterator]().return?.())
+            : abortIfSilent(visit, new AbortController(), run)
         }),
       there: (asked, visit, target, signals) =>
         this.#consistently(visit, forPeer(asked, visit.hints), signal, (covered) => {
           read.sentMs = clock.nowMs()
-          if (ask !== undefined) return ask(target, covered, signals)
           const send: Run = (sent) => askPeer(this.#deps, target, sent, signals)
-          return sendRecorded(visit.database, target.peerId, covered, send)
+          const run = (): Promise<QueryResponse> =>
+            ask?.(target, covered, signals) ??
+            sendRecorded(visit.database, target.peerId, covered, send)
+          return mayLeaveReplica(covered, visit)
+            ? abortIfSilent(visit, signals.controller, run)
+            : run()
         }),
     }
     return this.#ownWrites.run({
@@ -146,11 +158,17 @@ export class Placement {
     const { signal, access, connectHere, connectAt } = asked
     const request = connectionFor(asked)
     const claim = new Claim()
-    const onceFresh = <T>(
+    const onceFresh = <T extends { readonly connection: Connection }>(
       sent: Routable,
       visit: Visit,
       run: (covered: Routable) => Promise<T>,
-    ): Promise<T> => (access === 'write' ? run(sent) : withPosition(visit, sent, signal, run))
+    ): Promise<T> => {
+      if (access === 'write') return run(sent)
+      const connect = (): Promise<T> => withPosition(visit, sent, signal, run)
+      return mayLeaveReplica(sent, visit)
+        ? dropIfSilent(visit, connect, ({ connection }) => asked.release?.(connection))
+        : connect()
+    }
     const errand: Errand<Routable, { connection: Connection; route: RouteReport | null }> = {
       signal,
       costMs: asked.costMs,

@@ -72,6 +72,8 @@ export interface ConnectRequest<Connection> extends Pick<
   /** Position of the session's own last write, if its consistency does not cover that. */
   readonly after?: string | undefined
   readonly timeoutMs: number
+  /** Takes back a connection that has come after the session went elsewhere. */
+  readonly release?: (connection: Connection) => void
   readonly connectHere: () => Promise<Connection>
   readonly connectAt: (peerId: string, signal: AbortSignal) => Promise<Connection>
 }

@@ -17,6 +17,8 @@ export interface SilentPeersDeps {
   readonly clock: Clock
   /** Ping timeout, to which some round trips are added. Default 400. */
   readonly answerMs?: number
+  /** Limit for the timeout of a peer with slow pings. Default 5,000. */
+  readonly slowPingMsMax?: number
 }
 
 interface Wait {
@@ -126,7 +128,7 @@ export class SilentPeers {
     const sentMs = clock.nowMs()
     const limitMs = Math.max(
       answerMs + ROUND_TRIPS * (latencyTo(peerId) ?? 0),
-      Math.min(SLOW_PING_MS_MAX, SLOW_PING_FACTOR * peer.slowestMs),
+      Math.min(this.#deps.slowPingMsMax ?? SLOW_PING_MS_MAX, SLOW_PING_FACTOR * peer.slowestMs),
     )
     let timer: Timer | null = null
     const wait = (dueMs: number): void => {

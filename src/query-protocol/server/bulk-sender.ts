@@ -133,7 +133,7 @@ export class BulkSender {
       const timer = this.#context.clock.setTimer(this.#context.stallMs, () => {
         this.#context.counters.stalled++
         this.#error ??= new MeshError(
-          'ERR_QUERY_CANCELLED',
+          'ERR_QUERY_TIMEOUT',
           `the consumer read nothing of the result for ${this.#context.stallMs} ms`,
           { nextStep: 'Read the result without long pauses, or ask for less.' },
         )

@@ -230,7 +230,7 @@ export class ServedQuery {
           this.#context.counters.stalled++
           reject(
             new MeshError(
-              'ERR_QUERY_CANCELLED',
+              'ERR_QUERY_TIMEOUT',
               `no bulk stream was attached for ${this.#context.stallMs} ms`,
             ),
           )

@@ -20,6 +20,7 @@ import { RECORDED_BYTES_MAX, SentMessages } from './failures/sent-messages.ts'
 import { codeQuestion } from './pooler/code-question.ts'
 import type { SessionParts } from './session-parts.ts'
 import type { Question } from './state/session-tracker.ts'
+import { stepsToRepeat } from './state/unread-settings.ts'
 
 export class Forwarder {
   readonly #parts: SessionParts
@@ -242,10 +243,18 @@ export class Forwarder {
     if (link.isOnReplica && machine.isInTransaction) this.#recordBatch()
     else if (link.isOnReplica) {
       if (access.mayWrite && this.replicaBlock.reads > 0) access.habit.handleEndedAtReplica()
+      if (machine.isStateUnknown && !link.isShared && !link.isOnWorker) this.#recordSettings()
       this.replicaBlock.clear()
     }
     this.sent.clear()
     this.#read = null
+  }
+
+  #recordSettings(): void {
+    const { machine, access } = this.#parts
+    const kinds = access.judged(this.sentTexts())
+    this.#recordBatch()
+    machine.unreadSettings = stepsToRepeat(this.replicaBlock, kinds, machine.completed)
   }
 
   #recordBatch(): void {
@@ -265,7 +274,7 @@ export class Forwarder {
       opensPortal: opensPortal(messages ?? NO_BYTES),
       isFailed: machine.isFailed,
     })
-    const question = this.replicaBlock.question()
+    const question = machine.isInTransaction ? this.replicaBlock.question() : null
     if (question !== null) link.write(machine.askAfterBatch(question))
   }
 

@@ -1,5 +1,6 @@
 /** Source of the connections of a session on PostgreSQL servers. */
 import type { MeshError } from '../../../base/errors.ts'
+import type { Unwatch } from '../../../databases/copies/silent-replicas.ts'
 import type { Access } from '../../../engines/engine.ts'
 import type { PostgresEngine } from '../../../engines/postgres/engine-options.ts'
 import type { LinkReceiver, ServerLink } from '../../../engines/postgres/links/server-link.ts'
@@ -50,6 +51,8 @@ export interface LinkSource {
   take(request: LinkRequest): Promise<ServerLink>
   /** Repeats the last `take` for this access without a wait; null if that cannot be done. */
   takeAgain?(access: Access, receiver: LinkReceiver): ServerLink | null
+  /** Calls back, never at once, if the last connection's replica is silent and may be left. */
+  watchReplica?(onSilent: () => void): Unwatch
   /** The next connections have to be placed anew. */
   forgetRoutes?(): void
   /** PeerId of the node beside the server of the last connection. Absent: the local node. */

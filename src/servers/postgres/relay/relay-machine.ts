@@ -30,6 +30,7 @@ import { SharedSession } from './pooler/shared-session.ts'
 import { COMMON_SETTINGS, settingsQuery } from './state/session-state.ts'
 
 const SYNC_MESSAGE = new MessageWriter().sync().take()
+const SETTINGS_LOST = lostWith('its last settings')
 const STATE_LOST = lostWith('what a function may have left there')
 
 export interface RelayMachineDeps {
@@ -66,6 +67,9 @@ export class RelayMachine {
   readonly #checks = new StatementChecks(this.#statements, this.#batches, this.errors)
   #setUpError: ReportFields | null = null
   #isLeaving = false
+  /** Repeats the last changes of the settings, until a server has reported their result. */
+  unreadSettings: ReopenedBlock | null = null
+  #mustRepeat = false
   /** The query for the startup settings, if any later client may find them applied. */
   readonly commonSettings: string
 
@@ -155,7 +159,12 @@ export class RelayMachine {
   /** Whether a change of the session may be lost with the connection. */
   get isStateUnknown(): boolean {
     if (this.#pooler !== null) return this.#pooler.session.hasNewSettings && this.holdsServer
+    if (this.unreadSettings !== null) return false
     return this.#tracker.isAsking || (this.#tracker.mustAsk && !this.isInTransaction)
+  }
+
+  get mayHaveCodeState(): boolean {
+    return this.#tracker.mayHaveCodeState
   }
 
   /** Whether messages of the client wait for the check of a statement. */
@@ -221,7 +230,7 @@ export class RelayMachine {
 
   /** Whether settings and prepared statements are all that the session brings to a connection. */
   get travelsLight(): boolean {
-    return this.#tracker.isKnown && this.channels.length === 0
+    return this.#tracker.isKnown && this.channels.length === 0 && !this.#mustRepeat
   }
 
   /**
@@ -296,7 +305,7 @@ export class RelayMachine {
     const step = this.#pooler?.hold.next() ?? null
     if (step !== null) return this.ask(step)
     tracker.handleTransactionEnd(link)
-    const lookUp = this.#findLostState()
+    const lookUp = this.#findLostState() ?? this.#repeatSettings()
     if (lookUp !== null) return lookUp
     const { listening } = this.#deps
     if (listening?.isMoving === true) return this.#moveListening(listening)
@@ -330,6 +339,25 @@ export class RelayMachine {
     if (sql === null) return null
     return this.#query(sql, ({ error }) => {
       if (error !== null) listening.handleRefused()
+    })
+  }
+
+  #repeatSettings(): Buffer | null {
+    const unread = this.unreadSettings
+    if (unread === null || this.#setUpError !== null) return null
+    if (!this.#mustRepeat || unread.steps.length === 0) {
+      this.#mustRepeat = false
+      if (!this.#tracker.mustAsk) this.unreadSettings = null
+      return null
+    }
+    // A transaction pooler would leave the settings to other clients.
+    if (this.#pooler !== null) {
+      this.#setUpError = SETTINGS_LOST
+      return null
+    }
+    this.#mustRepeat = false
+    return this.reopenBlock(unread, (error) => {
+      if (error !== null) this.#setUpError = SETTINGS_LOST
     })
   }
 
@@ -402,7 +430,8 @@ export class RelayMachine {
   handleLost(): LostBatches {
     this.#statements.handleLost()
     this.#checks.handleLost()
-    this.#tracker.handleLost()
+    this.#tracker.handleLost(this.#link)
+    this.#mustRepeat = this.unreadSettings !== null
     this.#restores.handleLost()
     this.#deps.listening?.handleLost()
     this.#isLeaving = false

@@ -37,6 +37,8 @@ export class RelaySession implements ClientSession, LinkReceiver {
   readonly #driver: QueueDriver
   readonly #fail = (): void => this.#forwarder.end(UNEXPECTED)
   readonly #isSplit = (): boolean => this.#parts.source.isSplit()
+  /** Whether the client has cancelled the statement that the server is running. */
+  #isCancelSent = false
 
   /** `observer` receives the client's statements when they end. */
   constructor(deps: SessionDeps, source: LinkSource, observer: StatementObserver | null = null) {
@@ -108,6 +110,7 @@ export class RelaySession implements ClientSession, LinkReceiver {
       listening,
       receiver,
       delivery: session.delivery,
+      onSilent: guarded(() => this.#leaveSilent(), this.#fail),
     })
     return { output, clock, source, link, session, machine, access, runs, listening, guard }
   }
@@ -157,6 +160,7 @@ export class RelaySession implements ClientSession, LinkReceiver {
   /** `hints` are those in the comments of these messages. */
   receive(received: Buffer, hints: Hints = null): void {
     const { session, machine, link, access } = this.#parts
+    if (machine.isQuiet) this.#isCancelSent = false
     const messages = session.takeDue(received, this.#isSplit)
     if (messages.length === 0) return
     const { isIdle } = machine
@@ -193,6 +197,7 @@ export class RelaySession implements ClientSession, LinkReceiver {
     if (!Buffer.isBuffer(chunk))
       return this.#mover.leaveUnreset(chunk) ? this.#takeSteps() : this.handleLost('failed')
     const refusal = this.#forwarder.toClient(chunk)
+    this.#parts.link.handleHeard()
     if (refusal === null) return
     if (this.#mover.leaveRefusing(refusal)) this.#takeSteps()
     else this.#forwarder.passRefusal()
@@ -210,6 +215,24 @@ export class RelaySession implements ClientSession, LinkReceiver {
       this.#handleFailure(loss)
       this.#takeSteps()
     }
+  }
+
+  /** Leaves a silent replica if the client cannot notice that. Otherwise the session waits. */
+  #leaveSilent(): void {
+    const { machine, link, listening, session } = this.#parts
+    const { sent, replicaBlock } = this.#forwarder
+    const { current } = link
+    const isTied =
+      link.isPinned || link.pin !== null || listening.needsLink || machine.mayHaveCodeState
+    if (isTied || !link.isOnStandby || !session.delivery.mayLoseAnother) return
+    if (sent.isEmpty ? machine.isStateUnknown : sent.isAnswered || sent.messages === null) return
+    const isCancelled = this.#isCancelSent && !sent.isEmpty
+    if (sent.isEmpty ? machine.isInTransaction : sent.wasInBlock) {
+      if (!replicaBlock.movesUnnoticed || !this.#mover.leaveLost()) return
+    } else this.#handleFailure('stopped')
+    link.isCancelled ||= isCancelled
+    current?.release('broken')
+    this.#takeSteps()
   }
 
   #handleFailure(loss: LinkLoss): void {
@@ -231,6 +254,7 @@ export class RelaySession implements ClientSession, LinkReceiver {
       wasInBlock: isEmpty ? isInTransaction : wasInBlock,
       isAnswered,
       isReadOnly: (link.isOnReplica && !link.isOnWorker) || guard !== null,
+      isReadAtStandby: link.isOnReplica && link.isOnStandby && !link.isOnWorker,
       fitsReplica: access.current === 'read' && source.consistency?.isPrimaryFar === true,
     }
     const next = session.delivery.handleLost({ ...lost, batches: forwarder.detach() })
@@ -261,6 +285,7 @@ export class RelaySession implements ClientSession, LinkReceiver {
     link.isCancelled = session.needsLink && (!isRunning || machine.isBatchOpen)
     link.cancelWaits()
     if (link.reset !== null) link.reset.isCancelled = isRunning
+    this.#isCancelSent = isRunning
     if (isRunning) link.current?.cancel()
   }
 

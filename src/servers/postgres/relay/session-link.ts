@@ -3,6 +3,7 @@
  * and parks it afterwards, so that others may have it. State that cannot move pins it instead.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
+import type { Unwatch } from '../../../databases/copies/silent-replicas.ts'
 import { cancelledError } from '../../../engines/engine-errors.ts'
 import {
   isStandby,
@@ -30,6 +31,8 @@ export interface SessionLinkDeps extends Pick<SessionDeps, 'inspection' | 'login
   readonly listening: Listening
   readonly receiver: LinkReceiver
   readonly delivery: Pick<DeliveryMachine, 'isPlain'>
+  /** Called when the replica for whose answer the session waits has fallen silent. */
+  readonly onSilent: () => void
 }
 
 export class SessionLink {
@@ -53,6 +56,11 @@ export class SessionLink {
   isCancelled = false
   /** When and at which node the server of the session failed; null once it has another. */
   #failure: { readonly atMs: number; readonly peerId: string } | null = null
+  /** Null unless the session waits for a replica. */
+  #unwatch: Unwatch | null = null
+  readonly #onSilent = (): void => {
+    if (this.#unwatch !== null) this.#deps.onSilent()
+  }
 
   constructor(deps: SessionLinkDeps) {
     this.#deps = deps
@@ -134,7 +142,7 @@ export class SessionLink {
     this.isOnReplica = this.isOnWorker || (need !== 'write' && isStandby(link.state))
     this.reset = delivery.isPlain ? machine.attachWithReset(link.state) : null
     const first = this.reset === null ? machine.attach(link.state) : null
-    if (first !== null) link.write(first)
+    if (first !== null) this.write(first)
     if (this.#failure !== null) this.#report('session-moved', this.#failure.peerId)
     this.#failure = null
   }
@@ -142,7 +150,24 @@ export class SessionLink {
   /** Returns false when the server takes no more. */
   write(messages: Buffer): boolean {
     const due = this.reset?.pass(messages) ?? messages
+    this.#watch()
     return due.length === 0 || this.current?.write(due) !== false
+  }
+
+  #watch(): void {
+    if (this.isOnReplica && this.current !== null)
+      this.#unwatch ??= this.#deps.source.watchReplica?.(this.#onSilent) ?? null
+  }
+
+  #endWatch(hasAnswered: boolean): void {
+    this.#unwatch?.(hasAnswered)
+    this.#unwatch = null
+  }
+
+  /** Call it after bytes of the server have been handled. */
+  handleHeard(): void {
+    this.#endWatch(true)
+    if (!this.#deps.machine.isQuiet) this.#watch()
   }
 
   /** With `pool=session`, a session keeps one connection to the primary. @throws MeshError */
@@ -256,6 +281,7 @@ export class SessionLink {
   }
 
   forget(): void {
+    this.#endWatch(false)
     this.current = this.reset = null
     this.#isParked = false
     this.#isPinned = false

@@ -86,6 +86,11 @@ export class DeliveryMachine {
     return this.#losses
   }
 
+  /** Whether messages would still be sent again after one more loss. */
+  get mayLoseAnother(): boolean {
+    return this.#losses + 1 < LOSSES_MAX
+  }
+
   /** The client's transaction block, if it began on another connection. */
   get block(): ReopenedBlock | null {
     return this.#block

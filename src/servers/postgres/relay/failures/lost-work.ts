@@ -20,11 +20,18 @@ export interface LostWork {
   readonly isPipeline: boolean
   /** Whether the server refuses all writes: it is a standby, or the user may only read. */
   readonly isReadOnly: boolean
+  /** Whether they went to a standby as reads, whatever the catalog says of them by now. */
+  readonly isReadAtStandby?: boolean
   /** Whether the client has received part of the response. */
   readonly isAnswered: boolean
 }
 
-export function fateOf({ kinds, wasInBlock, isPipeline, isReadOnly, isAnswered }: LostWork): Fate {
+export function fateOf(work: LostWork): Fate {
+  const { kinds, wasInBlock, isPipeline, isReadOnly, isAnswered, isReadAtStandby } = work
+  const mayRerun = !isAnswered && (!wasInBlock || kinds?.[0]?.step === 'rollback')
+  // A write may follow the end of a block in its batch, and the standby may have been promoted.
+  const leavesBlock = wasInBlock && kinds?.slice(0, -1).some(({ step }) => step !== null) === true
+  if (isReadAtStandby === true && !leavesBlock) return mayRerun ? 'rerun' : 'undone'
   if (kinds === null) return 'unknown'
   // Elsewhere any statement can write, through a view or a function.
   const isHarmless = kinds.every(
@@ -34,8 +41,7 @@ export function fateOf({ kinds, wasInBlock, isPipeline, isReadOnly, isAnswered }
       effect === 'setting' ||
       (isReadOnly && effect !== 'write' && server !== 'primary'),
   )
-  if (isHarmless)
-    return !isAnswered && (!wasInBlock || kinds[0]?.step === 'rollback') ? 'rerun' : 'undone'
+  if (isHarmless) return mayRerun ? 'rerun' : 'undone'
   if (isPipeline) return 'unknown'
   let isOpen = wasInBlock
   for (const kind of kinds) {

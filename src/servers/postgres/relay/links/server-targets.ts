@@ -195,6 +195,7 @@ export class ServerTargets {
         random: asked.random,
         signal,
         timeoutMs,
+        release: (late) => late.release('clean'),
         connectHere,
         connectAt: (peerId, attempt) => {
           const copy = this.ownerOf(database).copyAt(peerId)
@@ -271,25 +272,35 @@ export class ServerTargets {
     const receiver = new ReplaceableReceiver(NO_RECEIVER)
     let link: ServerLink | null = null
     try {
-      ;({ link } = await (role ?? this).take({
+      const taken = await (role ?? this).take({
         database,
         access,
         hints: { consistency: this.ownerOf(database).hasWriter() ? 'strong' : 'eventual' },
         receiver,
         signal: new AbortController().signal,
         timeoutMs: isNeeded ? TAKE_TIMEOUT_MS : CATALOG_TIMEOUT_MS,
-      }))
-      // The connection may come straight from a session, with its role and its search path.
-      if (!isFresh(link.state))
-        await discardAll(link, this.#deps.clock, (reader) => (receiver.current = reader))
-      const value = await queryOn(
-        link,
-        sql,
-        this.#deps.clock,
-        (reader) => (receiver.current = reader),
+      })
+      link = taken.link
+      const query = async (on: ServerLink): Promise<{ readonly value: string | null }> => {
+        // The connection may come straight from a session, with its role and its search path.
+        if (!isFresh(on.state))
+          await discardAll(on, this.#deps.clock, (reader) => (receiver.current = reader))
+        const value = await queryOn(
+          on,
+          sql,
+          this.#deps.clock,
+          (reader) => (receiver.current = reader),
+        )
+        return { value }
+      }
+      const { silence } = this.ownerOf(database).reads
+      const answer = await silence.unlessSilent(taken.route.executedBy.peerId, () =>
+        query(taken.link),
       )
-      link.release('clean')
-      return value
+      link.release(answer === null ? 'broken' : 'clean')
+      return answer === null
+        ? await this.ask(database, sql, { role, access: 'write', isNeeded })
+        : answer.value
     } catch {
       // The statement itself will meet the same failure, and report it.
       link?.release('broken')

@@ -2,17 +2,20 @@
  * Takes connections for one session from the PostgreSQL server that its settings and the load of
  * the mesh allow. A connection held between transactions is released when it no longer fits.
  */
+import { background } from '../../../../base/background.ts'
 import { isCitus } from '../../../../base/core/clusters.ts'
 import { MeshError } from '../../../../base/errors.ts'
+import type { Unwatch } from '../../../../databases/copies/silent-replicas.ts'
 import type { Database } from '../../../../databases/database.ts'
 import type { Access } from '../../../../engines/engine.ts'
 import type { PostgresEngine } from '../../../../engines/postgres/engine-options.ts'
 import type { LinkReceiver, ServerLink } from '../../../../engines/postgres/links/server-link.ts'
+import { CODE_QUERY } from '../../../../engines/postgres/statements/stored-code.ts'
 import type { WorkerStatements } from '../../../../engines/postgres/statements/worker-statements.ts'
 import { refuseStrongReads, type Home } from '../../../../queries/placement/writer-choice.ts'
 import type { StayReason } from '../../../../queries/routing/core/stay-reasons.ts'
 import type { RouteReport } from '../../../../query-protocol/wire/types.ts'
-import { namesPlace, type RouteHints } from '../../../../sql/hints.ts'
+import { isBoundToPlace, namesPlace, type RouteHints } from '../../../../sql/hints.ts'
 import { shapeOf } from '../../../../sql/postgres-shape.ts'
 import { KeptLinks, type SessionConnection } from '../links/kept-links.ts'
 import type { ServerTargets, TakeRequest } from '../links/server-targets.ts'
@@ -197,6 +200,22 @@ export class MeshLinks implements LinkSource {
 
   takeAgain(access: Access, receiver: LinkReceiver): ServerLink | null {
     return this.#routes.get(access)?.takeAgain(receiver) ?? null
+  }
+
+  watchReplica(onSilent: () => void): Unwatch {
+    return this.#owner.reads.silence.watch(this.servedBy ?? '', () => {
+      if (!isBoundToPlace(this.#deps.hints())) background(this.#loadCode().then(onSilent))
+    })
+  }
+
+  /** The stored code shows whether a session may have left state at its replica. */
+  async #loadCode(): Promise<void> {
+    const { inspection, database, role } = this.#deps
+    const { code } = this.statements
+    if (code.map !== null) return
+    const asking = { role: role?.copy(), access: 'write', isNeeded: true } as const
+    const value = await inspection.postgresServers.ask(database, CODE_QUERY, asking)
+    if (value !== null) code.load(value, [])
   }
 
   forgetRoutes(): void {

@@ -137,6 +137,11 @@ export class SessionTracker {
     return (effects & effect) !== 0
   }
 
+  /** Whether the code behind those statements is known to leave something in the session. */
+  get mayHaveCodeState(): boolean {
+    return (this.#mayHaveState || this.#names.size > 0) && this.#has(Effect.leavesState)
+  }
+
   /** Whether the code behind the text is known to leave state that cannot move. */
   mayPin({ names, writes }: TextMarks): boolean {
     const { map } = this.#code
@@ -455,14 +460,14 @@ export class SessionTracker {
     link.settings = this.#settings
   }
 
-  handleLost(): void {
+  handleLost(link: LinkState | null): void {
     this.reading = null
     this.#isInDoubt = this.#mayHaveState || this.#names.size > 0
     this.#isLeaving = false
     this.#hasLoadedCode = false
     // An INSERT may have changed the value unseen.
-    if (this.#isInDoubt) this.#lastValue = null
-    else this.forgetStatements()
+    if (this.#isInDoubt && (link === null || !isStandby(link))) this.#lastValue = null
+    if (!this.#isInDoubt) this.forgetStatements()
     this.#mustAsk = false
     this.#isAsking = false
     this.#mustRestore = false

@@ -12,12 +12,16 @@ import { parsedStatements } from '../../../../../support/statement-kinds.ts'
 const statements = parsedStatements()
 const CALM = { wasInBlock: false, isPipeline: false, isReadOnly: false, isAnswered: false }
 const standby = { isReadOnly: true }
+const moved = { ...standby, isReadAtStandby: true }
 const inBlock = { wasInBlock: true }
 
 it.each<[string, string, Partial<LostWork>, Fate]>([
   ['a read on a standby runs again', 'SELECT 1', standby, 'rerun'],
   ['so does a block of reads', 'BEGIN READ ONLY; SELECT 1; COMMIT', standby, 'rerun'],
   ['a read that has begun to answer fails', 'SELECT 1', { ...standby, isAnswered: true }, 'undone'],
+  ['a moved read runs again, even if it cannot be judged', 'SELEC', moved, 'rerun'],
+  ['or fails for certain', 'SELEC', { ...moved, ...inBlock }, 'undone'],
+  ['a promoted standby may write', 'END; DELETE FROM t', { ...moved, ...inBlock }, 'unknown'],
   ['a read on a primary may write through a view', 'SELECT * FROM v', {}, 'unknown'],
   ['a write may have happened', 'DELETE FROM t', {}, 'unknown'],
   ['a write in an open transaction did not', 'DELETE FROM t', inBlock, 'undone'],
