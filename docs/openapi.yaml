@@ -1710,6 +1710,7 @@ components:
                 engine: { type: string },
                 ready: { type: boolean },
                 lagMs: { type: number, description: Absent for a primary and if unknown. },
+                mayCancelReads: { const: true, description: A replica that may cancel long reads. },
                 isListed: { const: true, description: A server of a URL with `servers=all`. },
                 beside: { $ref: '#/components/schemas/PeerBeside' },
               }
@@ -1802,6 +1803,7 @@ components:
         name: { type: string }
         peerId: { type: string }
         type: { enum: [local, remote] }
+        mayCancelReads: { const: true, description: A replica that may cancel long reads. }
         isListed:
           description:
             A server of a URL with `servers=all`. `name` and `peerId` are its `host:port`.

@@ -1,6 +1,7 @@
 /** Says what is wrong with a copy or a listed server, and what to do. */
 import { formatDuration } from '../base/duration-text.ts'
 import type { QueryEngine } from '../engines/engine.ts'
+import type { Copy } from './copies/copy.ts'
 import type { Database } from './database.ts'
 import type { CopyProblemView } from './views.ts'
 
@@ -11,6 +12,9 @@ export interface SlowReads {
     peerId: string,
   ): { readonly hereMs: number; readonly elsewhereMs: number | null } | null
 }
+
+/** A shorter lag comes and goes with bursts of writes. */
+const LAGGING_MS = 10_000
 
 export const ORPHANED_REASON = 'its replica has lost the primary, so that its data are old'
 
@@ -31,6 +35,17 @@ export function copyProblem(
     reason: ORPHANED_REASON,
     nextStep:
       'Start the primary, or let the replica follow the new one (primary_conninfo). If the log of its server says that the new timeline forked before its own position, build it anew with pg_basebackup or pg_rewind.',
+  }
+}
+
+/** Says that a PostgreSQL replica is far behind its primary; null for any other copy. */
+export function lagProblem(copy: Copy | null): CopyProblemView | null {
+  const lagMs = copy?.engineKind === 'postgres' && !copy.isPrimary ? (copy.lagMs ?? 0) : 0
+  if (lagMs < LAGGING_MS) return null
+  return {
+    reason: `its data are ${formatDuration(lagMs)} behind the primary`,
+    nextStep:
+      'Check pg_stat_replication at the primary, and the disk and the long queries of the replica.',
   }
 }
 

@@ -9,7 +9,13 @@ import type { DatabaseOffer } from '../mesh/membership/core/types.ts'
 import type { MembershipPlane } from '../mesh/membership/open-membership.ts'
 import { differenceView } from './copies/difference-views.ts'
 import type { RemoteCopy } from './copies/remote-copies.ts'
-import { copyProblem, ORPHANED_REASON, slowProblem, type SlowReads } from './copy-problems.ts'
+import {
+  copyProblem,
+  lagProblem,
+  ORPHANED_REASON,
+  slowProblem,
+  type SlowReads,
+} from './copy-problems.ts'
 import type { Database } from './database.ts'
 import type { Databases } from './databases.ts'
 import { ListedViews } from './listed-views.ts'
@@ -142,7 +148,9 @@ export class DatabaseViews {
       if (local === null) return []
       const { role, ready, engine } = local
       const isRefused = database.refusedPrimaries().some(({ peerId }) => peerId === self)
-      const problem = isRefused ? null : (copyProblem(engine) ?? unarmedProblem(database))
+      const problem = isRefused
+        ? null
+        : (copyProblem(engine) ?? lagProblem(local) ?? unarmedProblem(database))
       const replication = this.#deps.copyWatch.statusOf(database)
       const replica = replicaOf(database)
       const handover = replica?.note ?? null
@@ -198,6 +206,7 @@ export class DatabaseViews {
       role,
       engine,
       ready: database.copyAt(peerId)?.ready === true,
+      ...cancelsOf(offer),
       ...(lagMs === null ? {} : { lagMs }),
     }
   }
@@ -209,7 +218,8 @@ export class DatabaseViews {
   }
 
   #slowness(database: Database, peerId: string): Assessment | null {
-    const problem = slowProblem(this.#deps.readTimes, database, peerId)
+    const problem =
+      lagProblem(database.copyAt(peerId)) ?? slowProblem(this.#deps.readTimes, database, peerId)
     return problem && { status: 'degraded', reason: problem.reason }
   }
 
@@ -234,6 +244,7 @@ export class DatabaseViews {
         state: membership.members.selfState,
         role: local.role,
         ...citusRoleOf(database, self.peerId),
+        ...cancelsOf(database.offer),
         lagMs: shownLagMs(database.offer, local.lagMs),
         ...memberViews.localLoad(),
         ...(reportedForecast && { expected: reportedForecast }),
@@ -271,6 +282,7 @@ export class DatabaseViews {
       statusReason: reason,
       role,
       ...citusRoleOf(database, peerId),
+      ...cancelsOf(offer),
       lagMs: shownLagMs(offer, lagMs),
       cpuPercent: load?.cpuPercent ?? null,
       memoryPercent: load?.memoryPercent ?? null,
@@ -291,6 +303,7 @@ function listedCopy({
   role,
   ready,
   lagMs,
+  mayCancelReads,
   beside,
 }: ListedServerView): DatabaseCopyView {
   return {
@@ -299,11 +312,16 @@ function listedCopy({
     isLocal: false,
     isListed: true,
     ...(beside && { beside }),
+    ...(mayCancelReads && { mayCancelReads }),
     role,
     engine: 'postgres',
     ready,
     ...(lagMs !== null && { lagMs }),
   }
+}
+
+function cancelsOf(offer: DatabaseOffer | null): Pick<NodeView, 'mayCancelReads'> {
+  return offer?.server?.mayCancelReads === true ? { mayCancelReads: true } : {}
 }
 
 function citusRoleOf(database: Database, peerId: string): Pick<NodeView, 'citus'> {

@@ -4,7 +4,7 @@ import type { LatencyPlane } from '../mesh/latency/open-latency.ts'
 import type { LoadPlane } from '../mesh/load/open-load.ts'
 import { isActive } from '../mesh/membership/core/members/member-table.ts'
 import type { MembershipPlane } from '../mesh/membership/open-membership.ts'
-import { copyProblem, slowProblem, type SlowReads } from './copy-problems.ts'
+import { copyProblem, lagProblem, slowProblem, type SlowReads } from './copy-problems.ts'
 import type { RemoteCopy } from './copies/remote-copies.ts'
 import type { Database } from './database.ts'
 import type { ListedServer } from './listed/listed-server.ts'
@@ -72,6 +72,7 @@ export class ListedViews {
       nextStep: problem?.nextStep ?? null,
       role,
       ready,
+      ...(engine.failover.mayCancelReads?.() === true && { mayCancelReads: true }),
       lagMs: !ready || role === 'primary' || lagMs === null ? null : Math.round(lagMs),
       cpuPercent: load?.cpuPercent ?? null,
       memoryPercent: load?.memoryPercent ?? null,
@@ -94,7 +95,10 @@ export class ListedViews {
         reason: `it is a second primary and gets no writes: ${refused.reason}`,
         nextStep: refused.nextStep,
       }
-    const problem = copyProblem(engine) ?? slowProblem(readTimes, database, address)
+    const problem =
+      copyProblem(engine) ??
+      lagProblem(database.copyAt(address)) ??
+      slowProblem(readTimes, database, address)
     const { latencyMs } = latency.health.thresholds(database.name)
     if (problem !== null || (engine.roundTripMs ?? 0) <= latencyMs) return problem
     return {

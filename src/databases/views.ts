@@ -183,7 +183,7 @@ export interface TableDifferenceView {
   readonly summary: string
 }
 
-export interface DatabaseCopyView extends Pick<NodeView, 'isListed' | 'beside'> {
+export interface DatabaseCopyView extends Pick<NodeView, 'isListed' | 'beside' | 'mayCancelReads'> {
   readonly peerId: string
   readonly node: string
   readonly isLocal: boolean
@@ -250,6 +250,8 @@ export interface NodeView {
   /** Why the status is not healthy; null when it is. */
   readonly statusReason: string | null
   readonly role: string
+  /** Present for a PostgreSQL replica that may cancel long reads: see `hot_standby_feedback`. */
+  readonly mayCancelReads?: true
   /** Present for a server of a Citus cluster. A standby has the role `replica`. */
   readonly citus?: 'coordinator' | 'worker' | undefined
   /** How far the copy is behind the primary. Null for a primary, and if unknown. */

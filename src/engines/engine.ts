@@ -91,6 +91,8 @@ export interface FailoverServer {
   report(): ServerReport | null
   /** True for a replica that has lost its primary, and for a primary that was replaced. */
   isOrphaned(): boolean
+  /** True for a replica whose settings let it cancel long reads. */
+  mayCancelReads?(): boolean
   /** A replica misses nothing that was written longer ago than this; null while unknown. */
   stalenessMs(): number | null
   /** Position of the local primary in its log: `SYSTEM/TIMELINE/LSN`; null while unknown. */

@@ -3,7 +3,7 @@ import type { NodesView } from '../../databases/views.ts'
 import type { CliContext } from '../context.ts'
 import { counted, formatAge, formatLatency, formatPercent, formatShare } from './format.ts'
 import { formatDuration } from '../../base/duration-text.ts'
-import { readsText } from './reads-text.ts'
+import { LONG_READS_REMEDY, longReadsText, readsText } from './reads-text.ts'
 import { replicationTable } from './replication-text.ts'
 import { withPeer } from './servers-text.ts'
 import { drillMark, statusName, statusText, withRole } from './state-text.ts'
@@ -53,12 +53,15 @@ export function nodesTable(
     rows,
     output,
   )
+  const cancelling = nodes.filter((node) => node.mayCancelReads).map(({ name }) => name)
+  const advice =
+    cancelling.length === 0 ? '' : `${longReadsText(cancelling)}.\n${LONG_READS_REMEDY}\n`
   const noun = nodes.some(({ isListed }) => isListed) ? 'server' : 'node'
   const counts = [...new Set([...usualStatuses, ...nodes.map(statusName)])].map((status) => {
     const { length } = nodes.filter((node) => statusName(node) === status)
     return `${status}: ${formatShare(length, nodes.length)}`
   })
-  return `${header.join('\n')}\n${table}${statusReasons(nodes)}${replicationTable(nodes, output)}${readsText(reads)}Summary: ${counted(nodes.length, noun)}. ${counts.join(', ')}\n`
+  return `${header.join('\n')}\n${table}${statusReasons(nodes)}${advice}${replicationTable(nodes, output)}${readsText(reads)}Summary: ${counted(nodes.length, noun)}. ${counts.join(', ')}\n`
 }
 
 function expectedText({ expected }: NodesView['nodes'][number]): string {

@@ -1,8 +1,16 @@
 /** Formats where the reads of the local node's clients ran, and why some stayed. */
 import type { ReadsView } from '../../databases/views.ts'
-import { formatCount, formatPercent } from './format.ts'
+import { formatCount, formatPercent, listed } from './format.ts'
 
 const staysShown = 4
+const replicasShown = 5
+
+export const LONG_READS_REMEDY =
+  'Set hot_standby_feedback = on there to let them move. The primary then keeps dead rows while such a read runs.'
+
+export function longReadsText(replicas: readonly string[]): string {
+  return `${listed(replicas, replicasShown)} may cancel reads, so that long or large reads run at the primary`
+}
 
 export function readsText(reads: ReadsView | undefined): string {
   if (reads === undefined) return ''

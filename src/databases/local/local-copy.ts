@@ -91,6 +91,7 @@ export class LocalCopy<Engine extends QueryEngine = QueryEngine> implements Copy
     const server = {
       report: failover.report(),
       isOrphaned: this.isOrphaned,
+      ...(failover.mayCancelReads?.() === true && { mayCancelReads: true as const }),
       inUse,
       ...(cluster && { cluster }),
     }

@@ -68,6 +68,10 @@ export class PostgresFailover implements FailoverServer {
     return this.isReplaced || this.#watch().state.isOrphaned
   }
 
+  mayCancelReads(): boolean {
+    return this.#watch().state.allowsLongReads === false
+  }
+
   stalenessMs(): number | null {
     return this.isReplaced || this.history.isAstray ? null : this.#watch().stalenessMs()
   }

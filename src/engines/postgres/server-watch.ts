@@ -421,7 +421,8 @@ export class ServerWatch {
     const before = this.#state
     this.#state = state
     const isSame = before.ready === state.ready && before.role === state.role
-    if (isSame && isSameHistory(before, state)) return
+    if (isSame && isSameHistory(before, state) && before.allowsLongReads === state.allowsLongReads)
+      return
     if (state.ready && !isSame)
       this.#deps.log.info(
         { database: this.#deps.database, role: state.role },

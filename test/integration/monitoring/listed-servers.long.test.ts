@@ -1,6 +1,7 @@
 /** Tests what operators see of a primary and two replicas that a node lists with `servers=all`. */
 import pg from 'pg'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import type { Finding } from '../../../src/cli/commands/doctor/finding.ts'
 import { launchChromium } from '../../support/browser/chromium.ts'
 import { chromiumPath } from '../../support/browser/dashboard-page.ts'
 import { type NodeProcess, TestMesh, until } from '../../support/processes/nodes.ts'
@@ -119,6 +120,35 @@ describe.skipIf(postgresBin === null)('a node that lists its servers', () => {
     }
   })
 
+  it('names the setting that lets long reads move, until a replica has it', async () => {
+    expect(await rdb('db:nodes')).toContain('hot_standby_feedback')
+    const { findings } = JSON.parse(await rdb('doctor', '--json')) as { findings: Finding[] }
+    const advice = findings.filter(({ remedy }) => remedy?.includes('hot_standby_feedback'))
+    expect(advice).toMatchObject([{ level: 'warn' }])
+    await first.sql('ALTER SYSTEM SET hot_standby_feedback = on')
+    await second.sql('ALTER SYSTEM SET max_standby_streaming_delay = -1')
+    for (const replica of [first, second]) await replica.sql('SELECT pg_reload_conf()')
+    await until('the reload', async () => (await rows()).every((row) => !row.mayCancelReads))
+    expect(await rdb('db:nodes')).not.toContain('hot_standby_feedback')
+  })
+
+  it('advises STABLE only for a function that does not write', async () => {
+    await primary.sql(`CREATE SEQUENCE ids;
+      CREATE FUNCTION adds() RETURNS void LANGUAGE sql AS 'INSERT INTO orders VALUES (2)';
+      CREATE FUNCTION calls() RETURNS void LANGUAGE sql AS 'SELECT adds()';
+      CREATE FUNCTION draws() RETURNS int8 LANGUAGE sql AS $$SELECT nextval('ids')$$;
+      CREATE FUNCTION counts() RETURNS int8 LANGUAGE sql AS 'SELECT count(*) FROM orders'`)
+    const client = new pg.Client(`postgres://mesh@${(await app.status()).postgres}/shop`)
+    await client.connect()
+    const advice = async (): Promise<string> => JSON.stringify((await app.nodes('shop')).reads)
+    for (const call of ['adds()', 'calls()', 'draws()', "nextval('ids')"])
+      await client.query(`SELECT ${call}`)
+    expect(await advice()).not.toContain('STABLE')
+    await client.query('SELECT counts()')
+    await client.end()
+    expect(await advice()).toContain('STABLE')
+  })
+
   it('reports a replica that lags', async () => {
     await second.sql('SELECT pg_wal_replay_pause()')
     const { stderr } = await app.rdb(['db:query', 'shop', 'INSERT INTO orders VALUES (3)'])
@@ -128,6 +158,7 @@ describe.skipIf(postgresBin === null)('a node that lists its servers', () => {
     expect(await rdb('db:explain-route', 'shop', 'SELECT * FROM orders')).toContain(
       'lacks commits that the read must see',
     )
+    await until('the status', async () => (await rows())[2]?.statusReason?.includes('behind'))
   })
 
   it('reports a lost primary, and is ready until the last server is down', async () => {

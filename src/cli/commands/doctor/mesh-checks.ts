@@ -13,6 +13,7 @@ import type { KeysView } from '../../../mesh/membership/keys/views.ts'
 import { counted, listed } from '../../output/format.ts'
 import { formatDuration } from '../../../base/duration-text.ts'
 import { isOnLoopback, pathProblem } from '../../output/path-problem.ts'
+import { LONG_READS_REMEDY, longReadsText } from '../../output/reads-text.ts'
 import { activityText } from '../../output/replication-text.ts'
 import { isUp } from '../../output/state-text.ts'
 import { fail, type Finding, ok, warn } from './finding.ts'
@@ -49,6 +50,7 @@ export function meshFindings(
   return [
     ...nodeFindings(status, members, version),
     ...outageFindings(answers),
+    ...longReadFindings(answers),
     ...(status.ignoredRoles ?? [])
       .slice(0, listedMax)
       .map((role) => warn('databases', ignoredRoleText(role), SERVER_ROLES_REMEDY)),
@@ -176,6 +178,12 @@ function primaryFindings(members: readonly MemberView[]): Finding[] {
       'Keep the one with the right data. Restart the others without role=primary, on a copy of its file.',
     ),
   )
+}
+
+function longReadFindings({ databases }: MeshAnswers): Finding[] {
+  const cancelling = databases.flatMap(({ copies }) => copies.filter((copy) => copy.mayCancelReads))
+  const names = [...new Set(cancelling.map(({ node }) => node))]
+  return names.length === 0 ? [] : [warn('databases', longReadsText(names), LONG_READS_REMEDY)]
 }
 
 function copyFinding({

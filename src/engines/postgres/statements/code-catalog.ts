@@ -96,8 +96,17 @@ export class CodeCatalog {
     const effects = await this.effectsOf(written)
     const escapes = this.#isUnknown(written) || this.#escapes(written.harmless?.names ?? [])
     const tie = this.#tieOf(written, effects)
+    const callsWriter =
+      written.effect === 'write' &&
+      (this.map === null || (effects & Effect.writes) !== 0) &&
+      written.functions.length > 0
     const kind = this.#withCodeSettings(
-      { ...written, ...(escapes && { harmless: undefined }), ...(tie && { tie }) },
+      {
+        ...written,
+        ...(escapes && { harmless: undefined }),
+        ...(tie && { tie }),
+        ...(callsWriter && { callsWriter }),
+      },
       effects,
     )
     if ((effects & (Effect.locks | Effect.pins)) !== 0)

@@ -45,6 +45,8 @@ export const Effect = {
   commits: 8192,
   /** May take a column's default from a sequence. */
   usesSequence: 16384,
+  /** A function that shows a write, or has no body to look at. It must not be declared STABLE. */
+  writes: 1 << 20,
 } as const
 
 /**
@@ -85,6 +87,8 @@ const COMMITS = /(?:commit|rollback)\s*(?:[;(]|and\b)/i
 /** `row.name` may call a function. It is mostly a column, so only effects on settings count. */
 const FIELD = /\.\s*"?(\w+)/g
 const OF_SETTINGS = Effect.tiesTransaction | Effect.hidesLocalSetting | Effect.leavesState
+const OTHER_WRITES =
+  /\b(?:create(?! or replace function)|alter|drop|grant|revoke|refresh|lock|notify|call|copy|execute|share)\s/i
 const WRITES = /\b(?:insert|update|delete|merge|truncate)\b/i
 /** Functions that read relations which the statement names only in a string, or not at all. */
 const READ_ANY = ['table', 'schema', 'database'].flatMap((what) => [
@@ -142,6 +146,9 @@ export class CodeMap {
         uses(`.${name}`, key)
       }
       const isOpaque = kind === 'volatile' && !withBody.has(written)
+      const body = kind === 'function' ? (code ?? '') : ''
+      if (isOpaque ? !HARMLESS_VOLATILE.has(name) : WRITES.test(body) || OTHER_WRITES.test(body))
+        this.#add(key, Effect.writes)
       if (isOpaque ? !isHarmlessFunction(name) : showsEscape(code ?? ''))
         this.#add(key, Effect.escapes)
       if (

@@ -42,6 +42,8 @@ export interface StatementKind {
   readonly harmless?: Harmless | undefined
   /** Called functions. The statement writes if one of them does. */
   readonly functions: readonly string[]
+  /** One of them may really write, and is not only declared as volatile. */
+  readonly callsWriter?: true
   /** The tables and views that a read uses. */
   readonly tables: readonly string[]
   /** The names in a statement that only reads or changes rows. Absent for any other statement. */

@@ -28,6 +28,8 @@ export interface CopyServer {
   readonly report: ServerReport | null
   /** True for a replica that has lost its primary. */
   readonly isOrphaned: boolean
+  /** Present for a PostgreSQL replica whose settings let it cancel long reads. */
+  readonly mayCancelReads?: true
   /** The primary in use, as far as the member knows. */
   readonly inUse: PrimaryInUse | null
   /** Present if the server is one of several that all take writes. */

@@ -19,7 +19,7 @@ const systemForm = /^[0-9A-Za-z-]{1,40}$/
 const timelineMax = 0xffff_ffff
 
 export function copyServerToWire(
-  { report, isOrphaned, inUse, cluster }: CopyServer,
+  { report, isOrphaned, inUse, cluster, mayCancelReads }: CopyServer,
   author: Author,
 ): wire.CopyServer {
   return {
@@ -28,6 +28,7 @@ export function copyServerToWire(
     timeline: report?.timeline ?? 0,
     startedUs: report?.startedUs ?? 0,
     orphaned: isOrphaned,
+    ...(mayCancelReads && { mayCancelReads }),
     ...(inUse === null ? {} : { inUse: inUseToWire(inUse, report, author) }),
     ...(cluster && { cluster: cluster.id, clusterGroup: cluster.group }),
   }
@@ -59,9 +60,14 @@ export function copyServerFromWire(
     name === undefined || name === '' ? null : { state: name, system, timeline, startedUs }
   if (report !== null && !isValidTimeline(report)) return null
   if (report !== null && !isCount(startedUs)) return null
-  const { cluster: id, clusterGroup: group = 0 } = member
+  const { cluster: id, clusterGroup: group = 0, mayCancelReads } = member
   if (id !== undefined && !systemForm.test(id)) return null
-  const server = { report, isOrphaned, ...(id !== undefined && { cluster: { id, group } }) }
+  const server = {
+    report,
+    isOrphaned,
+    ...(mayCancelReads === true && { mayCancelReads }),
+    ...(id !== undefined && { cluster: { id, group } }),
+  }
   if (sent === undefined) return { ...server, inUse: null }
   const inUse = inUseFromWire(sent, system, author)
   return inUse === null ? null : { ...server, inUse }

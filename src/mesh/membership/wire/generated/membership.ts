@@ -117,6 +117,7 @@ export interface CopyServer {
   inUse?: PrimaryInUse
   cluster?: string
   clusterGroup?: number
+  mayCancelReads?: boolean
 }
 
 export namespace CopyServer {
@@ -169,6 +170,11 @@ export namespace CopyServer {
           w.uint32(obj.clusterGroup)
         }
 
+        if (obj.mayCancelReads != null) {
+          w.uint32(72)
+          w.bool(obj.mayCancelReads)
+        }
+
         if (opts.lengthDelimited !== false) {
           w.ldelim()
         }
@@ -219,6 +225,10 @@ export namespace CopyServer {
             }
             case 8: {
               obj.clusterGroup = reader.uint32()
+              break
+            }
+            case 9: {
+              obj.mayCancelReads = reader.bool()
               break
             }
             default: {

@@ -58,10 +58,11 @@ export function whyAtPrimary({
   snapshot,
   tie,
   functions,
+  callsWriter,
   isGrantedByReplica,
 }: StatementKind): StayReason {
   if (step === 'begin' || snapshot === 'keeps') return 'transaction-mode'
-  if (isGrantedByReplica === true) return 'after-write'
+  if (isGrantedByReplica === true || callsWriter === true) return 'after-write'
   if (effect === 'write') return functions.length > 0 ? 'volatile-function' : 'after-write'
   return tie === 'now' || tie === 'clock' ? 'clock' : 'needs-server'
 }
