@@ -85,12 +85,16 @@ export interface AskedPosition {
   readonly ageMs: number
 }
 
+export type UnlessSilent = (ask: () => Promise<string | null>) => Promise<string | null>
+
 /** The capabilities of engines whose copies are servers that fail over by themselves. */
 export interface FailoverServer {
   /** The server's own report; null while it does not answer or refuses the question. */
   report(): ServerReport | null
   /** True for a replica that has lost its primary, and for a primary that was replaced. */
   isOrphaned(): boolean
+  /** True for a replica whose settings let it cancel long reads. */
+  mayCancelReads?(): boolean
   /** A replica misses nothing that was written longer ago than this; null while unknown. */
   stalenessMs(): number | null
   /** Position of the local primary in its log: `SYSTEM/TIMELINE/LSN`; null while unknown. */
@@ -99,6 +103,8 @@ export interface FailoverServer {
   nextTransaction?(): Promise<string | null>
   /** `ask` finds `nextTransaction` of the primary in use. */
   followTransactions?(ask: () => Promise<string | null>): void
+  /** `unlessSilent` ends the wait for a replica's answer with null if that has stalled. */
+  followSilence?(unlessSilent: UnlessSilent): void
   handlePrimary(state: PrimaryState): void
   /** `ask` finds a recent position of the primary in use, or the present one at a given node. */
   followPosition(ask: (peerId?: string) => Promise<AskedPosition | null>): void

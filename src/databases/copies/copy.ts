@@ -14,6 +14,8 @@ export interface Copy {
   readonly roundTripMs: number | null
   /** False if it would ignore the position that a read carries. */
   readonly hasPositions: boolean
+  /** True for a PostgreSQL replica that is known to cancel long reads. */
+  readonly mayCancelReads: boolean
   /** Whether it has a position, or gets it within a moment. */
   reaches(position: string): Promise<boolean>
   /** A position that covers all that it has shown; null without an answer. */

@@ -45,6 +45,10 @@ export class PeerCopy implements Copy {
     return this.#deps.roundTripMsTo?.(this.#peerId) ?? null
   }
 
+  get mayCancelReads(): boolean {
+    return this.offer?.server?.mayCancelReads === true
+  }
+
   get hasPositions(): boolean {
     return this.offer?.server !== undefined
   }

@@ -42,6 +42,10 @@ export class LocalCopy<Engine extends QueryEngine = QueryEngine> implements Copy
     return this.role === 'primary' || (failover?.report()?.state === 'primary' && !this.isOrphaned)
   }
 
+  get mayCancelReads(): boolean {
+    return this.engine.failover?.mayCancelReads?.() === true
+  }
+
   get ready(): boolean {
     return this.engine.isReady()
   }
@@ -91,6 +95,7 @@ export class LocalCopy<Engine extends QueryEngine = QueryEngine> implements Copy
     const server = {
       report: failover.report(),
       isOrphaned: this.isOrphaned,
+      ...(this.mayCancelReads && { mayCancelReads: true as const }),
       inUse,
       ...(cluster && { cluster }),
     }

@@ -13,11 +13,13 @@ import { Router } from '../routing/router.ts'
 import { atPrimary, checkPrimary, inOrder, withPosition, type Reader } from './consistent-reads.ts'
 import { Dispatch } from './dispatch.ts'
 import { sendRecorded } from './forwarded-writes.ts'
+import { limitsReads, LongVisits } from './long-visits.ts'
 import { connectionFor, OpenSessions } from './open-sessions.ts'
 import { behindError, isAfterWrite, OwnWrites } from './own-writes.ts'
 import { askPeer } from './peer-attempt.ts'
 import { isStatement, type Routable } from './routable.ts'
 import { withTarget } from './sessions.ts'
+import { abortIfSilent, dropIfSilent, mayLeaveReplica } from './silent-visits.ts'
 import type {
   Connected,
   ConnectRequest,
@@ -32,9 +34,20 @@ const ANY_WRITER: WriterWishes = { home: null, isSession: true, coordinator: nul
 
 type Run = (request: QueryRequest) => Promise<QueryResponse>
 
+/** What becomes known about a read while it is placed. */
+interface PlacedRead {
+  readonly costMs?: number | undefined
+  readonly claim?: Claim
+  /** When the request went to a copy, which is after any question. */
+  sentMs: number
+  /** Whether it has proved too long for a replica. Present only for a read of this node's client. */
+  isLong?: boolean
+}
+
 export class Placement {
   readonly #deps: PlacementDeps
   readonly #ownWrites: OwnWrites
+  readonly #long: LongVisits
   readonly router: Router
   readonly dispatch: Dispatch
   readonly openSessions: OpenSessions
@@ -42,6 +55,7 @@ export class Placement {
   constructor(deps: PlacementDeps) {
     this.#deps = deps
     this.#ownWrites = new OwnWrites(deps)
+    this.#long = new LongVisits(deps.clock)
     this.router = new Router(deps)
     this.dispatch = new Dispatch(deps, this.router)
     this.openSessions = new OpenSessions(deps, this.router)
@@ -71,7 +85,7 @@ export class Placement {
     const { database, access, sql } = placed.request
     const costMs = readTimes?.costMsOf(database, () => [sql])
     const startedMs = clock.nowMs()
-    const read = { costMs, claim: new Claim(), sentMs: startedMs }
+    const read = { costMs, claim: new Claim(), sentMs: startedMs, isLong: false }
     try {
       const response = await this.#place(placed, read)
       if (response.route === null) return response
@@ -85,19 +99,19 @@ export class Placement {
         readShares?.count(
           database,
           peerId,
-          this.openSessions.whyStays(database, peerId, placed.hints, costMs),
+          read.isLong
+            ? 'long-read'
+            : this.openSessions.whyStays(database, peerId, placed.hints, costMs),
         )
-      return response
+      return read.isLong
+        ? this.#long.atPrimary(databases.get(database), sql, read.sentMs, response)
+        : response
     } finally {
       read.claim.end(clock.nowMs() - startedMs)
     }
   }
 
-  /** Sets `read.sentMs` when the request goes to a copy, which is after any question. */
-  #place(
-    placed: PlacedRequest,
-    read: { readonly costMs?: number | undefined; readonly claim?: Claim; sentMs: number },
-  ): Promise<QueryResponse> {
+  #place(placed: PlacedRequest, read: PlacedRead): Promise<QueryResponse> {
     const { databases, clock } = this.#deps
     const { request, signal, deadlineMs, tables, runHere, ask } = placed
     const hints = this.#withSession(request, placed.hints, tables)
@@ -114,18 +128,38 @@ export class Placement {
       here: (asked, visit, route) =>
         this.#consistently(visit, asked, signal, (covered) => {
           read.sentMs = clock.nowMs()
-          if (!isAfterWrite(covered.after)) return runHere(covered, route)
-          return visit.database
-            .untilLocalHas(covered.after, signal, isStatement(covered) ? covered : undefined)
-            .then((position) => runHere(covered, route, position))
+          const run = (): Promise<QueryResponse> => {
+            if (!isAfterWrite(covered.after)) return runHere(covered, route)
+            return visit.database
+              .untilLocalHas(covered.after, signal, isStatement(covered) ? covered : undefined)
+              .then((position) => runHere(covered, route, position))
+          }
+          if (!mayLeaveReplica(covered, visit)) return run()
+          // A begin that is under way stays, since two copies must not begin one transaction.
+          return isStatement(covered)
+            ? dropIfSilent(visit, run, ({ batches }) => batches[Symbol.asyncIterator]().return?.())
+            : abortIfSilent(visit, new AbortController(), run)
         }),
-      there: (asked, visit, target, signals) =>
-        this.#consistently(visit, forPeer(asked, visit.hints), signal, (covered) => {
-          read.sentMs = clock.nowMs()
-          if (ask !== undefined) return ask(target, covered, signals)
-          const send: Run = (sent) => askPeer(this.#deps, target, sent, signals)
-          return sendRecorded(visit.database, target.peerId, covered, send)
-        }),
+      there: (asked, visit, target, signals) => {
+        const visitCopy = (): Promise<QueryResponse> =>
+          this.#consistently(visit, forPeer(asked, visit.hints), signal, (covered) => {
+            read.sentMs = clock.nowMs()
+            const send: Run = (sent) => askPeer(this.#deps, target, sent, signals)
+            const run = (): Promise<QueryResponse> =>
+              ask?.(target, covered, signals) ??
+              sendRecorded(visit.database, target.peerId, covered, send)
+            return mayLeaveReplica(covered, visit)
+              ? abortIfSilent(visit, signals.controller, run)
+              : run()
+          })
+        if (read.isLong === undefined || asked.access !== 'read' || !limitsReads(visit))
+          return visitCopy()
+        return this.#long.ifShort(visit, asked.sql, signals.controller, visitCopy).then((whole) => {
+          if (whole !== null) return whole
+          read.isLong = true
+          throw behindError(asked.database, target.peerId, visit.consistency)
+        })
+      },
     }
     return this.#ownWrites.run({
       request,
@@ -146,11 +180,17 @@ export class Placement {
     const { signal, access, connectHere, connectAt } = asked
     const request = connectionFor(asked)
     const claim = new Claim()
-    const onceFresh = <T>(
+    const onceFresh = <T extends { readonly connection: Connection }>(
       sent: Routable,
       visit: Visit,
       run: (covered: Routable) => Promise<T>,
-    ): Promise<T> => (access === 'write' ? run(sent) : withPosition(visit, sent, signal, run))
+    ): Promise<T> => {
+      if (access === 'write') return run(sent)
+      const connect = (): Promise<T> => withPosition(visit, sent, signal, run)
+      return mayLeaveReplica(sent, visit)
+        ? dropIfSilent(visit, connect, ({ connection }) => asked.release?.(connection))
+        : connect()
+    }
     const errand: Errand<Routable, { connection: Connection; route: RouteReport | null }> = {
       signal,
       costMs: asked.costMs,

@@ -22,6 +22,7 @@ import { RECORDED_BYTES_MAX, SentMessages } from './failures/sent-messages.ts'
 import { codeQuestion } from './pooler/code-question.ts'
 import type { SessionParts } from './session-parts.ts'
 import type { Question } from './state/session-tracker.ts'
+import { stepsToRepeat } from './state/unread-settings.ts'
 
 /** So much of a replica's answer is held back if a larger one would not leave the replica. */
 const HELD_BYTES_MAX = 64 << 10
@@ -290,10 +291,18 @@ export class Forwarder {
     if (link.isOnReplica && machine.isInTransaction) this.#recordBatch()
     else if (link.isOnReplica) {
       if (access.mayWrite && this.replicaBlock.reads > 0) access.habit.handleEndedAtReplica()
+      if (machine.isStateUnknown && !link.isShared && !link.isOnWorker) this.#recordSettings()
       this.replicaBlock.clear()
     }
     this.sent.clear()
     this.#read = null
+  }
+
+  #recordSettings(): void {
+    const { machine, access } = this.#parts
+    const kinds = access.judged(this.sentTexts())
+    this.#recordBatch()
+    machine.unreadSettings = stepsToRepeat(this.replicaBlock, kinds, machine.completed)
   }
 
   #recordBatch(): void {
@@ -313,6 +322,7 @@ export class Forwarder {
       opensPortal: opensPortal(messages ?? NO_BYTES),
       isFailed: machine.isFailed,
     })
+    if (!machine.isInTransaction) return
     for (const question of [this.replicaBlock.question(), this.replicaBlock.timeQuestion()])
       if (question !== null) link.write(machine.askAfterBatch(question, true))
   }

@@ -109,6 +109,7 @@ export class RelaySession implements ClientSession, LinkReceiver {
       listening,
       receiver,
       delivery: session.delivery,
+      onSilent: guarded(() => this.#leaveSilent(), this.#fail),
     })
     return { output, clock, source, link, session, machine, access, runs, listening, guard }
   }
@@ -198,6 +199,7 @@ export class RelaySession implements ClientSession, LinkReceiver {
     if (!Buffer.isBuffer(chunk))
       return this.#mover.leaveUnreset(chunk) ? this.#takeSteps() : this.handleLost('failed')
     const refusal = this.#forwarder.toClient(chunk)
+    this.#parts.link.handleHeard()
     if (refusal === null) return
     if (this.#mover.leaveRefusing(refusal)) this.#takeSteps()
     else this.#forwarder.passRefusal()
@@ -223,6 +225,25 @@ export class RelaySession implements ClientSession, LinkReceiver {
     }
   }
 
+  /** Leaves a silent replica if the client cannot notice that. Otherwise the session waits. */
+  #leaveSilent(): void {
+    const { machine, link, listening, session } = this.#parts
+    const { sent, replicaBlock } = this.#forwarder
+    const { current } = link
+    const isTied =
+      link.isPinned || link.pin !== null || listening.needsLink || machine.mayHaveCodeState
+    if (isTied || !link.isOnStandby || !session.delivery.mayLoseAnother) return
+    if (sent.isEmpty ? machine.isStateUnknown : sent.isAnswered || sent.messages === null) return
+    const isCancelled = sent.isCancelled && !sent.isEmpty
+    if (sent.isEmpty ? machine.isInTransaction : sent.wasInBlock) {
+      const isMovable = this.#parts.access.keepsMovable || replicaBlock.movesUnnoticed
+      if (!isMovable || !this.#mover.leaveLost()) return
+    } else this.#handleFailure('stopped')
+    link.isCancelled ||= isCancelled
+    current?.release('broken')
+    this.#takeSteps()
+  }
+
   #handleFailure(loss: LinkLoss): void {
     const { machine, link, listening, session, guard, access, source } = this.#parts
     const forwarder = this.#forwarder
@@ -242,6 +263,7 @@ export class RelaySession implements ClientSession, LinkReceiver {
       wasInBlock: isEmpty ? isInTransaction : wasInBlock,
       isAnswered,
       isReadOnly: (link.isOnReplica && !link.isOnWorker) || guard !== null,
+      isReadAtStandby: link.isOnReplica && link.isOnStandby && !link.isOnWorker,
       fitsReplica: access.current === 'read' && source.consistency?.isPrimaryFar === true,
     }
     const next = session.delivery.handleLost({ ...lost, batches: forwarder.detach() })

@@ -15,6 +15,7 @@ import { renamed } from '../blocks/bound-calls.ts'
 import type { KeptTime } from '../blocks/kept-time.ts'
 import { PIN_REFUSED } from '../failures/server-errors.ts'
 import type { Statement } from '../state/client-statements.ts'
+import { typedParse } from '../state/statement-shape.ts'
 import { marksOf, type TextMarks, UNKNOWN_TEXT } from '../state/statement-text.ts'
 import { REFUSED, type PoolerRequests } from '../pooler/pooler-requests.ts'
 import { OWN_STATEMENT, queryTextOf } from './restores.ts'
@@ -161,7 +162,8 @@ export class Requests {
     if (!this.#handleRun(statement?.marks ?? UNKNOWN_TEXT))
       this.#replacement = new MessageWriter().bind(PIN_REFUSED, []).take()
     const portal = nameAt === body + 1 ? '' : textAt(messages, body)
-    const standIn = statement && this.keptTime?.standInFor(statement.sql, statement.message)
+    const standIn =
+      statement && this.keptTime?.standInFor(statement.sql, typedParse(statement, 'all'))
     if (standIn)
       this.#replacement ??= this.#bindInstead(standIn, messages.subarray(at, end), portal)
     this.#session.restores.handleBind(portal, statement?.marks.mayReset ? statement.sql : null)

@@ -110,6 +110,19 @@ describe.skipIf(postgresBin === null)('moved reads', () => {
       await until('its return', async () => (await ask(sleeping(0, 0))) === replica.port)
     })
 
+    it('of the library go to the primary if they are large or long', async () => {
+      const portsOf = async (sql: string) => {
+        const result = await nodes.get(way)!.node.query(sql, { database: 'shop' })
+        return (await collect(result.rows())).map(({ v }) => v)
+      }
+      const noise = "(SELECT string_agg(md5(n || '.' || m), '') FROM generate_series(1, 30) AS m)"
+      const rows = (count: number) => `${PORT}, ${noise} FROM generate_series(1, ${count}) AS n`
+      await expect.poll(() => portsOf(rows(500))).toEqual(Array(500).fill(replica.port))
+      expect(await portsOf(rows(4000))).toEqual(Array(4000).fill(primary.port))
+      const stuck = `${PORT}, pg_sleep(600 * (inet_server_port() = ${replica.port})::int)::text`
+      expect(await portsOf(stuck)).toEqual([primary.port])
+    })
+
     it.each([
       ['a SHOW', (ask: (sql: string) => unknown) => ask('SHOW work_mem')],
       ['lag', () => fallBehind()],

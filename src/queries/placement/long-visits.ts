@@ -1,0 +1,78 @@
+/**
+ * Takes a query that proves long or large from a replica that may cancel it to the primary, before
+ * its client has got a row. It goes on like one at a replica that is behind.
+ */
+import type { Clock } from '../../base/time/clock.ts'
+import type { Database } from '../../databases/database.ts'
+import { cancelledError } from '../../engines/engine-errors.ts'
+import { LONG_READ_BYTES, LONG_READ_MS, LongReads } from '../../engines/postgres/long-reads.ts'
+import { PassedBatches } from '../../query-protocol/passed-batches.ts'
+import type { EngineBatch } from '../../query-protocol/results/encoded-result.ts'
+import type { QueryResponse } from '../../query-protocol/types.ts'
+import { namesPlace } from '../../sql/hints.ts'
+import type { Visit } from './types.ts'
+
+const REASON = 'The read is long or large, and a replica might cancel it'
+
+/** Whether the copy may cancel a read, for which its client has not chosen a replica. */
+export function limitsReads({ database, peerId, hints }: Visit): boolean {
+  if (database.copyAt(peerId)?.mayCancelReads !== true || namesPlace(hints)) return false
+  return database.local?.role !== 'replica' && database.cluster === null && database.hasWriter()
+}
+
+export class LongVisits {
+  readonly #clock: Clock
+  readonly #known = new WeakMap<Database, LongReads>()
+
+  constructor(clock: Clock) {
+    this.#clock = clock
+  }
+
+  /** Returns the replica's whole answer; null if the read is long. `controller` cancels `run`. */
+  async ifShort(
+    { database }: Visit,
+    sql: string,
+    controller: AbortController,
+    run: () => Promise<QueryResponse>,
+  ): Promise<QueryResponse | null> {
+    if (this.#known.get(database)?.has(sql) === true) return null
+    const overdue = Promise.withResolvers<null>()
+    const timer = this.#clock.setTimer(LONG_READ_MS, () => overdue.resolve(null))
+    const whole = await Promise.race([run().then(readWhole), overdue.promise]).finally(() =>
+      timer.cancel(),
+    )
+    if (whole !== null) return whole
+    controller.abort(cancelledError())
+    if (!this.#known.has(database)) this.#known.set(database, new LongReads())
+    this.#known.get(database)?.add(sql)
+    return null
+  }
+
+  /** Explains the primary's answer to such a read, and learns from it whether the read is long. */
+  atPrimary(
+    database: Database,
+    sql: string,
+    sentMs: number,
+    response: QueryResponse,
+  ): QueryResponse {
+    let bytes = 0
+    const batches = new PassedBatches(response.batches, {
+      handleBatch: (batch) => void (bytes += batch.bytes.length),
+      handleCompleted: () =>
+        this.#known.get(database)?.handleRunAtPrimary(sql, this.#clock.nowMs() - sentMs, bytes),
+    })
+    return { ...response, batches, route: response.route && { ...response.route, reason: REASON } }
+  }
+}
+
+async function readWhole(response: QueryResponse): Promise<QueryResponse | null> {
+  const held: EngineBatch[] = []
+  let bytes = 0
+  for await (const batch of response.batches) {
+    if ((bytes += batch.bytes.length) > LONG_READ_BYTES) return null
+    held.push(batch)
+  }
+  const rest = held.values()
+  const next = (): Promise<IteratorResult<EngineBatch>> => Promise.resolve(rest.next())
+  return { ...response, batches: { [Symbol.asyncIterator]: () => ({ next }) } }
+}
