@@ -389,7 +389,7 @@ describe('ending early', () => {
         }
       })(),
     )
-    expect(error.code).toBe('ERR_QUERY_CANCELLED')
+    expect(error.code).toBe('ERR_QUERY_TIMEOUT')
     expect(error.message).toContain('5000 ms')
   })
 

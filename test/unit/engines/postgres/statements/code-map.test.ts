@@ -24,16 +24,16 @@ const map = new CodeMap([
 
 it.each([
   ['SELECT random() FROM order_view', ''],
-  ["SELECT nextval('s')", 'runs escapes tiesTransaction'],
+  ["SELECT nextval('s')", 'runs escapes tiesTransaction writes'],
   ['SELECT t.add FROM t', 'runs'],
   [
     'SELECT local_tenant(1, 2), rename(1)',
-    'runs escapes tiesTransaction hidesLocalSetting usesSequence',
+    'runs escapes tiesTransaction hidesLocalSetting usesSequence writes',
   ],
   ['SELECT tenant(1)', 'runs leavesState tiesTransaction'],
-  ['SELECT enter (1)', 'runs leavesState pins hidesSetting tiesTransaction'],
-  ['INSERT INTO orders', 'runs leavesState pins usesSequence'],
-  ['SELECT "order"()', 'runs leavesState pins usesSequence'],
+  ['SELECT enter (1)', 'runs leavesState pins hidesSetting tiesTransaction writes'],
+  ['INSERT INTO orders', 'runs leavesState pins usesSequence writes'],
+  ['SELECT "order"()', 'runs leavesState pins usesSequence writes'],
   ['TABLE locker', 'locks'],
   ['TABLE standbys', 'asksOwnServer'],
   ['TABLE cached_again', 'needsPrimary'],
