@@ -227,8 +227,8 @@ export class RelaySession implements ClientSession, LinkReceiver {
 
   /** Leaves a silent replica if the client cannot notice that. Otherwise the session waits. */
   #leaveSilent(): void {
-    const { machine, link, listening, session } = this.#parts
-    const { sent, replicaBlock } = this.#forwarder
+    const { machine, link, listening, session, access } = this.#parts
+    const { sent } = this.#forwarder
     const { current } = link
     const isTied =
       link.isPinned || link.pin !== null || listening.needsLink || machine.mayHaveCodeState
@@ -236,7 +236,7 @@ export class RelaySession implements ClientSession, LinkReceiver {
     if (sent.isEmpty ? machine.isStateUnknown : sent.isAnswered || sent.messages === null) return
     const isCancelled = sent.isCancelled && !sent.isEmpty
     if (sent.isEmpty ? machine.isInTransaction : sent.wasInBlock) {
-      const isMovable = this.#parts.access.keepsMovable || replicaBlock.movesUnnoticed
+      const isMovable = access.keepsMovable || access.movesUnnoticed
       if (!isMovable || !this.#mover.leaveLost()) return
     } else this.#handleFailure('stopped')
     link.isCancelled ||= isCancelled

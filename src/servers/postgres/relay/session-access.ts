@@ -294,7 +294,7 @@ export class SessionAccess {
     const needsPrimary =
       kinds?.some(differs) === true ||
       (!this.#isLimited && leavesBatchOpen(messages)) ||
-      (this.#leavesForSettings(kinds) && this.#movesUnnoticed)
+      (this.#leavesForSettings(kinds) && this.movesUnnoticed)
     return needsPrimary ? 'write' : this.current
   }
 
@@ -308,7 +308,8 @@ export class SessionAccess {
     return (this.#isolationSetting ?? READ_COMMITTED) !== READ_COMMITTED
   }
 
-  get #movesUnnoticed(): boolean {
+  /** Whether a block at a replica that it has chosen would lose nothing by a move. */
+  get movesUnnoticed(): boolean {
     const { reads, movesUnnoticed } = this.#deps.block()
     return reads === 0 || (movesUnnoticed && this.#isReadCommitted)
   }
