@@ -27,7 +27,8 @@ import { FreshReads } from './copies/fresh-reads.ts'
 import { findRemoteCopies, offerIn, type RemoteCopy } from './copies/remote-copies.ts'
 import { TableComparison } from './copies/table-comparison.ts'
 import type { DatabaseDeps, ReadSettings } from './database-deps.ts'
-import { ListedServer } from './listed/listed-server.ts'
+import type { ListedServer } from './listed/listed-server.ts'
+import { ListedServers } from './listed/listed-servers.ts'
 import { awaitWrite } from './local/await-write.ts'
 import { LocalCopy } from './local/local-copy.ts'
 import { copyRoleOf } from './replication/core/offered-role.ts'
@@ -58,7 +59,7 @@ export class Database {
   readonly reads: FreshReads
   #local: LocalCopy | null = null
   #list: ServerList | null = null
-  #listed: readonly ListedServer[] = []
+  readonly #servers: ListedServers
   #localSinceMs = -Infinity
   settings: ReadSettings = {}
   #unsubscribe: (() => void) | undefined
@@ -72,6 +73,11 @@ export class Database {
       ...shared,
       memory,
       isReady: (peerId) => this.copyAt(peerId)?.ready === true,
+    })
+    this.#servers = new ListedServers({
+      onAdded: (server) => this.#follow(server),
+      onRemoved: ({ address }) => this.handleGone(address),
+      clock: deps.clock,
     })
     this.#waitingWrites = new WaitingWrites({ ...shared, hasWriter: () => this.hasWriter() })
     this.reads = new FreshReads({
@@ -107,18 +113,18 @@ export class Database {
 
   /** The servers to which this node connects itself. It then has no local copy. */
   get listed(): readonly ListedServer[] {
-    return this.#listed
+    return this.#servers.all
   }
 
   listedAt(address: string): ListedServer | undefined {
-    return this.#listed.find((server) => server.address === address)
+    return this.listed.find((server) => server.address === address)
   }
 
   /** The engines of the PostgreSQL servers to which this node connects. */
   get postgresEngines(): PostgresEngine[] {
     const engine = this.#local?.engine
     if (engine?.kind === 'postgres') return [engine as PostgresEngine]
-    return this.#listed.map((server) => server.engine)
+    return this.listed.map((server) => server.engine)
   }
 
   /** Whether PostgreSQL servers have the database, up or not. */
@@ -129,7 +135,7 @@ export class Database {
 
   /** Whether a peer has or had a copy, or this node lists servers. */
   get hasOtherCopies(): boolean {
-    return this.#holders.size + this.#listed.length > 0
+    return this.#holders.size + this.listed.length > 0
   }
 
   /** Whether a copy may pass over some marks of a statement (sql/column-marks.ts). */
@@ -155,7 +161,7 @@ export class Database {
   /** The copy at a node, or the listed server at an address. Null if this node has none. */
   copyAt(peerId: string): Copy | null {
     if (peerId === this.#deps.self.peerId) return this.#local
-    return this.listedAt(peerId) ?? this.#atPeer(peerId)
+    return this.listedAt(peerId) ?? this.#servers.leavingAt(peerId) ?? this.#atPeer(peerId)
   }
 
   /** The kind of the engine at a node; null if it has no copy. */
@@ -226,7 +232,7 @@ export class Database {
         .slice(0, UNREADY_COPIES_ASKED_MAX)
         .map(({ peerId }) => ask(peerId))
       const reasons = Promise.all(asked).then((all) => all.filter((reason) => reason !== null))
-      const ofListed = this.#listed.flatMap(({ address, engine }) => {
+      const ofListed = this.listed.flatMap(({ address, engine }) => {
         const refusal = engine.refusal?.() ?? null
         return refusal === null ? [] : [`${address}: ${refusal.message}`]
       })
@@ -310,7 +316,7 @@ export class Database {
 
   /** The shortest recent round trip to the primary; 0 if it is not known. */
   get roundTripMs(): number {
-    const primary = this.#listed.find(({ isPrimary, ready }) => isPrimary && ready)
+    const primary = this.listed.find(({ isPrimary, ready }) => isPrimary && ready)
     return (primary ?? this.copyAt(this.primary?.peerId ?? ''))?.roundTripMs ?? 0
   }
 
@@ -358,7 +364,7 @@ export class Database {
   /** Whether a write would find a primary now, here or at a peer. */
   hasWriter(): boolean {
     if (this.#local?.role === 'primary' && this.#local.ready) return true
-    if (this.#listed.some(({ role, ready }) => role === 'primary' && ready)) return true
+    if (this.listed.some(({ role, ready }) => role === 'primary' && ready)) return true
     return this.candidates().some(
       (copy) =>
         copy.role === 'primary' &&
@@ -455,7 +461,7 @@ export class Database {
   #answeringPrimary(): string | undefined {
     if (this.cluster !== null) return undefined
     if (this.#local?.ready === true && this.#local.isSource) return this.#deps.self.peerId
-    const listed = this.#listed.find(({ ready, role }) => ready && role === 'primary')
+    const listed = this.listed.find(({ ready, role }) => ready && role === 'primary')
     if (listed !== undefined) return listed.address
     const up = this.candidates().filter(({ ready, member }) => ready && member.state === 'alive')
     const chosen = up.find(
@@ -508,31 +514,31 @@ export class Database {
     const { clock, onChange } = this.#deps
     this.settings = settings
     this.#unsubscribe?.()
-    for (const { address } of this.#listed) this.handleGone(address)
     this.#list = engine instanceof ServerList ? engine : null
-    this.#listed = [...(this.#list?.engines ?? [])].map(
-      (entry) => new ListedServer(...entry, clock),
-    )
+    this.#servers.update(this.#list)
     this.#local = engine === null || this.#list !== null ? null : new LocalCopy(engine)
     this.#localSinceMs = clock.nowMs()
     this.#unsubscribe = engine?.onChange?.(onChange)
     engine?.failover?.followSilence?.((ask) =>
       this.reads.silence.unlessSilent(this.#deps.self.peerId, ask),
     )
-    for (const copy of [this.#local, ...this.#listed]) {
-      copy?.engine.failover?.followPosition((peerId) => this.askPrimaryPosition(peerId))
-      copy?.engine.failover?.followTransactions?.(() => this.#askNextTransaction())
-    }
+    if (this.#local !== null) this.#follow(this.#local)
+  }
+
+  #follow({ engine: { failover } }: LocalCopy): void {
+    failover?.followPosition((peerId) => this.askPrimaryPosition(peerId))
+    failover?.followTransactions?.(() => this.#askNextTransaction())
   }
 
   /** Reads the state of the local copy, and tells its server whether it may write. */
   settle(): void {
     const { self } = this.#deps
-    for (const id of [self.peerId, ...this.#listed.map(({ address }) => address)])
+    this.#servers.update(this.#list)
+    for (const id of [self.peerId, ...this.listed.map(({ address }) => address)])
       this.reads.forget(id)
     // Without its list the database would forget which listed server was its primary.
     const mayOpen = this.#deps.discovers === true && this.#localSinceMs === -Infinity
-    if (!mayOpen) this.#writer.handleListed(this.#listed)
+    if (!mayOpen) this.#writer.handleListed(this.listed)
     this.#writer.handleOffer(self, this.offer)
     this.#writer.settle(this.#local?.engine.failover)
     this.#writer.checkRivals(self, this.offer)

@@ -31,6 +31,7 @@ import { openLatency } from '../mesh/latency/open-latency.ts'
 import { PeerClocks } from '../mesh/peer-clocks.ts'
 import { MemberViews } from '../mesh/member-views.ts'
 import { openDatabases } from '../databases/open-databases.ts'
+import { reloadServers } from './databases/reload-servers.ts'
 import { openDiscovery } from '../databases/discovery/open-discovery.ts'
 import { openReplication } from '../databases/replication/open-replication.ts'
 import { openPolicyChanges } from '../databases/replication/takeover/open-policy-changes.ts'
@@ -185,8 +186,10 @@ export async function startNode(given: NodeOptions, deps: StartDeps): Promise<In
     control.shutdown.onDrain((boundMs) => serverLinks.served.drain(boundMs))
     control.shutdown.onDrain((boundMs) => messages.drain(boundMs))
     control.shutdown.onDrain(() => coordination.retire())
+    const { registry, reloading } = control
+    reloadServers({ options, engines, registry, discovery, reloading, log })
     await control.meshSettings.start()
-    await discovery.start(control.registry)
+    await discovery.start(registry)
     await membership.join()
     await hideFromGit(folder.path, log)
     isStarted = true

@@ -6,6 +6,8 @@ export interface PreparedReload {
   readonly needsRestart?: readonly string[]
   /** Applies what was prepared. Must not fail. */
   apply(): void
+  /** Applies what takes time, after `apply`. `rdb reload` waits for it. Must not fail. */
+  finish?(): Promise<void>
 }
 
 /** The options of a running node, as far as one feature reads them. */

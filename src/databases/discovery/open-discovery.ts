@@ -14,7 +14,7 @@ import type { ReceivedMessage } from '../../mesh/messages/types.ts'
 import { offerIn } from '../copies/remote-copies.ts'
 import type { Databases } from '../databases.ts'
 import type { Engines } from '../local/open-engines.ts'
-import type { DatabasesOptions } from '../options.ts'
+import { ALL_DATABASES, type DatabasesOptions } from '../options.ts'
 import { DatabaseLookup, LOOKUP_TIMEOUT_MS } from './database-lookup.ts'
 import { ServerDatabases, type DiscoveryRegistry } from './server-databases.ts'
 import { DATABASE_TYPE, readFinding, type Finding } from './wire.ts'
@@ -40,6 +40,8 @@ export interface Discovery extends Stoppable {
   readonly lookup: Pick<DatabaseLookup, 'covers' | 'find'>
   /** Serves the server's databases. Call it once all that are named explicitly are registered. */
   start(registry: DiscoveryRegistry): Promise<void>
+  /** Takes a URL of the entry `*` with other hosts. Open databases keep their lists. */
+  change(url: string): Promise<void>
 }
 
 export function openDiscovery(deps: DiscoveryDeps): Discovery {
@@ -90,7 +92,7 @@ export function openDiscovery(deps: DiscoveryDeps): Discovery {
       // The library is large, so load it only when a database needs it.
       const loaded = await import('../../engines/postgres/watch/database-list.ts')
       const watched = { database: entry.name, url: entry.path, watches: engines.watches, log }
-      list = new loaded.DatabaseList(watched, target, () => background(own.refresh()))
+      list = new loaded.DatabaseList(watched, clock, () => background(own.refresh()))
       const onListed = (system: string): void => {
         announce(system)
         databases.handleListed(system)
@@ -105,9 +107,13 @@ export function openDiscovery(deps: DiscoveryDeps): Discovery {
         log,
       })
       discovered = registry.discovered
-      await list.start()
+      await list.change(target)
       started.resolve(own)
       await waitAtMost(clock, START_WAIT_MS, own.refresh())
+    },
+    change: async (url) => {
+      await (await started.promise)?.setUrl(url)
+      await list?.change(parseConnectionTarget(ALL_DATABASES, url))
     },
     stop: async () => {
       started.resolve(null)

@@ -50,9 +50,17 @@ export class ServerDatabases {
   readonly #changing = new Map<string, Promise<void>>()
   /** The databases of the last listing that the log has named as not served. */
   #reported: ReadonlySet<string> = new Set()
+  #url: string
 
   constructor(deps: ServerDatabasesDeps) {
     this.#deps = deps
+    this.#url = deps.entry.path
+  }
+
+  /** Resolves once no database opens with the former URL. */
+  async setUrl(url: string): Promise<void> {
+    this.#url = url
+    await Promise.all(this.#changing.values())
   }
 
   /** Compares all databases with the server's. */
@@ -106,7 +114,7 @@ export class ServerDatabases {
     if (registry.isFull) return 'surplus'
     this.#change(
       name,
-      registry.addDiscovered({ ...entry, name, path: withDatabase(entry.path, name) }),
+      registry.addDiscovered({ ...entry, name, path: withDatabase(this.#url, name) }),
     )
     return null
   }

@@ -34,6 +34,7 @@ const headStartMs = 1_000
 export interface EnginesDeps extends PlaneDeps {
   readonly options: DatabasesOptions & {
     readonly inFlightMax: number
+    readonly drainMs: number
     readonly transactionsMax: number
   }
   /** Databases with custom engines, supplied by the program that runs the node. */
@@ -127,7 +128,9 @@ async function openDatabase(
   if (isUrl(path)) {
     // The library is large, so load it only when a database needs it.
     const { openUrl } = await import('../../engines/postgres/open-postgres.ts')
-    return await openUrl({ database: name, url: path, writers: database.writers, watches, log })
+    const { writers } = database
+    const { drainMs } = deps.options
+    return await openUrl({ database: name, url: path, writers, watches, drainMs, clock, log })
   }
   const replicaDeps: ReplicaDeps = {
     database: name,

@@ -2,6 +2,7 @@
 import type { Log } from '../../base/log.ts'
 import type { Access, FailoverServer, QueryEngine } from '../engine.ts'
 import type { RoleLogin } from './connections/role-login.ts'
+import type { ServerMember } from './list/server-set.ts'
 import type { LinkReceiver, ServerLink } from './links/server-link.ts'
 import type { StatementKind } from './statements/statement-kinds.ts'
 import type { WorkerStatements } from './statements/worker-statements.ts'
@@ -29,7 +30,7 @@ export interface ServerRole {
   readonly isOtherRole: boolean
 }
 
-export interface PostgresEngine extends QueryEngine {
+export interface PostgresEngine extends QueryEngine, Omit<ServerMember, 'close'> {
   readonly kind: 'postgres'
   onChange(listener: () => void): () => void
   readonly failover: FailoverServer

@@ -1,4 +1,5 @@
 /** Opens a database of a PostgreSQL server. */
+import type { Clock } from '../../base/time/clock.ts'
 import {
   parseConnectionTarget,
   splitTarget,
@@ -18,16 +19,34 @@ export async function openPostgres(options: PostgresOptions): Promise<PostgresEn
 }
 
 /** Opens one engine as `openPostgres` does, or with `servers=all` one for each host. */
-export async function openUrl(options: PostgresOptions): Promise<PostgresEngine | ServerList> {
+export async function openUrl(
+  options: PostgresOptions & { readonly drainMs: number; readonly clock: Clock },
+): Promise<PostgresEngine | ServerList> {
   const target = targetOf(options)
   if (target.servers === undefined) return await openEngine(options, target)
-  const opened = [...splitTarget(target)].map(async ([address, one]) => {
-    const engine = await openEngine(options, one)
-    // The first query on a connection is slow, and would make the server seem far away.
-    await engine.ping()
-    return [address, engine] as const
+  const { database, url, drainMs, clock, log } = options
+  const list = new ServerList(database, {
+    resolve: (all) => Promise.resolve(splitTarget(all)),
+    open: async (one) => {
+      const engine = await openEngine(options, one)
+      // The first query on a connection is slow, and would make the server seem far away.
+      await engine.ping()
+      return engine
+    },
+    onClosed: (server, wasIdle) => {
+      const message = `The server ${server} of ${database} is no longer used`
+      if (wasIdle) log.info({ database, server }, `${message}.`)
+      else
+        log.warn(
+          { database, server },
+          `${message}. Its last sessions outlasted --drain, and were cut off.`,
+        )
+    },
+    drainMs,
+    clock,
   })
-  return new ServerList(options.database, new Map(await Promise.all(opened)))
+  await list.change(url)
+  return list
 }
 
 /** Parses the URL, and warns of parameters that do less than they seem to. */

@@ -60,6 +60,7 @@ export class Engine implements PostgresEngine {
   readonly kind = 'postgres'
   readonly database: string
   readonly hasServerRoles: boolean
+  isLeaving = false
   readonly #log: Log
   readonly #target: ConnectionTarget
   readonly #pool: ClientPool
@@ -302,6 +303,11 @@ export class Engine implements PostgresEngine {
     for (const pool of this.#pools) pool.closeIdle()
   }
 
+  drain(): boolean {
+    this.vacate()
+    return [...this.#pools].every(({ isUnused }) => isUnused)
+  }
+
   async classify(sql: string): Promise<Access> {
     return (await this.#classifier.inspect(sql)).access
   }
@@ -370,6 +376,7 @@ export class Engine implements PostgresEngine {
             this.#timelines.acquire(reader?.pool ?? this.#pool, signal, access, use),
           mayServe: (on) =>
             this.isReady() &&
+            !this.isLeaving &&
             (access === 'read' || this.role === 'primary') &&
             this.#timelines.isChecked(on, access),
         },
@@ -464,6 +471,7 @@ export class Engine implements PostgresEngine {
     await Promise.all([...this.#pools].map((pool) => pool.close()))
     await this.#watch.close()
     this.#classifier.close()
-    this.#log.info({ database: this.database }, `Database ${this.database} is closed.`)
+    if (!this.isLeaving)
+      this.#log.info({ database: this.database }, `Database ${this.database} is closed.`)
   }
 }

@@ -4,17 +4,41 @@
  */
 import { notStarted, type MeshError } from '../../base/errors.ts'
 import type { Access, DatabaseRole, QueryEngine } from '../engine.ts'
+import { parseConnectionTarget } from './connections/connection-target.ts'
 import type { PostgresEngine } from './engine-options.ts'
+import { ServerSet, type ServerSetDeps } from './list/server-set.ts'
 
 export class ServerList implements QueryEngine {
   readonly kind = 'postgres'
   readonly database: string
-  /** The engines by `host:port`, in the order of the URL. Never empty. */
-  readonly engines: ReadonlyMap<string, PostgresEngine>
+  readonly servers: ServerSet<PostgresEngine>
+  readonly #listeners = new Set<() => void>()
 
-  constructor(database: string, engines: ReadonlyMap<string, PostgresEngine>) {
+  /** Call `change` before any other use. */
+  constructor(database: string, deps: ServerSetDeps<PostgresEngine>) {
+    const onChange = (): void => {
+      for (const listener of this.#listeners) listener()
+    }
     this.database = database
-    this.engines = engines
+    this.servers = new ServerSet({
+      ...deps,
+      onChange,
+      open: async (target) => {
+        const engine = await deps.open(target)
+        engine.onChange(onChange)
+        return engine
+      },
+    })
+  }
+
+  /** The engines by `host:port`, in the order of the URL. Never empty. */
+  get engines(): ReadonlyMap<string, PostgresEngine> {
+    return this.servers.members
+  }
+
+  /** Takes the hosts of the URL. Servers that stay keep their engines. */
+  change(url: string): Promise<void> {
+    return this.servers.change(parseConnectionTarget(this.database, url))
   }
 
   /** The engine to ask about the catalog: the primary's, or else one whose server answers. */
@@ -37,9 +61,9 @@ export class ServerList implements QueryEngine {
   }
 
   onChange(listener: () => void): () => void {
-    const subscriptions = [...this.engines.values()].map((engine) => engine.onChange(listener))
+    this.#listeners.add(listener)
     return () => {
-      for (const unsubscribe of subscriptions) unsubscribe()
+      this.#listeners.delete(listener)
     }
   }
 
@@ -54,7 +78,7 @@ export class ServerList implements QueryEngine {
   }
 
   async close(): Promise<void> {
-    await Promise.all([...this.engines.values()].map((engine) => engine.close()))
+    await this.servers.close()
   }
 }
 

@@ -16,7 +16,10 @@ import type { NodeConfiguration, NodeOptions, OwnOptions } from '../config/optio
 import type { PreparedReload } from '../../base/options/reload.ts'
 
 /** Checks new options for one component. @throws MeshError, which rejects the whole reload */
-export type PrepareReload = (options: NodeOptions) => Promise<PreparedReload> | PreparedReload
+export type PrepareReload = (
+  options: NodeOptions,
+  values: ValuesByKey,
+) => Promise<PreparedReload> | PreparedReload
 
 export interface ReloadingDeps {
   readonly own: OwnOptions
@@ -52,6 +55,11 @@ export class Reloading {
   /** State at this node of each mesh-wide setting, by key, except those of databases. */
   get settingStates(): ReadonlyMap<string, SettingState> {
     return this.#inForce.states
+  }
+
+  /** The value of an option that the running node uses. */
+  inUse(key: string): unknown {
+    return this.#inUse.get(key)
   }
 
   add(keys: readonly string[], prepare: PrepareReload): void {
@@ -126,7 +134,7 @@ export class Reloading {
     const { options, values } = this.#inForce
     const prepared: PreparedReload[] = []
     for (const { keys, prepare } of this.#handlers)
-      if (keys.some((key) => changed.includes(key))) prepared.push(await prepare(options))
+      if (keys.some((key) => changed.includes(key))) prepared.push(await prepare(options, values))
     for (const { apply } of prepared) apply()
     for (const key of changed) this.#inUse.set(key, values[key])
   }
@@ -135,7 +143,8 @@ export class Reloading {
     const next = this.#configuration?.reread() ?? this.#own
     const inForce = withMeshSettings(next, this.#settings)
     const prepared: PreparedReload[] = []
-    for (const { prepare } of this.#handlers) prepared.push(await prepare(inForce.options))
+    for (const { prepare } of this.#handlers)
+      prepared.push(await prepare(inForce.options, inForce.values))
 
     const different = differences(this.#inUse, inForce.values)
     const onlyAtStart = new Set(prepared.flatMap(({ needsRestart = [] }) => needsRestart))
@@ -146,6 +155,7 @@ export class Reloading {
     for (const key of applied) this.#inUse.set(key, inForce.values[key])
     this.#own = next
     this.#inForce = inForce
+    for (const one of prepared) await one.finish?.()
 
     const report: ReloadReport = {
       changed: unique([...applied, ...prepared.flatMap(({ changed = [] }) => changed)]),

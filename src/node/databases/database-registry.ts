@@ -9,6 +9,7 @@ import { MeshError } from '../../base/errors.ts'
 import { type Clock, waitAtMost } from '../../base/time/clock.ts'
 import type { Log } from '../../base/log.ts'
 import type { QueryEngine } from '../../engines/engine.ts'
+import { ServerList } from '../../engines/postgres/server-list.ts'
 import type { DatabaseEntry, RegistryProgress, RegistryView } from './views.ts'
 import type { DatabaseView } from '../../databases/views.ts'
 import { openInTime, REGISTER_OPEN_TIMEOUT_MS } from '../../databases/local/opening.ts'
@@ -130,6 +131,15 @@ export class DatabaseRegistry {
     } finally {
       this.#opening.delete(database.name)
     }
+  }
+
+  /** Gives a database with `servers=all` the hosts of another URL. */
+  async changeServers(name: string, url: string): Promise<void> {
+    const database = this.#databases.get(name)
+    const list = this.#deps.engines.get(name)
+    if (database === undefined || !(list instanceof ServerList)) return
+    this.#databases.set(name, { ...database, path: url })
+    await list.change(url)
   }
 
   async removeDiscovered(name: string): Promise<void> {
@@ -329,7 +339,10 @@ export class DatabaseRegistry {
         'ERR_DATABASE_IN_USE',
         `this node already serves ${name}${path === '' ? '' : `, from ${path}`}`,
         {
-          nextStep: `Choose another name, or remove the current one first: rdb db:unregister ${name}`,
+          nextStep:
+            engines.get(name) instanceof ServerList
+              ? 'To change its servers, edit its URL in the configuration file, and run rdb reload.'
+              : `Choose another name, or remove the current one first: rdb db:unregister ${name}`,
           details: { database: name },
         },
       )
@@ -454,7 +467,8 @@ export class DatabaseRegistry {
 
 function fixedEntryError(): MeshError {
   return new MeshError('ERR_OPTION_INVALID', 'the entry * cannot change while the node runs', {
-    nextStep: 'Change --db or the configuration file, and restart the node.',
+    nextStep:
+      'Change --db or the configuration file, and restart the node. For other hosts with servers=all, rdb reload is enough.',
   })
 }
 

@@ -9,7 +9,12 @@ import type { ConnectionParameters } from '../target/connection-uri.ts'
 import { directSocket } from '../../../base/streams/direct-socket.ts'
 import { parametersOf } from '../target/connection-parameters.ts'
 import type { SessionAttributes } from '../target/parameter-names.ts'
-import { addressOf, endpointsOf, type ServerEndpoint } from '../target/server-addresses.ts'
+import {
+  addressOf,
+  endpointsOf,
+  renewedTls,
+  type ServerEndpoint,
+} from '../target/server-addresses.ts'
 import { guardLogin, keepServerName } from './connection-guard.ts'
 import type { ConnectionTarget, FoundServer } from './connection-target.ts'
 import { readPassFile } from './pass-file.ts'
@@ -53,8 +58,9 @@ export function clientConfig(
   found: FoundServer | null = target.choice.found,
 ): MeshClientConfig {
   const parameters = parametersOf(target)
-  const { host, address, port, tls } =
-    found?.endpoint ?? (endpointsOf(parameters)[0] as ServerEndpoint)
+  const endpoint = found?.endpoint ?? (endpointsOf(parameters)[0] as ServerEndpoint)
+  const { host, address, port } = endpoint
+  const tls = renewedTls(endpoint, parameters)
   const user = parameters['user'] ?? systemUserName()
   const database = parameters['dbname'] ?? user
   const binding = parameters['channel_binding']
@@ -97,13 +103,18 @@ export function sessionConfig(target: ConnectionTarget): MeshClientConfig {
 /** Configures a client for a role. It gets none of the node's secrets: no password, no key. */
 export function roleConfig(target: ConnectionTarget, role: RoleLogin): MeshClientConfig {
   const config = sessionConfig(target)
-  const { tls } = config.found.endpoint
+  const { ssl } = config
   return {
     ...config,
     user: role.user,
     password: () => passwordOf(role),
     keys: role.keys,
-    ssl: tls === null ? false : { ...tls, cert: undefined, key: undefined, passphrase: undefined },
+    ssl: typeof ssl === 'object' && {
+      ...ssl,
+      cert: undefined,
+      key: undefined,
+      passphrase: undefined,
+    },
   }
 }
 

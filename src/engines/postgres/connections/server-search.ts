@@ -42,7 +42,8 @@ export interface ServerSearchDeps {
   readonly answerTimeoutMs: number
   readonly onUnfit: (error: unknown) => void
   readonly random: () => number
-  readonly log: Log
+  /** Null for a probe, which would repeat the warnings of the watch. */
+  readonly log: Log | null
 }
 
 /** One connection of the watch. */
@@ -103,7 +104,7 @@ export class ServerSearch implements WatchClient {
       await checkRole(client.ask, wanted)
       const differences = await checkSettings(client.ask, parametersOf(target))
       if (differences.length > 0)
-        this.#deps.log.warn(
+        this.#deps.log?.warn(
           { server: target.shown },
           `The startup options do not reach ${target.shown}, where ${differences.join(', and ')}. Set the values for the node's role with ALTER ROLE.`,
         )

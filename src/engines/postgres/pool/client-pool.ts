@@ -110,6 +110,10 @@ export class ClientPool implements BudgetMember {
     return [...this.#open.values(), ...this.#closing.keys()]
   }
 
+  get isUnused(): boolean {
+    return this.#open.size + this.#connecting.size + this.#waits.size === 0
+  }
+
   usesLimit(limit: Limit): boolean {
     return this.limits.groups.some(({ group }) => group.limits.includes(limit))
   }

@@ -5,7 +5,7 @@
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { isIP } from 'node:net'
 import { join } from 'node:path'
-import type { ConnectionOptions } from 'node:tls'
+import { createSecureContext, type ConnectionOptions } from 'node:tls'
 import { MeshError } from '../../../base/errors.ts'
 import type { ConnectionParameters } from './connection-uri.ts'
 import { TLS_VERSIONS, type SslMode } from './parameter-names.ts'
@@ -85,6 +85,30 @@ export function endpointsOf(parameters: ConnectionParameters): ServerEndpoint[] 
       tls: kind === null ? null : tlsOptions(parameters, mode, endpoint.host),
     }))
   })
+}
+
+const lastUsable = new WeakMap<ServerEndpoint, ConnectionOptions>()
+
+/** Reads the TLS files of an endpoint again, so that renewed ones count for a new connection. */
+export function renewedTls(
+  endpoint: ServerEndpoint,
+  parameters: ConnectionParameters,
+): ConnectionOptions | null {
+  const last = lastUsable.get(endpoint) ?? endpoint.tls
+  if (last === null) return null
+  try {
+    const tls = tlsOptions(parameters, parameters['sslmode'] as SslMode, endpoint.host)
+    const files = ['ca', 'cert', 'key', 'crl'] as const
+    // A default file that has gone must not switch its check off.
+    if (files.some((name) => (last[name]?.length ?? 0) > 0 && (tls[name]?.length ?? 0) === 0))
+      return last
+    if (tls.cert !== last.cert || tls.key !== last.key) createSecureContext(tls)
+    lastUsable.set(endpoint, tls)
+    return tls
+  } catch {
+    // During a renewal a file may be missing, or the key may not fit the certificate yet.
+    return last
+  }
 }
 
 function tlsOptions(

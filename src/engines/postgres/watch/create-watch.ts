@@ -4,9 +4,9 @@ import { clientConfig, MeshClient } from '../connections/mesh-client.ts'
 import { ServerSearch } from '../connections/server-search.ts'
 import type { PostgresOptions } from '../engine-options.ts'
 import { ServerWatch, type WatchOwner } from '../server-watch.ts'
+import { ANSWER_TIMEOUT_MS } from './probe.ts'
 
 const POLL_INTERVAL_MS = 1_000
-const ANSWER_TIMEOUT_MS = 5_000
 
 export function createWatch(
   { database, watches, log, pollIntervalMs = POLL_INTERVAL_MS }: PostgresOptions,

@@ -1,6 +1,8 @@
 /** Asks the server of a URL which databases it has. With `servers=all`, the primary answers. */
+import type { Clock } from '../../../base/time/clock.ts'
 import { splitTarget, type ConnectionTarget } from '../connections/connection-target.ts'
 import type { PostgresOptions } from '../engine-options.ts'
+import { ServerSet } from '../list/server-set.ts'
 import type { ServerWatch } from '../server-watch.ts'
 import { createWatch } from './create-watch.ts'
 
@@ -20,12 +22,11 @@ export interface Listing {
 }
 
 export class DatabaseList {
-  readonly #watches: readonly ServerWatch[]
+  readonly #servers: ServerSet<ServerWatch>
 
   /** `onPoll` is called each time that a server which answers for the list has been polled. */
-  constructor(options: PostgresOptions, target: ConnectionTarget, onPoll: () => void) {
-    const targets = target.servers === undefined ? [target] : [...splitTarget(target).values()]
-    this.#watches = targets.map((one) => {
+  constructor(options: PostgresOptions, clock: Clock, onPoll: () => void) {
+    const open = async (one: ConnectionTarget): Promise<ServerWatch> => {
       const watch: ServerWatch = createWatch(options, one, {
         isHome: true,
         primaryPosition: () => Promise.resolve(null),
@@ -35,13 +36,25 @@ export class DatabaseList {
           if (this.#sources()[0] === watch) onPoll()
         },
       })
+      await watch.start()
       return watch
+    }
+    this.#servers = new ServerSet({
+      resolve: (all) =>
+        Promise.resolve(all.servers ? splitTarget(all) : new Map([[all.shown, all]])),
+      open,
+      drainMs: 0,
+      clock,
     })
   }
 
-  /** Resolves after the first login, whether or not it succeeded. */
-  async start(): Promise<void> {
-    await Promise.all(this.#watches.map((watch) => watch.start()))
+  get #watches(): ServerWatch[] {
+    return [...this.#servers.members.values()]
+  }
+
+  /** Sets the servers. Resolves after their first logins, whether or not these succeeded. */
+  change(target: ConnectionTarget): Promise<void> {
+    return this.#servers.change(target)
   }
 
   /** Lists all databases, or only the one with this name. Null if the server does not answer. */
@@ -73,7 +86,7 @@ export class DatabaseList {
   }
 
   async close(): Promise<void> {
-    await Promise.all(this.#watches.map((watch) => watch.close()))
+    await this.#servers.close()
   }
 }
 

@@ -1,6 +1,16 @@
-import { describe, expect, it } from 'vitest'
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { describe, expect, it, onTestFinished } from 'vitest'
+import { parseConnectionTarget } from '../../../../../src/engines/postgres/connections/connection-target.ts'
+import { clientConfig } from '../../../../../src/engines/postgres/connections/mesh-client.ts'
 import { endpointsOf } from '../../../../../src/engines/postgres/target/server-addresses.ts'
 import { serviceIn } from '../../../../../src/engines/postgres/target/service-file.ts'
+import {
+  CERTIFICATE,
+  CERTIFICATE_KEY,
+  EXPIRED_CERTIFICATE,
+} from '../../../../integration/servers/loopback-certificate.ts'
 
 describe('the endpoints of a PostgreSQL server', () => {
   const ways = (parameters: Record<string, string>): unknown[] =>
@@ -31,6 +41,22 @@ describe('the endpoints of a PostgreSQL server', () => {
     ])
     expect(() => ways({ host: 'a,/run', requirepeer: 'postgres' })).toThrow('requirepeer')
     expect(ways({ host: 'a', requirepeer: 'postgres' })).toHaveLength(2)
+  })
+
+  it('take renewed files for the next connection, once these are usable', () => {
+    const folder = mkdtempSync(join(tmpdir(), 'mesh-tls-'))
+    onTestFinished(() => rmSync(folder, { recursive: true }))
+    const [cert, key] = [join(folder, 'cert'), join(folder, 'key')]
+    writeFileSync(cert, EXPIRED_CERTIFICATE)
+    writeFileSync(key, CERTIFICATE_KEY)
+    const files = `sslrootcert=${cert}&sslcert=${cert}&sslkey=${key}`
+    const target = parseConnectionTarget('d', `postgres://db/d?sslmode=verify-full&${files}`)
+    const { found } = clientConfig(target)
+    const renewed = { ca: CERTIFICATE, cert: CERTIFICATE, key: CERTIFICATE_KEY }
+    writeFileSync(cert, CERTIFICATE)
+    expect(clientConfig(target, found).ssl).toMatchObject(renewed)
+    writeFileSync(key, CERTIFICATE_KEY.slice(0, 80))
+    expect(clientConfig(target, found).ssl).toMatchObject(renewed)
   })
 
   it('prove themselves as sslmode says', () => {

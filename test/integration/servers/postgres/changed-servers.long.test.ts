@@ -1,0 +1,114 @@
+/** The servers of a running node change: by a reload, behind their names, or by a rebuild. */
+import { writeFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import pg from 'pg'
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
+import { freePort } from '../../../support/processes/free-port.ts'
+import { type NodeProcess, TestMesh, until } from '../../../support/processes/nodes.ts'
+import { postgresBin, TestServer } from '../../../support/processes/postgres.ts'
+
+type Place = Pick<TestServer, 'port'>
+
+const at = ({ port }: Place): string => `127.0.0.1:${port}`
+const USERS = "SELECT pid FROM pg_stat_activity WHERE usename IN ('node', 'app')"
+
+describe.skipIf(postgresBin === null)('a list of servers that changes', () => {
+  let primary: TestServer
+  let first: TestServer
+  let second: TestServer
+  let mesh: TestMesh
+  let app: NodeProcess
+
+  const configure = (...servers: Place[]): Promise<void> => {
+    const url = `postgres://node@${servers.map(at).join()}/postgres?servers=all`
+    const text = `databases:\n  shop: ${url}\n  '*': ${url}&roles=server\n`
+    return writeFile(join(mesh.folder, 'app.yaml'), text)
+  }
+  const reload = async (...servers: Place[]): Promise<string> => {
+    await configure(...servers)
+    const { stdout, stderr } = await app.rdb(['reload'])
+    return stdout + stderr
+  }
+  const listed = async (database: string): Promise<string[]> =>
+    (await app.nodes(database)).nodes.map(({ name }) => name)
+  const connect = async (database: string): Promise<pg.Client> => {
+    const address = await until('the port', async () => (await app.status()).postgres)
+    const user = database === 'shop' ? 'node' : 'app:pw'
+    const client = new pg.Client(`postgres://${user}@${address}/${database}`)
+    await client.connect()
+    onTestFinished(() => client.end())
+    return client
+  }
+  /** Returns a client with an open transaction at the replica. */
+  const readAt = (replica: TestServer, database: string): Promise<pg.Client> =>
+    until('a transaction at the replica', async () => {
+      const client = await connect(database)
+      await client.query('BEGIN READ ONLY')
+      await client.query(`SELECT * FROM notes AS at_${database}`)
+      if ((await replica.sql(`${USERS} AND query LIKE '%at_${database}'`)) !== '') return client
+      await client.query('COMMIT')
+      return null
+    })
+
+  beforeAll(async () => {
+    primary = await TestServer.create()
+    await primary.sql(`CREATE ROLE node LOGIN SUPERUSER; CREATE ROLE app LOGIN PASSWORD 'pw';
+      CREATE TABLE notes (id int); GRANT ALL ON notes TO app`)
+    await primary.sql('CREATE DATABASE provider')
+    await primary.allow([
+      'host provider all 127.0.0.1/32 reject',
+      'host all app 127.0.0.1/32 scram-sha-256',
+      'host all,replication all 127.0.0.1/32 trust',
+    ])
+    first = await TestServer.replicaOf(primary)
+    second = await TestServer.replicaOf(primary)
+    mesh = await TestMesh.create()
+    await configure(primary, first)
+    app = await mesh.start('app', {
+      args: ['--postgres-listen', '127.0.0.1:0', '--drain', '60s'],
+      databaseArgs: ['--config', join(mesh.folder, 'app.yaml')],
+    })
+    await app.ready()
+  })
+  afterAll(async () => {
+    await mesh.stop()
+    await Promise.all([primary, first, second].map((server) => server.remove()))
+  })
+
+  it('lets a removed server finish its transactions, and keeps the other connections', async () => {
+    const readers = [await readAt(first, 'shop'), await readAt(first, 'postgres')]
+    const pinned = await connect('shop')
+    await pinned.query('CREATE TEMP TABLE own ()')
+    expect(await reload(primary, second)).toBe('Applied: databases.\n')
+    for (const database of ['shop', 'postgres'])
+      expect(await listed(database)).toEqual([primary, second].map(at))
+    await pinned.query('INSERT INTO notes VALUES (1)')
+    for (const reader of readers) {
+      expect((await reader.query('SELECT * FROM notes')).rowCount).toBe(1)
+      await reader.query('COMMIT')
+      await reader.query('BEGIN READ ONLY')
+      await reader.query('SELECT * FROM notes')
+    }
+    await expect.poll(() => first.sql(USERS)).toBe('')
+    for (const reader of readers) await reader.query('COMMIT')
+    await pinned.query('SELECT * FROM own')
+  })
+
+  it('takes a server back, also for a new database', async () => {
+    await reload(primary, second, first)
+    await readAt(first, 'shop')
+    await primary.sql('CREATE DATABASE later')
+    await connect('later')
+    expect(await listed('later')).toEqual([primary, second, first].map(at))
+  })
+
+  it('refuses a wrong list, and keeps the old one', async () => {
+    const foreign = await TestServer.create()
+    onTestFinished(() => foreign.remove())
+    await foreign.sql('CREATE ROLE node LOGIN SUPERUSER')
+    expect(await reload(primary, { port: await freePort() })).toContain('ECONNREFUSED')
+    expect(await reload(primary, foreign)).toContain('another database system')
+    expect(await reload(first, second)).toContain('Switch over')
+    expect(await listed('shop')).toEqual([primary, second, first].map(at))
+  })
+})
