@@ -527,6 +527,7 @@ export class Database {
 
   #follow({ engine: { failover } }: LocalCopy): void {
     failover?.followPosition((peerId) => this.askPrimaryPosition(peerId))
+    failover?.followWriter?.(() => this.hasWriter())
     failover?.followTransactions?.(() => this.#askNextTransaction())
   }
 

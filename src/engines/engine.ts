@@ -105,6 +105,8 @@ export interface FailoverServer {
   followTransactions?(ask: () => Promise<string | null>): void
   /** `unlessSilent` ends the wait for a replica's answer with null if that has stalled. */
   followSilence?(unlessSilent: UnlessSilent): void
+  /** `hasWriter` tells whether any server takes the writes of the database. */
+  followWriter?(hasWriter: () => boolean): void
   handlePrimary(state: PrimaryState): void
   /** `ask` finds a recent position of the primary in use, or the present one at a given node. */
   followPosition(ask: (peerId?: string) => Promise<AskedPosition | null>): void
@@ -139,6 +141,8 @@ export interface QueryEngine {
    */
   readonly isStrict?: ((table: string | null) => boolean) | undefined
   isReady(): boolean
+  /** Whether the engine is not ready because its server refuses the login. */
+  readonly refusesLogin?: boolean
   /**
    * Why `isReady()` is false, such as a wrong password of a database server.
    * Null while it is ready, or when the reason is unknown.

@@ -104,6 +104,7 @@ export function openDiscovery(deps: DiscoveryDeps): Discovery {
         list,
         registry,
         onListed,
+        clock,
         log,
       })
       discovered = registry.discovered

@@ -10,6 +10,7 @@ import type { PostgresEngine } from '../../engines/postgres/engine-options.ts'
 import { isActive } from '../../mesh/membership/core/members/member-table.ts'
 import type { RemoteCopy } from '../copies/remote-copies.ts'
 import { LocalCopy } from '../local/local-copy.ts'
+import type { ListedState } from '../writer/core/listed-evidence.ts'
 
 /** Timeout for a server that neither confirms nor denies a position. */
 const ANSWER_MS = 1_000
@@ -23,6 +24,16 @@ export class ListedServer extends LocalCopy<PostgresEngine> {
     super(engine)
     this.address = address
     this.#clock = clock
+  }
+
+  get state(): ListedState {
+    const { failover, watch } = this.engine
+    return {
+      peerId: this.address,
+      server: failover.report(),
+      isStopped: watch.state.isStopped === true,
+      wal: watch.wal,
+    }
   }
 
   override get roundTripMs(): number | null {

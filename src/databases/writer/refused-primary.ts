@@ -24,6 +24,7 @@ export function describeUnusedSource(
     'other-system': `it is another database of that name than the one at ${name}`,
     'other-cluster': 'PostgreSQL servers serve the database of that name',
     outdated: 'a member has seen a newer source',
+    behind: 'another copy has commits that it lacks',
     undecided: 'another copy claims to be the source, too',
   }
   const nextStep =
@@ -71,6 +72,12 @@ export function describeRefusal(
         reason:
           'several listed servers answer as primary, and this node has not seen which came last',
         nextStep: `Stop the one that lacks the latest writes. ${choose}`,
+      }
+    case 'behind':
+      return {
+        refusal,
+        reason: 'a replica has commits that it lacks, so it may be an empty or restored server',
+        nextStep: `Promote that replica, or stop it to give up those commits. ${choose}`,
       }
     case 'twin':
       return {

@@ -166,16 +166,24 @@ export class Writer {
 
   /** Takes the present state of the listed servers. Call `settle` afterwards. */
   handleListed(listed: readonly ListedServer[]): void {
+    const { memory } = this.#choice
+    const known =
+      memory === null ? [] : [memory.inUse, ...memory.replicas].map(({ peerId }) => peerId)
+    const isContinued =
+      (this.#listed.length > 0 && listed.length > 0) ||
+      listed.some(({ address }) => known.includes(address))
+    for (const { address } of this.#listed)
+      if (!this.#servers.has(address)) this.#announced.delete(address)
     this.#listed = listed
-    const chosen = this.inUse?.peerId ?? ''
-    // The operator has taken the chosen server off the list.
-    if (isListed(chosen) && !listed.some(({ address }) => address === chosen)) {
+    // The operator has given the name to other servers.
+    if (isListed(this.inUse?.peerId ?? '') && !isContinued) {
       const { promotion } = this.#choice
       this.#choice = new PrimaryChoice(this.#deps.self.peerId)
       if (promotion !== null) this.handlePromotion(promotion)
       for (const peerId of this.#announced.keys()) this.#hear(peerId)
       if (this.#hasJoined) this.handleJoined()
     }
+    if (listed.length > 0) this.#choice.handleListed(listed.map(({ state }) => state))
     for (const server of listed)
       this.handleOffer({ peerId: server.address, name: server.address }, server.offer(null))
     if (listed.length > 0) this.#choice.chooseAmongListed(this.#wallMs)

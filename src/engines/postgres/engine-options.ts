@@ -4,6 +4,7 @@ import type { Access, FailoverServer, QueryEngine } from '../engine.ts'
 import type { RoleLogin } from './connections/role-login.ts'
 import type { ServerMember } from './list/server-set.ts'
 import type { LinkReceiver, ServerLink } from './links/server-link.ts'
+import type { ServerWatch } from './server-watch.ts'
 import type { StatementKind } from './statements/statement-kinds.ts'
 import type { WorkerStatements } from './statements/worker-statements.ts'
 import { type PoolView } from './pool/pool-view.ts'
@@ -34,6 +35,7 @@ export interface PostgresEngine extends QueryEngine, Omit<ServerMember, 'close'>
   readonly kind: 'postgres'
   onChange(listener: () => void): () => void
   readonly failover: FailoverServer
+  readonly watch: Pick<ServerWatch, 'state' | 'wal' | 'poll'>
   lagMs(): number | null
   /** The shortest recent round trip to the server; null before its first answer. */
   readonly roundTripMs: number | null

@@ -20,6 +20,7 @@ export class PostgresFailover implements FailoverServer {
   #askPosition: (peerId?: string) => Promise<AskedPosition | null> = () => Promise.resolve(null)
   askNextTransaction: () => Promise<string | null> = () => Promise.resolve(null)
   unlessSilent: UnlessSilent = (ask) => ask()
+  hasWriter: () => boolean = () => true
   readonly history = new HistoryCheck({
     watch: () => this.#watch(),
     writers: () => this.#primary.writers ?? [],
@@ -85,6 +86,10 @@ export class PostgresFailover implements FailoverServer {
     if (report === null || this.role !== 'primary') return null
     const id = (await this.#watch().queryServer(NEXT_TRANSACTION_QUERY, []))?.[0]?.[0]
     return typeof id === 'string' ? writePosition({ ...report, lsn: BigInt(id) }) : null
+  }
+
+  followWriter(hasWriter: () => boolean): void {
+    this.hasWriter = hasWriter
   }
 
   followTransactions(ask: () => Promise<string | null>): void {

@@ -1,11 +1,8 @@
 /** Opens a database of a PostgreSQL server. */
 import type { Clock } from '../../base/time/clock.ts'
-import {
-  parseConnectionTarget,
-  splitTarget,
-  type ConnectionTarget,
-} from './connections/connection-target.ts'
+import { parseConnectionTarget, type ConnectionTarget } from './connections/connection-target.ts'
 import type { PostgresEngine, PostgresOptions } from './engine-options.ts'
+import { resolveServers } from './list/resolve-servers.ts'
 import { Engine } from './postgres-engine.ts'
 import { ServerList } from './server-list.ts'
 
@@ -26,7 +23,7 @@ export async function openUrl(
   if (target.servers === undefined) return await openEngine(options, target)
   const { database, url, drainMs, clock, log } = options
   const list = new ServerList(database, {
-    resolve: (all) => Promise.resolve(splitTarget(all)),
+    resolve: (all) => resolveServers(all, options),
     open: async (one) => {
       const engine = await openEngine(options, one)
       // The first query on a connection is slow, and would make the server seem far away.
@@ -46,6 +43,9 @@ export async function openUrl(
     clock,
   })
   await list.change(url)
+  // Only a position that is read after those of the replicas shows that a primary is behind them.
+  const primaries = [...list.engines.values()].filter(({ role }) => role === 'primary')
+  await Promise.all(primaries.map(({ watch }) => watch.poll()))
   return list
 }
 

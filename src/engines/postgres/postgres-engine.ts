@@ -32,7 +32,13 @@ import { Reads, type FailedRequest, type ReadsDeps } from './reads.ts'
 import { ServerRowsHeaders } from './results/server-rows-result.ts'
 import { RunResults } from './results/run-results.ts'
 import { TypeCatalog } from './results/type-catalog.ts'
-import { isConnectionLost, isMisjudged, meshErrorOf, unreachableError } from './server-error.ts'
+import {
+  isConnectionLost,
+  isMisjudged,
+  meshErrorOf,
+  refusesLogin,
+  unreachableError,
+} from './server-error.ts'
 import { ServerPositions } from './server-positions.ts'
 import type { ServerWatch } from './server-watch.ts'
 import { StatementClassifier } from './statements/classifier.ts'
@@ -46,6 +52,7 @@ import { type PoolView, viewsOf } from './pool/pool-view.ts'
 import { addressOf } from './target/server-addresses.ts'
 import { askCatalog } from './watch/catalog-connection.ts'
 import { createWatch } from './watch/create-watch.ts'
+import { MovedError } from './watch/moved-name.ts'
 import { VERSION_QUERY } from './statements/stored-code.ts'
 
 /** Share of the connections that transactions may hold; the others are for queries. */
@@ -134,8 +141,14 @@ export class Engine implements PostgresEngine {
       history: this.failover.history,
       primaryPosition: () => this.failover.askPosition(),
       isPrimaryMissing: () => this.failover.isPrimaryMissing,
+      lacksWriter: () => !this.failover.hasWriter(),
       onPoll: () => this.#followServer(),
       onChange: () => {
+        if (!this.isReady() && this.#watch.cause instanceof MovedError) {
+          // The pools cannot tell servers apart that report no start, as on Aurora.
+          target.choice.moves = (target.choice.moves ?? 0) + 1
+          this.vacate()
+        }
         this.#followServer()
         this.#forget()
         this.#positions.handleChange()
@@ -219,6 +232,14 @@ export class Engine implements PostgresEngine {
 
   start(): Promise<void> {
     return this.#watch.start()
+  }
+
+  get watch(): ServerWatch {
+    return this.#watch
+  }
+
+  get refusesLogin(): boolean {
+    return !this.isReady() && refusesLogin(this.#watch.cause)
   }
 
   get role(): DatabaseRole {

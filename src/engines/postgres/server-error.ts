@@ -204,3 +204,8 @@ export function textOf(error: unknown): string {
   if (error instanceof AggregateError && error.errors.length > 0) return textOf(error.errors[0])
   return errorMessage(error)
 }
+
+/** Whether `pg_hba.conf`, the password or a missing privilege keeps the role out of a database. */
+export function refusesLogin(error: unknown): boolean {
+  return /^(?:28|42501)/.test(codeOf(error))
+}

@@ -56,6 +56,10 @@ export class ServerList implements QueryEngine {
     return this.foremost.isReady()
   }
 
+  get refusesLogin(): boolean {
+    return !this.isReady() && [...this.engines.values()].some((one) => one.refusesLogin)
+  }
+
   refusal(): MeshError | null {
     return this.foremost.refusal?.() ?? null
   }

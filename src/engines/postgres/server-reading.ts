@@ -8,6 +8,8 @@ export interface ServerReading extends Omit<ReplicaReading, 'primary'> {
   /** False if the server refuses the WAL functions, so that only its role is known. */
   readonly hasPositions: boolean
   readonly hasCitus: boolean
+  /** A primary's insert position, and a time before it was read. */
+  readonly written: { readonly lsn: bigint; readonly atMs: number } | null
   /** Whether the settings keep a replica from cancelling reads for the primary's VACUUM. */
   readonly allowsLongReads: boolean
   /** Null if the server does not expose a control file. */
@@ -69,14 +71,16 @@ export const READING_QUERIES = [
   `SELECT r.recovering ${SOURCE}`,
 ] as const
 
-export function readServer(row: ReadonlyArray<string | null>): ServerReading {
+export function readServer(row: ReadonlyArray<string | null>, askedMs = 0): ServerReading {
   const [recovering, replayed, received, commitAgeMs, hasReceiver, silentMs, ...lineage] = row
-  const [system, timeline, startedUs, , hasCitus] = lineage
+  const [system, timeline, startedUs, inserted, hasCitus] = lineage
+  const lsn = positionOf(inserted)
   return {
     isPrimary: recovering === 'f',
     hasPositions: row.length > 1,
     hasCitus: hasCitus === 't',
     allowsLongReads: lineage.at(-1) === 't',
+    written: lsn === null ? null : { lsn, atMs: askedMs },
     replayed: positionOf(replayed),
     received: positionOf(received),
     commitAgeMs: numberOf(commitAgeMs),

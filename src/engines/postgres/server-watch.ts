@@ -41,6 +41,8 @@ export interface WatchOwner {
   readonly primaryPosition: () => Promise<AskedPosition | null>
   /** The database has no primary that works, so that this server may be promoted any moment. */
   readonly isPrimaryMissing: () => boolean
+  /** Whether no server takes the writes, even if none was ever known. */
+  readonly lacksWriter?: () => boolean
   readonly citus?: Pick<CitusMember, 'membership' | 'handleRow'>
   readonly history?: { readonly isAstray: boolean; recheck(): Promise<void> }
   /** Runs a query in the database, while the watch's connection is in another. */
@@ -67,6 +69,8 @@ export interface ServerState {
   /** The server's own report; null while it is down, or if it reports no timeline. */
   readonly report: ServerReport | null
   readonly isOrphaned: boolean
+  /** Nothing listens at the server's address, or its name does not exist. */
+  readonly isStopped?: boolean
   /** A pooler passes the watch's queries to several servers, so that no position counts. */
   readonly isSeveral?: boolean
   /** Whether a replica's settings let long reads finish. Absent on a primary. */
@@ -84,6 +88,7 @@ const REFUSED_RETRY_MS = 5_000
 const REPLICA_POLL_MS = 500
 /** The SQLSTATEs of a session that was terminated, or whose database was dropped. */
 const SESSION_ENDED = /^57P0[14]$/
+const STOPPED = /^(?:ECONNREFUSED|ENOTFOUND|ENOENT)$/
 
 const DOWN: ServerState = {
   ready: false,
@@ -115,6 +120,8 @@ export class ServerWatch {
   #freshness = new Freshness()
   /** The replica's position at the last poll. */
   #replayed = 0n
+  /** A primary's last insert position, or a replica's replay position and when it was first seen. */
+  wal: ServerReading['written'] = null
   readonly #group: WatchGroup
   /** Null while the server is down, and while a lost connection is being replaced. */
   #use: ConnectionUse | null = null
@@ -198,6 +205,11 @@ export class ServerWatch {
     if (this.#use === null) return
     this.#lose(error)
     this.#schedule(0)
+  }
+
+  /** Searches the server again, for all databases that share the connection. */
+  handleMoved(error: Error): void {
+    this.#use?.connection.lose(error)
   }
 
   /** Returns the error of a new login, or null. Concurrent calls share one. */
@@ -371,6 +383,8 @@ export class ServerWatch {
     // of a later position has another history.
     if (primary !== null && this.#replayed > primary.position) background(history?.recheck())
     this.#replayed = isPrimary ? 0n : (reading.replayed ?? 0n)
+    if (isPrimary) this.wal = reading.written
+    else if (this.wal?.lsn !== this.#replayed) this.wal = { lsn: this.#replayed, atMs: nowMs }
     // A restart only makes the start later.
     const isSeveral =
       before !== null &&
@@ -409,7 +423,8 @@ export class ServerWatch {
     this.#failure = failure
     this.#cause = error instanceof AggregateError ? (error.errors[0] ?? error) : error
     // Keep the last known role: a server that is down has not changed its role.
-    this.#setState({ ...this.#state, ready: false, report: null })
+    const isStopped = STOPPED.test(codeOf(this.#cause))
+    this.#setState({ ...this.#state, ready: false, report: null, isStopped })
   }
 
   #schedule(delayMs: number): void {
@@ -495,6 +510,7 @@ export class ServerWatch {
 function isSameHistory(one: ServerState, other: ServerState): boolean {
   return (
     one.history === other.history &&
+    (one.isStopped ?? false) === (other.isStopped ?? false) &&
     one.isOrphaned === other.isOrphaned &&
     one.report?.state === other.report?.state &&
     one.report?.startedUs === other.report?.startedUs

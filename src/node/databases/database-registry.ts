@@ -118,14 +118,15 @@ export class DatabaseRegistry {
     return this.#deps.engines.size + this.#opening.size >= databasesMax
   }
 
-  /** Serves a database of the entry `*`, unless the node shuts down. */
+  /** Serves a database of the entry `*`, unless the node shuts down or its login is refused. */
   async addDiscovered(database: DatabaseOptions): Promise<void> {
     const { open, isDraining } = this.#deps
     if (this.isStopped || isDraining()) return
     this.#opening.add(database.name)
     try {
       const engine = await open(database)
-      if (this.isStopped || isDraining()) return await engine.close()
+      if (this.isStopped || isDraining() || engine.refusesLogin === true)
+        return await engine.close()
       this.discovered.add(database.name)
       this.#adopt(database, engine)
     } finally {

@@ -97,7 +97,14 @@ export async function openRouting(deps: RoutingDeps): Promise<RoutingPlane> {
     return {
       directory,
       readTimes,
-      readShares: new ReadShares({ clock, nameOf: membership.nameOf }),
+      readShares: new ReadShares({
+        clock,
+        nameOf: membership.nameOf,
+        lacksPositions: (name) => {
+          const database = deps.databases.get(name)
+          return database.primary === null && database.isPostgres && database.hasWriter()
+        },
+      }),
       admission,
       experience,
       connections,

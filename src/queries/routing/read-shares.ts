@@ -10,6 +10,8 @@ const DATABASES_MAX = 256
 const SERVERS_MAX = 64
 
 export interface ReadSharesDeps {
+  /** Whether the servers of a database report no WAL positions. */
+  readonly lacksPositions?: (database: string) => boolean
   readonly clock: Pick<Clock, 'nowMs'>
   readonly nameOf: (peerId: string) => string
 }
@@ -70,7 +72,8 @@ export class ReadShares {
       servers.get(peerId) ?? countOf(servers, makeRoom(servers, SERVERS_MAX, step) ? peerId : OTHER)
     counts.add(step)
     server.add(step)
-    if (stay !== null) countOf(stays, stay).add(step)
+    const isUnknown = stay === 'replica-behind' && this.#deps.lacksPositions?.(database) === true
+    if (stay !== null) countOf(stays, isUnknown ? 'no-positions' : stay).add(step)
   }
 
   /** The reads of the last five minutes; null without any. */

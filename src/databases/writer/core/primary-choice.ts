@@ -25,6 +25,7 @@ import type {
   PrimaryInUse,
   SeenPromotion,
 } from '../../../mesh/membership/core/types.ts'
+import { ListedEvidence, type ListedState } from './listed-evidence.ts'
 
 export interface RoleReport {
   readonly peerId: string
@@ -56,6 +57,8 @@ export type Refusal =
   | 'outdated'
   /** Several listed servers call themselves primary, and none was ever chosen. */
   | 'undecided'
+  /** Another listed server has commits that this one lacks. */
+  | 'behind'
 
 /** A server that was seen as a replica. */
 export interface SeenReplica {
@@ -72,9 +75,13 @@ export interface PrimaryMemory {
   readonly replicas: readonly SeenReplica[]
   /** Members in front of the same server as the primary in use. */
   readonly companions: readonly string[]
+  /** The system that the one in use has replaced without an operator's command. */
+  readonly formerSystem?: string
 }
 
 export const START_HOLD_MS = 5_000
+/** Bounds the remembered replicas, since the addresses behind a name may change for ever. */
+const REPLICAS_MAX = 256
 
 /** Whether a copy's identifier is the `host:port` of a listed server. No PeerId has a colon. */
 export function isListed(peerId: string): boolean {
@@ -102,12 +109,17 @@ export class PrimaryChoice {
   #heldUntilMs: number | null = Infinity
   #hasHeardOthers = false
   #promotion: SeenPromotion | null = null
+  readonly #evidence = new ListedEvidence()
+  /** The listed servers that were refused as primaries while the one in use worked. */
+  readonly #rivals = new Set<string>()
+  #formerSystem: string | undefined
 
   constructor(selfPeerId: string, memory: PrimaryMemory | null = null) {
     this.#selfPeerId = selfPeerId
     this.#inUse = memory?.inUse ?? null
     this.#replicas = new Map(memory?.replicas.map((replica) => [replica.peerId, replica]))
     this.#companions = new Set(memory?.companions)
+    this.#formerSystem = memory?.formerSystem
   }
 
   get inUse(): PrimaryInUse | null {
@@ -139,6 +151,7 @@ export class PrimaryChoice {
           inUse: this.#inUse,
           replicas: [...this.#replicas.values()],
           companions: [...this.#companions],
+          ...(this.#formerSystem !== undefined && { formerSystem: this.#formerSystem }),
         }
   }
 
@@ -148,6 +161,7 @@ export class PrimaryChoice {
     const server = copy?.server ?? null
     if (copy === undefined || server?.state !== 'primary') return null
     if (this.#isOwn(peerId) && this.#heldUntilMs !== null) return 'starting'
+    if (this.#isBehind(peerId)) return 'behind'
     const inUse = this.#inUse
     if (inUse === null && isListed(peerId))
       return this.#isLeftBehind(server) ? 'outdated' : 'undecided'
@@ -197,6 +211,32 @@ export class PrimaryChoice {
     this.#settle(nowMs)
   }
 
+  /** Takes the states of all listed servers, before `handleCopy` gets them one by one. */
+  handleListed(states: readonly ListedState[]): void {
+    this.#evidence.handleStates(states, (peerId, { system, timeline, startedUs }) => {
+      const inUse = this.#inUse
+      if (inUse?.system !== system) return timeline
+      // A failover tool may promote a replica that is behind another.
+      const wasReplica = [...this.#replicas.values()].some(
+        (seen) =>
+          seen.hadReceiver &&
+          (seen.startedUs === startedUs || (seen.peerId === peerId && peerId !== inUse.peerId)),
+      )
+      return wasReplica || timeline < inUse.timeline ? null : inUse.timeline
+    })
+    for (const peerId of [...this.#replicas.keys(), ...this.#copies.keys()]) {
+      if (!isListed(peerId) || this.#evidence.at(peerId) !== undefined) continue
+      if (peerId !== this.#inUse?.peerId) this.#copies.delete(peerId)
+      if (this.#replicas.size > REPLICAS_MAX) this.#replicas.delete(peerId)
+      this.#rivals.delete(peerId)
+      this.#companions.delete(peerId)
+    }
+  }
+
+  #isBehind(peerId: string): boolean {
+    return this.#evidence.isBehind(peerId, this.#formerSystem)
+  }
+
   /** The member failed or left, or serves the database no more. */
   handleGone(nowMs: number, peerId: string): void {
     const copy = this.#copies.get(peerId)
@@ -221,6 +261,8 @@ export class PrimaryChoice {
     const copy = this.#copies.get(peerId)
     if (copy?.server?.state !== 'primary' || !copy.isUp) return false
     this.#heldUntilMs = null
+    this.#formerSystem = undefined
+    this.#evidence.accept(peerId)
     this.#take(nowMs, copy, copy.server, true)
     this.#settle(nowMs)
     return true
@@ -232,14 +274,18 @@ export class PrimaryChoice {
    */
   chooseAmongListed(nowMs: number): void {
     const { promotion } = this
-    if (this.#heldUntilMs !== null || (this.#inUse !== null && !isEarlier(this.#inUse, promotion)))
-      return
-    const system = this.#inUse?.system ?? this.#listed('standby')[0]?.server.system
+    if (this.#heldUntilMs !== null) return
+    if (this.#inUse !== null) this.#findSuccessor(nowMs, this.#inUse)
+    if (this.#inUse !== null && !isEarlier(this.#inUse, promotion)) return
+    const system =
+      this.#inUse?.system ??
+      [...this.#listed('standby'), ...this.#listed('recovering')][0]?.server.system
     const [only, ...others] = this.#listed('primary').filter(
       ({ server }) => server.system === (system ?? server.system) && !this.#isLeftBehind(server),
     )
     if (
       only === undefined ||
+      this.#isBehind(only.peerId) ||
       others.some(({ server }) => server.startedUs !== only.server.startedUs)
     )
       return
@@ -252,6 +298,58 @@ export class PrimaryChoice {
         foundedMs: promotion.foundedMs,
       })
     this.#settle(nowMs)
+  }
+
+  /** Follows a listed primary that has a new address, or was upgraded or rebuilt. */
+  #findSuccessor(nowMs: number, inUse: PrimaryInUse): void {
+    if (!isListed(inUse.peerId)) return
+    const primaries = this.#listed('primary')
+    const working = primaries.find(({ peerId }) => this.takesWrites(peerId))
+    const holder = this.#evidence.at(inUse.peerId)
+    for (const { peerId } of this.#listed('standby')) this.#rivals.delete(peerId)
+    if (working !== undefined) {
+      for (const { peerId } of primaries)
+        if (this.takesWrites(peerId)) this.#rivals.delete(peerId)
+        else this.#rivals.add(peerId)
+      if (holder === undefined)
+        this.#replace({ ...inUse, peerId: working.peerId, name: working.name })
+      return
+    }
+    const only = primaries.find((copy) => this.#isInUse(copy)) ?? primaries[0]
+    if (only === undefined || this.#rivals.has(only.peerId) || this.#isBehind(only.peerId)) return
+    const { peerId, name, server } = only
+    if (primaries.some((other) => other.server.startedUs !== server.startedUs)) return
+    if (isEarlier(server, inUse) || this.#isLeftBehind(server)) return
+    // A primary that is down may only restart, and a member may know of its successor.
+    if (holder?.server === null || isEarlier(inUse, this.promotion) || this.isPrimaryUp) return
+    const isUnopposed = this.#evidence.isUnopposed(server)
+    if (server.system !== inUse.system) {
+      if (isUnopposed && !this.#mayPeersHave(inUse.system)) this.#takeSystem(nowMs, only, server)
+    } else if (holder === undefined) {
+      if (server.timeline === inUse.timeline) this.#replace({ ...inUse, peerId, name })
+      else if (isUnopposed) this.#take(nowMs, only, server)
+    }
+    this.#settle(nowMs)
+  }
+
+  #mayPeersHave(system: string): boolean {
+    return [...this.#copies.values()].some(
+      ({ peerId, isPresent, server }) =>
+        !isListed(peerId) && isPresent && (server?.system ?? system) === system,
+    )
+  }
+
+  #takeSystem(nowMs: number, copy: Copy, server: ServerReport): void {
+    const { promotion } = this
+    this.#formerSystem = this.#inUse?.system
+    this.#take(nowMs, copy, server, true)
+    // With a higher term, this node would ignore the later promotions that the member sees.
+    if (promotion?.system === server.system)
+      this.#replace({
+        ...(this.#inUse as PrimaryInUse),
+        term: promotion.term,
+        foundedMs: promotion.foundedMs,
+      })
   }
 
   #listed(state: ServerReport['state']): Array<Copy & { readonly server: ServerReport }> {
@@ -294,7 +392,7 @@ export class PrimaryChoice {
   /** Makes the copy's server the primary in use if it may take over. */
   #judge(nowMs: number, copy: Copy): void {
     const { server, peerId } = copy
-    if (server?.state !== 'primary') return
+    if (server?.state !== 'primary' || this.#isBehind(peerId)) return
     const inUse = this.#inUse
     if (inUse === null) {
       // Other members choose their own server, and announce it.
@@ -303,6 +401,8 @@ export class PrimaryChoice {
     }
     const isInUse = this.#isInUse(copy)
     if (server.system !== inUse.system) {
+      // `chooseAmongListed` decides once it has heard of all listed servers.
+      if (isListed(peerId)) return
       // An upgrade brings a new system. Another copy of the old one shows that it still exists.
       if (isInUse && !this.#hasOthersOf(inUse.system, peerId)) this.#take(nowMs, copy, server, true)
     } else if (server.timeline > inUse.timeline) {

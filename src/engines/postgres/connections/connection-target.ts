@@ -7,7 +7,12 @@ import type { ServerReport } from '../../../mesh/membership/core/types.ts'
 import { checkParameters, normalized, parametersOf } from '../target/connection-parameters.ts'
 import { parseConnectionUri, type ConnectionParameters } from '../target/connection-uri.ts'
 import { isKnown } from '../target/parameter-names.ts'
-import { addressOf, hostsOf, type ServerEndpoint } from '../target/server-addresses.ts'
+import {
+  addressOf,
+  hostsOf,
+  type ServerEndpoint,
+  type ServerHost,
+} from '../target/server-addresses.ts'
 
 export interface ConnectionTarget {
   /** For messages and logs: `user@host:port/database`. */
@@ -31,7 +36,7 @@ export interface ConnectionTarget {
   /** Parameters without a meaning here, which may be misspelt. */
   readonly unknown: readonly string[]
   /** The host where the server was found, to which every connection goes. */
-  readonly choice: { found: FoundServer | null; watched?: WatchedServer }
+  readonly choice: { found: FoundServer | null; watched?: WatchedServer; moves?: number }
 }
 
 /** The server whose role and positions the node knows. Its address may lead to others, too. */
@@ -43,6 +48,8 @@ export interface WatchedServer {
 
 export interface FoundServer {
   readonly endpoint: ServerEndpoint
+  /** How often the address had moved to another server before. */
+  readonly moves?: number | undefined
   /** How the server reads a date such as 01/02/2024: MDY, DMY or YMD. Null: unknown. */
   readonly dateOrder: string | null
   /** A pooler in front of the server refuses startup options. */
@@ -53,7 +60,7 @@ export interface FoundServer {
 
 const CONNECTIONS_MAX_DEFAULT = 10
 const CONNECTIONS_MAX = 1000
-const SERVERS_MAX = 64
+export const SERVERS_MAX = 64
 const FORM =
   'Write postgres://user@host:port/database, with ?connections=10 for the size of the pool and ?passfile=/path for the password.'
 const PASSWORD_STEP =
@@ -152,16 +159,16 @@ export function splitTarget(target: ConnectionTarget): Map<string, ConnectionTar
       `the URL of a database lists ${hosts.length} servers`,
       { nextStep: `List at most ${SERVERS_MAX}.` },
     )
-  return new Map(
-    hosts.map((one) => {
-      const { host, address, port } = one
-      const parameters = { ...target.parameters, host, hostaddr: address ?? '', port: String(port) }
-      return [
-        addressOf(one),
-        { ...target, parameters, shown: shownOf(parameters), choice: { found: null } },
-      ]
-    }),
-  )
+  return new Map(hosts.map((one) => [addressOf(one), targetAt(target, one)]))
+}
+
+export function targetAt(
+  target: ConnectionTarget,
+  { host, address, port }: ServerHost,
+): ConnectionTarget {
+  const parameters = { ...target.parameters, host, hostaddr: address ?? '', port: String(port) }
+  const shown = shownOf({ ...parameters, host: address ?? host })
+  return { ...target, parameters, shown, choice: { found: null } }
 }
 
 /** Returns the target of the role for read-only clients; null without one. */

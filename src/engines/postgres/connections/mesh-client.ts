@@ -266,6 +266,7 @@ export class MeshClient extends pg.Client {
   /** Whether it is connected to the server that the watch has found last. */
   leadsTo(found: FoundServer | null): boolean {
     if (found === null || found === this.#config.found) return true
+    if (found.moves !== this.#config.found.moves) return false
     return addressOf(found.endpoint) === addressOf(this.#config.found.endpoint)
   }
 

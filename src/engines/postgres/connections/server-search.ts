@@ -115,6 +115,7 @@ export class ServerSearch implements WatchClient {
       this.login = isDirect ? await loginOf(client, endpoint) : undefined
       const found: FoundServer = {
         ...opened.found,
+        moves: target.choice.moves,
         dateOrder: /(?:MDY|DMY|YMD)/.exec(dateStyle ?? '')?.[0] ?? null,
         onUnfit: (error) => {
           if (target.choice.found === found) this.#deps.onUnfit(error)

@@ -1,9 +1,10 @@
 /** Checks a changed list of servers before it replaces the one in use. */
 import { MeshError } from '../../../base/errors.ts'
-import { parseConnectionTarget, splitTarget } from '../connections/connection-target.ts'
+import { parseConnectionTarget } from '../connections/connection-target.ts'
 import type { PostgresEngine, PostgresOptions } from '../engine-options.ts'
 import { textOf } from '../server-error.ts'
 import { probe } from '../watch/probe.ts'
+import { resolveServers } from './resolve-servers.ts'
 
 /** `engines` has the servers in use, by address. @throws MeshError ERR_OPTION_INVALID */
 export async function checkList(
@@ -16,7 +17,7 @@ export async function checkList(
       nextStep: `${nextStep} The old list stays in use until you reload again.`,
       details: { database },
     })
-  const wanted = splitTarget(parseConnectionTarget(database, url))
+  const wanted = await resolveServers(parseConnectionTarget(database, url), options)
   const probes = [...wanted]
     .filter(([address]) => !engines.has(address))
     .map(([address, target]) =>

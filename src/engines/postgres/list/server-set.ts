@@ -1,10 +1,12 @@
 /** Keeps one member, such as an engine or a watch, for each server of a list that may change. */
 import { Semaphore } from '../../../base/semaphore.ts'
-import { pause, type Clock } from '../../../base/time/clock.ts'
+import { pause, type Clock, type Timer } from '../../../base/time/clock.ts'
 import { background } from '../../../base/background.ts'
 import type { ConnectionTarget } from '../connections/connection-target.ts'
 
 const DRAIN_POLL_MS = 100
+/** Interval for asking which servers the names stand for. */
+const RESOLVE_MS = 5_000
 
 export interface ServerMember {
   /** True while the server is off the list, and finishes its work. */
@@ -32,6 +34,8 @@ export class ServerSet<Member extends ServerMember> {
   readonly #leaving = new Map<string, { readonly member: Member }>()
   #members: ReadonlyMap<string, Member> = new Map()
   #isClosed = false
+  #target: ConnectionTarget | undefined
+  #timer: Timer | undefined
 
   constructor(deps: ServerSetDeps<Member>) {
     this.#deps = deps
@@ -48,7 +52,16 @@ export class ServerSet<Member extends ServerMember> {
 
   /** Opens the new servers, and then begins to drain those that the target lacks. */
   change(target: ConnectionTarget): Promise<void> {
-    return this.#changes.run(() => this.#change(target))
+    this.#target = target
+    return this.#changes
+      .run(() => this.#change(target))
+      .finally(() => {
+        this.#timer?.cancel()
+        if (this.#isClosed || this.#members.size === 0) return
+        this.#timer = this.#deps.clock.setTimer(RESOLVE_MS, () =>
+          background(this.change(this.#target ?? target)),
+        )
+      })
   }
 
   async #change(target: ConnectionTarget): Promise<void> {
@@ -89,6 +102,7 @@ export class ServerSet<Member extends ServerMember> {
 
   async close(): Promise<void> {
     this.#isClosed = true
+    this.#timer?.cancel()
     const leaving = [...this.#leaving.values()].map(({ member }) => member)
     this.#leaving.clear()
     await Promise.all([...this.#members.values(), ...leaving].map((member) => member.close()))

@@ -20,7 +20,7 @@ export interface ServerEndpoint {
   readonly tls: ConnectionOptions | null
 }
 
-type ServerHost = Omit<ServerEndpoint, 'tls'>
+export type ServerHost = Omit<ServerEndpoint, 'tls'>
 
 /** Host and port, which tell one server from another. */
 export function addressOf({ host, address, port }: ServerHost): string {

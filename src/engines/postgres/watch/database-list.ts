@@ -1,10 +1,13 @@
 /** Asks the server of a URL which databases it has. With `servers=all`, the primary answers. */
+import type { Log } from '../../../base/log.ts'
 import type { Clock } from '../../../base/time/clock.ts'
-import { splitTarget, type ConnectionTarget } from '../connections/connection-target.ts'
+import type { ConnectionTarget } from '../connections/connection-target.ts'
 import type { PostgresOptions } from '../engine-options.ts'
+import { resolveServers } from '../list/resolve-servers.ts'
 import { ServerSet } from '../list/server-set.ts'
 import type { ServerWatch } from '../server-watch.ts'
 import { createWatch } from './create-watch.ts'
+import { probe } from './probe.ts'
 
 /** An interrupted drop leaves a connection limit of -2. */
 const QUERY = `SELECT datname, datistemplate,
@@ -23,9 +26,12 @@ export interface Listing {
 
 export class DatabaseList {
   readonly #servers: ServerSet<ServerWatch>
+  readonly #targets = new WeakMap<ServerWatch, ConnectionTarget>()
+  readonly #log: Log
 
   /** `onPoll` is called each time that a server which answers for the list has been polled. */
   constructor(options: PostgresOptions, clock: Clock, onPoll: () => void) {
+    this.#log = options.log
     const open = async (one: ConnectionTarget): Promise<ServerWatch> => {
       const watch: ServerWatch = createWatch(options, one, {
         isHome: true,
@@ -36,12 +42,12 @@ export class DatabaseList {
           if (this.#sources()[0] === watch) onPoll()
         },
       })
+      this.#targets.set(watch, one)
       await watch.start()
       return watch
     }
     this.#servers = new ServerSet({
-      resolve: (all) =>
-        Promise.resolve(all.servers ? splitTarget(all) : new Map([[all.shown, all]])),
+      resolve: (all) => resolveServers(all, options),
       open,
       drainMs: 0,
       clock,
@@ -55,6 +61,14 @@ export class DatabaseList {
   /** Sets the servers. Resolves after their first logins, whether or not these succeeded. */
   change(target: ConnectionTarget): Promise<void> {
     return this.#servers.change(target)
+  }
+
+  /** Whether the node can log in to the database. */
+  async admits(dbname: string): Promise<boolean> {
+    const [target] = this.#sources().map((watch) => this.#targets.get(watch))
+    if (target === undefined) return false
+    const parameters = { ...target.parameters, dbname }
+    return await probe({ ...target, parameters }, this.#log, () => true).catch(() => false)
   }
 
   /** Lists all databases, or only the one with this name. Null if the server does not answer. */
@@ -73,7 +87,17 @@ export class DatabaseList {
     }
     if (sources[0] === undefined) return null
     const { role, report } = sources[0].state
-    const isOfPrimary = role === 'primary' && timelineOf(sources) === timelineOf(this.#watches)
+    // After an upgrade, the timelines of the stopped replicas say nothing.
+    const others = this.#watches.filter(
+      ({ state }) => state.isStopped !== true || state.history?.split('/')[0] === report?.system,
+    )
+    // An empty server beside live replicas must not make the node close their databases.
+    const isSupported = (system: string | undefined): boolean =>
+      sources.some(({ state }) => state.report?.system === system)
+    const isOfPrimary =
+      role === 'primary' &&
+      timelineOf(sources) === timelineOf(others) &&
+      others.every(({ state }) => state.report === null || isSupported(state.report.system))
     const isComplete = isOfPrimary || this.#watches.length === 1
     return { databases, isComplete, isOfPrimary, system: report?.system ?? '' }
   }

@@ -98,8 +98,8 @@ export class WatchConnection {
     this.#log = log
     this.#onLesser = onLesser
     // Notice a closed connection at once, not at the next poll.
-    client.on('error', (error) => this.#lose(error))
-    client.on('end', () => this.#lose())
+    client.on('error', (error) => this.lose(error))
+    client.on('end', () => this.lose())
   }
 
   get login(): WatchLogin | undefined {
@@ -156,7 +156,7 @@ export class WatchConnection {
     clearTimeout(this.#timer ?? undefined)
     this.#timer = null
     return (this.#polling ??= this.#poll()
-      .catch((error: unknown) => this.#lose(error))
+      .catch((error: unknown) => this.lose(error))
       .finally(() => {
         this.#polling = null
         this.schedule()
@@ -189,7 +189,8 @@ export class WatchConnection {
   async #read(): Promise<ServerReading> {
     const [query = '', ...lesser] = this.#queries
     try {
-      return readServer((await this.ask(query, []))[0] ?? [])
+      const askedMs = performance.now()
+      return readServer((await this.ask(query, []))[0] ?? [], askedMs)
     } catch (error) {
       if (lesser.length === 0 || !isRefusal(error)) throw error
       this.#queries = lesser
@@ -270,7 +271,8 @@ export class WatchConnection {
       }
   }
 
-  #lose(error: unknown = new Error('the server closed the connection')): void {
+  /** Ends the connection for all its watchers. */
+  lose(error: unknown = new Error('the server closed the connection')): void {
     const watchers = [...this.#watchers]
     background(this.close())
     for (const watcher of watchers) watcher.handleLost(error)

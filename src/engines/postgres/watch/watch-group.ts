@@ -7,7 +7,9 @@ import { LruMap } from '../../../base/core/lru-map.ts'
 import { Semaphore } from '../../../base/semaphore.ts'
 import type { ConnectionTarget } from '../connections/connection-target.ts'
 import { codeOf } from '../error-fields.ts'
+import { NameAddresses } from '../list/name-addresses.ts'
 import type { ServerReading } from '../server-reading.ts'
+import { MovedName } from './moved-name.ts'
 import type { WatchConnection } from './watch-connection.ts'
 
 const LOGINS_MAX = 2
@@ -20,6 +22,8 @@ const TIMEOUT = /timeout expired$/
 const GROUPS_MAX = 1_024
 
 export class WatchGroup {
+  readonly addresses = new NameAddresses()
+  readonly movedName = new MovedName()
   /** Each database waits at most once. */
   readonly #logins = new Semaphore({ slots: LOGINS_MAX, waitingMax: Infinity })
   readonly #connections = new Map<string, WatchConnection>()

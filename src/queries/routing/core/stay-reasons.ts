@@ -13,6 +13,11 @@ export const STAY_REASONS = {
     nextStep:
       'Reduce the lag of the replicas, or accept older data outside transactions with max-staleness.',
   },
+  'no-positions': {
+    reason:
+      'the servers report no WAL positions, as on Aurora, so no replica can show that it is current',
+    nextStep: 'Set consistency=eventual where reads may miss recent writes.',
+  },
   cheap: {
     reason: 'forwarding would have cost this host more than the read',
     nextStep: "Connect to a node at the application's host, with servers=all.",

@@ -1,10 +1,13 @@
 /** Servers that deny the WAL functions, and proxies that refuse or drop startup options. */
+import dns from 'node:dns/promises'
 import { once } from 'node:events'
 import { type AddressInfo, connect, createServer } from 'node:net'
-import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
+import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
 import type { Log } from '../../../../src/base/log.ts'
 import type { PostgresEngine } from '../../../../src/engines/postgres/engine-options.ts'
-import { openPostgres } from '../../../../src/engines/postgres/open-postgres.ts'
+import { openPostgres, openUrl } from '../../../../src/engines/postgres/open-postgres.ts'
+import type { ServerList } from '../../../../src/engines/postgres/server-list.ts'
+import { VirtualClock } from '../../../support/clock.ts'
 import { collect, run } from '../../../support/contracts/query-engine.ts'
 import { silentLog } from '../../../support/log.ts'
 import { until } from '../../../support/processes/nodes.ts'
@@ -80,6 +83,55 @@ describe.skipIf(postgresBin === null)('a managed server', () => {
     const writer = await open(primary.url().replace('mesh@', 'plain@'))
     writer.failover?.handlePrimary({ refusal: null, inUse: { system, timeline }, isUp: true })
     expect(await rows(writer, 'INSERT INTO notes VALUES (2) RETURNING id')).toEqual([[2]])
+  })
+
+  it.each(['plain', 'mesh'])('is followed by %s when its name moves late', async (user) => {
+    let behind = replica
+    const engine = await open(`postgres://${user}@${await proxy('0A000', () => behind.port)}`)
+    engine.failover.followWriter?.(() => engine.role === 'primary')
+    expect(await rows(engine, 'SELECT pg_is_in_recovery()')).toEqual([[true]])
+    behind = primary
+    await expect.poll(() => engine.role).toBe('primary')
+    expect(await rows(engine, 'INSERT INTO notes VALUES (3) RETURNING id')).toEqual([[3]])
+  })
+
+  it('is listed once for all its addresses behind a name', async () => {
+    const behind = {
+      '127.0.0.2': primary,
+      '127.0.0.3': primary,
+      '127.0.0.4': replica,
+      '127.0.0.5': replica,
+    }
+    for (const [address, { port }] of Object.entries(behind)) {
+      const server = createServer((client) => {
+        const upstream = connect(port, '127.0.0.1').on('error', () => client.destroy())
+        client
+          .on('error', () => upstream.destroy())
+          .pipe(upstream)
+          .pipe(client)
+      }).listen(primary.port, address)
+      await once(server, 'listening')
+      onTestFinished(() => void server.close())
+    }
+    const found = Object.keys(behind).map((address) => ({ address, family: 4 }))
+    const lookup = vi.spyOn(dns, 'lookup').mockResolvedValue(found as never)
+    onTestFinished(() => lookup.mockRestore())
+    const clock = new VirtualClock()
+    const url = `postgres://mesh@localhost:${primary.port}/postgres?servers=all`
+    const list = (await openUrl({
+      database: 'd',
+      url,
+      drainMs: 0,
+      clock,
+      log: silentLog,
+    })) as ServerList
+    onTestFinished(() => list.close())
+    const roles = (): string[] =>
+      [...list.engines].map(([address, { role }]) => `${address.split(':')[0]} ${role}`)
+    expect(roles()).toEqual(['127.0.0.2 primary', '127.0.0.4 replica'])
+    found.splice(2, 1)
+    clock.advance(5_000)
+    await expect.poll(roles).toEqual(['127.0.0.2 primary', '127.0.0.5 replica'])
   })
 
   it.each(['0A000', '08P01', 'XX000'])('is served if options get %s', async (sqlState) => {

@@ -1,5 +1,5 @@
 /** The servers of a running node change: by a reload, behind their names, or by a rebuild. */
-import { writeFile } from 'node:fs/promises'
+import { appendFile, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import pg from 'pg'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
@@ -110,5 +110,31 @@ describe.skipIf(postgresBin === null)('a list of servers that changes', () => {
     expect(await reload(primary, foreign)).toContain('another database system')
     expect(await reload(first, second)).toContain('Switch over')
     expect(await listed('shop')).toEqual([primary, second, first].map(at))
+  })
+
+  it('passes over a database that refuses the login, until it admits the node', async () => {
+    expect((await app.rdb(['db:databases'])).stdout).not.toContain('provider')
+    await expect(connect('provider')).rejects.toThrow('takes no connections')
+    await primary.allow([
+      'host all app 127.0.0.1/32 scram-sha-256',
+      'host all,replication all 127.0.0.1/32 trust',
+    ])
+    await until('a login', () => connect('provider').catch(() => null))
+  })
+
+  it('writes to a restored primary only once its replicas are stopped', async () => {
+    const backup = await TestServer.replicaOf(primary)
+    onTestFinished(() => backup.remove())
+    await backup.stop()
+    await primary.sql('INSERT INTO notes SELECT generate_series(1, 10000)')
+    await primary.stop('fast')
+    await rm(join(backup.data, 'standby.signal'))
+    await appendFile(join(backup.data, 'postgresql.conf'), `port = ${primary.port}\n`)
+    await expect.poll(() => first.sql('SELECT count(*) > 9999 FROM notes')).toBe('t')
+    await backup.start()
+    const reason = async (): Promise<unknown> => (await app.nodes('shop')).nodes[0]?.statusReason
+    await expect.poll(reason).toContain('a replica has commits that it lacks')
+    await Promise.all([first.stop(), second.stop()])
+    await (await connect('shop')).query('INSERT INTO notes VALUES (2)')
   })
 })

@@ -324,3 +324,106 @@ describe('a node that lists servers', () => {
     expect(tell(choice, [server('primary', 1, 1), server('primary', 1, 2)])).toEqual([])
   })
 })
+
+describe('a listed primary that was upgraded, rebuilt or moved', () => {
+  /** A report with the end of its WAL. */
+  type Seen = readonly [ServerReport, number] | 'stopped' | 'silent' | 'unlisted'
+  const see = (choice: PrimaryChoice, ...all: Seen[]): number[] => {
+    const states = all.flatMap((seen, at) => {
+      const peerId = `db:${at}`
+      if (seen === 'unlisted') choice.handleGone(5, peerId)
+      const [report, lsn] = typeof seen === 'string' ? [null, 0] : seen
+      const wal = { lsn: BigInt(lsn), atMs: 0 }
+      return seen === 'unlisted'
+        ? []
+        : { peerId, server: report, wal, isStopped: seen === 'stopped' }
+    })
+    choice.handleListed(states)
+    for (const state of states) choice.handleCopy(5, { ...state, name: state.peerId, inUse: null })
+    choice.handleJoined(5)
+    choice.chooseAmongListed(5)
+    return all.flatMap((_, at) => (choice.takesWrites(`db:${at}`) ? at : []))
+  }
+  const primary: Seen = [server('primary', 2, 1), 100]
+  const replica: Seen = [server('standby', 2, 2), 100]
+  const upgraded: Seen = [server('primary', 1, 3, 'new'), 200]
+  const empty: Seen = [server('primary', 1, 3, 'new'), 10]
+  const restored: Seen = [server('primary', 3, 3), 50]
+  const running = (): PrimaryChoice => {
+    const choice = new PrimaryChoice('app')
+    see(choice, primary, replica)
+    return choice
+  }
+  const restarted = (choice: PrimaryChoice): PrimaryChoice =>
+    new PrimaryChoice('app', choice.memory)
+
+  it.each<[string, Seen[], number[]]>([
+    ['an upgrade beside a stopped replica', [upgraded, 'stopped'], [0]],
+    ['an upgrade beside a rebuilt replica', [upgraded, [server('standby', 1, 4, 'new'), 200]], [0]],
+    ['an upgrade at a new address', ['unlisted', 'stopped', upgraded], [2]],
+    ['a restart at a new address', ['unlisted', replica, [server('primary', 2, 3), 101]], [2]],
+    ['a restore beside a stopped replica', [restored, 'stopped'], [0]],
+    [
+      'the promotion of a lagging replica',
+      ['stopped', [server('primary', 3, 2), 100], [server('standby', 2, 4), 150]],
+      [1],
+    ],
+    ['an empty server beside a live replica', [empty, replica], []],
+    ['an empty server beside a silent replica', [empty, 'silent'], []],
+    ['an empty server while the primary is stopped', ['stopped', empty], []],
+    ['an empty server at a new address', ['unlisted', replica, empty], []],
+    ['a restore beside a live replica', [restored, replica], []],
+    ['an old snapshot beside a live replica', [[server('primary', 2, 3), 50], replica], []],
+    ['a restore at a new address', ['unlisted', replica, [server('primary', 3, 3), 200]], []],
+    [
+      'an old primary once the new one is unlisted',
+      ['unlisted', [server('primary', 1, 3), 200]],
+      [],
+    ],
+  ])('judges %s, also after a restart of the node', (_, seen, writers) => {
+    expect(see(running(), ...seen)).toEqual(writers)
+    expect(see(restarted(running()), ...seen)).toEqual(writers)
+  })
+
+  it('stops writing to an empty server when a replica returns, but not to an upgraded one', () => {
+    for (const [next, writers] of [
+      [empty, []],
+      [upgraded, [0]],
+    ] as const) {
+      const choice = running()
+      expect(see(choice, next, 'stopped')).toEqual([0])
+      expect(see(choice, next, replica)).toEqual(writers)
+      expect(see(restarted(choice), next, replica)).toEqual(writers)
+    }
+  })
+
+  it('leaves a restored server for a promoted replica, unless an operator chooses it', () => {
+    const [one, other] = [running(), running()]
+    for (const choice of [one, other]) see(choice, restored, replica)
+    expect(see(one, restored, [server('primary', 3, 2), 101])).toEqual([1])
+    other.choose(6, 'db:0')
+    expect(see(other, restored, replica)).toEqual([0])
+  })
+
+  it('does not turn to a second primary when the first leaves the list', () => {
+    const choice = running()
+    see(choice, primary, empty)
+    expect(see(choice, 'unlisted', empty)).toEqual([])
+  })
+
+  it('takes no empty server at a new node, whose replicas have lost their receivers', () => {
+    expect(see(new PrimaryChoice('app'), empty, [server('recovering', 2, 2), 100])).toEqual([])
+  })
+
+  it('heeds the failovers that a member has seen, before and after an upgrade', () => {
+    const seen = { database: 'shop', system: 'new', timeline: 1, term: 1, foundedMs: 5 }
+    const [before, after] = [running(), running()]
+    before.handlePromotion({ ...seen, system: 'prod', timeline: 3, term: 0 })
+    expect(see(before, empty, 'stopped')).toEqual([])
+    after.handlePromotion(seen)
+    expect(see(after, upgraded, replica)).toEqual([])
+    expect(see(after, upgraded, 'stopped')).toEqual([0])
+    after.handlePromotion({ ...seen, timeline: 2 })
+    expect(see(after, upgraded, 'stopped')).toEqual([])
+  })
+})
