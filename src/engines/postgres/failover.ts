@@ -70,7 +70,8 @@ export class PostgresFailover implements FailoverServer {
   }
 
   mayCancelReads(): boolean {
-    return this.#watch().state.allowsLongReads === false
+    // A server without positions may not report its settings, and no setting would move reads there.
+    return this.#watch().state.allowsLongReads === false && this.report() !== null
   }
 
   stalenessMs(): number | null {

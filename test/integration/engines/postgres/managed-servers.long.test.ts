@@ -67,6 +67,7 @@ describe.skipIf(postgresBin === null)('a managed server', () => {
     const writer = await open(primary.url().replace('mesh@', 'plain@'))
     const reader = await open(replica.url().replace('mesh@', 'plain@'))
     expect([writer.role, reader.role, reader.lagMs()]).toEqual(['primary', 'replica', null])
+    expect(reader.failover.mayCancelReads?.()).toBe(false)
     const before = await writer.dataVersion?.()
     const { signal } = new AbortController()
     const sql = 'INSERT INTO notes VALUES (1)'
