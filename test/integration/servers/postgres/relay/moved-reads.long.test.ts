@@ -13,6 +13,8 @@ import { postgresBin, TestServer } from '../../../../support/processes/postgres.
 
 const PORT = 'SELECT inet_server_port() AS v'
 const SCHEMA = `CREATE TABLE notes AS SELECT 1 AS n, now() AS at;
+  CREATE TABLE noise AS
+    SELECT string_agg(md5(n::text), '') AS text FROM generate_series(1, 120000) AS n GROUP BY n % 4000;
   CREATE VIEW recent AS SELECT now() AS seen FROM notes LIMIT 1`
 const TIMES = `SELECT now(), pg_catalog.transaction_timestamp(), CURRENT_TIMESTAMP(2), localtime,
   current_time, localtimestamp::text, current_date, 'é now()' AS current_user`
@@ -111,16 +113,16 @@ describe.skipIf(postgresBin === null)('moved reads', () => {
     })
 
     it('of the library go to the primary if they are large or long', async () => {
-      const portsOf = async (sql: string) => {
+      const places = async (count: number, more = '1') => {
+        const sql = `SELECT pg_is_in_recovery() AS moved, text, ${more} FROM noise LIMIT ${count}`
         const result = await nodes.get(way)!.node.query(sql, { database: 'shop' })
-        return (await collect(result.rows())).map(({ v }) => v)
+        const rows = await collect(result.rows())
+        expect(new Set(rows.map(({ text }) => text)).size).toBe(count)
+        return [...new Set(rows.map(({ moved }) => (moved ? 'replica' : 'primary')))]
       }
-      const noise = "(SELECT string_agg(md5(n || '.' || m), '') FROM generate_series(1, 30) AS m)"
-      const rows = (count: number) => `${PORT}, ${noise} FROM generate_series(1, ${count}) AS n`
-      await expect.poll(() => portsOf(rows(500))).toEqual(Array(500).fill(replica.port))
-      expect(await portsOf(rows(4000))).toEqual(Array(4000).fill(primary.port))
-      const stuck = `${PORT}, pg_sleep(600 * (inet_server_port() = ${replica.port})::int)::text`
-      expect(await portsOf(stuck)).toEqual([primary.port])
+      await until('a moved read', async () => (await places(400)).join() === 'replica')
+      expect(await places(4000)).toEqual(['primary'])
+      expect(await places(1, 'pg_sleep(600 * pg_is_in_recovery()::int)::text')).toEqual(['primary'])
     })
 
     it.each([

@@ -186,8 +186,8 @@ describe.skipIf(postgresBin === null)("sessions at a replica's node", () => {
 
     it.each([[[]], [[1]]])('leaves a block its savepoints (values %j)', async (values) => {
       const session = await openOnReplica()
-      // A block that has read now() waits even for a replica that is known to lag.
-      await session.query('BEGIN READ ONLY; SELECT now(); SAVEPOINT a')
+      // A block with a cursor waits even for a replica that is known to lag.
+      await session.query('BEGIN READ ONLY; DECLARE c CURSOR FOR SELECT 1; SAVEPOINT a')
       await fallBehind()
       const answer = ask(session, `SELECT ${values.length > 0 ? '$1' : 1} FROM notes`, values)
       await sleep(100)
