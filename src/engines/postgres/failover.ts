@@ -70,7 +70,7 @@ export class PostgresFailover implements FailoverServer {
   }
 
   mayCancelReads(): boolean {
-    // A server without positions may not report its settings, and no setting would move reads there.
+    // A server without positions may not report its settings, and none would move reads there.
     return this.#watch().state.allowsLongReads === false && this.report() !== null
   }
 

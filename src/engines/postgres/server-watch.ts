@@ -120,7 +120,7 @@ export class ServerWatch {
   #freshness = new Freshness()
   /** The replica's position at the last poll. */
   #replayed = 0n
-  /** A primary's last insert position, or a replica's replay position and when it was first seen. */
+  /** A primary's insert position, or a replica's replay position and when it was first seen. */
   wal: ServerReading['written'] = null
   readonly #group: WatchGroup
   /** Null while the server is down, and while a lost connection is being replaced. */
