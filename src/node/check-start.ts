@@ -19,6 +19,7 @@ import { loadMemberSnapshot } from '../mesh/membership/snapshot/member-snapshot.
 import { checkExposure, reachableUdp } from '../mesh/transport/sockets.ts'
 import { loadProtection } from '../servers/http/protection/protection.ts'
 import { loadPostgresTls } from '../servers/postgres/protection.ts'
+import { checkSocketFolder } from '../servers/postgres/unix-socket.ts'
 import { checkComplete } from './backup/folder-check.ts'
 import type { NodeOptions } from './config/options.ts'
 
@@ -83,7 +84,9 @@ async function checkHttp({ http, dataDir }: NodeOptions, log: Log): Promise<void
 }
 
 async function checkPostgres(options: NodeOptions, log: Log): Promise<void> {
-  if (options.postgres.listen !== 'off') await loadPostgresTls(options, log)
+  const { listen, socketDir } = options.postgres
+  if (listen !== 'off') await loadPostgresTls(options, log)
+  if (socketDir !== null) await checkSocketFolder(socketDir)
 }
 
 async function checkDatabase(

@@ -175,6 +175,7 @@ function inspectMesh({
     },
     observe: (listener) => listeners.add(listener),
     onReload: (keys, prepare) => control.reloading.add(keys, prepare),
+    beforeLeave: (serveOn) => control.shutdown.beforeLeave(serveOn),
     onDrain: (drain) => control.shutdown.onDrain(drain),
     onClose: (what, close) => {
       closers.add(what, close)

@@ -6,6 +6,7 @@
 import { readFile } from 'node:fs/promises'
 import { keepBuild, warnUnlessKept } from '../base/builds/kept-build.ts'
 import type { Log } from '../base/log.ts'
+import { servesPostgres } from '../servers/postgres/options.ts'
 import type { NodeOptions } from './config/options.ts'
 
 export async function keepLibraryBuild(options: NodeOptions, log: Log): Promise<void> {
@@ -15,7 +16,7 @@ export async function keepLibraryBuild(options: NodeOptions, log: Log): Promise<
   const list = await readFile(`${copy}/dist/bundle/preloading.json`, 'utf8')
   const unneeded = [
     'monitoring/traces/',
-    ...(options.postgres.listen === 'off' ? ['servers/postgres/'] : []),
+    ...(servesPostgres(options.postgres) ? [] : ['servers/postgres/']),
   ]
   for (const path of JSON.parse(list) as readonly string[]) {
     if (unneeded.some((folder) => path.startsWith(folder))) continue

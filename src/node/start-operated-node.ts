@@ -17,6 +17,7 @@ import { Alerts } from '../monitoring/alerts/alerts.ts'
 import { openIncidentsFile } from '../monitoring/alerts/incidents-file.ts'
 import type { ServedCertificate } from '../monitoring/alerts/certificate-signals.ts'
 import { loadProtection, type Protection } from '../servers/http/protection/protection.ts'
+import { servesPostgres } from '../servers/postgres/options.ts'
 import type { LoadedTls } from '../servers/listening/tls-files.ts'
 import type { MeshEngine } from '../monitoring/mesh-tables/mesh-engine.ts'
 import { withMeshDatabase } from './with-mesh-database.ts'
@@ -180,7 +181,7 @@ async function operate(
       protection,
     )
   }
-  if (inspection.options.postgres.listen !== 'off') {
+  if (servesPostgres(inspection.options.postgres)) {
     const { startPostgresServer } = await import('../servers/postgres/start-postgres-server.ts')
     const { usersOfMesh } = await import('../servers/postgres/login/users.ts')
     const users = usersOfMesh(inspection.users)

@@ -65,7 +65,7 @@ interface Container {
 
 describe('docs/deploy', () => {
   it('the README names every file, and no other', async () => {
-    const named = [...(await textOf('README.md')).matchAll(/\]\(([a-zA-Z.-]+)\)/g)].map(
+    const named = [...(await textOf('README.md')).matchAll(/\]\(([a-zA-Z.@-]+)\)/g)].map(
       ([, name]) => name,
     )
     expect(named.toSorted()).toEqual(
@@ -96,6 +96,31 @@ describe('docs/deploy', () => {
     expect(Number(/^TimeoutStopSec=(\d+)$/m.exec(unit)?.[1]) * 1_000).toBeGreaterThan(
       options.drainMs,
     )
+  })
+
+  it("an application's nodes share a port, join each other, and have time to drain", async () => {
+    const unit = await textOf('reedbase-app@.service')
+    const [first, second] = ['1', '2'].map((number) =>
+      optionsOf(
+        unit
+          .replaceAll('%i', number)
+          .replace('%H', 'host')
+          .replace('-share-port', '$&=true')
+          .match(/(?<= )--(?!config)[a-z-]+=\S+/g) ?? [],
+      ),
+    )
+    expect(first?.postgres).toMatchObject({ ...second?.postgres, sharePort: true })
+    expect(first?.seeds).toContain(`127.0.0.1:${second?.listen.port}`)
+    expect(Number(/^TimeoutStopSec=(\d+)$/m.exec(unit)?.[1]) * 1_000).toBeGreaterThan(
+      first!.drainMs,
+    )
+  })
+
+  it('the sidecar listens where its application connects', async () => {
+    const text = await textOf('sidecar.yaml')
+    const { postgres } = optionsOf(text.replace('$(POD_NAME)', 'pod').match(/(?<=- )--\S+/g) ?? [])
+    expect(parseAllDocuments(text).flatMap(({ errors }) => errors)).toEqual([])
+    expect(text).toContain(`{ name: PGHOST, value: ${postgres.socketDir} }`)
   })
 
   it('systemd finds nothing wrong with the unit but the missing program', async ({ skip }) => {

@@ -23,7 +23,8 @@ export async function checkNewAddresses(running: NodeOptions, next: NodeOptions)
     const address = after[name]
     if (typeof address === 'string') continue
     const { host } = address
-    const port = freedPorts.includes(address.port) ? 0 : address.port
+    const isShared = name === 'postgres' && next.postgres.sharePort
+    const port = isShared || freedPorts.includes(address.port) ? 0 : address.port
     try {
       // Each stays open until the end, so that two listeners cannot get the same port.
       const server = createServer().listen({ host, port })

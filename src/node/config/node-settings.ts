@@ -242,9 +242,11 @@ export interface NodeSettings {
     readonly rowsMax?: number
     readonly timeoutMax?: Duration
   }
-  /** Serves PostgreSQL clients if `listen` is set. */
+  /** Serves PostgreSQL clients if `listen` or `socketDir` is set. */
   readonly postgres?: {
     readonly listen?: string
+    readonly sharePort?: boolean
+    readonly socketDir?: string
     readonly tlsCert?: string
     readonly tlsKey?: string
     readonly connectionsMax?: number

@@ -11,6 +11,9 @@ const monitorEndMs = 500
 /** Longest wait of a client's write for the successor, while this node hands over and stops. */
 const successorWaitMs = 1_000
 
+/** Longest wait for running work, once the drain time has gone to the clients of a shared port. */
+const lastDrainMs = 5_000
+
 interface ShutdownDeps {
   readonly drainMs: number
   readonly membership: Pick<MembershipPlane, 'leave' | 'driver'>
@@ -29,6 +32,7 @@ export class Shutdown {
   readonly #deps: ShutdownDeps
   readonly #done = Promise.withResolvers<void>()
   readonly #drains: Array<(boundMs: number) => Promise<void>> = []
+  #serveOn: ((boundMs: number) => Promise<void>) | null = null
   #running: Promise<void> | null = null
   #startsAgain = false
 
@@ -46,6 +50,11 @@ export class Shutdown {
     this.#drains.push(drain)
   }
 
+  /** Registers a server that goes on serving its clients, while the node is still a member. */
+  beforeLeave(serveOn: (boundMs: number) => Promise<void>): void {
+    this.#serveOn = serveOn
+  }
+
   /** Stops the node. Further calls wait for the first one. */
   start(reason: string): Promise<void> {
     this.#startsAgain = false
@@ -60,9 +69,15 @@ export class Shutdown {
   }
 
   async #run(reason: string, isRestart: boolean): Promise<void> {
-    const { drainMs, membership, queries, logs, close, startAgain, log } = this.#deps
+    const { membership, queries, logs, close, startAgain, log } = this.#deps
     const { server, ownQueries, waits } = queries
     log.info({ reason, inFlight: server.inFlight + ownQueries.inFlight }, `stopping: ${reason}`)
+    let { drainMs } = this.#deps
+    if (this.#serveOn !== null) {
+      const untilMs = performance.now() + drainMs
+      await this.#serveOn(drainMs)
+      drainMs = Math.min(drainMs, Math.max(lastDrainMs, Math.ceil(untilMs - performance.now())))
+    }
     waits.handleStopping(successorWaitMs)
     const leaving = this.#deps.leaveWrites(isRestart)
     if (leaving !== null)

@@ -9,6 +9,7 @@ import { type ListenDeps, listenForClients } from './listen.ts'
 
 interface FollowDeps extends ListenDeps {
   readonly server: Server
+  readonly reusePort?: boolean
   readonly node: {
     readonly dataDir: string
     readonly clock: Clock
@@ -37,7 +38,7 @@ export async function listenAndFollow(deps: FollowDeps): Promise<void> {
     isMoving = true
     // The close() of an HTTP server would also end its idle connections.
     if (server.listening) Server.prototype.close.call(server)
-    await once(server.listen({ ...bound, host }), 'listening')
+    await once(server.listen({ ...bound, host, reusePort: deps.reusePort }), 'listening')
     isMoving = false
     bound = { ...bound, host }
     await announce(bound)

@@ -64,17 +64,19 @@ export class Clients {
     this.#tls = files === null ? null : new TlsUpgrade(files)
   }
 
-  accept(socket: Socket): void {
+  /** A client of the Unix socket counts as one on loopback, and gets no TLS. */
+  accept(socket: Socket, isUnix = false): void {
+    const address = isUnix ? '127.0.0.1' : socket.remoteAddress
     // The client has disconnected already.
-    if (socket.remoteAddress === undefined) {
+    if (address === undefined || socket.destroyed) {
       socket.destroy()
       return
     }
     const { inspection } = this.#deps
-    const source = sourceOf(socket.remoteAddress)
-    const tls = this.#tls
+    const source = sourceOf(address)
+    const tls = isUnix ? null : this.#tls
     const deps: Omit<ConnectionDeps, 'services'> = {
-      rules: this.#rulesFor(source),
+      rules: this.#rulesFor(source, tls !== null),
       memory: this.#memory,
       clock: inspection.clock,
       admit: (connection, login) => this.#admit(connection, login, source),
@@ -174,11 +176,11 @@ export class Clients {
   }
 
   /** Returns the login rules. Once there are users, local clients need a password too. */
-  #rulesFor(source: string): LoginRules {
+  #rulesFor(source: string, offersTls: boolean): LoginRules {
     const { users, inspection } = this.#deps
     const isLocal = isLoopback(source)
     return {
-      offersTls: this.#tls !== null,
+      offersTls,
       needsTls: !isLocal,
       verifierOf: isLocal && users.isEmpty ? null : (user) => users.verifierOf(user),
       // While a paused database has no node, nobody knows how its clients log in.

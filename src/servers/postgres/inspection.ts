@@ -39,4 +39,6 @@ export interface PostgresInspection
   publish(event: EventView): void
   /** Adds the address for PostgreSQL clients to the status and to the runtime file. */
   announcePostgres(address: string): Promise<void>
+  /** A stopping node stays a member until `serveOn` resolves, which it does within `boundMs`. */
+  beforeLeave(serveOn: (boundMs: number) => Promise<void>): void
 }

@@ -1,5 +1,5 @@
 /** Options for PostgreSQL clients. */
-import { httpListen, inRange, path } from '../../base/options/forms.ts'
+import { httpListen, inRange, onOff, path } from '../../base/options/forms.ts'
 import type { Fields, OptionSpecs } from '../../base/options/specs.ts'
 
 export const POSTGRES_OPTION_SPECS = {
@@ -10,6 +10,16 @@ export const POSTGRES_OPTION_SPECS = {
     },
     default: 'auto',
     help: 'Address for PostgreSQL clients, such as psql, drivers and BI tools. auto: 127.0.0.1:7432, or a free port if that is taken. Set off to close it, or an address to open it to other hosts, which needs a TLS certificate and users (rdb users:add).',
+  },
+  'postgres.sharePort': {
+    form: onOff,
+    default: false,
+    help: 'Let nodes of the same user on this Linux host serve PostgreSQL clients on one port. A stopping node then takes no new client, and serves its open ones for the drain time. Set it on joined nodes with the same databases, to use several cores or to replace a node without a gap.',
+  },
+  'postgres.socketDir': {
+    form: path,
+    default: null,
+    help: "Folder for a Unix socket for PostgreSQL clients, who give it as their host. Whoever may enter the folder may connect. Set it for applications on the node's host; with postgres.listen off, it is their only way in.",
   },
   'postgres.tlsCert': {
     form: path,
@@ -29,3 +39,7 @@ export const POSTGRES_OPTION_SPECS = {
 } as const satisfies OptionSpecs
 
 export type PostgresServerOptions = Fields<typeof POSTGRES_OPTION_SPECS>['postgres']
+
+export function servesPostgres({ listen, socketDir }: PostgresServerOptions): boolean {
+  return listen !== 'off' || socketDir !== null
+}

@@ -2,25 +2,17 @@
  * Serves PostgreSQL's wire protocol, so that its clients can query the mesh by changing their host
  * and port. The database name is that of the mesh.
  */
-import { createServer, type Server } from 'node:net'
-import { readDirectly } from '../../base/streams/direct-socket.ts'
 import { background } from '../../base/background.ts'
 import { MeshError } from '../../base/errors.ts'
-import { type HostPort, writeHostPort } from '../../base/options/values.ts'
+import { waitAtMost } from '../../base/time/clock.ts'
 import type { PostgresInspection } from './inspection.ts'
 import { isLoopback } from '../listening/client-address.ts'
-import { listenAndFollow } from '../listening/follow-address.ts'
 import type { LoadedTls } from '../listening/tls-files.ts'
 import type { Clients } from './clients.ts'
 import type { ConnectionMetrics } from './connection-metrics.ts'
+import { Listeners } from './listeners.ts'
 import type { PostgresUsers } from './login/users.ts'
 import { prepareTls, RELOADED_TLS } from './protection.ts'
-
-/** The port is not 5432, so that a PostgreSQL server can still start on this host. */
-const DEFAULT_ADDRESS = { host: '127.0.0.1', port: 7432 }
-
-/** TCP keep-alive detects vanished client hosts within a few minutes. */
-const KEEP_ALIVE_MS = 60_000
 
 export interface PostgresServerDeps {
   readonly inspection: PostgresInspection
@@ -41,7 +33,7 @@ export async function startPostgresServer({
   observer,
 }: PostgresServerDeps): Promise<() => LoadedTls | null> {
   const { log } = inspection
-  const { listen } = inspection.options.postgres
+  const { listen, sharePort } = inspection.options.postgres
   checkUsers(inspection, users)
   let tlsInUse = tls
   let clients: Clients | null = null
@@ -54,18 +46,21 @@ export async function startPostgresServer({
     }
     return clients
   }
-  const server = createServer(
-    { noDelay: true, keepAlive: true, keepAliveInitialDelay: KEEP_ALIVE_MS },
-    (accepted) => {
-      const socket = readDirectly(accepted)
-      // A client may reset its connection while the code loads. A `close` event follows.
-      socket.on('error', () => undefined)
-      background(
-        load().then((loaded) => loaded.accept(socket)),
-        () => socket.destroy(),
-      )
-    },
+  const listeners = new Listeners(inspection, (socket, isUnix) =>
+    background(
+      load().then((loaded) => loaded.accept(socket, isUnix)),
+      () => socket.destroy(),
+    ),
   )
+  if (sharePort) {
+    // The first clients of a node that joins a busy port must not wait for its code.
+    await load()
+    inspection.beforeLeave(async (boundMs) => {
+      await listeners.stop()
+      log.info({ boundMs }, 'The node takes no new PostgreSQL clients, and serves its open ones')
+      await waitAtMost(inspection.clock, boundMs, listeners.untilUnused())
+    })
+  }
   inspection.onDrain(async (boundMs) => await clients?.drain(boundMs))
   inspection.onReload(RELOADED_TLS, (options) =>
     prepareTls({ ...options, postgres: { ...options.postgres, listen } }, tlsInUse, {
@@ -77,28 +72,11 @@ export async function startPostgresServer({
     }),
   )
   inspection.onClose('PostgreSQL protocol', async () => {
-    const closed = new Promise((resolve) => server.close(resolve))
+    await listeners.stop()
     clients?.close()
-    await closed
+    await listeners.untilUnused()
   })
-  await listenAndFollow({
-    serverName: 'PostgreSQL protocol',
-    flag: '--postgres-listen',
-    listen: listen === 'off' ? 'auto' : listen,
-    defaultAddress: {
-      ...DEFAULT_ADDRESS,
-      port: inspection.formerPorts.postgres ?? DEFAULT_ADDRESS.port,
-    },
-    log,
-    open: (wanted) => open(server, wanted),
-    server,
-    node: inspection,
-    announce: async (bound) => {
-      const address = writeHostPort(bound)
-      await inspection.announcePostgres(address)
-      log.info({ address }, `Serving PostgreSQL clients on ${address}`)
-    },
-  })
+  await listeners.open()
   return () => tlsInUse
 }
 
@@ -121,16 +99,4 @@ function checkUsers(inspection: PostgresInspection, { isEmpty }: PostgresUsers):
       details: { host },
     },
   )
-}
-
-async function open(server: Server, address: HostPort): Promise<void> {
-  const { promise, resolve, reject } = Promise.withResolvers<void>()
-  server.once('error', reject)
-  server.listen(address, resolve)
-  try {
-    await promise
-  } finally {
-    server.off('error', reject)
-    server.off('listening', resolve)
-  }
 }

@@ -61,11 +61,12 @@ export class ListedClient implements SteeredClient {
 
   view(): ClientView {
     const { socket, claimedLogin: login } = this.connection
+    const { remoteAddress: host, remotePort: port = 0 } = socket
     const { state, sinceMs, isPinned = false, processId } = this.activity
     const application = this.session?.application ?? login?.settings.get('application_name') ?? ''
     return {
       id: this.id,
-      address: writeHostPort({ host: socket.remoteAddress ?? '', port: socket.remotePort ?? 0 }),
+      address: host === undefined ? '[local]' : writeHostPort({ host, port }),
       database: login === null ? null : cut(login.database),
       role: login === null ? null : cut(login.user),
       application: cut(application),

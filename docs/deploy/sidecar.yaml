@@ -1,0 +1,67 @@
+# An application with a node in each of its pods. The secret reedbase-sidecar has the node's
+# `password` at the servers, and a `keyring` from rdb keys:generate.
+apiVersion: v1
+kind: Service
+metadata:
+  name: shop-nodes
+spec:
+  clusterIP: None
+  publishNotReadyAddresses: true
+  selector: { app: shop }
+---
+apiVersion: apps/v1
+kind: Deployment
+metadata:
+  name: shop
+spec:
+  replicas: 3
+  selector: { matchLabels: { app: shop } }
+  template:
+    metadata:
+      labels: { app: shop }
+    spec:
+      securityContext: { runAsNonRoot: true, runAsUser: 1000, runAsGroup: 1000, fsGroup: 1000 }
+      initContainers:
+        # A node refuses a keyring that others may read, as a mounted secret is.
+        - name: keyring
+          image: reedbase-mesh:0.6.0
+          command:
+            [sh, -ec, 'install -d -m 0700 /data/node; install -m 0600 /secrets/keyring /data/node']
+          volumeMounts:
+            - { name: data, mountPath: /data }
+            - { name: secrets, mountPath: /secrets, readOnly: true }
+        - name: node
+          image: reedbase-mesh:0.6.0
+          # This makes it a sidecar, which outlives the application.
+          restartPolicy: Always
+          args:
+            - start
+            - --name=$(POD_NAME)
+            - --data-dir=/data/node
+            - --seed=dns:shop-nodes:7400
+            - --postgres-listen=off
+            - --postgres-socket-dir=/run/reedbase
+            - --db=shop=postgres://mesh@pg1,pg2,pg3/shop?servers=all&roles=server
+          env:
+            - { name: POD_NAME, valueFrom: { fieldRef: { fieldPath: metadata.name } } }
+            - name: PGPASSWORD
+              valueFrom: { secretKeyRef: { name: reedbase-sidecar, key: password } }
+          startupProbe:
+            exec: { command: [test, -S, /run/reedbase/.s.PGSQL.7432] }
+            periodSeconds: 1
+            failureThreshold: 90
+          volumeMounts:
+            - { name: data, mountPath: /data }
+            - { name: socket, mountPath: /run/reedbase }
+      containers:
+        - name: application
+          image: shop
+          env:
+            - { name: PGHOST, value: /run/reedbase }
+            - { name: PGPORT, value: '7432' }
+          volumeMounts:
+            - { name: socket, mountPath: /run/reedbase }
+      volumes:
+        - { name: data, emptyDir: {} }
+        - { name: socket, emptyDir: {} }
+        - { name: secrets, secret: { secretName: reedbase-sidecar } }
