@@ -112,7 +112,9 @@ export class CodeCatalog {
     if ((effects & (Effect.locks | Effect.pins)) !== 0)
       return { ...kind, server: 'primary', isGrantedByReplica: true }
     if ((effects & Effect.needsPrimary) !== 0) return { ...kind, server: 'primary' }
-    const asksOwn = (effects & Effect.asksOwnServer) !== 0 && kind.server === 'any'
+    // State that a function leaves would be lost with its replica, so the load must not move it.
+    const asksOwn =
+      (effects & (Effect.asksOwnServer | Effect.leavesState)) !== 0 && kind.server === 'any'
     return asksOwn ? { ...kind, server: 'own' } : kind
   }
 

@@ -75,6 +75,9 @@ export type StoredObject = readonly [
   code: string | null,
 ]
 
+/** The code of an extra row for a function whose cursor, as after DECLARE, cannot move. */
+export const RETURNS_CURSOR = 'refcursor'
+
 const SESSION_LOCK = /^pg_(?:try_)?advisory_lock(?:_shared)?\($/
 const TRANSACTION_LOCK = /^pg_(?:try_)?advisory_xact_lock(?:_shared)?\($/
 const SET_OR_LISTEN =
@@ -161,6 +164,7 @@ export class CodeMap {
         if (setting.includes('.')) localNames.add(setting)
         else if (!CONTEXT_SETTINGS.includes(setting)) this.#add(key, Effect.hidesLocalSetting)
       this.#add(key, stateShownBy(code))
+      if (code === RETURNS_CURSOR) this.#add(key, Effect.asksOwnServer)
       const used = namesIn(code)
       for (const [, field = ''] of code.toLowerCase().matchAll(FIELD))
         if (withBody.has(field)) uses(key, `.${field}`)

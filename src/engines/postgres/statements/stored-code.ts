@@ -2,7 +2,7 @@
  * Keeps the map of a database's stored code up to date. Reading all code is slow, so the server is
  * usually asked only for a version: a sum that changes with each definition.
  */
-import { CodeMap, type StoredObject } from './code-map.ts'
+import { CodeMap, RETURNS_CURSOR, type StoredObject } from './code-map.ts'
 
 /** Objects with a lower OID belong to PostgreSQL itself. */
 const FIRST_USER_OID = 16_384
@@ -71,6 +71,8 @@ WITH stored AS (
     WHEN prosrc = '' THEN pg_get_functiondef(oid) ELSE prosrc END FROM stored
   UNION ALL SELECT 'function', proname, pg_get_expr(proargdefaults, 0) FROM pg_proc
     WHERE oid IN (SELECT oid FROM stored) AND proargdefaults::text ~ ':funcid |SQLVALUEFUNCTION'
+  UNION ALL SELECT 'function', proname, '${RETURNS_CURSOR}' FROM pg_proc
+    WHERE oid >= ${FIRST_USER_OID} AND (proallargtypes || prorettype) && '{refcursor,_refcursor}'::regtype[]::oid[]
   UNION ALL SELECT DISTINCT 'volatile', proname, NULL FROM pg_proc WHERE provolatile = 'v' AND oid NOT IN (TABLE triggers)
   UNION ALL SELECT kind, relname, (
     SELECT string_agg(DISTINCT CASE used[1]

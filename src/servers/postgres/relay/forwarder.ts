@@ -6,6 +6,7 @@ import { ServerMessages, type ReportFields } from '../wire/server-messages.ts'
 import type { LostBatches } from './batches.ts'
 import { endOf } from './blocks/batch-end.ts'
 import { boundCalls } from './blocks/bound-calls.ts'
+import { KeptTime } from './blocks/kept-time.ts'
 import { MovableBlock } from './blocks/movable-block.ts'
 import {
   endsBatchOrCopy,
@@ -52,9 +53,10 @@ export class Forwarder {
 
   /** Whether a replica that may cancel it runs a batch, of which the client has seen nothing. */
   get limitsRead(): boolean {
-    const { link, access } = this.#parts
+    const { link, access, machine } = this.#parts
     const { isEmpty, isAnswered, wasInBlock } = this.sent
     if (!link.isOnReplica || link.current?.state.allowsLongReads !== false) return false
+    if (machine.mayHaveCodeState || access.needsReplicaTime) return false
     return (
       !isEmpty && !isAnswered && (!wasInBlock || access.keepsMovable) && access.standsForPrimary
     )
@@ -287,6 +289,8 @@ export class Forwarder {
   #handleAnswered(): void {
     const { machine, link, session, access } = this.#parts
     session.delivery.handleAnswered(machine.isFailed)
+    // The error may have come before the end of the block, or in the next block.
+    if (access.keptTime?.isOver === true && machine.isFailed) access.keptTime = new KeptTime(null)
     this.#watch.handleAnswered(machine.completed > 0)
     if (link.isOnReplica && machine.isInTransaction) this.#recordBatch()
     else if (link.isOnReplica) {

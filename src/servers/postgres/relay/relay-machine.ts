@@ -7,7 +7,7 @@
  * to ask for the state of the session after a statement that may have changed it.
  */
 import { background } from '../../../base/background.ts'
-import type { LinkState } from '../../../engines/postgres/links/server-link.ts'
+import { isStandby, type LinkState } from '../../../engines/postgres/links/server-link.ts'
 import { StoredCode } from '../../../engines/postgres/statements/stored-code.ts'
 import { MessageWriter } from '../../../engines/postgres/wire/message-writer.ts'
 import type { ReportFields } from '../wire/server-messages.ts'
@@ -166,7 +166,9 @@ export class RelayMachine {
   get isStateUnknown(): boolean {
     if (this.#pooler !== null) return this.#pooler.session.hasNewSettings && this.holdsServer
     if (this.unreadSettings !== null) return false
-    return this.#tracker.isAsking || (this.#tracker.mustAsk && !this.isInTransaction)
+    // What a read may have left at a standby shows in its code, which the next server has, too.
+    const isAsking = this.#tracker.isAsking && (this.#link === null || !isStandby(this.#link))
+    return isAsking || (this.#tracker.mustAsk && !this.isInTransaction)
   }
 
   get mayHaveCodeState(): boolean {

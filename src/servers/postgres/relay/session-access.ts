@@ -16,6 +16,7 @@ import { type TimeReads, whyAtPrimary, whyBlockMoves } from './blocks/block-rule
 import type { KeptTime } from './blocks/kept-time.ts'
 import { WriteHabit } from './blocks/write-habit.ts'
 import { leavesBatchOpen, type MessageTexts } from './client-batches.ts'
+import { RECORDED_BYTES_MAX } from './failures/sent-messages.ts'
 import type { LinkRequest, LinkSource } from './link-source.ts'
 import type { Kinds } from './statement-access.ts'
 
@@ -268,7 +269,13 @@ export class SessionAccess {
       this.mixesTimes ||= kinds?.some(({ tie, showsNow }) => tie === 'now' && !showsNow) === true
     const readOnly = this.#mayWrite ? null : hasReadNow ? 'all' : this.#timeReads
     const reason = whyBlockMoves(messages, textsOf(messages), kinds, readOnly)
-    return this.#needFor(reason ?? (link.allowsLongReads ? null : this.#whyLong(messages)))
+    const keepsLong = link.allowsLongReads || this.needsReplicaTime
+    return this.#needFor(reason ?? (keepsLong ? null : this.#whyLong(messages)))
+  }
+
+  /** Whether a move would change the `now()` of views or functions that the block uses. */
+  get needsReplicaTime(): boolean {
+    return this.mixesTimes && this.#deps.block().hasReadNow
   }
 
   get #timeReads(): TimeReads {
@@ -277,6 +284,8 @@ export class SessionAccess {
 
   #whyLong(messages: Buffer): StayReason | null {
     const { source, textsOf } = this.#deps
+    // Such messages could not be sent again.
+    if (messages.length > RECORDED_BYTES_MAX && this.standsForPrimary) return 'not-understood'
     const isLong = textsOf(messages).named?.some((sql) => source.statements.long.has(sql))
     return isLong === true && this.standsForPrimary ? 'long-read' : null
   }

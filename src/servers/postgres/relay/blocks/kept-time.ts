@@ -22,6 +22,8 @@ export const TIME_CHANGED: ReportFields = {
   H: 'Pass the time to views and functions as a parameter, or use a plain BEGIN.',
 }
 
+/** Finds a call in the strings of DO, or of a function that runs SQL. */
+const NAMES_TIME = /\b(?:now\s*\(|transaction_timestamp|current_time|localtime)/i
 const ENDS: ReadonlySet<string | undefined> = new Set(['commit', 'rollback', 'chain'])
 
 export class KeptTime {
@@ -31,7 +33,7 @@ export class KeptTime {
   /** Whether the statement that ends the block has been sent. */
   isOver = false
 
-  /** `time` is null if the replica was lost before it could be asked. */
+  /** `time` is null if it is not known, so that each statement that reads it warns. */
   constructor(time: string | null) {
     this.#time = time
   }
@@ -39,16 +41,16 @@ export class KeptTime {
   /** Call it before messages are sent. Returns false if they will see the primary's time. */
   async prepare(
     messages: Buffer,
-    { named }: MessageTexts,
+    { named, run }: MessageTexts,
     statements: Pick<StatementAccess, 'find'>,
   ): Promise<boolean> {
     let isKept = !NOW_VALUE.test(messages.toString('latin1'))
     this.#texts.clear()
     for (const sql of named ?? [])
       for (const kind of (await statements.find([sql])) ?? []) {
-        if (endsBlock(kind)) return isKept
+        if (endsBlock(kind) && run?.includes(sql) === true) return isKept
         if (kind.showsNow === true && this.#time !== null) this.#texts.add(sql)
-        else if (readsNow(kind)) isKept = false
+        else if (readsNow(kind) || (kind.effect === 'write' && NAMES_TIME.test(sql))) isKept = false
       }
     return isKept
   }

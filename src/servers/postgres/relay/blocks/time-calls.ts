@@ -2,7 +2,10 @@
 import { SqlLexer } from '../../../../sql/lexer.ts'
 
 /** Matches `now` as a whole string, element of an array or range, or parameter of three bytes. */
-export const NOW_VALUE = new RegExp(`['{[(,]\\s*now\\s*['}\\]),]|${String.fromCharCode(3)}now`, 'i')
+export const NOW_VALUE = new RegExp(
+  `['{$[(,]\\s*now\\s*['$}\\]),]|${String.fromCharCode(3)}now`,
+  'i',
+)
 
 const FUNCTION = /^"?(?:now|transaction_timestamp)"?$/
 const KEYWORD_TYPES: ReadonlyMap<string, string> = new Map([
@@ -35,7 +38,7 @@ export function timeCallsIn(sql: string): TimeCall[] {
     ]
     if (FUNCTION.test(text) && near(1) === '(' && near(2) === ')') {
       if (near(-1) !== '.') return call(0, 2, 'timestamptz')
-      return near(-2) === 'pg_catalog' ? call(-2, 2, 'timestamptz') : []
+      return /^"?pg_catalog"?$/.test(near(-2) ?? '') ? call(-2, 2, 'timestamptz') : []
     }
     const type = KEYWORD_TYPES.get(text)
     if (type === undefined || near(-1) === '.' || near(-1) === 'as') return []

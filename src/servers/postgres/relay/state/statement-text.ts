@@ -72,8 +72,8 @@ const UNREADABLE = /[^\0-\x7f]|^u&/i
 const SETS = /\bset(?:_config)?\b/i
 const SETS_SEED = /^set\s+(?:\w+\s+)?"?seed\b|\bset_config"?\s*\(\s*'seed'/i
 const CALL = /\b[a-z_][\w$]{0,62}"?\s?\(/gi
-/** A call that is only compared, as by programs that list the other sessions, tells nothing. */
-const ASKS_PROCESS = /\bpg_backend_pid(?<![=>]\s?(?:pg_catalog\.)?pg_backend_pid)/i
+/** A program that lists the other sessions learns nothing about its own. */
+const ASKS_PROCESS = /\bpg_backend_pid(?<!(?:<>|!=)\s?(?:pg_catalog\.)?pg_backend_pid)/i
 const RESETS = wordsOf('reset discard')
 
 type Marks = { -readonly [Key in keyof TextMarks]: TextMarks[Key] }

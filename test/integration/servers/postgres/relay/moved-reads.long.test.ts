@@ -15,6 +15,9 @@ const PORT = 'SELECT inet_server_port() AS v'
 const SCHEMA = `CREATE TABLE notes AS SELECT 1 AS n, now() AS at;
   CREATE TABLE noise AS
     SELECT string_agg(md5(n::text), '') AS text FROM generate_series(1, 120000) AS n GROUP BY n % 4000;
+  CREATE FUNCTION enter() RETURNS text STABLE LANGUAGE sql AS $$SELECT set_config('app.n', '7', false)$$;
+  CREATE FUNCTION export(c refcursor) RETURNS refcursor STABLE LANGUAGE plpgsql AS $$
+    BEGIN OPEN c FOR SELECT 7 AS v, text FROM noise; RETURN c; END$$;
   CREATE VIEW recent AS SELECT now() AS seen FROM notes LIMIT 1`
 const TIMES = `SELECT now(), pg_catalog.transaction_timestamp(), CURRENT_TIMESTAMP(2), localtime,
   current_time, localtimestamp::text, current_date, 'é now()' AS current_user`
@@ -200,6 +203,16 @@ describe.skipIf(postgresBin === null)('moved reads', () => {
     expect(warnings).toEqual([expect.stringContaining('a later now()')])
     await onReplica('BEGIN READ ONLY')
     expect(await ask(`${PORT}, now()`)).toBe(primary.port)
+  })
+
+  it.each([
+    [[], 'SELECT enter()', "SELECT current_setting('app.n') AS v, text FROM noise"],
+    [['BEGIN READ ONLY'], "SELECT export('c')", 'FETCH ALL c'],
+  ])('keep for a large read what a function has left: %j %s', async (steps, call, read) => {
+    const { ask, onReplica } = await connectTo('list')
+    await onReplica(...steps)
+    await ask(call)
+    expect(await ask(read)).toBe(7)
   })
 
   it('do not take the one snapshot of a transaction at the replica', async () => {
