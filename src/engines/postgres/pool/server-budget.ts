@@ -38,6 +38,8 @@ const UNCHECKED_MAX = 7
 const UNKNOWN_ROOM: Room = { max: 30, foreign: 0 }
 /** Part of a pool that may stay with clients who know their process, while others wait. */
 const SPARED_RATIO = 1 / 3
+/** They yield when the queue has not moved for this long. */
+const SPARED_MS = 2_000
 const LOGINS_MIN = 2
 /** Part of the room that logins may take at once, since other nodes may see the same room. */
 const LOGINS_RATIO = 0.2
@@ -242,6 +244,9 @@ export class ServerBudget {
   /** Whether the session keeps its connection, so that its `pg_backend_pid()` stays true. */
   spares(holder: Holder, { slots }: Limit): boolean {
     if (holder.isProcessKnown !== true) return false
+    const stalledMs = performance.now() - SPARED_MS
+    for (const { blockedBy, servedMs } of this.waiting)
+      if (blockedBy?.slots === slots && servedMs < stalledMs) return false
     let known = 0
     for (const slot of slots) if (this.occupants.get(slot)?.holder?.isProcessKnown === true) known++
     return known <= SPARED_RATIO * slots.size

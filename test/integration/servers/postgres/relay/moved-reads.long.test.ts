@@ -215,6 +215,12 @@ describe.skipIf(postgresBin === null)('moved reads', () => {
     expect(await ask(read)).toBe(7)
   })
 
+  it('keep nobody out of the pool for a known process', async () => {
+    await (await connectTo('list')).ask('SELECT pg_backend_pid()')
+    for (let open = 0; open < 6; open++)
+      expect(await (await connectTo('list')).ask(`BEGIN READ WRITE; ${PORT}`)).toBe(primary.port)
+  })
+
   it('do not take the one snapshot of a transaction at the replica', async () => {
     const { ask, onReplica } = await connectTo('list')
     await ask("SET default_transaction_isolation = 'repeatable read'")
