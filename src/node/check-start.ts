@@ -4,6 +4,7 @@
  */
 import { MeshError } from '../base/errors.ts'
 import type { Log } from '../base/log.ts'
+import { systemClock } from '../base/time/system-clock.ts'
 import { checkFileOwners } from '../databases/local/configured-files.ts'
 import { entriesOf, type DatabaseOptions } from '../databases/options.ts'
 import { loadPrimaryMemories } from '../databases/writer/primaries-file.ts'
@@ -100,7 +101,7 @@ async function checkDatabase(
   }
   if (!connects) return
   const { openUrl } = await import('../engines/postgres/open-postgres.ts')
-  const engine = await openUrl({ database: name, url: path, log })
+  const engine = await openUrl({ database: name, url: path, drainMs: 0, clock: systemClock, log })
   try {
     const refusal = engine.refusal?.() ?? null
     if (refusal !== null) throw refusal

@@ -77,7 +77,7 @@ export function inspected(settings: object = {}) {
     isDraining: () => false,
     onReload: (_keys: readonly string[], prepare: PrepareReload) => {
       figures.reload = async (changed: object) => {
-        ;(await prepare(parseNodeOptions(changed, '/'))).apply()
+        ;(await prepare(parseNodeOptions(changed, '/'), {})).apply()
       }
     },
     announceAlertReceivers: (marks: readonly number[]) => {
