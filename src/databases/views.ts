@@ -205,6 +205,27 @@ export interface NodesView {
   readonly nodes: readonly NodeView[]
   /** Absent if this node's clients have not read lately. */
   readonly reads?: ReadsView
+  /** The shapes that have cost a PostgreSQL primary most; absent without any. */
+  readonly statements?: readonly StatementCostView[]
+}
+
+/** The statements of one shape that this node's clients have sent since its start. */
+export interface StatementCostView {
+  readonly database: string
+  /** The statement, with `?` for each value and `…` for each list of values. */
+  readonly shape: string
+  readonly calls: number
+  readonly totalMs: number
+  /** The part of `totalMs` that the calls at the primary took. */
+  readonly primaryMs: number
+  /** The share of the calls that ran at replicas. */
+  readonly replicaRatio: number
+  /** The most frequent reason why calls ran at the primary; null without one. */
+  readonly stay: {
+    readonly code: string
+    readonly reason: string
+    readonly nextStep: string
+  } | null
 }
 
 /** The recent reads of this node's clients. Each ratio is a share of `total`, the largest first. */

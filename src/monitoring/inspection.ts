@@ -19,10 +19,13 @@ import type { EventView } from './events/views.ts'
 import type { MonitoringOptions } from './options.ts'
 import type { MonitoredStatus } from './status-view.ts'
 import type { PoolingSource } from './clients/views.ts'
+import type { StatementCosts } from '../queries/log/statement-costs.ts'
 
 /** Called synchronously as things happen, so every method must be short. */
 export interface NodeListener {
   handleRtt?(peerId: string, rttMs: number, source: LatencySource): void
+  /** Called every 10 s for each listed PostgreSQL server that answers. */
+  handleServerRtt?(address: string, rttMs: number): void
   /** A ping or datagram was not answered in time. */
   handleLost?(peerId: string, source: LatencySource): void
   /** Called once a second. */
@@ -79,6 +82,7 @@ export interface NodeInspection extends Configured<
   recentQueries(): QueryRecord[]
   /** The last 1,000 slow queries, oldest first; none with `queryLog: off`. */
   slowQueries(): SlowQueryView[]
+  readonly statementCosts: Pick<StatementCosts, 'list' | 'costliest'>
   /** Adds slow queries of earlier runs, oldest first. */
   restoreSlowQueries(queries: readonly SlowQueryView[]): void
   /** Returns a function that unsubscribes the listener. */

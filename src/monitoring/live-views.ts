@@ -8,6 +8,10 @@ export interface LiveStateView {
   readonly from: string
   /** This node first. */
   readonly members: readonly LiveMemberView[]
+  /** Listed PostgreSQL servers that no member stands for; absent without any. */
+  readonly servers?: ReadonlyArray<
+    Pick<LiveMemberView, 'name' | 'state' | 'status' | 'latencyMs' | 'inFlight' | 'databases'>
+  >
   /**
    * Known round trips between members, each pair once: those of this node, and of each member to
    * its nearest ones.

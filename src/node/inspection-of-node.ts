@@ -60,6 +60,7 @@ type QueryInspection = Pick<
   | 'recentQueries'
   | 'followRelayed'
   | 'slowQueries'
+  | 'statementCosts'
   | 'restoreSlowQueries'
   | 'query'
   | 'askMember'
@@ -69,10 +70,11 @@ type QueryInspection = Pick<
 function inspectQueries({
   membership: { self },
   routing: { connections },
-  queries: { ownQueries, queryLog, relayed, slowQueries, service },
+  queries: { ownQueries, queryLog, relayed, slowQueries, statementCosts, service },
 }: NodePlanes): QueryInspection {
   return {
     recentQueries: () => queryLog.recent(),
+    statementCosts,
     followRelayed: (session) => relayed.follow(session),
     slowQueries: () => slowQueries.recent(),
     restoreSlowQueries: (queries) => {

@@ -22,6 +22,7 @@ import { fixedOptions, optionsAtStart } from './mesh-settings/at-start.ts'
 import { createMeshNode, type InspectedNode } from './mesh-node.ts'
 import { receiverMark } from '../monitoring/alerts/receiver-option.ts'
 import { openCost } from '../monitoring/cost/open-cost.ts'
+import { watchServers } from '../monitoring/events/server-events.ts'
 import { openFailovers } from '../monitoring/failovers/open-failovers.ts'
 import { openForecast } from '../monitoring/forecast/open-forecast.ts'
 import { serveDailyLoad } from '../monitoring/forecast/quiet-hour/daily-load.ts'
@@ -120,6 +121,7 @@ export async function startNode(given: NodeOptions, deps: StartDeps): Promise<In
     })
     closers.keep('watch of copies', copyWatch)
     closers.keep('failovers', openFailovers({ ...mesh, databases, coordination }))
+    watchServers({ databases, latency, observation, clock: context.clock })
     const { options, plugins, publish, clock, random } = context
     const forRoutes = { options, publish, membership, load, latency, databases, clock, random, log }
     const routing = closers.keep('routing', await openRouting({ ...forRoutes, memberViews }))

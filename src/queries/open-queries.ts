@@ -19,6 +19,7 @@ import { ListedQueries } from './listed-queries.ts'
 import { QueryLog, type QueryLogDeps } from './log/query-log.ts'
 import { RelayedQueries, type QuerySum } from './log/relayed-queries.ts'
 import { SlowQueries, type SlowQueriesDeps } from './log/slow-queries.ts'
+import { StatementCosts } from './log/statement-costs.ts'
 import { StatementPlans } from './log/statement-plans.ts'
 import type { QueryRecord, SlowQueryView } from './log/views.ts'
 import { withOnlyDatabase } from './only-database.ts'
@@ -77,6 +78,7 @@ export interface Queries extends Stoppable {
   readonly pricing: PriceRouting
   readonly queryLog: QueryLog
   readonly slowQueries: SlowQueries
+  readonly statementCosts: StatementCosts
   /** Statements that PostgreSQL clients send to servers. */
   readonly relayed: RelayedQueries
   readonly balance: ReadBalance
@@ -129,12 +131,17 @@ export async function openQueries(deps: QueriesDeps): Promise<Queries> {
       tracing: plugins.tracing,
       defer: setImmediate,
     } satisfies QueryLogDeps
-    const queryLog = new QueryLog(logDeps)
+    const statementCosts = new StatementCosts({
+      mode: options.queryLog,
+      copyAt: (database, peerId) => databases.get(database).copyAt(peerId),
+    })
+    const queryLog = new QueryLog({ ...logDeps, costs: statementCosts })
     const relayed = new RelayedQueries({
       ...logDeps,
       statementsAt: (peerId) => balance.at(peerId),
       onStatement: (statement, decision, stay) => {
         routing.readTimes.handleEnd(statement)
+        statementCosts.count(statement, stay)
         service.placement.dispatch.counts.countRelayed(decision)
         if (statement.isRead) readShares.count(statement.database, statement.peerId, stay)
       },
@@ -162,6 +169,7 @@ export async function openQueries(deps: QueriesDeps): Promise<Queries> {
     return {
       ...placement,
       queryLog,
+      statementCosts,
       slowQueries,
       relayed,
       server,
@@ -203,6 +211,7 @@ async function leaveReplaced(
 function openSlowQueries({
   options,
   onSlowQuery,
+  databases,
   membership,
   engines: { engines, uses },
   routing: { admission },
@@ -213,6 +222,7 @@ function openSlowQueries({
   const plans = new StatementPlans({
     self,
     engines,
+    listedOf: (database) => databases.get(database).listed,
     admission,
     uses,
     clock,

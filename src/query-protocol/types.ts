@@ -49,6 +49,8 @@ export interface QueryWatch {
   ): void
   /** The query is sent to that peer. */
   handleAttempt(peerId: string): void
+  /** Why a read has not moved; null if it has. */
+  handleStay?(reason: string | null): void
   /** Starts the span of one stage of the query. Null if nothing is traced. */
   startSpan(name: string, kind: SpanKind, attributes: SpanAttributes): TraceSpan | null
 }

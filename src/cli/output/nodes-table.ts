@@ -3,7 +3,7 @@ import type { NodesView } from '../../databases/views.ts'
 import type { CliContext } from '../context.ts'
 import { counted, formatAge, formatLatency, formatPercent, formatShare } from './format.ts'
 import { formatDuration } from '../../base/duration-text.ts'
-import { LONG_READS_REMEDY, longReadsText, readsText } from './reads-text.ts'
+import { costliestText, LONG_READS_REMEDY, longReadsText, readsText } from './reads-text.ts'
 import { replicationTable } from './replication-text.ts'
 import { withPeer } from './servers-text.ts'
 import { drillMark, statusName, statusText, withRole } from './state-text.ts'
@@ -14,7 +14,7 @@ const usualStatuses = ['Healthy', 'Degraded', 'Unhealthy']
 
 /** The nodes that serve a database, with their load and latency. */
 export function nodesTable(
-  { database, pingIntervalMs, thresholds, nodes, reads }: NodesView,
+  { database, pingIntervalMs, thresholds, nodes, reads, statements }: NodesView,
   { stdout: output, wallMs }: Pick<CliContext, 'stdout' | 'wallMs'>,
 ): string {
   const header = [
@@ -61,7 +61,7 @@ export function nodesTable(
     const { length } = nodes.filter((node) => statusName(node) === status)
     return `${status}: ${formatShare(length, nodes.length)}`
   })
-  return `${header.join('\n')}\n${table}${statusReasons(nodes)}${advice}${replicationTable(nodes, output)}${readsText(reads)}Summary: ${counted(nodes.length, noun)}. ${counts.join(', ')}\n`
+  return `${header.join('\n')}\n${table}${statusReasons(nodes)}${advice}${replicationTable(nodes, output)}${readsText(reads)}${costliestText(statements)}Summary: ${counted(nodes.length, noun)}. ${counts.join(', ')}\n`
 }
 
 function expectedText({ expected }: NodesView['nodes'][number]): string {

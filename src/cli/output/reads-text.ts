@@ -1,7 +1,10 @@
 /** Formats where the reads of the local node's clients ran, and why some stayed. */
-import type { ReadsView } from '../../databases/views.ts'
-import { formatCount, formatPercent, listed } from './format.ts'
+import type { ReadsView, StatementCostView } from '../../databases/views.ts'
+import { formatDuration } from '../../base/duration-text.ts'
+import { cutStartToWidth, displayWidth, cutToWidth, visible } from './display-width.ts'
+import { counted, formatCount, formatPercent, listed } from './format.ts'
 
+const shapeWidth = 96
 const staysShown = 4
 const replicasShown = 5
 
@@ -25,6 +28,21 @@ export function readsText(reads: ReadsView | undefined): string {
       .map(({ ratio, reason, nextStep }) => `${shareText(ratio)} ${reason}\n       ${nextStep}`),
   ]
   return `${lines.join('\n')}\n`
+}
+
+export function costliestText(statements: readonly StatementCostView[] = []): string {
+  if (statements.length === 0) return ''
+  const lines = statements.flatMap(({ shape, primaryMs, calls, replicaRatio, stay }) => [
+    `  ${bothEnds(visible(shape))}`,
+    `       ${formatDuration(primaryMs)} at the primary; ${counted(calls, 'call')}, ${formatPercent(100 * replicaRatio)} at replicas${stay === null ? '' : `; ${stay.reason}`}`,
+  ])
+  return `Statements that cost the primary most, since this node's start:\n${lines.join('\n')}\n`
+}
+
+/** The end of a long statement has its tables and conditions. */
+function bothEnds(text: string): string {
+  if (displayWidth(text) <= shapeWidth) return text
+  return `${cutToWidth(text, shapeWidth / 3)} ${cutStartToWidth(text, (2 * shapeWidth) / 3)}`
 }
 
 function questionLines(questionMs: number): string[] {

@@ -40,6 +40,8 @@ export interface PostgresEngine extends QueryEngine {
   ping(): Promise<boolean>
   dataVersion(): Promise<string | null>
   tablesOf(sql: string): readonly string[]
+  /** The lines of one statement's plan for any values of its parameters. */
+  genericPlan(sql: string, signal: AbortSignal): Promise<string[]>
   /** The kind of each statement of a text. @throws MeshError when it does not parse */
   kindsOf(sql: string, codeVersion?: string | null): Promise<readonly StatementKind[]>
   /** Implemented by `StatementClassifier.codeVersion`. */

@@ -47,6 +47,7 @@ import { addressOf } from './target/server-addresses.ts'
 import { askCatalog } from './watch/catalog-connection.ts'
 import { createWatch } from './watch/create-watch.ts'
 import { VERSION_QUERY } from './statements/stored-code.ts'
+import { genericPlan } from './generic-plan.ts'
 
 /** Share of the connections that transactions may hold; the others are for queries. */
 const TRANSACTIONS_RATIO = 0.5
@@ -312,6 +313,10 @@ export class Engine implements PostgresEngine {
 
   codeVersion(): Promise<string | null> {
     return this.#classifier.codeVersion()
+  }
+
+  genericPlan(sql: string, signal: AbortSignal): Promise<string[]> {
+    return genericPlan(this.#pool, sql, signal)
   }
 
   tablesOf(sql: string): readonly string[] {

@@ -67,6 +67,11 @@ export class LatencyService {
     this.#history.handleSample(nowMs, peerId, 'round-trip', rttMs)
   }
 
+  /** Keeps the round trip to a listed PostgreSQL server. */
+  handleServerRtt(address: string, rttMs: number): void {
+    this.#history.handleSample(this.#deps.clock.nowMs(), address, 'round-trip', rttMs)
+  }
+
   readonly handleLost = (peerId: string, source: LatencySource): void => {
     this.#traffic.handleLost(this.#deps.clock.nowMs(), peerId, source)
   }
@@ -115,7 +120,7 @@ export class LatencyService {
       thresholdMs,
       pointMs,
       sinceWallMs: wallOf(clock, Math.max(this.#sinceMs, spanStartMs)),
-      // A listed server has no history of its own, so the peer beside it stands for its host.
+      // The peer beside a listed server stands for its host.
       nodes: remote.map((node) => this.#nodeView({ ...node, ...node.beside }, { spanMs, pointMs })),
     }
   }

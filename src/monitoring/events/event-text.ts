@@ -16,6 +16,8 @@ const warnings: ReadonlySet<EventView['type']> = new Set([
   'group-recovered',
   'lease-lost',
   'failover',
+  'server-failed',
+  'server-promoted',
 ] as const)
 
 /** Events of a network partition are logged as details: the partition itself is the warning. */

@@ -15,9 +15,26 @@ export type MeshEventView =
   | RoutingEventView
   | CoordinationEventView
   | FailoverEventView
+  | ServerEventView
 
 export function isMemberEvent(event: EventView): event is MemberEventView {
   return 'record' in event
+}
+
+/** A change of a PostgreSQL server that a URL with `servers=all` lists. */
+export interface ServerEventView {
+  readonly type:
+    | 'server-joined'
+    | 'server-failed'
+    | 'server-returned'
+    | 'server-promoted'
+    | 'server-demoted'
+    | 'server-removed'
+  readonly atWallMs: number
+  readonly reason: string
+  /** The server's `host:port`. */
+  readonly node: string
+  readonly isListed: true
 }
 
 /** Progress of a rolling restart. Every node reports it. */

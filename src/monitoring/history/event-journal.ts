@@ -89,6 +89,9 @@ export class EventJournal {
   }
 
   #handleEvent(event: EventView): void {
+    if (event.type === 'server-failed') this.#add(event.atWallMs, 'failed', `${event.node} failed`)
+    else if (event.type === 'server-returned' || event.type === 'server-promoted')
+      this.#add(event.atWallMs, 'joined', event.reason)
     if (!('record' in event)) return
     const { type, name, atWallMs } = event
     const isStart = this.#deps.inspection.clock.nowMs() - this.#startedMs < START_MS

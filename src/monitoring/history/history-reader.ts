@@ -10,6 +10,7 @@ import type { QueryEngine } from '../../engines/engine.ts'
 import type { HistoryMetric, HistoryView } from './views.ts'
 import { historyLines, type HistoryRow } from './history-lines.ts'
 import { historyStatement } from './history-statements.ts'
+import { serverRows } from '../../databases/listed/server-rows.ts'
 
 export interface HistoryRequest {
   readonly metric: HistoryMetric
@@ -23,7 +24,8 @@ export interface HistoryRequest {
 export interface HistoryReaderDeps {
   /** The mesh database. */
   readonly engine: Pick<QueryEngine, 'execute'>
-  readonly inspection: Pick<NodeInspection, 'clock' | 'members'>
+  readonly inspection: Pick<NodeInspection, 'clock' | 'members'> &
+    Partial<Pick<NodeInspection, 'status'>>
   /** False if the node records no history. */
   readonly isRecorded: boolean
 }
@@ -94,6 +96,9 @@ export class HistoryReader {
       .members()
       .filter(({ state }) => state !== 'left')
       .map(({ name, local, record: { peerId } }) => ({ name, peerId, isLocal: local }))
+    if (metric === 'latency')
+      for (const { name, peerId } of serverRows(inspection.status?.().listedServers))
+        members.push({ name, peerId, isLocal: false })
     const lines = historyLines(metric, rows, { steps, members, selected })
     return { ...view, lines, problem: null }
   }

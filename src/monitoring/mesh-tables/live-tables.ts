@@ -21,7 +21,13 @@ import type { MemberPoolingView } from '../clients/views.ts'
 export interface LiveSources {
   readonly inspection: Pick<
     NodeInspection,
-    'members' | 'databases' | 'recentEvents' | 'recentQueries' | 'slowQueries' | 'clock'
+    | 'members'
+    | 'databases'
+    | 'recentEvents'
+    | 'recentQueries'
+    | 'slowQueries'
+    | 'statementCosts'
+    | 'clock'
   > & { status(): Pick<MonitoredStatus, 'coordination'> }
   /** All leases, read before a query of the table `leases`. */
   readonly leases?: readonly LeaseView[]
@@ -229,6 +235,20 @@ export const LIVE_TABLES: readonly LiveTable[] = [
     ['plan', 'VARCHAR', ({ plan }) => plan],
     ['plan_problem', 'VARCHAR', ({ planProblem }) => planProblem],
   ]),
+  liveTable(
+    'statements',
+    ({ inspection, reader = null }) => inspection.statementCosts.list(reader),
+    [
+      ['database', 'VARCHAR', ({ database }) => database],
+      ['shape', 'VARCHAR', ({ shape }) => shape],
+      ['calls', 'BIGINT', ({ calls }) => calls],
+      ['total_ms', 'DOUBLE', ({ totalMs }) => totalMs],
+      ['primary_ms', 'DOUBLE', ({ primaryMs }) => primaryMs],
+      ['replica_share', 'DOUBLE', ({ replicaRatio }) => replicaRatio],
+      ['stay_code', 'VARCHAR', ({ stay }) => stay?.code ?? null],
+      ['stay_reason', 'VARCHAR', ({ stay }) => stay?.reason ?? null],
+    ],
+  ),
   liveTable('routes', ({ inspection }) => summariseRoutes(inspection.recentQueries()), [
     ['database', 'VARCHAR', ({ database }) => database],
     ['target', 'VARCHAR', ({ target }) => target?.name ?? null],

@@ -18,6 +18,8 @@ import { type Caller, callerOf, recordedAttempts, recordedSql } from './recorded
 import { RelayedQuery } from './relayed-queries.ts'
 import type { QueryDecision, QueryRecord } from './views.ts'
 import { loggedError } from '../../query-protocol/logged-error.ts'
+import type { StayReason } from '../routing/core/stay-reasons.ts'
+import type { StatementCosts } from './statement-costs.ts'
 
 /** Number of records kept. */
 export const QUERY_LOG_SIZE = 1_000
@@ -34,6 +36,7 @@ export interface QueryLogDeps {
     database: string,
     facts: { readonly waitedMs: number; readonly rows: number },
   ) => boolean
+  readonly costs?: Pick<StatementCosts, 'count'>
   /** Without it, nothing is traced. */
   readonly tracing?: Tracing | undefined
   /** Runs a task soon. Without it, tasks run at once. */
@@ -139,6 +142,7 @@ export class QueryLog {
       const record = query.record(this.#nextId++)
       if (mode !== 'off') this.#records.push(record)
       if (record.outcome === 'error' && !record.isDeclined) this.counters.failed++
+      query.countCost(record)
       onEnd(record, query.request)
     }
   }
@@ -171,6 +175,7 @@ class WatchedQuery implements QueryWatch {
   #route: RouteReport | null = null
   #end: QueryEnd | null = null
   #rows = 0
+  #stay: StayReason | null = null
   /** Start of the client's pause in reading; null while it waits for an answer. */
   #pausedSinceMs: number | null = null
   #pausedMs = 0
@@ -200,6 +205,10 @@ class WatchedQuery implements QueryWatch {
 
   handleAttempt(peerId: string): void {
     this.#askedLast = peerId
+  }
+
+  handleStay(reason: StayReason | null): void {
+    this.#stay = reason
   }
 
   handleClassified(access: QueryRequest['access'], priority: QueryRequest['priority']): void {
@@ -319,6 +328,16 @@ class WatchedQuery implements QueryWatch {
     }
     if (wasDeclined) return { ...record, ...this.#caller, isDeclined: true }
     return this.#caller === null ? record : { ...record, ...this.#caller }
+  }
+
+  /** A query that has failed, as by a timeout, counts at the server that was asked last. */
+  countCost({ executedBy, sentBy, decision, access, durationMs }: QueryRecord): void {
+    const { costs, self } = this.#deps
+    const { database, sql } = this.request
+    const peerId = executedBy?.peerId ?? (decision === 'local' ? self.peerId : this.#askedLast)
+    if (peerId === null || sentBy !== null) return
+    const stay = access === 'write' ? 'after-write' : this.#stay
+    costs?.count({ database, peerId, sql, durationMs, caller: this.#caller }, stay)
   }
 
   #endSpan(outcome: QueryRecord['outcome'], error: unknown): void {

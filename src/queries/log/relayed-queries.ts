@@ -12,6 +12,7 @@ import { addDuration } from '../routing/read-balance.ts'
 import type { TimedStatement } from '../routing/read-times.ts'
 import { LOGGED_SQL_CHARS_MAX, recordedSql } from './recorded-statement.ts'
 import type { QueryRecord } from './views.ts'
+import type { CountedStatement } from './statement-costs.ts'
 
 /** Listeners get a record for this many statements a second, and sums for the rest. */
 export const REPORTED_PER_SECOND = 100
@@ -20,6 +21,7 @@ const SUMMED_MAX = 1_000
 
 export interface StatementRun {
   sql: string
+  shapeKey?: CountedStatement['shapeKey']
   readonly startedMs: number
   durationMs: number
   access: QueryRecord['access']
@@ -70,7 +72,7 @@ export interface RelayedQueriesDeps {
   /** Called for each statement, for routing to learn from it. */
   readonly onStatement?:
     | ((
-        statement: TimedStatement,
+        statement: TimedStatement & CountedStatement,
         decision: RouteReport['decision'],
         stay: StayReason | null,
       ) => void)
@@ -191,14 +193,21 @@ export class FollowedSession {
     this.#deps.countRunning(-1)
   }
 
+  /** Records a statement that has failed before any server got it. */
+  handleUnsent(run: StatementRun): void {
+    const { database, rights, application } = this.#session
+    this.#deps.handleEnd(new RelayedQuery({ database, rights, application, route: null }, run))
+  }
+
   handleEnd(run: StatementRun): void {
-    const { database, route, stayReason = null } = this.#session
+    const { database, route, rights: caller, stayReason = null } = this.#session
     if (this.#busyAt !== null && route !== null) {
-      const { sql, access, durationMs } = run
+      const { sql, shapeKey, access, durationMs } = run
       const { peerId } = route.executedBy
       const running = Math.max(this.#runningAtStart, this.#busyAt.count)
       addDuration(this.#busyAt, durationMs)
-      const statement = { database, peerId, sql, isRead: access === 'read', durationMs, running }
+      const isRead = access === 'read'
+      const statement = { database, peerId, sql, shapeKey, caller, isRead, durationMs, running }
       this.#deps.onStatement?.(statement, route.decision, stayReason)
     }
     this.#deps.handleEnd(new RelayedQuery(this.#session, run))

@@ -15,12 +15,16 @@ import { Semaphore } from '../../base/semaphore.ts'
 import { cancelledError } from '../../engines/engine-errors.ts'
 import { errorMessage } from '../../base/errors.ts'
 import { holdsSecret } from '../../sql/secrets.ts'
+import type { ListedServer } from '../../databases/listed/listed-server.ts'
+import type { PostgresEngine } from '../../engines/postgres/engine-options.ts'
+import { SqlLexer } from '../../sql/lexer.ts'
 
 export const PLAN_CHARS_MAX = 10_000
 const PLAN_TIMEOUT_MS = 10_000
 const WAITING_MAX = 16
 const PLANS_MAX = 64
 const PLAN_CACHED_MS = 600_000
+const INSUFFICIENT_PRIVILEGE = '42501'
 const ENGINES = ['duckdb', 'postgres']
 /**
  * The first word of a statement that has a plan, after comments and parentheses. After others, such
@@ -31,6 +35,7 @@ const EXPLAINABLE = 'SELECT WITH FROM VALUES TABLE INSERT UPDATE DELETE MERGE'.s
 export interface StatementPlansDeps extends AdmittedRunDeps {
   readonly self: { readonly peerId: string }
   readonly engines: ReadonlyMap<string, QueryEngine>
+  readonly listedOf?: (database: string) => readonly ListedServer[]
   readonly mode: 'full' | 'redacted' | 'off'
 }
 
@@ -49,22 +54,30 @@ export class StatementPlans {
   }
 
   /** Never rejects. */
-  async planOf({ executedBy, decision }: QueryRecord, request: QueryRequest): Promise<Plan> {
+  async planOf({ executedBy, decision, code }: QueryRecord, request: QueryRequest): Promise<Plan> {
     const { self, engines, mode, clock } = this.#deps
     const { database, sql } = request
-    const engine = engines.get(database)
+    // A query that failed before its first answer names no server. The primary can plan any.
+    const listed = this.#deps
+      .listedOf?.(database)
+      .find(({ address, isPrimary }) =>
+        executedBy === null ? decision === 'forward' && isPrimary : address === executedBy.peerId,
+      )
+    const engine = listed?.engine ?? engines.get(database)
     if (mode !== 'full') return noPlan('A plan shows values, and queryLog is redacted.')
     if (holdsSecret(sql)) return SECRET_PLAN
-    if (executedBy !== null && executedBy.peerId !== self.peerId)
+    if (code === INSUFFICIENT_PRIVILEGE) return noPlan('The client may not run the statement.')
+    if (listed === undefined && executedBy !== null && executedBy.peerId !== self.peerId)
       return noPlan(`${executedBy.name} ran the query: look into its own slow_queries.`)
     // A query that failed before its first answer names no node, but was running here.
     const isHere = executedBy !== null || decision === 'local' || decision === 'local-overloaded'
-    if (!isHere || engine === undefined) return noPlan('No node ran the query.')
+    if ((!isHere && listed === undefined) || engine === undefined)
+      return noPlan('No node ran the query.')
     if (!ENGINES.includes(engine.kind))
       return noPlan(`The engine ${engine.kind} has no EXPLAIN known to this node.`)
     if (!EXPLAINABLE.includes(firstWord(sql, engine.kind === 'postgres' ? 'postgres' : 'duckdb')))
       return noPlan('EXPLAIN takes only queries and changes of rows.')
-    const key = `${database}\n${sql}`
+    const key = `${database}\n${listed?.address}\n${sql}`
     const cached = this.#cached.get(key)
     if (cached !== undefined && clock.nowMs() < cached.untilMs) return await cached.plan
     const plan = this.#explain(engine, request).catch((error: unknown) =>
@@ -83,6 +96,9 @@ export class StatementPlans {
       return await this.#queue.run(async () => {
         // Refuses whatever is not one whole statement.
         await engine.classify(sql, signal)
+        // The relay does not keep the parameters of a PostgreSQL client.
+        if (engine.kind === 'postgres' && parameters.length === 0 && hasParameters(sql))
+          return planFrom(await (engine as PostgresEngine).genericPlan(sql, signal))
         const result = await executeAdmitted(this.#deps, engine, {
           sql: `EXPLAIN ${sql}`,
           parameters,
@@ -91,7 +107,7 @@ export class StatementPlans {
           deadlineMs: clock.nowMs() + PLAN_TIMEOUT_MS,
           signal,
         })
-        return { plan: await textOf(result), planProblem: null }
+        return planFrom(await linesOf(result))
       }, signal)
     } finally {
       timer.cancel()
@@ -104,12 +120,23 @@ function noPlan(planProblem: string): Plan {
 }
 
 /** The last column has the plan: in one row from DuckDB, line by line from PostgreSQL. */
-async function textOf(result: Awaited<ReturnType<QueryEngine['execute']>>): Promise<string> {
+async function linesOf(result: Awaited<ReturnType<QueryEngine['execute']>>): Promise<string[]> {
   const read = new ClientQueryResult({ ...result, route: null, trailer: () => null })
   const lines: string[] = []
   for await (const batch of read)
     for (let row = 0; row < batch.rowCount; row++)
       lines.push(String(batch.value(row, read.columns.length - 1)))
+  return lines
+}
+
+function planFrom(lines: readonly string[]): Plan {
   const text = lines.join('\n').trimEnd()
-  return text.length <= PLAN_CHARS_MAX ? text : `${text.slice(0, PLAN_CHARS_MAX)}…`
+  const plan = text.length <= PLAN_CHARS_MAX ? text : `${text.slice(0, PLAN_CHARS_MAX)}…`
+  return { plan, planProblem: null }
+}
+
+function hasParameters(sql: string): boolean {
+  const lexer = new SqlLexer(sql, 'postgres')
+  while (lexer.next() !== null) if (lexer.kind === 'parameter') return true
+  return false
 }

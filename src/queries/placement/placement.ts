@@ -95,14 +95,13 @@ export class Placement {
       if (response.route.failedAttempts.length === 0)
         readTimes?.handleEnd({ database, peerId, sql, isRead: true, durationMs, running })
       // A statement that no parser here knew may have written at the primary.
-      if (access === 'read' || !databases.get(database).isPrimaryAt(peerId))
-        readShares?.count(
-          database,
-          peerId,
-          read.isLong
-            ? 'long-read'
-            : this.openSessions.whyStays(database, peerId, placed.hints, costMs),
-        )
+      if (access === 'read' || !databases.get(database).isPrimaryAt(peerId)) {
+        const stay = read.isLong
+          ? 'long-read'
+          : this.openSessions.whyStays(database, peerId, placed.hints, costMs)
+        readShares?.count(database, peerId, stay)
+        placed.watch?.handleStay?.(stay)
+      }
       return read.isLong
         ? this.#long.atPrimary(databases.get(database), sql, read.sentMs, response)
         : response

@@ -9,6 +9,7 @@ import { decodeHints } from '../../sql/hints.ts'
 import type { QueryService } from '../query-service.ts'
 import type { CopyWatch } from '../../databases/replication/watch/open-watch.ts'
 import type { NodesView } from '../../databases/views.ts'
+import type { StatementCosts } from '../log/statement-costs.ts'
 
 /** A query takes the same number of parameters. */
 const parametersMax = 65_535
@@ -18,15 +19,23 @@ export interface Deps {
   readonly servedNodes: (database: string) => NodesView
   readonly copyWatch: Pick<CopyWatch, 'describe'>
   readonly latency: { readonly service: Pick<LatencyService, 'view'> }
-  readonly queries: { readonly service: Pick<QueryService, 'explain'> }
+  readonly queries: {
+    readonly service: Pick<QueryService, 'explain'>
+    readonly statementCosts: Pick<StatementCosts, 'costliest'>
+  }
 }
 
 const hintsText = text('the list of hints of a query to explain')
 const priority = oneOf(['critical', 'high', 'normal', 'low'], 'the priority of a query')
 
 export const routingMethods = {
-  nodes: method({ database: databaseName }, ({ servedNodes, copyWatch }: Deps, { database }) =>
-    copyWatch.describe(servedNodes(database)),
+  nodes: method(
+    { database: databaseName },
+    ({ servedNodes, copyWatch, queries }: Deps, { database }) =>
+      copyWatch.describe({
+        ...servedNodes(database),
+        ...queries.statementCosts.costliest(null, database),
+      }),
   ),
   latency: method(
     {

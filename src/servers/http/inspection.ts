@@ -28,6 +28,7 @@ export interface HttpInspection
       | 'recentEvents'
       | 'recentQueries'
       | 'slowQueries'
+      | 'statementCosts'
       | 'observe'
       | 'isDraining'
     > {

@@ -21,6 +21,15 @@ describe.skipIf(postgresBin === null)('a node that lists its servers', () => {
   const get = (path: string): Promise<Response> => fetch(new URL(path, http))
   const metrics = async (): Promise<string> => await (await get('/metrics')).text()
   const rows = async () => (await app.nodes('shop')).nodes
+  const connect = async (database: string): Promise<pg.Client> => {
+    const client = new pg.Client(`postgres://mesh@${(await app.status()).postgres}/${database}`)
+    await client.connect()
+    return client
+  }
+  const table = async (sql: string): Promise<unknown[]> => {
+    const client = await connect('reedbase')
+    return (await client.query<object>(sql).finally(() => client.end())).rows
+  }
   const alerts = async (): Promise<string[]> =>
     (await app.status()).alerts.map(({ rule, subject }) => `${rule} ${subject}`)
 
@@ -38,6 +47,8 @@ describe.skipIf(postgresBin === null)('a node that lists its servers', () => {
         '127.0.0.1:0',
         '--postgres-listen',
         '127.0.0.1:0',
+        '--slow-queries-after',
+        '200ms',
         ...rules.flatMap((rule) => ['--alert', rule]),
       ],
       databaseArgs: ['--db', `shop=postgres://mesh@${hosts}/postgres?servers=all`],
@@ -60,6 +71,7 @@ describe.skipIf(postgresBin === null)('a node that lists its servers', () => {
       { name: at(second), role: 'replica' },
     ])
     expect(await rdb('status')).toContain(`shop (3 listed servers, primary ${at(primary)})`)
+    expect(await rdb('status')).not.toContain('0 of 0')
     expect(await rdb('db:tables')).toContain('orders')
     expect(
       await rdb('db:query', 'reedbase', 'SELECT node FROM databases WHERE is_listed'),
@@ -83,6 +95,44 @@ describe.skipIf(postgresBin === null)('a node that lists its servers', () => {
       .toContain('reedbase_reads_stayed_total{database="shop",reason="transaction-mode"} 2')
   })
 
+  it('sums statements by shape, and has plans for slow ones', async () => {
+    const slow = 'SELECT pg_sleep(0.2) FROM orders WHERE id ='
+    const client = await connect('shop')
+    await client.query(`${slow} 1`)
+    await client.query(`${slow} $1`, [1])
+    await client.query('UPDATE orders SET id = $1 WHERE pg_sleep(0.2) IS NULL', [5])
+    await client.end()
+    await rdb('db:query', 'shop', `${slow} 1.0`)
+    const shape = 'SELECT pg_sleep(?) FROM orders WHERE id = ?'
+    expect(
+      await table(`SELECT calls::int AS calls FROM statements WHERE shape = '${shape}'`),
+    ).toEqual([{ calls: 3 }])
+    expect(await rdb('db:nodes')).toMatch(/UPDATE orders SET id = \?.*\n.*1 call, 0% at .*wrote/)
+    const plan = expect.stringContaining('Scan on orders') as string
+    await expect
+      .poll(() => table("SELECT plan, plan_problem FROM slow_queries WHERE sql LIKE '%pg_sleep%'"))
+      .toEqual(Array(4).fill({ plan, plan_problem: null }))
+  })
+
+  it('logs the statements of a client as written, and each once', async () => {
+    const texts = [
+      'SHOW reedbase.consistency',
+      "SET reedbase.consistency = 'never'",
+      "SET reedbase.consistency = 'eventual'",
+      'SELECT 1 + /*+ rdb: local-only */ 1',
+      'BEGIN',
+      'SELECT now(), id FROM orders',
+      'UPDATE orders SET id = 1',
+      'COMMIT',
+    ]
+    const client = await connect('shop?application_name=written')
+    for (const sql of texts) await client.query(sql).catch(() => null)
+    await client.end()
+    expect(
+      await table("SELECT sql FROM queries WHERE application = 'written' ORDER BY id"),
+    ).toEqual(texts.map((sql) => ({ sql })))
+  })
+
   it('gives a server and the peer beside it one row', async () => {
     const peer = await mesh.start('db1', {
       seeds: (await app.ready()).tcpMultiaddrs,
@@ -104,11 +154,17 @@ describe.skipIf(postgresBin === null)('a node that lists its servers', () => {
     try {
       const page = await browser.newPage()
       await page.goto(http)
+      for (const part of ['#nodes', '#events', '#chart-latency'])
+        await page.locator(part, { hasText: at(second) }).waitFor()
       await page
         .locator('#databases tr', { hasText: at(primary) })
         .getByRole('link')
         .click()
       await page.getByText('Use a plain BEGIN').waitFor()
+      await page
+        .getByRole('table', { name: 'cost the primary' })
+        .getByText('UPDATE orders SET id = ? WHERE')
+        .waitFor()
       const names = page.getByRole('table', { name: 'Copies' }).getByRole('rowheader')
       expect(await names.allTextContents()).toEqual([
         `${at(primary)} beside db1`,
@@ -177,6 +233,9 @@ describe.skipIf(postgresBin === null)('a node that lists its servers', () => {
       .poll(metrics)
       .toContain(`reedbase_server_up{database="shop",server="${at(primary)}"} 0`)
     expect((await get('/health/check')).status).toBe(200)
+    await expect
+      .poll(() => table('SELECT type, node FROM events'))
+      .toContainEqual({ type: 'server-failed', node: at(primary) })
     await Promise.all([first.stop(), second.stop()])
     await expect.poll(async () => (await get('/health/check')).status).toBe(503)
   })

@@ -10,7 +10,7 @@ export function configureNodes(command: Command, context: CliContext): void {
   viewCommand(command, context, {
     canWatch: true,
     notes:
-      "A server of a URL with servers=all has one row, with the name of the node beside it. Below the table: where the reads of the local node's clients ran in the last five minutes, and why some stayed.",
+      "A server of a URL with servers=all has one row, with the name of the node beside it. Below the table: where the reads of the local node's clients ran in the last five minutes, why some stayed, and which statements cost a PostgreSQL primary most.",
     examples: [
       'rdb db:nodes users_prod',
       'rdb db:nodes users_prod --watch',

@@ -79,7 +79,12 @@ function nodeFindings(
           'Restart the node: rdb restart',
         ),
     quorum.hasQuorum
-      ? ok('mesh', `quorum: ${quorum.reachable} of ${quorum.known} members are here`)
+      ? ok(
+          'mesh',
+          quorum.known === 0
+            ? 'application nodes need no quorum'
+            : `quorum: ${quorum.reachable} of ${quorum.known} members are here`,
+        )
       : fail(
           'mesh',
           `quorum lost: ${quorum.reachable} of ${quorum.known} members are here, ${quorum.needed} are needed`,

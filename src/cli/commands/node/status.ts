@@ -129,6 +129,7 @@ function quorumText(
   { members, quorum: { hasQuorum, reachable, known, needed, policy } }: NodeStatusView,
   output: TextOutput,
 ): string {
+  if (hasQuorum && known === 0) return 'not needed: the mesh has only application nodes'
   const count = `${reachable} of ${known} members here, ${needed} needed${members.alive > known ? '; application nodes do not count' : ''}`
   return hasQuorum
     ? `yes, ${count}`

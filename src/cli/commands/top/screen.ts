@@ -195,12 +195,17 @@ function headline({ name, version, build, uptimeMs }: TopSnapshot): string {
   return `${visible(name)}  version ${versionText(version, build)}  up ${formatDuration(uptimeMs)}`
 }
 
-function meshLine({ members, quorum, partition }: TopSnapshot): Span[] {
+function meshLine({ members, quorum, partition, nodes }: TopSnapshot): Span[] {
+  const servers = nodes.filter(({ isListed }) => isListed)
+  const up = servers.filter(({ state }) => state === 'alive')
   const counts = Object.entries(members)
     .filter(([, count]) => count > 0)
     .map(([state, count]) => `${count} ${state}`)
+  const listed = servers.length === 0 ? '' : `  Servers: ${up.length} of ${servers.length} up.`
+  const text = `Members: ${counts.join(', ')}.${listed}`
+  if (quorum.known === 0 && partition === null) return [{ text }]
   return [
-    { text: `Members: ${counts.join(', ')}.  Quorum: ` },
+    { text: `${text}  Quorum: ` },
     quorum.hasQuorum ? { text: 'yes', style: 'green' } : { text: 'lost', style: 'red' },
     { text: ` (${quorum.reachable} of ${quorum.known}).  Partition: ` },
     partition === null

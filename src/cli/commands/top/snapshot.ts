@@ -3,7 +3,7 @@ import type { PeerStatus } from '../../../mesh/latency/core/peer-status.ts'
 import type { MemberState } from '../../../mesh/membership/core/types.ts'
 import type { NodeStatusView } from '../../../node/status-view.ts'
 import type { MemberView } from '../../../mesh/membership/views.ts'
-import type { ListedServerView } from '../../../databases/views.ts'
+import { type ServerRow, serverRows } from '../../../databases/listed/server-rows.ts'
 import { listed } from '../../output/format.ts'
 import { databaseTexts, statusName, withRole } from '../../output/state-text.ts'
 import { isExpected } from '../../../mesh/membership/core/members/member-table.ts'
@@ -12,7 +12,7 @@ export interface TopNode {
   readonly name: string
   readonly peerId: string
   readonly isLocal: boolean
-  /** True for a listed PostgreSQL server without a node beside it. */
+  /** True for a listed PostgreSQL server that is down, or has no node beside it. */
   readonly isListed?: true
   readonly state: MemberState
   readonly status: PeerStatus
@@ -77,35 +77,29 @@ export function toSnapshot(sample: TopSample, before: TopSample | null): TopSnap
     partition,
     rates: before === null ? null : ratesBetween(before, sample),
     attention: attentionTo(status, nodes),
-    nodes: [...nodes, ...serverRows(status.listedServers ?? [])],
+    nodes: [...nodes, ...serverRows(status.listedServers).map(serverNode)],
   }
 }
 
-/** Returns a row for each address. A server with a peer beside it has that peer's row. */
-function serverRows(all: readonly ListedServerView[]): TopNode[] {
-  const alone = all.filter(({ beside }) => beside === undefined)
-  return [...Map.groupBy(alone, ({ name }) => name)].map(([name, servers]) => {
-    const { state, status, latencyMs } =
-      servers.find((server) => server.status !== 'healthy') ?? (servers[0] as ListedServerView)
-    return {
-      name,
-      peerId: name,
-      isLocal: false,
-      isListed: true,
-      state,
-      status,
-      cpuPercent: null,
-      memoryPercent: null,
-      inFlight: servers.reduce((sum, { inFlight }) => sum + (inFlight ?? 0), 0),
-      overloaded: false,
-      drill: false,
-      latencyMs,
-      p99Ms: null,
-      lossPercent: null,
-      place: '',
-      databases: servers.map(({ database, role }) => withRole({ name: database, role })),
-    }
-  })
+function serverNode({ name, state, status, latencyMs, inFlight, databases }: ServerRow): TopNode {
+  return {
+    name,
+    peerId: name,
+    isLocal: false,
+    isListed: true,
+    state,
+    status,
+    cpuPercent: null,
+    memoryPercent: null,
+    inFlight,
+    overloaded: false,
+    drill: false,
+    latencyMs,
+    p99Ms: null,
+    lossPercent: null,
+    place: '',
+    databases: databases.map(withRole),
+  }
 }
 
 function toNode(member: MemberView, members: readonly MemberView[]): TopNode {

@@ -41,12 +41,14 @@ import { createQueryView } from './views/query-view.ts'
 import { createSignIn } from './views/sign-in.ts'
 import { followSkipLinks } from './views/skip-links.ts'
 import { createTabView } from './views/tab-view.ts'
+import { pageOf, withServers } from './state/listed-servers.ts'
+import type { LiveMemberView } from '../../live-views.ts'
 
 const history = new History()
 const retryNow = (): void => stream.retryNow()
 const openSignIn = createSignIn(retryNow)
-const openNode = (name: string): void => {
-  location.hash = hrefOf({ page: 'node', name, query: '' })
+const openNode = (member: LiveMemberView): void => {
+  location.hash = hrefOf(pageOf(member))
 }
 const queryBox = createQueryView({ signIn: openSignIn })
 const store = new Store([
@@ -86,7 +88,7 @@ const stream = new LiveStream({
     }
     if (query.length > 0) queries.add(query)
     if (alert.length > 0) store.change(alertsCame(alert))
-    for (const live of state) history.add(live)
+    for (const live of state) history.add(withServers(live))
     const latest = state.at(-1)
     if (latest === undefined) return
     // Draw queries and state in one frame, because painting is this page's largest cost.

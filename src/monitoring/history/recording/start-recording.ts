@@ -185,6 +185,7 @@ class Recorder implements Recording {
         if (this.#thinning.handleRtt(clock.nowMs(), peerId, source))
           this.#handleLatency(peerId, rttMs)
       },
+      handleServerRtt: (address, rttMs) => this.#handleLatency(address, rttMs),
       handleLost: (peerId, source) => {
         if (this.#thinning.handleLost(clock.nowMs(), peerId, source))
           this.#handleLatency(peerId, null)

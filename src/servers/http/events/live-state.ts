@@ -18,6 +18,7 @@ import type { TableDifferenceView } from '../../../databases/views.ts'
 import { MESH_DATABASE } from '../../../base/name-forms.ts'
 import type { AlertsSource } from '../../../monitoring/alerts/alerts.ts'
 import { isExpected } from '../../../mesh/membership/core/members/member-table.ts'
+import { serverRows } from '../../../databases/listed/server-rows.ts'
 
 /** Estimated distances shown for each member. */
 const nearestShown = 4
@@ -88,7 +89,24 @@ export class LiveState {
       isExpected(member) ? member : { ...member, state: 'left' },
     )
     const found = differences()
-    const { partition, quorum, postgres = null, restart = null, coordination = null } = status()
+    const {
+      partition,
+      quorum,
+      postgres = null,
+      restart = null,
+      coordination = null,
+      listedServers,
+    } = status()
+    const servers = serverRows(listedServers).map(
+      ({ name, state, status, latencyMs, inFlight, databases }) => ({
+        name,
+        state,
+        status,
+        latencyMs: latencyMs && rounded(latencyMs),
+        inFlight,
+        databases,
+      }),
+    )
     const votes = new Map(
       coordination?.voters.map(({ peerId: voter, isLeader, problem }): [string, Vote] => [
         voter,
@@ -102,6 +120,7 @@ export class LiveState {
       atWallMs: Math.round(clock.wallMs()),
       from: peerId,
       members: all.map((member) => liveMember(member, all, found, votes.get(member.record.peerId))),
+      ...(servers.length > 0 && { servers }),
       distances: this.#distances(nowMs, all),
       rates: this.#rates.view(nowMs),
       alerts: this.#alerts.list(),

@@ -8,7 +8,7 @@ import type { QueryRecord } from '../../../queries/log/views.ts'
 import { LATENCY_HOURS_MAX, LATENCY_HOURS_MIN } from '../../../mesh/latency/views.ts'
 import type { HttpContext } from '../http-context.ts'
 import { readParameters } from './request-input.ts'
-import { FOR_ANY_CLIENT, sees, seesQuery } from './request-rights.ts'
+import { FOR_ANY_CLIENT, rightsOf, sees, seesQuery } from './request-rights.ts'
 
 const none = z.strictObject({})
 /** `mesh=1` asks every member for its state of the settings. */
@@ -53,9 +53,10 @@ export function addViewRoutes(
   addFiltered('/api/v1/databases', none, (_, isSeen) => ({
     databases: inspection.databases().filter(({ name }) => isSeen(name)),
   }))
-  addFiltered('/api/v1/nodes', nodesParameters, ({ database }, isSeen) =>
-    inspection.nodes(known(database, isSeen)),
-  )
+  addFiltered('/api/v1/nodes', nodesParameters, async ({ database }, isSeen, request) => ({
+    ...(await inspection.nodes(known(database, isSeen))),
+    ...inspection.statementCosts.costliest(rightsOf(request), database),
+  }))
   addFiltered('/api/v1/routes', routesParameters, ({ limit }, _, request) => ({
     queries: queriesFor(request).slice(-limit).reverse(),
   }))

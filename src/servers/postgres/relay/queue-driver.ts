@@ -109,8 +109,9 @@ export class QueueDriver {
   /** Within a transaction the server fails the batch, so that savepoints and cursors remain. */
   async #failAsCancelled(batch: Buffer): Promise<void> {
     await this.#forwarder.untilReady()
-    if (this.#parts.machine.isIdle) await this.#refuse(batch, QUERY_CANCELLED)
-    else this.#forward(cancelledBatch(batch))
+    if (this.#parts.machine.isIdle) return await this.#refuse(batch, QUERY_CANCELLED)
+    this.#parts.runs.handleParse(this.#forwarder.textsOf(batch).run?.[0] ?? '')
+    this.#forward(cancelledBatch(batch))
   }
 
   /** Answers a batch of a lost block that needs no server. Returns false for any other. */
@@ -134,8 +135,10 @@ export class QueueDriver {
 
   /** Fails a batch that no server has got. */
   async #refuse(batch: Buffer, report: ReportFields): Promise<void> {
-    const { machine, source, session } = this.#parts
-    const kinds = await source.statements.find(this.#forwarder.textsOf(batch).run)
+    const { machine, source, session, runs } = this.#parts
+    const texts = this.#forwarder.textsOf(batch).run
+    const kinds = await source.statements.find(texts)
+    if (texts?.[0] !== undefined) runs.handleUnsent(texts[0], report['C'] ?? null)
     const isOpen = !endsBatch(lastTypeIn(batch))
     const wasInBlock = session.delivery.block !== null || machine.isInTransaction
     this.#answerWith(report, isOpen, isInBlockAfter(kinds, wasInBlock))

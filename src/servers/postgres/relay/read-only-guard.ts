@@ -37,6 +37,8 @@ export interface ReadOnlyGuardDeps {
   readonly codeVersion?: () => Promise<string | null>
   /** Returns the SQL of a statement that the client has prepared. */
   readonly textOf: (name: string) => string | undefined
+  /** Called with the first refused statement of a batch. The server skips those after it. */
+  readonly onRefused?: (sql: string) => void
   /** The settings of the client's startup packet. */
   readonly settings: Settings
 }
@@ -51,6 +53,8 @@ export class ReadOnlyGuard {
   #hasEnded = false
   #hasPreparedReset = false
   #hasOtherEncoding = false
+  /** The statement of the message that was judged last. */
+  #judged = ''
   /** The version for the current batch, once a statement has needed it. */
   #version: Promise<string | null> | undefined
 
@@ -80,9 +84,13 @@ export class ReadOnlyGuard {
     const batch = firstBatch(messages)
     const parsed = new Map<string, string>()
     const parts: Buffer[] = []
+    let refusals = 0
     for (let at = 0; at < batch.length; at = messageEnd(batch, at)) {
       const message = batch.subarray(at, messageEnd(batch, at))
-      parts.push((await this.#passes(message, parsed)) ? message : refused(message))
+      this.#judged = ''
+      const passes = await this.#passes(message, parsed)
+      if (!passes && refusals++ === 0) this.#deps.onRefused?.(this.#judged)
+      parts.push(passes ? message : refused(message))
     }
     return Buffer.concat([...parts, messages.subarray(batch.length)])
   }
@@ -142,6 +150,7 @@ export class ReadOnlyGuard {
 
   /** Returns null unless all statements are harmless, and the server parses them alike. */
   async #statementsOf(sql: string): Promise<readonly Harmless[] | null> {
+    this.#judged = sql
     const isForeign = this.#hasOtherEncoding ? NOT_ASCII.test(sql) : sql.includes(NOT_UTF8)
     if ((isForeign && QUOTING.test(sql)) || (this.#isReset && dependsOnStringSetting(sql)))
       return null

@@ -28,6 +28,7 @@ import { SessionMover } from './session-mover.ts'
 import type { SessionParts } from './session-parts.ts'
 import { startSettingsOf } from './state/start-settings.ts'
 import { StatementRuns, type StatementObserver } from './statement-runs.ts'
+import { FORBIDDEN_TEXT } from './failures/server-errors.ts'
 
 export class RelaySession implements ClientSession, LinkReceiver {
   readonly #deps: SessionDeps
@@ -71,6 +72,7 @@ export class RelaySession implements ClientSession, LinkReceiver {
             statements: source.readerStatements?.() ?? statements,
             codeVersion: async () => (await source.codeVersion?.()) ?? null,
             textOf,
+            onRefused: (sql) => runs.handleRewritten(FORBIDDEN_TEXT, sql),
             settings,
           })
         : null
@@ -122,6 +124,11 @@ export class RelaySession implements ClientSession, LinkReceiver {
   /** Returns the SQL of a statement that the client has prepared. */
   textOf(name: string): string | undefined {
     return this.#parts.machine.textOf(name)
+  }
+
+  /** Makes the query log show `written` for the statement `sent`. */
+  handleRewritten(sent: string, written: string): void {
+    this.#parts.runs.handleRewritten(sent, written)
   }
 
   get activity(): Activity {

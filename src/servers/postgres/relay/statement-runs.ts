@@ -4,8 +4,10 @@
  */
 import type { FollowedSession, StatementRun } from '../../../queries/log/relayed-queries.ts'
 import { textAt } from '../../../engines/postgres/wire/message-fields.ts'
+import { RecentMap } from '../../../base/core/recent-map.ts'
 
-export type StatementObserver = Pick<FollowedSession, 'handleBusy' | 'handleEnd' | 'handleQuiet'>
+export type StatementObserver = Pick<FollowedSession, 'handleBusy' | 'handleEnd' | 'handleQuiet'> &
+  Partial<Pick<FollowedSession, 'handleUnsent'>>
 
 export interface StatementRunsDeps {
   readonly clock: { nowMs(): number }
@@ -28,6 +30,7 @@ const DIGIT_9 = 0x39
 const RETURNS_ROWS = /^(?:SELECT|FETCH|COPY) /
 const READS = /^(?:SELECT|FETCH|SHOW|EXPLAIN)/
 const WRITES = /^(?:INSERT|UPDATE|DELETE|MERGE|TRUNCATE|CREATE|ALTER|DROP|GRANT|REVOKE)/
+const REWRITTEN_MAX = 64
 const PORTALS_MAX = 1_000
 
 export class StatementRuns {
@@ -38,6 +41,9 @@ export class StatementRuns {
   #ended = 0
   /** Text of the statement that was prepared or bound last. */
   #text = ''
+  #shapeKey: object | undefined
+  /** The client's texts, by those that the server got in their place. */
+  #written: RecentMap<string, string> | null = null
   /** Texts of named portals, which outlive a batch. */
   readonly #portals = new Map<string, string>()
   #isCopyIn = false
@@ -57,12 +63,31 @@ export class StatementRuns {
     else this.#deps?.observer.handleQuiet()
   }
 
+  handleRewritten(sent: string, written: string): void {
+    if (sent !== written) (this.#written ??= new RecentMap(REWRITTEN_MAX)).set(sent, written)
+  }
+
+  /** Handles a statement that the node has failed without a server. */
+  handleUnsent(text: string, code: string | null): void {
+    this.#deps?.observer.handleUnsent?.({
+      sql: this.#written?.get(text) ?? text,
+      startedMs: this.#deps.clock.nowMs(),
+      durationMs: 0,
+      access: 'unknown',
+      rows: 0,
+      outcome: 'error',
+      code,
+    })
+  }
+
   handleParse(sql: string): void {
+    this.#shapeKey = undefined
     this.#text = sql
   }
 
   /** Handles Bind. `portal` is empty for the unnamed portal. */
-  handleBind(portal: string, sql: string): void {
+  handleBind(portal: string, sql: string, shapeKey?: object): void {
+    this.#shapeKey = shapeKey
     this.#text = sql
     if (portal !== '' && this.#portals.size < PORTALS_MAX) this.#portals.set(portal, sql)
   }
@@ -71,11 +96,12 @@ export class StatementRuns {
   handleExecute(messages: Buffer, body: number, end: number): void {
     const portal = messages[body] === 0 ? '' : textAt(messages, body)
     const sql = portal === '' ? this.#text : (this.#portals.get(portal) ?? this.#text)
-    this.#begin(sql, false, messages.readInt32BE(end - 4))
+    const shapeKey = sql === this.#text ? this.#shapeKey : undefined
+    this.#begin(sql, false, messages.readInt32BE(end - 4), shapeKey)
   }
 
-  handleQuery(sql: string): void {
-    this.#begin(sql, true, 0)
+  handleQuery(sql: string, shapeKey?: object): void {
+    this.#begin(sql, true, 0, shapeKey)
     this.#sent++
   }
 
@@ -84,12 +110,14 @@ export class StatementRuns {
     this.#sent++
   }
 
-  #begin(sql: string, isQuery: boolean, rowsMax: number): void {
+  #begin(sql: string, isQuery: boolean, rowsMax: number, shapeKey?: object): void {
     if (this.#deps === null) return
     const startedMs = this.#deps.clock.nowMs()
     if (this.#waiting.length === 0) this.#deps.observer.handleBusy()
+    const written = this.#written?.get(sql)
     this.#waiting.push({
-      sql,
+      sql: written ?? sql,
+      shapeKey: written === undefined ? shapeKey : undefined,
       startedMs,
       durationMs: 0,
       access: 'unknown',

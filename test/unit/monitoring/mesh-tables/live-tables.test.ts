@@ -31,6 +31,7 @@ function rowsOf(
       members: () => [],
       databases: () => [],
       recentEvents: () => [],
+      statementCosts: { list: () => [], costliest: () => ({}) },
       recentQueries: () => [],
       slowQueries: () => [],
       status: () => ({}),

@@ -233,6 +233,7 @@ export function fakeNode(http: object = {}): FakeNode {
       },
       connectedPeers: () => [],
       recentEvents: () => [],
+      statementCosts: { list: () => [], costliest: () => ({}) },
       recentQueries: () => [queryRecord(1), queryRecord(2)],
       slowQueries: () => [1, 2, 3].map((id) => slowQuery(id)),
       observe: (observer) => {

@@ -12,7 +12,12 @@ import type {
   SlowQueryView,
   StatementGroupView,
 } from '../../../../queries/log/views.ts'
-import type { DatabaseView, NodeView, ReadsView } from '../../../../databases/views.ts'
+import type {
+  DatabaseView,
+  NodeView,
+  ReadsView,
+  StatementCostView,
+} from '../../../../databases/views.ts'
 import type { CostView } from '../../../cost/views.ts'
 import type { MeshSettingsView } from '../../../../node/mesh-settings/views.ts'
 import type { Loaded } from './node-requests.ts'
@@ -47,6 +52,7 @@ export interface Details {
   readonly copies: readonly NodeView[]
   /** Absent if the node's clients have not read that database lately. */
   readonly reads?: ReadsView | undefined
+  readonly costliest?: readonly StatementCostView[] | undefined
   /** Null on other pages than that of a database, like `slowest`. */
   readonly statements: Loaded<StatementGroupView> | null
   readonly slowest: Loaded<SlowQueryView> | null

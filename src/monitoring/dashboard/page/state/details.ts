@@ -99,9 +99,11 @@ async function detailsOf(route: DetailsRoute): Promise<Details> {
   return { ...none, members, ...copies, forecasts: await forecasts }
 }
 
-async function copiesOf(database: string): Promise<Pick<Details, 'copies' | 'reads'>> {
+async function copiesOf(
+  database: string,
+): Promise<Pick<Details, 'copies' | 'reads' | 'costliest'>> {
   const view = await getNodes(database).catch(() => null)
-  return { copies: view?.nodes ?? [], reads: view?.reads }
+  return { copies: view?.nodes ?? [], reads: view?.reads, costliest: view?.statements }
 }
 
 /** Returns an empty list if the request fails; the page still shows the live state. */

@@ -5,6 +5,7 @@
 import type { LivePointView, LiveStateView } from '../../../live-views.ts'
 import { isUp } from './condition.ts'
 import type { Past, PastRoundTrip } from './past.ts'
+import { isServer } from './listed-servers.ts'
 
 export const HISTORY_SECONDS = 900
 /** Recorded values within this time of one of the page's own readings are dropped. */
@@ -181,9 +182,11 @@ export class History {
     for (const { seen } of this.#rates) seen.fill(Number.NaN)
   }
 
-  /** The local node has no round trip to itself. */
+  /** The local node has no round trip to itself, and a listed server reports no load. */
   #drawnMembers(reading: Reading): ReadonlyArray<readonly [string, MemberHistory]> {
-    return [...this.#members].filter(([, { isLocal }]) => reading === 'cpuPercent' || !isLocal)
+    return [...this.#members].filter(([peerId, { isLocal }]) =>
+      reading === 'cpuPercent' ? !isServer(peerId) : !isLocal,
+    )
   }
 
   #recordedOwn(): readonly LivePointView[] {

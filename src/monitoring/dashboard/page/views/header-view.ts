@@ -22,6 +22,7 @@ import {
   UNKNOWN,
 } from './format.ts'
 import { healthSummary, overviewOf, quorumPill, type Weight } from './summaries.ts'
+import { withServers } from '../state/listed-servers.ts'
 
 interface Figure {
   readonly label: string
@@ -77,7 +78,7 @@ function figuresOf(state: DashboardState): Figure[] {
       'CPU here',
       'Alerts',
     ].map((label) => ({ label, value: UNKNOWN, detail: ' ' }))
-  const { up, known, medianMs, farthestMs, attention } = overviewOf(live)
+  const { up, known, medianMs, farthestMs, attention } = overviewOf(withServers(live))
   const {
     queriesPerSecond: all,
     forwardedPerSecond: forwarded,
@@ -87,9 +88,9 @@ function figuresOf(state: DashboardState): Figure[] {
   const firing = alerts.filter((alert) => alert.state === 'firing' && !alert.isDrill).length
   return [
     {
-      label: 'Nodes up',
+      label: live.servers === undefined ? 'Nodes up' : 'Nodes and servers up',
       value: `${up} / ${known}`,
-      detail: healthSummary(live),
+      detail: healthSummary(withServers(live)),
       weight: up < known ? 'bad' : attention > 0 ? 'warning' : 'plain',
     },
     {

@@ -13,7 +13,7 @@ export function createLayoutView(): View {
       for (const page of ['cost', 'settings'])
         setAttribute(byId(`${page}-link`), 'aria-current', route.page === page ? 'page' : null)
     }
-    const nodes = live?.members.length ?? 0
+    const nodes = (live?.members.length ?? 0) + (live?.servers?.length ?? 0)
     setAttribute(main, 'data-nodes', nodes === 1 ? 'one' : nodes <= fewNodesMax ? 'few' : 'many')
     setAttribute(main, 'data-alerts', alerts.length === 0 ? 'none' : 'some')
     setAttribute(main, 'data-queries', queries.length === 0 ? 'none' : 'some')

@@ -19,6 +19,7 @@ import {
 import { formatMs } from './format.ts'
 import { placeLabels } from './label-positions.ts'
 import { meshSentence } from './summaries.ts'
+import { withServers } from '../state/listed-servers.ts'
 
 /** Routes are shown for queries that ended within this time, the window of the query rates. */
 const routesMs = 10_000
@@ -42,16 +43,21 @@ interface Mark {
   readonly route: SVGLineElement
 }
 
-export function createMapView({ openNode }: { readonly openNode: (name: string) => void }): View {
+export function createMapView({
+  openNode,
+}: {
+  readonly openNode: (member: LiveMemberView) => void
+}): View {
   const map = new MeshMap(byId('map'), openNode)
   const updateLegend = createLegend(byId('map-legend'))
   return ({ live, queries, route }, before) => {
     if (live === null || route.page !== 'overview') return
     // Each change repaints the whole map, so its routes wait for the next live state.
     if (live === before?.live && route === before.route) return
-    updateLegend(live.members)
-    map.draw(live)
-    map.drawRoutes(live, queries)
+    const shown = withServers(live)
+    updateLegend(shown.members)
+    map.draw(shown)
+    map.drawRoutes(shown, queries)
   }
 }
 
@@ -100,7 +106,7 @@ class MeshMap {
   #selected: string | null = null
   #names = ''
 
-  constructor(region: HTMLElement, openNode: (name: string) => void) {
+  constructor(region: HTMLElement, openNode: (member: LiveMemberView) => void) {
     region.append(this.#waiting, this.#svg)
     new ResizeObserver(([entry]) => {
       if (entry === undefined) return
@@ -112,7 +118,7 @@ class MeshMap {
     this.#svg.addEventListener('click', ({ target }) => {
       const mark = target instanceof Element ? target.closest<SVGElement>('[data-peer]') : null
       const member = this.#drawn?.members.find(({ peerId }) => peerId === mark?.dataset['peer'])
-      if (member !== undefined) openNode(member.name)
+      if (member !== undefined) openNode(member)
     })
     for (const type of ['pointerover', 'pointerleave'] as const)
       this.#svg.addEventListener(type, ({ target }) => {

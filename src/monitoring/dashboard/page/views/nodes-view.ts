@@ -16,6 +16,7 @@ import {
 } from './elements.ts'
 import { formatCount, formatMs, formatPercent, formatPlace, UNKNOWN } from './format.ts'
 import { makeSingleTabStop } from './tab-stop.ts'
+import { pageOf, withServers } from '../state/listed-servers.ts'
 
 interface TextColumn {
   readonly column: Column
@@ -73,7 +74,7 @@ interface Row {
 export function createNodesView(): View {
   const table = new NodesTable()
   return ({ live }, before) => {
-    if (live !== before?.live) table.update(live?.members ?? [])
+    if (live !== before?.live) table.update(live === null ? [] : withServers(live).members)
   }
 }
 
@@ -168,7 +169,7 @@ class NodesTable {
   #drawRow(member: LiveMemberView, { row, link, mark, texts, bar }: Row): void {
     const condition = conditionOf(member)
     setText(link, member.name)
-    setAttribute(link, 'href', hrefOf({ page: 'node', name: member.name, query: '' }))
+    setAttribute(link, 'href', hrefOf(pageOf(member)))
     setAttribute(
       row,
       'class',

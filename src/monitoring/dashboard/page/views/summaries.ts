@@ -88,6 +88,12 @@ const events: Readonly<Record<EventView['type'], readonly [words: string, weight
   'session-moved': ['Session moved to another server', 'warning'],
   'session-lost': ['Session ended with its server', 'warning'],
   failover: ['Failover', 'warning'],
+  'server-joined': ['answers', 'good'],
+  'server-failed': ['failed', 'bad'],
+  'server-returned': ['is back', 'good'],
+  'server-promoted': ['was promoted', 'warning'],
+  'server-demoted': ['was demoted', 'warning'],
+  'server-removed': ['was removed', 'plain'],
   'leader-elected': ['Leader elected', 'good'],
   'leader-lost': ['No leader', 'bad'],
   'group-founded': ['Coordination group founded', 'good'],
@@ -111,6 +117,7 @@ export function describeEvent(event: EventView): {
 } {
   const [words, weight] = (events as Partial<typeof events>)[event.type] ?? [event.type, 'plain']
   if ('record' in event) return { title: `${event.name} ${words}`, weight }
+  if ('isListed' in event) return { title: `${event.node} ${words}`, weight }
   if (event.type === 'failover') return { title: `${words} of ${event.node}`, weight }
   const subject =
     'database' in event && event.database !== null

@@ -34,6 +34,8 @@ export class ServerErrors {
   refusal: ReportFields | null = null
   /** The error that the client gets for `FORBIDDEN_TEXT`. */
   forbidden: ReportFields | null = null
+  /** The SQLSTATE of the last error that the client got in place of the server's. */
+  replacedCode: string | undefined
   #replacement: Buffer | null = null
 
   /** Returns the message to send in place of a suppressed one, or null. */
@@ -61,24 +63,29 @@ export class ServerErrors {
     if (isHidden || this.fatal !== null) return false
     const isUnknown = report['C'] === SYNTAX_ERROR || report['C'] === UNKNOWN_STATEMENT
     if (isUnknown && report['M']?.includes(FORBIDDEN_TEXT) === true) {
-      this.#replacement = new ServerMessages().error(this.forbidden ?? report).take()
+      this.#replaceBy(this.forbidden ?? report)
       return false
     }
     if (report['C'] === UNKNOWN_PORTAL && report['M']?.includes(CANCELLED_PORTAL) === true) {
-      this.#replacement = new ServerMessages().error(QUERY_CANCELLED).take()
+      this.#replaceBy(QUERY_CANCELLED)
       return false
     }
     const position = Number(report['P'] ?? 0)
     if (positionOf(position) !== position) {
       const moved = { ...report, P: String(positionOf(position)) }
-      this.#replacement = new ServerMessages().error(moved).take()
+      this.#replaceBy(moved)
       return false
     }
     const refusal = report['M']?.includes(PIN_REFUSED) === true ? TOO_MANY_PINS : this.refusal
     if (report['C'] !== UNKNOWN_STATEMENT || refusal === null) return true
     // The client did prepare the statement, so report why this server refused it instead.
-    this.#replacement = new ServerMessages().error(refusal).take()
+    this.#replaceBy(refusal)
     this.refusal = null
     return false
+  }
+
+  #replaceBy(report: ReportFields): void {
+    this.#replacement = new ServerMessages().error(report).take()
+    this.replacedCode = report['C']
   }
 }

@@ -152,7 +152,11 @@ export class RoutedSession implements ClientSession, RelayedSession {
     for (let rest = messages; rest.length > 0;) {
       const batch = firstBatch(rest)
       rest = rest.subarray(batch.length)
-      const replaced = replaceTexts(batch, (sql, name) => this.#replace(sql, name))
+      const replaced = replaceTexts(batch, (sql, name) => {
+        const sent = this.#replace(sql, name)
+        this.#relay.handleRewritten(sent, sql)
+        return sent
+      })
       this.#commented ??= this.#preparedHints(batch)
       this.#relay.receive(replaced, this.#commented)
       if (endsBatch(lastTypeIn(batch))) this.#commented = null

@@ -13,7 +13,7 @@ import { FrontendMessage } from '../../../../engines/postgres/wire/message-types
 import { MessageWriter } from '../../../../engines/postgres/wire/message-writer.ts'
 import { renamed } from '../blocks/bound-calls.ts'
 import type { KeptTime } from '../blocks/kept-time.ts'
-import { PIN_REFUSED } from '../failures/server-errors.ts'
+import { FORBIDDEN_TEXT, PIN_REFUSED } from '../failures/server-errors.ts'
 import type { Statement } from '../state/client-statements.ts'
 import { typedParse } from '../state/statement-shape.ts'
 import { marksOf, type TextMarks, UNKNOWN_TEXT } from '../state/statement-text.ts'
@@ -167,7 +167,8 @@ export class Requests {
     if (standIn)
       this.#replacement ??= this.#bindInstead(standIn, messages.subarray(at, end), portal)
     this.#session.restores.handleBind(portal, statement?.marks.mayReset ? statement.sql : null)
-    this.#session.runs.handleBind(portal, statement?.sql ?? '')
+    const sql = statement?.sql ?? (this.#boundName === FORBIDDEN_TEXT ? FORBIDDEN_TEXT : '')
+    this.#session.runs.handleBind(portal, sql, statement?.marks)
   }
 
   /** The client's statement is bound first, so that it still fails if its columns have changed. */
@@ -266,7 +267,7 @@ export class Requests {
     this.#session.statements.handleQuery(this.#session.batches.current)
     this.#session.batches.handleStatement()
     this.#session.batches.end()
-    this.#session.runs.handleQuery(sql)
+    this.#session.runs.handleQuery(sql, marks)
   }
 }
 

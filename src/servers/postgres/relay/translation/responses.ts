@@ -215,7 +215,7 @@ export class Responses {
       this.#session.restores.positionOf(position),
     )
     if (hidden === null && this.#deps.errors.fatal === null)
-      this.#session.runs.handleError(report['C'] ?? '')
+      this.#session.runs.handleError((passes ? report['C'] : this.#deps.errors.replacedCode) ?? '')
     return passes
   }
 }

@@ -8,6 +8,7 @@ import { type DatabaseSummary, summaryOf } from '../../state/database-summary.ts
 import { hrefOf } from '../../state/route.ts'
 import { asSentence } from '../../state/sentence.ts'
 import { type RowOfTexts, TextTable } from './changing-parts.ts'
+import { CostliestPart } from './costliest-part.ts'
 import { ForecastPart } from './forecast-part.ts'
 import { ReadsPart } from './reads-part.ts'
 import { element, emptyNote, setText } from '../elements.ts'
@@ -40,6 +41,7 @@ export class DatabasePage {
   ])
   readonly #replicationHead = element('h3')
   readonly #reads = new ReadsPart()
+  readonly #costliest = new CostliestPart()
   readonly #forecast = new ForecastPart()
   readonly #takeover = element('p', { class: 'details-why lines' })
   readonly element = element(
@@ -50,6 +52,7 @@ export class DatabasePage {
     element('h3', {}, 'Copies'),
     this.#copies.element,
     this.#reads.element,
+    this.#costliest.element,
     this.#replicationHead,
     this.#takeover,
     this.#replication.element,
@@ -87,6 +90,7 @@ export class DatabasePage {
         ),
     ])
     this.#reads.draw(details?.reads)
+    this.#costliest.draw(details?.costliest)
     this.#drawReplication(details?.copies ?? [])
     this.#forecast.draw(details?.forecasts.find((series) => series.database === database))
     return true
