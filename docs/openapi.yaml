@@ -1847,6 +1847,12 @@ components:
         pingIntervalMs: { type: number }
         thresholds: { type: object, required: [cpuPercent, memoryPercent, latencyMs] }
         reads: { $ref: '#/components/schemas/Reads' }
+        statements:
+          description: The shapes that have cost a PostgreSQL primary most.
+          type: array
+          items:
+            type: object
+            required: [database, shape, calls, totalMs, primaryMs, replicaRatio, stay]
         nodes:
           type: array
           items: { $ref: '#/components/schemas/NodeRow' }
@@ -2289,6 +2295,10 @@ components:
             nodes: { type: integer }
             startedWallMs: { type: number }
           additionalProperties: false
+        servers:
+          description: Listed PostgreSQL servers that no member stands for.
+          type: array
+          items: { type: object, required: [name, state, status, latencyMs, inFlight, databases] }
         hasQuorum: { type: boolean }
         postgres:
           {

@@ -42,7 +42,7 @@ export function costliestText(statements: readonly StatementCostView[] = []): st
 /** The end of a long statement has its tables and conditions. */
 function bothEnds(text: string): string {
   if (displayWidth(text) <= shapeWidth) return text
-  return `${cutToWidth(text, shapeWidth / 3)} ${cutStartToWidth(text, (2 * shapeWidth) / 3)}`
+  return `${cutToWidth(text, shapeWidth / 3).slice(0, -1)}${cutStartToWidth(text, (2 * shapeWidth) / 3)}`
 }
 
 function questionLines(questionMs: number): string[] {

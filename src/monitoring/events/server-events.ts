@@ -7,7 +7,10 @@ import type { Observation } from '../open-observation.ts'
 
 const ROUND_TRIP_EACH_MS = 10_000
 
-type Server = Pick<ListedServer, 'address' | 'ready' | 'role' | 'roundTripMs'>
+interface Server extends Pick<ListedServer, 'address' | 'ready' | 'roundTripMs'> {
+  /** Has the server's own role. That of the copy is `replica` until the node has chosen it. */
+  readonly engine: { readonly role: string }
+}
 
 export interface ServerEventsDeps {
   readonly databases: { all(): ReadonlyArray<{ readonly listed: readonly Server[] }> }
@@ -64,8 +67,8 @@ export class ServerEvents {
     const isDue = clock.nowMs() >= this.#roundTripsDueMs
     if (isDue) this.#roundTripsDueMs = clock.nowMs() + ROUND_TRIP_EACH_MS
     for (const [address, copies] of servers) {
-      const { role = null, roundTripMs = null } = copies.find(({ ready }) => ready) ?? {}
-      this.#handleRole(address, role)
+      const { engine, roundTripMs = null } = copies.find(({ ready }) => ready) ?? {}
+      this.#handleRole(address, engine?.role ?? null)
       if (isDue && roundTripMs !== null) onRoundTrip(address, roundTripMs)
     }
   }

@@ -23,6 +23,8 @@ import type { StatementCosts } from './statement-costs.ts'
 
 /** Number of records kept. */
 export const QUERY_LOG_SIZE = 1_000
+/** Begins the dashboard's own query for the tables of a database. */
+const DASHBOARD_MARK = '/* dashboard catalog */'
 
 export interface QueryLogDeps {
   readonly clock: Clock
@@ -335,7 +337,7 @@ class WatchedQuery implements QueryWatch {
     const { costs, self } = this.#deps
     const { database, sql } = this.request
     const peerId = executedBy?.peerId ?? (decision === 'local' ? self.peerId : this.#askedLast)
-    if (peerId === null || sentBy !== null) return
+    if (peerId === null || sentBy !== null || sql.startsWith(DASHBOARD_MARK)) return
     const stay = access === 'write' ? 'after-write' : this.#stay
     costs?.count({ database, peerId, sql, durationMs, caller: this.#caller }, stay)
   }

@@ -115,7 +115,11 @@ describe.skipIf(postgresBin === null)('a node that lists its servers', () => {
   })
 
   it('logs the statements of a client as written, and each once', async () => {
+    await primary.sql(`CREATE FUNCTION moves() RETURNS int STABLE LANGUAGE plpgsql AS $$BEGIN
+      IF current_setting('port') <> '${primary.port}' THEN RAISE SQLSTATE '25006'; END IF;
+      RETURN 1; END$$`)
     const texts = [
+      'SELECT moves()',
       'SHOW reedbase.consistency',
       "SET reedbase.consistency = 'never'",
       "SET reedbase.consistency = 'eventual'",
@@ -236,6 +240,7 @@ describe.skipIf(postgresBin === null)('a node that lists its servers', () => {
     await expect
       .poll(() => table('SELECT type, node FROM events'))
       .toContainEqual({ type: 'server-failed', node: at(primary) })
+    expect(await table("SELECT node FROM events WHERE type LIKE 'server-%moted'")).toEqual([])
     await Promise.all([first.stop(), second.stop()])
     await expect.poll(async () => (await get('/health/check')).status).toBe(503)
   })

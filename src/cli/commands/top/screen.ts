@@ -195,14 +195,11 @@ function headline({ name, version, build, uptimeMs }: TopSnapshot): string {
   return `${visible(name)}  version ${versionText(version, build)}  up ${formatDuration(uptimeMs)}`
 }
 
-function meshLine({ members, quorum, partition, nodes }: TopSnapshot): Span[] {
-  const servers = nodes.filter(({ isListed }) => isListed)
-  const up = servers.filter(({ state }) => state === 'alive')
+function meshLine({ members, quorum, partition }: TopSnapshot): Span[] {
   const counts = Object.entries(members)
     .filter(([, count]) => count > 0)
     .map(([state, count]) => `${count} ${state}`)
-  const listed = servers.length === 0 ? '' : `  Servers: ${up.length} of ${servers.length} up.`
-  const text = `Members: ${counts.join(', ')}.${listed}`
+  const text = `Members: ${counts.join(', ')}.`
   if (quorum.known === 0 && partition === null) return [{ text }]
   return [
     { text: `${text}  Quorum: ` },

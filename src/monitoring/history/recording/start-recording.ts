@@ -52,7 +52,8 @@ export interface RecordingDeps {
   readonly inspection: Pick<
     NodeInspection,
     'clock' | 'log' | 'dataDir' | 'options' | 'pingIntervalMs' | 'members' | 'observe' | 'onClose'
-  >
+  > &
+    Partial<Pick<NodeInspection, 'status'>>
   /** Source of metrics/p2p.csv; if absent, the file is not written. */
   readonly metrics?: Pick<MetricsSource, 'samples'> | undefined
   readonly files?: TableFileSystem
@@ -306,6 +307,8 @@ class Recorder implements Recording {
     const { clock, dataDir, members } = this.#deps.inspection
     const views = members()
     this.#statuses = new Map(views.map(({ record: { peerId }, status }) => [peerId, status]))
+    for (const { peerId, status } of this.#deps.inspection.status?.().listedServers ?? [])
+      this.#statuses.set(peerId, status)
     if (!this.#areNodesDue()) return
     this.#nodesAtMs = clock.nowMs()
     const content = nodesTable(views, clock.wallMs())

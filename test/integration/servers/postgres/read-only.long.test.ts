@@ -127,6 +127,18 @@ describe.skipIf(postgresBin === null)('read-only clients', () => {
     })
   }
 
+  it('logs a refused statement as written, with the code that its client got', async () => {
+    const client = await logIn({ application_name: 'refused' })
+    const [simple, bound] = ['DELETE FROM orders', 'DELETE FROM orders WHERE id = $1']
+    await expect(client.query(simple)).rejects.toMatchObject({ code: '42501' })
+    await expect(client.query(bound, [1])).rejects.toMatchObject({ code: '42501' })
+    const tables = await logIn({ database: 'reedbase' })
+    const { rows } = await tables.query(
+      "SELECT sql, code FROM queries WHERE application = 'refused' ORDER BY id",
+    )
+    expect(rows).toEqual([simple, bound].map((sql) => ({ sql, code: '42501' })))
+  })
+
   it('judges replaced code anew at once, by every way in', async () => {
     const users = [await logIn(), await logIn({}, entry)]
     const define = (value: string, volatility: string) =>

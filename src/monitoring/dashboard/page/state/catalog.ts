@@ -37,8 +37,12 @@ WHERE table_catalog = current_database()
   AND table_schema NOT IN ('information_schema', 'pg_catalog', 'reedbase_transactions')
 ORDER BY ordinal_position, table_schema, table_name LIMIT ${COLUMNS_MAX}`
 
-/** PostgreSQL's information_schema lacks materialized views, and the names of users' types. */
-const POSTGRES_SQL = `SELECT NULL::text, n.nspname::text, c.relname::text, a.attname::text,
+/**
+ * PostgreSQL's information_schema lacks materialized views, and the names of users' types.
+ * The leading comment keeps the statement out of the table `statements`.
+ */
+const POSTGRES_SQL = `/* dashboard catalog */
+SELECT NULL::text, n.nspname::text, c.relname::text, a.attname::text,
   pg_catalog.format_type(a.atttypid, a.atttypmod)
 FROM pg_catalog.pg_class c JOIN pg_catalog.pg_namespace n ON n.oid = c.relnamespace
 LEFT JOIN pg_catalog.pg_attribute a ON a.attrelid = c.oid AND a.attnum > 0 AND NOT a.attisdropped

@@ -88,7 +88,7 @@ function figuresOf(state: DashboardState): Figure[] {
   const firing = alerts.filter((alert) => alert.state === 'firing' && !alert.isDrill).length
   return [
     {
-      label: live.servers === undefined ? 'Nodes up' : 'Nodes and servers up',
+      label: 'Nodes up',
       value: `${up} / ${known}`,
       detail: healthSummary(withServers(live)),
       weight: up < known ? 'bad' : attention > 0 ? 'warning' : 'plain',

@@ -15,6 +15,7 @@ export function createLayoutView(): View {
     }
     const nodes = (live?.members.length ?? 0) + (live?.servers?.length ?? 0)
     setAttribute(main, 'data-nodes', nodes === 1 ? 'one' : nodes <= fewNodesMax ? 'few' : 'many')
+    setAttribute(main, 'data-servers', live?.servers === undefined ? null : 'some')
     setAttribute(main, 'data-alerts', alerts.length === 0 ? 'none' : 'some')
     setAttribute(main, 'data-queries', queries.length === 0 ? 'none' : 'some')
   }
