@@ -8,8 +8,11 @@ import type { Observation } from '../open-observation.ts'
 const ROUND_TRIP_EACH_MS = 10_000
 
 interface Server extends Pick<ListedServer, 'address' | 'ready' | 'roundTripMs'> {
-  /** Has the server's own role. That of the copy is `replica` until the node has chosen it. */
-  readonly engine: { readonly role: string }
+  /** `role` is `replica` for a primary that the node has not chosen, so the report comes first. */
+  readonly engine: {
+    readonly role: string
+    readonly failover: { report(): { readonly state: string } | null }
+  }
 }
 
 export interface ServerEventsDeps {
@@ -68,7 +71,8 @@ export class ServerEvents {
     if (isDue) this.#roundTripsDueMs = clock.nowMs() + ROUND_TRIP_EACH_MS
     for (const [address, copies] of servers) {
       const { engine, roundTripMs = null } = copies.find(({ ready }) => ready) ?? {}
-      this.#handleRole(address, engine?.role ?? null)
+      const isPrimary = engine?.failover.report()?.state === 'primary'
+      this.#handleRole(address, isPrimary ? 'primary' : (engine?.role ?? null))
       if (isDue && roundTripMs !== null) onRoundTrip(address, roundTripMs)
     }
   }

@@ -1,8 +1,10 @@
 import { expect, it } from 'vitest'
 import { ServerEvents } from '../../../../src/monitoring/events/server-events.ts'
 
+const engineIn = (state: string) => ({ role: 'replica', failover: { report: () => ({ state }) } })
+
 it('reports each change of a server once, however many databases it has', () => {
-  const server = { address: 'db:5432', ready: false, engine: { role: 'replica' }, roundTripMs: 2 }
+  const server = { address: 'db:5432', ready: false, engine: engineIn('standby'), roundTripMs: 2 }
   const listed = [server]
   const seen: unknown[] = []
   const events = new ServerEvents({
@@ -21,9 +23,9 @@ it('reports each change of a server once, however many databases it has', () => 
   }
   expect(after({})).toEqual([])
   expect(after({ ready: true })).toEqual(['server-joined', 2])
-  expect(after({ engine: { role: 'primary' } })).toEqual(['server-promoted', 2])
+  expect(after({ engine: engineIn('primary') })).toEqual(['server-promoted', 2])
   expect(after({ ready: false })).toEqual(['server-failed'])
-  expect(after({ ready: true, engine: { role: 'replica' } })).toEqual([
+  expect(after({ ready: true, engine: engineIn('standby') })).toEqual([
     'server-returned',
     'server-demoted',
     2,
