@@ -40,7 +40,7 @@ interface PlacedRead {
   readonly claim?: Claim
   /** When the request went to a copy, which is after any question. */
   sentMs: number
-  /** Whether it has proved too long for a replica. Present only for a read of this node's client. */
+  /** Whether it has proved too long for a replica. Only a read of this node's client has it. */
   isLong?: boolean
 }
 
