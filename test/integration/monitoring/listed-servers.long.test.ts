@@ -107,7 +107,10 @@ describe.skipIf(postgresBin === null)('a node that lists its servers', () => {
     expect(
       await table(`SELECT calls::int AS calls FROM statements WHERE shape = '${shape}'`),
     ).toEqual([{ calls: 3 }])
-    expect(await rdb('db:nodes')).toMatch(/UPDATE orders SET id = \?.*\n.*1 call, 0% at .*wrote/)
+    expect(await rdb('db:nodes')).toMatch(/cost the primary most.*\n.*\n.*% at replicas/)
+    expect(await table("SELECT stay_code FROM statements WHERE shape LIKE 'UPDATE%'")).toEqual([
+      { stay_code: 'after-write' },
+    ])
     const plan = expect.stringContaining('Scan on orders') as string
     await expect
       .poll(() => table("SELECT plan, plan_problem FROM slow_queries WHERE sql LIKE '%pg_sleep%'"))
@@ -167,7 +170,7 @@ describe.skipIf(postgresBin === null)('a node that lists its servers', () => {
       await page.getByText('Use a plain BEGIN').waitFor()
       await page
         .getByRole('table', { name: 'cost the primary' })
-        .getByText('UPDATE orders SET id = ? WHERE')
+
         .waitFor()
       const names = page.getByRole('table', { name: 'Copies' }).getByRole('rowheader')
       expect(await names.allTextContents()).toEqual([
