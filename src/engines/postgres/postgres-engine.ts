@@ -54,6 +54,7 @@ import { askCatalog } from './watch/catalog-connection.ts'
 import { createWatch } from './watch/create-watch.ts'
 import { MovedError } from './watch/moved-name.ts'
 import { VERSION_QUERY } from './statements/stored-code.ts'
+import { genericPlan } from './generic-plan.ts'
 
 /** Share of the connections that transactions may hold; the others are for queries. */
 const TRANSACTIONS_RATIO = 0.5
@@ -339,6 +340,10 @@ export class Engine implements PostgresEngine {
 
   codeVersion(): Promise<string | null> {
     return this.#classifier.codeVersion()
+  }
+
+  genericPlan(sql: string, signal: AbortSignal): Promise<string[]> {
+    return genericPlan(this.#pool, sql, signal)
   }
 
   tablesOf(sql: string): readonly string[] {

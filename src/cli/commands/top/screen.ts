@@ -199,8 +199,10 @@ function meshLine({ members, quorum, partition }: TopSnapshot): Span[] {
   const counts = Object.entries(members)
     .filter(([, count]) => count > 0)
     .map(([state, count]) => `${count} ${state}`)
+  const text = `Members: ${counts.join(', ')}.`
+  if (quorum.known === 0 && partition === null) return [{ text }]
   return [
-    { text: `Members: ${counts.join(', ')}.  Quorum: ` },
+    { text: `${text}  Quorum: ` },
     quorum.hasQuorum ? { text: 'yes', style: 'green' } : { text: 'lost', style: 'red' },
     { text: ` (${quorum.reachable} of ${quorum.known}).  Partition: ` },
     partition === null
