@@ -1,10 +1,8 @@
 /** Opens a database of a PostgreSQL server. */
-import {
-  parseConnectionTarget,
-  splitTarget,
-  type ConnectionTarget,
-} from './connections/connection-target.ts'
+import type { Clock } from '../../base/time/clock.ts'
+import { parseConnectionTarget, type ConnectionTarget } from './connections/connection-target.ts'
 import type { PostgresEngine, PostgresOptions } from './engine-options.ts'
+import { resolveServers } from './list/resolve-servers.ts'
 import { Engine } from './postgres-engine.ts'
 import { ServerList } from './server-list.ts'
 
@@ -18,16 +16,37 @@ export async function openPostgres(options: PostgresOptions): Promise<PostgresEn
 }
 
 /** Opens one engine as `openPostgres` does, or with `servers=all` one for each host. */
-export async function openUrl(options: PostgresOptions): Promise<PostgresEngine | ServerList> {
+export async function openUrl(
+  options: PostgresOptions & { readonly drainMs: number; readonly clock: Clock },
+): Promise<PostgresEngine | ServerList> {
   const target = targetOf(options)
   if (target.servers === undefined) return await openEngine(options, target)
-  const opened = [...splitTarget(target)].map(async ([address, one]) => {
-    const engine = await openEngine(options, one)
-    // The first query on a connection is slow, and would make the server seem far away.
-    await engine.ping()
-    return [address, engine] as const
+  const { database, url, drainMs, clock, log } = options
+  const list = new ServerList(database, {
+    resolve: (all) => resolveServers(all, options),
+    open: async (one) => {
+      const engine = await openEngine(options, one)
+      // The first query on a connection is slow, and would make the server seem far away.
+      await engine.ping()
+      return engine
+    },
+    onClosed: (server, wasIdle) => {
+      const message = `The server ${server} of ${database} is no longer used`
+      if (wasIdle) log.info({ database, server }, `${message}.`)
+      else
+        log.warn(
+          { database, server },
+          `${message}. Its last sessions outlasted --drain, and were cut off.`,
+        )
+    },
+    drainMs,
+    clock,
   })
-  return new ServerList(options.database, new Map(await Promise.all(opened)))
+  await list.change(url)
+  // Only a position that is read after those of the replicas shows that a primary is behind them.
+  const primaries = [...list.engines.values()].filter(({ role }) => role === 'primary')
+  await Promise.all(primaries.map(({ watch }) => watch.poll()))
+  return list
 }
 
 /** Parses the URL, and warns of parameters that do less than they seem to. */

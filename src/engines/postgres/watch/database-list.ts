@@ -1,8 +1,13 @@
 /** Asks the server of a URL which databases it has. With `servers=all`, the primary answers. */
-import { splitTarget, type ConnectionTarget } from '../connections/connection-target.ts'
+import type { Log } from '../../../base/log.ts'
+import type { Clock } from '../../../base/time/clock.ts'
+import type { ConnectionTarget } from '../connections/connection-target.ts'
 import type { PostgresOptions } from '../engine-options.ts'
+import { resolveServers } from '../list/resolve-servers.ts'
+import { ServerSet } from '../list/server-set.ts'
 import type { ServerWatch } from '../server-watch.ts'
 import { createWatch } from './create-watch.ts'
+import { probe } from './probe.ts'
 
 /** An interrupted drop leaves a connection limit of -2. */
 const QUERY = `SELECT datname, datistemplate,
@@ -20,12 +25,14 @@ export interface Listing {
 }
 
 export class DatabaseList {
-  readonly #watches: readonly ServerWatch[]
+  readonly #servers: ServerSet<ServerWatch>
+  readonly #targets = new WeakMap<ServerWatch, ConnectionTarget>()
+  readonly #log: Log
 
   /** `onPoll` is called each time that a server which answers for the list has been polled. */
-  constructor(options: PostgresOptions, target: ConnectionTarget, onPoll: () => void) {
-    const targets = target.servers === undefined ? [target] : [...splitTarget(target).values()]
-    this.#watches = targets.map((one) => {
+  constructor(options: PostgresOptions, clock: Clock, onPoll: () => void) {
+    this.#log = options.log
+    const open = async (one: ConnectionTarget): Promise<ServerWatch> => {
       const watch: ServerWatch = createWatch(options, one, {
         isHome: true,
         primaryPosition: () => Promise.resolve(null),
@@ -35,13 +42,33 @@ export class DatabaseList {
           if (this.#sources()[0] === watch) onPoll()
         },
       })
+      this.#targets.set(watch, one)
+      await watch.start()
       return watch
+    }
+    this.#servers = new ServerSet({
+      resolve: (all) => resolveServers(all, options),
+      open,
+      drainMs: 0,
+      clock,
     })
   }
 
-  /** Resolves after the first login, whether or not it succeeded. */
-  async start(): Promise<void> {
-    await Promise.all(this.#watches.map((watch) => watch.start()))
+  get #watches(): ServerWatch[] {
+    return [...this.#servers.members.values()]
+  }
+
+  /** Sets the servers. Resolves after their first logins, whether or not these succeeded. */
+  change(target: ConnectionTarget): Promise<void> {
+    return this.#servers.change(target)
+  }
+
+  /** Whether the node can log in to the database. */
+  async admits(dbname: string): Promise<boolean> {
+    const [target] = this.#sources().map((watch) => this.#targets.get(watch))
+    if (target === undefined) return false
+    const parameters = { ...target.parameters, dbname }
+    return await probe({ ...target, parameters }, this.#log, () => true).catch(() => false)
   }
 
   /** Lists all databases, or only the one with this name. Null if the server does not answer. */
@@ -60,7 +87,17 @@ export class DatabaseList {
     }
     if (sources[0] === undefined) return null
     const { role, report } = sources[0].state
-    const isOfPrimary = role === 'primary' && timelineOf(sources) === timelineOf(this.#watches)
+    // After an upgrade, the timelines of the stopped replicas say nothing.
+    const others = this.#watches.filter(
+      ({ state }) => state.isStopped !== true || state.history?.split('/')[0] === report?.system,
+    )
+    // An empty server beside live replicas must not make the node close their databases.
+    const isSupported = (system: string | undefined): boolean =>
+      sources.some(({ state }) => state.report?.system === system)
+    const isOfPrimary =
+      role === 'primary' &&
+      timelineOf(sources) === timelineOf(others) &&
+      others.every(({ state }) => state.report === null || isSupported(state.report.system))
     const isComplete = isOfPrimary || this.#watches.length === 1
     return { databases, isComplete, isOfPrimary, system: report?.system ?? '' }
   }
@@ -73,7 +110,7 @@ export class DatabaseList {
   }
 
   async close(): Promise<void> {
-    await Promise.all(this.#watches.map((watch) => watch.close()))
+    await this.#servers.close()
   }
 }
 
