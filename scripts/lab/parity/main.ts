@@ -15,6 +15,7 @@ import { type Form, FULL, SHORT } from './forms.ts'
 import { type Evidence, judge, MOVED_PERCENT_MIN } from './judge.ts'
 import { drawDay } from './report.ts'
 import { Site } from './site.ts'
+import { runWeek } from './week/main.ts'
 
 const usage = `npm run lab -- parity [flags]
 
@@ -25,6 +26,8 @@ move ${MOVED_PERCENT_MIN} % of the short reads. PG_BIN names the folder of Postg
   --seed N           the first seed (1); without --seeds, the only one
   --seeds N          the number of days (${FULL.seeds})
   --short            one day of ${SHORT.dayMs / 1000} s, whose replicas cancel reads sooner
+  --week             instead, an operator changes servers and nodes under Patroni, and upgrades
+                     to the PostgreSQL in the folder PG_NEW_BIN, or else on the PATH
   --checkout FOLDER  run the node of another built checkout
   --no-node          run both sides directly, to check the lab itself
   --logs FOLDER      keep the logs of the node and the servers
@@ -46,6 +49,7 @@ export async function runLab(args: readonly string[]): Promise<number> {
       checkout: { type: 'string' },
       logs: { type: 'string' },
       short: { type: 'boolean', default: false },
+      week: { type: 'boolean', default: false },
       'no-node': { type: 'boolean', default: false },
       check: { type: 'boolean', default: false },
     },
@@ -57,6 +61,12 @@ export async function runLab(args: readonly string[]): Promise<number> {
   if (checkout !== undefined && !existsSync(join(checkout, 'dist')))
     throw new LabError(`${checkout} has no folder dist: run npm ci there`)
   if (postgresBin === null) throw new LabError('PostgreSQL is missing; apt-get install postgresql')
+  if (values.week) {
+    if (values.short || values['no-node'] || (values.seed ?? values.seeds) !== undefined)
+      throw new LabError('--week takes only --checkout, --logs and --check; omit the other flags')
+    const hasPassed = await runWeek({ oldBin: postgresBin, checkout, logFolder })
+    return values.check && !hasPassed ? 1 : 0
+  }
 
   enterFolder()
   process.stdout.write(`PostgreSQL ${postgresVersion()}\n`)

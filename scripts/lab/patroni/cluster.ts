@@ -16,7 +16,7 @@ export const installCommand = 'apt-get install -y postgresql patroni etcd-server
 /** The role of nodes and clients. It owns the database, and is no superuser. */
 const role = 'mesh'
 
-const superuser = 'postgres'
+export const superuser = 'postgres'
 const waitMs = 120_000
 const pollMs = 100
 const probePollMs = 10
@@ -39,6 +39,15 @@ export interface Roles {
   readonly synchronous: ServerName
 }
 
+/** Settings that replace those of the Patroni lab. */
+export interface Overrides {
+  /** Patroni keeps the state of each scope apart, so a new one starts a new cluster. */
+  readonly scope?: string
+  readonly dcs?: object
+  readonly postgresql?: object
+  readonly parameters?: object
+}
+
 export function missingPrograms(): string[] {
   const isMissing = (program: string): boolean => spawnSync(program, ['--version']).status !== 0
   return [...(postgresBin === null ? ['PostgreSQL'] : []), ...['patroni', 'etcd'].filter(isMissing)]
@@ -50,6 +59,7 @@ export class PatroniCluster {
   readonly #ports: Readonly<Record<ServerName, Ports>>
   /** The programs that should be running, by the name of their folder. */
   readonly #running = new Map<string, ChildProcess>()
+  #etcd = ''
 
   private constructor(
     folder: string,
@@ -75,12 +85,11 @@ export class PatroniCluster {
   }
 
   /** Starts etcd and all members, and creates the database. */
-  async bootstrap(): Promise<void> {
-    const etcd = await this.#startEtcd()
+  async bootstrap(overrides: Overrides = {}): Promise<void> {
+    this.#etcd = await this.#startEtcd()
     for (const name of serverNames) {
       await this.#createFolder(name)
-      const settings = JSON.stringify(this.#settingsOf(name, etcd))
-      await writeFile(join(this.#folder, name, 'patroni.yml'), settings, { mode: 0o644 })
+      await this.configure(name, overrides)
       this.start(name)
     }
     const { primary } = await this.settled()
@@ -107,6 +116,21 @@ export class PatroniCluster {
 
   urlOf(name: ServerName, user = role, databaseName = database): string {
     return `postgres://${user}@127.0.0.1:${this.portOf(name)}/${databaseName}`
+  }
+
+  /** Writes the settings for the member's next start. */
+  async configure(name: ServerName, overrides: Overrides): Promise<void> {
+    const settings = JSON.stringify(this.#settingsOf(name, overrides))
+    await writeFile(join(this.#folder, name, 'patroni.yml'), settings, { mode: 0o644 })
+  }
+
+  /** Stops a member's Patroni, which shuts its server down cleanly. */
+  async shutDown(name: ServerName): Promise<void> {
+    this.#running.get(name)?.kill('SIGTERM')
+    this.#running.delete(name)
+    await this.#until(`${name} to stop`, () =>
+      Promise.resolve(processesIn(join(this.#folder, name)).length === 0),
+    )
   }
 
   /** Starts a member's Patroni, which starts its server, and rewinds it if it has to. */
@@ -162,8 +186,8 @@ export class PatroniCluster {
   }
 
   /** Asks the server itself. */
-  async sql<Row extends object>(name: ServerName, text: string): Promise<Row[]> {
-    return (await this.#withClient(name, role, database, (client) => client.query<Row>(text))).rows
+  async sql<Row extends object>(name: ServerName, text: string, user = role): Promise<Row[]> {
+    return (await this.#withClient(name, user, database, (client) => client.query<Row>(text))).rows
   }
 
   /** Copies what etcd, Patroni and the servers have logged. */
@@ -263,15 +287,15 @@ export class PatroniCluster {
   }
 
   /** The content of `patroni.yml`. */
-  #settingsOf(name: ServerName, etcd: string): object {
+  #settingsOf(name: ServerName, overrides: Overrides): object {
     const api = `127.0.0.1:${this.#ports[name].api}`
     const server = `127.0.0.1:${this.portOf(name)}`
     const folder = join(this.#folder, name)
     return {
-      scope: 'lab',
+      scope: overrides.scope ?? 'lab',
       name,
       restapi: { listen: api, connect_address: api },
-      etcd3: { host: etcd },
+      etcd3: { host: this.#etcd },
       watchdog: { mode: 'off' },
       bootstrap: {
         dcs: {
@@ -288,6 +312,7 @@ export class PatroniCluster {
             use_slots: false,
             parameters: { wal_keep_size: '512MB' },
           },
+          ...overrides.dcs,
         },
         initdb: ['no-sync', { encoding: 'UTF8' }, { locale: 'C.UTF-8' }],
       },
@@ -307,7 +332,9 @@ export class PatroniCluster {
           unix_socket_directories: '',
           // A killed server would leave its files in /dev/shm.
           dynamic_shared_memory_type: 'mmap',
+          ...overrides.parameters,
         },
+        ...overrides.postgresql,
       },
     }
   }
