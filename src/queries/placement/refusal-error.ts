@@ -39,7 +39,11 @@ export async function refusalError(
   const suggestion =
     code === 'ERR_DATABASE_UNKNOWN' ? didYouMean(database, deps.databases.names()) : ''
   if (among !== undefined && among.reason !== null) why.push(`. ${among.reason}`)
-  return new MeshError(code, `${explanation.reason}${suggestion}${why.join('')}`, {
+  const message = why.reduce(
+    (all, next) => all.replace(/\.$/, '') + next,
+    explanation.reason + suggestion,
+  )
+  return new MeshError(code, message, {
     ...(nextStep === undefined ? {} : { nextStep }),
     ...(own === null ? {} : { nextStep: own.nextStep }),
     details: { ...own?.details, database, node: deps.self.name, started: 'no' },
