@@ -149,7 +149,7 @@ function inspectMesh({
     announceAlertReceivers: (alertReceivers) => {
       driver.updateSelf({ alertReceivers })
     },
-    isDraining: () => members.selfState === 'left',
+    isDraining: () => members.selfState === 'left' || control.shutdown.isServingOn,
     members: (options) => memberViews.list(options),
     settings: control.meshSettings.service,
     databases: () => databaseViews.databasesView(control.registry.list()),

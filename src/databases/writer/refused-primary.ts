@@ -77,7 +77,7 @@ export function describeRefusal(
       return {
         refusal,
         reason: 'a replica has commits that it lacks, so it may be an empty or restored server',
-        nextStep: `Promote that replica, or stop it to give up those commits. ${choose}`,
+        nextStep: `Promote that replica, or take it off the list to give up those commits. ${choose}`,
       }
     case 'twin':
       return {

@@ -186,7 +186,14 @@ export class Writer {
     if (listed.length > 0) this.#choice.handleListed(listed.map(({ state }) => state))
     for (const server of listed)
       this.handleOffer({ peerId: server.address, name: server.address }, server.offer(null))
+    const before = this.inUse
     if (listed.length > 0) this.#choice.chooseAmongListed(this.#wallMs)
+    const { database, log } = this.#deps
+    if (before !== null && this.inUse !== null && this.inUse.system !== before.system)
+      log.warn(
+        { database },
+        `${this.inUse.name} was upgraded or rebuilt, and takes the writes of ${database}. Stop it if you did not expect that.`,
+      )
   }
 
   /** The local server, if it belongs to the cluster. */

@@ -2,7 +2,7 @@
 import { randomBytes } from 'node:crypto'
 import type { ClientPool } from './pool/client-pool.ts'
 
-/** `sql` must be one statement. Nothing runs. @throws the server's error */
+/** `sql` must be one statement. The planner may call its functions. @throws the server's error */
 export async function genericPlan(
   pool: ClientPool,
   sql: string,

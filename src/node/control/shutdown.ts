@@ -45,6 +45,11 @@ export class Shutdown {
     return this.#done.promise
   }
 
+  /** Whether the node has closed its shared port, though it may still be a member. */
+  get isServingOn(): boolean {
+    return this.#serveOn !== null && this.#running !== null
+  }
+
   /** Registers a component that must finish its running requests before the node closes. */
   onDrain(drain: (boundMs: number) => Promise<void>): void {
     this.#drains.push(drain)

@@ -12,7 +12,8 @@ export const SUMS_MAX = 2_000
 const CHARACTERS_MAX = 4_000
 const COSTLIEST_MAX = 5
 /** The value of a setting needs no quotes. */
-const SETTING = /((?:^|; ?)(?:ALTER [^;]*? )?SET (?:LOCAL |SESSION )?[^ =;]+(?: ?=| TO\b))[^;]*/gi
+const SETTING =
+  /((?:^|; ?)(?:ALTER [^;]*? )?SET (?:LOCAL |SESSION )?[^ =;]+(?: ?=| TO\b))(?:"[^"]*"?|[^;"])*/gi
 
 export interface StatementCostsDeps {
   readonly mode: 'full' | 'redacted' | 'off'
@@ -114,7 +115,7 @@ export class StatementCosts {
 function withoutLiterals(sql: string): string {
   // Whether a quote after a backslash ends its string depends on a setting, so the text ends there.
   const [start = ''] = sql.slice(0, CHARACTERS_MAX).split("\\'", 1)
-  return shapeOf(maskSecrets(start)).text.replace(SETTING, '$1 ?')
+  return maskSecrets(shapeOf(start).text).replace(SETTING, '$1 ?')
 }
 
 function viewOf(sums: readonly Sum[]): StatementCostView | null {

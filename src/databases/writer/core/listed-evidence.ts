@@ -52,27 +52,38 @@ export class ListedEvidence {
     }
   }
 
+  /** Notes the running servers of the system in use that have more WAL than a foreign primary. */
+  compareWith(system: string): void {
+    for (const [peerId, run] of this.#runs) {
+      if (run.ahead.length > 0 || (this.at(peerId)?.server?.system ?? system) === system) continue
+      run.ahead = this.states.filter(
+        ({ server, wal }) => server?.system === system && (wal?.lsn ?? 0n) > run.lsn,
+      )
+    }
+  }
+
   at(peerId: string): ListedState | undefined {
     return this.states.find((state) => state.peerId === peerId)
   }
 
   /**
-   * Whether a running server has commits that this primary lacks. `pg_upgrade` continues the WAL
+   * Whether another server has commits that this primary lacks. `pg_upgrade` continues the WAL
    * positions of `formerSystem`, while an empty server begins anew.
    */
   isBehind(peerId: string, formerSystem: string | undefined): boolean {
     const run = this.#runs.get(peerId)
     if (run === undefined) return false
+    const primary = this.at(peerId)
+    const own = primary?.server?.system
+    // A stopped replica still has its commits. They are given up once it is removed or rebuilt.
     const isStillAhead = (then: ListedState): boolean => {
       const now = this.at(then.peerId)
-      if (now === undefined || now.isStopped) return false
-      return (
-        now.server === null ||
-        now.server.startedUs === then.server?.startedUs ||
-        now.wal?.lsn === then.wal?.lsn
-      )
+      if (now === undefined) return false
+      const { server, wal } = now
+      if (server === null || wal === null || server.system !== own) return true
+      const isUnchanged = server.startedUs === then.server?.startedUs || wal.lsn === then.wal?.lsn
+      return isUnchanged || server.timeline < (primary?.server?.timeline ?? 0)
     }
-    const own = this.at(peerId)?.server?.system
     const hasFormerData = ({ server, wal }: ListedState): boolean =>
       server !== null &&
       server.system === formerSystem &&

@@ -161,8 +161,8 @@ export class PrimaryChoice {
     const server = copy?.server ?? null
     if (copy === undefined || server?.state !== 'primary') return null
     if (this.#isOwn(peerId) && this.#heldUntilMs !== null) return 'starting'
-    if (this.#isBehind(peerId)) return 'behind'
     const inUse = this.#inUse
+    if (this.#isBehind(peerId) && server.system === (inUse ?? server).system) return 'behind'
     if (inUse === null && isListed(peerId))
       return this.#isLeftBehind(server) ? 'outdated' : 'undecided'
     if (inUse === null) return null
@@ -220,10 +220,12 @@ export class PrimaryChoice {
       const wasReplica = [...this.#replicas.values()].some(
         (seen) =>
           seen.hadReceiver &&
-          (seen.startedUs === startedUs || (seen.peerId === peerId && peerId !== inUse.peerId)),
+          seen.peerId !== inUse.peerId &&
+          (seen.startedUs === startedUs || seen.peerId === peerId),
       )
       return wasReplica || timeline < inUse.timeline ? null : inUse.timeline
     })
+    if (this.#inUse !== null) this.#evidence.compareWith(this.#inUse.system)
     for (const peerId of [...this.#replicas.keys(), ...this.#copies.keys()]) {
       if (!isListed(peerId) || this.#evidence.at(peerId) !== undefined) continue
       if (peerId !== this.#inUse?.peerId) this.#copies.delete(peerId)

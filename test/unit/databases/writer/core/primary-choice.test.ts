@@ -405,6 +405,19 @@ describe('a listed primary that was upgraded, rebuilt or moved', () => {
     expect(see(other, restored, replica)).toEqual([0])
   })
 
+  it.each([[empty], [restored]])('keeps refusing while the replica restarts: %j', (wrong) => {
+    const choice = running()
+    for (const other of [replica, 'stopped', [server('standby', 2, 9), 90]] as const)
+      expect(see(choice, wrong, other)).toEqual([])
+    expect(see(choice, wrong, 'unlisted')).toEqual([0])
+  })
+
+  it("refuses a backup that starts as a replica at the primary's address", () => {
+    const choice = running()
+    see(choice, [server('standby', 2, 3), 50], replica)
+    expect(see(choice, restored, replica)).toEqual([])
+  })
+
   it('does not turn to a second primary when the first leaves the list', () => {
     const choice = running()
     see(choice, primary, empty)
