@@ -57,7 +57,9 @@ export class LongVisits {
   ): QueryResponse {
     let bytes = 0
     const batches = new PassedBatches(response.batches, {
-      handleBatch: (batch) => void (bytes += batch.bytes.length),
+      handleBatch: (batch) => {
+        bytes += batch.bytes.length
+      },
       handleCompleted: () =>
         this.#known.get(database)?.handleRunAtPrimary(sql, this.#clock.nowMs() - sentMs, bytes),
     })

@@ -1,6 +1,6 @@
 /**
  * The Unix socket for PostgreSQL clients. Each node listens under a name of its own, and the name
- * that libpq expects is a link to one of those. So nodes that share a port pass it on without a gap.
+ * that libpq expects is a link to one of those. So nodes can pass it on without a gap.
  */
 import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'

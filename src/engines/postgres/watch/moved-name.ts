@@ -2,8 +2,9 @@
  * Notices that a name has moved to the primary. Providers move names late, and leave the old server
  * running as a replica or read-only, so an open connection shows nothing of it.
  */
+import type { ServerReport } from '../../../mesh/membership/core/types.ts'
+import type { DatabaseRole } from '../../engine.ts'
 import type { ServerReading } from '../server-reading.ts'
-import type { ServerWatch } from '../server-watch.ts'
 
 export const READ_ONLY_QUERY = 'SHOW transaction_read_only'
 const QUICK_MS = 1_000
@@ -14,7 +15,19 @@ const SLOW_MS = 5_000
 export class MovedError extends Error {}
 
 export interface MovedNameDeps {
-  readonly watch: Pick<ServerWatch, 'state' | 'queryServer' | 'handleMoved'>
+  readonly watch: {
+    readonly state: {
+      readonly ready: boolean
+      readonly role: DatabaseRole
+      readonly report: ServerReport | null
+      readonly isSeveral?: boolean
+    }
+    queryServer(
+      sql: string,
+      values: [],
+    ): Promise<ReadonlyArray<ReadonlyArray<string | null>> | null>
+    handleMoved(cause: MovedError): void
+  }
   readonly lacksWriter: () => boolean
   /** Logs in anew, and describes the server there. Null if none answers. */
   readonly reconnect: () => Promise<(ServerReading & { readonly isWritable: boolean }) | null>

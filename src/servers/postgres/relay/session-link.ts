@@ -236,6 +236,8 @@ export class SessionLink {
     machine.leave()
     const question = machine.next()
     if (question !== null) this.write(question)
+    // The session may also wait for a question that it shares with others.
+    if (!machine.isReady) this.#watch()
     return !machine.isReady
   }
 

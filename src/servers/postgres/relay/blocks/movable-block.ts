@@ -76,7 +76,12 @@ export class MovableBlock {
         ? this.hasReadNow && !this.#isFailed
         : next.some(readsNow) && !next.some(endsBlock)
     if (this.time !== null || !isNeeded) return null
-    return { sql: TIME_QUERY, finish: (time) => void (this.time = time) }
+    return {
+      sql: TIME_QUERY,
+      finish: (time) => {
+        this.time = time
+      },
+    }
   }
 
   /** Returns what the replica must be asked right after a batch, or null. */

@@ -1,4 +1,4 @@
-/** Times a session's batches: at a replica, to find long reads, and at the primary, to check them. */
+/** Times a session's batches: to find long reads at a replica, and check them at the primary. */
 import type { Clock } from '../../../../base/time/clock.ts'
 import { LONG_READ_MS, type LongReads } from '../../../../engines/postgres/long-reads.ts'
 

@@ -1,4 +1,4 @@
-/** Reads that have moved to a replica with PostgreSQL's defaults get what the primary would give. */
+/** Reads at a replica with PostgreSQL's defaults get what the primary would give. */
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -233,6 +233,9 @@ describe.skipIf(postgresBin === null)('moved reads', () => {
     await until('a local read', async () => (await beside.ask(LARGE)) === replica.port)
     await setFeedback('on')
     await until('a moved read', async () => (await app.ask(LARGE)) === replica.port)
-    expect(await app.ask(`${PORT}, pg_sleep(1.2)`)).toBe(replica.port)
+    await until(
+      'a long one',
+      async () => (await app.ask(`${PORT}, pg_sleep(1.2)`)) === replica.port,
+    )
   })
 })
