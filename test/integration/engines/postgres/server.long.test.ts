@@ -341,7 +341,8 @@ describe.skipIf(postgresBin === null)('PostgreSQL, a primary and its replica', (
     await primary.start()
     await until('it to be ready again', () => onPrimary.isReady())
     expect(await count(onPrimary)).toBe(1000)
-    expect(changes).toEqual([false, true])
+    // The engine also reports that a lost server has turned out to be stopped.
+    expect(changes.filter((isReady, at) => isReady !== changes[at - 1])).toEqual([false, true])
     await until('every connection to be back', () => onPrimary.counts().running === 0)
     stop()
   })
