@@ -22,7 +22,8 @@ describe.skipIf(postgresBin === null)('a list of servers that changes', () => {
   const configure = (...servers: Place[]): Promise<void> => {
     const url = `postgres://node@${servers.map(at).join()}/postgres?servers=all`
     const text = `databases:\n  shop: ${url}\n  '*': ${url}&roles=server\n`
-    return writeFile(join(mesh.folder, 'app.yaml'), text)
+    // On a busy machine, round trips differ by more than the default tie.
+    return writeFile(join(mesh.folder, 'app.yaml'), `${text}routing: { choice: { tie: 1s } }\n`)
   }
   const reload = async (...servers: Place[]): Promise<string> => {
     await configure(...servers)
@@ -122,7 +123,7 @@ describe.skipIf(postgresBin === null)('a list of servers that changes', () => {
     await until('a login', () => connect('provider').catch(() => null))
   })
 
-  it('writes to a restored primary only once its replicas are stopped', async () => {
+  it('writes to a restored primary only once its replicas are off the list', async () => {
     const backup = await TestServer.replicaOf(primary)
     onTestFinished(() => backup.remove())
     await backup.stop()
@@ -131,10 +132,17 @@ describe.skipIf(postgresBin === null)('a list of servers that changes', () => {
     await rm(join(backup.data, 'standby.signal'))
     await appendFile(join(backup.data, 'postgresql.conf'), `port = ${primary.port}\n`)
     await expect.poll(() => first.sql('SELECT count(*) > 9999 FROM notes')).toBe('t')
+    const now = await first.sql('SELECT now()')
+    await until(
+      'the node to ask again',
+      async () => (await first.sql(`${USERS} AND query_start > '${now}'`)) !== '',
+    )
     await backup.start()
     const reason = async (): Promise<unknown> => (await app.nodes('shop')).nodes[0]?.statusReason
     await expect.poll(reason).toContain('a replica has commits that it lacks')
     await Promise.all([first.stop(), second.stop()])
+    expect(await reason()).toContain('a replica has commits that it lacks')
+    await reload(primary)
     await (await connect('shop')).query('INSERT INTO notes VALUES (2)')
   })
 })
