@@ -69,12 +69,15 @@ export function formatSince(wallMs: number, nowWallMs: number): string {
   return `since ${formatMoment(wallMs, nowWallMs)} (${formatSpan(nowWallMs - wallMs)})`
 }
 
-/** Returns "19:03:10", "23 Dec 19:03" on another day, or "23 Dec 2025" in another year. */
+/** Longer than the widest range of the charts, which need the time of day also in January. */
+const RECENT_MS = 100 * 24 * 3_600_000
+
+/** Returns "19:03:10", "23 Dec 19:03" on another day, or "23 Dec 2025" if it is long ago. */
 export function formatMoment(wallMs: number, nowWallMs: number): string {
   const [then, now] = [new Date(wallMs), new Date(nowWallMs)]
   if (then.toDateString() === now.toDateString()) return formatClock(wallMs)
   const day = then.toLocaleDateString('en-GB', { day: 'numeric', month: 'short' })
-  return then.getFullYear() === now.getFullYear()
+  return then.getFullYear() === now.getFullYear() || Math.abs(nowWallMs - wallMs) < RECENT_MS
     ? `${day} ${formatClock(wallMs).slice(0, 5)}`
     : `${day} ${then.getFullYear()}`
 }
