@@ -16,7 +16,7 @@ export interface ClientView {
   readonly connectedWallMs: number
   /** Whether a password has proved the role; null during the login. */
   readonly isProved: boolean | null
-  /** Where its statement or transaction runs. Absent while none does. */
+  /** The server of the client's running statement or open transaction; otherwise absent. */
   readonly server?: string | null
   readonly processId?: number | null
 }

@@ -34,7 +34,7 @@ const ANY_WRITER: WriterWishes = { home: null, isSession: true, coordinator: nul
 
 type Run = (request: QueryRequest) => Promise<QueryResponse>
 
-/** What becomes known about a read while it is placed. */
+/** The facts that the placement collects about a read. */
 interface PlacedRead {
   readonly costMs?: number | undefined
   readonly claim?: Claim

@@ -284,14 +284,14 @@ export class SessionAccess {
 
   #whyLong(messages: Buffer): StayReason | null {
     const { source, textsOf } = this.#deps
-    // Such messages could not be sent again.
+    // The relay keeps no copy of so large a batch, and could not resend it from a replica.
     if (messages.length > RECORDED_BYTES_MAX && this.standsForPrimary) return 'not-understood'
     const isLong = textsOf(messages).named?.some((sql) => source.statements.long.has(sql))
     return isLong === true && this.standsForPrimary ? 'long-read' : null
   }
 
   /**
-   * Such a block asks for the primary only where a replica would give another answer. A statement
+   * A block leaves a replica that its client has chosen only if the answer would differ. A call
    * that may write stays: most volatile functions only read, and a replica refuses the others.
    */
   #needAtChosenReplica(messages: Buffer, kinds: Kinds): Need {
