@@ -73,6 +73,7 @@ try {
       'SQL on DuckDB beside PostgreSQL',
       script('test/conformance/dialect/main.ts', FROM_SOURCES),
     ],
+    dbt: ['a dbt project on DuckDB beside PostgreSQL', lab('./dbt/main.ts')],
     'round-trip': [
       'data files of real writers',
       script('test/conformance/round-trip/main.ts', FROM_SOURCES),

@@ -5,7 +5,7 @@
 import { MeshError } from '../base/errors.ts'
 import { SqlLexer } from './lexer.ts'
 
-const MARK = /\/\*reedbase:(columns|type|exists) /
+const MARK = /\/\*reedbase:(columns|type|exists|view) /
 
 /** The `kind` of the error ERR_SQL for such a refusal. */
 export const COLUMNS_CHANGED = 'Columns changed'
@@ -18,11 +18,11 @@ export const SCHEMA_VERSION_QUERY =
   "SELECT '' AS schema_version, '' AS data_version FROM duckdb_databases() LIMIT 1"
 
 export interface AssumedColumns {
-  /** The default is `columns`. Engines before 0.5 pass over the other kinds. */
-  readonly kind?: 'columns' | 'type' | 'exists'
+  /** The default is `columns`. Engines before 0.5 pass over the others, and 0.5 over `view`. */
+  readonly kind?: 'columns' | 'type' | 'exists' | 'view'
   /** The name of a table, a view or a type, in SQL. */
   readonly relation: string
-  /** The `columnsDigest`. For `exists`, it is `true` or `false`. */
+  /** The `columnsDigest`. For `exists`, it is `true` or `false`; for `view`, see `viewDigest`. */
   readonly digest: string
   /**
    * The `recordDigest` of the table. Absent in the marks of older versions. For `exists`, it is the

@@ -12,8 +12,14 @@ export const TABLE_RECORD_QUERY = `SELECT comment FROM duckdb_tables()
 /** Also finds the table's CREATE statement. Engines before 0.5 would read all data files for it. */
 export const TABLE_DEFINITION_QUERY = TABLE_RECORD_QUERY.replace('comment', 'comment, sql')
 
+/** Finds a view's CREATE statement in the same way. */
+export const VIEW_DEFINITION_QUERY = TABLE_RECORD_QUERY.replace('comment', 'sql').replaceAll(
+  'table',
+  'view',
+)
+
 export function asksForRecord(sql: string): boolean {
-  return sql === TABLE_RECORD_QUERY || sql === TABLE_DEFINITION_QUERY
+  return [TABLE_RECORD_QUERY, TABLE_DEFINITION_QUERY, VIEW_DEFINITION_QUERY].includes(sql)
 }
 
 /** Returns the parameters of `TABLE_RECORD_QUERY` for a table's name in SQL. */

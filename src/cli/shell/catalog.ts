@@ -18,7 +18,8 @@ const freshMs = 60_000
 const defaultSchemas: ReadonlySet<string> = new Set(['main', 'public'])
 
 const sql = `SELECT table_schema, table_name, column_name, data_type FROM information_schema.columns
-WHERE table_schema NOT IN ('information_schema', 'pg_catalog', 'reedbase_transactions') ORDER BY table_schema, table_name, ordinal_position LIMIT ${columnsMax}`
+WHERE table_schema NOT IN ('information_schema', 'pg_catalog', 'reedbase_transactions')
+AND substr(table_schema, 1, 8) <> 'pg_temp_' ORDER BY table_schema, table_name, ordinal_position LIMIT ${columnsMax}`
 
 /** Reads the tables, with their names quoted for use in SQL. */
 export async function readCatalog(

@@ -33,7 +33,7 @@ import { FileReadiness, isPathError } from './file-readiness.ts'
 import { isBreak, RemoteTransaction } from './remote-transaction.ts'
 import { SuspectQueries, type SuspectQuery } from './suspect-queries.ts'
 import { Semaphore } from '../../base/semaphore.ts'
-import { refuseDecisionsSchema } from '../../sql/decisions-schema.ts'
+import { refuseHiddenSchemas } from '../../sql/hidden-schemas.ts'
 import { firstWord } from '../../sql/statements.ts'
 import { cancelledError } from '../engine-errors.ts'
 import { setWatchdog } from '../../base/process/watchdog.ts'
@@ -235,7 +235,8 @@ export class RemoteEngine implements QueryEngine {
   }
 
   async execute(request: EngineRequest): Promise<EngineResult> {
-    if (request.isOwn !== true && !this.isReadOnly) refuseDecisionsSchema(request.sql)
+    const isChecked = !this.isReadOnly || /pg_temp_/i.test(request.sql)
+    if (request.isOwn !== true && isChecked) refuseHiddenSchemas(request.sql)
     const access =
       request.isWrite === true ? 'write' : await this.classify(request.sql, request.signal)
     const leave = this.#enterFor(access, request)

@@ -8,7 +8,7 @@ import { type EngineResult, readToEnd } from '../../query-protocol/results/encod
 import type { QueryResponse } from '../../query-protocol/types.ts'
 import type { QueryRequest, TransactionStep } from '../../query-protocol/wire/types.ts'
 import { TRANSACTION_ID_BYTES } from '../../query-protocol/wire/messages.ts'
-import { refuseDecisionsSchema } from '../../sql/decisions-schema.ts'
+import { refuseHiddenSchemas } from '../../sql/hidden-schemas.ts'
 import { abortedError, transactionEndedError } from '../engine-errors.ts'
 
 export interface RemoteTransactionDeps {
@@ -114,7 +114,7 @@ export class RemoteTransaction implements EngineTransaction {
 
   #checkStatement(sql: string): void {
     try {
-      refuseDecisionsSchema(sql)
+      refuseHiddenSchemas(sql)
     } catch (error) {
       this.#isBroken = true
       throw error

@@ -9,8 +9,8 @@ import { Semaphore } from '../../base/semaphore.ts'
 import type { Clock } from '../../base/time/clock.ts'
 import { withDeadline } from '../../base/time/with-deadline.ts'
 import type { EngineTransaction, QueryEngine } from '../../engines/engine.ts'
-import { createResultDecoder } from '../../query-protocol/results/decoder.ts'
-import { DECISIONS_SCHEMA } from '../../sql/decisions-schema.ts'
+import { type Run, runnerOf } from '../../engines/own-statements.ts'
+import { DECISIONS_SCHEMA } from '../../sql/hidden-schemas.ts'
 import { sqlString } from '../../sql/quoting.ts'
 import {
   abortMarker,
@@ -28,9 +28,6 @@ export interface DuckDbDecisionsDeps {
   readonly clock: Clock
   readonly signal: AbortSignal
 }
-
-/** Runs a statement, and returns its rows as text. */
-type Run = (sql: string) => Promise<string[][]>
 
 const TABLE = `${DECISIONS_SCHEMA}.decisions`
 /** The row with this key has the identity as its value, and the floor as its version. */
@@ -160,19 +157,4 @@ async function swap(
 
 function conditionOf({ key, version }: Pick<Register, 'key' | 'version'>): string {
   return `key = ${sqlString(key)} AND version = ${version}`
-}
-
-function runnerOf(executor: Pick<QueryEngine, 'execute'>, signal: AbortSignal): Run {
-  return async (sql) => {
-    const request = { sql, parameters: [], signal, isOwn: true }
-    const { format, header, batches } = await executor.execute(request)
-    const decoder = createResultDecoder(format, header)
-    const rows: string[][] = []
-    for await (const { bytes } of batches) {
-      const batch = decoder.decode(bytes)
-      for (let row = 0; row < batch.rowCount; row++)
-        rows.push(decoder.columns.map((_, column) => String(batch.value(row, column))))
-    }
-    return rows
-  }
 }

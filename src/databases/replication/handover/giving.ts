@@ -192,7 +192,7 @@ export class Giving {
       while (count() > 0 && clock.nowMs() < untilMs && isPaused()) await pause(clock, DRAIN_POLL_MS)
     }
     for (const [kind, count, what] of [
-      ['locks', () => gate.locks, 'sessions still held advisory locks'],
+      ['locks', () => gate.locks, 'sessions still held advisory locks or temporary tables'],
       ['writes', () => gate.running + gate.unconfirmed, 'writes or transactions still ran'],
     ] as const) {
       if (this.#machine.pausedFor === id) gate.closedFor = kind

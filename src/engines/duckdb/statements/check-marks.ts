@@ -17,7 +17,12 @@ import {
 import { replaceParameters } from '../../../sql/parameters.ts'
 import { sqlString } from '../../../sql/quoting.ts'
 import { NAMES_QUERY, readNames, type StoredNames } from '../../../sql/stored-names.ts'
-import { recordParameters, TABLE_DEFINITION_QUERY } from '../../../sql/table-record.ts'
+import {
+  recordParameters,
+  TABLE_DEFINITION_QUERY,
+  VIEW_DEFINITION_QUERY,
+} from '../../../sql/table-record.ts'
+import { viewDigest } from '../../../sql/view-quotients.ts'
 import { describeColumns, type Prepare } from './description.ts'
 
 const RELATIONS_MAX = 1_024
@@ -45,6 +50,7 @@ class SchemaFacts {
   /** The digests of columns, by the query that has them. */
   readonly columns = new LruMap<string>(RELATIONS_MAX)
   readonly tables = new LruMap<TableDigests>(RELATIONS_MAX)
+  readonly views = new LruMap<string>(RELATIONS_MAX)
   names: StoredNames | null = null
 }
 
@@ -72,7 +78,9 @@ export async function checkMarks(sql: string, deps: MarkDeps): Promise<void> {
   for (const mark of marks) {
     const fits = isOfName(mark)
       ? await fitsName(mark, factsOf(schema), deps)
-      : (await fitsColumns(mark, deps)) && (await fitsTable(mark, deps))
+      : mark.kind === 'view'
+        ? await fitsView(mark, deps)
+        : (await fitsColumns(mark, deps)) && (await fitsTable(mark, deps))
     if (fits) continue
     throw new MeshError('ERR_SQL', `the columns of ${mark.relation} have just changed`, {
       details: { kind: COLUMNS_CHANGED, started: 'no', relation: mark.relation },
@@ -108,6 +116,20 @@ async function fitsColumns(mark: AssumedColumns, { schema, prepare }: MarkDeps):
   return digest === mark.digest
 }
 
+async function fitsView({ relation, digest }: AssumedColumns, deps: MarkDeps): Promise<boolean> {
+  const { views } = factsOf(deps.schema)
+  if (deps.query === null || views.get(relation) === digest) return true
+  const [row] = await deps.query(about(relation, VIEW_DEFINITION_QUERY))
+  views.set(relation, viewDigest(row?.[0]))
+  return views.get(relation) === digest
+}
+
+/** Writes a relation's schema and name in the place of a query's two parameters. */
+function about(relation: string, query: string): string {
+  const [schema, table] = recordParameters(relation)
+  return replaceParameters(query, 'duckdb', (name) => sqlString(name === '1' ? schema : table))
+}
+
 async function fitsTable(mark: AssumedColumns, deps: MarkDeps): Promise<boolean> {
   const { kind, relation, digest, record, definition } = mark
   if (deps.query === null || (kind !== 'exists' && record === undefined)) return true
@@ -119,12 +141,7 @@ async function fitsTable(mark: AssumedColumns, deps: MarkDeps): Promise<boolean>
   }
   const known = tables.get(relation)
   if (known !== undefined && fits(known)) return true
-  const [schema, table] = recordParameters(relation)
-  const [row] = await deps.query(
-    replaceParameters(TABLE_DEFINITION_QUERY, 'duckdb', (name) =>
-      sqlString(name === '1' ? schema : table),
-    ),
-  )
+  const [row] = await deps.query(about(relation, TABLE_DEFINITION_QUERY))
   const found = {
     exists: row !== undefined,
     record: recordDigest(row?.[0] ?? null),

@@ -11,7 +11,7 @@ import type { Log } from '../../../base/log.ts'
 import { engineThreads } from '../../duckdb/connections/engine-threads.ts'
 import { interruptible } from '../../duckdb/connections/interruptible.ts'
 import { strings } from '../../duckdb/raw-database.ts'
-import { DECISIONS_SCHEMA } from '../../../sql/decisions-schema.ts'
+import { DECISIONS_SCHEMA, TEMPORARY_PATTERN } from '../../../sql/hidden-schemas.ts'
 import { sqlIdentifier } from '../../../sql/quoting.ts'
 import { HASHED_BYTES_MAX, sumOfHashes, tableDigest } from './table-digest.ts'
 
@@ -23,6 +23,7 @@ const CATALOGUE = `SELECT schema_name, table_name, column_name, data_type,
     table_oid IN (SELECT table_oid FROM duckdb_tables()) AS has_rows
   FROM duckdb_columns() WHERE NOT internal AND database_name = current_database()
     AND schema_name <> '${DECISIONS_SCHEMA}'
+    AND NOT regexp_full_match(schema_name, '${TEMPORARY_PATTERN}')
   ORDER BY schema_name <> 'main', schema_name, table_name, column_index`
 
 const SIZE = `SELECT (used_blocks * block_size)::VARCHAR FROM pragma_database_size()

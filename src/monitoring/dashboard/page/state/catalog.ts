@@ -35,6 +35,7 @@ const STANDARD_SQL = `SELECT
 FROM information_schema.columns
 WHERE table_catalog = current_database()
   AND table_schema NOT IN ('information_schema', 'pg_catalog', 'reedbase_transactions')
+  AND substr(table_schema, 1, 8) <> 'pg_temp_'
 ORDER BY ordinal_position, table_schema, table_name LIMIT ${COLUMNS_MAX}`
 
 /**

@@ -30,6 +30,8 @@ interface Client {
 }
 
 export class LockKeeper {
+  /** Hears of each lock that is granted without a wait. */
+  onLocked: ((database: string, key: string) => void) | undefined
   readonly #table = new LockTable<Owner>(CLAIMS_MAX)
   readonly #clients = new Set<Client>()
   readonly #enter: EnterLocks
@@ -52,6 +54,10 @@ export class LockKeeper {
         for (const owner of client.owners.values()) this.#release(owner, null)
       },
     }
+  }
+
+  isLocked(database: string, key: string): boolean {
+    return this.#table.isHeld(within({ database }, { key, isShared: false }).key)
   }
 
   /** Takes the locks from sessions that would now be refused, as when a database is removed. */
@@ -102,6 +108,7 @@ export class LockKeeper {
     const outcome = this.#table.acquire(owner, within(owner, request.lock), request.ask === 'lock')
     if (this.#table.has(owner)) client.owners.set(session, owner)
     else leave()
+    if (outcome === 'granted') this.onLocked?.(database, request.lock.key)
     if (outcome !== 'waiting') return { outcome: outcome === 'granted' ? 'done' : outcome }
     owner.waitingId = id
     return null
@@ -116,6 +123,6 @@ export class LockKeeper {
 }
 
 /** Each database has keys of its own. */
-function within({ database }: Owner, { key, isShared }: Lock): Lock {
+function within({ database }: Pick<Owner, 'database'>, { key, isShared }: Lock): Lock {
   return { key: `${database}\0${key}`, isShared }
 }

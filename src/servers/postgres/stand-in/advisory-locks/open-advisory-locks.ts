@@ -2,6 +2,7 @@
  * Opens the advisory locks of databases without a PostgreSQL server. The node of a database's
  * primary keeps them, so that they exclude sessions through all nodes and need no agreement.
  */
+import { background } from '../../../../base/background.ts'
 import { openPlane, type Stoppable } from '../../../../base/closers.ts'
 import { notStarted } from '../../../../base/errors.ts'
 import type { PlaneDeps } from '../../../../base/plane.ts'
@@ -11,6 +12,8 @@ import { replicaOf } from '../../../../databases/replication/open-replication.ts
 import { isActive } from '../../../../mesh/membership/core/members/member-table.ts'
 import type { MembershipPlane } from '../../../../mesh/membership/open-membership.ts'
 import { SessionError } from '../../session-error.ts'
+import type { LoadPlane } from '../../../../mesh/load/open-load.ts'
+import { Sweeper } from '../temporary-tables/sweeper.ts'
 import { KeeperLink, MOVING_MS } from './keeper-link.ts'
 import { LockKeeper, type LockRefusal } from './lock-keeper.ts'
 import {
@@ -30,6 +33,7 @@ const LEAVE_CHECK_MS = 100
 export interface AdvisoryLocksDeps extends PlaneDeps {
   readonly membership: MembershipPlane
   readonly databases: Databases
+  readonly load: Pick<LoadPlane, 'listeners'>
 }
 
 export interface AdvisoryLocks extends Stoppable {
@@ -114,7 +118,9 @@ export async function openAdvisoryLocks(deps: AdvisoryLocksDeps): Promise<Adviso
       },
     })
     databases.listeners.add({ handleOffers: () => keeper.recheck() })
+    const sweeper = startSweeper(deps, keeper)
     closers.add('advisory locks', () => {
+      sweeper.stop()
       local.close()
       for (const stream of streams.keys()) stream.close()
     })
@@ -137,6 +143,25 @@ export async function openAdvisoryLocks(deps: AdvisoryLocksDeps): Promise<Adviso
       },
     }
   })
+}
+
+/** The locks also tell which sessions still need their temporary tables. */
+function startSweeper(deps: AdvisoryLocksDeps, keeper: LockKeeper): Sweeper {
+  const { membership, databases, load, clock, log } = deps
+  const sweeper = new Sweeper({
+    clock,
+    log,
+    primaries: () =>
+      databases
+        .served()
+        .filter((database) => database.isPrimaryAt(membership.self.peerId))
+        .flatMap(({ local }) => local?.engine ?? [])
+        .filter(({ kind, isReadOnly }) => kind === 'duckdb' && !isReadOnly),
+    isLocked: (database, schema) => keeper.isLocked(database, schema),
+  })
+  keeper.onLocked = (database, key) => sweeper.handleLocked(database, key)
+  load.listeners.add({ handleReading: () => background(sweeper.check()) })
+  return sweeper
 }
 
 /** Waits while the writes move. @throws MeshError ERR_DRAINING */

@@ -1,4 +1,5 @@
 /** Answers queries on the catalogue of one database, and keeps its tables up to date. */
+import { TEMPORARY_PATTERN } from '../../../../sql/hidden-schemas.ts'
 import { LruMap } from '../../../../base/core/lru-map.ts'
 import { SCHEMA_VERSION_QUERY } from '../../../../sql/column-marks.ts'
 import { toRequest } from '../../../../client/request.ts'
@@ -37,6 +38,7 @@ import { functionStatements, namesStatement } from './functions.ts'
 const CACHED_MS = 1_000
 const LISTINGS_MAX = 128
 const DEFERRED_QUERY = `SELECT 1 FROM duckdb_tables() WHERE schema_name = '${KEYS_SCHEMA}' AND table_name = 'deferred'`
+const IN_TEMPORARY_SCHEMA = new RegExp(`"schema_name":"(${TEMPORARY_PATTERN})"`)
 const MEMORY_BYTES_MAX = 128 * 2 ** 20
 const CONCURRENT_QUERIES_MAX = 4
 
@@ -109,7 +111,7 @@ export class CatalogEngine {
   ): Promise<QueryResponse> {
     const objects = own ?? (await this.#current(objectsQuery(), true))
     const started = this.#turn.then(async () => {
-      await this.#show(objects)
+      await this.#show(objects, path)
       await this.#follow(path)
       return await this.#engine.execute({ sql, parameters, signal })
     })
@@ -188,10 +190,14 @@ export class CatalogEngine {
     return rows
   }
 
-  /** Fills the catalogue's tables with these objects. */
-  async #show(objects: ListedObjects): Promise<void> {
-    if (objects === this.#shown && this.#listed !== '') return
-    this.#shown = objects
+  /** Fills the catalogue's tables with these objects, except other sessions' temporary ones. */
+  async #show(all: ListedObjects, path: readonly string[]): Promise<void> {
+    if (all === this.#shown && this.#listed !== '') return
+    this.#shown = all
+    const objects = all.filter(([, text = '']) => {
+      const [, schema] = IN_TEMPORARY_SCHEMA.exec(text) ?? []
+      return schema === undefined || path.includes(schema)
+    })
     const listed = JSON.stringify(objects)
     if (listed === this.#listed) return
     const lists = readObjects(objects)

@@ -3,6 +3,7 @@
  * engine process, beside the database itself, so that copies on any node and of any version have
  * it.
  */
+import { isTemporarySchema } from '../../../../sql/hidden-schemas.ts'
 import type { QueryValue } from '../../../../query-protocol/core/query-value.ts'
 import { MeshError } from '../../../../base/errors.ts'
 import type { PostgresInspection } from '../../inspection.ts'
@@ -117,7 +118,9 @@ class SessionCatalog implements Catalog {
   async currentSchemas(): Promise<string[]> {
     const { schemas } = await this.objects(objectsQuery(['schemas']))
     const existing = ['public', 'pg_catalog', ...schemas.map((each) => each['schema_name'])]
-    return [...new Set(searchPathOf(this.#deps.session))].filter((name) => existing.includes(name))
+    return [...new Set(searchPathOf(this.#deps.session))].filter(
+      (name) => existing.includes(name) && !isTemporarySchema(name),
+    )
   }
 
   async ownSchema(): Promise<string | null> {

@@ -39,9 +39,10 @@ export function enumTypes(
 }
 
 export function declaredType(
-  { type, declared }: Pick<Column, 'type' | 'declared'>,
+  { type, declared, isQuotient }: Pick<Column, 'type' | 'declared' | 'isQuotient'>,
   enumOf: (name: TableName) => readonly [ServerType, ServerType] | undefined,
 ): ColumnType {
+  if (isQuotient === true && type === 'DOUBLE') return { type: typeNamed('numeric'), modifier: -1 }
   if (declared === undefined) return columnTypeOf(type)
   const { schema, name, size, isArray } = declared
   const found =

@@ -2,7 +2,7 @@
 import { createHash } from 'node:crypto'
 import { createResultDecoder, decodeFields } from '../../../../query-protocol/results/decoder.ts'
 import type { QueryResponse } from '../../../../query-protocol/types.ts'
-import { DECISIONS_SCHEMA } from '../../../../sql/decisions-schema.ts'
+import { DECISIONS_SCHEMA } from '../../../../sql/hidden-schemas.ts'
 import { sqlString } from '../../../../sql/quoting.ts'
 import { FIRST_USER_ID } from './server-tables.ts'
 

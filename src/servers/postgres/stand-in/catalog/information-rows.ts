@@ -1,4 +1,5 @@
 /** Rows of `information_schema` for the tables of a database. */
+import { isTemporarySchema } from '../../../../sql/hidden-schemas.ts'
 import { ACTIONS } from './declared-objects.ts'
 import { type CatalogRow, FIRST_USER_ID, OWNER } from './server-tables.ts'
 import type { UserColumn, UserConstraint, UserDatabase, UserRelation } from './user-objects.ts'
@@ -25,7 +26,12 @@ export function informationRows(user: UserDatabase): ReadonlyMap<string, Catalog
     })),
     tables: relations.map((relation) => ({
       ...tableColumnsOf(database, relation),
-      table_type: relation.kind === 'v' ? 'VIEW' : 'BASE TABLE',
+      table_type:
+        relation.kind === 'v'
+          ? 'VIEW'
+          : isTemporarySchema(relation.schema)
+            ? 'LOCAL TEMPORARY'
+            : 'BASE TABLE',
       is_insertable_into: relation.kind === 'v' ? 'NO' : 'YES',
       is_typed: 'NO',
     })),

@@ -24,7 +24,7 @@ export interface StatementPlan {
   /** A change of tables that takes several of DuckDB's statements, which `SchemaWork` runs. */
   readonly change?: SchemaStatement
   /** The parameters of a statement that was translated by its types. */
-  readonly typed?: Pick<Translation, 'values' | 'typeIds'>
+  readonly typed?: Pick<Translation, 'values' | 'typeIds' | 'quotients'>
   /** The client's statement with the schemas of its names. Absent if it needs none. */
   readonly resolved?: { readonly sql: string; readonly values: readonly QueryValue[] | null }
   /** A statement of DuckDB that must follow. */
@@ -41,8 +41,10 @@ export interface CatalogSession {
   readonly user: string
   /** Current value of a setting, for `current_setting()` and `pg_settings`. */
   setting?(name: string): string | undefined
-  /** Runs a query in the session's transaction if that has changed tables; otherwise null. */
+  /** Runs a query as the session if it sees tables that others do not; otherwise null. */
   readOwn?(sql: string): Promise<ListedObjects> | null
+  /** The schema of the session's temporary tables, if it has created any. */
+  temporarySchema?(): string | undefined
 }
 
 /** The catalogue as one session uses it. `openCatalog` creates one cheaply. */

@@ -1,4 +1,5 @@
 /** Tables, keys and indexes of a database as PostgreSQL sees them, from the lists of its engine. */
+import { quotientsOfView } from '../../../../sql/view-quotients.ts'
 import { sqlIdentifier } from '../../../../sql/quoting.ts'
 import {
   declaredType,
@@ -266,7 +267,11 @@ function readRelations(
   const columnsOf = Map.groupBy(objects.columns, (each) => qualified(nameOf(each, 'table_name')))
   for (const view of objects.views) {
     const name = nameOf(view, 'view_name')
-    const columns = readColumns(columnsOf.get(qualified(name)) ?? [])
+    const quotients = quotientsOfView(String(view['sql']))
+    const columns = readColumns(columnsOf.get(qualified(name)) ?? []).map((column, at) => ({
+      ...column,
+      isQuotient: quotients.includes(at + 1),
+    }))
     add(view, 'v', { ...name, columns, comment: textOrNull(view['comment']) })
   }
   return relations

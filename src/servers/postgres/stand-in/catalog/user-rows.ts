@@ -1,4 +1,5 @@
 /** Rows of PostgreSQL's catalogue for the tables of a database. */
+import { isTemporarySchema } from '../../../../sql/hidden-schemas.ts'
 import { informationRows } from './information-rows.ts'
 import { quoteName } from './object-names.ts'
 import { enumRows, sequenceRows } from './sequence-rows.ts'
@@ -157,6 +158,7 @@ function classRows(
         relname: relation.name,
         relnamespace: schemas.get(relation.schema),
         relkind: relation.kind,
+        relpersistence: isTemporarySchema(relation.schema) ? 't' : 'p',
         relam: relation.kind === 'r' ? 2 : 0,
         relnatts: relation.columns.length,
         reltuples: relation.rows,

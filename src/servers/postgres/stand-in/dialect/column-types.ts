@@ -25,12 +25,15 @@ import {
   recordParameters,
   TABLE_DEFINITION_QUERY,
   TABLE_RECORD_QUERY,
+  VIEW_DEFINITION_QUERY,
 } from '../../../../sql/table-record.ts'
+import { quotientsOfView, viewDigest } from '../../../../sql/view-quotients.ts'
 import { textRows } from '../catalog/engine-objects.ts'
 import { changesRows, userTriggersQuery } from './schema/foreign-keys.ts'
 import { type NumberedTable, numberedColumns } from './schema/sequence-draws.ts'
 import type { TableRecord } from './schema/tables.ts'
 import type { Relation } from './typed/context.ts'
+import { asQuotient } from './typed/stored-quotients.ts'
 import { typeOfColumn } from './typed/types.ts'
 
 /** Engines before 0.5 check only some marks, and none in a transaction. */
@@ -165,26 +168,40 @@ export class ColumnTypes {
     const [comment = null, sql] = row ?? []
     const record = parseTableRecord<TableRecord>(comment)
     const notes = record?.columns ?? []
-    const declared = new Map(notes.map((each) => [each.name, each.declared]))
+    const noted = new Map(notes.map((each) => [each.name, each]))
+    const isViewOfFloats =
+      !isType && row === undefined && fields.some(({ sqlType }) => sqlType.startsWith('DOUBLE'))
+    const [view] = isViewOfFloats
+      ? (await textRows(await ask(VIEW_DEFINITION_QUERY, recordParameters(name)))).flat()
+      : []
+    const viewMark = isViewOfFloats
+      ? columnsMark({ kind: 'view', relation: name, digest: viewDigest(view) })
+      : ''
+    const quotients = quotientsOfView(view)
     const assumed = { relation: name, digest: columnsDigest(fields) }
     const definition = isOlder ? undefined : definitionDigest(sql)
     const relation: KnownRelation = {
-      columns: fields.map((each) => ({
-        name: each.name,
-        type: typeOfColumn(each.sqlType, declared.get(each.name)),
-        quoted: record?.quoted,
-      })),
+      columns: fields.map((each, at) => {
+        const { declared, isQuotient = quotients.includes(at + 1) } = noted.get(each.name) ?? {}
+        const type = typeOfColumn(each.sqlType, declared)
+        return {
+          name: each.name,
+          type: isQuotient ? asQuotient(type) : type,
+          quoted: record?.quoted,
+        }
+      }),
       isTable: row !== undefined,
       hasActions:
         record?.constraints.some(({ reference }) => changesRows(reference?.onDelete ?? 'a')) ??
         false,
       alwaysGenerated: notes.filter(({ identity }) => identity === 'a').map((each) => each.name),
       numbered: isOlder ? null : await numberedIn(name, sql ?? '', ask),
-      mark: columnsMark(
-        isType
-          ? { ...assumed, kind: 'type' }
-          : { ...assumed, record: recordDigest(comment), definition },
-      ),
+      mark:
+        columnsMark(
+          isType
+            ? { ...assumed, kind: 'type' }
+            : { ...assumed, record: recordDigest(comment), definition },
+        ) + viewMark,
       expiresAtMs: isOlder ? clock.nowMs() + OLDER_COPIES_CACHED_MS : null,
     }
     ;(this.#own ?? shared).set(this.#keyOf(subject), relation)

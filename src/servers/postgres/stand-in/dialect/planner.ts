@@ -60,6 +60,7 @@ import {
   type Translation,
   translateStatement,
 } from './typed/translate.ts'
+import { QUOTIENT_AS_FLOAT } from './typed/stored-quotients.ts'
 import { UNKNOWN } from './typed/types.ts'
 
 const CACHED_MAX = 1024
@@ -189,12 +190,15 @@ export class Planner {
       const plan = isOwnSql
         ? await this.#untranslated(text === sql ? sql : await this.#qualified(text))
         : await this.#planResolved(text, asked, text === sql ? statement : null)
-      const record = statement === null ? undefined : recordOfNewTable(text, resolved)
+      const record =
+        statement === null ? undefined : recordOfNewTable(text, resolved, plan.typed?.quotients)
       // Engines before 0.5 do not check that the table is new, so it could lose its record.
       const isNew =
         record !== undefined && !inspection.postgresServers.ownerOf(database).hasOlderCopies
       const afterwards = isNew ? await this.#qualified(record) : undefined
-      return { ...forClient(plan, resolved, nameMarks), afterwards }
+      const isLost = record !== undefined && !isNew && (plan.typed?.quotients?.length ?? 0) > 0
+      const warnings = [...(plan.warnings ?? []), ...(isLost ? [QUOTIENT_AS_FLOAT] : [])]
+      return { ...forClient(plan, resolved, nameMarks), afterwards, warnings }
     })
   }
 
@@ -310,7 +314,7 @@ export class Planner {
       return planStatement(sql, await this.#shared.parser.tree(this.#deps.database, sql), facts)
     if (!statement.isTyped || request === undefined) return await respell()
     const [translation, marks, tables] = await this.#translate(sql, parsed, facts, request)
-    const { warnings, values, typeIds } = translation
+    const { warnings, values, typeIds, quotients } = translation
     if (translation.sql === null) {
       const plan = await respell()
       return { ...plan, sql: plan.sql + marks, warnings }
@@ -318,7 +322,14 @@ export class Planner {
     const written = withClientComments(translation.sql, sql) + marks
     const originOf = originByToken(written, sql)
     const draws = drawsOf(parsed, tables ?? new Map(), request.values ?? [])
-    return { kind: 'mesh', sql: written, originOf, warnings, typed: { values, typeIds }, draws }
+    return {
+      kind: 'mesh',
+      sql: written,
+      originOf,
+      warnings,
+      typed: { values, typeIds, quotients },
+      draws,
+    }
   }
 
   async #parse(sql: string): Promise<Statement | null> {

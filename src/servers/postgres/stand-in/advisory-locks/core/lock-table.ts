@@ -36,6 +36,10 @@ export class LockTable<Owner> {
     return this.#claims.has(owner)
   }
 
+  isHeld(key: string): boolean {
+    return (this.#entries.get(key)?.held.length ?? 0) > 0
+  }
+
   acquire(owner: Owner, { key, isShared }: Lock, mayWait: boolean): LockOutcome {
     const entry = this.#entries.get(key) ?? { held: [], waiting: [] }
     const own = entry.held.filter((held) => held.owner === owner)

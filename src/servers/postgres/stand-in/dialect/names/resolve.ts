@@ -3,6 +3,7 @@
  * schema into the text. DuckDB and the rest of the port then look only in `main` for a name without
  * a schema, and ignore case. A name by which they would change another object never reaches them.
  */
+import { isTemporarySchema } from '../../../../../sql/hidden-schemas.ts'
 import type { QueryValue } from '../../../../../query-protocol/core/query-value.ts'
 import { sqlString } from '../../../../../sql/quoting.ts'
 import {
@@ -82,6 +83,7 @@ class Resolver {
   readonly #scope: NameScope
   /** The schema of the object that is defined. DuckDB looks there first for names within it. */
   #home: string | undefined
+  #isView = false
 
   constructor(scope: NameScope) {
     this.#scope = scope
@@ -112,6 +114,8 @@ class Resolver {
     const schema =
       schemas.find((each) => this.#holds(each, { ...use, role: 'change' }, name)) ??
       schemas.find((each) => this.#holds(each, use, name))
+    if (this.#isView && isTemporarySchema(schema))
+      throw unsupported('a view of a temporary table', 'Create another temporary table instead.')
     if (role !== 'read' && kind === 'table') this.#home ??= schema
     const home = this.#home ?? 'main'
     if (schema === 'main' && home !== 'main') {
@@ -180,7 +184,9 @@ class Resolver {
   /** Returns the schema in which the path creates objects. */
   #firstSchema(): string | undefined {
     const first = this.#scope.path.find(
-      (name) => /^(?:public|pg_catalog|pg_temp)$/.test(name) || this.#hasSchema(name),
+      (name) =>
+        /^(?:public|pg_catalog|pg_temp)$/.test(name) ||
+        (this.#hasSchema(name) && !isTemporarySchema(name)),
     )
     return first === 'public' ? 'main' : first
   }
@@ -191,7 +197,10 @@ class Resolver {
     const hint = 'Write a schema before the name, or begin search_path with one that exists.'
     if (schema === undefined)
       throw new SessionError('3F000', 'no schema has been selected to create in', { hint })
-    if (schema === 'pg_temp') throw unsupported('a temporary object', hint)
+    if (schema === 'pg_temp') throw unsupported('creating in pg_temp through search_path', hint)
+    if (isTemporarySchema(schema) && use.kind !== 'table')
+      throw unsupported(`a temporary ${use.kind}`, 'Only tables can be temporary.')
+    this.#isView = use.kind === 'view'
     if (schema === 'pg_catalog')
       throw new SessionError('42501', `permission denied to create "pg_catalog.${name}"`, { hint })
     if (!this.#hasSchema(schema) && (schema !== database || dialect === 'postgres'))

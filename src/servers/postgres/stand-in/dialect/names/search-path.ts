@@ -1,4 +1,5 @@
 /** Reads the setting `search_path`. */
+import { isTemporarySchema } from '../../../../../sql/hidden-schemas.ts'
 import type { QueryValue } from '../../../../../query-protocol/core/query-value.ts'
 import { fold } from '../../../../../sql/stored-names.ts'
 import type { CatalogSession } from '../../catalog/types.ts'
@@ -7,12 +8,18 @@ import { textOf } from '../schema/sequence-draws.ts'
 import type { Parsed } from '../syntax/parse.ts'
 import { findAll, lastName, listOf } from '../syntax/syntax-tree.ts'
 
-/** Returns the schemas of a session's path, also those that do not exist. */
+/**
+ * Returns the schemas of a session's path, also those that do not exist. Its temporary tables come
+ * first, unless the path names `pg_temp`.
+ */
 export function searchPathOf(session: CatalogSession): string[] {
   const items = (session.setting?.('search_path') ?? 'public').matchAll(/"((?:[^"]|"")*)"|[^\s,]+/g)
-  return Array.from(items, ([bare, quoted]) => quoted?.replaceAll('""', '"') ?? fold(bare))
+  const path = Array.from(items, ([bare, quoted]) => quoted?.replaceAll('""', '"') ?? fold(bare))
     .filter((name) => name !== '')
     .map((name) => (name === '$user' ? session.user : name))
+    .filter((name) => !isTemporarySchema(name))
+  const own = session.temporarySchema?.()
+  return own === undefined ? path : path.toSpliced(Math.max(path.indexOf('pg_temp'), 0), 0, own)
 }
 
 /** Refuses to set the path within a query, where that would have no effect. @throws SessionError */

@@ -7,7 +7,7 @@ import type { StoredNames } from '../../../../../sql/stored-names.ts'
 import { SessionError } from '../../../session-error.ts'
 import type { CatalogSession, StatementPlan } from '../../catalog/types.ts'
 import type { Ask, ColumnTypes, KnownNames } from '../column-types.ts'
-import { recordQuoted } from '../schema/table-sql.ts'
+import { firstRecord } from '../schema/table-sql.ts'
 import { nameParts, StatementText } from '../syntax/statement-text.ts'
 import { nameSql } from '../typed/sql-text.ts'
 import type { NameUse } from './name-uses.ts'
@@ -76,15 +76,19 @@ export function forClient(
   return { ...plan, sql, originOf, resolved: { sql: text.toString(), values } }
 }
 
-/** Returns the statement that records the quoted names of `CREATE TABLE … AS`, if it has any. */
-export function recordOfNewTable(sql: string, { newTable, quoted }: Resolved): string | undefined {
+/** Returns the statement that records any quoted names and quotients of `CREATE TABLE … AS`. */
+export function recordOfNewTable(
+  sql: string,
+  { newTable, quoted }: Resolved,
+  quotients: readonly string[] = [],
+): string | undefined {
   if (newTable === null || firstWord(sql, 'duckdb') !== 'CREATE') return undefined
   const text = new StatementText(sql)
   const own = text.tokens.flatMap(({ kind }, at) =>
     kind === 'name' ? nameParts(text.written(at)) : [],
   )
   const names = [...new Set([...own, ...quoted])].filter((name) => /[A-Z]/.test(name))
-  return names.length === 0
+  return names.length + quotients.length === 0
     ? undefined
-    : recordQuoted({ schema: newTable[0], name: newTable[1] }, names)
+    : firstRecord({ schema: newTable[0], name: newTable[1] }, names, quotients)
 }

@@ -1,4 +1,5 @@
 /** Adds the columns and constraints that a statement defines to a table. */
+import { isTemporarySchema } from '../../../../../sql/hidden-schemas.ts'
 import { sqlIdentifier } from '../../../../../sql/quoting.ts'
 import { SessionError } from '../../../session-error.ts'
 import { toListText } from '../../catalog/rewriting/operators.ts'
@@ -57,6 +58,7 @@ export function setType(definition: Definition, column: Column, type: Fields, la
   if (!isEnum && MISSING_TYPES.test(name))
     throw unsupported(`the type ${name}`, 'Use text, json or several columns instead.')
   column.type = text.changedFrom(startOf(text, type), last)
+  column.isQuotient = undefined
   column.declared = undefined as Column['declared']
   if (isEnum) column.declared = { ...named, isArray }
   else if (RECORDED_TYPES.has(name)) column.declared = { name, size, isArray }
@@ -266,6 +268,8 @@ export function nullsNotDistinct(): SessionError {
 
 function addForeignKey({ draft, table }: Definition, fields: Fields, columns: string[]): void {
   const parent = draft.get(draft.nameOf(fields['pktable']))
+  if (isTemporarySchema(table.schema) || isTemporarySchema(parent.schema))
+    throw unsupported('a foreign key from or to a temporary table', 'Leave the key out.')
   const referenced = referencedColumns(parent, namesOf(fields['pk_attrs']))
   if (referenced.length !== columns.length)
     throw new SessionError(

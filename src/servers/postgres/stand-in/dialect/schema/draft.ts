@@ -78,6 +78,8 @@ export class Draft {
   readonly between: Step[] = []
   /** Statements that run when all tables are in place. */
   readonly after: Step[] = []
+  /** The former names of renamed tables that views still use. */
+  readonly vacated: TableName[] = []
   /** Foreign keys against which the stored rows must be checked. */
   readonly unchecked = new Set<Constraint>()
   /** The names of the outlines that the statement needs in detail. The draft is void if any. */

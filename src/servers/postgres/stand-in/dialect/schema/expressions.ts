@@ -1,4 +1,5 @@
 /** Translates the expressions of a table: defaults, checks, keys and conversions. */
+import { asQuotient } from '../typed/stored-quotients.ts'
 import type { Fields } from '../syntax/syntax-tree.ts'
 import { nameParts, type StatementText } from '../syntax/statement-text.ts'
 import { assign, convert, settle } from '../typed/casts.ts'
@@ -23,7 +24,8 @@ export interface Definition {
 const defined = new WeakMap<Column, SqlType>()
 
 export function typeOf(column: Column): SqlType {
-  return defined.get(column) ?? typeOfColumn(column.type, column.declared)
+  const type = typeOfColumn(column.type, column.declared)
+  return defined.get(column) ?? (column.isQuotient === true ? asQuotient(type) : type)
 }
 
 /** Returns null if PostgreSQL would refuse the definition, which is then DuckDB's own. */

@@ -116,8 +116,16 @@ export function storedComment(table: Table): string | null {
   const record: TableRecord = {
     comment: table.comment,
     columns: table.columns
-      .filter(({ declared, sequence }) => declared !== undefined || sequence !== undefined)
-      .map(({ name, declared, sequence, identity }) => ({ name, declared, sequence, identity })),
+      .filter(
+        ({ declared, sequence, isQuotient }) => (declared ?? sequence ?? isQuotient) !== undefined,
+      )
+      .map(({ name, declared, sequence, identity, isQuotient }) => ({
+        name,
+        declared,
+        sequence,
+        identity,
+        isQuotient,
+      })),
     constraints: table.constraints.filter((constraint) => !isDerived(table, constraint)),
     indexes: table.indexes.filter(
       ({ method, predicate, keys }) =>
@@ -137,9 +145,14 @@ function isDerived(table: Table, { name, kind, columns, isUnnamed }: Constraint)
   return kind === 'u' && name === `${table.name}_${columns.join('_')}_key`
 }
 
-/** Returns the statement that records the quoted names of a table that has no record yet. */
-export function recordQuoted(table: TableName, quoted: readonly string[]): string {
-  const postgres: TableRecord = { comment: null, columns: [], constraints: [], indexes: [], quoted }
+/** Returns the statement that gives a table its first record. */
+export function firstRecord(
+  table: TableName,
+  quoted: readonly string[],
+  quotients: readonly string[],
+): string {
+  const columns = quotients.map((name) => ({ name, isQuotient: true }))
+  const postgres: TableRecord = { comment: null, columns, constraints: [], indexes: [], quoted }
   return commentOn(`TABLE ${qualified(table)}`, JSON.stringify({ postgres }))
 }
 

@@ -48,6 +48,8 @@ export interface ColumnNotes {
   sequence?: Sequence | undefined
   /** `a` for GENERATED ALWAYS, `d` for BY DEFAULT. */
   identity?: string | undefined
+  /** The column is a `numeric` that a DOUBLE approximates. */
+  isQuotient?: boolean | undefined
 }
 
 export interface Column extends ColumnNotes {

@@ -51,6 +51,7 @@ export interface SchemaChange {
   readonly listed: EngineObjects['tables'] | null
   /** The tables that would lose a user's triggers. */
   readonly rebuilt: readonly TableName[]
+  readonly vacated: Draft['vacated']
   /** The outlines to list in detail before translating again. There are no steps then. */
   readonly missing: readonly string[]
 }
@@ -153,13 +154,14 @@ export function translate(
   const isOnlyOfTables =
     /^(?:Create|AlterTable|Index)Stmt$/.test(statement.kind) ||
     /^OBJECT_(?:TABLE|INDEX)$/.test(String(statement.fields['removeType']))
-  const { warnings, tables, rebuilt, missing } = draft
+  const { warnings, tables, rebuilt, vacated, missing } = draft
   return {
     steps: missing.size > 0 ? [] : draft.steps(),
     warnings,
     tables,
     listed: isOnlyOfTables ? draft.listedTables() : null,
     rebuilt,
+    vacated,
     missing: [...missing],
   }
 }

@@ -60,5 +60,6 @@ function expandStar(text: StatementText, reference: Fields, sources: readonly So
     (columns ?? []).map((column) => `${sqlIdentifier(alias)}.${sqlIdentifier(column)}`),
   )
   const start = startOf(text, reference)
-  text.replace(start, start + 2 * names.length - 2, list.join(', '))
+  // The `*` of `TABLE orders` is not in the text.
+  if (start >= 0) text.replace(start, start + 2 * names.length - 2, list.join(', '))
 }

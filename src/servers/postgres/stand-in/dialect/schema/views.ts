@@ -14,6 +14,8 @@ interface Level {
   isInFrom: boolean
   /** Has `isOpen` if the SELECT takes whichever columns its tables have, as `*` does. */
   select: { isOpen: boolean }
+  /** The queries of WITH that hide a table of the same name here. */
+  queries: readonly string[]
 }
 
 /** A table or a view in the FROM clause of a view. */
@@ -46,7 +48,7 @@ function viewsWith(draft: Draft, wanted: string): View[] {
 function sourcesOf(draft: Draft, schema: string, text: StatementText): Source[] {
   const sources: Source[] = []
   const outer: Level[] = []
-  let level: Level = { isInFrom: false, select: { isOpen: false } }
+  let level: Level = { isInFrom: false, select: { isOpen: false }, queries: [] }
   const wordAt = (at: number): string => (text.tokens[at]?.kind === 'name' ? '' : text.text(at))
   text.tokens.forEach((_, at) => {
     const [before, word] = [wordAt(at - 1), wordAt(at)]
@@ -54,11 +56,11 @@ function sourcesOf(draft: Draft, schema: string, text: StatementText): Source[] 
     const isStar =
       word === '*' && /^(?:select|distinct|[,.)])$/.test(before) && !isOperand(text, at + 1)
     if (word === '(' || word === '[') {
-      outer.push(level)
-      level = { isInFrom: isSource, select: level.select }
+      outer.push({ ...level, queries: [...level.queries, ...queryNamedBefore(text, at)] })
+      level = { ...level, isInFrom: isSource }
     } else if (word === ')' || word === ']') level = outer.pop() ?? level
     else if (word === 'select' || word === 'with')
-      level = { isInFrom: false, select: { isOpen: false } }
+      level = { ...level, isInFrom: false, select: { isOpen: false } }
     else if (word === 'from') level.isInFrom ||= before !== 'distinct'
     else if (AFTER_FROM.test(word)) level.isInFrom = false
     else if (isStar || word === 'natural') level.select.isOpen = true
@@ -67,7 +69,9 @@ function sourcesOf(draft: Draft, schema: string, text: StatementText): Source[] 
       while (wordAt(last + 1) === '.') last += 2
       if (wordAt(last + 1) === '(') return
       const name = nameAt(text, last)
-      const implied = draft.isTaken({ schema, name }) ? schema : 'main'
+      if (last === at && level.queries.some((query) => isSameName(query, name))) return
+      const wasTaken = draft.vacated.some((each) => isSameTable(each, { schema, name }))
+      const implied = wasTaken || draft.isTaken({ schema, name }) ? schema : 'main'
       sources.push({
         name: { schema: last > at ? nameAt(text, last - 2) : implied, name },
         alias: wordAt(last + 1) === 'as' ? nameAt(text, last + 2) : name,
@@ -76,6 +80,15 @@ function sourcesOf(draft: Draft, schema: string, text: StatementText): Source[] 
     }
   })
   return sources
+}
+
+/** Returns the name of the query of WITH that begins with this parenthesis, if one does. */
+function queryNamedBefore(text: StatementText, open: number): string[] {
+  let at = open - 1
+  while (/^(?:not|materialized)$/.test(text.text(at))) at--
+  if (text.text(at) !== 'as') return []
+  const name = text.text(at - 1) === ')' ? text.matching(at - 1) - 1 : at - 1
+  return /^(?:with|recursive|,)$/.test(text.text(name - 1)) ? [nameAt(text, name)] : []
 }
 
 /** Whether the token after a `*` makes it a multiplication. */
@@ -120,13 +133,25 @@ export function checkLabel(draft: Draft, table: TableName, constant: string): vo
   }
 }
 
-/** Checks that no view uses a table or a view that gets another name. @throws SessionError */
+/** Warns of a view that uses a table or a view that gets another name. */
 export function checkRename(draft: Draft, relation: TableName): void {
   const [view] = usersOf(draft, relation)
   if (view === undefined) return
-  if (!draft.hasEngineRules)
-    throw unsupported(`renaming "${relation.name}" under view "${view.name}"`, RECREATE)
+  if (!draft.hasEngineRules) draft.vacated.push({ schema: relation.schema, name: relation.name })
   draft.warnings.push(`view "${view.name}" does not follow: it still reads "${relation.name}"`)
+}
+
+/**
+ * Checks before the commit that a rename leaves no view broken. Tools such as dbt put a new table in
+ * the place of the renamed one.
+ * @throws SessionError
+ */
+export function checkVacated(draft: Draft, vacated: TableName): void {
+  if (draft.isTaken(vacated)) return
+  draft.vacated.push(vacated)
+  const [view] = usersOf(draft, vacated)
+  if (view !== undefined)
+    throw unsupported(`renaming "${vacated.name}" under view "${view.name}"`, RECREATE)
 }
 
 /**

@@ -61,6 +61,8 @@ export interface Context extends Environment {
   hasWideColumn: boolean
   /** The numbers in GROUP BY. They lose their other forms, whose operands would not be grouped. */
   readonly grouped: Set<string>
+  /** The columns of a new table that hold quotients. */
+  readonly quotients: string[]
   /** These record a difference of the kinds `plain`, `unusual`, `rounded` and `remark`. */
   readonly differs: Report
   readonly mayDiffer: Report

@@ -24,9 +24,10 @@ import { ROUTINES } from './overloads.ts'
 import { type ClientParameters, Parameters } from './parameters.ts'
 import { nameSql } from './sql-text.ts'
 import { CHANGE_KINDS } from './statements/changes.ts'
-import { relationName, UnknownColumns } from './statements/from.ts'
+import { relationName, renamed, UnknownColumns } from './statements/from.ts'
 import { translateQuery } from './statements/query.ts'
 import { checkSequenceCalls, sequenceCallsIn } from './statements/sequence-calls.ts'
+import { QUOTIENT_AS_FLOAT, quotientsOf, viewQuery, withFloats } from './stored-quotients.ts'
 import { sqlOf, withColumns } from './subqueries.ts'
 import { arrayOf, isArray, isOffered, itemOf, UNBOUNDED } from './types.ts'
 
@@ -37,6 +38,7 @@ export interface Translation {
   /** The types of the client's parameters. */
   readonly typeIds: readonly number[]
   readonly warnings: readonly Difference[]
+  readonly quotients?: Context['quotients'] | undefined
 }
 
 const QUERY_KINDS = ['SelectStmt', ...CHANGE_KINDS]
@@ -83,6 +85,7 @@ export function beginTranslation(
     isStored,
     hasNestedList: false,
     grouped: new Set(),
+    quotients: [],
     hasWideColumn: false,
     differs: report('plain'),
     mayDiffer: report('unusual'),
@@ -106,9 +109,25 @@ export function translateStatement(
   environment: Environment,
   client: ClientParameters,
 ): Translation {
+  try {
+    return translateTyped(statement, environment, client)
+  } catch (error) {
+    if (!(error instanceof SessionError)) throw error
+    // Some operations are offered for a float, but not for a quotient. Other errors come again.
+    const relation: Environment['relation'] = (name) => withFloats(environment.relation(name))
+    const translation = translateTyped(statement, { ...environment, relation }, client)
+    return { ...translation, warnings: [...translation.warnings, QUOTIENT_AS_FLOAT] }
+  }
+}
+
+function translateTyped(
+  statement: unknown,
+  environment: Environment,
+  client: ClientParameters,
+): Translation {
   const isView = unwrap(statement)[0] === 'ViewStmt'
   const [scope, differences] = beginTranslation(environment, client, isView)
-  const { parameters, mayDiffer } = scope.context
+  const { parameters, mayDiffer, quotients } = scope.context
   let written: Pick<Translation, 'sql' | 'values'> = { sql: null, values: client.values ?? [] }
   try {
     written = parameters.finish(statementSql(statement, scope))
@@ -124,7 +143,7 @@ export function translateStatement(
   const warnings = [...differences.values()]
   const refused = warnings.find(({ kind }) => kind === 'plain')
   if (refused !== undefined && (isView || mayChangeData(statement))) throw refusalOf(refused)
-  return { ...written, typeIds: parameters.typeIds, warnings }
+  return { ...written, typeIds: parameters.typeIds, warnings, quotients }
 }
 
 function statementSql(statement: unknown, scope: Scope): string {
@@ -160,7 +179,7 @@ function viewSql(fields: Fields, scope: Scope): string {
   if (fields['withCheckOption'] !== 'NO_CHECK_OPTION') throw unsupportedSyntax('WITH CHECK OPTION')
   const query = withColumns(storedQuery(fields, scope), (each) => output(each, scope.context))
   const head = headSql(fields['view'], fields['aliases'], scope)
-  return `CREATE ${fields['replace'] === true ? 'OR REPLACE ' : ''}VIEW ${head} AS ${sqlOf(query)}`
+  return `CREATE ${fields['replace'] === true ? 'OR REPLACE ' : ''}VIEW ${head} AS ${viewQuery(query)}`
 }
 
 function storedQuery(fields: Fields, scope: Scope): Query {
@@ -185,6 +204,8 @@ function newTableSql(fields: Fields, scope: Scope): string {
       ? assign(value, isArray(value.type) ? arrayOf(UNBOUNDED) : UNBOUNDED, context)
       : value
   })
+  const columns = renamed(query.columns, into['colNames'])
+  context.quotients.push(...quotientsOf(query).map((at) => columns[at - 1]?.name ?? ''))
   const head = headSql(into['rel'], into['colNames'], scope)
   const rows = into['skipData'] === true ? `SELECT * FROM (${sqlOf(query)}) LIMIT 0` : sqlOf(query)
   return `CREATE TABLE ${fields['if_not_exists'] === true ? 'IF NOT EXISTS ' : ''}${head} AS ${rows}`

@@ -139,7 +139,7 @@ export class LockWork {
       C: '08006',
       M: 'terminating connection because its advisory locks were lost',
       D: reason === '' ? undefined : reason,
-      H: 'Connect again, and take the locks again.',
+      H: 'Connect again, and take the locks again. Temporary tables hold a lock, and are lost too.',
     }
     this.#deps.output.end(new ServerMessages().error(fields).take())
     this.#onLost()

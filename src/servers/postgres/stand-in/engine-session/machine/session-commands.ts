@@ -51,6 +51,11 @@ function* discard(state: SessionState, { what }: CommandOf<'discard'>): Steps<vo
     state.settings.resetAll()
   }
   if (what === 'ALL' || what === 'SEQUENCES') yield* perform({ kind: 'discard-sequences' })
+  if (what === 'ALL' || what === 'TEMP') {
+    const { isExplicit, isInEngine } = state.block
+    yield* perform({ kind: 'discard-tables', isInBlock: isExplicit || isInEngine })
+    state.descriptions.clear()
+  }
   state.out.commandComplete(`DISCARD ${what}`)
 }
 

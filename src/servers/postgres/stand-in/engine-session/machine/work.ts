@@ -68,6 +68,7 @@ export type Work =
   /** Takes an advisory lock that the session does not have yet. */
   | { readonly kind: 'lock'; readonly lock: Lock; readonly mayWait: boolean }
   | { readonly kind: 'discard-sequences' }
+  | { readonly kind: 'discard-tables'; readonly isInBlock: boolean }
   | { readonly kind: 'unlock'; readonly locks: readonly Lock[] }
 
 export type WorkKind = Work['kind']
@@ -94,6 +95,7 @@ export interface WorkResults {
   readonly lock: boolean
   readonly unlock: null
   readonly 'discard-sequences': null
+  readonly 'discard-tables': null
 }
 
 export interface ClientMessage {

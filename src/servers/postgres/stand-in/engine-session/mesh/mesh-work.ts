@@ -30,6 +30,7 @@ import { typeOfField } from '../../encoding/types.ts'
 import type { SessionDeps } from '../../../session.ts'
 import type { SessionSettings } from '../../../settings/session-settings.ts'
 import type { Description, Opened, Work, WorkResults } from '../machine/work.ts'
+import { TemporaryTables } from '../../temporary-tables/temporary-tables.ts'
 import { LockWork } from '../locks/lock-work.ts'
 import { SessionError } from '../../../session-error.ts'
 import { readViolation } from '../violations.ts'
@@ -60,6 +61,7 @@ export class MeshWork {
   readonly #planner: Planner
   readonly #copy: SessionCopy
   readonly #locks: LockWork
+  readonly #temporary: TemporaryTables
   readonly #requests: SessionRequests
   readonly #closed = new AbortController()
   readonly #cursors: OpenCursors
@@ -81,10 +83,21 @@ export class MeshWork {
     this.#cursors = new OpenCursors(inspection.clock)
     this.#locks = new LockWork(deps, settings, () => this.close())
     this.#copy = new SessionCopy(inspection, login.database)
+    this.#temporary = new TemporaryTables({
+      isDuckDb: () => {
+        this.#nextSignal()
+        return this.#isDuckDb()
+      },
+      lock: (lock) => this.#locks.lock(lock, true, this.#nextSignal()),
+      readCommitted: (sql) => this.#readCommitted(sql),
+      unlock: (lock) => this.#locks.unlock([lock]),
+      run: async (sql) => await readToEnd((await this.#run(sql, [])).batches),
+    })
     const session: CatalogSession = {
       user: login.user,
       setting: (name) => settings.get(name),
-      readOwn: (sql) => (this.#schema?.hasChangedTables === true ? this.#read(sql) : null),
+      readOwn: (sql) => this.#readOwn(sql),
+      temporarySchema: () => this.#temporary.schema,
     }
     this.#catalog = openCatalog(inspection, login.database, session)
     this.#planner = new Planner({
@@ -107,9 +120,9 @@ export class MeshWork {
   async perform(work: Work): Promise<unknown> {
     switch (work.kind) {
       case 'describe':
-        return await this.#describe(work)
+        return await this.#temporary.withSchema(work.sql, (sql) => this.#describe({ ...work, sql }))
       case 'open':
-        return await this.#open(work)
+        return await this.#temporary.withSchema(work.sql, (sql) => this.#open({ ...work, sql }))
       case 'fetch':
         return await this.#cursors.fetch(work.cursor, work.rowsMax, work.formats)
       case 'close':
@@ -141,6 +154,9 @@ export class MeshWork {
         return null
       case 'discard-sequences':
         this.#planner.sequences.discard()
+        return null
+      case 'discard-tables':
+        await this.#temporary.discard(work.isInBlock)
         return null
       case 'lock':
         return await this.#lock(work)
@@ -222,10 +238,8 @@ export class MeshWork {
     const { source, direction } = statement
     if (source.kind === 'query') return statement
     const asking = this.#asking(hinted, this.#nextSignal())
-    const name = await this.#planner.resolveTable(
-      source.name,
-      direction === 'in' ? 'change' : 'read',
-      asking,
+    const name = await this.#temporary.withSchema(source.name, (written) =>
+      this.#planner.resolveTable(written, direction === 'in' ? 'change' : 'read', asking),
     )
     return { ...statement, source: { ...source, name, path: nameParts(name) } }
   }
@@ -294,7 +308,8 @@ export class MeshWork {
         { ...work, statement: await this.#resolveCopy(work.statement, work.sql) },
         null,
       )
-    const query = { sql: source.sql, hinted: work.sql, values: [], typeIds: [] }
+    const sql = await this.#temporary.withSchema(source.sql, (text) => Promise.resolve(text))
+    const query = { sql, hinted: work.sql, values: [], typeIds: [] }
     return await this.#withPlan(query, (plan) =>
       this.#copyPlan(work, plan.kind === 'mesh' ? plan : null),
     )
@@ -359,13 +374,10 @@ export class MeshWork {
    * engine is not DuckDB or has no transactions, and so must take the statement as it is.
    */
   async #change(statement: SchemaStatement, sql: string): Promise<readonly string[] | null> {
-    // A node without a copy does not know the database's engine.
-    const { inspection, login } = this.#deps
-    const isRemote = inspection.engineOf(login.database)?.kind === undefined
-    if (isRemote && (await this.#askDuckDb(objectsQuery(['schemas']))) === null) return null
+    if (!(await this.#isDuckDb())) return null
     if (this.#transaction !== null) return (await this.#schema?.change(statement, false)) ?? null
     return await untilNoConflict(
-      inspection.clock,
+      this.#deps.inspection.clock,
       this.#signal,
       this.#settings,
       async (isRepeated) => {
@@ -374,6 +386,13 @@ export class MeshWork {
         return await this.#changeAlone(anew ?? statement)
       },
     )
+  }
+
+  /** A node without a copy does not know the database's engine, and asks. */
+  async #isDuckDb(): Promise<boolean> {
+    const { inspection, login } = this.#deps
+    if (inspection.engineOf(login.database)?.kind !== undefined) return this.#catalog.isDuckDb
+    return (await this.#askDuckDb(objectsQuery(['schemas']))) !== null
   }
 
   async #changeAlone(statement: SchemaStatement): Promise<readonly string[] | null> {
@@ -405,6 +424,13 @@ export class MeshWork {
 
   async #read(sql: string): Promise<ListedObjects> {
     return await textRows(await this.#execute(sql))
+  }
+
+  #readOwn(sql: string): Promise<ListedObjects> | null {
+    if (this.#schema?.hasChangedTables === true) return this.#read(sql)
+    if (this.#temporary.schema === undefined) return null
+    const request = { ...this.#requests.create(sql, []), hints: this.#lockHints }
+    return this.#requests.send(request, this.#signal).then(textRows)
   }
 
   /** Reads outside of the session's transaction, as a write: those run on the primary only. */
@@ -441,7 +467,9 @@ export class MeshWork {
     const ending = transaction?.end(step, this.#requests.create(step.toUpperCase(), []))
     this.#ending = Promise.allSettled([ending])
     await ending
-    if (schema?.hasChangedTables === true) this.#catalog.handleChange()
+    if (schema?.hasChangedTables !== true) return
+    this.#catalog.handleChange()
+    if (step === 'commit') await this.#temporary.handleCommit()
   }
 
   /** Returns the signal that cancels the statement that starts now. */

@@ -31,6 +31,7 @@ import {
   type SchemaStatement,
   translate,
 } from '../../dialect/schema/translate.ts'
+import { checkVacated } from '../../dialect/schema/views.ts'
 import { SessionError } from '../../../session-error.ts'
 
 export interface SchemaWorkDeps {
@@ -59,6 +60,7 @@ export class SchemaWork {
   readonly #updated = new Set<string>()
   /** New names of tables. The committed state does not know such a table, although it has rows. */
   readonly #renamed = new Set<unknown>()
+  readonly #vacated: Draft['vacated'] = []
   /** Triggers wait until a write or the commit needs them. The key is the statement to drop one. */
   readonly #waiting = new Map<string, Trigger>()
   /** The triggers to create anew before the commit, by the statement that drops each. */
@@ -130,8 +132,9 @@ export class SchemaWork {
     }
   }
 
-  /** Finishes the triggers, and checks the deferred foreign keys. @throws MeshError */
+  /** Finishes the triggers, and checks views and deferred keys. @throws MeshError, SessionError */
   async beforeCommit(): Promise<void> {
+    for (const name of this.#vacated) checkVacated(new Draft(await this.#outline()), name)
     for (const statement of [...this.#narrowed].flat()) await this.#rows(statement)
     for (const { create, narrowed } of this.#waiting.values()) await this.#rows(narrowed ?? create)
     if (this.#isDeferring !== true) return
@@ -152,7 +155,8 @@ export class SchemaWork {
     if (this.#isDeferring === true) await this.#checkDeferred(null)
     else this.#isDeferring = null
     if (statement.kind === 'RenameStmt') this.#renamed.add(statement.fields['newname'])
-    const { steps, warnings, tables, listed } = await this.#translate(statement)
+    const { steps, warnings, tables, listed, vacated } = await this.#translate(statement)
+    this.#vacated.push(...vacated)
     this.#isGuessing = false
     this.#hasChangedTables = true
     this.#mayDefer = hasDeferrableKeys(tables)

@@ -1,4 +1,5 @@
 /** Makes the requests of a session from its settings, and sends them with its rights. */
+import { TEMPORARY_MARK } from '../../../../../sql/hidden-schemas.ts'
 import { toRequest } from '../../../../../client/request.ts'
 import { SessionPositions } from '../../../../../client/session-positions.ts'
 import { readOnlyTransactionError } from '../../../../../engines/engine-errors.ts'
@@ -52,7 +53,12 @@ export class SessionRequests {
 
   create(sql: string, parameters: readonly QueryValue[]): QueryRequest {
     const timeoutMs = this.#settings.statementTimeoutMs ?? TIMEOUT_MS_MAX
-    const request = toRequest(sql, { database: this.#deps.login.database, parameters, timeoutMs })
+    const marked = /pg_temp_[0-9a-f]{16}/.test(sql) ? sql + TEMPORARY_MARK : sql
+    const request = toRequest(marked, {
+      database: this.#deps.login.database,
+      parameters,
+      timeoutMs,
+    })
     const timeZone = engineZone(this.#settings.get('TimeZone'))
     const dividesIntegers = this.#settings.get('reedbase.dialect') !== 'duckdb'
     return {

@@ -1,0 +1,5 @@
+{{ config(materialized='incremental', incremental_strategy='append') }}
+select id, unit, round(unit, 2) as rounded, quarter, changed
+  {% if var('round') > 1 %}, qty {% endif %}
+from {{ ref('lines') }} where unit >= 0.10
+{% if is_incremental() %} and changed > (select max(changed) from {{ this }}) {% endif %}

@@ -1,0 +1,84 @@
+/**
+ * The temporary tables of one session. They are ordinary tables in a hidden schema, so they share
+ * the database's transactions and copies. The session holds an advisory lock with the schema's
+ * name. Losing that lock ends the session, and `sweeper.ts` drops each schema whose lock is free.
+ */
+import { randomBytes } from 'node:crypto'
+import { refuseHiddenSchemas } from '../../../../sql/hidden-schemas.ts'
+import type { Lock } from '../advisory-locks/core/lock-table.ts'
+import { withClientPosition } from '../dialect/client-text.ts'
+import { unsupported } from '../dialect/schema/draft.ts'
+import { rewriteTemporary } from './rewrite.ts'
+
+export interface TemporaryTablesDeps {
+  /** Other engines keep temporary tables in their own way. */
+  readonly isDuckDb: () => Promise<boolean>
+  readonly lock: (lock: Lock) => Promise<unknown>
+  readonly unlock: (lock: Lock) => Promise<void>
+  /** Runs a statement, within the session's transaction if one is open. */
+  readonly run: (sql: string) => Promise<unknown>
+  readonly readCommitted: (sql: string) => Promise<readonly unknown[]>
+}
+
+const MAY_CONCERN = /\bpg_temp|\btemp(?:orary)?\s+(?:table\b|\/\*|--)/i
+
+export class TemporaryTables {
+  readonly #deps: TemporaryTablesDeps
+  #name = newName()
+  #isLocked = false
+
+  constructor(deps: TemporaryTablesDeps) {
+    this.#deps = deps
+  }
+
+  /** Undefined until the session creates its first temporary table. */
+  get schema(): string | undefined {
+    return this.#isLocked ? this.#name : undefined
+  }
+
+  /** Passes a client's statement on with the schema's real name. @throws MeshError, SessionError */
+  async withSchema<T>(sql: string, use: (sql: string) => Promise<T>): Promise<T> {
+    const { isDuckDb, lock, run } = this.#deps
+    if (!MAY_CONCERN.test(sql)) return await use(sql)
+    refuseHiddenSchemas(sql, (schema) => schema === this.#name)
+    const { text, createsTable } = rewriteTemporary(sql, this.#name)
+    if (!text.isChanged || (createsTable && !(await isDuckDb()))) return await use(sql)
+    if (createsTable) {
+      if (!this.#isLocked) await lock({ key: this.#name, isShared: false })
+      this.#isLocked = true
+      // A rollback may have undone the schema.
+      await run(`CREATE SCHEMA IF NOT EXISTS ${this.#name}`)
+    }
+    try {
+      return await use(text.toString())
+    } catch (error) {
+      throw withClientPosition(error, { originOf: text.origins() })
+    }
+  }
+
+  /**
+   * Gives the lock up after the last table is dropped, because it holds a handover back.
+   * Call it after a commit that has changed tables. Never rejects.
+   */
+  async handleCommit(): Promise<void> {
+    if (!this.#isLocked) return
+    const query = `SELECT 1 FROM duckdb_tables() WHERE schema_name = '${this.#name}'`
+    // The commit has succeeded, so a failure here only keeps the lock.
+    const tables = await this.#deps.readCommitted(query).catch(() => null)
+    if (tables?.length === 0) await this.discard(false)
+  }
+
+  /** Leaves the tables to the sweeper. Later ones get another schema. @throws SessionError */
+  async discard(isInBlock: boolean): Promise<void> {
+    const key = this.schema
+    if (key === undefined) return
+    if (isInBlock) throw unsupported('DISCARD TEMP within a transaction', 'Use DROP TABLE.')
+    this.#name = newName()
+    this.#isLocked = false
+    await this.#deps.unlock({ key, isShared: false })
+  }
+}
+
+function newName(): string {
+  return `pg_temp_${randomBytes(8).toString('hex')}`
+}
