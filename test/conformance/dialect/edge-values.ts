@@ -85,6 +85,7 @@ export const ARGUMENTS = {
   flags: domain('text', 'g | i |  | n'),
   like: domain('text', String.raw`a% | _b_ |  | % | a\_\%% | %\\% | ä% | %B% | %😀__`),
   regexp: domain('text', String.raw`b | ^a.*c$ |  | (a)(x)? | \w+ | \s | [[:upper:]] | a|abc | x*`),
+  amount: domain('text', '9,999.99 | FM990.0% | 000S | RN'),
   format: domain(
     'text',
     'YYYY-MM-DD | HH24:MI:SS.US | HH12 AM | Mon DD, YY | Month Day | FMDD FMMonth | DDD IW Q | MS TZ | 999.99 | %s',

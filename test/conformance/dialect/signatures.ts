@@ -20,6 +20,7 @@ import {
   TYPES,
 } from './edge-values.ts'
 import type { Judge, Verdict } from './judge.ts'
+import { describeVerdict } from './report.ts'
 
 export interface Subject {
   readonly topic: 'function' | 'operator' | 'cast'
@@ -52,6 +53,10 @@ const SPECIAL: ReadonlyArray<readonly [RegExp, Readonly<Record<number, DomainNam
   [/^(?:!?~\*?\(text|regexp_replace|substring\(text,text\))/, { 1: 'regexp' }],
   [/^regexp_/, { 1: 'regexp', 2: 'flags' }],
   [/^to_(?:date|timestamp)\(text/, { 0: 'written', 1: 'format' }],
+  [/^to_char\((?:int\d|float|num)/, { 1: 'amount' }],
+  [/^make_interval/, { 0: 'month', 1: 'month', 2: 'month', 3: 'month', 4: 'month', 6: 'fraction' }],
+  [/^width_bucket/, { 3: 'few' }],
+  [/^date_bin/, { 0: 'step' }],
   [/^to_char/, { 1: 'format' }],
   [/^format/, { 0: 'template' }],
   [/^(?:repeat|[lr]pad|round|trunc|nth_value|lag|lead)\(/, { 1: 'small' }],
@@ -170,15 +175,26 @@ function combinations(lists: readonly Row[]): Row[] {
   return Array.from({ length: ROWS_MAX }, () => lists.map((list) => chance.pick(list)))
 }
 
+/** Checks that a query with PostgreSQL's answer also has it with an alias, and through a view. */
+async function expectInOtherForms(judge: Judge, bare: string, aliased: string): Promise<void> {
+  await judge.prepare(`CREATE VIEW viewed AS ${bare}`)
+  for (const sql of [aliased, 'SELECT * FROM viewed']) {
+    const verdict = await judge.run(sql)
+    if (verdict.outcome !== 'equal') throw new Error(`${bare}\n${describeVerdict(verdict)}`)
+  }
+  await judge.prepare('DROP VIEW viewed')
+}
+
 async function runSubject(
   judge: Judge,
   subject: Subject,
   report: (verdict: Verdict) => void,
+  viewed: Set<string>,
 ): Promise<void> {
   const { domains, write, isAggregate } = subject
   const isFixed = (at: number): boolean => (domains[at] as string) in ARGUMENTS
   const domainAt = (at: number): (typeof DOMAINS)[DomainName] => DOMAINS[domains[at] as DomainName]
-  const query = (rows: readonly Row[]): string => {
+  const query = (rows: readonly Row[], alias = ''): string => {
     const free = domains.flatMap((_, at) => (isFixed(at) ? [] : at))
     const keyOf = (row: Row): string =>
       free.map((at) => domainAt(at).values.indexOf(row[at] ?? null)).join('-')
@@ -189,11 +205,15 @@ async function runSubject(
     const id = `concat_ws('-', NULL${free.map((at) => `, id${at}`).join('')})`
     const tables = free.map((at) => `, edge_${domains[at]} AS t${at} (id${at}, a${at})`).join('')
     const chosen = `strpos(' ${rows.map(keyOf).join(' ')} ', ' ' || id || ' ') > 0`
-    return `SELECT ${[...shown, write(args)].join(', ')} FROM (SELECT ${id} AS id, * FROM (SELECT 1) AS one${tables}) AS edge WHERE ${chosen}`
+    return `SELECT ${[...shown, write(args)].join(', ')}${alias} FROM (SELECT ${id} AS id, * FROM (SELECT 1) AS one${tables}) AS edge WHERE ${chosen}`
   }
   /** Halves the rows after an error, so that one value does not hide the others. */
   const run = async (rows: readonly Row[], halvings = HALVINGS_MAX): Promise<void> => {
     const verdict = await judge.run(query(rows))
+    if (verdict.outcome === 'equal' && !viewed.has(subject.name)) {
+      viewed.add(subject.name)
+      await expectInOtherForms(judge, query(rows), query(rows, ' AS named'))
+    }
     const error = (verdict.actual ?? verdict.expected) as { code?: string; message?: string }
     const isOfValue =
       error.code !== undefined &&
@@ -249,7 +269,8 @@ export async function runSignatures(
     const rows = values.map((value, at) => `(${at}, ${quoted(value)})`)
     await judge.prepare(`INSERT INTO edge_${name} VALUES ${rows.join(', ')}`)
   }
+  const viewed = new Set<string>()
   for (const subject of await subjectsOf(judge))
     if (names.test(subject.name))
-      await runSubject(judge, subject, (verdict) => report(subject, verdict))
+      await runSubject(judge, subject, (verdict) => report(subject, verdict), viewed)
 }

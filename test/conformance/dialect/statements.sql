@@ -142,7 +142,7 @@ WITH gone AS (DELETE FROM items RETURNING id) SELECT count(*) FROM cheap
 WITH gone AS (DELETE FROM stock RETURNING id) SELECT count(*) FROM stock
 SELECT id INTO copied FROM items
 SELECT ctid FROM items
-SELECT initcap(name) FROM items
+SELECT min_scale(price) FROM items
 SELECT (day::text || ' BC')::timestamp FROM stock
 SELECT id FROM items ORDER BY team FETCH FIRST 1 ROW WITH TIES
 CREATE TABLE IF NOT EXISTS log (id int)

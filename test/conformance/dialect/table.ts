@@ -7,7 +7,7 @@ const HEAD = `# Functions, operators and casts on DuckDB
 This page lists what the [PostgreSQL port](guides/frameworks.md) does with each function that both
 PostgreSQL 15 and DuckDB have, and with the operators and casts of the types that it offers. Other
 functions of PostgreSQL are refused. \`test/conformance/dialect/table.long.test.ts\` runs each signature with edge
-values on both, and writes this page.
+values on both, runs each function with an alias and through a view, and writes this page.
 
 - **Equal:** DuckDB's function of the same name gives PostgreSQL's answers.
 - **Translated:** the port writes other SQL, which gives them.

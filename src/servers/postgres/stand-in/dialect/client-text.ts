@@ -5,6 +5,8 @@ import { SqlLexer } from '../../../../sql/lexer.ts'
 import type { StatementPlan } from '../catalog/types.ts'
 import { SessionError } from '../../session-error.ts'
 import { reportError } from '../engine-session/sql-states.ts'
+import { unsupported } from './schema/draft.ts'
+import { RULES } from './typed/functions/rules.ts'
 import { ROUTINES } from './typed/overloads.ts'
 import { GENERAL_HINT } from './typed/translate.ts'
 
@@ -58,13 +60,15 @@ const LIMITS = /^42(?:000|601|70[23]|804|883|P01)$/
 const BEYOND_DUCKDB =
   /DECIMAL\(38|HUGEINT|INT128|left.shift|\b(?:inf|nan)\b|infinit|format specifier|overflow in division|cotangent|epoch seconds/i
 
+const MISSING_FUNCTION = /Function with name (\S+) does not exist/
+
 /** Whether PostgreSQL may have answered where DuckDB has failed. */
 function isLimitOfDuckDb(
   error: MeshError,
   { typed, isParsed, warnings = [] }: StatementPlan,
 ): boolean {
   const { C: code = '', M: message = '' } = reportError(error, 0)
-  const missing = /Function with name (\S+) does not exist/.exec(message)?.[1]
+  const missing = MISSING_FUNCTION.exec(message)?.[1]
   if (missing !== undefined) return ROUTINES.has(missing)
   const isDoubted = warnings.some(({ kind }) => kind === 'plain' || kind === 'unusual')
   if (typed === undefined && !isDoubted) return isParsed === true && code === '42601'
@@ -74,10 +78,29 @@ function isLimitOfDuckDb(
   return /^22(?!012)/.test(code) && (isDoubted || BEYOND_DUCKDB.test(message))
 }
 
+/** Explains a missing function. DuckDB's own message would suggest an unrelated one. */
+function missingFunction(name: string, { typed, warnings = [] }: StatementPlan): Error {
+  const isTranslated = ROUTINES.get(name)?.some((signature) => RULES.has(signature)) === true
+  if (isTranslated && typed === undefined)
+    return new SessionError(
+      '0A000',
+      `this statement runs as DuckDB's SQL, which lacks this use of ${name}()`,
+      {
+        hint: "Check its names and types, use only PostgreSQL's functions, and query the catalogue separately.",
+      },
+    )
+  const warning = warnings.find(({ message }) => message.startsWith(`${name}(`))
+  const signature = warning?.message.replace(/\).*/, ')') ?? name
+  const what = isTranslated ? `${signature} with these arguments` : signature
+  return unsupported(`the function ${what}`, warning?.hint ?? GENERAL_HINT)
+}
+
 /** Returns the error of a plan as its client gets it. */
 export function errorOfPlan(error: unknown, plan: StatementPlan): unknown {
   if (!(error instanceof MeshError && error.code === 'ERR_SQL' && isLimitOfDuckDb(error, plan)))
     return withClientPosition(error, plan)
+  const missing = MISSING_FUNCTION.exec(error.message)?.[1]
+  if (missing !== undefined) return missingFunction(missing, plan)
   return new SessionError(
     '0A000',
     `DuckDB cannot run this statement: ${reportError(error, 0).M?.replace(/,"stack_trace.*/, '')}`,

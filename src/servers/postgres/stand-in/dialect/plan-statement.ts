@@ -212,7 +212,8 @@ function asksCatalog({ functions, types, values }: NamedThings): boolean {
   // A value of the session beside a computation needs no catalogue.
   const others = [...functions].filter((name) => !SESSION_FUNCTIONS.has(name))
   const isComputed = others.every((name) => TRANSLATED.has(name)) && [...types].every(isOffered)
-  if (isComputed && others.length + types.size > 0) return false
+  const readsClock = [...values].some((value) => /DATE|TIME/.test(value))
+  if (isComputed && (readsClock || others.length + types.size > 0)) return false
   return (
     [...functions].some(isAsked) ||
     [...types].some((type) => type.startsWith('reg')) ||

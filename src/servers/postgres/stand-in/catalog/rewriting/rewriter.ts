@@ -4,6 +4,7 @@
  */
 import { type RewriteContext, spellCall } from './calls.ts'
 import { dropCollation, spellLocking, spellRowSource } from '../../dialect/clauses.ts'
+import { CLOCK_KEYWORDS } from '../../dialect/clock-keywords.ts'
 import { columnName } from '../../dialect/syntax/column-names.ts'
 import { CATALOG_IDS } from '../server-tables.ts'
 import { spellArray, spellEscape, spellOperator, spellUnicode } from './operators.ts'
@@ -344,5 +345,13 @@ export class Rewriter {
     const at = this.#text.at(locationOf(fields))
     const constant = this.#context.constants.get(this.#text.text(at))
     if (at >= 0 && constant !== undefined) this.#text.replace(at, at, constant)
+    const keyword = this.#text.text(at)
+    const [, clock] = CLOCK_KEYWORDS.get(keyword) ?? []
+    if (clock === undefined || this.#text.text(at + 1) === '(') return
+    // A default keeps its keyword, and DuckDB's own SQL may read a column named localtime.
+    const has = (word: string): boolean => this.#text.tokens.some(({ text }) => text === word)
+    const mayBeColumn = keyword === 'localtime' && !this.#context.isCatalog && has('from')
+    if ((has('select') || has('returning')) && !mayBeColumn)
+      this.#text.replace(at, at, clock.replace('$1', 'now()'))
   }
 }

@@ -35,6 +35,7 @@ function attempt<T>({ draft, table, session }: Definition, work: (scope: Scope) 
   const environment: Environment = {
     ...session,
     isChange: true,
+    isOfTable: true,
     relation: (name) => {
       throw new NotPostgres(name)
     },

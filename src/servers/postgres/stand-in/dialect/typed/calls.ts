@@ -9,7 +9,7 @@ import { type Context, expectOnly, NotPostgres, type Scope, valueOf } from './co
 import { keyOf, orderSql, windowSql } from './ordering.ts'
 import { ROUTINES } from './overloads.ts'
 import { isVolatile, listSql, nameSql } from './sql-text.ts'
-import { BOOL, INT4, INT8, isOffered, type SqlType, TEXT, type Value } from './types.ts'
+import { BOOL, castAs, INT4, INT8, isOffered, type SqlType, TEXT, type Value } from './types.ts'
 
 /** The types of those values of a session that are not texts. */
 const SESSION_TYPES: Readonly<Record<string, SqlType>> = {
@@ -24,7 +24,8 @@ const COLLECTS = /^(?:array|string)_agg$/
 /** @param fields the fields of a `FuncCall` @throws NotPostgres, SessionError */
 export function callOf(fields: Fields, scope: Scope): Applied {
   const [name = '', schema = 'pg_catalog'] = namesOf(fields['funcname']).toReversed()
-  const nodes = listOf(fields['args'])
+  const given = listOf(fields['args'])
+  const nodes = name === 'make_interval' ? intervalArguments(given) : given
   const special = specialCall(name, nodes, scope)
   if (special !== null) return special
   if (schema !== 'pg_catalog' || !ROUTINES.has(name)) throw new NotPostgres(name)
@@ -42,6 +43,20 @@ export function callOf(fields: Fields, scope: Scope): Applied {
   if (fields['agg_distinct'] === true)
     for (const each of args) expectSortable(each, scope.context, 'groups')
   return apply(name, args, scope.context, clausesOf(fields, scope))
+}
+
+const INTERVAL_ARGUMENTS = ['years', 'months', 'weeks', 'days', 'hours', 'mins', 'secs']
+
+/** Puts the arguments of `make_interval(days => 3)` in their positions. @throws NotPostgres */
+function intervalArguments(nodes: readonly unknown[]): unknown[] {
+  const placed: unknown[] = []
+  for (const [at, node] of nodes.entries()) {
+    const [kind, { name, arg }] = unwrap(node)
+    const position = kind === 'NamedArgExpr' ? INTERVAL_ARGUMENTS.indexOf(String(name)) : at
+    if (position < 0 || position in placed) throw new NotPostgres('make_interval')
+    placed[position] = kind === 'NamedArgExpr' ? arg : node
+  }
+  return Array.from(placed, (node) => node ?? { A_Const: { ival: {} } })
 }
 
 function clausesOf(fields: Fields, scope: Scope): Clauses {
@@ -106,7 +121,8 @@ export function sessionValue(name: string, sql: string, context: Context): Value
       `DuckDB would keep the present value of ${name} for good`,
       'Pass the value in each statement.',
     )
-  return { sql, type: SESSION_TYPES[name] ?? TEXT }
+  // DuckDB refuses a bare constant in ORDER BY.
+  return castAs(sql, SESSION_TYPES[name] ?? TEXT)
 }
 
 /** Writes `'public.ids'::regclass` as DuckDB names a sequence. */

@@ -29,6 +29,8 @@ export interface Environment {
   readonly timeZone: string
   /** Whether the statement changes something, and so must spell columns as PostgreSQL demands. */
   readonly isChange?: boolean
+  /** Whether the expression is part of the definition of a table. */
+  readonly isOfTable?: boolean
   /** The length of the client's statement, which bounds that of its translation. */
   readonly characters?: number
   /** SQL for session values such as `current_user`, keyed by function name. */

@@ -1,5 +1,6 @@
 /** Translates an expression. A kind of node that is not listed here is refused. */
 import { severalDimensions } from '../../encoding/input/input-errors.ts'
+import { CLOCK_KEYWORDS } from '../clock-keywords.ts'
 import { unsupported } from '../schema/draft.ts'
 import { constantText, type Fields, lastName, listOf, unwrap } from '../syntax/syntax-tree.ts'
 import { DIALECT_HINT, isNegative } from '../two-meanings.ts'
@@ -309,17 +310,9 @@ function collated({ arg, collname }: Fields, scope: Scope): Value {
   return value
 }
 
-const CLOCK_TYPES: Readonly<Record<string, string>> = {
-  current_date: 'date',
-  current_time: 'timetz',
-  current_timestamp: 'timestamptz',
-  localtime: 'time',
-  localtimestamp: 'timestamp',
-}
-
 function sessionValueOf({ op, typmod = 0 }: Fields, { context }: Scope): Value {
   const keyword = String(op).replaceAll(/^SVFOP_|_N$/g, '')
-  const name = CLOCK_TYPES[keyword.toLowerCase()]
+  const [name, template = ''] = CLOCK_KEYWORDS.get(keyword.toLowerCase()) ?? []
   if (name === undefined)
     return sessionValue(
       keyword.toLowerCase(),
@@ -327,5 +320,10 @@ function sessionValueOf({ op, typmod = 0 }: Fields, { context }: Scope): Value {
       context,
     )
   const size = Number(typmod) < 0 ? undefined : Number(typmod)
-  return cast({ sql: keyword, type: { name } }, { name, size }, context)
+  // Frameworks compare a default with the keyword that they have declared.
+  if (context.isOfTable === true)
+    return cast({ sql: keyword, type: { name } }, { name, size }, context)
+  const type = { name: 'timestamptz' }
+  const now = cast({ sql: 'now()', type }, { ...type, size }, context)
+  return { sql: fill(template, now.sql), type: { name } }
 }

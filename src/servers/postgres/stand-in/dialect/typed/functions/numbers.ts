@@ -1,7 +1,7 @@
 /** Arithmetic and mathematical functions. */
 import { convert } from '../casts.ts'
 import { add, divide, floatSql, multiply, remainder, round } from '../numerics.ts'
-import { fill, listSql, refusalSql } from '../sql-text.ts'
+import { fill, listSql, once, refusalSql } from '../sql-text.ts'
 import { castAs, decimal, INT8, NUMERIC, type Value } from '../types.ts'
 import { type Call, constantIn, type Rules, SAME } from './rule.ts'
 
@@ -33,6 +33,31 @@ function shift({ name, args: [value, count], result }: Call): string {
   const refusal = refusalSql('a shift beyond the width of its type')
   const template = `CASE WHEN $2 < 0 OR $2 >= ${BITS[result.name]} THEN ${refusal} ELSE $1 ${name} ${castAs('$2', result).sql} END`
   return fill(template, value.sql, count.sql)
+}
+
+function widthBucket({ args, context }: Call): string {
+  const refusal = refusalSql('width_bucket with equal bounds, or without buckets,')
+  return once(
+    args.map(({ sql }) => sql),
+    (...names) => {
+      const [value, low, high, count] = args.map(({ type }, at) => ({ sql: names[at], type })) as [
+        Value,
+        Value,
+        Value,
+        Value,
+      ]
+      const share = divide(
+        multiply(add(value, '-', low), convert(count, NUMERIC, context)),
+        add(high, '-', low),
+      )
+      const bucket =
+        value.type.name === 'numeric' ? round('floor', share, 0).sql : `floor(${share.sql})`
+      const ends = `WHEN $1 IS NULL OR $2 IS NULL OR $3 IS NULL OR $4 IS NULL THEN NULL
+      WHEN $2 = $3 OR $4 < 1 THEN ${refusal}
+      WHEN if($2 < $3, $1 < $2, $1 > $2) THEN 0 WHEN if($2 < $3, $1 >= $3, $1 <= $3) THEN $4 + 1`
+      return `CASE ${fill(ends, ...names)} ELSE ${bucket} + 1 END`
+    },
+  )
 }
 
 export const NUMBER_RULES: Rules = {
@@ -71,6 +96,7 @@ export const NUMBER_RULES: Rules = {
   'sign (float8)': 'CAST(sign($1) AS DOUBLE)',
   'sign (numeric)': ({ args: [value] }) =>
     castAs(`sign(${(value.exactTo?.(0) ?? value).sql})`, decimal(1, 0)),
+  'width_bucket (.*,int4)': widthBucket,
   'gcd lcm (int.*)': SAME,
   factorial: ({ args: [value] }) =>
     castAs(`factorial(CAST(${value.sql} AS INTEGER))`, decimal(38, 0)),

@@ -5,6 +5,9 @@
 import { ROUTINES, type Signature } from '../overloads.ts'
 import { AGGREGATE_RULES } from './aggregates.ts'
 import { ARRAY_RULES } from './arrays.ts'
+import { NUMBER_FORMAT_RULES } from './formats/numbers.ts'
+import { TIME_FORMAT_RULES } from './formats/times.ts'
+import { INTERVAL_RULES } from './intervals.ts'
 import { JSON_RULES } from './json.ts'
 import { NUMBER_RULES } from './numbers.ts'
 import { PATTERN_RULES } from './patterns.ts'
@@ -17,6 +20,9 @@ const TOPICS = [
   TEXT_RULES,
   PATTERN_RULES,
   TIME_RULES,
+  INTERVAL_RULES,
+  TIME_FORMAT_RULES,
+  NUMBER_FORMAT_RULES,
   ARRAY_RULES,
   JSON_RULES,
   AGGREGATE_RULES,

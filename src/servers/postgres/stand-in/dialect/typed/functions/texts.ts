@@ -56,6 +56,10 @@ function byEncoding(templates: Readonly<Record<string, string>>): (call: Call) =
   }
 }
 
+/** Each piece is a word, or one other character. DuckDB has a capital ß, and PostgreSQL has none. */
+const CAPITALIZED = String.raw`list_aggregate(list_transform(regexp_extract_all($1, '(?s)[\pL\p{Nd}\p{Nl}]+|.|^$'),
+  lambda word_: if(word_ ^@ 'ß', 'ß', upper(left(word_, 1))) || lower(substr(word_, 2))), 'string_agg', '')`
+
 export const TEXT_RULES: Rules = {
   '|| (text,text|bytea,bytea)': SAME,
   '|| (anynonarray,text|text,anynonarray)': ({ args, context }) =>
@@ -70,6 +74,7 @@ export const TEXT_RULES: Rules = {
   'position (text,text)': 'strpos($1, $2)',
   // DuckDB has a capital ß. No text of PostgreSQL has a NUL.
   upper: "replace(upper(replace($1, 'ß', chr(0))), chr(0), 'ß')",
+  initcap: CAPITALIZED,
   // DuckDB keeps a letter and its accents together.
   reverse: "list_aggregate(list_reverse(string_split($1, '')), 'string_agg', '')",
   'substr substring (text,int4.*)': substring,

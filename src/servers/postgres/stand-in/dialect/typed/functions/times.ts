@@ -1,8 +1,7 @@
 /** Functions of dates, times and intervals. */
-import { sqlString } from '../../../../../../sql/quoting.ts'
 import { NotPostgres } from '../context.ts'
 import { convert } from '../casts.ts'
-import { fill, listSql, once, refusalSql } from '../sql-text.ts'
+import { fill, listSql, refusalSql } from '../sql-text.ts'
 import { castAs, decimal, FLOAT8, hasNanoseconds, type Value } from '../types.ts'
 import { type Call, constantIn, type Rules, SAME } from './rule.ts'
 
@@ -17,8 +16,9 @@ function unitOf(call: Call): string | null {
   return UNITS.exec(name)?.[1] ?? null
 }
 
-const isInUtc = ({ context }: Call): boolean => context.timeZone === 'UTC' && !context.isStored
-const part = (unit: string): string => `date_part('${unit}', $1)`
+export const isInUtc = ({ context }: Call): boolean =>
+  context.timeZone === 'UTC' && !context.isStored
+export const part = (unit: string): string => `date_part('${unit}', $1)`
 
 /** PostgreSQL gives a year of an interval 365.25 days. */
 const INTERVAL_MICROSECONDS = `(epoch_us($1) + ${part('year')} * 453600000000)`
@@ -36,7 +36,7 @@ function fieldOf(unit: string, type: string): readonly [string, number] | null {
 const YEARS = /year|decade|century|millennium/
 
 /** DuckDB has a year 0, and returns NULL where PostgreSQL returns an infinity. */
-function inUsualYears(template: string, { type }: Value): string {
+export function inUsualYears(template: string, { type }: Value): string {
   if (!/^(?:date|timestamp)/.test(type.name)) return template
   const refusal = refusalSql('this function of an infinite date, or of one before the year 1,')
   // Nanoseconds reach back only to 1677.
@@ -99,60 +99,22 @@ function zoneOf({ context }: Call, { sql, constant }: Value): string {
   return sql
 }
 
-/** The parts of a format for `to_char`, as `strftime` spells them. */
-const FORMAT_PARTS: Readonly<Record<string, string>> = {
-  ...{ YYYY: '%Y', YY: '%y', IYYY: '%G', IW: '%V', ID: '%u', DDD: '%j', MM: '%m', DD: '%d' },
-  ...{ HH24: '%H', HH12: '%I', HH: '%I', MI: '%M', SS: '%S', MS: '%g', US: '%f' },
-  ...{ FMMM: '%-m', FMDD: '%-d', FMHH24: '%-H', FMHH12: '%-I' },
-}
-/** Parts whose case decides that of the result. */
-const FORMAT_WORDS: Readonly<Record<string, string>> = {
-  ...{ FMMonth: '%B', Month: '%B', Mon: '%b', FMDay: '%A', Day: '%A', Dy: '%a' },
-  ...{ AM: '%p', PM: '%p' },
-}
-const FORMAT_TOKEN =
-  /"[^"\\]*"|(?:FM)?(?:Month|Mon|Day|Dy|HH24|HH12|HH|IY+|IDDD|I[WD]|Y+|D+|SSSS|SS|M[MIS]|US|[AP]M)|./gis
-
-function formatPart(token: string): string | undefined {
-  if (/^(?:".*"|[^A-Za-z"\\])$/s.test(token)) return token.replaceAll('"', '').replaceAll('%', '%%')
-  return (
-    FORMAT_WORDS[token] ?? FORMAT_PARTS[token === token.toLowerCase() ? token.toUpperCase() : token]
+/** PostgreSQL subtracts the local times. With one argument, it counts up to today's midnight. */
+function age({ args }: Call): string {
+  const moments = ['CAST(now() AS DATE)', ...args.map(({ sql }) => sql)].slice(-2)
+  return fill(
+    `CASE WHEN isinf($1) OR isinf($2) THEN ${refusalSql('the age of infinity')} ELSE age($1, $2) END`,
+    ...moments.map((sql) => `CAST(${sql} AS TIMESTAMP)`),
   )
 }
 
-function toChar(call: Call): string | null {
-  const [time, format] = call.args
-  const tokens: readonly string[] = constantIn(call, format, 'DD')?.match(FORMAT_TOKEN) ?? []
-  if (tokens.length === 0 || tokens.some((token) => formatPart(token) === undefined)) return null
-  // PostgreSQL pads `Month` and `Day`, so each of them needs a call of its own.
-  const pieces = tokens
-    .map((token) =>
-      /^(?:Month|Day)$/.test(token) ? `\0${formatPart(token)}\0` : formatPart(token),
-    )
-    .join('')
-    .split('\0')
-  const checked = fill(inUsualYears('$1', time), time.sql)
-  const write = (moment: string): string => {
-    const calls = pieces.flatMap((piece, at) => {
-      const sql = `strftime(${moment}, ${sqlString(piece)})`
-      return piece === '' ? [] : at % 2 === 0 ? sql : `rpad(${sql}, 9, ' ')`
-    })
-    return `(${calls.join(' || ')})`
-  }
-  return pieces.length === 1 ? write(checked) : once([checked], write)
-}
-
-/** DuckDB's `strptime` reads these parts as PostgreSQL does, or fails. */
-const PARSED_ALIKE = /^(?:%-?[YmdHMSbBIp]|[^%]*)$/
-
-function parseTime(call: Call): Value | null {
-  const [text, format] = call.args
-  const parts = constantIn(call, format, 'YYYY')?.match(FORMAT_TOKEN)?.map(formatPart) ?? []
-  if (parts.length === 0 || parts.includes(undefined)) return null
-  const isAlike = parts.every((each) => PARSED_ALIKE.test(each ?? '')) && parts.includes('%Y')
-  if (!isAlike || parts.includes('%I') !== parts.includes('%p'))
-    call.context.mayDiffer(`DuckDB fills in short years, fractions and missing fields otherwise`)
-  return castAs(`strptime(${text.sql}, ${sqlString(parts.join(''))})`, call.result)
+function dateBin({ args, result }: Call): string {
+  const refusal = refusalSql('date_bin with an infinite origin, or a step in months or up to zero,')
+  const rest = '((epoch_us($2) - epoch_us($3)) % epoch_us($1) + epoch_us($1)) % epoch_us($1)'
+  const template = `CASE WHEN isinf($2) AND $1 IS NOT NULL AND $3 IS NOT NULL THEN $2
+    WHEN isinf($3) OR epoch_us($1) <= 0 OR date_trunc('month', $1) <> to_days(0) THEN ${refusal}
+    ELSE make_${result.name}(epoch_us($2) - ${rest}) END`
+  return fill(template, ...args.map(({ sql }) => sql))
 }
 
 /**
@@ -192,7 +154,8 @@ export const TIME_RULES: Rules = {
     SAME,
   '* (interval,float8|float8,interval)': SAME,
   '/ (interval,float8)': INTERVAL_QUOTIENT,
-  'age (timestamp,timestamp)': `CASE WHEN isinf($1) OR isinf($2) THEN ${refusalSql('the age of infinity')} ELSE age($1, $2) END`,
+  age,
+  date_bin: dateBin,
   'extract date_part': extract,
   'date_trunc (text,timestamp(tz)?)': truncate,
   'timezone (text,timestamp(tz)?)': (call) =>
@@ -213,8 +176,6 @@ export const TIME_RULES: Rules = {
     const sql = fill(template, ...args.map((each) => each.sql))
     return convert({ sql, type: { name: 'timestamp' } }, result, context)
   },
-  'to_char (timestamp.*)': toChar,
-  'to_date to_timestamp (text,text)': parseTime,
   'to_timestamp (float8)': SAME,
   'generate_series (timestamp.*)': ({ args }) => `generate_series(${listSql(args)})`,
 }
