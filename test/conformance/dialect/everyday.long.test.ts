@@ -56,6 +56,7 @@ const REFUSED = {
   "SELECT to_char(now(), 'HH24 TZ')": 'the pattern "TZ" of to_char',
   'SELECT to_char(t, i::text) FROM moments': 'a format of to_char that is not a constant',
   "SELECT to_date('2024 1', 'YYYY WW')": 'the pattern "WW" of to_date',
+  'SELECT gcd(1.5, 2.5)': 'the function gcd(numeric, numeric)',
   'SELECT min_scale(1.5)': 'the function min_scale(numeric) is not',
   "SELECT initcap('a'), list_sum(ARRAY[1])": "runs as DuckDB's SQL",
 }

@@ -218,7 +218,9 @@ async function runSubject(
     const isOfValue =
       error.code !== undefined &&
       !/^42/.test(error.code) &&
-      !/the operator|o function|not exist|Macro |unit /.test(error.message ?? '')
+      !/the (?:operator|function|pattern)|o function|not exist|Macro |unit /.test(
+        error.message ?? '',
+      )
     if (
       !isOfValue ||
       rows.length === 1 ||

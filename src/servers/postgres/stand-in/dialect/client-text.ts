@@ -99,7 +99,13 @@ function missingFunction(name: string, { typed, warnings = [] }: StatementPlan):
 export function errorOfPlan(error: unknown, plan: StatementPlan): unknown {
   if (!(error instanceof MeshError && error.code === 'ERR_SQL' && isLimitOfDuckDb(error, plan)))
     return withClientPosition(error, plan)
-  const missing = MISSING_FUNCTION.exec(error.message)?.[1]
+  const mismatched = /No function matches [^']*'(\w+)\(/
+    .exec(error.message)?.[1]
+    ?.replace('quantile', 'percentile')
+  const isUnchecked =
+    plan.typed !== undefined &&
+    plan.warnings?.some(({ message }) => message.startsWith(`${mismatched}(`)) === true
+  const missing = isUnchecked ? mismatched : MISSING_FUNCTION.exec(error.message)?.[1]
   if (missing !== undefined) return missingFunction(missing, plan)
   return new SessionError(
     '0A000',

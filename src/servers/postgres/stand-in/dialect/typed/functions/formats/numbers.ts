@@ -100,7 +100,7 @@ function laidOutSql(aligned: string, layout: Layout, mayEndEarly: boolean): stri
   const rest = pieces.slice(last + 1).join(' || ') || "''"
   // PostgreSQL's text ends where the digits of a float run out.
   const length = 2 + whole.length + (has('FM') ? fraction.lastIndexOf('0') + 1 : fraction.length)
-  const isShort = `length(${aligned}) < ${length} OR suffix(${aligned}, '#.')`
+  const isShort = `length(${aligned}) < ${length}`
   const ending = mayEndEarly && fraction !== '' ? `if(${isShort}, '', ${rest})` : rest
   return [...pieces.slice(0, first), signed, after, ending].join(' || ')
 }
