@@ -129,9 +129,6 @@ export function isTranslated(kind: string, fields: Fields): boolean {
   const relation = (fields['relation'] ?? fields['sequence']) as Fields | undefined
   // The engine explains why it refuses temporary objects.
   if (relation?.['relpersistence'] === 't') return false
-  // DuckDB runs a statement that names the database, unless it could take the wrong column.
-  const namesColumn = kind === 'AlterTableStmt' || fields['renameType'] === 'OBJECT_COLUMN'
-  if (relation?.['catalogname'] !== undefined && !namesColumn) return false
   const object = fields['removeType'] ?? fields['renameType'] ?? fields['objtype'] ?? 'OBJECT_TABLE'
   const objects = /^OBJECT_(?:TABLE|VIEW|COLUMN|TABCONSTRAINT|INDEX|SEQUENCE|SCHEMA|TYPE)$/
   return kind in TRANSLATORS && objects.test(String(object))
