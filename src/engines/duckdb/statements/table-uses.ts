@@ -96,14 +96,21 @@ function readsBeyondRows({ type, function: source, column_names: path }: Node): 
 }
 
 function usesByNames(sql: string): TableUses {
-  const names = new Set(Array.from(namesIn(sql), ({ name }) => name))
+  const all = [...namesIn(sql)]
+  const has = (word: string): boolean => all.some(({ keyword }) => keyword === word)
   const verbs: Change[] = []
-  if (names.has('insert')) verbs.push('insert')
-  if (names.has('delete') || names.has('truncate')) verbs.push('delete')
-  if (names.has('update') || (names.has('or') && names.has('replace')))
-    verbs.push('update', `set ${ANY}`)
+  if (has('INSERT')) verbs.push('insert')
+  if (has('DELETE') || has('TRUNCATE')) verbs.push('delete')
+  if (has('UPDATE') || (has('OR') && has('REPLACE'))) verbs.push('update', `set ${ANY}`)
+  const unqualified = all.filter(({ end }) => sql[end] !== '.')
+  // A MERGE changes only the table before its USING, unless it has a WITH that may change others.
+  const using = unqualified.findIndex(({ keyword }) => keyword === 'USING')
+  const isPlainMerge = all[0]?.keyword === 'MERGE' && using > 2 && !has('WITH')
+  const names = new Set(
+    (isPlainMerge ? unqualified.slice(2, using) : unqualified).map(({ name }) => name),
+  )
   const changes = [...names].flatMap((name) => verbs.map((verb) => [name, verb] as const))
-  return { changes, reads: null, showsRows: verbs.length === 0 || names.has('returning') }
+  return { changes, reads: null, showsRows: verbs.length === 0 || has('RETURNING') }
 }
 
 /**
