@@ -210,7 +210,8 @@ async function runSubject(
   /** Halves the rows after an error, so that one value does not hide the others. */
   const run = async (rows: readonly Row[], halvings = HALVINGS_MAX): Promise<void> => {
     const verdict = await judge.run(query(rows))
-    if (verdict.outcome === 'equal' && !viewed.has(subject.name)) {
+    // A cast has the name of its operand, and a view cannot have two columns of one name.
+    if (verdict.outcome === 'equal' && subject.topic !== 'cast' && !viewed.has(subject.name)) {
       viewed.add(subject.name)
       await expectInOtherForms(judge, query(rows), query(rows, ' AS named'))
     }
