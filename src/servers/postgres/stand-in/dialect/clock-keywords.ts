@@ -1,5 +1,5 @@
 /**
- * The keywords for the date and the time. DuckDB reads them as names, so a column or an alias of the
+ * The keywords for date and time. DuckDB reads them as names, so a column or an alias of the
  * same name hides them. Each entry has the type, and the SQL that computes it from the moment `$1`.
  */
 export const CLOCK_KEYWORDS: ReadonlyMap<string, readonly [type: string, template: string]> =

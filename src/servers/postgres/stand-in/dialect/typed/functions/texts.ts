@@ -56,8 +56,8 @@ function byEncoding(templates: Readonly<Record<string, string>>): (call: Call) =
   }
 }
 
-/** Each piece is a word, or one other character. DuckDB has a capital ß, and PostgreSQL has none. */
-const CAPITALIZED = String.raw`list_aggregate(list_transform(regexp_extract_all($1, '(?s)[\pL\p{Nd}\p{Nl}]+|.|^$'),
+/** Each piece is a word, or one other character. DuckDB has a capital ß, unlike PostgreSQL. */
+const CAPITALIZED = `list_aggregate(list_transform(regexp_extract_all($1, '(?s)[\\pL\\p{Nd}\\p{Nl}]+|.|^$'),
   lambda word_: if(word_ ^@ 'ß', 'ß', upper(left(word_, 1))) || lower(substr(word_, 2))), 'string_agg', '')`
 
 export const TEXT_RULES: Rules = {

@@ -46,7 +46,7 @@ function layoutOf(call: Call, format: string): Layout {
   return { tokens, first, last, whole, fraction, has: (pattern) => patterns.includes(pattern) }
 }
 
-/** Writes the plain text of the rounded number. A float keeps only the digits that it guarantees. */
+/** Writes the text of the rounded number. A float keeps only the digits that it guarantees. */
 function roundedSql({ args: [value], context }: Call, places: number): string {
   if (!isFloat(value.type))
     return `CAST(${round('round', convert(value, NUMERIC, context), places).sql} AS VARCHAR)`
