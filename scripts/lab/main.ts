@@ -77,6 +77,7 @@ try {
       'data files of real writers',
       script('test/conformance/round-trip/main.ts', FROM_SOURCES),
     ],
+    'text-order': ['warnings about sorted text, beside the releases', lab('./text-order.ts')],
     sqllogic: ["DuckDB's own tests through a node", script('test/conformance/sqllogic/main.ts')],
     fuzz: ['the fuzzers, for FUZZ_RUNS rounds (20000)', fuzz],
     mutate: ['mutation testing of copies and transactions', mutate],

@@ -59,6 +59,7 @@ import {
 } from './statements/open-statement.ts'
 import { noteWrite } from './statements/quick-insert.ts'
 import { ANY } from './statements/table-uses.ts'
+import { OrderDoubts, type OrderNotices } from '../files/order/order-doubts.ts'
 import type { HeldTables } from '../files/tables/held-tables.ts'
 import type { CheckTables, LiveTables } from '../files/tables/live-tables.ts'
 import { isolationLevelOf, readMarks, SERIALIZABLE_MARK } from '../../sql/isolation-marks.ts'
@@ -79,6 +80,7 @@ interface Execution extends Omit<OpenOptions, 'schema'> {
   readonly access: Access
   readonly isDescription: boolean
   readonly signal: AbortSignal
+  readonly held?: HeldTables
 }
 
 type Started = readonly [EncodedStart, ResultEncoder]
@@ -106,6 +108,7 @@ export class Engine implements DuckDbEngine {
   readonly #tables: LiveTables | null
   readonly #instance: duckdb.Database
   readonly #classifier: StatementClassifier
+  readonly #orderDoubts: OrderDoubts
   readonly #pool: ConnectionPool
   /** A separate pool, so that long transactions do not keep queries waiting. */
   readonly #transactionPool: ConnectionPool
@@ -134,6 +137,7 @@ export class Engine implements DuckDbEngine {
     this.#tables = tables
     this.#instance = instance
     this.#classifier = classifier
+    this.#orderDoubts = new OrderDoubts(classifier)
     this.#pool = new ConnectionPool(instance, {
       connectionsMax: options.concurrentQueriesMax,
       waitingMax: options.waitingQueriesMax ?? options.concurrentQueriesMax * 4,
@@ -241,14 +245,23 @@ export class Engine implements DuckDbEngine {
     if (this.#tables === null || references === null || isLookup)
       return await this.#execute(request, execution)
     const held = await this.#tables.hold(references, signal)
-    const result = await this.#execute(request, { ...execution, onBegun: held.release }).finally(
+    return await this.#execute(request, { ...execution, held, onBegun: held.release }).finally(
       held.release,
     )
-    return withWarnings(result, inspection, held)
+  }
+
+  /** Finds the doubts about the text that a query of data files sorts or compares by size. */
+  #judgeOrder(
+    run: Pick<QueryRun, 'call'>,
+    request: NamedRequest,
+    held: HeldTables,
+  ): Promise<OrderNotices> {
+    const tables = held.states(request.inspection.references?.read ?? [])
+    return this.#orderDoubts.find(request, tables, (work) => run.call(work))
   }
 
   async #execute(request: NamedRequest, execution: Execution): Promise<EngineResult> {
-    const { access, isWhole, isDescription, signal, onBegun } = execution
+    const { access, isWhole, isDescription, signal, onBegun, held } = execution
     const { outline, references, callsMacro } = request.inspection
     const run = this.#runOn(await this.#pool.acquire(signal), request, signal)
     const fail = (error: unknown): Promise<MeshError> => this.#fail(run, request, error)
@@ -277,6 +290,7 @@ export class Engine implements DuckDbEngine {
       await this.#checkMarks(run, request, identity, access)
       if (request.written === SCHEMA_VERSION_QUERY)
         request = await this.#withVersions(request, identity)
+      const ofOrder = held && (await this.#judgeOrder(run, request, held))
       // Only a read that comes again is worth listing the tables, which a migration keeps changing.
       const options = { isWhole, schema: isProven ? schema : null, onBegun }
       const encoder =
@@ -293,7 +307,8 @@ export class Engine implements DuckDbEngine {
       const start = await encoder.start()
       if (writer !== null && mayBeQuick && start.complete) await noteWrite(outline, writer, run)
       if (writer !== null) await run.commit(this.writers, writer)
-      return respond([start, encoder])
+      held?.release()
+      return withWarnings(respond([start, encoder]), request.inspection, held, ofOrder)
     } catch (error) {
       throw await fail(error)
     } finally {
@@ -426,6 +441,8 @@ export class Engine implements DuckDbEngine {
     try {
       await this.#checkMarks(statement, request, schema, access)
       if (inspection.isDescription === true) return await this.#describe(statement, request)
+      const held = tables?.held
+      const ofOrder = held && (await this.#judgeOrder(statement, request, held))
       const encoder =
         writer === null
           ? new ResultEncoder(
@@ -436,7 +453,7 @@ export class Engine implements DuckDbEngine {
       const start = await encoder.start()
       if (start.complete) await statement.end()
       else statement.markStreaming()
-      return withWarnings(resultOf(statement, start, encoder, fail), inspection, tables?.held)
+      return withWarnings(resultOf(statement, start, encoder, fail), inspection, held, ofOrder)
     } catch (error) {
       throw await fail(error)
     }
@@ -567,9 +584,10 @@ function withWarnings(
   result: EngineResult,
   { references, isDescription }: Inspection,
   held: HeldTables | undefined,
+  ofOrder: OrderNotices | undefined,
 ): EngineResult {
   if (references === null || isDescription === true) return result
-  const warnings = held?.warnings(references.read)
+  const warnings = held?.warnings(references.read, ofOrder)
   return warnings === undefined ? result : { ...result, warnings }
 }
 

@@ -223,6 +223,13 @@ export class TableStore {
     )
   }
 
+  /** Runs work that only reads, on the current state of the tables. */
+  read<T>(signal: AbortSignal, work: (connection: duckdb.Connection) => Promise<T>): Promise<T> {
+    return this.#connected((connection) =>
+      interruptible(connection, signal, () => work(connection)),
+    )
+  }
+
   /** Stores a new record for a table whose rows stay as they are. */
   async note(table: string, record: TableRecord): Promise<void> {
     const kind = this.#views.has(table) ? 'VIEW' : 'TABLE'

@@ -10,8 +10,6 @@ export const FRACTIONS_MAX = 64
 export interface CellExamples {
   /** The first values. */
   readonly first: readonly string[]
-  /** The first different values. */
-  readonly distinct: readonly string[]
   /** The cell that ruled out the last type other than text. */
   readonly misfit: string | null
   /** Distinct numbers with a fraction, by which twins in two files are found. */
@@ -25,10 +23,6 @@ export function mergeExamples(a: CellExamples, b: CellExamples, isText: boolean)
   const fractions = [...new Set([...a.fractions, ...b.fractions])]
   return {
     first: [...a.first, ...b.first].slice(0, FIRST_CELLS_MAX),
-    distinct:
-      a.distinct.length < DISTINCT_MAX
-        ? [...new Set([...a.distinct, ...b.distinct])].slice(0, DISTINCT_MAX)
-        : a.distinct,
     misfit: a.misfit ?? b.misfit ?? (isText ? (b.first[0] ?? null) : null),
     fractions: fractions.slice(0, FRACTIONS_MAX),
     twins: a.twins ?? b.twins ?? twinsAmong(fractions),

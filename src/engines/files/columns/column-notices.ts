@@ -2,12 +2,10 @@
  * The notices about the type of a column. They have no counts, so that they stay the same while a
  * file grows.
  */
-import type { TableNotice, TableSettings } from '../../file-tables.ts'
+import type { TableNotice } from '../../file-tables.ts'
 import type { CellFormat, DecimalSign } from './cell-format.ts'
 import type { ColumnFacts } from './column-evidence.ts'
 import type { OpenQuestion } from './column-readings.ts'
-import { namedMonthNotices } from './named-months.ts'
-import { strayTexts } from './stray-text.ts'
 import { typeFamily } from './type-cuts.ts'
 
 type Text = Pick<TableNotice, 'kind' | 'message' | 'nextStep' | 'isDoubt'>
@@ -121,7 +119,6 @@ export function strayNotice(column: string, cells: readonly string[]): TableNoti
     kind: 'stray-text',
     message: `Column ${column} is text, and sorts as text, because of cells such as "${cells.join('", "')}".`,
     nextStep: `Correct these cells, or set types.${column} of the table: VARCHAR keeps the text.`,
-    isDoubt: true,
   })
 }
 
@@ -196,23 +193,9 @@ const REASONS: Readonly<Record<string, { kind: string; reason: string; isDoubt?:
 }
 
 /** Explains why a column is text although at least half of its values look like figures. */
-export function textNotices(
-  column: string,
-  facts: ColumnFacts,
-  settings: TableSettings,
-): TableNotice[] {
+export function textNotices(column: string, facts: ColumnFacts): TableNotice[] {
   const { formats, figures, words, word } = facts
   const known = formats?.map((id) => REASONS[id]).find(Boolean)
-  const strays = known?.isDoubt === true ? [] : strayTexts(facts)
-  if (strays.length > 0) return [strayNotice(column, strays)]
-  const { distinct, misfit } = facts.examples
-  // Dates in digits can fill `distinct`, so add the first cell that made the column text.
-  const dates = namedMonthNotices(
-    column,
-    misfit === null || distinct.includes(misfit) ? distinct : [...distinct, misfit],
-    settings,
-  )
-  if (dates.length > 0 && known?.isDoubt !== true) return dates
   if (figures === 0 || words > figures) return []
   if (word !== null)
     return [

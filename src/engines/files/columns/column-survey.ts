@@ -2,7 +2,7 @@
  * Gathers the evidence of one column, cell by cell. This class alone decides what a cell means; the
  * SQL that it writes only counts the cells from which there is nothing more to learn.
  */
-import { DISTINCT_MAX, FIRST_CELLS_MAX, FRACTIONS_MAX } from './cell-examples.ts'
+import { FIRST_CELLS_MAX, FRACTIONS_MAX } from './cell-examples.ts'
 import { type CellFormat, fits, matchesInSql, padded, surelyFits } from './cell-format.ts'
 import { isMissing, isOneOf } from './cell-formats.ts'
 import { type ColumnEvidence, mayBeDecimal } from './column-evidence.ts'
@@ -48,7 +48,6 @@ export class ColumnSurvey {
   #hasOtherMinus = false
   #bracketed = 0
   readonly #first: string[] = []
-  readonly #distinct = new Set<string>()
   #misfit: string | null = null
   readonly #fractions = new Set<string>()
   #twins: readonly string[] | null = null
@@ -74,7 +73,6 @@ export class ColumnSurvey {
       bracketed: this.#formats.length > 0 ? this.#bracketed : 0,
       examples: {
         first: [...this.#first],
-        distinct: [...this.#distinct],
         misfit: this.#misfit,
         fractions: [...this.#fractions],
         twins: this.#twins,
@@ -109,7 +107,6 @@ export class ColumnSurvey {
       return
     }
     if (this.#first.length < FIRST_CELLS_MAX) this.#first.push(bare.slice(0, WORD_LENGTH_MAX))
-    if (this.#distinct.size < DISTINCT_MAX) this.#distinct.add(bare.slice(0, WORD_LENGTH_MAX))
     const cell = withPlainMinus(bare)
     if (cell !== bare) {
       this.#hasOtherMinus = true

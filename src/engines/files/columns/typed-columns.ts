@@ -101,7 +101,7 @@ function inferred({ name, facts, fitting }: FoundColumn, hints: ReadingHints): T
   const answer = /^only (.+)/.exec(fitting[0]?.id ?? '')?.[1]
   if (answer !== undefined) return asText(name, [oneAnswerNotice(name, answer)])
   const { format, question, isGuess } = chooseReading(fitting, hints)
-  if (format === null) return asText(name, textNotices(name, facts, hints.settings))
+  if (format === null) return asText(name, textNotices(name, facts))
   if (question !== null && isGuess) return asText(name, [openNotice(name, question)])
   if (facts.bracketed > 0 && facts.bracketed === facts.figures)
     return asText(name, [bracketsNotice(name)])

@@ -5,8 +5,6 @@ import { strings } from '../../duckdb/raw-database.ts'
 import { sqlIdentifier } from '../../../sql/quoting.ts'
 import { isMissing } from '../columns/cell-formats.ts'
 import { longNumbersNotice, marksNotices, strayNotice } from '../columns/column-notices.ts'
-import { areCategories } from '../columns/categories.ts'
-import { DISTINCT_MAX } from '../columns/cell-examples.ts'
 import { DECIMAL_DIGITS_MAX } from '../columns/number-formats.ts'
 import { columnShapes, type Conversion, type Leaf, leavesOf } from './json-types.ts'
 
@@ -69,8 +67,6 @@ export async function mixtureNotices(
   const sum = (at: number): number => kinds.reduce((total, row) => total + Number(row[at]), 0)
   if (kinds.length < 2 || sum(2) * 2 < sum(1)) return []
   const rarest = kinds[0]?.[0] ?? ''
-  const distinct = `SELECT DISTINCT left(${text}, 80) FROM ${leaf.source} WHERE NOT ${isMissing(text)} ORDER BY 1 LIMIT ${DISTINCT_MAX}`
-  if (areCategories(await firstColumn(connection, distinct), sum(1))) return []
   const notice = strayNotice(leaf.label, [rarest])
   return [
     { ...notice, message: `${notice.message} Their JSON type differs from that of the others.` },

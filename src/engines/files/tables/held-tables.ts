@@ -2,6 +2,8 @@
 import { boundWarnings, type QueryWarning } from '../../../query-protocol/core/warnings.ts'
 import type { TableNotice } from '../../file-tables.ts'
 import type { TableRecord } from '../cache/table-record.ts'
+import type { OrderNotices, TableState } from '../order/order-doubts.ts'
+import { isReadInPlace } from './table-files.ts'
 import type { LiveTable } from './live-table.ts'
 import type { TableDoubts } from './table-doubts.ts'
 
@@ -38,9 +40,25 @@ export class HeldTables {
     }
   }
 
+  /** The states of the named tables, for a connection that has the snapshot or will take it. */
+  states(names: readonly string[]): TableState[] {
+    return names.flatMap((name) => {
+      const held = this.#held.get(name)
+      const [record = null] = held?.states.keys() ?? []
+      if (held === undefined || record === null) return []
+      const { table, states } = held
+      const isSeen = (): boolean =>
+        this.#isReleased ? states.size === 1 : table.record === record && table.incoming === null
+      return { name, record, isInPlace: isReadInPlace(table.files?.format), isSeen }
+    })
+  }
+
   /** The open doubts of the named tables in the snapshot; undefined without any. */
-  warnings(names: readonly string[]): readonly QueryWarning[] | undefined {
-    const all = names.flatMap((name) => this.#warningsOf(name))
+  warnings(names: readonly string[], ofOrder?: OrderNotices): readonly QueryWarning[] | undefined {
+    const all = names.flatMap((name) => [
+      ...this.#warningsOf(name),
+      ...this.#doubts.warnings(name, ofOrder?.get(name) ?? []),
+    ])
     return all.length === 0 ? undefined : boundWarnings(all)
   }
 

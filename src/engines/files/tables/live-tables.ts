@@ -12,12 +12,13 @@ import { cancelledError, closedError } from '../../engine-errors.ts'
 import type { EngineFailure } from '../../duckdb/sql-error.ts'
 import type { TableReferences } from '../../duckdb/statements/table-references.ts'
 import { CacheSpace } from '../cache/cache-space.ts'
+import { withOrderNotices } from '../order/order-doubts.ts'
 import { statOf } from './file-stat.ts'
 import { LiveTable } from './live-table.ts'
 import { passedOverStep, withPassedOver } from './passed-over.ts'
 import { isYoung } from './settled-files.ts'
 import type { SheetTables } from './sheet-tables.ts'
-import { stemOf, tableName, type TableFiles } from './table-files.ts'
+import { isReadInPlace, stemOf, tableName, type TableFiles } from './table-files.ts'
 import { HASHED_BYTES_MAX } from './table-digest.ts'
 import { TableRefresher } from './table-refresher.ts'
 import type { TableRecord } from '../cache/table-record.ts'
@@ -68,7 +69,7 @@ export class LiveTables {
   readonly #refresher: TableRefresher
   readonly #tables = new Map<string, LiveTable>()
   #listed = NOT_LISTED
-  #isClosed = false
+  readonly #closing = new AbortController()
 
   constructor(deps: LiveTablesDeps) {
     this.#deps = deps
@@ -126,7 +127,7 @@ export class LiveTables {
     let startMs: number | null = null
     try {
       for (;;) {
-        if (this.#isClosed) throw closedError()
+        if (this.#closing.signal.aborted) throw closedError()
         const listing = this.#list()
         if (listing !== null) {
           await unlessAborted(listing, signal, cancelledBeforeStart)
@@ -265,13 +266,32 @@ export class LiveTables {
     await this.#list()
     const tables = this.#all().filter(({ files }) => files !== null)
     for (const table of tables) this.#refresher.checks.hash(table)
-    const reports = tables
-      .map((table) => {
-        const report = table.report()
-        return { ...report, notices: this.#deps.doubts.judge(table.name, report.notices) }
-      })
-      .sort((a, b) => (a.name < b.name ? -1 : 1))
+    const reports: TableReport[] = []
+    for (const table of tables.sort((a, b) => (a.name < b.name ? -1 : 1))) {
+      const report = await this.#report(table)
+      reports.push({ ...report, notices: this.#deps.doubts.judge(table.name, report.notices) })
+    }
     return withPassedOver(reports, this.#deps.listing.passedOver)
+  }
+
+  async #report(table: LiveTable): Promise<TableReport> {
+    const report = table.report()
+    const { name, record, files } = table
+    if (record === null || report.state !== 'ready' || isReadInPlace(files?.format)) return report
+    const isSeen = (): boolean => table.record === record && table.refreshing === null
+    const { signal } = this.#closing
+    try {
+      const state = { name, record, isInPlace: false, isSeen }
+      const notices = await withOrderNotices(report.notices, state, (work) =>
+        this.#deps.store.read(signal, work),
+      )
+      return { ...report, notices }
+    } catch (error) {
+      if (signal.aborted) throw closedError()
+      if (isSeen()) throw error
+      // The table was replaced meanwhile, and may have lost a column.
+      return table.report()
+    }
   }
 
   /** Tables that no query has needed have no digest yet. */
@@ -314,7 +334,7 @@ export class LiveTables {
   }
 
   async close(): Promise<void> {
-    this.#isClosed = true
+    this.#closing.abort()
     await this.#refresher.close()
   }
 }

@@ -1,6 +1,7 @@
 /** Decides which notices of a table are open doubts, and turns those into warnings of a query. */
 import type { QueryWarning } from '../../../query-protocol/core/warnings.ts'
 import type { TableNotice, TableSettings } from '../../file-tables.ts'
+import { ORDER_KINDS } from '../order/column-suspicions.ts'
 
 export class TableDoubts {
   readonly #database: string
@@ -31,7 +32,9 @@ export class TableDoubts {
   }
 
   #isOpen(table: string, { isDoubt, kind }: TableNotice): boolean {
-    return isDoubt === true && this.#settings.get(table)?.accept?.includes(kind) !== true
+    const kinds = ORDER_KINDS.includes(kind) ? ORDER_KINDS : [kind]
+    const { accept = [] } = this.#settings.get(table) ?? {}
+    return isDoubt === true && !kinds.some((same) => accept.includes(same))
   }
 
   #nextStep(table: string, { kind, nextStep }: TableNotice): string {

@@ -1,13 +1,9 @@
 /** Notices about the cells of one column of a sheet. */
-import type { TableNotice, TableSettings } from '../../file-tables.ts'
-import { namedMonthNotices } from '../columns/named-months.ts'
-import { areCategories } from '../columns/categories.ts'
+import type { TableNotice } from '../../file-tables.ts'
 import { cellReference } from './cells.ts'
 import { type Finding, hasValue, type Tally } from './column-tally.ts'
 import type { SheetColumn } from './sheet-survey.ts'
 
-/** A column with a greater share of texts is one of texts, in which numbers are no surprise. */
-const STRAY_SHARE = 1 / 3
 const NUMBER_OR_DATE = /^ *-?(?:0|[1-9]\d*)(?:[-.,/]\d+)* *$/
 
 /**
@@ -19,7 +15,6 @@ export function cellNotices(
   { name, column, tally }: SheetColumn,
   type: string,
   isTypeSet: boolean,
-  settings: TableSettings,
 ): TableNotice[] {
   const notices: TableNotice[] = []
   const report = (
@@ -69,34 +64,21 @@ export function cellNotices(
   }
 
   const kinds = [...tally].filter(([finding]) => hasValue(finding))
-  const total = kinds.reduce((sum, [, { count }]) => sum + count, 0)
   const [rarest, second] = kinds.sort(([, a], [, b]) => a.count - b.count)
   if (rarest === undefined) return notices
-  const [finding, { count, text }] = rarest
+  const [finding, { text }] = rarest
   const texts = tally.get('text')
-  const hasCategories = areCategories(
-    kinds.flatMap(([, { distinct }]) => [...distinct]),
-    total,
-  )
   const hasOnlyFigures = texts?.figures === texts?.count
   const hasMeasures = hasOnlyFigures && (texts?.measures ?? 0) > 0
   if (second !== undefined || finding === 'digits') {
-    const isStray = count <= Math.max(1, total * STRAY_SHARE) && kinds.at(-1)?.[0] !== 'text'
-    // Numbers that are partly stored as texts would sort and compare as texts.
-    const hasNoWords =
-      second !== undefined && (hasOnlyFigures || NUMBER_OR_DATE.test(texts?.text ?? ''))
-    report(finding, 'stray-text', (isStray && !hasCategories) || hasNoWords, (cells) => [
+    report(finding, 'stray-text', false, (cells) => [
       `Column ${name} is text, because no other type holds all its cells, such as "${text.slice(0, 80)}" in ${cells}.`,
       `Correct these cells, or set ${setType}.`,
     ])
   } else if (finding === 'text' && (hasMeasures || NUMBER_OR_DATE.test(text)))
-    report('text', 'stored-as-text', hasMeasures, () => [
+    report('text', 'stored-as-text', false, () => [
       `Column ${name} is text, because the workbook stores "${text.slice(0, 80)}" and its other cells so.`,
       `Set ${setType}: to a type of numbers or dates, or to VARCHAR.`,
     ])
-  const hasDoubt = notices.some(({ kind, isDoubt }) => isDoubt === true && kind.endsWith('-text'))
-  const dates = hasDoubt ? [] : namedMonthNotices(name, [...(texts?.distinct ?? [])], settings)
-  return dates.length === 0
-    ? notices
-    : [...notices.filter(({ kind }) => kind !== 'stray-text'), ...dates]
+  return notices
 }

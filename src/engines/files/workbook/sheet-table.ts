@@ -58,9 +58,7 @@ export async function createSheetTable(
   notices.push(...planned.flatMap(differingTypes))
   for (const column of planned)
     for (const [sheet, part] of column.parts) {
-      notices.push(
-        ...cellNotices(sheet.name, part, column.type, column.isTypeSet, context.settings),
-      )
+      notices.push(...cellNotices(sheet.name, part, column.type, column.isTypeSet))
       if (column.isTypeSet) notices.push(...(await checkSetType(column, sheet, connection)))
     }
 

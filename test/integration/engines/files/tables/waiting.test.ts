@@ -35,6 +35,7 @@ class SlowStore implements Store {
   readonly update = (): Promise<null> => Promise.resolve(null)
   readonly hash = (): Promise<string> => Promise.resolve('0')
   readonly usedBytes = (): Promise<number> => Promise.resolve(0)
+  readonly read = (): Promise<never> => Promise.reject(new Error('The tables have no text.'))
   readonly note = done
   readonly empty = done
   readonly discard = done

@@ -1,0 +1,22 @@
+/** What DuckDB's functions do with the order of text. Any other function passes its text on. */
+
+const oneOf = (...patterns: readonly string[]): RegExp => new RegExp(`^(?:${patterns.join('|')})$`)
+
+/** Functions that compare the values of their arguments. */
+export const ORDERS = oneOf(
+  '(?:list_)?(?:min|max|median)|greatest|least|.*quantile.*|[<>]=?',
+  '.*_sort|.*grade_up|.*sort_key',
+)
+/** Functions that compare their second argument, and return their first. */
+export const ORDERS_BY_SECOND = oneOf('arg_?(?:min|max).*|(?:min|max)_by')
+/** Functions whose second argument names an aggregate. */
+export const CALLS_AGGREGATE = oneOf('(?:list_|array_)?aggr(?:egate)?')
+/** Functions that return a number, a time, a truth value, or text with an order of its own. */
+export const DROPS_TEXT = oneOf(
+  '(?:try_)?str[pf]time|date_?(?:diff|sub|trunc|part)|make_.*|parse_formatted_bytes|[-+*/%]',
+  '.*count.*|sum|avg|entropy|.*len|.*length.*|cardinality|.*_unique|hash|md5.*|sha\\d+|lpad|typeof',
+  '.*position|.*indexof|instr|strpos|ascii|ord|unicode|.*levenshtein|.*similarity|jaccard|hamming',
+  '.*contains|.*_has.*|.*_with|prefix|suffix|regexp_(?:matches|full_match)|.*like_escape|!?~.*|\\^@',
+)
+/** Types that keep text, or may have it inside. */
+export const TEXT_TYPE = /^(?:.*char.*|text|string|json|variant|blob|bytea)$/

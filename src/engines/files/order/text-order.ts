@@ -1,0 +1,143 @@
+/**
+ * The rule for text that holds dates, times or quantities. A column is suspected if at least half
+ * of its different values are measures. It is cleared only if their text order is their order.
+ */
+import { isMissingMark } from '../columns/missing-marks.ts'
+import { areCalendarNames, isEnglishName, WORD } from './calendar-names.ts'
+import { CURRENCY_CODES, type Measure, readMeasure } from './measures.ts'
+
+export interface Suspicion {
+  readonly hasDates: boolean
+  /** Two values that may be in the wrong order as texts; null if all are in order. */
+  readonly misplaced: readonly [string, string] | null
+  /** Some of the values, from the first to the last in text order. */
+  readonly examples: readonly string[]
+}
+
+/** Units and months repeat. Streets and titles have more different words than this. */
+const UNITS_MAX = 24
+const DATE_WORDS_MAX = 80
+const EXAMPLES = 16
+
+/**
+ * Returns null for ordinary text.
+ * @param counts the number of rows with each value
+ */
+export function suspect(counts: ReadonlyMap<string, number>): Suspicion | null {
+  const all = [...counts.keys()].filter((text) => text.trim() !== '').sort()
+  const values = all.filter((text) => !isMissingMark(text))
+  const [first = '', second = ''] = values
+  if (areBareNames(values)) return { hasDates: true, misplaced: [first, second], examples: [] }
+  if (areCodes(values)) return null
+  const measures = measuresAmong(values)
+  const rows = (texts: readonly string[]): number =>
+    texts.reduce((sum, text) => sum + (counts.get(text) ?? 0), 0)
+  const isUsual =
+    measures.size * 2 >= values.length || rows([...measures.keys()]) * 2 > rows(values)
+  if (measures.size === 0 || !isUsual) return null
+  const step = Math.ceil(all.length / EXAMPLES)
+  return {
+    hasDates: [...measures.values()].filter(({ isDate }) => isDate).length * 2 > measures.size,
+    misplaced: findMisplaced(all, (text) => measures.get(text) ?? null),
+    examples: all.filter((_, at) => at % step === 0 || at === all.length - 1),
+  }
+}
+
+/** Checks values that are in order against those that a query compares them with. */
+export function misplacedBeside(
+  values: readonly string[],
+  others: readonly string[],
+): Suspicion['misplaced'] {
+  // A bound such as `2019` for `2019-Q3` needs no unit.
+  const words = readMeasure(values[0] ?? '')?.words ?? []
+  const texts = [...new Set([...values, ...others.filter((text) => readMeasure(text) !== null)])]
+  return findMisplaced(texts.sort(), (text) => {
+    const measure = readMeasure(text)
+    return measure?.words.length === 0 && (!measure.isDate || /^\d{4}/.test(values[0] ?? ''))
+      ? { ...measure, words }
+      : measure
+  })
+}
+
+/** Only a whole week or year is worth loading other languages for. */
+function areBareNames(values: readonly string[]): boolean {
+  if (values.length > 2 && values.every(isEnglishName)) return true
+  if ((values.length !== 7 && values.length !== 12) || /[\d ]/.test(values.join(''))) return false
+  return areCalendarNames(values.join(' ').match(WORD) ?? [], 'common')
+}
+
+/** Recognises postal codes and serial numbers by their one length, and seats such as `12A`. */
+function areCodes(values: readonly string[]): boolean {
+  const numbers = values.filter((text) => /^\d+$/.test(text))
+  const length = numbers[0]?.length ?? 0
+  if (length >= 4 && numbers.every((text) => text.length === length))
+    if (values.some((text) => /^(?:0\d{3,}|[A-Z]+-?\d{4,})$/.test(text))) return true
+  const places = values.map((text) => /^(\d{4,}) (\p{Lu}\D+)$/u.exec(text) ?? [])
+  const names = new Set(places.map(([, , name = '']) => name)).difference(CURRENCY_CODES)
+  const hasOneLength = new Set(places.map(([, code]) => code?.length)).size === 1
+  if (hasOneLength && names.size > 2 && !values.every((text) => /^(?:19|20)\d\d /.test(text)))
+    return true
+  const letters = new Set(values.flatMap((text) => /^\d+([A-Fa-c])$/.exec(text)?.[1] ?? []))
+  return letters.size > 1 && (letters.has('A') || letters.has('a'))
+}
+
+function measuresAmong(values: readonly string[]): Map<string, Measure> {
+  const read = values.flatMap((text): Array<[string, Measure]> => {
+    const measure = readMeasure(text)
+    return measure === null ? [] : [[text, measure]]
+  })
+  const groups = Map.groupBy(read, ([, { words, isDate, needsMonth }]) =>
+    words.length === 0 ? 'bare' : needsMonth === true ? 'months' : isDate ? 'dates' : 'units',
+  )
+  return new Map(
+    [...groups].flatMap(([group, entries]) => {
+      const words = [...new Set(entries.flatMap(([, measure]) => measure.words))]
+      const unknown = words.filter((word) => !CURRENCY_CODES.has(word))
+      if (unknown.length > (group === 'units' ? UNITS_MAX : DATE_WORDS_MAX)) return []
+      if (group !== 'months') return entries
+      const hasYears = entries.every(([text]) => /\p{Nd}{4}/u.test(text))
+      const mayBeMonths =
+        (words.length > 1 || hasYears) &&
+        words.some(({ length }) => length > 2) &&
+        entries.length * 4 > values.length
+      const among = hasYears || words.length > 5 ? 'all' : 'common'
+      return mayBeMonths && areCalendarNames(words, among) ? entries : []
+    }),
+  )
+}
+
+function findMisplaced(
+  sorted: readonly string[],
+  read: (text: string) => Measure | null,
+): Suspicion['misplaced'] {
+  const measures = sorted.map(read)
+  for (let at = 1; at < sorted.length; at++) {
+    const [a = null, b = null] = [measures[at - 1], measures[at]]
+    const pair = [sorted[at - 1] ?? '', sorted[at] ?? ''] as const
+    // A code such as `099` is in order beside a number of the same shape.
+    const isRight =
+      a === null || b === null ? a === b || shapeOf(pair[0]) === shapeOf(pair[1]) : isInOrder(a, b)
+    if (!isRight) return pair
+  }
+  return null
+}
+
+function shapeOf(text: string): string {
+  return text.replace(/\d/g, '0')
+}
+
+function isInOrder(a: Measure, b: Measure): boolean {
+  // A plural is the same unit, and the letters of ISO 8601 are none.
+  const unit = ({ words, isDate }: Measure): string =>
+    words
+      .filter((word) => !isDate || !/^[TZ]$/.test(word))
+      .map((word) => word.replace(/(?<=..)s$|^(?:st|nd|rd|th)$/, ''))
+      .join(' ')
+  return (
+    unit(a) === unit(b) &&
+    a.keys.every((key, reading) => {
+      const steps = key.map((number, at) => (b.keys[reading]?.[at] ?? number) - number)
+      return (steps.find((step) => step !== 0) ?? 0) >= 0
+    })
+  )
+}

@@ -1,0 +1,161 @@
+/** Only a query that relies on the order of text with dates, times or quantities gets a warning. */
+import duckdb from '@duckdb/node-bindings'
+import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import type { DuckDbEngine } from '../../../../../src/engines/duckdb/duckdb-options.ts'
+import type { QueryEngine } from '../../../../../src/engines/engine.ts'
+import { suspect } from '../../../../../src/engines/files/order/text-order.ts'
+import { readToEnd } from '../../../../../src/query-protocol/results/encoded-result.ts'
+import { sqlString } from '../../../../../src/sql/quoting.ts'
+import { asCsv, localColumns, MEASURES, SORTABLE } from '../../../../support/text-columns.ts'
+import { row, workbook } from '../../../../support/workbook.ts'
+import { DataFolder } from './data-folder.ts'
+
+const { signal } = new AbortController()
+const MINUTES = ['99 min', '142 min']
+let folder: DataFolder
+let engine: DuckDbEngine
+
+async function warned(
+  sql: string,
+  parameters: string[] = [],
+  executor: Pick<QueryEngine, 'execute'> = engine,
+): Promise<boolean> {
+  const { warnings = [], batches } = await executor.execute({ sql, parameters, signal })
+  await readToEnd(batches)
+  return warnings.length > 0
+}
+
+beforeAll(async () => {
+  folder = await DataFolder.create()
+  await folder.put('t.csv', 'id,v,name\n1,99 min,Ann\n2,142 min,Bo\n')
+  await folder.put('names.csv', asCsv(['Ann', 'Bo']))
+  await folder.put('even.csv', asCsv(['10 kg', '70 kg']))
+  await folder.put('heavy.csv', asCsv(['100 kg', '700 kg']))
+  await folder.put('quarters.csv', asCsv(['2019-Q3', '2020-Q1']))
+  await folder.put('late.csv', asCsv([...Array(9000).keys(), -991].map((at) => `${at + 1000} m`)))
+  for (const name of ['accepted', 'typed']) await folder.put(`${name}.csv`, asCsv(MINUTES))
+  await folder.put('j.json', JSON.stringify(MINUTES.map((v) => ({ s: { v, name: 'Bo' }, l: [v] }))))
+  const rows = [row(1, ['id', 'v']), ...MINUTES.map((v, at) => row(at + 2, [at, v]))]
+  await folder.put('book.xlsx', workbook([{ name: 'a', rows }]))
+  const instance = await duckdb.open(':memory:')
+  const connection = await duckdb.connect(instance)
+  await duckdb.query(
+    connection,
+    `COPY (FROM ${sqlString(folder.at('t.csv'))}) TO ${sqlString(folder.at('p.parquet'))}`,
+  )
+  duckdb.disconnect_sync(connection)
+  duckdb.close_sync(instance)
+  engine = await folder.serve({
+    tables: { accepted: { accept: ['stored-as-text'] }, typed: { types: { v: 'VARCHAR' } } },
+  })
+})
+afterAll(async () => {
+  await engine.close()
+  await folder.remove()
+})
+
+describe('the rule', () => {
+  const isDoubted = (values: string[]): boolean =>
+    Array.isArray(suspect(new Map(values.map((value) => [value, 1])))?.misplaced)
+
+  it('doubts dates, times and quantities of any language', () => {
+    const locales = 'en de fr es pt ru pl fi hu cs tr el he ar-EG fa hi bn th vi ja ko zh id'
+    const all = [...MEASURES, ...locales.split(' ').flatMap(localColumns)]
+    expect(all.filter((values) => !isDoubted(values)).map(([, value]) => value)).toEqual([])
+  })
+
+  it('clears names, addresses, identifiers and measures that are in order', () => {
+    expect(SORTABLE.filter(isDoubted).map(([, value]) => value)).toEqual([])
+  })
+})
+
+describe('a query', () => {
+  it.each([
+    ...['v', '2', '#2', 'ALL', 'lower(T.V)', 'v::text', 't'].map((key) => `FROM t ORDER BY ${key}`),
+    ...[
+      'max(v)',
+      'arg_max(id, v)',
+      "greatest(v, '1')",
+      'median(v)',
+      'max(COLUMNS(*))',
+      'max(v.trim())',
+      'rank() OVER (ORDER BY v)',
+      'list(id ORDER BY v)',
+      'list_sort(list(v))',
+      "list_aggregate(list(v), 'max')",
+      'percentile_disc(0.5) WITHIN GROUP (ORDER BY v)',
+      "v BETWEEN '1' AND '2'",
+      "v AS w, w < '5'",
+      "'5' > ALL (SELECT v FROM t)",
+      "(SELECT 1 WHERE v > '5')",
+    ].map((item) => `SELECT ${item} FROM t`),
+    ...['book', 'p', 'late', "query_table('t')"].map((table) => `SELECT max(v) FROM ${table}`),
+    'SELECT v AS name FROM t ORDER BY name',
+    'WITH names(a, b) AS (FROM t) SELECT min(b) FROM (FROM names)',
+    "WITH RECURSIVE r(a, n) AS (SELECT '', 0 UNION SELECT v, 1 FROM r, t) SELECT max(a) FROM r",
+    'SELECT name FROM t UNION SELECT v FROM t ORDER BY name',
+    'SELECT * EXCLUDE (id) FROM t ORDER BY 1',
+    'SELECT max(w) FROM (SELECT * RENAME (v AS w) FROM t)',
+    'SELECT rank() OVER w FROM t WINDOW w AS (ORDER BY v)',
+    'FROM names JOIN t USING (id) ORDER BY 3',
+    'SELECT max(v_1) FROM (FROM names, t)',
+    'FROM t ASOF JOIN names USING (v)',
+    'PIVOT t ON name USING max(v)',
+    'FROM (UNPIVOT t ON v) ORDER BY value',
+    'SUMMARIZE t',
+    'SELECT max(s.v) FROM j',
+    'SELECT max(x) FROM j, unnest(l) u(x)',
+    "SELECT list_filter(l, lambda x: x > '5') FROM j",
+    "FROM even WHERE v > '5 kg'",
+    'FROM even UNION FROM heavy ORDER BY v',
+  ])('warns: %s', async (sql) => expect(await warned(sql)).toBe(true))
+
+  it.each([
+    ...[
+      '1',
+      '3',
+      'name',
+      'length(v)',
+      "replace(v, ' min', '')::int",
+      "try_strptime(v, '%j min')",
+      "CASE v WHEN '99 min' THEN 1 END",
+    ].map((key) => `FROM t ORDER BY ${key}`),
+    ...['even', 'accepted', 'typed'].map((table) => `SELECT max(v) FROM ${table}`),
+    "SELECT count(*) FROM t WHERE v = '99 min' OR v LIKE '1%' OR v IN ('1')",
+    'SELECT v, count(v) FROM t GROUP BY v HAVING count(DISTINCT v) > 0 ORDER BY 2',
+    'SELECT arg_max(v, id) FROM t',
+    'SELECT lag(v) OVER (PARTITION BY v ORDER BY id) FROM t',
+    'SELECT name AS v FROM t ORDER BY v',
+    'FROM t, names ORDER BY names.v',
+    "SELECT max(COLUMNS('id|name')) FROM t",
+    'PIVOT t ON v USING max(id)',
+    'EXPLAIN FROM t ORDER BY v',
+    'DESCRIBE FROM t ORDER BY v',
+    'SELECT max(s.name) FROM j',
+    "FROM quarters WHERE v BETWEEN '2019' AND '2019-Q4'",
+  ])('does not warn: %s', async (sql) => expect(await warned(sql)).toBe(false))
+
+  it('is judged with its parameters', async () => {
+    expect(await warned('FROM even WHERE v > ?', ['50 kg'])).toBe(false)
+    expect(await warned('FROM even WHERE v > ?', ['5 kg'])).toBe(true)
+  })
+
+  it('is judged by the rows of its snapshot', async () => {
+    const sql = 'SELECT max(v) FROM growing'
+    await folder.put('growing.csv', asCsv(['98 min', '99 min']))
+    const before = await engine.begin({ access: 'read', signal })
+    await folder.append('growing.csv', '2,100 min\n')
+    expect(await warned(sql)).toBe(true)
+    expect(await warned(sql, [], before)).toBe(false)
+    expect(await warned('SELECT max(v) FROM t', [], before)).toBe(true)
+    await before.rollback()
+  })
+})
+
+it('reports the doubt about a column that no query has sorted', async () => {
+  await folder.put('days.csv', asCsv(['Sep 28, 2019', 'Dec 1, 2019']))
+  await warned('FROM days')
+  const [notice] = (await engine.tables()).find(({ name }) => name === 'days')?.notices ?? []
+  expect(notice).toMatchObject({ kind: 'dates-as-text', column: 'v', isDoubt: true })
+  expect(notice?.nextStep).toContain('convertText')
+})

@@ -1,0 +1,140 @@
+/** Generated columns of text. Each lists its values in their true order. */
+
+const series = (write: (at: number) => string, length = 40): string[] =>
+  Array.from({ length }, (_, at) => write(at))
+const amounts = (pattern: string): string[] =>
+  series((at) => pattern.replace('#', String(3 + at * 7)))
+const padded = (number: number, width = 2): string => String(number).padStart(width, '0')
+const pick = (words: string, at: number): string =>
+  words.split('|')[at % words.split('|').length] ?? ''
+
+function dates(
+  locale: string,
+  style: Intl.DateTimeFormatOptions,
+  hours = 37 * 24,
+  length = 40,
+): string[] {
+  const format = new Intl.DateTimeFormat(locale, { ...style, timeZone: 'UTC' })
+  return series((at) => format.format(Date.UTC(2018, 0, 3) + at * hours * 3_600_000), length)
+}
+
+function numbers(locale: string, style: Intl.NumberFormatOptions): string[] {
+  const format = new Intl.NumberFormat(locale, style)
+  return series((at) => format.format(2.5 * 1.4 ** at))
+}
+
+export function localColumns(locale: string): string[][] {
+  return [
+    dates(locale, { dateStyle: 'long' }),
+    dates(locale, { dateStyle: 'full' }),
+    dates(locale, { dateStyle: 'medium', timeStyle: 'short' }, 5),
+    dates(locale, { month: 'long', year: 'numeric' }),
+    dates(locale, { timeStyle: 'short', hour12: true }, 0.55),
+    numbers(locale, { style: 'currency', currency: 'EUR' }),
+    numbers(locale, { style: 'unit', unit: 'kilometer', unitDisplay: 'long' }),
+  ]
+}
+
+/** Text order is wrong for each of these. */
+export const MEASURES: readonly string[][] = [
+  ...[
+    '# min',
+    '#kg',
+    '# %',
+    '$#',
+    'R$ #',
+    'USD #',
+    'USD#',
+    'kr #',
+    '$#.5M',
+    '#.5k',
+    '# °C',
+    '# m²',
+    '# km/h',
+    '#円',
+    "'#",
+    '# days ago',
+    '#h 30m',
+    'PT#M',
+    '#.5 Mio. EUR',
+    '+#.5',
+    '#.5D+03',
+    '#\u00a0',
+    '#,23,456',
+    '# Seasons',
+    '# Years Old',
+    'Week #',
+  ].map(amounts),
+  ...['–#', "'-#", '#-', '($#)'].map((pattern) => amounts(pattern).reverse()),
+  ['<1', ...series((at) => String(at + 1), 12)],
+  ['unknown', ...series((at) => String(at + 10))],
+  ['TBD', ...series((at) => `${1980 + at}-01-31`)],
+  ['9 min', ...series((at) => `${1000 + at} min`, 3000)],
+  ['1-10', '11-50', '51-200', '201-500', '>10000'],
+  ['Less than 1 year', '1 to 5 years', '6 to 10 years', 'More than 10 years'],
+  ['15 min', '30 min', '1 h'],
+  ['512 MB', '1 GB', '64 GB', '128 GB'],
+  ['Sep-19', 'Oct-19', 'Jan-20'],
+  ['28SEP2019', '01DEC2019', '03FEB2020'],
+  ['September 28th, 2019', 'December 1st, 2019'],
+  ['28-SEP-19 01.05.07.000000 PM', '01-DEC-19 01.05.07.000000 AM'],
+  ['28/Sep/2019:13:05:07 +0000', '01/Dec/2019:13:05:07 +0000'],
+  ['Sat Sep 28', 'Mon Sep 30'].map(
+    (day) => `${day} 2019 13:05:07 GMT+0200 (Central European Summer Time)`,
+  ),
+  ['28-Mai-19', '01-Okt-19', '05-Dez-19'],
+  ['Okt 03 19', 'Dez 01 19'],
+  dates('en', { month: '2-digit', year: 'numeric' }),
+  dates('en', { month: 'long' }, 31 * 24, 12),
+  dates('de', { weekday: 'long' }, 24, 7),
+  series((at) => `Q${(at % 4) + 1} ${2010 + (at >> 2)}`),
+  series((at) => `2019-W${at + 1}`),
+]
+
+/** Text order is right for each of these. */
+export const SORTABLE: readonly string[][] = [
+  ...[
+    'Customer #',
+    'user_#',
+    'OUT-#',
+    'A#',
+    '# Main Street',
+    'Hauptstraße #',
+    'a#@example.com',
+    '10.0.0.#',
+    'INV-2019-#',
+    '+49 30 1234#',
+    'img#.png',
+    '#.jpg',
+  ].map(amounts),
+  series(
+    (at) => `${at * 9 + 1} ${pick('May Street|Oak Ave|rue Victor Hugo|5th Ave|Broadway', at)}`,
+  ),
+  series((at) => pick('Ann|April|May|June|Bo|李|Ölaf', at), 7),
+  series((at) => `${pick('Ford|Audi|Fiat', at)} ${1980 + at}`),
+  series((at) => `${at + 1}${pick('A|B|C|F', at)}`),
+  series((at) => `${1000 + at * 97} ${pick('AB|XK|CD', at)}`),
+  series((at) => `${1000 + at * 97}-${pick('VHVEG|GNVDE|QPYBK', at)}`),
+  series((at) => `${10115 + at * 997} ${pick('Berlin|Bonn|Ulm', at)}`),
+  series((at) => padded(at * 2111, 5)),
+  series((at) => (Math.imul(at + 1, 2654435761) >>> 0).toString(16)),
+  series((at) => `(${200 + at}) 555-${padded(at, 4)}`),
+  series((at) => `${2010 + (at >> 2)}-Q${(at % 4) + 1}`),
+  series((at) => `${2010 + (at >> 2)}-${padded((at % 4) * 3 + 1)}`),
+  series((at) => `2019-W${padded(at + 1)}`),
+  series((at) => `${1980 + at}/${padded((81 + at) % 100)}`),
+  series((at) => `${10 + at} kg`),
+  series((at) => padded(at * 21, 3)),
+  series((at) => `${padded(at * 21, 3)}-45-${1900 + at * 50}`),
+  ['0-9', '10-19', '20-29', '30+'],
+  ['1', '2', '3', '4 or more'],
+  ['1st', '2nd', '3rd'],
+  ['1 star', '2 stars', '3 stars'],
+  ['1-URGENT', '2-HIGH', '3-MEDIUM', '5-LOW'],
+  ['1. Lead', '2. Offer', '3. Won'],
+].map((values) => values.sort())
+
+/** The column `id` has the true order of the column `v`. */
+export function asCsv(values: readonly string[]): string {
+  return `id,v\n${values.map((value, id) => `${id},"${value}"\n`).join('')}`
+}
