@@ -67,6 +67,8 @@ export interface DatabaseOptions {
   readonly serveStaleMs: number | null
   /** Whether a doubt about a table fails its queries, unless the table says otherwise. */
   readonly strict?: boolean
+  /** Reads texts of data files, such as `Sep 28, 2019` or `12 %`, as dates, times and numbers. */
+  readonly convertText?: boolean
   /** The database's own thresholds; the node's apply for the others. */
   readonly thresholds: Readonly<Partial<LoadThresholds>>
   /** The database's own limits of slow queries; the node's apply for the others. */
@@ -113,6 +115,7 @@ const settingForms = {
   cheapest: onOff,
   serveStale: inRange({ unit: 'ms', min: 1000, max: 30 * 86_400_000 }),
   strict: onOff,
+  convertText: onOff,
   tables,
   slowAfter: inRange({ unit: 'ms', min: 1, max: 86_400_000 }),
   slowRows: inRange({ unit: 'count', min: 1, max: 1e12 }),
@@ -121,7 +124,7 @@ const settingForms = {
 export const DATABASE_SETTINGS = Object.keys(settingForms)
 
 const oneLine =
-  'name=path[,role=primary|replica][,failover=auto][,sync=1][,withoutFollower=continue|block][,keep=24h][,archive=s3://bucket/prefix][,archiveKeep=168h][,threads=2][,memory=1GB][,strategy=nearest][,consistency=strong|node|eventual][,transactionReads=session][,writers=all][,within=20ms][,cheapest=true][,serveStale=10m][,strict=true][,cpuThreshold=70][,memoryThreshold=85][,overloadLeaveMargin=5][,overloadDwell=10s][,slowAfter=5s][,slowRows=1000000]'
+  'name=path[,role=primary|replica][,failover=auto][,sync=1][,withoutFollower=continue|block][,keep=24h][,archive=s3://bucket/prefix][,archiveKeep=168h][,threads=2][,memory=1GB][,strategy=nearest][,consistency=strong|node|eventual][,transactionReads=session][,writers=all][,within=20ms][,cheapest=true][,serveStale=10m][,strict=true][,convertText=true][,cpuThreshold=70][,memoryThreshold=85][,overloadLeaveMargin=5][,overloadDwell=10s][,slowAfter=5s][,slowRows=1000000]'
 
 const database: Form<DatabaseOptions> = {
   placeholder: 'name=path',
@@ -135,7 +138,7 @@ const database: Form<DatabaseOptions> = {
 
 /** Settings that only a followed database takes, and those that its source decides. */
 const FOLLOWER_SETTINGS: readonly string[] = ['bandwidth']
-const SOURCE_SETTINGS: readonly string[] = ['path', 'role', 'tables', 'strict']
+const SOURCE_SETTINGS: readonly string[] = ['path', 'role', 'tables', 'strict', 'convertText']
 
 const followLine =
   'name[,bandwidth=10MB][,keep=24h][,threads=2][,memory=1GB], or other settings of --db'
@@ -256,15 +259,22 @@ function readDatabase(
     tables: values.tables ?? {},
     serveStaleMs: serveStale ?? null,
     ...(strict === undefined ? {} : { strict }),
+    ...(values.convertText === true && { convertText: true }),
     thresholds: thresholdsOf(values),
     slowQueries: {
       ...(slowAfter === undefined ? {} : { afterMs: slowAfter }),
       ...(slowRows === undefined ? {} : { rows: slowRows }),
     },
   }
-  const serverOwned = ['role', 'threads', 'memory', 'serveStale', 'strict', 'tables'].filter(
-    (key) => key in values,
-  )
+  const serverOwned = [
+    'role',
+    'threads',
+    'memory',
+    'serveStale',
+    'strict',
+    'convertText',
+    'tables',
+  ].filter((key) => key in values)
   const misplaced =
     followProblem(values) ??
     keepProblem(values) ??
@@ -378,7 +388,7 @@ function settingsOfText(text: string, settings: readonly string[], usage: string
         },
       )
     }
-    database[key] = setting === 'strict' ? 'true' : value
+    database[key] = setting === 'strict' || setting === 'convertText' ? 'true' : value
   }
   return database
 }

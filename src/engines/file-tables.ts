@@ -26,6 +26,11 @@ export interface TableSettings {
   readonly rowNames?: boolean
   /** DuckDB types by column name. */
   readonly types?: Readonly<Record<string, string>>
+  /**
+   * Whether texts such as `Sep 28, 2019` or `12 %` become dates, times and numbers. Default:
+   * `convertText` of the database.
+   */
+  readonly convertText?: boolean
   /** Kinds of notices that are no doubts for this table, such as `line-too-long`. */
   readonly accept?: readonly string[]
   /** Whether a doubt about this table fails its queries. Default: `strict` of the database. */

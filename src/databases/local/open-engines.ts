@@ -23,6 +23,7 @@ import { Replica, type ReplicaDeps, type ServedFiles } from '../replication/repl
 import { ReplicatedEngine } from '../replication/replicated-engine.ts'
 import { LocalCopy } from './local-copy.ts'
 import { openInTime, START_OPEN_TIMEOUT_MS } from './opening.ts'
+import { ALL_TABLES } from '../../engines/files/table-options.ts'
 import { strictTables } from './strict-tables.ts'
 import { EngineUses } from './uses.ts'
 
@@ -123,7 +124,7 @@ async function openDatabase(
   deps: EnginesDeps,
   { processes, watches }: Shared,
 ): Promise<QueryEngine> {
-  const { name, path, role, tables, strict = false, follow, takeover, archive, keep } = database
+  const { name, path, role, strict = false, follow, takeover, archive, keep } = database
   const { dataDir, log, clock } = deps
   if (isUrl(path)) {
     // The library is large, so load it only when a database needs it.
@@ -144,6 +145,10 @@ async function openDatabase(
       }),
     clock,
     log,
+  }
+  const tables = {
+    ...(database.convertText === true && { [ALL_TABLES]: { convertText: true } }),
+    ...database.tables,
   }
   const replica = await Replica.open(
     { path, role, tables, strict, follow, takeover, archive, keep },

@@ -63,9 +63,16 @@ const tableForms = {
   footer: inRange({ unit: 'count', min: 0, max: 10_000 }),
   rowNames: onOff,
   types,
+  convertText: onOff,
   accept: kinds,
   strict: onOff,
 } satisfies { readonly [Key in keyof TableSettings]-?: Form<NonNullable<TableSettings[Key]>> }
+
+/**
+ * The entry among the settings of tables that holds `convertText` of the database. There it reaches
+ * engines, followers and backups with the other settings that decide how files are read.
+ */
+export const ALL_TABLES = '*'
 
 const TABLE_SETTINGS = Object.keys(tableForms)
 
@@ -82,6 +89,8 @@ const help: Readonly<Record<keyof TableSettings, string>> = {
   footer: 'Lines to skip at the end of each file, such as a total.',
   rowNames: 'Whether a header that is one cell short lacks the name of the first column, as in R.',
   types: 'DuckDB types of columns by name. The other columns find theirs from the files.',
+  convertText:
+    'Whether texts such as `Sep 28, 2019` or `12 %` become dates, times and numbers. Default: `convertText` of the database.',
   accept: 'Doubts that you have checked. They stay in `rdb db:tables`, and queries do not warn.',
   strict: 'Whether a doubt fails the queries of the table. Default: `strict` of the database.',
 }

@@ -78,6 +78,8 @@ export interface DatabaseSettings {
   readonly serveStale?: Duration
   /** Fails the queries of a table whose data files leave a doubt, instead of warning. */
   readonly strict?: boolean
+  /** Reads texts of data files, such as `Sep 28, 2019` or `12 %`, as dates, times and numbers. */
+  readonly convertText?: boolean
   /** Duration from which a query counts as slow. */
   readonly slowAfter?: Duration
   readonly slowRows?: number
@@ -94,7 +96,7 @@ export interface DatabaseSettings {
 /** A DuckDB file or data files of another node, of which this node keeps an equal copy. */
 export interface FollowedDatabaseSettings extends Omit<
   DatabaseSettings,
-  'path' | 'role' | 'tables' | 'strict' | 'failover' | 'sync' | 'withoutFollower'
+  'path' | 'role' | 'tables' | 'strict' | 'convertText' | 'failover' | 'sync' | 'withoutFollower'
 > {
   readonly follow: true
   /** Limit for fetching, in bytes a second, such as `10MB`. */

@@ -353,6 +353,7 @@ export function entryOf({
   price,
   serveStaleMs,
   strict,
+  convertText,
   slowQueries,
   thresholds,
 }: Omit<DatabaseOptions, 'strategy' | 'name'> & Pick<Overrides, 'strategy'>): DatabaseEntry {
@@ -372,6 +373,7 @@ export function entryOf({
     cheapest: price?.cheapest === true ? 'true' : null,
     serveStale: serveStaleMs === null ? null : writeDuration(serveStaleMs),
     strict: strict === true ? 'true' : null,
+    convertText: convertText === true ? 'true' : null,
     slowAfter: slowQueries.afterMs === undefined ? null : writeDuration(slowQueries.afterMs),
     slowRows: slowQueries.rows,
     cpuThreshold: thresholds.cpuPercent,

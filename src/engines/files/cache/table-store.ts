@@ -17,7 +17,7 @@ import { editRows } from './row-edits.ts'
 import { parseRecord, type TableRecord } from './table-record.ts'
 import { isReadInPlace, type TableFormat } from '../tables/table-files.ts'
 import { READERS } from '../tables/table-readers.ts'
-import { checkTypes } from '../tables/table-settings.ts'
+import { checkTypes, settingsOfTable } from '../tables/table-settings.ts'
 
 export interface ReadRequest {
   readonly table: string
@@ -74,7 +74,7 @@ export class TableStore {
       if (kind === 'view') this.#views.add(name)
       const isUseless = name.endsWith(UNFINISHED) || (hasMoved && kind === 'view')
       const record = isUseless ? null : parseRecord(comment)
-      if (record === null || !isDeepStrictEqual(record.settings, settings[name] ?? {}))
+      if (record === null || !isDeepStrictEqual(record.settings, settingsOfTable(settings, name)))
         await this.drop(name)
       else records.set(name, record)
     }

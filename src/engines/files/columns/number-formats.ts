@@ -4,7 +4,7 @@ import { type CellFormat, type DecimalSign, matchesInSql, padded } from './cell-
 import { isShortestDouble, isUnsafeInteger, keepsDigits } from './number-digits.ts'
 
 /** A DOUBLE keeps any number with so many digits. */
-const DOUBLE_DIGITS = 15
+export const DOUBLE_DIGITS = 15
 export const DECIMAL_DIGITS_MAX = 38
 
 /** Spaces and apostrophes that separate thousands. They cannot be mistaken for a decimal sign. */

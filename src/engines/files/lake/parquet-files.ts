@@ -196,6 +196,6 @@ export async function readingParquet<T>(
   }
 }
 
-function pathList(files: readonly SourceFile[]): string {
+export function pathList(files: readonly SourceFile[]): string {
   return `[${files.map(({ path }) => sqlPath(path)).join(', ')}]`
 }

@@ -5,6 +5,7 @@
 import { selectWithPartitions } from '../columns/partition-columns.ts'
 import { partitionColumns } from '../columns/partition-types.ts'
 import type { ReadFiles } from '../types.ts'
+import { withPeriods } from './pandas-periods.ts'
 import { createView, parquetScan, readingParquet, surveyParquet } from './parquet-files.ts'
 import { typeNotices, wideDecimalNotices } from './parquet-types.ts'
 
@@ -18,11 +19,13 @@ export const viewParquet: ReadFiles = (files, context) =>
       fileNumber === null
         ? { query: `FROM ${source}`, notices: [] }
         : await selectWithPartitions(connection, { ...survey, source, fileNumber }, partitions)
+    const periods = await withPeriods(query, survey, context)
     return {
-      ...(await createView(context, query)),
+      ...(await createView(context, periods.query)),
       rows: survey.rows,
       notices: [
         ...notices,
+        ...periods.notices,
         ...wideDecimalNotices(survey),
         ...(await typeNotices(connection, survey)),
       ],

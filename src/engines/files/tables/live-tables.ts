@@ -11,6 +11,7 @@ import type { Log } from '../../../base/log.ts'
 import { cancelledError, closedError } from '../../engine-errors.ts'
 import type { EngineFailure } from '../../duckdb/sql-error.ts'
 import type { TableReferences } from '../../duckdb/statements/table-references.ts'
+import { ALL_TABLES } from '../table-options.ts'
 import { CacheSpace } from '../cache/cache-space.ts'
 import { statOf } from './file-stat.ts'
 import { LiveTable } from './live-table.ts'
@@ -253,7 +254,7 @@ export class LiveTables {
   #warnOfIdleSettings(listed: ReadonlyMap<string, TableFiles>): void {
     const { settings, database, log } = this.#deps
     for (const table of Object.keys(settings))
-      if (!listed.has(table))
+      if (!listed.has(table) && !(table === ALL_TABLES && settings[table]?.convertText === true))
         log.warn(
           { database, table },
           `The settings of ${database}.${table} have no effect: there is no such table.`,

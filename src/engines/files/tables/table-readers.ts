@@ -25,10 +25,19 @@ const readWorkbooks: ReadFiles = async (files, context) =>
 const viewDelta: ReadFiles = async (files, context) =>
   (await import('../lake/delta-view.ts')).viewDelta(files, context)
 
+/** Adds the setting `convertText` to a reader. Its code loads only for tables that have it. */
+function converting(read: ReadFiles): ReadFiles {
+  return async (files, context) => {
+    const table = await read(files, context)
+    if (context.settings.convertText !== true) return table
+    return (await import('../conversion/convert-text.ts')).convertText(files, table, context)
+  }
+}
+
 export const READERS: Readonly<Record<TableFormat, Reader>> = {
-  text: { read: readTextFiles, append: appendTextFile, update: updateTextFiles },
-  json: { read: readJsonFiles, append: appendJsonFile, update: updateJsonFiles },
-  workbook: { read: withPartitions(readWorkbooks), append: null },
+  text: { read: converting(readTextFiles), append: appendTextFile, update: updateTextFiles },
+  json: { read: converting(readJsonFiles), append: appendJsonFile, update: updateJsonFiles },
+  workbook: { read: converting(withPartitions(readWorkbooks)), append: null },
   parquet: { read: viewParquet, append: null },
   delta: { read: viewDelta, append: null },
 }

@@ -17,6 +17,7 @@ import { cacheError, checkedPath, isCacheFull, tableError } from './table-errors
 import type { LiveTable } from './live-table.ts'
 import { isYoung, type FileStats, SETTLE_MS, settledStats } from './settled-files.ts'
 import { isReadInPlace, type TableFiles } from './table-files.ts'
+import { settingsOfTable } from './table-settings.ts'
 import { READ_RULES, type TableRecord } from '../cache/table-record.ts'
 import type { MadeTable, ReadRequest, Store } from '../cache/table-store.ts'
 
@@ -269,7 +270,7 @@ export class TableRefresher {
       table: table.name,
       format: files.format,
       files: files.files.map((file) => ({ ...file, path: checkedPath(root, file.name) })),
-      settings: settings[table.name] ?? {},
+      settings: settingsOfTable(settings, table.name),
       signal: this.#closing.signal,
       onProgress: (share) => {
         table.progress = share

@@ -2,6 +2,7 @@
 import duckdb from '@duckdb/node-bindings'
 import type { TableNotice, TableSettings } from '../../file-tables.ts'
 import { readFailure } from '../../duckdb/sql-error.ts'
+import { ALL_TABLES } from '../table-options.ts'
 import { tableError } from './table-errors.ts'
 import { tableName } from './table-files.ts'
 import type { TableRecord } from '../cache/table-record.ts'
@@ -10,7 +11,18 @@ export type SettingsByTable = Readonly<Record<string, TableSettings>>
 
 /** Normalises the keys: users write the file's name, such as `Orders`, for the table `orders`. */
 export function settingsByTable(settings: SettingsByTable): SettingsByTable {
-  return Object.fromEntries(Object.entries(settings).map(([name, of]) => [tableName(name), of]))
+  return Object.fromEntries(
+    Object.entries(settings).map(([name, of]) => [
+      name === ALL_TABLES ? name : tableName(name),
+      of,
+    ]),
+  )
+}
+
+/** Returns the settings of a table, with `convertText` of the database as its default. */
+export function settingsOfTable(settings: SettingsByTable, table: string): TableSettings {
+  const own = settings[table] ?? {}
+  return settings[ALL_TABLES]?.convertText === true ? { convertText: true, ...own } : own
 }
 
 /** Leaves out the settings that do not change a table, so that its cache outlives their change. */

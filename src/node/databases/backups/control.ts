@@ -6,6 +6,7 @@ import { method } from '../../../base/control/methods.ts'
 import { MeshError } from '../../../base/errors.ts'
 import { waitAtMost } from '../../../base/time/clock.ts'
 import { databaseName } from '../../../databases/control.ts'
+import { ALL_TABLES } from '../../../engines/files/table-options.ts'
 import type { WriteOptions } from '../../../databases/replication/backups/write-state.ts'
 import {
   type KeptState,
@@ -184,9 +185,11 @@ function placeOf(
       folder: databases,
       entry: { path: join(databases, `${name}.duckdb`), role: 'primary' },
     }
+  const { [ALL_TABLES]: all, ...named } = tables
   // The configuration file takes these, although no flag does.
   const settings: object = {
-    ...(Object.keys(tables).length > 0 && { tables }),
+    ...(Object.keys(named).length > 0 && { tables: named }),
+    ...(all !== undefined && 'convertText' in all && { convertText: all.convertText }),
     ...(strict && { strict }),
   }
   return {
