@@ -54,6 +54,17 @@ export interface TableNotice {
   readonly isDoubt?: boolean
 }
 
+/**
+ * Whether a doubt concerns a query. Periods mislead only the queries that read them.
+ * @param columns the columns that the query reads, in lower case; undefined if it may read all
+ */
+export function concernsColumns(
+  { kind, column }: Pick<TableNotice, 'kind' | 'column'>,
+  columns: ReadonlySet<string> | undefined,
+): boolean {
+  return kind !== 'periods-as-numbers' || (columns?.has(column?.toLowerCase() ?? '') ?? true)
+}
+
 export interface TableColumn {
   readonly name: string
   /** The type as DuckDB writes it. */

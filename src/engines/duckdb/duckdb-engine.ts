@@ -61,6 +61,7 @@ import { noteWrite } from './statements/quick-insert.ts'
 import { ANY } from './statements/table-uses.ts'
 import type { HeldTables } from '../files/tables/held-tables.ts'
 import type { CheckTables, LiveTables } from '../files/tables/live-tables.ts'
+import { concernsColumns } from '../file-tables.ts'
 import { isolationLevelOf, readMarks, SERIALIZABLE_MARK } from '../../sql/isolation-marks.ts'
 import { maskSecrets } from '../../sql/secrets.ts'
 import { isStaleMark, SCHEMA_VERSION_QUERY } from '../../sql/column-marks.ts'
@@ -570,7 +571,8 @@ function withWarnings(
 ): EngineResult {
   if (references === null || isDescription === true) return result
   const warnings = held?.warnings(references.read)
-  return warnings === undefined ? result : { ...result, warnings }
+  const relevant = warnings?.filter((warning) => concernsColumns(warning, references.columns)) ?? []
+  return relevant.length === 0 ? result : { ...result, warnings: relevant }
 }
 
 /** Builds the result of a started statement. Its batches end the run, however they end. */

@@ -14,6 +14,8 @@ export interface TableReferences {
   readonly file: string | null
   /** Whether the name of a table is computed while the statement runs. */
   readonly computesName: boolean
+  /** The names in references to columns, in lower case. Absent if it may read other columns. */
+  readonly columns?: ReadonlySet<string>
 }
 
 type Node = Readonly<Record<string, unknown>>
@@ -23,17 +25,24 @@ const CATALOG_FUNCTION =
 const CATALOG_TABLE =
   /^(duckdb_(tables|views|columns|constraints|indexes)|sqlite_.*|pg_(class|tables|views|attribute|attrdef|description|index|indexes|constraint|depend))$/
 const TABLE_MACRO = /^histogram(_values)?$/i
+const UNNAMED_COLUMNS = /^(STAR|POSITIONAL_REFERENCE|PIVOT|SHOW_REF|TABLE_FUNCTION)$/
 const FILE_ENDING = /^(csv|tsv|json|jsonl|ndjson|parquet|xlsx|gz|zst)$/i
 
 export class ReferenceReader {
   readonly #names = new Set<string>()
   readonly #defined = new Set<string>()
+  readonly #columns = new Set<string>()
+  /** The last parts of references to columns. One that names a table reads its whole row. */
+  readonly #lastParts = new Set<string>()
+  readonly #aliases: string[] = []
+  #readsUnnamed = false
   #readsCatalog = false
   #file: string | null = null
   #computesName = false
 
   /** Call it for each node of the tree. */
   handleNode(node: Node): void {
+    this.#handleColumns(node)
     const expressions = isMapping(node['cte_map']) ? node['cte_map']['map'] : undefined
     if (Array.isArray(expressions))
       for (const expression of expressions.filter(isMapping))
@@ -47,16 +56,35 @@ export class ReferenceReader {
   }
 
   get references(): Omit<TableReferences, 'read'> {
+    const readsRow = [...this.#names, ...this.#aliases].some((name) => this.#lastParts.has(name))
     return {
       names: [...this.#names],
       defined: this.#defined,
       readsCatalog: this.#readsCatalog,
       file: this.#file,
       computesName: this.#computesName,
+      ...(!this.#readsUnnamed && !readsRow && { columns: this.#columns }),
     }
   }
 
+  #handleColumns(node: Node): void {
+    const { type, ref_type: join, column_name_alias: renamed } = node
+    const named = node['column_names'] ?? node['using_columns']
+    if (Array.isArray(named)) {
+      for (const name of named) this.#columns.add(textOf(name).toLowerCase())
+      if (named.length > 0) this.#lastParts.add(textOf(named.at(-1)).toLowerCase())
+    }
+    // DuckDB parses the column in month.abs() as the schema of the function.
+    const isChained = type === 'FUNCTION' && !['', 'main'].includes(textOf(node['schema']))
+    this.#readsUnnamed ||=
+      UNNAMED_COLUMNS.test(textOf(type)) ||
+      join === 'NATURAL' ||
+      isChained ||
+      (Array.isArray(renamed) && renamed.length > 0)
+  }
+
   #handleTable(node: Node): void {
+    this.#aliases.push(textOf(node['alias']).toLowerCase())
     const qualified = node['qualified_name']
     const path = isMapping(qualified) && Array.isArray(qualified['path']) ? qualified['path'] : []
     const parts = path.map(textOf)

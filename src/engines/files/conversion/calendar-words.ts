@@ -6,6 +6,7 @@ const LOCALES = `en en-GB af ar az be bg bn bs ca cs cy da de de-AT el es es-MX 
   sr-Latn sv sw ta tr uk ur uz vi zh zh-TW`.split(/\s+/)
 
 const STYLES: readonly Intl.DateTimeFormatOptions[] = [
+  { dateStyle: 'full' },
   { dateStyle: 'full', timeStyle: 'short', hour12: true },
   { year: 'numeric', month: 'short', day: 'numeric', weekday: 'short' },
   { year: 'numeric', month: 'long' },

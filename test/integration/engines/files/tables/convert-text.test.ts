@@ -4,6 +4,7 @@ import type { DuckDbEngine } from '../../../../../src/engines/duckdb/duckdb-opti
 import type { TableNotice, TableSettings } from '../../../../../src/engines/file-tables.ts'
 import { ALL_TABLES } from '../../../../../src/engines/files/table-options.ts'
 import { sqlString } from '../../../../../src/sql/quoting.ts'
+import { collect, run } from '../../../../support/contracts/query-engine.ts'
 import { row, workbook } from '../../../../support/workbook.ts'
 import { DataFolder, rows } from './data-folder.ts'
 
@@ -106,5 +107,23 @@ describe('convertText', () => {
     ])
     expect(await rows(engine, 'FROM b')).toEqual([PERIODS.map(([, ordinal]) => BigInt(ordinal))])
     expect((await notices()).at(-1)).toMatchObject({ kind: 'periods-as-numbers', isDoubt: true })
+    const warnsOfMonths = async (sql: string): Promise<boolean> => {
+      const result = await run(engine, sql)
+      await collect(result)
+      return result.warnings?.some(({ column }) => column === 'M') === true
+    }
+    for (const sql of ['SELECT count(*) FROM b', 'SELECT x.d + 1 FROM b x'])
+      expect.soft(await warnsOfMonths(sql), sql).toBe(false)
+    for (const sql of [
+      'FROM b',
+      'SELECT max(m) FROM b',
+      'SELECT m.abs() FROM b',
+      'SELECT x FROM b x',
+      'SELECT #3 FROM b',
+      'SELECT k FROM b x(i, j, k)',
+      'SELECT 1 FROM b JOIN b x USING (m)',
+      'SELECT 1 FROM b NATURAL JOIN b x',
+    ])
+      expect.soft(await warnsOfMonths(sql), sql).toBe(true)
   })
 })
