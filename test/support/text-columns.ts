@@ -27,7 +27,7 @@ export function localColumns(locale: string): string[][] {
   return [
     dates(locale, { dateStyle: 'long' }),
     dates(locale, { dateStyle: 'full' }),
-    dates(locale, { dateStyle: 'medium', timeStyle: 'short' }, 5),
+    dates(locale, { dateStyle: 'medium', timeStyle: 'short' }, 7, 120),
     dates(locale, { month: 'long', year: 'numeric' }),
     dates(locale, { timeStyle: 'short', hour12: true }, 0.55),
     numbers(locale, { style: 'currency', currency: 'EUR' }),

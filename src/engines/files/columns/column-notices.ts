@@ -209,10 +209,12 @@ export function textNotices(column: string, facts: ColumnFacts): TableNotice[] {
     kind: 'kept-as-text',
     reason: 'no one format of numbers, dates or times fits all its cells',
   }
+  const { misfit } = facts.examples
+  const where = misfit === null || kind.isDoubt === true ? '' : ` See "${misfit}".`
   return [
     about(column, {
       ...kind,
-      message: `Column ${column} stays text: ${reason}.`,
+      message: `Column ${column} stays text: ${reason}.${where}`,
       nextStep: `Correct the cells, or set types.${column} of the table: VARCHAR keeps the text.`,
     }),
   ]

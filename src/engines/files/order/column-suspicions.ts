@@ -2,7 +2,7 @@
 import duckdb from '@duckdb/node-bindings'
 import { sqlIdentifier } from '../../../sql/quoting.ts'
 import { strings } from '../../duckdb/raw-database.ts'
-import type { TableColumn, TableNotice, TableSettings } from '../../file-tables.ts'
+import type { TableColumn, TableNotice } from '../../file-tables.ts'
 import type { TableRecord } from '../cache/table-record.ts'
 import { configuredType } from '../columns/typed-columns.ts'
 import { columnShapes, leavesOf } from '../json/json-types.ts'
@@ -22,6 +22,8 @@ export interface JudgedLeaf {
 export const ORDER_KINDS: readonly string[] = ['stray-text', 'dates-as-text', 'stored-as-text']
 /** These doubts already say why a column is text, and every query gets them. */
 const OPEN_READING = /^(?:ambiguous|mixed)-/
+/** These notices name a cell because of which a column is text. */
+const CAUSE = /^(?:stray-text|kept-as-text|stored-as-text|not-converted)$/
 const VALUES_MAX = 256
 const SHAPES_MAX = 2048
 const CHARS_MAX = 100
@@ -83,10 +85,11 @@ async function judgeTexts(connection: duckdb.Connection, texts: string): Promise
 export function orderNotices(
   column: string,
   { label, suspicion }: JudgedLeaf,
-  settings: TableSettings,
+  { settings, notices }: TableRecord,
 ): TableNotice[] {
   if (suspicion === null || suspicion.misplaced === null) return []
   const { hasDates, misplaced } = suspicion
+  const cause = notices.findLast((notice) => notice.column === label && CAUSE.test(notice.kind))
   const remedy =
     settings.convertText === true
       ? `Set ${hasDates ? 'dateFormat or ' : ''}types.${column} of the table`
@@ -94,11 +97,11 @@ export function orderNotices(
   return [
     {
       kind: hasDates ? 'dates-as-text' : 'stray-text',
-      message: `Column ${label} seems to hold ${hasDates ? 'dates or times' : 'quantities'}, but sorts as text: "${misplaced.join('" comes before "')}".`,
+      message: `Column ${label} seems to hold ${hasDates ? 'dates or times' : 'quantities'}, but sorts as text: "${misplaced.join('" comes before "')}".${cause === undefined ? '' : ` ${cause.message}`}`,
       nextStep: `${remedy}, correct the cells, or cast the column in the query. To keep the text, set types.${column} to ${label === column ? 'VARCHAR' : 'JSON'}.`,
       isDoubt: true,
-      file: null,
-      line: null,
+      file: cause?.file ?? null,
+      line: cause?.line ?? null,
       column,
     },
   ]

@@ -75,10 +75,7 @@ export class OrderDoubts {
         if (misplaced === null) continue
         said.add(`${name}.${label}`)
         const leaf = { label, suspicion: { ...suspicion, misplaced } }
-        notices.set(name, [
-          ...(notices.get(name) ?? []),
-          ...orderNotices(column, leaf, record.settings),
-        ])
+        notices.set(name, [...(notices.get(name) ?? []), ...orderNotices(column, leaf, record)])
       }
     }
     return notices
@@ -111,24 +108,13 @@ export async function withOrderNotices(
   table: TableState,
   connected: Connected,
 ): Promise<TableNotice[]> {
-  const all = [...notices]
+  const doubts: TableNotice[] = []
   for (const column of table.record.columns)
     for (const leaf of await judge(table, column, connected))
-      for (const doubt of orderNotices(column.name, leaf, table.record.settings)) {
-        const plain = all.find(
-          ({ kind, column: name, isDoubt }) =>
-            name === column.name && isDoubt !== true && ORDER_KINDS.includes(kind),
-        )
-        if (plain === undefined) all.push(doubt)
-        else
-          all[all.indexOf(plain)] = {
-            ...doubt,
-            file: plain.file,
-            line: plain.line,
-            message: `${plain.message} ${doubt.message}`,
-          }
-      }
-  return all
+      doubts.push(...orderNotices(column.name, leaf, table.record))
+  const isReplaced = ({ kind, column }: TableNotice): boolean =>
+    ORDER_KINDS.includes(kind) && doubts.some((doubt) => doubt.column === column)
+  return [...notices.filter((notice) => !isReplaced(notice)), ...doubts]
 }
 
 async function judge(

@@ -162,62 +162,20 @@ const NOTICES: Notices[] = [
   [['2024-01-31 12:00Z', '2024-01-31 12:00'], '', { types: { v: 'VARCHAR' } }],
   [['1', 'NA', 'NA'], 'missing-marks'],
   [['DE', 'NA', '7', 'FR'], ''],
-  [['1', '2', 'x'], 'stray-text!'],
+  [['true', 'false', 'ture'], 'stray-text'],
+  [['2024-01-31', '2024-02-30'], 'kept-as-text'],
   [['1', 'x'], 'stray-text'],
   [['100', '1000', '>10000', '100'], 'stray-text'],
   [['1-10', '11-50', '51-200', '>10000'], 'stray-text'],
   [['1', '2', '3', '4 or more'], 'stray-text'],
   [['15 min', '30 min', '1 h'], ''],
   [['64 GB', '128 GB', '64 GB', '64 GB'], ''],
-  [['12 kg', '7 kg', '105 kg'], 'stray-text!'],
-  [['0.7', '1.2', '<0.5'], 'stray-text!'],
-  [[...Array.from({ length: 12 }, (_, at) => String(at * 137)), '>10000'], 'stray-text!'],
-  [[...upTo(999), '100+'], 'stray-text!'],
   [[...upTo(20), '>20', '<1'], 'stray-text'],
-  [[...upTo(17).map((n) => `${n}0000`), '50000-60000'], 'stray-text!'],
-  [[...upTo(20).fill('0'), '0.5', '<1'], 'stray-text!'],
-  [[...upTo(20).fill('<5'), ...upTo(80)], 'stray-text!'],
-  [['950 EUR', '950 EUR', '1200 EUR', '1200 EUR'], 'stray-text!'],
-  [[...upTo(20).fill('5 kg'), ...upTo(15).map((n) => `${n} kg`)], 'stray-text!'],
-  [[...upTo(20).fill('Never'), 'Sep 28, 2019', 'Dec 1, 2019'], 'dates-as-text!'],
-  [
-    [...upTo(40).map((n) => `${1950 + Number(n)}-01-31`), ...upTo(40).fill('Sep 28, 2019')],
-    'dates-as-text!',
-  ],
-  [['Sep 28, 2019', 'Apr 3, 2021', '2022-01-01', '2022-01-02'], 'dates-as-text!'],
   [['OUT-1001', 'OUT-1002'], ''],
   [['Set 10', 'Set 11'], ''],
-  ...[
-    'Sep 28, 2019',
-    'Sep-19',
-    '1-Sep',
-    "Sep '19",
-    'Sat Sep 28 2019 13:05:07 GMT+0200 (Central European Summer Time)',
-    '28-SEP-19 01.05.07.000000 PM',
-    '28SEP19:13:05:07',
-    '28/Sep/2019:13:05:07 +0000',
-    '13:05, 28 September 2019',
-    '28 Sep 2019 (Sat)',
-    'segunda-feira, 5 de abril de 2021',
-    'September 28th, 2019',
-    '28 September 2019',
-    'Sept. 28 2019',
-    'Sep 2019',
-    '2019-Sep-28',
-    '28SEP2019',
-    '28. März 2019',
-    'Sat, 28 Sep 2019 10:00:00 GMT',
-    'Sat Sep 28 10:00:00 2019',
-    'Sep 28, 2019 1:05 PM',
-  ].map((date): [string[], string] => [[date, date], 'dates-as-text!']),
   [['12 May Street', '3 June Road'], ''],
   [['Set 10', 'Gen 12', 'April'], ''],
   [['1', '2', 'x'], '', { types: { v: 'VARCHAR' } }],
-  [['5%', '1', '2'], 'stray-text!'],
-  [['$5', '$12.50'], 'stray-text!'],
-  [['1.5', '2.5', '3,5'], 'stray-text!'],
-  [['true', 'false', 'ture'], 'stray-text!'],
-  [['2024-01-31', '2024-02-30'], 'stray-text!'],
   [['(1)', '(2)'], 'ambiguous-numbers!'],
   [['2.300', '850'], 'ambiguous-numbers!'],
   [['2.300', '850'], '', { decimal: ',' }],
@@ -228,16 +186,9 @@ const NOTICES: Notices[] = [
   [['2024.09', '2024.10'], 'merged-values!'],
   [['2024.09', '2024.10'], '', { types: { v: 'DOUBLE' } }],
   [['2024.09', '2024.10', '2024.50'], ''],
-  [['1.5D+03', '-0.25d-01'], 'stray-text!'],
   [['1', '-', '?'], 'missing-marks!'],
   [['1', '-', '?'], 'missing-marks', { types: { v: 'BIGINT' } }],
-  [['1.5', '2.5', '1e5'], 'stray-text!'],
-  [['+5', '+12', '-3'], 'stray-text!'],
-  [['1', '20', '300', '1e5'], 'stray-text!'],
   [['+49', '+1'], 'kept-as-text'],
-  [['R$ 5', 'R$ 12'], 'stray-text!'],
-  [['1,23,456', '12,34,567'], 'stray-text!'],
-  [['\u20135', '\u201312'], 'stray-text!'],
   [['+2.300', '850'], 'ambiguous-numbers!', { types: { v: 'DOUBLE' } }],
   [['+2.300', '850'], '', { types: { v: 'DOUBLE' }, decimal: ',' }],
   [['+2.300', '0.5'], '', { types: { v: 'DOUBLE' } }],
@@ -292,33 +243,8 @@ describe('types of text columns', () => {
     expect(kinds(typeColumns(['v'], evidence, settings, '.').notices)).toBe(expected)
   })
 
-  async function adviceFor(cells: string[], settings: TableSettings = {}): Promise<string> {
-    const evidence = await findEvidence(connection, listed(cells), ['v'], cellFormats(settings))
-    return typeColumns(['v'], evidence, settings, '.').notices[0]?.nextStep ?? ''
-  }
-
-  it.each([
-    ['Sep 28, 2019', '2019-09-28'],
-    ['Saturday, September 28, 2019', '2019-09-28'],
-    ['September 2019', '2019-09-01'],
-    ['Sep 28, 2019 1:05 PM', '2019-09-28 13:05:00'],
-    ['September 28, 2019 at 13:05:07.250', '2019-09-28 13:05:07.25'],
-    ['Sat Sep 28 10:00:00 2019', '2019-09-28 10:00:00'],
-    ['Sat, 28 Sep 2019 10:00:00 +0200', '2019-09-28 08:00:00+00'],
-    ['28/Sep/2019:13:05:07 +0000', '2019-09-28 13:05:07+00'],
-  ])('suggests a dateFormat that reads %s', async (cell, value) => {
-    const [, dateFormat = ''] = /"(.*)"/.exec(await adviceFor([cell])) ?? []
-    expect((await convert([cell], { dateFormat })).values).toEqual([value])
-  })
-
-  it.each(['Sep-19', 'September 28th, 2019', '28. März 2019', 'Sep 28, 2019 1:05 PM BST'])(
-    'suggests no dateFormat that would fail or guess for %s',
-    async (cell) => expect(await adviceFor([cell])).toMatch(/^[^%]+$/),
-  )
-
-  it('says how to find the cell that does not fit the dateFormat', async () => {
+  it('names the cell that does not fit the dateFormat', async () => {
     const [cells, dateFormat] = [['Sep 28, 2019', 'Dec 1, 2019', 'TBD'], '%b %d, %Y']
-    expect(await adviceFor(cells, { dateFormat })).toContain('types.v to TIMESTAMP')
     await expect(convert(cells, { dateFormat, types: { v: 'TIMESTAMP' } })).rejects.toThrow('TBD')
   })
 

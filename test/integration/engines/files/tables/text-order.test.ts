@@ -64,6 +64,60 @@ describe('the rule', () => {
     expect(all.filter((values) => !isDoubted(values)).map(([, value]) => value)).toEqual([])
   })
 
+  it('doubts numbers and dates among stray cells', () => {
+    const upTo = (length: number): string[] => Array.from({ length }, (_, at) => String(at + 1))
+    const columns = [
+      ['1', '2', 'x'],
+      ['12 kg', '7 kg', '105 kg'],
+      ['0.7', '1.2', '<0.5'],
+      [...Array.from({ length: 12 }, (_, at) => String(at * 137)), '>10000'],
+      [...upTo(999), '100+'],
+      [...upTo(17).map((n) => `${n}0000`), '50000-60000'],
+      [...upTo(20).fill('0'), '0.5', '<1'],
+      [...upTo(20).fill('<5'), ...upTo(80)],
+      ['950 EUR', '950 EUR', '1200 EUR', '1200 EUR'],
+      [...upTo(20).fill('5 kg'), ...upTo(15).map((n) => `${n} kg`)],
+      [...upTo(20).fill('Never'), 'Sep 28, 2019', 'Dec 1, 2019'],
+      ['Sep 28, 2019', 'Apr 3, 2021', '2022-01-01', '2022-01-02'],
+      ['5%', '1', '2'],
+      ['$5', '$12.50'],
+      ['1.5D+03', '-0.25d-01'],
+      ['1.5', '2.5', '1e5'],
+      ['+5', '+12', '-3'],
+      ['1', '20', '300', '1e5'],
+      ['R$ 5', 'R$ 12'],
+      ['\u20135', '\u201312'],
+    ]
+    expect(columns.filter((values) => !isDoubted(values))).toEqual([])
+  })
+
+  it('knows a single date by the name of its month', () => {
+    const dates = [
+      'Sep 28, 2019',
+      'Sep-19',
+      '1-Sep',
+      "Sep '19",
+      'Sat Sep 28 2019 13:05:07 GMT+0200 (Central European Summer Time)',
+      '28-SEP-19 01.05.07.000000 PM',
+      '28SEP19:13:05:07',
+      '28/Sep/2019:13:05:07 +0000',
+      '13:05, 28 September 2019',
+      '28 Sep 2019 (Sat)',
+      'segunda-feira, 5 de abril de 2021',
+      'September 28th, 2019',
+      '28 September 2019',
+      'Sept. 28 2019',
+      'Sep 2019',
+      '2019-Sep-28',
+      '28SEP2019',
+      '28. März 2019',
+      'Sat, 28 Sep 2019 10:00:00 GMT',
+      'Sat Sep 28 10:00:00 2019',
+      'Sep 28, 2019 1:05 PM',
+    ]
+    expect(dates.filter((date) => suspect(new Map([[date, 1]]))?.hasDates !== true)).toEqual([])
+  })
+
   it('clears names, addresses, identifiers and measures that are in order', () => {
     expect(SORTABLE.filter(isDoubted).map(([, value]) => value)).toEqual([])
   })
