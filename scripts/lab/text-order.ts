@@ -69,7 +69,7 @@ function summarize(build: string, answers: Answers): void {
 function isRight(sql: string, values: readonly string[]): boolean {
   if (!sql.includes('ORDER BY')) return true
   const keys = values.map((text) =>
-    /^\w{3} \d+ \d{4}$/.test(text) ? Date.parse(text) : Number(text),
+    /^\w{3} \d+ \d{4}$/.test(text) ? Date.parse(text) : Number(text.replace(/[,<+]| to .*/g, '')),
   )
   return keys.some(Number.isNaN) || keys.every((key, at) => key >= (keys[at - 1] ?? key))
 }

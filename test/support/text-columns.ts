@@ -126,6 +126,7 @@ export const SORTABLE: readonly string[][] = [
   series((at) => `${10 + at} kg`),
   series((at) => padded(at * 21, 3)),
   series((at) => `${padded(at * 21, 3)}-45-${1900 + at * 50}`),
+  series((at) => `${at * 3}-${(at * 37) % 130}`, 120),
   ['0-9', '10-19', '20-29', '30+'],
   ['1', '2', '3', '4 or more'],
   ['1st', '2nd', '3rd'],

@@ -41,6 +41,8 @@ export interface LeafEvidence extends Pick<Leaf, 'path' | 'column' | 'label'> {
   readonly isNumber: boolean
 }
 
+export const QUOTED_NUMBERS = 'the file has numbers in quotes there.'
+
 export interface SettledTypes {
   readonly leaves: readonly LeafEvidence[]
   readonly notices: readonly TableNotice[]
@@ -129,7 +131,7 @@ export function typeLeaf(
   }
   const { columns, notices } = typeColumns([label], [evidence], own, '.')
   const isQuoted = type === null && evidence?.formats?.includes('any number') === true
-  const reason = `Column ${label} stays text: the file has numbers in quotes there.`
+  const reason = `Column ${label} stays text: ${QUOTED_NUMBERS}`
   const quoted = { kind: 'kept-as-text', message: reason, isDoubt: false }
   return {
     ...(columns[0] as TypedColumn),

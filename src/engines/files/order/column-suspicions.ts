@@ -27,8 +27,6 @@ const CAUSE = /^(?:stray-text|kept-as-text|stored-as-text|not-converted)$/
 const VALUES_MAX = 256
 const SHAPES_MAX = 2048
 const CHARS_MAX = 100
-/** A query may need little of a table that is read in place, so the rule must not scan it all. */
-const IN_PLACE_ROWS = 8192
 
 /** Whether a column has text that neither a setting nor another doubt accounts for. */
 export function isOpenText({ name, type }: TableColumn, record: TableRecord): boolean {
@@ -43,10 +41,8 @@ export async function judgeColumn(
   connection: duckdb.Connection,
   table: string,
   { name, type }: TableColumn,
-  isInPlace: boolean,
 ): Promise<JudgedLeaf[]> {
-  const limit = isInPlace ? `LIMIT ${IN_PLACE_ROWS}` : ''
-  const source = `(SELECT ${sqlIdentifier(name)} FROM main.${sqlIdentifier(table)} ${limit})`
+  const source = `(SELECT ${sqlIdentifier(name)} FROM main.${sqlIdentifier(table)})`
   const leaves =
     type === 'VARCHAR'
       ? [{ name, type, source, label: name }]
@@ -60,7 +56,7 @@ export async function judgeColumn(
   return judged
 }
 
-/** Of many different values, it picks some by their hash, so that the order of rows has no say. */
+/** Picks some of many different values by their hash, so that the order of rows has no effect. */
 async function judgeTexts(connection: duckdb.Connection, texts: string): Promise<Suspicion | null> {
   const query = async (sql: string): Promise<string[][]> =>
     await strings(await duckdb.query(connection, sql))

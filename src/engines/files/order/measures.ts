@@ -22,7 +22,7 @@ const LABEL = /^\d+(?: ?[-:)_] ?|\. ?)\p{L}{3,}\D*$/u
 /** These words make a quantity of what would pass for a label or an address. */
 const PERIOD = /\b(?:year|quarter|month|week|day|hour|minute)s?\b/i
 const YEAR = /^(?:1[3-9]|2[015])\d\d$/
-const CLOCK = /\d:\d\d(?!\d)/
+const CLOCK = /\d:\d\d(?!\d)|\d \d\d?\.\d\d\.\d\d/
 const DATE_IN_DIGITS = /^\d\d?([-./]) ?\d\d?\1 ?\d\d(?!\d)|^\d\d?\/\d\d?$/
 const NUMBER = /(?:\d+|(?<![\p{L}\d])(?=\.\d))(?:[.,]\d+|[ '’]\d{3}(?!\d))*(?:[ed][-+]?\d+$)?/giu
 /** Abbreviations of currencies that have no sign of their own. */
@@ -93,6 +93,7 @@ function readQuantity(text: string): Measure | null {
   const numbers = text.match(NUMBER) ?? []
   const [prefix = '', ...units] = text.split(NUMBER)
   const words = [prefix, ...units].join(' ').match(WORD) ?? []
+  const signs = text.match(/[%‰]/g) ?? []
   if (numbers.length > 4 || words.length > numbers.length + 3) return null
   const isMoney = [prefix, ...units].some(
     (part) =>
@@ -117,7 +118,11 @@ function readQuantity(text: string): Measure | null {
   }
   // The words of an open class, such as `65 and over`, are no unit.
   const isOpenClass = /^\d+ (?:or|and) \p{L}+$/u.test(text)
-  return { isDate: false, words: isOpenClass ? [] : words, keys: [key('.'), key(',')] }
+  return {
+    isDate: false,
+    words: isOpenClass ? [] : [...words, ...signs],
+    keys: [key('.'), key(',')],
+  }
 }
 
 /** @param usual the decimal sign of a number that does not show its own */

@@ -7,6 +7,7 @@ import type { StatementClassifier } from '../../duckdb/statements/classifier.ts'
 import type { NamedRequest } from '../../duckdb/statements/open-statement.ts'
 import type { TableColumn, TableNotice } from '../../file-tables.ts'
 import type { TableRecord } from '../cache/table-record.ts'
+import { QUOTED_NUMBERS } from '../json/json-columns.ts'
 import {
   type Connected,
   isOpenText,
@@ -21,6 +22,7 @@ import { misplacedBeside } from './text-order.ts'
 export interface TableState {
   readonly name: string
   readonly record: TableRecord
+  /** Parquet and Delta are not judged, because reading them again would slow a first query. */
   readonly isInPlace: boolean
   /** Whether the connection surely sees the rows of `record`, and no later ones. */
   readonly isSeen: () => boolean
@@ -85,8 +87,9 @@ export class OrderDoubts {
     { written: sql, inspection: { outline } }: NamedRequest,
     tables: readonly TableState[],
   ): Promise<Ordering[]> {
-    const hasText = tables.some(({ record }) =>
-      record.columns.some(({ type }) => type.includes('VARCHAR')),
+    const hasText = tables.some(
+      ({ record, isInPlace }) =>
+        !isInPlace && record.columns.some(({ type }) => type.includes('VARCHAR')),
     )
     if (!hasText || this.#unordered.get(outline) === true) return []
     const statements = this.#trees.get(sql) ?? (await this.#parser.tree(sql))
@@ -109,7 +112,11 @@ export async function withOrderNotices(
   connected: Connected,
 ): Promise<TableNotice[]> {
   const doubts: TableNotice[] = []
-  for (const column of table.record.columns)
+  // JSON has identifiers in quotes on purpose. Their notice must not fail a strict import.
+  const quoted = notices
+    .filter(({ message }) => message.endsWith(QUOTED_NUMBERS))
+    .map(({ column }) => column)
+  for (const column of table.record.columns.filter(({ name }) => !quoted.includes(name)))
     for (const leaf of await judge(table, column, connected))
       doubts.push(...orderNotices(column.name, leaf, table.record))
   const isReplaced = ({ kind, column }: TableNotice): boolean =>
@@ -122,12 +129,12 @@ async function judge(
   column: TableColumn,
   connected: Connected,
 ): Promise<readonly JudgedLeaf[]> {
-  if (!isOpenText(column, record)) return []
+  if (isInPlace || !isOpenText(column, record)) return []
   const known = judgements.get(record) ?? new Map<string, readonly JudgedLeaf[]>()
   judgements.set(record, known)
   const leaves =
     (isSeen() ? known.get(column.name) : undefined) ??
-    (await connected((connection) => judgeColumn(connection, name, column, isInPlace)))
+    (await connected((connection) => judgeColumn(connection, name, column)))
   if (isSeen()) known.set(column.name, leaves)
   return leaves
 }

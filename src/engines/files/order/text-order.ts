@@ -17,6 +17,7 @@ export interface Suspicion {
 /** Units and months repeat. Streets and titles have more different words than this. */
 const UNITS_MAX = 24
 const DATE_WORDS_MAX = 80
+const RANGES_MAX = 64
 const EXAMPLES = 16
 
 /**
@@ -72,8 +73,13 @@ function areCodes(values: readonly string[]): boolean {
   const length = numbers[0]?.length ?? 0
   if (length >= 4 && numbers.every((text) => text.length === length))
     if (values.some((text) => /^(?:0\d{3,}|[A-Z]+-?\d{4,})$/.test(text))) return true
+  // Pairs such as `12-340` are keys if there are too many of them for ranges or months.
+  const pairs = values.filter((text) => /^\d+-\d+$/.test(text) && !/\b(?:0?\d|1[0-2])\b/.test(text))
+  if (pairs.length > RANGES_MAX) return true
   const places = values.map((text) => /^(\d{4,}) (\p{Lu}\D+)$/u.exec(text) ?? [])
-  const names = new Set(places.map(([, , name = '']) => name)).difference(CURRENCY_CODES)
+  const names = new Set(
+    places.map(([, , name = '']) => name).filter((name) => !CURRENCY_CODES.has(name)),
+  )
   const hasOneLength = new Set(places.map(([, code]) => code?.length)).size === 1
   if (hasOneLength && names.size > 2 && !values.every((text) => /^(?:19|20)\d\d /.test(text)))
     return true

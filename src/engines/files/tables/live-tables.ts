@@ -278,11 +278,11 @@ export class LiveTables {
   async #report(table: LiveTable): Promise<TableReport> {
     const report = table.report()
     const { name, record, files } = table
-    if (record === null || report.state !== 'ready' || isReadInPlace(files?.format)) return report
+    if (record === null || report.state !== 'ready') return report
     const isSeen = (): boolean => table.record === record && table.refreshing === null
     const { signal } = this.#closing
     try {
-      const state = { name, record, isInPlace: false, isSeen }
+      const state = { name, record, isInPlace: isReadInPlace(files?.format), isSeen }
       const notices = await withOrderNotices(report.notices, state, (work) =>
         this.#deps.store.read(signal, work),
       )

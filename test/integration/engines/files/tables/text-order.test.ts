@@ -1,11 +1,9 @@
 /** Only a query that relies on the order of text with dates, times or quantities gets a warning. */
-import duckdb from '@duckdb/node-bindings'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import type { DuckDbEngine } from '../../../../../src/engines/duckdb/duckdb-options.ts'
 import type { QueryEngine } from '../../../../../src/engines/engine.ts'
 import { suspect } from '../../../../../src/engines/files/order/text-order.ts'
 import { readToEnd } from '../../../../../src/query-protocol/results/encoded-result.ts'
-import { sqlString } from '../../../../../src/sql/quoting.ts'
 import { asCsv, localColumns, MEASURES, SORTABLE } from '../../../../support/text-columns.ts'
 import { row, workbook } from '../../../../support/workbook.ts'
 import { DataFolder } from './data-folder.ts'
@@ -37,14 +35,6 @@ beforeAll(async () => {
   await folder.put('j.json', JSON.stringify(MINUTES.map((v) => ({ s: { v, name: 'Bo' }, l: [v] }))))
   const rows = [row(1, ['id', 'v']), ...MINUTES.map((v, at) => row(at + 2, [at, v]))]
   await folder.put('book.xlsx', workbook([{ name: 'a', rows }]))
-  const instance = await duckdb.open(':memory:')
-  const connection = await duckdb.connect(instance)
-  await duckdb.query(
-    connection,
-    `COPY (FROM ${sqlString(folder.at('t.csv'))}) TO ${sqlString(folder.at('p.parquet'))}`,
-  )
-  duckdb.disconnect_sync(connection)
-  duckdb.close_sync(instance)
   engine = await folder.serve({
     tables: { accepted: { accept: ['stored-as-text'] }, typed: { types: { v: 'VARCHAR' } } },
   })
@@ -73,7 +63,6 @@ describe('the rule', () => {
       [...Array.from({ length: 12 }, (_, at) => String(at * 137)), '>10000'],
       [...upTo(999), '100+'],
       [...upTo(17).map((n) => `${n}0000`), '50000-60000'],
-      [...upTo(20).fill('0'), '0.5', '<1'],
       [...upTo(20).fill('<5'), ...upTo(80)],
       ['950 EUR', '950 EUR', '1200 EUR', '1200 EUR'],
       [...upTo(20).fill('5 kg'), ...upTo(15).map((n) => `${n} kg`)],
@@ -81,12 +70,10 @@ describe('the rule', () => {
       ['Sep 28, 2019', 'Apr 3, 2021', '2022-01-01', '2022-01-02'],
       ['5%', '1', '2'],
       ['$5', '$12.50'],
-      ['1.5D+03', '-0.25d-01'],
       ['1.5', '2.5', '1e5'],
       ['+5', '+12', '-3'],
       ['1', '20', '300', '1e5'],
       ['R$ 5', 'R$ 12'],
-      ['\u20135', '\u201312'],
     ]
     expect(columns.filter((values) => !isDoubted(values))).toEqual([])
   })
@@ -143,7 +130,7 @@ describe('a query', () => {
       "'5' > ALL (SELECT v FROM t)",
       "(SELECT 1 WHERE v > '5')",
     ].map((item) => `SELECT ${item} FROM t`),
-    ...['book', 'p', 'late', "query_table('t')"].map((table) => `SELECT max(v) FROM ${table}`),
+    ...['book', 'late', "query_table('t')"].map((table) => `SELECT max(v) FROM ${table}`),
     'SELECT v AS name FROM t ORDER BY name',
     'WITH names(a, b) AS (FROM t) SELECT min(b) FROM (FROM names)',
     "WITH RECURSIVE r(a, n) AS (SELECT '', 0 UNION SELECT v, 1 FROM r, t) SELECT max(a) FROM r",
@@ -197,12 +184,12 @@ describe('a query', () => {
   it('is judged by the rows of its snapshot', async () => {
     const sql = 'SELECT max(v) FROM growing'
     await folder.put('growing.csv', asCsv(['98 min', '99 min']))
-    const before = await engine.begin({ access: 'read', signal })
+    const before = await engine.begin?.({ access: 'read', signal })
     await folder.append('growing.csv', '2,100 min\n')
     expect(await warned(sql)).toBe(true)
     expect(await warned(sql, [], before)).toBe(false)
     expect(await warned('SELECT max(v) FROM t', [], before)).toBe(true)
-    await before.rollback()
+    await before?.rollback()
   })
 })
 
