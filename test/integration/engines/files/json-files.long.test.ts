@@ -288,15 +288,6 @@ describe('JSON files', () => {
     },
   )
 
-  it.each([
-    [5, false],
-    [500, true],
-  ])('doubts a bound among %d different numbers: %s', async (count, hasDoubt) => {
-    const records = [...Array(count).keys(), `>${count}`].map((a) => ({ a }))
-    const { table } = await read({ 'a.json': JSON.stringify(records) })
-    expect(table.notices.some(({ isDoubt }) => isDoubt)).toBe(hasDoubt)
-  })
-
   it('reports texts among numbers', async () => {
     const { table } = await read({ 'a.json': '[{"a":1},{"a":"soon"},{"a":2.5}]' })
     expect(table.notices).toMatchObject([{ kind: 'stray-text', column: 'a' }])

@@ -33,6 +33,7 @@ beforeAll(async () => {
   await folder.put('late.csv', asCsv([...Array(9000).keys(), -991].map((at) => `${at + 1000} m`)))
   for (const name of ['accepted', 'typed']) await folder.put(`${name}.csv`, asCsv(MINUTES))
   await folder.put('j.json', JSON.stringify(MINUTES.map((v) => ({ s: { v, name: 'Bo' }, l: [v] }))))
+  await folder.put('mixed.json', JSON.stringify([9, 10, '>10'].map((v) => ({ v }))))
   const rows = [row(1, ['id', 'v']), ...MINUTES.map((v, at) => row(at + 2, [at, v]))]
   await folder.put('book.xlsx', workbook([{ name: 'a', rows }]))
   engine = await folder.serve({
@@ -130,7 +131,7 @@ describe('a query', () => {
       "'5' > ALL (SELECT v FROM t)",
       "(SELECT 1 WHERE v > '5')",
     ].map((item) => `SELECT ${item} FROM t`),
-    ...['book', 'late', "query_table('t')"].map((table) => `SELECT max(v) FROM ${table}`),
+    ...['book', 'mixed', 'late', "query_table('t')"].map((table) => `SELECT max(v) FROM ${table}`),
     'SELECT v AS name FROM t ORDER BY name',
     'WITH names(a, b) AS (FROM t) SELECT min(b) FROM (FROM names)',
     "WITH RECURSIVE r(a, n) AS (SELECT '', 0 UNION SELECT v, 1 FROM r, t) SELECT max(a) FROM r",
