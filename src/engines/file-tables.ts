@@ -26,6 +26,11 @@ export interface TableSettings {
   readonly rowNames?: boolean
   /** DuckDB types by column name. */
   readonly types?: Readonly<Record<string, string>>
+  /**
+   * Whether texts such as `Sep 28, 2019` or `12 %` become dates, times and numbers. Default:
+   * `convertText` of the database.
+   */
+  readonly convertText?: boolean
   /** Kinds of notices that are no doubts for this table, such as `line-too-long`. */
   readonly accept?: readonly string[]
   /** Whether a doubt about this table fails its queries. Default: `strict` of the database. */
@@ -47,6 +52,17 @@ export interface TableNotice {
    * Queries of the table then get a warning. Absent or false: the notice only informs.
    */
   readonly isDoubt?: boolean
+}
+
+/**
+ * Whether a doubt concerns a query. Periods mislead only the queries that read them.
+ * @param columns the columns that the query reads, in lower case; undefined if it may read all
+ */
+export function concernsColumns(
+  { kind, column }: Pick<TableNotice, 'kind' | 'column'>,
+  columns: ReadonlySet<string> | undefined,
+): boolean {
+  return kind !== 'periods-as-numbers' || (columns?.has(column?.toLowerCase() ?? '') ?? true)
 }
 
 export interface TableColumn {
