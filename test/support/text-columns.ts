@@ -127,6 +127,7 @@ export const SORTABLE: readonly string[][] = [
   series((at) => padded(at * 21, 3)),
   series((at) => `${padded(at * 21, 3)}-45-${1900 + at * 50}`),
   series((at) => `${at * 3}-${(at * 37) % 130}`, 120),
+  ['+491422', '+49143', '0385', '6E5', '9E0'],
   ['0-9', '10-19', '20-29', '30+'],
   ['1', '2', '3', '4 or more'],
   ['1st', '2nd', '3rd'],

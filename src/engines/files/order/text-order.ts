@@ -69,6 +69,8 @@ function areBareNames(values: readonly string[]): boolean {
 
 /** Recognises postal codes and serial numbers by their one length, and seats such as `12A`. */
 function areCodes(values: readonly string[]): boolean {
+  // Dialling codes and article numbers such as `1E5` have no ordinary number among them.
+  if (values.every((text) => /^(?:[0+]\d+|\d+E\d+)$/.test(text))) return true
   const numbers = values.filter((text) => /^\d+$/.test(text))
   const length = numbers[0]?.length ?? 0
   if (length >= 4 && numbers.every((text) => text.length === length))
