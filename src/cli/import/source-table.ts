@@ -6,8 +6,10 @@ import { type Closers, openPlane, type Stoppable } from '../../base/closers.ts'
 import { errorMessage, MeshError } from '../../base/errors.ts'
 import { silentLog } from '../../base/log.ts'
 import { grantedMemoryBytes } from '../../base/process/granted-memory.ts'
-import type { TableColumn, TableSettings } from '../../engines/file-tables.ts'
+import type { TableColumn, TableNotice, TableSettings } from '../../engines/file-tables.ts'
 import { openDataFiles } from '../../engines/files/tables/open-data-files.ts'
+import { STRAY_CELLS } from '../../engines/files/columns/column-notices.ts'
+import { ORDER_KINDS } from '../../engines/files/order/column-suspicions.ts'
 import { whereSettingsGo } from '../../engines/files/tables/table-doubts.ts'
 import type { QueryWarning } from '../../query-protocol/core/warnings.ts'
 import { createResultDecoder } from '../../query-protocol/results/decoder.ts'
@@ -97,7 +99,7 @@ export async function openSourceTable(
     const found = (await engine.tables()).flatMap(({ notices }) => notices)
     const reported = (areDoubts: boolean): QueryWarning[] =>
       found
-        .filter(({ isDoubt = false }) => isDoubt === areDoubts)
+        .filter((notice) => isDoubtOfImport(notice) === areDoubts)
         .map(({ kind, message, nextStep, file, line, column }) =>
           withFlags({ table: table.table, kind, message, nextStep, file, line, column }),
         )
@@ -106,6 +108,11 @@ export async function openSourceTable(
     if (all.length >= doubts.length) doubts = all
     return { name, columns, rows, doubts, notices: reported(false), query }
   })
+}
+
+/** An import sorts nothing, so text such as `99 min` is no doubt. Words among numbers are one. */
+function isDoubtOfImport({ isDoubt = false, kind, message }: TableNotice): boolean {
+  return isDoubt && (!ORDER_KINDS.includes(kind) || message.includes(STRAY_CELLS))
 }
 
 /** An import reads no configuration file. */

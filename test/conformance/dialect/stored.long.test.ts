@@ -43,7 +43,9 @@ describe.skipIf(postgresBin === null)('stored results', { timeout: 300_000 }, ()
         CREATE ${kind} mart.again (id, "Price") AS SELECT * FROM prices ORDER BY id
         ${reading('mart.again', '"Price"')}
         CREATE ${kind} means AS SELECT avg(id) AS unit, 1::float8 AS plain FROM lines WHERE id > 3
-        ${reading('means')}`,
+        ${reading('means')}
+        CREATE ${kind} tenths AS SELECT t / q AS u FROM (VALUES (0.30, 3), (0.10, 1)) v (t, q)
+        SELECT count(DISTINCT u) FROM tenths`,
       )
       const texts = await judge.port.require('CREATE TABLE texts AS SELECT unit::text FROM prices')
       expect(texts.warnings).not.toEqual([])
@@ -105,6 +107,8 @@ describe.skipIf(postgresBin === null)('stored results', { timeout: 300_000 }, ()
         CREATE TEMP TABLE child (id int REFERENCES numbered)
         CREATE TEMP TABLE short (id int) ON COMMIT DROP`,
       )
+      expect((await judge.port.ask('DISCARD TEMP; SELECT 1 / 0')).code).toBe('22012')
+      await expectAll(judge, 'equal', 'SELECT count(*) FROM lines')
       await expectAll(judge, 'equal', 'DISCARD TEMP\nSELECT count(*) FROM lines, kept')
     }))
 

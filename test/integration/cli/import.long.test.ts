@@ -44,6 +44,16 @@ async function append([ending, cells, type, , settings]: Case): Promise<string> 
   return [await stored(), ...[...warnings, ...notices].map(({ kind }) => kind)].join('; ')
 }
 
+it('doubts words among numbers, but not a whole column of quantities', async () => {
+  const doubts = async (table: string, cells: string[]) => {
+    const path = join(node.folder, `${table}.csv`)
+    await writeFile(path, WRITERS.csv(cells))
+    return (await node.import(path, table)).warnings.map(({ kind }) => kind)
+  }
+  expect(await doubts('films', ['99 min', '142 min', '8 min'])).toEqual([])
+  expect(await doubts('counts', ['99', '142', '8', 'oops'])).toEqual(['stray-text'])
+})
+
 describe('an import into an existing column', () => {
   it.each<Case>([
     ['csv', '01/02/24', 'DATE', '2024-02-01', { dateFormat: '%d/%m/%y' }],

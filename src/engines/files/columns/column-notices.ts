@@ -8,6 +8,9 @@ import type { ColumnFacts } from './column-evidence.ts'
 import type { OpenQuestion } from './column-readings.ts'
 import { typeFamily } from './type-cuts.ts'
 
+/** Marks the notice of a column that would have a type without a few of its cells. */
+export const STRAY_CELLS = 'because of cells such as'
+
 type Text = Pick<TableNotice, 'kind' | 'message' | 'nextStep' | 'isDoubt'>
 
 function about(column: string, text: Text): TableNotice {
@@ -117,7 +120,7 @@ function octoberNotices(column: string, { formats, paddedScale }: ColumnFacts): 
 export function strayNotice(column: string, cells: readonly string[]): TableNotice {
   return about(column, {
     kind: 'stray-text',
-    message: `Column ${column} is text, and sorts as text, because of cells such as "${cells.join('", "')}".`,
+    message: `Column ${column} is text, and sorts as text, ${STRAY_CELLS} "${cells.join('", "')}".`,
     nextStep: `Correct these cells, or set types.${column} of the table: VARCHAR keeps the text.`,
   })
 }
@@ -201,7 +204,7 @@ export function textNotices(column: string, facts: ColumnFacts): TableNotice[] {
     return [
       about(column, {
         kind: 'stray-text',
-        message: `Column ${column} is text because of cells such as "${word}".`,
+        message: `Column ${column} is text ${STRAY_CELLS} "${word}".`,
         nextStep: 'Correct these cells if the column should have numbers, dates or times.',
       }),
     ]

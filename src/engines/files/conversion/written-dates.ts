@@ -21,6 +21,8 @@ export function dateReadings(cell: string, order: string): CellReading[] {
     if (period !== undefined) return periodReadings(period)
   }
   const clock = CLOCK.exec(cell)?.groups
+  // 10:00-11:00 is a range, and no offset.
+  if (/(?<![\d:T])\d\d?:\d\d ?(?:[ap]m ?)?-\d\d:\d\d/i.test(cell)) return []
   const rest = cell
     .replace(CLOCK, ' ')
     .replace(/(?<=\b\d\d?)(?:st|nd|rd|th|er|º)(?: of)?(?!\p{L})/iu, '')

@@ -4,7 +4,8 @@ import { meaningsOf, wordsOf } from './calendar-words.ts'
 import type { CellReading } from './cell-readings.ts'
 
 const CURRENCY = `[A-Z]{0,3}\\p{Sc}[A-Z]{0,2}`
-const PREFIX = `(?:${CURRENCY}|%) ?|(?:${Intl.supportedValuesOf('currency').join('|')}|kr\\.?|Rs\\.?|Rp)(?: |(?=-.*\\.))`
+const CURRENCY_CODES = Intl.supportedValuesOf('currency')
+const PREFIX = `(?:${CURRENCY}|%) ?|(?:${CURRENCY_CODES.join('|')}|kr\\.?|Rs\\.?|Rp)(?: |(?=-.*\\.))`
 const QUANTITY = new RegExp(
   `^([-+]?)(${PREFIX})?([-+]?)([.,]?\\d(?:[\\d.,'’ ]*\\d)?)( ?)(${CURRENCY}|[%‰]|°[CF]?|\\p{L}[\\p{L}\\p{M}/²³]*\\.?)?$`,
   'u',
@@ -19,7 +20,7 @@ const ATTACHED_UNITS = new Set(
 )
 /** Without these words, a number would have another size or sign. */
 const FACTOR =
-  /^(?:[kKMB]|[bm]n|Mio|Mrd|Tsd|thousand|(?:[MmBb]|tr)illi(?:on|ard)\w*|[CD][Rr]|BCE?)\.?$/
+  /^(?:[kKMBS]|[BbMmTt]l?n|[Mm](?:io|rd|il)|Tsd|[Tt]housands?|(?:[MmBb]|[Tt]r)illi(?:on|ard)\w*|[Ll]akhs?|[Cc]rores?|тыс|мл(?:н|рд)|[千万萬億亿만억].*|[CDcd][Rr]|BCE?)\.?$/
 /** Phone numbers, network addresses and footnotes look like numbers. */
 const CODE = /^'?(?:\+[\d ]+|\d{3}(?: \d{3})+|\d+(?:\.\d+){3}|\(.*\))$/
 
@@ -36,8 +37,8 @@ export function numberReadings(cell: string, decimal?: DecimalSign): CellReading
     QUANTITY.exec(signed) ?? []
   if (digits === undefined || (before !== '' && after !== '')) return []
   if (/^'?\+[\d ]{7,}$|^(?:19|20)\d0s$/.test(cell) || !isUnit(suffix, gap === '')) return []
-  // After an amount of money, m means millions.
-  if (prefix !== '' && /^mm?$/i.test(suffix)) return []
+  // A word after an amount of money may be a factor in any language, unless it names the currency.
+  if (prefix !== '' && /^\p{L}/u.test(suffix) && !CURRENCY_CODES.includes(suffix)) return []
   const unit = `${prefix.trim()} ${suffix}`.trim()
   const minus = before + after === '-' ? '-' : ''
   // The comma of $1,200 separates thousands, whereas that of 1,659 € may be a decimal sign.

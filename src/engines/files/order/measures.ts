@@ -20,10 +20,12 @@ const CODE =
 /** A numbered label such as `2-HIGH` or `3. Won`, or the name of a file. */
 const LABEL = /^\d+(?: ?[-:)_] ?|\. ?)\p{L}{3,}\D*$/u
 /** These words make a quantity of what would pass for a label or an address. */
-const PERIOD = /\b(?:year|quarter|month|week|day|hour|minute)s?\b/i
+const UNIT = /\b(?:year|quarter|month|week|day|hour|minute|euro|dollar|ft|feet)s?\b/i
 const YEAR = /^(?:1[3-9]|2[015])\d\d$/
 const CLOCK = /\d:\d\d(?!\d)|\d \d\d?\.\d\d\.\d\d/
 const DATE_IN_DIGITS = /^\d\d?([-./]) ?\d\d?\1 ?\d\d(?!\d)|^\d\d?\/\d\d?$/
+const PART_OF_YEAR =
+  /^(?:[QH]\d\W+|\d[QH]\W*|(?:spring|summer|autumn|fall|winter) \d\d)(?:FY)?\d\d$/i
 const NUMBER = /(?:\d+|(?<![\p{L}\d])(?=\.\d))(?:[.,]\d+|[ '’]\d{3}(?!\d))*(?:[ed][-+]?\d+$)?/giu
 /** Abbreviations of currencies that have no sign of their own. */
 const CURRENCY = /\p{Sc}|^\W*(?:kr|Rs|S?Fr|Rp|RM|zł|Kč|Ft|R(?= ))[. ]*-?$/u
@@ -69,7 +71,8 @@ function readDate(text: string, digits: string[], words: readonly string[]): Mea
     text.replace(/\b12(?=[\d:.]* ?[ap]\.?m\b)(?<![:.]12)/i, '0').match(/(?<=:)\d\d\.\d+|\d+/g) ?? []
   ).map(Number)
   const isInDigits = DATE_IN_DIGITS.test(text)
-  const last = yearAt < 0 && isInDigits ? Math.min(2, digits.length - 1) : yearAt
+  const isPartOfYear = PART_OF_YEAR.test(text)
+  const last = yearAt < 0 && (isInDigits || isPartOfYear) ? Math.min(2, digits.length - 1) : yearAt
   const before = numbers.slice(0, Math.max(0, last))
   const key = (middle: readonly number[]): number[] =>
     last <= 0 ? numbers : [numbers[last] ?? 0, ...middle, ...numbers.slice(last + 1)]
@@ -81,7 +84,7 @@ function readDate(text: string, digits: string[], words: readonly string[]): Mea
   const date = { isDate: true, words, keys }
   // A year stands last or first in a date, but in the middle of `INV-2019-7`.
   const hasYear = yearAt >= 0 && digits.length > 1 && (yearAt > 0 || /^\d/.test(text))
-  if (hasClock || isInDigits || hasYear || /^[QH]\d\W+(?:FY)?\d\d$/.test(text)) return date
+  if (hasClock || isInDigits || hasYear || isPartOfYear) return date
   if (words.length === 0 || digits.length > 2) return null
   return {
     ...date,
@@ -99,12 +102,11 @@ function readQuantity(text: string): Measure | null {
     (part) =>
       CURRENCY.test(part) || CURRENCY_CODES.has(/\b([A-Z]{3})(?: -?)?$/.exec(part)?.[1] ?? ''),
   )
-  if (!isMoney && !PERIOD.test(text)) {
+  if (!isMoney && !UNIT.test(text)) {
     if (LABEL.test(text)) return null
     // A word before a whole number makes a label, such as `Room 12`. `PT5M` is a duration.
-    const isQualified = /^\D+ \d+[.,]\d+(?: \D+)?$|^[\p{Ll}. ]+ \d+ \p{Ll}+$|^PT?\d+[YMWDHS]/u.test(
-      text,
-    )
+    const isQualified =
+      /^\D+ \d+[.,]\d+(?: \D+)?$|^[\p{Ll}. ]+(?: \d+ \p{L}+|\. \d+)$|^PT?\d+[YMWDHS]/u.test(text)
     if (/[\p{L}#]/u.test(prefix) && !isQualified) return null
     // Several words with a proper name among them make an address.
     if (units.some((unit) => /\p{L}[.,]? \p{L}/u.test(unit) && /\p{Lu}\p{Ll}/u.test(unit)))
@@ -114,7 +116,8 @@ function readQuantity(text: string): Measure | null {
   const bound = /[<≤]/.test(prefix) ? -1 : Number(/[>≥]/.test(prefix))
   const key = (decimal: string): number[] => {
     const [first = 0, ...others] = numbers.map((number) => valueOf(number, decimal))
-    return [sign * first, bound, ...others]
+    const divisor = /^\d+\/\d+(?: ?\p{L}+|")$/u.test(text) ? (others[0] ?? 1) : 1
+    return [(sign * first) / divisor, bound, ...others]
   }
   // The words of an open class, such as `65 and over`, are no unit.
   const isOpenClass = /^\d+ (?:or|and) \p{L}+$/u.test(text)

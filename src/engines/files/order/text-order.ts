@@ -60,10 +60,13 @@ export function misplacedBeside(
   })
 }
 
-/** Only a whole week or year is worth loading other languages for. */
+/** Other languages are loaded only for a whole week or year, or names that resemble English ones. */
 function areBareNames(values: readonly string[]): boolean {
   if (values.length > 2 && values.every(isEnglishName)) return true
-  if ((values.length !== 7 && values.length !== 12) || /[\d ]/.test(values.join(''))) return false
+  const isWhole = values.length === 7 || values.length === 12
+  const mayBeMonths =
+    values.length < 12 && values.filter((text) => isEnglishName(text.slice(0, 3))).length > 2
+  if ((!isWhole && !mayBeMonths) || /[\d ]/.test(values.join(''))) return false
   return areCalendarNames(values.join(' ').match(WORD) ?? [], 'common')
 }
 
@@ -73,7 +76,8 @@ function areCodes(values: readonly string[]): boolean {
   if (values.every((text) => /^(?:[0+]\d+|\d+E\d+)$/.test(text))) return true
   const numbers = values.filter((text) => /^\d+$/.test(text))
   const length = numbers[0]?.length ?? 0
-  if (length >= 4 && numbers.every((text) => text.length === length))
+  const hasFractions = values.some((text) => /^-?\d+[.,]\d+$/.test(text))
+  if (!hasFractions && length >= 4 && numbers.every((text) => text.length === length))
     if (values.some((text) => /^(?:0\d{3,}|[A-Z]+-?\d{4,})$/.test(text))) return true
   // Pairs such as `12-340` are keys if there are too many of them for ranges or months.
   const pairs = values.filter((text) => /^\d+-\d+$/.test(text) && !/\b(?:0?\d|1[0-2])\b/.test(text))
@@ -86,7 +90,9 @@ function areCodes(values: readonly string[]): boolean {
   if (hasOneLength && names.size > 2 && !values.every((text) => /^(?:19|20)\d\d /.test(text)))
     return true
   const letters = new Set(values.flatMap((text) => /^\d+([A-Fa-c])$/.exec(text)?.[1] ?? []))
-  return letters.size > 1 && (letters.has('A') || letters.has('a'))
+  return (
+    numbers.length * 2 < values.length && letters.size > 1 && (letters.has('A') || letters.has('a'))
+  )
 }
 
 function measuresAmong(values: readonly string[]): Map<string, Measure> {

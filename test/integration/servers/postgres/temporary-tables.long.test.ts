@@ -35,6 +35,7 @@ it('hides the table from others, and drops it when its session or its node ends'
   expect((await primary.rdb(['db:tables', 'shop'])).stdout).not.toContain('mine')
 
   await other.require('CREATE TEMP TABLE brief (id int); DROP TABLE brief')
+  expect((await other.ask('CREATE TEMP TABLE failed AS SELECT 1 / 0')).code).toBe('22012')
   await one.close()
   await untilStored(other, 1)
   expect(await values(two, 'TABLE mine')).toEqual(['2'])

@@ -5,9 +5,10 @@
  */
 import { randomBytes } from 'node:crypto'
 import { refuseHiddenSchemas } from '../../../../sql/hidden-schemas.ts'
+import { sqlIdentifier } from '../../../../sql/quoting.ts'
+import type { ListedObjects } from '../catalog/engine-objects.ts'
 import type { Lock } from '../advisory-locks/core/lock-table.ts'
 import { withClientPosition } from '../dialect/client-text.ts'
-import { unsupported } from '../dialect/schema/draft.ts'
 import { rewriteTemporary } from './rewrite.ts'
 
 export interface TemporaryTablesDeps {
@@ -16,8 +17,8 @@ export interface TemporaryTablesDeps {
   readonly lock: (lock: Lock) => Promise<unknown>
   readonly unlock: (lock: Lock) => Promise<void>
   /** Runs a statement, within the session's transaction if one is open. */
-  readonly run: (sql: string) => Promise<unknown>
-  readonly readCommitted: (sql: string) => Promise<readonly unknown[]>
+  readonly run: (sql: string) => Promise<ListedObjects>
+  readonly isInTransaction: () => boolean
 }
 
 const MAY_CONCERN = /\bpg_temp|\btemp(?:orary)?\s+(?:table\b|\/\*|--)/i
@@ -52,27 +53,35 @@ export class TemporaryTables {
     try {
       return await use(text.toString())
     } catch (error) {
+      if (createsTable) await this.releaseIfEmpty()
       throw withClientPosition(error, { originOf: text.origins() })
     }
   }
 
-  /**
-   * Gives the lock up after the last table is dropped, because it holds a handover back.
-   * Call it after a commit that has changed tables. Never rejects.
-   */
-  async handleCommit(): Promise<void> {
-    if (!this.#isLocked) return
-    const query = `SELECT 1 FROM duckdb_tables() WHERE schema_name = '${this.#name}'`
-    // The commit has succeeded, so a failure here only keeps the lock.
-    const tables = await this.#deps.readCommitted(query).catch(() => null)
-    if (tables?.length === 0) await this.discard(false)
+  /** Gives the lock up if no table is left, because it holds a handover back. Never rejects. */
+  async releaseIfEmpty(): Promise<void> {
+    if (!this.#isLocked || this.#deps.isInTransaction()) return
+    // The client's statement has ended, so a failure here only keeps the lock.
+    const tables = await this.#tables().catch(() => null)
+    if (tables?.length === 0) await this.#release()
   }
 
-  /** Leaves the tables to the sweeper. Later ones get another schema. @throws SessionError */
-  async discard(isInBlock: boolean): Promise<void> {
-    const key = this.schema
-    if (key === undefined) return
-    if (isInBlock) throw unsupported('DISCARD TEMP within a transaction', 'Use DROP TABLE.')
+  /** Removes all tables. Within a transaction, a rollback brings them back. @throws MeshError */
+  async discard(): Promise<void> {
+    if (!this.#isLocked) return
+    if (!this.#deps.isInTransaction()) return await this.#release()
+    for (const table of await this.#tables())
+      await this.#deps.run(`DROP TABLE ${this.#name}.${sqlIdentifier(table)}`)
+  }
+
+  async #tables(): Promise<string[]> {
+    const query = `SELECT table_name FROM duckdb_tables() WHERE schema_name = '${this.#name}'`
+    return (await this.#deps.run(query)).flat()
+  }
+
+  /** Leaves the schema to the sweeper. Later tables get another one. */
+  async #release(): Promise<void> {
+    const key = this.#name
     this.#name = newName()
     this.#isLocked = false
     await this.#deps.unlock({ key, isShared: false })

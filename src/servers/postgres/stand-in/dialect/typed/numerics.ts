@@ -170,7 +170,14 @@ export function multiply(a: Value, b: Value): Value {
 
 function quotient(a: Value, b: Value): Value {
   const isExact = !isApproximate(a.type) && !isApproximate(b.type)
-  return { ...approximate(a, '/', b), fraction: isExact ? [a, b] : undefined }
+  if (!isExact) return approximate(a, '/', b)
+  // Floats hold whole cents exactly, so 0.30 / 3 and 0.10 / 1 give the same float, and one group.
+  const scale = Math.max(a.type.digits?.scale ?? 0, b.type.digits?.scale ?? 0)
+  const inUnits = (value: Value): string => {
+    if (scale === 0 || scale > MONEY_PLACES_MAX) return floatSql(value)
+    return `${value.type.digits?.scale === 0 ? '' : 'round'}(${floatSql(value)} * 1e${scale})`
+  }
+  return { sql: `(${inUnits(a)} / ${inUnits(b)})`, type: NUMERIC, fraction: [a, b] }
 }
 
 export function divide(a: Value, b: Value): Value {

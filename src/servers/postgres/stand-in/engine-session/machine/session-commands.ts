@@ -51,9 +51,9 @@ function* discard(state: SessionState, { what }: CommandOf<'discard'>): Steps<vo
     state.settings.resetAll()
   }
   if (what === 'ALL' || what === 'SEQUENCES') yield* perform({ kind: 'discard-sequences' })
-  if (what === 'ALL' || what === 'TEMP') {
-    const { isExplicit, isInEngine } = state.block
-    yield* perform({ kind: 'discard-tables', isInBlock: isExplicit || isInEngine })
+  if ((what === 'ALL' || what === 'TEMP') && (yield* perform({ kind: 'has-temporary' }))) {
+    if (!state.block.isNone) yield* state.block.enter('DISCARD', true)
+    yield* perform({ kind: 'discard-temporary' })
     state.descriptions.clear()
   }
   state.out.commandComplete(`DISCARD ${what}`)

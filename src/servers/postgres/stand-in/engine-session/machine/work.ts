@@ -68,7 +68,8 @@ export type Work =
   /** Takes an advisory lock that the session does not have yet. */
   | { readonly kind: 'lock'; readonly lock: Lock; readonly mayWait: boolean }
   | { readonly kind: 'discard-sequences' }
-  | { readonly kind: 'discard-tables'; readonly isInBlock: boolean }
+  | { readonly kind: 'has-temporary' }
+  | { readonly kind: 'discard-temporary' }
   | { readonly kind: 'unlock'; readonly locks: readonly Lock[] }
 
 export type WorkKind = Work['kind']
@@ -95,7 +96,9 @@ export interface WorkResults {
   readonly lock: boolean
   readonly unlock: null
   readonly 'discard-sequences': null
-  readonly 'discard-tables': null
+  /** Whether the session has temporary tables. */
+  readonly 'has-temporary': boolean
+  readonly 'discard-temporary': null
 }
 
 export interface ClientMessage {

@@ -89,9 +89,9 @@ export class MeshWork {
         return this.#isDuckDb()
       },
       lock: (lock) => this.#locks.lock(lock, true, this.#nextSignal()),
-      readCommitted: (sql) => this.#readCommitted(sql),
+      isInTransaction: () => this.#transaction !== null,
       unlock: (lock) => this.#locks.unlock([lock]),
-      run: async (sql) => await readToEnd((await this.#run(sql, [])).batches),
+      run: async (sql) => await textRows(await this.#run(sql, [])),
     })
     const session: CatalogSession = {
       user: login.user,
@@ -149,14 +149,19 @@ export class MeshWork {
         await this.#begin(work.access)
         return null
       case 'commit':
-      case 'rollback':
+      case 'rollback': {
+        const hasChangedTables = this.#schema?.hasChangedTables === true
         await this.#end(work.kind)
+        if (hasChangedTables) await this.#temporary.releaseIfEmpty()
         return null
+      }
       case 'discard-sequences':
         this.#planner.sequences.discard()
         return null
-      case 'discard-tables':
-        await this.#temporary.discard(work.isInBlock)
+      case 'has-temporary':
+        return this.#temporary.schema !== undefined
+      case 'discard-temporary':
+        await this.#temporary.discard()
         return null
       case 'lock':
         return await this.#lock(work)
@@ -271,6 +276,7 @@ export class MeshWork {
     if (plan.change !== undefined && this.#locks.hasLocks) await this.#locks.confirm(signal)
     const changed = plan.change === undefined ? null : await this.#change(plan.change, sql)
     if (changed !== null) {
+      await this.#temporary.releaseIfEmpty()
       this.#cursors.add(cursor, NO_ROWS)
       this.#planner.types.forget()
       return {
@@ -467,9 +473,7 @@ export class MeshWork {
     const ending = transaction?.end(step, this.#requests.create(step.toUpperCase(), []))
     this.#ending = Promise.allSettled([ending])
     await ending
-    if (schema?.hasChangedTables !== true) return
-    this.#catalog.handleChange()
-    if (step === 'commit') await this.#temporary.handleCommit()
+    if (schema?.hasChangedTables === true) this.#catalog.handleChange()
   }
 
   /** Returns the signal that cancels the statement that starts now. */
