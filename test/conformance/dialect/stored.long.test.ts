@@ -60,6 +60,8 @@ describe.skipIf(postgresBin === null)('stored results', { timeout: 300_000 }, ()
         `${LINES}
         CREATE TABLE units AS ${UNITS}
         ALTER TABLE units RENAME unit TO price
+        ALTER TABLE units ADD later numeric
+        SELECT numeric_scale FROM information_schema.columns WHERE table_name = 'units'
         ALTER TABLE units ADD PRIMARY KEY (id)
         INSERT INTO units VALUES (6, 2.5, 1), (7, '1.005', 1)
         /* bound */ UPDATE units SET price = '6.5' WHERE price = '19.99'
@@ -88,7 +90,7 @@ describe.skipIf(postgresBin === null)('stored results', { timeout: 300_000 }, ()
         DELETE FROM lines WHERE id = 2
         SELECT (SELECT count(*) FROM lines), (SELECT count(*) FROM public.lines), count(*) FROM pg_temp.lines
         SELECT table_type FROM information_schema.tables WHERE table_name = 'lines'
-        SELECT relpersistence FROM pg_class WHERE oid = 'lines'::regclass
+        SELECT relpersistence FROM pg_class WHERE oid = 'lines'::regclass AND oid = to_regclass('pg_temp.lines')
         CREATE LOCAL TEMPORARY TABLE"Units" ON COMMIT PRESERVE ROWS AS ${UNITS}
         ${reading('"Units"')}
         CREATE TEMP TABLE IF NOT EXISTS numbered (id serial PRIMARY KEY, v text)

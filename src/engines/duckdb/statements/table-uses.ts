@@ -119,7 +119,11 @@ function usesByNames(sql: string): TableUses {
 function usesOfDefinition(sql: string): TableUses {
   const all = [...namesIn(sql)]
   const has = (word: string): boolean => all.some(({ keyword }) => keyword === word)
-  const end = has('TRIGGER') || has('ALTER') ? sql.length : queryStart(sql)
+  const commentStart =
+    all[0]?.keyword === 'COMMENT'
+      ? all.findLast(({ keyword }) => keyword === 'IS')?.start
+      : undefined
+  const end = commentStart ?? (has('TRIGGER') || has('ALTER') ? sql.length : queryStart(sql))
   const isReferredTo = (at: number): boolean =>
     all.slice(Math.max(0, at - 3), at).some(({ keyword }) => keyword === 'REFERENCES')
   const names = all

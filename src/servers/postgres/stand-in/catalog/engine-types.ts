@@ -1,4 +1,5 @@
 /** Types of PostgreSQL for the columns of tables, by the names that DuckDB gives their types. */
+import { UNBOUNDED_NUMERIC } from '../encoding/types.ts'
 import { type ServerType, typeNamed } from './server-types.ts'
 
 export interface ColumnType {
@@ -45,6 +46,7 @@ export function columnTypeOf(engineType: string): ColumnType {
     const isItem = array[1] === 'JSON' || (type.name !== 'json' && !type.name.startsWith('_'))
     return isItem ? { type: typeNamed(`_${type.name}`), modifier } : plain('json')
   }
+  if (engineType === UNBOUNDED_NUMERIC) return plain('numeric')
   const decimal = /^DECIMAL\((\d+),\s*(\d+)\)$/.exec(engineType)
   if (decimal !== null)
     return {

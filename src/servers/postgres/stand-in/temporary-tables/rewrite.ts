@@ -16,7 +16,12 @@ export function rewriteTemporary(sql: string, schema: string): Rewritten {
   const text = new StatementText(sql)
   const isSchema = (at: number): boolean =>
     ['pg_temp', schema].includes(text.text(at)) && text.text(at + 1) === '.'
-  for (const at of text.tokens.keys()) if (isSchema(at)) text.replace(at, at, schema)
+  for (const at of text.tokens.keys()) {
+    const isClass = text.text(at - 2) === 'to_regclass' || text.text(at + 2) === 'regclass'
+    if (isSchema(at)) text.replace(at, at, schema)
+    else if (isClass && text.written(at).startsWith("'pg_temp."))
+      text.replace(at, at, text.written(at).replace('pg_temp', schema))
+  }
   const [head, start = '', temporary] = CREATE_TABLE.exec(keywords(text, 0, 10)) ?? []
   if (head === undefined) return { text, createsTable: false }
   const name = wordCount(head)
