@@ -41,7 +41,10 @@ export interface DatabaseOptions {
   readonly keep?: KeepSettings
   /** Present if a follower takes over from this primary, or has its writes before they count. */
   readonly takeover?: Policy
-  /** Where this node archives while it is the primary. Absent: where the former primary did. */
+  /**
+   * The archive that this node writes while it is the primary. Without this setting, a follower
+   * that becomes the primary continues the archive of the former primary.
+   */
   readonly archive?: ArchiveSettings
   /** Always `replica` for PostgreSQL, whose server knows its role. */
   readonly role: 'primary' | 'replica'

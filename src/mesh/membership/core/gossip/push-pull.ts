@@ -45,9 +45,12 @@ import {
   type SyncRequest,
 } from './sync-messages.ts'
 
-/** Time for which a row that changed nothing is not wanted again. */
+/**
+ * If a peer sends a member's row that the local table does not accept, the two tables keep
+ * differing, and every exchange would fetch it again. So the node skips that row for this long.
+ */
 export const FRUITLESS_MS = 300_000
-/** Most remembered rows that changed nothing. */
+/** The node remembers at most this many member rows that its table did not accept. */
 export const FRUITLESS_MAX = 1024
 
 /** Time between two exchanges of one node, in meshes of up to SYNC_SCALE_FROM members. */

@@ -37,7 +37,10 @@ export class CopyColumn {
   readonly #isFloat: boolean
   readonly #losesPart: ((text: string) => boolean) | null
   readonly #roundingTest: string | null
-  /** The first line of each text of the current batch in which DuckDB may round a float. */
+  /**
+   * The values of the current batch that contain a number which DuckDB may round. Each maps to the
+   * line of the COPY input where it first appears, so that the report of a loss can name that line.
+   */
   readonly #suspects = new Map<string, number>()
   #firstLoss: Loss | null = null
 
