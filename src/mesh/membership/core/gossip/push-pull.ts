@@ -46,8 +46,8 @@ import {
 } from './sync-messages.ts'
 
 /**
- * If a peer sends a member's row that the local table does not accept, the two tables keep
- * differing, and every exchange would fetch it again. So the node skips that row for this long.
+ * After its table has ignored a member's row, a node does not ask for that row for this long. The
+ * peer's table still differs in that row, so every exchange would otherwise fetch it again.
  */
 export const FRUITLESS_MS = 300_000
 /** The node remembers at most this many member rows that its table did not accept. */
