@@ -45,9 +45,12 @@ import {
   type SyncRequest,
 } from './sync-messages.ts'
 
-/** Time for which a row that changed nothing is not wanted again. */
+/**
+ * After its table has ignored a member's row, a node does not ask for that row for this long. The
+ * peer's table still differs in that row, so every exchange would otherwise fetch it again.
+ */
 export const FRUITLESS_MS = 300_000
-/** Most remembered rows that changed nothing. */
+/** The node remembers at most this many member rows that its table did not accept. */
 export const FRUITLESS_MAX = 1024
 
 /** Time between two exchanges of one node, in meshes of up to SYNC_SCALE_FROM members. */
