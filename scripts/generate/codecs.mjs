@@ -24,7 +24,8 @@ for (const name of asked.length === 0 ? known : asked) {
   const folder = `${dirname(protos.get(name))}/generated`
   execFileSync('protons', [protos.get(name), '-o', folder], { stdio: 'inherit' })
   const path = `${folder}/${name}.ts`
-  writeFileSync(path, adapt(readFileSync(path, 'utf8')))
+  const header = `// Generated from ../${name}.proto by \`npm run generate -- codecs\`. Do not edit.\n`
+  writeFileSync(path, header + adapt(readFileSync(path, 'utf8')))
 }
 
 /**

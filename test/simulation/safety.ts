@@ -5,6 +5,7 @@
  * - Nobody believes a record that its owner did not sign, nor passes on a claim about an
  *   incarnation that was never issued.
  * - At one incarnation a member's state only ever gets worse; the incarnation itself never sinks.
+ * - The machine's own invariants hold.
  * - Events agree with the table, and show only legal transitions.
  * - Packets stay within their budget, and nobody sends to itself or to an unknown member.
  * - After its leave message a node answers pings and spreads that message, nothing else; after
@@ -125,6 +126,7 @@ export class SafetyChecker {
   }
 
   #checkBelief(machine: Membership, peerId: string): void {
+    machine.assertInvariants(peerId)
     const member = machine.member(peerId)
     if (member === undefined) return
     const state = member.state as HeldState

@@ -51,6 +51,10 @@ export async function importFiles(client: Client, options: ImportOptions): Promi
   try {
     const warnings = source.doubts
     await onRead({ doubts: warnings, rows: source.rows })
+    // An empty JSON file has no keys, so its reader has made up this column.
+    const isEmpty = source.rows === 0 && source.columns.every(({ name }) => name === 'json')
+    if (isEmpty && existing.length > 0)
+      return { database, table, rows: 0, columns: [], warnings, notices: [] }
     return await atPrimary(async (into) => {
       const loaded = await into.prepare(source.columns)
       const rows = await load(source, into, loaded, options)

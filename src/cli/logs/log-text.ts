@@ -39,7 +39,8 @@ export function entryText({ msg, event, err, nextStep }: Fields): string {
   const text = memberText(fieldsOf(event)) ?? String(msg)
   const { message } = fieldsOf(err)
   const cause = typeof message === 'string' && !text.includes(message) ? ` (${message})` : ''
-  return `${text}${cause}${typeof nextStep === 'string' ? ` Next: ${nextStep}` : ''}`
+  const next = typeof nextStep === 'string' && !text.includes(nextStep) ? ` Next: ${nextStep}` : ''
+  return `${text}${cause}${next}`
 }
 
 /** Leaves out who reported and confirmed an event, and when. Null keeps the logged message. */

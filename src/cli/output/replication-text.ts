@@ -26,7 +26,6 @@ export function replicationTable(nodes: readonly NodeView[], output: TextOutput)
   const table = drawTable(
     [
       { title: 'Location' },
-      { title: 'Part', priority: 7 },
       { title: 'State' },
       { title: 'Identity', priority: 1 },
       { title: 'Epoch', align: 'right', priority: 2 },
@@ -37,7 +36,6 @@ export function replicationTable(nodes: readonly NodeView[], output: TextOutput)
     ],
     copies.map((copy) => [
       copy.name,
-      copy.part,
       copy.problem === null ? activityText(copy) : output.style('yellow', activityText(copy)),
       copy.identity ?? '–',
       String(copy.epoch ?? '–'),

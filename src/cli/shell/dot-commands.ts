@@ -8,6 +8,7 @@ interface DotCommand {
 export const dotCommands: readonly DotCommand[] = [
   { name: '.nodes', argument: '', meaning: 'show the nodes that serve the database' },
   { name: '.databases', argument: '', meaning: 'list the databases of the mesh' },
+  { name: '.use', argument: '<database>', meaning: 'switch to another database' },
   {
     name: '.tables',
     argument: '[table]',
@@ -40,6 +41,8 @@ const aliases: Readonly<Record<string, string>> = {
   '\\?': '.help',
   '\\h': '.help',
   '\\l': '.databases',
+  '\\c': '.use',
+  '\\connect': '.use',
   '\\d': '.tables',
   '\\dt': '.tables',
 }
@@ -67,7 +70,7 @@ export function helpText(): string {
   )
   const width = Math.max(...lines.map(([usage]) => usage.length))
   return `${lines.map(([usage, meaning]) => `${usage.padEnd(width)}  ${meaning}`).join('\n')}
-exit, quit, help, clear, \\q, \\l, \\dt and \\d <table> work, too. Everything else is SQL, which may span lines and ends with a semicolon. BEGIN, COMMIT and ROLLBACK control transactions.
+exit, quit, help, clear, \\q, \\l, \\c, \\dt and \\d <table> work, too. Everything else is SQL, which may span lines and ends with a semicolon. BEGIN, COMMIT and ROLLBACK control transactions.
 Tab completes, up recalls earlier lines, Ctrl-C cancels the statement or clears the line. Lines that start with a space are not saved.
 `
 }

@@ -28,7 +28,8 @@ export async function runPiped(
         const code = await shell.command(command, { line: reader.line, signal })
         // The reader must count the line.
         reader.push(text.replace(/[^\n]/g, ''))
-        return code === null || isLast(code)
+        // After a failed switch, the rest of the input would run in the wrong database.
+        return code === null || isLast(code) || (code !== 0 && /^\.use\b/.test(command))
       }
       for (const statement of reader.push(text))
         if (isLast(await shell.run(statement, signal))) return true

@@ -39,6 +39,8 @@ interface OpenTransaction {
 const rolledBack = Symbol('rolled back')
 
 export class ShellSession {
+  /** Change it only between transactions. */
+  database: string
   readonly #deps: SessionDeps
   /** Lets statements see what earlier ones wrote, on whichever copy they run. */
   readonly #name = `shell-${randomUUID()}`
@@ -47,6 +49,7 @@ export class ShellSession {
 
   constructor(deps: SessionDeps) {
     this.#deps = deps
+    this.database = deps.database
   }
 
   /** The options that all queries and transactions of the shell have. */
@@ -79,7 +82,7 @@ export class ShellSession {
     if (word !== null) return await this.#changeTransaction(word, signal)
     const { timeoutMs, decimals } = this.#deps
     const open = this.#open
-    const databases = this.#deps.database.split(',')
+    const databases = this.database.split(',')
     const { database, sql } = this.#addressed(databases, text)
     if (open === null) {
       const result = await this.#onConnection(
@@ -144,7 +147,7 @@ export class ShellSession {
         })
       this.#open = await this.#onConnection(signal, (client) => this.#begin(client, word, signal))
       const { route } = this.#open.transaction
-      return `Transaction started${route === null || this.#deps.database.includes(',') ? '' : ` on ${route.executedBy.name}`}${word.isReadOnly ? ', read only' : ''}.`
+      return `Transaction started${route === null || this.database.includes(',') ? '' : ` on ${route.executedBy.name}`}${word.isReadOnly ? ', read only' : ''}.`
     }
     if (open === null)
       throw new MeshError('ERR_OPTION_INVALID', 'no transaction is open', {
@@ -173,7 +176,7 @@ export class ShellSession {
     signal.addEventListener('abort', abort)
     const ended = client
       .transaction(
-        this.#deps.database.includes(',') ? this.#deps.database.split(',') : this.#deps.database,
+        this.database.includes(',') ? this.database.split(',') : this.database,
         async (transaction) => {
           started.resolve(transaction)
           if ((await ending.promise) === 'rollback') throw rolledBack

@@ -1,5 +1,6 @@
 /** Runs the statements and dot commands of a shell, typed or piped. */
 import { MeshError } from '../../base/errors.ts'
+import { MESH_DATABASE } from '../../base/name-forms.ts'
 import type { RouteReport } from '../../query-protocol/wire/types.ts'
 import type { NodesView } from '../../databases/views.ts'
 import type { DecimalForm } from '../../query-protocol/results/types.ts'
@@ -39,10 +40,6 @@ export interface ShellOptions {
 }
 
 export class Shell {
-  /** One name, or several with commas between them. */
-  readonly database: string
-  /** The database whose nodes and tables the dot commands show. */
-  readonly #first: string
   readonly session: ShellSession
   readonly catalog: Catalog
   readonly #options: ShellOptions
@@ -55,8 +52,6 @@ export class Shell {
     const { database, dataDir, timeoutMs, decimals, isInteractive, isStrict } = options
     this.#options = options
     this.#context = context
-    this.database = database
-    this.#first = database.replace(/,.*/, '')
     this.#rowsMax = isInteractive ? rowsShownDefault : Infinity
     this.#isTiming = isInteractive
     this.session = new ShellSession({
@@ -71,6 +66,16 @@ export class Shell {
       async () => await this.#readCatalog(AbortSignal.timeout(timeoutMs)),
       () => context.nowMs(),
     )
+  }
+
+  /** One name, or several with commas between them. */
+  get database(): string {
+    return this.session.database
+  }
+
+  /** The database whose nodes and tables the dot commands show. */
+  get #first(): string {
+    return this.database.replace(/,.*/, '')
   }
 
   /** Returns the exit code of the statement and reports an error on stderr. */
@@ -122,6 +127,8 @@ export class Shell {
         return await this.#explain(argument, signal)
       case '.databases':
         return await stdout.write(databasesTable(await this.#node(signal).ask('databases'), stdout))
+      case '.use':
+        return await this.#use(argument, signal)
       case '.tables':
         return await this.#showTables(argument, signal)
       case '.timing':
@@ -147,6 +154,25 @@ export class Shell {
           nextStep: `Type one of ${dotCommands.map((command) => command.name).join(', ')}.`,
         })
     }
+  }
+
+  async #use(names: string, signal: AbortSignal): Promise<void> {
+    if (names === '')
+      throw new MeshError(
+        'ERR_OPTION_INVALID',
+        `.use needs a database; it is ${this.database} now`,
+        {
+          nextStep: 'Type .databases for their names.',
+        },
+      )
+    if (this.session.transactionState !== 'none')
+      throw new MeshError('ERR_OPTION_INVALID', 'a transaction cannot switch its database', {
+        nextStep: 'End it with COMMIT or ROLLBACK first.',
+      })
+    for (const database of names.split(','))
+      if (database !== MESH_DATABASE) await this.#node(signal).ask('nodes', { database })
+    this.session.database = names
+    this.catalog.invalidate()
   }
 
   async #explain(sql: string, signal: AbortSignal): Promise<void> {

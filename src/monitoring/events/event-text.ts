@@ -20,10 +20,17 @@ const warnings: ReadonlySet<EventView['type']> = new Set([
   'server-promoted',
 ] as const)
 
+/** Each start, takeover and election changes these parts of many records, and is logged itself. */
+const ROUTINE_CHANGE = /^(?:raised its incarnation|databases |coordination )/
+
 /** Events of a network partition are logged as details: the partition itself is the warning. */
 export function logEvent(log: Log, event: EventView, partition: string | null = null): void {
   const isRoutine = isMemberEvent(event) && event.isApplication === true
-  const level = warnings.has(event.type) && partition === null && !isRoutine ? 'warn' : 'info'
+  const isDetail =
+    event.type === 'member-updated' &&
+    event.reason.split('; ').every((change) => ROUTINE_CHANGE.test(change))
+  const isWarning = warnings.has(event.type) && partition === null && !isRoutine
+  const level = isWarning ? 'warn' : isDetail ? 'debug' : 'info'
   log[level]({ event, ...(partition === null ? {} : { partition }) }, eventText(event))
 }
 

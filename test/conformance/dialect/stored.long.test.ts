@@ -100,7 +100,7 @@ describe.skipIf(postgresBin === null)('stored results', { timeout: 300_000 }, ()
         SELECT current_schema()
         SET search_path = public, pg_temp
         SELECT count(*) FROM lines
-        RESET search_path`,
+        SELECT set_config('search_path', NULL, false)`,
       )
       await expectAll(
         judge,

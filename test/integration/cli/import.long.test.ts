@@ -54,6 +54,13 @@ it('doubts words among numbers, but not a whole column of quantities', async () 
   expect(await doubts('counts', ['99', '142', '8', 'oops'])).toEqual(['stray-text'])
 })
 
+it('appends an empty JSON Lines file', async () => {
+  const path = join(node.folder, 'none.jsonl')
+  await writeFile(path, '')
+  await node.run('CREATE TABLE none (id INTEGER)')
+  expect(await node.import(path, 'none')).toMatchObject({ rows: 0 })
+})
+
 describe('an import into an existing column', () => {
   it.each<Case>([
     ['csv', '01/02/24', 'DATE', '2024-02-01', { dateFormat: '%d/%m/%y' }],

@@ -114,9 +114,11 @@ export async function configureRoutingOffline(
   const { dataDir } = offline
   const { file, configuration } = await openConfiguration({ ...offline, save: true }, context)
   const database = named ?? onlyDatabase(configuration.options.databases.map(({ name }) => name))
+  // This refuses an unknown database before anything is changed.
+  const current = routingView(database, file, configuration)
   if (change === null) {
     const notes = [`No node is running on ${dataDir}. Its next start uses these settings.`]
-    return { ...routingView(database, file, configuration), isSaved: null, notes }
+    return { ...current, isSaved: null, notes }
   }
   if (!offline.save) throw unsaved(dataDir)
   await file.change(

@@ -50,7 +50,6 @@ function verificationText(
   const table = drawTable(
     [
       { title: 'Location' },
-      { title: 'Part', priority: 4 },
       { title: 'Result' },
       { title: 'Sequence', align: 'right', priority: 3 },
       { title: 'Digest', priority: 1 },
@@ -58,7 +57,6 @@ function verificationText(
     ],
     copies.map(({ node, part, verdict, sequence, digest, hashedBytes }) => [
       node,
-      part,
       verdict === 'differs' || verdict === 'damaged'
         ? output.style('red', verdict)
         : verdict.replace('-', ' '),

@@ -62,7 +62,13 @@ async function invite(
   const count = countFlag(flags.count ?? '1')
   const view = await node.ask('invite', { forMs })
   const views = [view]
-  while (views.length < count) views.push(await node.ask('invite', { forMs }))
+  try {
+    while (views.length < count) views.push(await node.ask('invite', { forMs }))
+  } catch (error) {
+    // Nobody has seen the earlier invitations, and they would take the room of later ones.
+    await Promise.allSettled(views.map(({ id }) => node.ask('invitations-revoke', { id })))
+    throw error
+  }
   if (flags.json === true)
     return await stdout.write(jsonText(flags.count === undefined ? view : views))
   for (const { command } of views) await stdout.write(`rdb ${(command ?? []).join(' ')}\n`)

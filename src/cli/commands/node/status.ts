@@ -46,9 +46,8 @@ function nodeFields(status: NodeStatusView, output: TextOutput): Field[] {
   const databases = status.databases.map((database) => {
     const { role, engine, ready, lagMs, replication } = database
     const lag = typeof lagMs === 'number' ? `, ${formatDuration(lagMs)} behind` : ''
-    const isServing = replication?.activity === 'serving'
-    const part = replication ? `, ${isServing ? 'source' : activityText(replication)}` : ''
-    return `${database.name} (${role}, ${engine}${ready ? '' : ', not ready'}${part}${lag})`
+    const activity = replication ? `, ${activityText(replication)}` : ''
+    return `${database.name} (${role}, ${engine}${ready ? '' : ', not ready'}${activity}${lag})`
   })
   databases.push(...listedDatabases(status.listedServers))
   const copies = status.databases.map((copy) => ({

@@ -6,6 +6,7 @@
  * names; nothing else waits for a disk. So a leader with a slow disk still sends heartbeats, and a
  * slow follower answers them.
  */
+import { assert } from '../../../base/core/assert.ts'
 import type { Random } from '../../../base/core/random.ts'
 import { Elections } from './elections.ts'
 import { handleAppend, handleSnapshot } from './follower.ts'
@@ -261,6 +262,7 @@ export class Consensus {
     if (!this.#hasDisk) return []
     if (this.#leadership?.isOver === true) this.#stepDown(nowMs)
     if (this.#elections.isWon) {
+      assert(this.#replica.votedFor === this.#replica.self, 'a leader has voted for itself')
       this.#elections.becomeLeader()
       this.#leadership = new Leadership(nowMs, this.#replica, this.#pace, this.#run)
     }

@@ -3,6 +3,7 @@
  * that it follows. Changes are collected during an input; `takeEffects` turns them into one save,
  * the messages that wait for it, and entries to apply.
  */
+import { assert } from '../../../base/core/assert.ts'
 import { Log } from './log.ts'
 import { Saves } from './saves.ts'
 import type {
@@ -67,6 +68,10 @@ export class Replica {
   }
 
   vote(term: number, votedFor: string | null): void {
+    assert(
+      term > this.term || (term === this.term && (this.votedFor ?? votedFor) === votedFor),
+      'terms never sink, and a voter has one vote in each',
+    )
     this.#ballot = { term, votedFor }
     this.#isBallotChanged = true
   }
@@ -74,6 +79,8 @@ export class Replica {
   append(entries: readonly Entry[]): void {
     const first = entries[0]
     if (first === undefined) return
+    assert(first.index > this.#commitIndex, 'a committed entry is never replaced')
+    assert(first.index <= this.log.last.index + 1, 'the log has no gap')
     this.saves.forget(first.index)
     this.#unsavedIndex = Math.min(this.#unsavedIndex, first.index)
     this.log.append(entries)
@@ -81,6 +88,7 @@ export class Replica {
 
   /** Replaces log and state by the snapshot of another voter. */
   restore(snapshot: Snapshot): void {
+    assert(snapshot.index > this.#commitIndex, 'a snapshot undoes no commit')
     this.saves.forget(snapshot.index)
     this.log.install(snapshot)
     this.#isSnapshotChanged = true
@@ -122,6 +130,7 @@ export class Replica {
   }
 
   takeEffects(): ConsensusEffect[] {
+    assert(this.log.termAt(this.#commitIndex) !== null, 'the commit index lies within the log')
     const effects: ConsensusEffect[] = []
     this.#save(effects)
     for (const { message, waitsForDisk } of this.#outgoing)

@@ -17,8 +17,8 @@ import { importJson } from './json-import.ts'
 import { quoteValues, reprintedKeys } from './json-as-written.ts'
 import { convertInput, type JsonInput, openJsonInput, rewriteInput } from './json-input.ts'
 import { countQuotes, findKinds, mayRoundIntegers, quotedNumberNotices } from './json-numbers.ts'
-import { hasEmptyKey, isOneColumn, nonRecordNotices } from './json-records.ts'
-import { nameEmptyKeys, quoteNumbers, renameKeys } from './json-tokens.ts'
+import { emptyKeyName, isOneColumn, nonRecordNotices } from './json-records.ts'
+import { quoteNumbers, renameKeys } from './json-tokens.ts'
 import { twinRenamer } from './json-twin-keys.ts'
 import { columnShapes, leavesOf } from './json-types.ts'
 import type { ReadFiles, ReadContext, SourceFile } from '../types.ts'
@@ -168,8 +168,11 @@ async function finishImport(imported: ImportedFiles, context: ReadContext): Prom
       written.push(await rewriteInput(input, join(scratchDir, `${at}-${name}.json`), rewrite))
     return written
   }
-  if (await hasEmptyKey(connection, target)) {
-    const named = await copies('named', nameEmptyKeys)
+  const ofEmptyKey = await emptyKeyName(connection, target)
+  if (ofEmptyKey !== null) {
+    const named = await copies('named', (chunks) =>
+      renameKeys(chunks, (token) => (token === '""' ? `"${ofEmptyKey}"` : token)),
+    )
     fileSources = await importJson(named, context)
     // Dictionaries keep their keys.
     if (await isOneColumn(connection, target)) fileSources = await importJson(inputs, context)

@@ -10,10 +10,21 @@ export async function isOneColumn(connection: duckdb.Connection, target: string)
   return first?.name === 'json' && others.every(({ name }) => name === FILE_COLUMN)
 }
 
-export async function hasEmptyKey(connection: duckdb.Connection, target: string): Promise<boolean> {
-  if (!(await isOneColumn(connection, target))) return false
-  const sql = `SELECT 1 FROM ${target} WHERE list_contains(json_keys(to_json(json)), '') LIMIT 1`
-  return (await strings(await duckdb.query(connection, sql))).length > 0
+/**
+ * Returns a free name for the empty key, with which DuckDB reads records as dictionaries; null if
+ * there is no such key.
+ */
+export async function emptyKeyName(
+  connection: duckdb.Connection,
+  target: string,
+): Promise<string | null> {
+  if (!(await isOneColumn(connection, target))) return null
+  const sql = `SELECT DISTINCT key FROM (SELECT unnest(json_keys(to_json(json))) AS key FROM ${target})
+    WHERE regexp_full_match(key, '(C0_*)?')`
+  const keys = (await strings(await duckdb.query(connection, sql))).flat()
+  let name = 'C0'
+  while (keys.includes(name)) name += '_'
+  return keys.includes('') ? name : null
 }
 
 /** Reports the first value that is no object, when it keeps objects from becoming rows. */

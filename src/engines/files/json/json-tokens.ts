@@ -37,11 +37,6 @@ export async function* quoteNumbers(chunks: AsyncIterable<Buffer>): AsyncGenerat
     yield tokens.map((token) => (losesDigits(token) ? `"${token}"` : token)).join('')
 }
 
-/** Names the empty key of records C0. With an empty key, DuckDB reads records as dictionaries. */
-export function nameEmptyKeys(chunks: AsyncIterable<Buffer>): AsyncGenerator<string> {
-  return renameKeys(chunks, (token) => (token === '""' ? '"C0"' : token))
-}
-
 /** Replaces the token of each key of the records, but not of the objects inside them. */
 export async function* renameKeys(
   chunks: AsyncIterable<Buffer>,

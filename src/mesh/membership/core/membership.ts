@@ -20,6 +20,7 @@
  * `detection/` finds out who answers, `members/` decides what to believe and keeps the table, and
  * `gossip/` spreads news and repairs tables.
  */
+import { assert } from '../../../base/core/assert.ts'
 import { Topology } from './topology.ts'
 import type { Coordinate } from '../../latency/core/coordinate.ts'
 import type { MembershipCounters } from './counters.ts'
@@ -86,6 +87,13 @@ export class Membership {
   member(peerId: string): Member | undefined {
     const entry = this.#shared.table.get(peerId)
     return entry === undefined ? undefined : this.#shared.table.view(entry)
+  }
+
+  /** The simulation calls this after each input, for each member that the input concerned. */
+  assertInvariants(peerId: string): void {
+    const { table, self } = this.#shared
+    assert(table.get(self.record.peerId) === undefined, 'a node is not in its own table')
+    table.assertInvariants(peerId)
   }
 
   /** Says which members are application nodes. */

@@ -1,3 +1,4 @@
+// Generated from ../query.proto by `npm run generate -- codecs`. Do not edit.
 import { decodeMessage, encodeMessage, MaxLengthError, message } from 'protons-runtime'
 import type { Codec, DecodeOptions } from 'protons-runtime'
 import type { Uint8ArrayList } from 'uint8arraylist'

@@ -408,7 +408,8 @@ export class SessionSettings {
   }
 
   #call({ name, value, isLocal, mayMiss }: SettingCall): string | null {
-    if (value !== undefined) this.set(name, value, isLocal)
+    if (value === null) this.#reset(name, isLocal)
+    else if (value !== undefined) this.set(name, value, isLocal)
     else if (this.#isMissing(name) || (mayMiss && parameterOf(name) === null)) {
       if (mayMiss) return null
       throw new SettingError('42704', `unrecognized configuration parameter "${name}"`)

@@ -29,8 +29,8 @@ export type SettingStatement =
 export interface SettingCall {
   readonly column: string
   readonly name: string
-  /** The value to set; undefined if the call only reads. */
-  readonly value?: string | undefined
+  /** The value to set; null to reset it, and undefined if the call only reads. */
+  readonly value?: string | null | undefined
   readonly isLocal: boolean
   /** Whether an unknown name returns null instead of an error. */
   readonly mayMiss: boolean
@@ -193,13 +193,13 @@ function readCall(reader: Reader): SettingCall | null {
   if (reader.takeWord('pg_catalog')) reader.takeMark('.')
   const isSet = reader.takeWord('set_config')
   if ((!isSet && !reader.takeWord('current_setting')) || !reader.takeMark('(')) return null
-  const values: string[] = []
+  const values: Array<string | null> = []
   do {
     const token = reader.take()
     if (token?.kind !== 'text' && token?.kind !== 'word') return null
-    values.push(token.text)
+    values.push(token.kind === 'word' && token.text === 'null' ? null : token.text)
   } while (reader.takeMark(','))
-  const [name = '', second] = values
+  const [name, second] = [values[0] ?? '', values[1]]
   if (!reader.takeMark(')') || values.length > 3 || (isSet && values.length < 3)) return null
   let column = isSet ? 'set_config' : 'current_setting'
   if (reader.takeWord('as')) column = reader.take()?.text ?? column
@@ -208,7 +208,7 @@ function readCall(reader: Reader): SettingCall | null {
     : { column, name, isLocal: false, mayMiss: isTrue(second) }
 }
 
-const isTrue = (word: string | undefined): boolean => /^t(rue)?$/i.test(word ?? '')
+const isTrue = (word: string | null | undefined): boolean => /^t(rue)?$/i.test(word ?? '')
 
 function remainingTokens(lexer: SqlLexer): Token[] {
   const tokens: Token[] = []

@@ -38,6 +38,7 @@ const TABLES: ReadonlyArray<readonly [string | Buffer, string, readonly string[]
     ['1|2|null', 'null|null|3'],
   ],
   ['[{"o":{"Id":1,"id":"x"}}]', 'o JSON', ['{"Id":1,"id":"x"}']],
+  ['[{"":1,"C0":2}]', 'C0_ BIGINT, C0 BIGINT', ['1|2']],
   ['[{"":1,"b":2}]', 'C0 BIGINT, b BIGINT', ['1|2']],
   [
     '[{"At":"10:30:00.123456789","at":"2024-01-31 10:30:00.123456789"}]',

@@ -50,6 +50,20 @@ describe('rdb shell with a file', () => {
     expect(stderr).toContain('line 5: error: too slow (ERR_QUERY_TIMEOUT)\n')
   })
 
+  it('switches databases, and stops if it cannot', async () => {
+    const process = new FakeProcess({
+      stdin: 'select 1;\n\\c orders\nselect 2;\n.use nope\ndelete from t;',
+      control: (request) => {
+        if (JSON.stringify(request).includes('nope'))
+          throw new MeshError('ERR_DATABASE_UNKNOWN', 'no')
+        return []
+      },
+      query: () => Promise.resolve(numbers(1)),
+    })
+    expect((await process.run('shell', 'users')).code).not.toBe(0)
+    expect(process.queries.map(({ options }) => options.database)).toEqual(['users', 'orders'])
+  })
+
   it('stops at the first error with --bail', async () => {
     const process = shell('one;\ntwo;', () => {
       throw sqlError

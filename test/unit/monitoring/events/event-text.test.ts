@@ -1,5 +1,7 @@
 import { describe, expect, it } from 'vitest'
-import { eventText } from '../../../../src/monitoring/events/event-text.ts'
+import { entryText } from '../../../../src/cli/logs/log-text.ts'
+import { createRecordingLog } from '../../../support/log.ts'
+import { eventText, logEvent } from '../../../../src/monitoring/events/event-text.ts'
 import type { EventView } from '../../../../src/monitoring/events/views.ts'
 import type { MemberEventView } from '../../../../src/mesh/membership/views.ts'
 
@@ -36,6 +38,22 @@ const event = (
     nameSinceMs: 1,
   },
   ...changes,
+})
+
+describe('the log', () => {
+  it.each([
+    ['databases none → shop (replica, duckdb); coordination none → mesh', 'debug'],
+    ['restarted; databases none → shop (replica, duckdb)', 'info'],
+  ])('has the change "%s" at the level %s', (reason, level) => {
+    const log = createRecordingLog()
+    logEvent(log, event('member-updated', reason, { from: 'db3' }))
+    expect(log.lines).toEqual([`${level} db3 changed: ${reason}`])
+  })
+
+  it('gives advice once', () => {
+    expect(entryText({ msg: 'Down. Start it.', nextStep: 'Start it.' })).toBe('Down. Start it.')
+    expect(entryText({ msg: 'Down.', nextStep: 'Start it.' })).toBe('Down. Next: Start it.')
+  })
 })
 
 describe('an event in words', () => {

@@ -123,7 +123,7 @@ function roleText(
   // A follower that has just taken over looks like a new one until its record is confirmed.
   if (server.report === null)
     return server.inUse?.peerId === peerId ? 'primary that waits for coordination' : 'starting'
-  return server.isOrphaned ? 'follower with old data' : 'follower'
+  return server.isOrphaned ? 'replica with old data' : 'replica'
 }
 
 /** Lists a record's changes: "restarted; name old → new", or "" when only the incarnation rose. */

@@ -3,6 +3,7 @@
  * in O(1): the active members (alive or suspect), which are probed and gossiped to, and the failed
  * ones, which are retried.
  */
+import { assert } from '../../../../base/core/assert.ts'
 import { randomInteger, type Random } from '../../../../base/core/random.ts'
 import { hashPeerId } from '../detection/observers.ts'
 import type { Suspicion } from '../detection/suspicion.ts'
@@ -247,6 +248,21 @@ export class MemberTable {
       ...(entry.leave !== null && { leave: entry.leave }),
     }
     return entry.view
+  }
+
+  /** Checks the counts and pools, and the entry of one member. Call it between two inputs. */
+  assertInvariants(peerId: string): void {
+    const { alive, suspect, failed, left } = this.#counts
+    assert(alive + suspect + failed + left === this.size, 'each member is counted once')
+    assert(this.active.size === alive + suspect, 'exactly the active members are probed')
+    assert(this.failed.size === failed, 'exactly the failed members are retried')
+    assert(this.#tombstones.size === failed + left, 'each absent member has a tombstone')
+    const entry = this.get(peerId)
+    if (entry === undefined) return
+    const { state, suspicion, probationUntilMs, incarnation, signed } = entry
+    assert((state === 'suspect') === (suspicion !== null), 'only a suspect has a suspicion')
+    assert(probationUntilMs === null || state === 'failed', 'probation follows a failure')
+    assert(incarnation >= signed.record.incarnation, 'no entry is older than its record')
   }
 
   #enter(entry: MemberEntry): void {

@@ -10,6 +10,8 @@ const protocolTypes: ReadonlySet<EventView['type']> = new Set([
 /** Whether the event is a routine step of a protocol, which lists show only on request. */
 export function isProtocolEvent({ type, reason }: Pick<EventView, 'type' | 'reason'>): boolean {
   return type === 'member-updated'
-    ? reason.startsWith('raised its incarnation')
+    ? reason
+        .split('; ')
+        .every((change) => /^(?:raised its incarnation|databases |coordination )/.test(change))
     : protocolTypes.has(type)
 }

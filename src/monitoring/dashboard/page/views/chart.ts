@@ -5,6 +5,7 @@ import type { Lines } from '../state/history.ts'
 import { timeAxis, valueAxis, valueScale } from './chart-axes.ts'
 import { drawMarks } from './chart-marks.ts'
 import { byId, element, setAttribute, setText } from './elements.ts'
+import type { LineStyles } from '../state/line-styles.ts'
 import { formatMoment, UNKNOWN } from './format.ts'
 
 export interface ChartLook {
@@ -14,6 +15,7 @@ export interface ChartLook {
   readonly axis: (value: number) => string
   /** Smallest upper end of a linear axis; null for a logarithmic one. */
   readonly highest: number | null
+  readonly styles: LineStyles
 }
 
 export interface ChartContent {
@@ -40,6 +42,7 @@ export class Chart {
   #plot: uPlot | null = null
   /** Span and line labels of the plot, which is created again when they change. */
   #plotted = ''
+  #styles: readonly number[] = []
   #content: ChartContent = {
     lines: { times: [], lines: [], seenSince: null },
     span: '',
@@ -102,6 +105,10 @@ export class Chart {
     const plotted = [String(spanSeconds), ...lines.lines.map(({ label }) => label)].join('\n')
     if (this.#plot === null || plotted !== this.#plotted) {
       this.#plotted = plotted
+      this.#styles = this.#look.styles.choose(
+        this.#look.id,
+        lines.lines.map(({ label }) => label),
+      )
       this.#plot?.destroy()
       this.#plot = this.#create()
       this.#drawLegend()
@@ -149,8 +156,8 @@ export class Chart {
           {},
           ...lines.lines.map(({ label }, index) => ({
             label,
-            stroke: colour(`--line-${(index % dashes.length) + 1}`),
-            dash: dashes[index % dashes.length] ?? [],
+            stroke: colour(`--line-${this.#styles[index]}`),
+            dash: dashes[((this.#styles[index] ?? 1) - 1) % dashes.length] ?? [],
             width: 1.5,
             points: { show: false },
             // The page's own readings have no gaps, only different times than recorded ones.
@@ -194,7 +201,7 @@ export class Chart {
         element(
           'li',
           {},
-          element('span', { class: 'swatch', 'data-line': String((index % dashes.length) + 1) }),
+          element('span', { class: 'swatch', 'data-line': String(this.#styles[index]) }),
           element('span', { class: 'legend-label' }, label),
           ' ',
           element('b'),

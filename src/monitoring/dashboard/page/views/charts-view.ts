@@ -11,6 +11,7 @@ import {
 import type { DashboardState } from '../state/dashboard-state.ts'
 import { type History, HISTORY_SECONDS, type Lines, onlyLine } from '../state/history.ts'
 import { getHistory, getList } from '../state/node-requests.ts'
+import { LineStyles } from '../state/line-styles.ts'
 import { eventsNear, recordedLines } from '../state/recorded-lines.ts'
 import { hrefOf } from '../state/route.ts'
 import type { View } from '../state/store.ts'
@@ -25,6 +26,8 @@ interface ChartKind extends ChartLook {
   readonly gap: (lines: Lines, seenSince: string) => string
 }
 
+const memberStyles = new LineStyles()
+
 const kinds: readonly ChartKind[] = [
   {
     id: 'chart-latency',
@@ -33,6 +36,7 @@ const kinds: readonly ChartKind[] = [
     format: formatMs,
     axis: (ms) => (ms >= 1000 ? `${ms / 1000} s` : `${ms} ms`),
     highest: null,
+    styles: memberStyles,
     lines: (history, selected) => history.members('latencyMs', selected),
     gap: (_lines, seenSince) => `, by minute to ${seenSince}`,
   },
@@ -43,6 +47,7 @@ const kinds: readonly ChartKind[] = [
     format: formatPercent,
     axis: (percent) => `${percent} %`,
     highest: 100,
+    styles: memberStyles,
     lines: (history, selected) => history.members('cpuPercent', selected),
     gap: ({ lines }, seenSince) => (lines.length > 1 ? `, peers from ${seenSince}` : ''),
   },
@@ -53,6 +58,7 @@ const kinds: readonly ChartKind[] = [
     format: (rate) => `${formatRate(rate)} /s`,
     axis: (rate) => `${rate} /s`,
     highest: 1,
+    styles: new LineStyles(),
     lines: (history) => history.rates(),
     gap: () => '',
   },

@@ -174,6 +174,7 @@ describe('db:routing:config', () => {
     expect((await fake(noNode).rdb('db:routing:config users --interval 3')).stderr).toContain(
       '(ERR_OPTION_INVALID)',
     )
+    expect((await fake(noNode).rdb('db:routing:config nope --interval 60')).code).not.toBe(0)
     expect(await fileText()).toContain('pingInterval: 2m')
   })
 

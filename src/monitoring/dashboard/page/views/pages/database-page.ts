@@ -31,7 +31,6 @@ export class DatabasePage {
   ])
   readonly #replication = new TextTable('Source and followers', [
     ['Node', 'name'],
-    ['Part', ''],
     ['State', ''],
     ['Sequence', 'number'],
     ['Sent', 'number'],
@@ -112,14 +111,13 @@ export class DatabasePage {
 
 function replicationRow({ name, peerId, replication }: NodeView): RowOfTexts[] {
   if (replication === undefined) return []
-  const { part, activity, progress, sequence, diskBytes, problem } = replication
+  const { activity, progress, sequence, diskBytes, problem } = replication
   const share =
     progress === null
       ? ''
       : ` ${formatBytes(progress.doneBytes)} of ${formatBytes(progress.totalBytes)}`
   const cells = [
     name,
-    part,
     activity + share,
     String(sequence ?? UNKNOWN),
     formatBytes(replication.sentBytes),
