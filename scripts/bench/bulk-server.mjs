@@ -5,17 +5,12 @@ import { createServer as createTcpServer } from 'node:net'
 import { createInterface } from 'node:readline'
 import duckdb from '@duckdb/node-bindings'
 import { DuckDBDataChunk } from '@duckdb/node-api'
-import { generateKeyPair } from '@libp2p/crypto/keys'
-import { openDuckDb } from '../../dist/engines/duckdb/open-duckdb.js'
-import { collectBuffersEarly } from '../../dist/base/process/buffer-collection.js'
-import { createMesh } from '../../dist/mesh/transport/libp2p/mesh.js'
-import { systemClock } from '../../dist/base/time/system-clock.js'
-import { STREAMS_PER_CONNECTION_MAX } from '../../dist/query-protocol/limits.js'
-import { QueryServer } from '../../dist/query-protocol/server/server.js'
-import { QUERY_PROTOCOL } from '../../dist/query-protocol/types.js'
+import { importBuilt, serveQueries } from './hop-build.mjs'
 import { silentLog } from './hop-parts.mjs'
 
-const { clusterKey, folder, sql, heavyBytes } = JSON.parse(process.argv[2])
+const { checkout, clusterKey, folder, sql, heavyBytes } = JSON.parse(process.argv[2])
+const { openDuckDb } = await importBuilt(checkout, 'engines/duckdb/open-duckdb.js')
+const { collectBuffersEarly } = await importBuilt(checkout, 'base/process/buffer-collection.js')
 // As `rdb start` does.
 collectBuffersEarly()
 const engine = await openDuckDb({
@@ -49,35 +44,21 @@ async function* counted(batches, result) {
   result.trailer = { rows, engineMs: 0, load: null }
 }
 
-const queries = new QueryServer({
-  async handler({ database, sql: asked, parameters }, { signal }) {
-    const result = { trailer: null }
-    const answer = (format, header, batches) => ({
-      format,
-      header,
-      route: null,
-      batches,
-      trailer: () => result.trailer,
-    })
-    if (database === 'small') return answer('raw', new Uint8Array(0), small(result))
-    if (database === 'heavy') return answer('raw', new Uint8Array(0), heavy(result))
-    const { format, header, batches } = await engine.execute({ sql: asked, parameters, signal })
-    return answer(format, header, counted(batches, result))
-  },
-})
-const mesh = await createMesh({
-  privateKey: await generateKeyPair('Ed25519'),
-  host: '127.0.0.1',
-  port: 0,
-  clusterKeys: [Buffer.from(clusterKey, 'hex')],
-  log: silentLog,
-  clock: systemClock,
-})
-await mesh.handle(QUERY_PROTOCOL, (stream) => queries.accept(stream), {
-  inboundStreamsMax: STREAMS_PER_CONNECTION_MAX,
-  isDirect: true,
-})
-await mesh.start()
+async function handler({ database, sql: asked, parameters }, { signal }) {
+  const result = { trailer: null }
+  const answer = (format, header, batches) => ({
+    format,
+    header,
+    route: null,
+    batches,
+    trailer: () => result.trailer,
+  })
+  if (database === 'small') return answer('raw', new Uint8Array(0), small(result))
+  if (database === 'heavy') return answer('raw', new Uint8Array(0), heavy(result))
+  const { format, header, batches } = await engine.execute({ sql: asked, parameters, signal })
+  return answer(format, header, counted(batches, result))
+}
+const mesh = await serveQueries(checkout, Buffer.from(clusterKey, 'hex'), handler)
 
 // JSON over HTTP as one would write it: rows of each chunk as lines, and the engine waits for the
 // socket.

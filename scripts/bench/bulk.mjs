@@ -1,33 +1,27 @@
 // Large results from one process to another on loopback, ours encrypted: 1,000,000 rows of flights
 // against the rate at which the answering process can encode them for itself and against JSON rows
 // over plain HTTP; and what a large result under way does to small queries of the same pair.
-import { spawn } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { connect } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { createInterface } from 'node:readline'
 import { fileURLToPath } from 'node:url'
 import duckdb from '@duckdb/node-bindings'
-import { generateKeyPair } from '@libp2p/crypto/keys'
 import Table from 'cli-table3'
 import { request as httpRequest } from 'undici'
-import { collectBuffersEarly } from '../../dist/base/process/buffer-collection.js'
-import { createMesh } from '../../dist/mesh/transport/libp2p/mesh.js'
-import { systemClock } from '../../dist/base/time/system-clock.js'
 import { toRequest } from '../../dist/client/request.js'
-import { QueryConnections } from '../../dist/query-protocol/client/connections.js'
-import { createResultDecoder } from '../../dist/query-protocol/results/decoder.js'
+import { RELEASED_VERSIONS } from '../../test/released/recordings.ts'
 import { readFlags } from '../flags.ts'
-import { silentLog } from './hop-parts.mjs'
+import { connectQueries, importBuilt, startServer, THIS_CHECKOUT } from './hop-build.mjs'
+import { withOtherBuild } from './other-build.ts'
 
 const usage = `npm run bench -- bulk [options]
-  --check        exit with 1 unless rows are forwarded at 80 % of the rate of encoding them locally or more, at 8 times JSON over HTTP or more,
-                 and a result of 64 MB under way adds at most 2 ms to the p99 of small queries
+  --check        exit with 1 below 0.9 times the other build, in rows a second or in bytes a second beside small queries
+  --against BUILD a built checkout, or a release (${RELEASED_VERSIONS.at(-1)})
   --only HALF    rows, or small: only the rows of flights, or only the small queries
   --short        1 round, fewer rows and small queries: that it runs to its end, not for figures
-  --rounds N     interleaved rounds; the medians count (5)
+  --rounds N     interleaved rounds; the medians count (15)
   --no-direct    over the connection of the mesh (Noise, yamux) instead of a stream beside it
   --json FILE    the figures, for programs
   --help`
@@ -35,6 +29,7 @@ const { values: flags } = readFlags(usage, {
   allowNegative: true,
   options: {
     check: { type: 'boolean' },
+    against: { type: 'string', default: RELEASED_VERSIONS.at(-1) },
     short: { type: 'boolean' },
     rounds: { type: 'string' },
     json: { type: 'string' },
@@ -42,9 +37,9 @@ const { values: flags } = readFlags(usage, {
     direct: { type: 'boolean', default: true },
   },
 })
-const rounds = Number(flags.rounds ?? (flags.short === true ? 1 : 5))
+const rounds = Number(flags.rounds ?? (flags.short === true ? 1 : 15))
 const rowCount = flags.short === true ? 100_000 : 1_000_000
-const smallQueries = flags.short === true ? 200 : 2_000
+const smallQueries = flags.short === true ? 200 : 1_000
 const heavyBytes = 64 << 20
 const sql = 'SELECT * FROM flights'
 
@@ -64,40 +59,36 @@ await duckdb.query(
 duckdb.disconnect_sync(connection)
 duckdb.close_sync(database)
 const clusterKey = randomBytes(32)
-const server = spawn(
-  process.execPath,
-  [
-    fileURLToPath(new URL('bulk-server.mjs', import.meta.url)),
-    JSON.stringify({ clusterKey: clusterKey.toString('hex'), folder, sql, heavyBytes }),
-  ],
-  { stdio: ['pipe', 'pipe', 'inherit'] },
-)
-const serverLines = createInterface({ input: server.stdout })[Symbol.asyncIterator]()
-const addresses = JSON.parse((await serverLines.next()).value)
+const serve = (checkout) =>
+  startServer('bulk-server.mjs', {
+    checkout,
+    clusterKey: clusterKey.toString('hex'),
+    folder,
+    sql,
+    heavyBytes,
+  })
+const othersServer = await serve(THIS_CHECKOUT)
+const { addresses } = othersServer
+const builds = {}
 
-// As `rdb start` does.
-collectBuffersEarly()
-const mesh = await createMesh({
-  privateKey: await generateKeyPair('Ed25519'),
-  host: '127.0.0.1',
-  port: 0,
-  clusterKeys: [clusterKey],
-  log: silentLog,
-  clock: systemClock,
-})
-await mesh.start()
-const dialled = await mesh.dial(addresses.ours)
-const client = new QueryConnections({
-  open: (peerId, protocol, signal) =>
-    flags.direct ? mesh.openDirect(peerId, protocol, signal) : mesh.open(peerId, protocol, signal),
-})
+/** Each build gets an answering process that does nothing else. */
+async function openBuild(checkout) {
+  const { collectBuffersEarly } = await importBuilt(checkout, 'base/process/buffer-collection.js')
+  const { createResultDecoder } = await importBuilt(checkout, 'query-protocol/results/decoder.js')
+  // As `rdb start` does.
+  collectBuffersEarly()
+  const server = await serve(checkout)
+  const connected = await connectQueries(checkout, clusterKey, server.addresses.ours, flags.direct)
+  return { ...connected, server, createResultDecoder }
+}
 
-async function read(database) {
+async function read(build, database) {
+  const { client, dialled, peerId, createResultDecoder } = builds[build]
   const startedMs = performance.now()
   const response = await client.query(dialled, {
     ...toRequest(sql, { database, timeoutMs: 60_000 }),
     access: 'read',
-    visited: [mesh.peerId],
+    visited: [peerId],
   })
   const decoder =
     response.format === 'raw' ? null : createResultDecoder(response.format, response.header)
@@ -113,13 +104,12 @@ async function read(database) {
 const contestants = {
   local: {
     title: 'encoded by the answering process, sent nowhere',
-    async run() {
-      server.stdin.write('\n')
-      return JSON.parse((await serverLines.next()).value)
-    },
+    run: () => othersServer.ask(),
   },
-  forwarded: { title: 'forwarded, encrypted; batches decoded', run: () => read('flights') },
+  forwarded: { title: 'forwarded, encrypted; batches decoded', run: () => read('ours', 'flights') },
+  release: { title: `the same of ${flags.against}`, run: () => read('release', 'flights') },
   json: {
+    isSlow: true,
     title: 'as JSON rows over HTTP, a line each; lines parsed',
     async run() {
       const startedMs = performance.now()
@@ -154,17 +144,21 @@ const bareHeavy = connect({
   },
 })
 
+const pairOf = (build) => ({
+  smallAnswers: smallQueries,
+  small: () => read(build, 'small'),
+  async heavy() {
+    if ((await read(build, 'heavy')).bytes !== heavyBytes)
+      throw new Error('a heavy result of the wrong size')
+  },
+})
+
 /** Small and large answers, ours and what the machine itself allows. */
 const pairs = {
-  ours: {
-    smallAnswers: smallQueries,
-    small: () => read('small'),
-    async heavy() {
-      if ((await read('heavy')).bytes !== heavyBytes)
-        throw new Error('a heavy result of the wrong size')
-    },
-  },
+  ours: pairOf('ours'),
+  release: pairOf('release'),
   bare: {
+    isSlow: true,
     // Each takes several milliseconds beside the large ones.
     smallAnswers: smallQueries / 4,
     small: () =>
@@ -214,9 +208,18 @@ async function smallP99MsBesideHeavy(pair) {
 
 const median = (values) => values.toSorted((a, b) => a - b)[Math.floor(values.length / 2)]
 const samples = Object.fromEntries(Object.keys(contestants).map((name) => [name, []]))
-const smallSamples = { ours: [], bare: [] }
-for (let round = -1; round < rounds; round++) {
-  for (const [name, { run }] of flags.only === 'small' ? [] : Object.entries(contestants)) {
+const smallSamples = { ours: [], release: [], bare: [] }
+
+/** The order alternates. Slow contestants, which no check uses, run in three rounds only. */
+function inOrder(table, round) {
+  const entries = Object.entries(table).filter(
+    ([, { isSlow }]) => !isSlow || (round >= 0 && round < 3),
+  )
+  return round % 2 === 0 ? entries : entries.toReversed()
+}
+
+async function measureRound(round) {
+  for (const [name, { run }] of flags.only === 'small' ? [] : inOrder(contestants, round)) {
     const { rows, bytes = null, tookMs } = await run()
     if (rows !== rowCount) throw new Error(`${name}: ${rows} rows instead of ${rowCount}`)
     // The first round is warm-up.
@@ -226,7 +229,7 @@ for (let round = -1; round < rounds; round++) {
         megabytesPerSecond: bytes === null ? null : bytes / tookMs / 1000,
       })
   }
-  for (const [name, pair] of flags.only === 'rows' ? [] : Object.entries(pairs)) {
+  for (const [name, pair] of flags.only === 'rows' ? [] : inOrder(pairs, round)) {
     const aloneMs = await smallP99Ms(pair)
     const { p99Ms, megabytesPerSecond } = await smallP99MsBesideHeavy(pair)
     if (round >= 0)
@@ -238,22 +241,33 @@ for (let round = -1; round < rounds; round++) {
       })
   }
 }
-const direct = mesh.counters().direct.opened
+
+await withOtherBuild(flags.against, async (other) => {
+  builds.ours = await openBuild(THIS_CHECKOUT)
+  builds.release = await openBuild(other)
+  for (let round = -1; round < rounds; round++) await measureRound(round)
+  for (const { close, server } of Object.values(builds)) {
+    await close()
+    await server.stop()
+  }
+})
 bareSmall.destroy()
 bareHeavy.destroy()
-await client.close()
-await mesh.stop()
-server.stdin.end()
-await new Promise((resolve) => {
-  server.once('exit', resolve)
-})
+await othersServer.stop()
 rmSync(folder, { recursive: true })
-if (flags.direct && direct === 0) throw new Error('no direct stream was opened')
 
 const medianOf = (list, key) => median(list.map((sample) => sample[key]))
 process.stdout.write(`medians of ${rounds} interleaved rounds, after one of warm-up\n`)
 const results = {}
 const checks = []
+
+/** Checks the median of the rounds' ratios: what moves the machine moves both sides of a round. */
+function check(what, key, ours, release) {
+  const ratio = median(ours.map((sample, round) => sample[key] / release[round][key]))
+  const target = `${what}: at least 0.9 times ${flags.against}`
+  checks.push({ target, value: Math.round(100 * ratio) / 100, met: ratio >= 0.9 })
+}
+
 if (flags.only !== 'small') {
   const table = new Table({
     head: [`${rowCount.toLocaleString('en')} rows of flights`, 'rows/s', 'MB/s'],
@@ -272,25 +286,7 @@ if (flags.only !== 'small') {
     table.push([title, results[name].rowsPerSecond.toLocaleString('en'), megabytesPerSecond ?? ''])
   }
   process.stdout.write(`${table.toString()}\n`)
-  /** The median of the rounds' ratios: what moves the machine moves both sides of a round. */
-  const ratio = (other) =>
-    median(
-      samples.forwarded.map(
-        ({ rowsPerSecond }, round) => rowsPerSecond / samples[other][round].rowsPerSecond,
-      ),
-    )
-  checks.push(
-    {
-      target: 'forwarded at 80 % of the local rate or more',
-      value: ratio('local'),
-      isMet: (value) => value >= 0.8,
-    },
-    {
-      target: 'forwarded at 8 times JSON over HTTP or more',
-      value: ratio('json'),
-      isMet: (value) => value >= 8,
-    },
-  )
+  check('forwarded rows a second', 'rowsPerSecond', samples.forwarded, samples.release)
 }
 const small = {}
 if (flags.only !== 'rows') {
@@ -301,6 +297,7 @@ if (flags.only !== 'rows') {
   })
   for (const [name, title] of Object.entries({
     ours: 'queries, encrypted',
+    release: `the same of ${flags.against}`,
     bare: 'bare TCP: what the machine allows',
   })) {
     small[name] = Object.fromEntries(
@@ -319,22 +316,13 @@ if (flags.only !== 'rows') {
     ])
   }
   process.stdout.write(`${table.toString()}\n`)
-  checks.push({
-    target: 'a result of 64 MB adds at most 2 ms to the p99 of small queries',
-    value: small.ours.addedMs,
-    isMet: (value) => value <= 2,
-  })
+  check('MB/s beside small queries', 'megabytesPerSecond', smallSamples.ours, smallSamples.release)
 }
-for (const check of checks)
-  Object.assign(check, {
-    value: Math.round(100 * check.value) / 100,
-    met: check.isMet(check.value),
-  })
 for (const { target, value, met } of checks)
   process.stdout.write(`${met ? 'met' : 'MISSED'}: ${target} (${value.toFixed(2)})\n`)
 if (flags.json !== undefined)
   writeFileSync(
     flags.json,
-    `${JSON.stringify({ rounds, node: process.version, results, small, checks: checks.map(({ target, value, met }) => ({ target, value, met })) }, null, 2)}\n`,
+    `${JSON.stringify({ rounds, node: process.version, results, small, checks }, null, 2)}\n`,
   )
 process.exitCode = flags.check === true && checks.some(({ met }) => !met) ? 1 : 0

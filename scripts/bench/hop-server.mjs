@@ -4,17 +4,12 @@ import { createServer as createHttpServer } from 'node:http'
 import { createServer } from 'node:net'
 import { createInterface } from 'node:readline'
 import { Server as GrpcServer, ServerCredentials } from '@grpc/grpc-js'
-import { generateKeyPair } from '@libp2p/crypto/keys'
 import { ServiceBroker } from 'moleculer'
 import { secureInbound } from '../../dist/mesh/transport/direct/handshake.js'
-import { createMesh } from '../../dist/mesh/transport/libp2p/mesh.js'
-import { systemClock } from '../../dist/base/time/system-clock.js'
-import { STREAMS_PER_CONNECTION_MAX } from '../../dist/query-protocol/limits.js'
-import { QueryServer } from '../../dist/query-protocol/server/server.js'
-import { QUERY_PROTOCOL } from '../../dist/query-protocol/types.js'
-import { grpcAnswer, moleculerOptions, rawFrames, silentLog } from './hop-parts.mjs'
+import { serveQueries } from './hop-build.mjs'
+import { grpcAnswer, moleculerOptions, rawFrames } from './hop-parts.mjs'
 
-const { clusterKey, moleculerServerPort, moleculerClientPort, answerBytes } = JSON.parse(
+const { checkout, clusterKey, moleculerServerPort, moleculerClientPort, answerBytes } = JSON.parse(
   process.argv[2],
 )
 const answer = new Uint8Array(answerBytes).fill(65)
@@ -35,14 +30,7 @@ async function* batches(signal, result) {
   yield { rows: 1, bytes: answer }
   result.trailer = { rows: 1, engineMs: 0.01, load }
 }
-const mesh = await createMesh({
-  privateKey: await generateKeyPair('Ed25519'),
-  host: '127.0.0.1',
-  port: 0,
-  clusterKeys: [Buffer.from(clusterKey, 'hex')],
-  log: silentLog,
-  clock: systemClock,
-})
+const mesh = await serveQueries(checkout, Buffer.from(clusterKey, 'hex'), handler)
 const route = {
   decision: 'local',
   executedBy: { peerId: mesh.peerId, name: 'remote1' },
@@ -53,30 +41,23 @@ const route = {
   candidates: [],
   decisionUs: 12,
 }
-const queries = new QueryServer({
-  handler: async (_request, { signal }) => {
-    const result = { trailer: null }
-    return {
-      format: 'raw',
-      header: new Uint8Array(0),
-      route,
-      batches: batches(signal, result),
-      trailer: () => result.trailer,
-    }
-  },
-})
-await mesh.handle(QUERY_PROTOCOL, (stream) => queries.accept(stream), {
-  inboundStreamsMax: STREAMS_PER_CONNECTION_MAX,
-  isDirect: true,
-})
-await mesh.start()
+async function handler(_request, { signal }) {
+  const result = { trailer: null }
+  return {
+    format: 'raw',
+    header: new Uint8Array(0),
+    route,
+    batches: batches(signal, result),
+    trailer: () => result.trailer,
+  }
+}
 
 const broker = new ServiceBroker(
   moleculerOptions('server', moleculerServerPort, [['client', moleculerClientPort]]),
 )
 const text = 'A'.repeat(answerBytes)
 broker.createService({ name: 'bench', actions: { answer: () => text } })
-await broker.start()
+if (moleculerServerPort !== 0) await broker.start()
 
 const http = createHttpServer((request, response) => {
   request.resume().on('end', () => response.end(answer))

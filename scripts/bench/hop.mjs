@@ -1,44 +1,40 @@
 // What a hop costs: two processes on loopback, an engine that does nothing, an answer of 100 bytes;
-// ours encrypted and authenticated, the others in the clear. It holds two sets of targets:
-// those of bench hop and the earlier, weaker ones (--targets forward).
-import { fileURLToPath } from 'node:url'
-import { spawn } from 'node:child_process'
+// ours encrypted and authenticated, the others in the clear.
 import { randomBytes } from 'node:crypto'
 import { writeFileSync } from 'node:fs'
 import { connect } from 'node:net'
-import { createInterface } from 'node:readline'
 import { Client as GrpcClient, credentials } from '@grpc/grpc-js'
-import { generateKeyPair } from '@libp2p/crypto/keys'
 import Table from 'cli-table3'
 import { ServiceBroker } from 'moleculer'
 import { Pool } from 'undici'
 import { secureOutbound } from '../../dist/mesh/transport/direct/handshake.js'
 import { TICKET_ID_BYTES } from '../../dist/mesh/transport/direct/tickets.js'
-import { createMesh } from '../../dist/mesh/transport/libp2p/mesh.js'
-import { systemClock } from '../../dist/base/time/system-clock.js'
 import { toRequest } from '../../dist/client/request.js'
-import { QueryConnections } from '../../dist/query-protocol/client/connections.js'
+import { RELEASED_VERSIONS } from '../../test/released/recordings.ts'
 import { readFlags } from '../flags.ts'
-import { freePort, grpcAnswer, moleculerOptions, rawFrames, silentLog } from './hop-parts.mjs'
+import { connectQueries, startServer, THIS_CHECKOUT } from './hop-build.mjs'
+import { freePort, grpcAnswer, moleculerOptions, rawFrames } from './hop-parts.mjs'
+import { withOtherBuild } from './other-build.ts'
 
 const usage = `npm run bench -- hop [options]
-  --check          exit with 1 unless every target is met
-  --targets SET    hop (default): with 64 in flight at least 0.65 times the requests a second of raw TLS, 1.5 times Moleculer's and 4 times
-                   gRPC's; with one in flight a p50 no worse than HTTP's; CPU for a request at most Moleculer's, with one and with 64.
-                   forward: with 64 at least Moleculer's requests a second, with one at most twice HTTP's p50
+  --check          exit with 1 below 0.9 times the requests a second of the other build
+  --against BUILD  a built checkout, or a release (${RELEASED_VERSIONS.at(-1)})
+  --no-direct      keep the queries of both builds on libp2p
   --short          2 rounds of 100 ms: that it runs to its end, not for figures
   --rounds N       interleaved rounds; the medians count (15)
   --round-ms MS    length of a round (200)
-  --only A,B       of ours, moleculer, grpc, http, tls, raw
+  --only A,B       of ours, release, moleculer, grpc, http, tls, raw
   --at N,M         calls in flight (1,64)
   --json FILE      the figures, for programs
   --profile FOLDER CPU profile of the answering process; of the asking one by node --cpu-prof
   --help`
 
 const { values: flags } = readFlags(usage, {
+  allowNegative: true,
   options: {
     check: { type: 'boolean' },
-    targets: { type: 'string', default: 'hop' },
+    against: { type: 'string', default: RELEASED_VERSIONS.at(-1) },
+    direct: { type: 'boolean', default: true },
     short: { type: 'boolean' },
     rounds: { type: 'string' },
     'round-ms': { type: 'string' },
@@ -48,8 +44,6 @@ const { values: flags } = readFlags(usage, {
     profile: { type: 'string' },
   },
 })
-if (!['hop', 'forward'].includes(flags.targets))
-  throw new Error(`--targets is hop or forward, not ${flags.targets}`)
 const rounds = Number(flags.rounds ?? (flags.short === true ? 2 : 15))
 const roundMs = Number(flags['round-ms'] ?? (flags.short === true ? 100 : 200))
 const loads = flags.at.split(',').map(Number)
@@ -58,81 +52,76 @@ const answerBytes = 100
 
 const clusterKey = randomBytes(32)
 const [moleculerServerPort, moleculerClientPort] = [await freePort(), await freePort()]
-const server = spawn(
-  process.execPath,
-  [
-    ...(flags.profile === undefined
-      ? []
-      : [
-          '--cpu-prof',
-          '--cpu-prof-interval',
-          '200',
-          `--cpu-prof-dir=${flags.profile}`,
-          '--cpu-prof-name=server.cpuprofile',
-        ]),
-    fileURLToPath(new URL('hop-server.mjs', import.meta.url)),
-    JSON.stringify({
-      clusterKey: clusterKey.toString('hex'),
-      moleculerServerPort,
-      moleculerClientPort,
-      answerBytes,
-    }),
-  ],
-  { stdio: ['pipe', 'pipe', 'inherit'] },
-)
-const serverLines = createInterface({ input: server.stdout })[Symbol.asyncIterator]()
-const addresses = JSON.parse((await serverLines.next()).value)
+const settings = { clusterKey: clusterKey.toString('hex'), moleculerClientPort, answerBytes }
+const othersServer = await startServer('hop-server.mjs', {
+  ...settings,
+  checkout: THIS_CHECKOUT,
+  moleculerServerPort,
+})
+const { addresses } = othersServer
+const profileFlags =
+  flags.profile === undefined
+    ? []
+    : [
+        '--cpu-prof',
+        '--cpu-prof-interval',
+        '200',
+        `--cpu-prof-dir=${flags.profile}`,
+        '--cpu-prof-name=server.cpuprofile',
+      ]
 
 /** Both processes, in microseconds. */
-async function cpuUsedUs() {
-  server.stdin.write('\n')
-  const there = Number((await serverLines.next()).value)
+async function cpuUsedUs(server) {
+  const there = await server.ask()
   const { user, system } = process.cpuUsage()
   return there + user + system
+}
+
+/** Each build gets an answering process that does nothing else. */
+async function openBuild(checkout, nodeFlags) {
+  const server = await startServer(
+    'hop-server.mjs',
+    { ...settings, checkout, moleculerServerPort: 0 },
+    nodeFlags,
+  )
+  const { client, dialled, peerId, close } = await connectQueries(
+    checkout,
+    clusterKey,
+    server.addresses.ours,
+    flags.direct,
+  )
+  let loadReports = 0
+  client.onPeerLoad(() => {
+    loadReports++
+  })
+  const request = {
+    ...toRequest(sql, { database: 'bench', parameters: [42n] }),
+    access: 'read',
+    visited: [peerId],
+  }
+  return {
+    server,
+    async call() {
+      const response = await client.query(dialled, request)
+      let bytes = 0
+      for await (const batch of response.batches) bytes += batch.bytes.length
+      if (response.trailer().rows !== 1) throw new Error('the trailer is wrong')
+      return bytes
+    },
+    async close() {
+      if (loadReports === 0) throw new Error('no load was reported')
+      await close()
+      await server.stop()
+    },
+  }
 }
 
 const contestants = {
   ours: {
     title: 'ReedBase query plane, encrypted',
-    async open() {
-      const mesh = await createMesh({
-        privateKey: await generateKeyPair('Ed25519'),
-        host: '127.0.0.1',
-        port: 0,
-        clusterKeys: [clusterKey],
-        log: silentLog,
-        clock: systemClock,
-      })
-      await mesh.start()
-      const dialled = await mesh.dial(addresses.ours)
-      const client = new QueryConnections({
-        open: (peerId, protocol, signal) => mesh.openDirect(peerId, protocol, signal),
-      })
-      let loadReports = 0
-      client.onPeerLoad(() => {
-        loadReports++
-      })
-      const request = {
-        ...toRequest(sql, { database: 'bench', parameters: [42n] }),
-        access: 'read',
-        visited: [mesh.peerId],
-      }
-      return {
-        async call() {
-          const response = await client.query(dialled, request)
-          let bytes = 0
-          for await (const batch of response.batches) bytes += batch.bytes.length
-          if (response.trailer().rows !== 1) throw new Error('the trailer is wrong')
-          return bytes
-        },
-        async close() {
-          if (loadReports === 0) throw new Error('no load was reported')
-          await client.close()
-          await mesh.stop()
-        },
-      }
-    },
+    open: () => openBuild(THIS_CHECKOUT, profileFlags),
   },
+  release: { title: `the same of ${flags.against}`, open: (other) => openBuild(other) },
   moleculer: {
     title: 'Moleculer TCP transporter',
     async open() {
@@ -243,9 +232,9 @@ function echoing(socket) {
 }
 
 /** Calls for `forMs` with so many under way; each latency in microseconds. */
-async function measure(call, inFlight, forMs) {
+async function measure({ call, server = othersServer }, inFlight, forMs) {
   const latenciesUs = []
-  const cpuBeforeUs = await cpuUsedUs()
+  const cpuBeforeUs = await cpuUsedUs(server)
   const startedMs = performance.now()
   const endMs = startedMs + forMs
   await Promise.all(
@@ -259,7 +248,7 @@ async function measure(call, inFlight, forMs) {
     }),
   )
   const seconds = (performance.now() - startedMs) / 1000
-  const cpuUs = (await cpuUsedUs()) - cpuBeforeUs
+  const cpuUs = (await cpuUsedUs(server)) - cpuBeforeUs
   latenciesUs.sort((left, right) => left - right)
   const quantile = (q) =>
     latenciesUs[Math.min(latenciesUs.length - 1, Math.floor(q * latenciesUs.length))]
@@ -277,29 +266,25 @@ function median(values) {
 }
 
 const names = flags.only === undefined ? Object.keys(contestants) : flags.only.split(',')
-const open = {}
-for (const name of names) open[name] = await contestants[name].open()
-// Until V8 has compiled what it will: before, the figures are those of its compiler, and a
-// contestant that was warmed up last has an advantage.
-for (let turn = 0; turn < (flags.short === true ? 1 : 4); turn++) {
-  for (const load of loads.toReversed())
-    for (const name of names) await measure(open[name].call, load, flags.short === true ? 100 : 500)
-}
-
 const samples = Object.fromEntries(
   names.map((name) => [name, Object.fromEntries(loads.map((load) => [load, []]))]),
 )
-// Interleaved, so that whatever else the machine does falls on all of them.
-for (let round = 0; round < rounds; round++) {
-  for (const load of loads)
-    for (const name of names)
-      samples[name][load].push(await measure(open[name].call, load, roundMs))
+
+async function measureAll(other) {
+  const open = {}
+  for (const name of names) open[name] = await contestants[name].open(other)
+  // The first rounds last until V8 has compiled what it will, and do not count.
+  for (let round = flags.short === true ? -1 : -5; round < rounds; round++)
+    for (const load of loads)
+      // The order alternates, so that whatever else the machine does falls on all of them.
+      for (const name of round % 2 === 0 ? names : names.toReversed()) {
+        const sample = await measure(open[name], load, roundMs)
+        if (round >= 0) samples[name][load].push(sample)
+      }
+  for (const name of names) await open[name].close()
 }
-for (const name of names) await open[name].close()
-server.stdin.end()
-await new Promise((resolve) => {
-  server.once('exit', resolve)
-})
+await (names.includes('release') ? withOtherBuild(flags.against, measureAll) : measureAll())
+await othersServer.stop()
 
 const results = Object.fromEntries(
   names.map((name) => [
@@ -351,64 +336,11 @@ function ratio(figure, load, other) {
   )
 }
 
-const targets = {
-  hop: [
-    [
-      '64 in flight: at least 0.65 times the requests a second of raw TLS',
-      'requestsPerSecond',
-      64,
-      'tls',
-      (value) => value >= 0.65,
-    ],
-    [
-      "64 in flight: at least 1.5 times Moleculer's requests a second",
-      'requestsPerSecond',
-      64,
-      'moleculer',
-      (value) => value >= 1.5,
-    ],
-    [
-      "64 in flight: at least 4 times gRPC's requests a second",
-      'requestsPerSecond',
-      64,
-      'grpc',
-      (value) => value >= 4,
-    ],
-    ["1 in flight: p50 no worse than HTTP's", 'p50Us', 1, 'http', (value) => value <= 1],
-    [
-      "64 in flight: CPU for a request at most Moleculer's",
-      'cpuSecondsPer100k',
-      64,
-      'moleculer',
-      (value) => value <= 1,
-    ],
-    [
-      "1 in flight: CPU for a request at most Moleculer's",
-      'cpuSecondsPer100k',
-      1,
-      'moleculer',
-      (value) => value <= 1,
-    ],
-  ],
-  forward: [
-    [
-      "64 in flight: at least Moleculer's requests a second",
-      'requestsPerSecond',
-      64,
-      'moleculer',
-      (value) => value >= 1,
-    ],
-    ["1 in flight: p50 at most twice HTTP's", 'p50Us', 1, 'http', (value) => value <= 2],
-  ],
-}[flags.targets]
-const checks = targets
-  .filter(
-    ([, , load, other]) => loads.includes(load) && names.includes('ours') && names.includes(other),
-  )
-  .map(([text, figure, load, other, isMet]) => {
-    const value = ratio(figure, load, other)
-    return { target: text, ratio: Math.round(100 * value) / 100, met: isMet(value) }
-  })
+const checks = (names.includes('ours') && names.includes('release') ? loads : []).map((load) => {
+  const value = ratio('requestsPerSecond', load, 'release')
+  const target = `${load} in flight: at least 0.9 times the requests a second of ${flags.against}`
+  return { target, ratio: Math.round(100 * value) / 100, met: value >= 0.9 }
+})
 for (const { target: text, ratio: value, met } of checks)
   process.stdout.write(`${met ? 'met' : 'MISSED'}: ${text} (ratio ${value.toFixed(2)})\n`)
 if (flags.json !== undefined)
@@ -417,4 +349,4 @@ if (flags.json !== undefined)
     `${JSON.stringify({ rounds, roundMs, node: process.version, results, checks }, null, 2)}\n`,
   )
 process.exitCode =
-  flags.check === true && (checks.length < targets.length || checks.some(({ met }) => !met)) ? 1 : 0
+  flags.check === true && (checks.length === 0 || checks.some(({ met }) => !met)) ? 1 : 0

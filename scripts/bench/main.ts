@@ -16,9 +16,9 @@ process.exitCode = await runMenu('bench', {
   copy: ['loading rows, beside DuckDB', built('copy.mjs')],
   copies: ['following a database, beside TLS and rsync', built('copies/main.mjs')],
 
-  hop: ['an empty forwarded query, beside HTTP, gRPC and Moleculer', built('hop.mjs')],
+  hop: ['an empty forwarded query, beside HTTP, gRPC and Moleculer', fromSources('hop.mjs')],
   'real-query': ['what forwarding adds to a query with work to do', built('real-query.mjs')],
-  bulk: ['large results, beside HTTP', built('bulk.mjs')],
+  bulk: ['large results, beside HTTP', fromSources('bulk.mjs')],
   encode: ['encoding a result', built('encode.ts')],
   'slow-link': ['compression between two sites', fromSources('slow-link.ts')],
   messages: ['messages between programs', built('messages.mjs')],

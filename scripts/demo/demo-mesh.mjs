@@ -68,7 +68,8 @@ export class DemoMesh {
 
   /** Shows and runs a command at a node, until `isDone` accepts its result. */
   async run(node, args, isDone = ({ code }) => code === 0) {
-    command(`$ rdb ${args.join(' ')} --node ${node.name}`)
+    const words = args.map((word) => (word.includes(' ') ? `"${word}"` : word))
+    command(`$ rdb ${words.join(' ')} --node ${node.name}`)
     await until(`rdb ${args[0]}`, async () => {
       const result = await rdb([...args, '--data-dir', node.dataDir], { timeoutMs: commandMs })
       if (!(await isDone(result))) throw new Error(result.stderr)

@@ -80,6 +80,12 @@ async function readUnderOverload(mesh, node, bookings) {
   say(ids.join('\n'))
   note(`ran on ${route}`)
   confirm(`the read, sent ${duration(afterMs)} later on another connection, sees the new row`)
+  let protocol
+  await mesh.run(node, ['db:query', DATABASE, READ_BOOKINGS, '--verbose'], ({ stdout, stderr }) => {
+    protocol = /^Protocol: .* over .*$/m.exec(`${stdout}\n${stderr}`)?.[0]
+    return protocol !== undefined
+  })
+  say(protocol)
 }
 
 async function killThePrimary(mesh, bookings) {

@@ -154,7 +154,7 @@ export async function startNode(given: NodeOptions, deps: StartDeps): Promise<In
     const twoPhase = openTwoPhase({ ...routed, messages, coordination, queries })
     closers.keep('transactions across databases', twoPhase)
     const { placement } = queries.service
-    const forLinks = { engines, membership, databases, routing, placement, clock, log }
+    const forLinks = { options, engines, membership, databases, routing, placement, clock, log }
     const serverLinks = await openServerLinks(forLinks)
     closers.keep('server links', serverLinks)
     const postgresClients = await openClientServices(routed)

@@ -61,6 +61,11 @@ export const QUERIES_OPTION_SPECS = {
     default: 'auto',
     help: 'When to compress results between nodes. auto: on links slower than 256 Mbit/s, if the data shrinks. always: whenever the data shrinks, if both nodes are set so. never: in neither direction.',
   },
+  queryTransport: {
+    form: choice(['auto', 'libp2p'] as const),
+    default: 'auto',
+    help: 'How this node sends queries to peers. auto: on libp2p streams, with direct TLS connections for heavy traffic, large results and PostgreSQL sessions. Set libp2p to keep them all on the libp2p connection, which is slower under load.',
+  },
   inFlightMax: ofMachine(ADMISSION_OPTIONS.limitMax),
   transactionsMax: ofMachine(TRANSACTION_OPTIONS.openMax),
   transactionIdle: { field: 'transactionIdleMs', ...ofMachine(TRANSACTION_OPTIONS.idleMs) },

@@ -14,6 +14,12 @@ export const INLINE_BATCHES_MAX = decodeLimits.limits.response.parts
 export const HEAD_DELAY_MS = 20
 /** Fragment of a batch on a shared connection, large enough for cheap encryption. */
 export const FRAGMENT_BYTES = 256 << 10
+/** Fragment of a batch on a shared connection while the receiver grants little credit. */
+export const FRAGMENT_BYTES_MIN = 16 << 10
+/** Requests and responses in one second on libp2p at which a direct connection is opened. */
+export const HEAVY_FRAMES = 200
+/** Bytes of one result, or of one second's queries, at which a direct connection is opened. */
+export const HEAVY_BYTES = 256 << 10
 /** Fragment of a batch on a connection of its own: most batches then need no reassembly. */
 export const FRAGMENT_ALONE_BYTES = 1 << 20
 /**

@@ -19,7 +19,7 @@ export interface StreamMeter {
 }
 
 export interface ByteStream {
-  /** Present on streams between nodes that `openDirect` has opened. */
+  /** Present on streams between nodes whose protocol allows direct streams. */
   readonly meter?: StreamMeter
   readonly remote: StreamRemote
   /**

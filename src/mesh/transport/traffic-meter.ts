@@ -61,8 +61,8 @@ export class TrafficMeter {
   }
 
   watchConnection(connection: Connection): void {
-    const { socket } = (connection as { maConn?: { socket?: unknown } }).maConn ?? {}
-    if (!(socket instanceof Socket)) return
+    const socket = socketOf(connection)
+    if (socket === null) return
     const peerId = connection.remotePeer.toString()
     this.#watch({ socket, tcp: socket }, (_kind, _database, [sent]) =>
       this.#addShared(peerId, sent),
@@ -127,6 +127,11 @@ export class TrafficMeter {
   #addShared(peerId: string, bytes: number): void {
     this.#shared.set(peerId, (this.#shared.get(peerId) ?? 0) + bytes)
   }
+}
+
+export function socketOf(connection: Connection): Socket | null {
+  const { socket } = (connection as { maConn?: { socket?: unknown } }).maConn ?? {}
+  return socket instanceof Socket ? socket : null
 }
 
 function extraBytes(host: string): number {

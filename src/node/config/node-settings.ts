@@ -216,6 +216,7 @@ export interface NodeSettings {
   readonly cacheAge?: Duration
   readonly coalesce?: boolean
   readonly compression?: 'auto' | 'always' | 'never'
+  readonly queryTransport?: 'auto' | 'libp2p'
   readonly inFlightMax?: number
   readonly transactionsMax?: number
   readonly transactionIdle?: Duration

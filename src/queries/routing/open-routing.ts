@@ -54,13 +54,14 @@ export async function openRouting(deps: RoutingDeps): Promise<RoutingPlane> {
       serviceTimesMs: () => services.expected(admission.queueRatio),
       overloadConsequence: (database) => overloadConsequence(memberViews.list(), database),
     })
-    const compression = new Compression(
-      options.compression,
-      clock,
-      (peerId) => latency.peers.summary(peerId)?.minMs ?? null,
-    )
+    const { mesh } = membership
+    const roundTripMs = (peerId: string): number | null =>
+      latency.peers.summary(peerId)?.minMs ?? null
+    const compression = new Compression(options.compression, clock, roundTripMs)
     const connections = new QueryConnections({
-      open: (peerId, protocol, signal) => membership.mesh.openDirect(peerId, protocol, signal),
+      open: mesh.openShared.bind(mesh),
+      openDirect: options.queryTransport === 'auto' ? mesh.openAlone.bind(mesh) : undefined,
+      roundTripMs,
       compression,
       clock,
       log,
@@ -115,7 +116,7 @@ export async function openRouting(deps: RoutingDeps): Promise<RoutingPlane> {
   })
 }
 
-/** Opens the streams for the writes of local followers ahead, since each takes six round trips. */
+/** Opens the streams for the writes of local followers ahead, since each takes two round trips. */
 function connectToFarPrimaries(
   { databases, log }: RoutingDeps,
   connections: QueryConnections,

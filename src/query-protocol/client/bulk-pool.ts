@@ -1,4 +1,7 @@
-/** The bulk streams to one target. They open on demand, and carry one large result at a time. */
+/**
+ * The bulk streams to one target. They open on demand, and carry one large result at a time. A
+ * libp2p stream that carries much is replaced by a direct one, which opens in the background.
+ */
 import { anySignal } from '../../base/any-signal.ts'
 import { MeshError } from '../../base/errors.ts'
 import type { ByteStream } from '../../base/streams/streams.ts'
@@ -12,6 +15,8 @@ export class BulkPool {
   readonly #deps: BulkDeps
   readonly #idle: BulkReceiver[] = []
   readonly #open = new Set<BulkReceiver>()
+  /** Streams that finish their part of a result. Their successors count against the limit. */
+  readonly #replaced = new Set<BulkReceiver>()
   readonly #waiting: Array<{ readonly id: number; readonly query: ClientQuery }> = []
   readonly #opening = new AbortController()
   #openingCount = 0
@@ -50,7 +55,7 @@ export class BulkPool {
   close(): void {
     this.#closed = true
     this.#opening.abort(new Error('the session of the bulk stream ended'))
-    for (const receiver of this.#open)
+    for (const receiver of [...this.#open, ...this.#replaced])
       receiver.abort(new Error('the session of the bulk stream ended'))
     this.#waiting.length = 0
   }
@@ -75,10 +80,31 @@ export class BulkPool {
       stream.abort(new Error('the session of the bulk stream ended'))
       return
     }
+    this.#assign(this.#add(stream))
+  }
+
+  async #replace(old: BulkReceiver): Promise<void> {
+    const { openDirect, target, log } = this.#deps
+    if (openDirect === undefined) return
+    let stream: ByteStream
+    try {
+      stream = await openDirect(target, QUERY_PROTOCOL, this.#opening.signal)
+    } catch (error) {
+      log?.debug({ error: String(error) }, 'a large result stays on libp2p')
+      return
+    }
+    if (!this.#open.delete(old)) return stream.abort(new Error('the stream is no longer needed'))
+    this.#replaced.add(old)
+    old.handOver(this.#add(stream))
+  }
+
+  #add(stream: ByteStream): BulkReceiver {
     const receiver: BulkReceiver = new BulkReceiver(stream, {
       ...this.#deps,
       onFree: () => this.#assign(receiver),
+      onLarge: () => this.#replace(receiver),
       onClosed: () => {
+        this.#replaced.delete(receiver)
         this.#open.delete(receiver)
         const at = this.#idle.indexOf(receiver)
         if (at >= 0) this.#idle.splice(at, 1)
@@ -86,7 +112,7 @@ export class BulkPool {
       },
     })
     this.#open.add(receiver)
-    this.#assign(receiver)
+    return receiver
   }
 
   #assign(receiver: BulkReceiver): void {
@@ -95,7 +121,9 @@ export class BulkPool {
       receiver.attach(next.id, next.query)
       return
     }
-    this.#idle.push(receiver)
+    // The last one is used first.
+    if (receiver.isAlone) this.#idle.push(receiver)
+    else this.#idle.unshift(receiver)
   }
 
   /** Opens a new stream for the waiting queries when the last one has closed. */

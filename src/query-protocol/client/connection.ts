@@ -15,7 +15,9 @@ import {
 } from '../wire/messages.ts'
 import { decodeFailure } from '../wire/failures.ts'
 import { Alarm } from '../../base/time/alarm.ts'
+import { RecentMap } from '../../base/core/recent-map.ts'
 import { BulkPool } from './bulk-pool.ts'
+import { HeavyTraffic } from './heavy-traffic.ts'
 import type { ClientDeps } from './options.ts'
 import type { ClientQuery, QueryConnection } from './query.ts'
 import { INLINE_BYTES_MAX, QUEUED_BYTES_MAX, SESSION_SEND_BYTES } from '../limits.ts'
@@ -26,11 +28,15 @@ import type { QueryTrailer } from '../wire/types.ts'
 
 export interface ClientConnectionDeps extends ClientDeps {
   readonly target: string
+  /** Opens the multiplexed stream. Bulk streams begin with `open`. */
+  readonly openSession: ClientDeps['open']
+  readonly onHeavy: () => void
   readonly onLoad: (load: LoadDigest, inFlight: number) => void
   readonly onClosed: () => void
 }
 
 const idMax = 0xffff_ffff
+const endedTransactionsMax = 1_024
 /** Errors that pass unchanged to the queries, because they say more than "unreachable". */
 const passedOnAsIs: ReadonlySet<string> = new Set([
   'ERR_NODE_STOPPED',
@@ -48,6 +54,11 @@ export class ClientConnection implements QueryConnection {
   readonly #waiting = new Set<ClientQuery>()
   /** The `begin` requests of open transactions. Each stays in flight until its transaction ends. */
   readonly #begun = new Set<ClientQuery>()
+  readonly #transactions = new Set<string>()
+  /** The server tells why a transaction was lost only on the stream that began it. */
+  readonly #endedTransactions = new RecentMap<string, true>(endedTransactionsMax)
+  /** Null unless the stream runs on libp2p. */
+  #traffic: HeavyTraffic | null = null
   readonly #opening = new AbortController()
   readonly #alarm: Alarm
   #stream: ByteStream | null = null
@@ -74,6 +85,15 @@ export class ClientConnection implements QueryConnection {
 
   get isClosed(): boolean {
     return this.#closed
+  }
+
+  get isReady(): boolean {
+    return this.#idleTimer !== null && !this.#closed
+  }
+
+  /** Whether the transaction began on this stream. The server takes its steps on no other. */
+  hasBegun(id: string): boolean {
+    return this.#transactions.has(id) || this.#endedTransactions.get(id) === true
   }
 
   get transport(): QueryConnection['transport'] {
@@ -107,21 +127,23 @@ export class ClientConnection implements QueryConnection {
     })
     try {
       const stream = await openWithin(
-        (signal) => this.#deps.open(target, QUERY_PROTOCOL, signal),
+        (signal) => this.#deps.openSession(target, QUERY_PROTOCOL, signal),
         this.#opening.signal,
       )
       if (this.#isShut()) {
         stream.abort(new Error('the query client was closed'))
         return
       }
-      const hello = await this.#exchangeHello(stream)
+      const answered = this.#exchangeHello(stream)
+      this.#sendEarlyReads()
+      const hello = await answered
       if (hello.wireVersion !== QUERY_WIRE_VERSION || hello.token.length !== SESSION_TOKEN_BYTES) {
         throw notStarted(
           'ERR_PROTOCOL',
           `${target} speaks version ${hello.wireVersion} of the query protocol, this program version ${QUERY_WIRE_VERSION}`,
         )
       }
-      this.#ready(hello)
+      if (!this.#isShut()) this.#ready(hello)
     } finally {
       timer.cancel()
     }
@@ -131,12 +153,32 @@ export class ClientConnection implements QueryConnection {
   start(query: ClientQuery): void {
     query.connection = this
     this.#alarm.set(query.deadlineMs)
-    if (this.#bulk !== null) {
+    const { transaction } = query.request
+    if (transaction?.step === 'begin') this.#transactions.add(transaction.id)
+    if (this.isReady) {
       // No time has passed since the query was created, so there is no need to ask the clock.
       this.#send(query, query.request.timeoutMs)
       return
     }
     this.#waiting.add(query)
+    this.#sendEarlyReads()
+  }
+
+  /**
+   * Sends reads to a peer right behind Hello, which saves a round trip. A write waits for the
+   * answer, so that it has provably not started if the peer is stopping.
+   */
+  #sendEarlyReads(): void {
+    if (this.transport !== 'libp2p') return
+    for (const query of this.#waiting) {
+      if (query.request.access !== 'read') return
+      this.#sendWaiting(query)
+      if (this.#waiting.has(query)) return
+    }
+  }
+
+  #sendWaiting(query: ClientQuery): void {
+    this.#send(query, Math.max(1, query.deadlineMs - this.#deps.clock.nowMs()))
   }
 
   cancel(query: ClientQuery): void {
@@ -147,6 +189,10 @@ export class ClientConnection implements QueryConnection {
     if (query.id === 0) this.#waiting.delete(query)
     else this.#queries.delete(query.id)
     this.#begun.delete(query)
+    const { transaction } = query.request
+    if (transaction?.step !== 'begin') return
+    this.#transactions.delete(transaction.id)
+    if (this.#deps.openDirect !== undefined) this.#endedTransactions.set(transaction.id, true)
   }
 
   isSent(query: ClientQuery): boolean {
@@ -179,14 +225,24 @@ export class ClientConnection implements QueryConnection {
 
   #exchangeHello(stream: ByteStream): Promise<Hello> {
     this.#stream = stream
+    if (this.transport === 'libp2p') this.#traffic = new HeavyTraffic()
     const writer = new FrameWriter(stream)
     writer.sendBytes = SESSION_SEND_BYTES
     this.#writer = writer
     return new Promise<Hello>((resolve, reject) => {
-      this.#onHello = resolve
+      this.#onHello = (hello) => {
+        // The response to an early read may follow in the same chunk, and need a bulk stream.
+        this.#bulk ??= new BulkPool({
+          ...this.#deps,
+          token: hello.token,
+          onEnd: (end) => this.#reportLoad(decodeTrailer(end), end.inFlight),
+        })
+        resolve(hello)
+      }
       this.#onClosedEarly = reject
       const reader = new FrameReader((bytes) => {
         if (this.#closed) return
+        this.#count(bytes.length)
         const frame = decodeFrame(bytes)
         if (frame !== null && stream.meter !== undefined) this.#weigh(frame, bytes.length)
         if (frame === null || !this.#handleFrame(frame))
@@ -229,11 +285,6 @@ export class ClientConnection implements QueryConnection {
     if (hello.inFlightMax > 0) this.#inFlightMax = Math.min(this.#inFlightMax, hello.inFlightMax)
     this.reportsOutcomes = hello.reportsOutcomes === true
     this.#requestBytesMax = hello.requestBytesMax ?? FRAME_BYTES_MAX
-    this.#bulk = new BulkPool({
-      ...this.#deps,
-      token: hello.token,
-      onEnd: (end) => this.#reportLoad(decodeTrailer(end), end.inFlight),
-    })
     // One periodic check is cheaper than a timer that every query resets.
     const checkIdle = (): void => {
       const isIdle = this.inFlight === 0 && this.#requests === this.#requestsSeen
@@ -246,10 +297,7 @@ export class ClientConnection implements QueryConnection {
         )
     }
     this.#idleTimer = clock.setTimer(idleMs, checkIdle)
-    for (const query of [...this.#waiting]) {
-      this.#waiting.delete(query)
-      this.#send(query, Math.max(1, query.deadlineMs - clock.nowMs()))
-    }
+    for (const query of this.#waiting) this.#sendWaiting(query)
   }
 
   #send(query: ClientQuery, timeoutMs: number): void {
@@ -275,9 +323,11 @@ export class ClientConnection implements QueryConnection {
         this.#requestBytesMax,
       )
     } catch (error) {
-      query.stop(toMeshError(error))
+      // An early read that is too large waits for Hello, which may allow more.
+      if (this.isReady) query.stop(toMeshError(error))
       return
     }
+    if (this.#waiting.size > 0) this.#waiting.delete(query)
     query.id = id
     // Register the query first: `push` may send, and find the stream closed.
     this.#queries.set(id, query)
@@ -286,6 +336,12 @@ export class ClientConnection implements QueryConnection {
     query.frameNumber = writer.push(frame)
     // Send at once: no other request is under way that this one could share a send with.
     if (this.#queries.size === 1) writer.flush()
+    this.#count(frame.length)
+  }
+
+  #count(frameBytes: number): void {
+    if (this.#traffic?.handleFrame(this.#deps.clock.nowMs(), frameBytes) === true)
+      this.#deps.onHeavy()
   }
 
   #nextId(): number {

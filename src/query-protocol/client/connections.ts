@@ -2,6 +2,9 @@
  * The client of `/reedbase/query/1.0`. The first query opens a multiplexed stream to its target,
  * which stays open; a few bulk streams beside it carry large results. The client neither retries
  * nor fails over: only the router knows which queries may run twice.
+ *
+ * Between nodes that stream runs on libp2p. Heavy traffic opens a direct one in the background,
+ * which takes the new queries once it is ready. Queries and transactions end where they began.
  */
 import { systemClock } from '../../base/time/system-clock.ts'
 import type { LoadDigest } from '../../mesh/membership/core/types.ts'
@@ -16,7 +19,8 @@ import type { QueryResponse } from '../types.ts'
 import type { QueryRequest } from '../wire/types.ts'
 import { unlessAborted } from '../../base/unless-aborted.ts'
 
-export interface QueryConnectionsOptions extends Partial<ClientLimits> {
+export interface QueryConnectionsOptions
+  extends Partial<ClientLimits>, Pick<ClientDeps, 'openDirect' | 'roundTripMs'> {
   /** Opens a stream to a peer, or to a local socket. */
   readonly open: ClientDeps['open']
   /** Without it, the client requests no compressed batches. */
@@ -31,6 +35,7 @@ export class QueryConnections {
   readonly #deps: ClientDeps
   readonly #compression: Compression | null
   readonly #connections = new Map<string, ClientConnection>()
+  readonly #direct = new Map<string, ClientConnection>()
   readonly #loadHandlers: PeerLoadHandler[] = []
   #closed = false
 
@@ -60,7 +65,7 @@ export class QueryConnections {
     const { signal } = options
     if (signal?.aborted === true)
       return Promise.reject(notStarted('ERR_QUERY_CANCELLED', 'the caller cancelled the query'))
-    const connection = this.#connection(target)
+    const connection = this.#connection(target, request.transaction?.id)
     if (connection.inFlight >= connection.inFlightMax) {
       return Promise.reject(
         notStarted(
@@ -98,7 +103,7 @@ export class QueryConnections {
 
   /** Queries to a target that have not ended. Open transactions count only during a statement. */
   inFlight(target: string): number {
-    return this.#connections.get(target)?.working ?? 0
+    return (this.#connections.get(target)?.working ?? 0) + (this.#direct.get(target)?.working ?? 0)
   }
 
   /** Subscribes to the load that each response reports for the node that ran the query. */
@@ -111,24 +116,41 @@ export class QueryConnections {
     reason = new MeshError('ERR_NODE_STOPPED', 'the query client was closed'),
   ): Promise<void> {
     this.#closed = true
-    await Promise.all([...this.#connections.values()].map((connection) => connection.close(reason)))
-    this.#connections.clear()
+    const all = [...this.#connections.values(), ...this.#direct.values()]
+    await Promise.all(all.map((connection) => connection.close(reason)))
   }
 
-  #connection(target: string): ClientConnection {
-    const known = this.#connections.get(target)
-    if (known !== undefined && !known.isClosed) return known
+  #connection(target: string, transactionId?: string): ClientConnection {
+    const first = this.#connections.get(target)
+    if (transactionId !== undefined && first?.hasBegun(transactionId) === true) return first
+    const direct = this.#direct.get(target)
+    if (direct?.isReady === true) return direct
+    if (first !== undefined && !first.isClosed) return first
+    return this.#open(this.#connections, target, this.#deps.open)
+  }
+
+  #open(
+    table: Map<string, ClientConnection>,
+    target: string,
+    openSession: ClientDeps['open'],
+  ): ClientConnection {
     const connection: ClientConnection = new ClientConnection({
       target,
       ...this.#deps,
+      openSession,
+      onHeavy: () => {
+        const { openDirect } = this.#deps
+        if (openDirect !== undefined && !this.#closed && !this.#direct.has(target))
+          this.#open(this.#direct, target, openDirect)
+      },
       onLoad: (load, inFlight) => {
         for (const handler of this.#loadHandlers) handler(target, load, inFlight)
       },
       onClosed: () => {
-        if (this.#connections.get(target) === connection) this.#connections.delete(target)
+        if (table.get(target) === connection) table.delete(target)
       },
     })
-    this.#connections.set(target, connection)
+    table.set(target, connection)
     connection.opened.catch((error: unknown) => connection.close(toMeshError(error)))
     return connection
   }

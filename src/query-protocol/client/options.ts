@@ -36,6 +36,10 @@ export const CLIENT_LIMITS: ClientLimits = {
 /** The limits and dependencies that a client's connections and bulk streams share. */
 export interface ClientDeps extends ClientLimits {
   readonly open: (target: string, protocol: string, signal: AbortSignal) => Promise<ByteStream>
+  /** Opens a stream for heavy traffic or a large result. No query waits for it. */
+  readonly openDirect?: ClientDeps['open'] | undefined
+  /** Shortest known round trip to a target. Without it, results on libp2p are not paced. */
+  readonly roundTripMs?: (target: string) => number | null
   readonly clock: Clock
   readonly log: Log | null
 }

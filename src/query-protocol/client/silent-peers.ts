@@ -4,7 +4,8 @@
  * query takes.
  *
  * A busy process takes longer. So a response to any query counts as well, and a peer with slow
- * pings gets a longer timeout: failing over would only add to the load.
+ * pings gets a longer timeout: failing over would only add to the load. On a slow link the
+ * ping waits behind results, so their bytes count too.
  */
 import type { Clock, Timer } from '../../base/time/clock.ts'
 import { background } from '../../base/background.ts'
@@ -14,6 +15,8 @@ export interface SilentPeersDeps {
   readonly ping: (peerId: string) => Promise<unknown>
   /** Usual round-trip time; null while unknown. */
   readonly latencyTo: (peerId: string) => number | null
+  /** Bytes that have arrived so far on the connection that carries the pings. */
+  readonly receivedBytes?: (peerId: string) => number
   readonly clock: Clock
   /** Ping timeout, to which some round trips are added. Default 400. */
   readonly answerMs?: number
@@ -44,6 +47,8 @@ const PING_AFTER_MS = 300
 /** Default ping timeout. With the two times above, detection stays below 1 s. */
 const ANSWER_MS = 400
 const ROUND_TRIPS = 4
+/** More than gossip brings within a ping timeout. */
+const FLOWING_BYTES = 4 << 10
 /** The ping timeout grows to this multiple of the slowest recent ping. */
 const SLOW_PING_FACTOR = 3
 const SLOW_PING_MS_MAX = 5_000
@@ -131,12 +136,22 @@ export class SilentPeers {
       Math.min(this.#deps.slowPingMsMax ?? SLOW_PING_MS_MAX, SLOW_PING_FACTOR * peer.slowestMs),
     )
     let timer: Timer | null = null
+    let seenBytes = this.#deps.receivedBytes?.(peerId) ?? 0
+    let flowedMs = -Infinity
+    const isFlowing = (): boolean => {
+      const bytes = this.#deps.receivedBytes?.(peerId) ?? 0
+      const hasGrown = bytes - seenBytes >= FLOWING_BYTES
+      if (hasGrown) flowedMs = clock.nowMs()
+      seenBytes = bytes
+      return hasGrown
+    }
     const wait = (dueMs: number): void => {
       timer = clock.setTimer(dueMs - clock.nowMs(), () => {
         // A late timer means that this process was too busy to read the response: wait longer.
         if (clock.nowMs() - dueMs > CHECK_INTERVAL_MS) wait(clock.nowMs() + CHECK_INTERVAL_MS)
         else if (peer.heardMs > sentMs && peer.heardMs + limitMs > clock.nowMs())
           wait(peer.heardMs + limitMs)
+        else if (isFlowing()) wait(clock.nowMs() + limitMs)
         else this.#handleSilence(peer, sentMs)
       })
     }
@@ -146,7 +161,7 @@ export class SilentPeers {
       await ping(peerId)
       peer.silentSinceMs = null
     } catch {
-      this.#handleSilence(peer, sentMs)
+      if (clock.nowMs() - flowedMs > limitMs) this.#handleSilence(peer, sentMs)
     }
     ;(timer as Timer | null)?.cancel()
     peer.isPinged = false

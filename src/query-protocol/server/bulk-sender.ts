@@ -6,12 +6,14 @@ import { MeshError } from '../../base/errors.ts'
 import type { EngineBatch } from '../results/encoded-result.ts'
 import type { ByteStream } from '../../base/streams/streams.ts'
 import type { FrameWriter } from '../../base/streams/framing.ts'
-import { encodeBatch, encodeBatchHead } from '../wire/messages.ts'
+import { encodeBatch, encodeBatchHead, encodeFrame } from '../wire/messages.ts'
 import {
   BATCH_BYTES_MAX,
+  BATCH_FRAGMENTS_MAX,
   BULK_SEND_BYTES,
   FRAGMENT_ALONE_BYTES,
   FRAGMENT_BYTES,
+  FRAGMENT_BYTES_MIN,
   creditOfBatch,
 } from '../limits.ts'
 import type { ServerContext } from './context.ts'
@@ -47,6 +49,10 @@ export class BulkSender {
     this.#creditBytes = creditBytes
   }
 
+  get isAlone(): boolean {
+    return this.#stream.isAlone
+  }
+
   /** The last frame of the query was sent, or the stream is closed. */
   get ended(): boolean {
     return this.#ended
@@ -73,10 +79,7 @@ export class BulkSender {
         await this.#progress()
       }
       if (this.#error !== null) throw this.#error
-      const fragment = bytes.subarray(
-        at,
-        at + (this.#stream.isAlone ? FRAGMENT_ALONE_BYTES : FRAGMENT_BYTES),
-      )
+      const fragment = bytes.subarray(at, at + this.#fragmentBytes(bytes.length))
       at += fragment.length
       this.#creditBytes -= creditOfBatch(fragment.length)
       if (fragment.length < BULK_SEND_BYTES)
@@ -89,6 +92,18 @@ export class BulkSender {
         )
       }
     } while (at < bytes.length)
+  }
+
+  /** On a shared connection fragments shrink with the credit, which is small on a slow link. */
+  #fragmentBytes(batchBytes: number): number {
+    if (this.isAlone) return FRAGMENT_ALONE_BYTES
+    const leastBytes = Math.max(FRAGMENT_BYTES_MIN, (4 * batchBytes) / BATCH_FRAGMENTS_MAX)
+    return Math.ceil(Math.min(FRAGMENT_BYTES, Math.max(leastBytes, this.#creditBytes / 4)))
+  }
+
+  /** Tells the client that this stream carries nothing more of the query. */
+  release(): void {
+    this.finish(encodeFrame({ cancel: { id: this.#id } }))
   }
 
   /** Sends the last frame, End or Failure, after everything else. */

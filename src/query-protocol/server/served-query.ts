@@ -56,6 +56,8 @@ export class ServedQuery {
   #partBytes = 0
   #headSent = false
   #bulk: BulkSender | null = null
+  /** The direct stream that replaces `#bulk` before the next batch. */
+  #nextBulk: BulkSender | null = null
   #compressing: CompressingSender | null = null
   #onAttached: (() => void) | null = null
 
@@ -126,8 +128,11 @@ export class ServedQuery {
 
   /** Attaches a bulk stream. Returns false if the query needs none. */
   attach(sender: BulkSender): boolean {
-    if (this.#ended || !this.#headSent || this.#bulk !== null) return false
-    this.#bulk = sender
+    if (this.#ended || !this.#headSent) return false
+    if (this.#bulk === null) this.#bulk = sender
+    else if (sender.isAlone && !this.#bulk.isAlone && this.#nextBulk === null)
+      this.#nextBulk = sender
+    else return false
     sender.onStopped = (error) => this.stop(error)
     this.#onAttached?.()
     return true
@@ -243,6 +248,11 @@ export class ServedQuery {
       this.#onAttached = null
     }
     if (this.#stopped !== null) throw this.#stopped
+    if (this.#nextBulk !== null) {
+      this.#bulk?.release()
+      this.#bulk = this.#nextBulk
+      this.#nextBulk = null
+    }
     const startedMs = this.#compressing === null ? 0 : this.#context.clock.nowMs()
     await (this.#bulk as unknown as BulkSender).send(batch)
     this.#compressing?.handleSent(batch.bytes.length, this.#context.clock.nowMs() - startedMs)
@@ -323,6 +333,7 @@ export class ServedQuery {
   #end(): void {
     this.#ended = true
     this.#write?.handleEnded()
+    this.#nextBulk?.release()
     this.#host.ended(this)
   }
 

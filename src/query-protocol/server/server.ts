@@ -325,7 +325,7 @@ export class QueryServer {
       else {
         // The query may have ended meanwhile. The session's stream has reported that to the client.
         this.#context.counters.bulkRefused++
-        sender.finish(encodeFrame({ cancel: { id } }))
+        sender.release()
       }
       return true
     }

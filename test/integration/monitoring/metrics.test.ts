@@ -111,6 +111,15 @@ it('counts a forwarded query at both nodes', async () => {
 })
 
 it('counts bytes of datagrams, connections and direct streams in both directions', async () => {
+  // A request of this size opens a direct stream.
+  const parameters = ['x'.repeat(300_000)]
+  await collect(
+    (await entry.query('SELECT ? FROM users', { database: 'users', parameters })).rows(),
+  )
+  await until(
+    'a direct stream',
+    async () => (await figure(server, 'reedbase_direct_streams_active')) === 1,
+  )
   for (const node of [entry, server]) {
     for (const transport of ['datagrams', 'connections', 'direct']) {
       expect(

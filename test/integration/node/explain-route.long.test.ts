@@ -134,9 +134,7 @@ describe('db:explain-route', () => {
     'names the transport of a forwarded query with --verbose %j',
     async (flags) => {
       const { stderr } = await one.rdb(['db:query', 'numbers', sql, '--verbose', ...flags])
-      expect(stderr).toContain(
-        '\nProtocol: /reedbase/query/1.0 over a direct TCP connection (TLS 1.3)\n',
-      )
+      expect(stderr).toContain('\nProtocol: /reedbase/query/1.0 over libp2p (TCP, Noise, yamux)\n')
     },
   )
 

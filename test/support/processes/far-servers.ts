@@ -2,6 +2,8 @@
 import { createSocket, type Socket as UdpSocket } from 'node:dgram'
 import { once } from 'node:events'
 import { connect, createServer, type Socket } from 'node:net'
+import { Readable } from 'node:stream'
+import { setTimeout as delay } from 'node:timers/promises'
 import { isMainThread, parentPort, Worker, workerData } from 'node:worker_threads'
 import { freePort } from './free-port.ts'
 import { type NodeProcess, TestMesh, until } from './nodes.ts'
@@ -17,6 +19,8 @@ interface Line {
   readonly farPort: number
   readonly port: number
   readonly delayMs: number
+  /** Limit for each direction of a TCP connection. What exceeds it waits in a queue. */
+  readonly bytesPerMs: number
 }
 
 /** A PostgreSQL primary at a distance, a replica nearby, and nodes that list both. */
@@ -106,19 +110,24 @@ async function untilServing(node: NodeProcess): Promise<ServingNode> {
 }
 
 /** Returns a line's thread, and the port that leads to `port` with the delay, by TCP and UDP. */
-async function openLine(port: number, roundTripMs: number): Promise<[Worker, number]> {
-  const line: Line = { farPort: await freePort(), port, delayMs: roundTripMs / 2 }
+export async function openLine(
+  port: number,
+  roundTripMs: number,
+  bytesPerMs = Infinity,
+): Promise<[Worker, number]> {
+  const line: Line = { farPort: await freePort(), port, delayMs: roundTripMs / 2, bytesPerMs }
   const worker = new Worker(new URL(import.meta.url), { workerData: line })
   await once(worker, 'message')
   return [worker, line.farPort]
 }
 
 /** Runs in a thread of its own, so that busy clients do not lengthen the delay. */
-function serveLine({ farPort, port, delayMs }: Line): void {
+function serveLine({ farPort, port, delayMs, bytesPerMs }: Line): void {
   const pass = (from: Socket, to: Socket): void => {
-    from.on('data', (chunk) => setTimeout(() => to.write(chunk), delayMs))
-    from.on('close', () => setTimeout(() => to.end(), delayMs))
-    from.on('error', () => from.destroy())
+    const sent = bytesPerMs === Infinity ? from : Readable.from(throttle(from, bytesPerMs))
+    sent.on('data', (chunk: Buffer) => setTimeout(() => to.write(chunk), delayMs))
+    sent.on('close', () => setTimeout(() => to.end(), delayMs))
+    sent.on('error', () => from.destroy())
   }
   const listener = createServer({ noDelay: true }, (near) => {
     const far = connect({ host: '127.0.0.1', port, noDelay: true })
@@ -137,6 +146,16 @@ function serveLine({ farPort, port, delayMs }: Line): void {
   })
   entry.bind(farPort, '127.0.0.1')
   listener.listen(farPort, '127.0.0.1', () => parentPort?.postMessage(null))
+}
+
+async function* throttle(from: AsyncIterable<Buffer>, bytesPerMs: number): AsyncGenerator<Buffer> {
+  const pieceBytes = 10 * bytesPerMs
+  for await (const chunk of from)
+    for (let at = 0; at < chunk.length; at += pieceBytes) {
+      const piece = chunk.subarray(at, at + pieceBytes)
+      await delay(piece.length / bytesPerMs)
+      yield piece
+    }
 }
 
 if (!isMainThread) serveLine(workerData as Line)

@@ -17,7 +17,7 @@ import type { ConnectionEvent } from './connections/connection-table.ts'
 import { Connections, GOODBYE_PROTOCOL, type RemoteEnds } from './connections/connections.ts'
 import type { PeerAddresses } from './connections/redial.ts'
 import { createCounters } from './counters.ts'
-import { notRunning } from './errors.ts'
+import { notRunning, unreachable } from './errors.ts'
 import { Gossip, type GossipHandler, type GossipTopic } from './gossip.ts'
 import { Encrypters, type OpenInvitations } from './handshake/encrypters.ts'
 import { PeerAdmission } from './handshake/admission.ts'
@@ -391,6 +391,26 @@ export class Mesh implements PeerStreams {
         true,
       )
     })
+  }
+
+  /** Opens a libp2p stream whose bytes count for its databases, like those of a direct stream. */
+  async openShared(peerId: string, protocol: string, signal?: AbortSignal): Promise<ByteStream> {
+    return this.traffic.watchFallback(await this.open(peerId, protocol, signal), true)
+  }
+
+  /** Opens a stream on a TCP connection of its own. @throws MeshError ERR_PEER_UNREACHABLE */
+  async openAlone(peerId: string, protocol: string, signal?: AbortSignal): Promise<ByteStream> {
+    return await this.#streams.within(peerId, protocol, signal, async (connection, inner) => {
+      const direct = await this.direct.open(connection, protocol, inner)
+      if (direct === null) throw unreachable(`${peerId} takes no direct connection.`, { peerId })
+      if (inner.aborted) direct.abort(toError(inner.reason))
+      return direct
+    })
+  }
+
+  /** Bytes that have arrived on the open libp2p connections to a peer. */
+  receivedBytes(peerId: string): number {
+    return this.#connections.receivedBytes(peerId)
   }
 
   async handle(

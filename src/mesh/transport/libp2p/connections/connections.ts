@@ -10,6 +10,7 @@ import { MeshError, toError } from '../../../../base/errors.ts'
 import type { Timer } from '../../../../base/time/clock.ts'
 import { keyFingerprint } from '../../cluster.ts'
 import { DIRECT_PROTOCOL, type DirectStreams } from '../../direct/direct-streams.ts'
+import { socketOf } from '../../traffic-meter.ts'
 import { notRunning, unreachable } from '../errors.ts'
 import { GOSSIP_PROTOCOL_PREFIX } from '../gossip.ts'
 import { GossipRepair } from '../gossip-repair.ts'
@@ -246,6 +247,10 @@ export class Connections {
         peerId,
       })
     return await this.#dialMember(peer, { signal })
+  }
+
+  receivedBytes(peerId: string): number {
+    return this.#table.all(peerId).reduce((sum, one) => sum + (socketOf(one)?.bytesRead ?? 0), 0)
   }
 
   async hangUp(peerId: string): Promise<void> {

@@ -5,6 +5,7 @@ import type { Databases } from '../../../../databases/databases.ts'
 import type { Engines } from '../../../../databases/local/open-engines.ts'
 import { StatementClassifier } from '../../../../engines/postgres/statements/classifier.ts'
 import type { MembershipPlane } from '../../../../mesh/membership/open-membership.ts'
+import type { QueriesOptions } from '../../../../queries/options.ts'
 import type { Placement } from '../../../../queries/placement/placement.ts'
 import type { RoutingPlane } from '../../../../queries/routing/open-routing.ts'
 import { MULTIPLEXED_TUNNELS_PROTOCOL, TUNNEL_PROTOCOL } from './tunnel-frames.ts'
@@ -13,6 +14,7 @@ import { ServerTargets } from './server-targets.ts'
 import { Tunnels } from './tunnels.ts'
 
 export interface ServerLinksDeps extends Pick<PlaneDeps, 'clock' | 'log'> {
+  readonly options: Pick<QueriesOptions, 'queryTransport'>
   readonly engines: Pick<Engines, 'engines'>
   readonly membership: MembershipPlane
   readonly databases: Databases
@@ -30,7 +32,11 @@ export async function openServerLinks(deps: ServerLinksDeps): Promise<ServerLink
   const { engines, membership, databases, routing, placement, clock, log } = deps
   return await openPlane(log, async (closers) => {
     const { mesh, nameOf, self, permissions, partitions } = membership
-    const tunnels = new Tunnels({ streams: mesh, nameOf, clock })
+    const streams =
+      deps.options.queryTransport === 'auto'
+        ? mesh
+        : { open: mesh.open.bind(mesh), openDirect: mesh.openShared.bind(mesh) }
+    const tunnels = new Tunnels({ streams, nameOf, clock })
     closers.add('sessions at other nodes', () => tunnels.stop())
     membership.listeners.add({ handleUnreachable: (peerId) => tunnels.handlePeerDown(peerId) })
     const served = new ServedTunnels({

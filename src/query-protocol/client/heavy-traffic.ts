@@ -1,0 +1,20 @@
+/** Tells when the queries on a libp2p stream are worth a direct connection. */
+import { HEAVY_BYTES, HEAVY_FRAMES } from '../limits.ts'
+
+export class HeavyTraffic {
+  #untilMs = -Infinity
+  #frames = 0
+  #bytes = 0
+
+  /** Counts a frame. Returns true, and counts anew, when a second has had too many or too much. */
+  handleFrame(nowMs: number, bytes: number): boolean {
+    if (nowMs >= this.#untilMs) {
+      this.#untilMs = nowMs + 1_000
+      this.#frames = this.#bytes = 0
+    }
+    this.#bytes += bytes
+    if (++this.#frames < HEAVY_FRAMES && this.#bytes < HEAVY_BYTES) return false
+    this.#untilMs = -Infinity
+    return true
+  }
+}
