@@ -87,6 +87,8 @@ export class ClientQuery {
   #rowsDelivered = 0
   #fragments: Uint8Array[] = []
   #fragmentBytes = 0
+  /** Credit for the fragments that has not been granted yet. */
+  #owedBytes = 0
 
   constructor(
     clock: Clock,
@@ -193,12 +195,11 @@ export class ClientQuery {
   handleBatch(wire: Batch): boolean {
     this.#fragmentBytes += wire.data.length
     if (!this.#responded || this.#fragmentBytes > BATCH_BYTES_MAX) return false
+    this.#owedBytes += creditOfBatch(wire.data.length)
     if (wire.more) {
       if (wire.data.length === 0 || this.#fragments.push(wire.data) >= BATCH_FRAGMENTS_MAX)
         return false
-      // Nobody can consume a part of a batch, so grant its credit at once. The size limit of a
-      // batch bounds the memory.
-      this.bulk?.consumed(this, creditOfBatch(wire.data.length))
+      this.#grantFragments()
       return true
     }
     let bytes = wire.data
@@ -214,7 +215,8 @@ export class ClientQuery {
     this.#fragmentBytes = 0
     const batch = this.#batch(wire.rows, bytes, wire.rawBytes)
     if (batch === null) return false
-    const entry: ReceivedBatch = { batch, creditBytes: creditOfBatch(wire.data.length), next: null }
+    const entry: ReceivedBatch = { batch, creditBytes: this.#owedBytes, next: null }
+    this.#owedBytes = 0
     if (this.#waiter === null) this.#enqueue(entry)
     else {
       const waiter = this.#waiter
@@ -222,6 +224,16 @@ export class ClientQuery {
       waiter.resolve({ done: false, value: this.#deliver(entry) })
     }
     return true
+  }
+
+  /**
+   * Nobody can consume a part of a batch, so its credit is granted once all earlier batches are
+   * read. The size limit of a batch bounds the memory.
+   */
+  #grantFragments(): void {
+    if (this.#owedBytes === 0 || this.#first !== null) return
+    this.bulk?.consumed(this, this.#owedBytes)
+    this.#owedBytes = 0
   }
 
   /** Builds a batch; null if it is compressed without an agreed codec. */
@@ -314,6 +326,7 @@ export class ClientQuery {
   #deliver(entry: ReceivedBatch): EngineBatch {
     this.#rowsDelivered += entry.batch.rows
     if (entry.creditBytes > 0) this.bulk?.consumed(this, entry.creditBytes)
+    this.#grantFragments()
     return entry.batch
   }
 

@@ -115,6 +115,17 @@ it('cancels a result that the server has moved before the client knows it', asyn
   expect([server.inFlight, server.counters().cancelled]).toEqual([0, 1])
 })
 
+it('stops the engine for a reader that rests, although batches travel in fragments', async () => {
+  const counted = { pulled: 0, released: false }
+  const { client } = createPlane(async () => respond(batchesOf(BATCHES, 100_000), counted), {
+    client: { windowBytes: 64_000 },
+  })
+  const response = await client.query('b', request())
+  await settle(500)
+  expect(counted.pulled).toBe(2)
+  expect(await readAll(response)).toHaveLength(BATCHES)
+})
+
 it('finishes a result that moves during a drain', async () => {
   const { ask, connect, server, direct } = open()
   const response = await ask('large')
