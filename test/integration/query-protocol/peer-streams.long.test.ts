@@ -65,7 +65,11 @@ async function startPair(roundTripMs: number, bytesPerMs: number, settings: Node
     const text = await (await fetch(new URL('/metrics', entry.http ?? ''))).text()
     return Number(/^reedbase_received_bytes_total\{transport="direct"\} (\d+)/m.exec(text)?.[1])
   }
+  // Neither read crosses the line. They load the code, and start the process of the SQL parser.
   await read('small', server)
+  await expect(
+    entry.query('/*+ rdb: local-only */ SELECT 1', { database: 'users' }),
+  ).rejects.toThrow('users')
   return { entry, server, read, directBytes }
 }
 
