@@ -361,6 +361,7 @@ export class ClientConnection implements QueryConnection {
     else if (frame.end !== undefined) {
       const query = this.#queries.get(frame.end.id)
       if (query === undefined) return true
+      if (!query.hasResponse) return false
       query.handleEnd(frame.end)
       this.#reportLoad(query.trailer, frame.end.inFlight)
     } else if (frame.hello !== undefined) this.#onHello?.(frame.hello)
