@@ -21,8 +21,8 @@ const usage = `npm run bench -- hop [options]
   --against BUILD  a built checkout, or a release (${RELEASED_VERSIONS.at(-1)})
   --no-direct      keep the queries of both builds on libp2p
   --short          2 rounds of 100 ms: that it runs to its end, not for figures
-  --rounds N       interleaved rounds; the medians count (15)
-  --round-ms MS    length of a round (200)
+  --rounds N       interleaved rounds; the medians count (31)
+  --round-ms MS    length of a round (100)
   --only A,B       of ours, release, moleculer, grpc, http, tls, raw
   --at N,M         calls in flight (1,64)
   --json FILE      the figures, for programs
@@ -44,8 +44,8 @@ const { values: flags } = readFlags(usage, {
     profile: { type: 'string' },
   },
 })
-const rounds = Number(flags.rounds ?? (flags.short === true ? 2 : 15))
-const roundMs = Number(flags['round-ms'] ?? (flags.short === true ? 100 : 200))
+const rounds = Number(flags.rounds ?? (flags.short === true ? 2 : 31))
+const roundMs = Number(flags['round-ms'] ?? 100)
 const loads = flags.at.split(',').map(Number)
 const sql = 'SELECT id, name, balance FROM accounts WHERE id = ?'
 const answerBytes = 100
@@ -274,7 +274,7 @@ async function measureAll(other) {
   const open = {}
   for (const name of names) open[name] = await contestants[name].open(other)
   // The first rounds last until V8 has compiled what it will, and do not count.
-  for (let round = flags.short === true ? -1 : -5; round < rounds; round++)
+  for (let round = flags.short === true ? -1 : -10; round < rounds; round++)
     for (const load of loads)
       // The order alternates, so that whatever else the machine does falls on all of them.
       for (const name of round % 2 === 0 ? names : names.toReversed()) {

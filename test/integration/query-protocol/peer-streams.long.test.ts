@@ -77,17 +77,17 @@ it('answers the first read in under 2.5 round trips, on libp2p', async () => {
   const { read, directBytes } = await startPair(400, Infinity)
   const { tookMs, route } = await read('small')
   expect(tookMs / 400).toBeLessThan(2.5)
-  expect([route.transport, await directBytes()]).toEqual(['libp2p', 0])
+  expect([route?.transport, await directBytes()]).toEqual(['libp2p', 0])
 })
 
 it('moves a running result, and then heavy traffic, to direct connections', async () => {
   const { read, directBytes } = await startPair(2, 500)
   expect((await read('large')).rows.map(Object.values)).toEqual(LARGE)
   expect(await directBytes()).toBeGreaterThan(100_000)
-  expect((await read('small')).route.transport).toBe('libp2p')
+  expect((await read('small')).route?.transport).toBe('libp2p')
   await until('the direct connection to carry queries', async () => {
     const reads = await Promise.all(Array.from({ length: 50 }, () => read('small')))
-    return reads.every(({ route }) => route.transport === 'tls')
+    return reads.every(({ route }) => route?.transport === 'tls')
   })
 })
 

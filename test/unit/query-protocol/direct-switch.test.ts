@@ -99,15 +99,14 @@ it.each([false, true])('keeps batches in order at any switch (older: %s)', async
 
 it('cancels a result that the server has moved before the client knows it', async () => {
   const { ask, connect, server, streams, direct } = open()
-  let count = 0
-  for await (const _batch of (await ask('large')).batches) {
-    if (++count === 10) {
+  for await (const { bytes } of (await ask('large')).batches) {
+    if (bytes[0] === 9) {
       await settle()
       await connect()
       streams[1]?.pause()
     }
     await settle()
-    if (count === 13) break
+    if (bytes[0] === 12) break
   }
   streams[1]?.resume()
   await settle()
