@@ -1,11 +1,12 @@
 /**
- * Ticks of the CPUs that this process may use, on Linux read from /proc. systeminformation's
- * `currentLoad` runs a shell with `execSync` on every call, which blocks the event loop for several
- * milliseconds.
+ * Reads the CPU usage of this host. systeminformation does so except on Linux, where it would block
+ * on a shell for each reading. There /proc gives the ticks of the CPUs that this process may use.
  */
 import { join } from 'node:path'
 import { cpus } from 'node:os'
+import { background } from '../../../base/background.ts'
 import { readPseudoFile } from '../../../base/process/pseudo-file.ts'
+import { systemInformation } from './system-information.ts'
 
 /** Counters since boot, in any unit. */
 export interface CpuTicks {
@@ -18,10 +19,7 @@ const CPUS_MAX = 8_192
 
 /** Returns zeros when the system offers no counters. */
 export function readHostCpu(procRoot = '/proc'): CpuTicks {
-  const stat = readPseudoFile(join(procRoot, 'stat'))
-  // `os.cpus()` cannot replace a damaged /proc/stat, because it reads the same file.
-  if (stat === null) return sumOf(fromOperatingSystem())
-  const listed = parseStat(stat)
+  const listed = parseStat(readPseudoFile(join(procRoot, 'stat')) ?? '')
   const whole = listed.get('cpu')
   listed.delete('cpu')
   if (listed.size === 0 && whole !== undefined) return whole
@@ -45,15 +43,27 @@ function parseStat(stat: string): Map<string, CpuTicks> {
   return listed
 }
 
-function fromOperatingSystem(): CpuTicks[] {
+/**
+ * Returns a function that gives the usage since its last call, 0 to 100, or null while that is
+ * unknown. Returns null on a system where systeminformation cannot be used.
+ */
+export function cpuPercentReader(
+  platform: NodeJS.Platform = process.platform,
+): (() => Promise<number | null>) | null {
+  if (platform === 'linux' || platform === 'android' || !showsCpus()) return null
+  const { currentLoad } = systemInformation('cpu')
+  let hasBaseline = false
+  // The first call takes half a second, for which the start of a node does not wait.
+  background(currentLoad().then(() => void (hasBaseline = true)))
+  return async () => (hasBaseline ? Math.max(0, (await currentLoad()).currentLoad) : null)
+}
+
+/** A sandbox may forbid this call, and systeminformation would throw where nothing can catch it. */
+function showsCpus(): boolean {
   try {
-    return cpus().map(({ times: { user, nice, sys, idle, irq } }) => ({
-      total: user + nice + sys + idle + irq,
-      idle,
-    }))
+    return cpus().length > 0
   } catch {
-    // A sandbox forbids the call. The probe then uses the CPU time of this process.
-    return []
+    return false
   }
 }
 

@@ -1,4 +1,7 @@
-/** Reads the memory of this host, from the best source that the system offers. */
+/**
+ * Reads the memory of this host. systeminformation does so on Linux. On other systems it would
+ * start shells for each reading.
+ */
 import { freemem, totalmem } from 'node:os'
 import { join } from 'node:path'
 import { background } from '../../../base/background.ts'
@@ -6,6 +9,7 @@ import { type Log, silentLog } from '../../../base/log.ts'
 import { readPseudoFile } from '../../../base/process/pseudo-file.ts'
 import { residentBytes } from '../../../base/process/resident-memory.ts'
 import { readMacUsedBytes, type RunTool, runTool } from './macos.ts'
+import { systemInformation } from './system-information.ts'
 
 /** Minimum time between two runs of `vm_stat`. */
 const MAC_READING_MS = 10_000
@@ -32,7 +36,10 @@ export function hostMemoryReader({
   run = runTool,
   nowMs = () => performance.now(),
   log = silentLog,
-}: HostMemorySources = {}): () => HostMemory {
+}: HostMemorySources = {}): () => HostMemory | Promise<HostMemory> {
+  const meminfo = platform === 'linux' ? readPseudoFile(join(procRoot, 'meminfo')) : null
+  // Without this file, systeminformation would count the file cache as used memory.
+  if (/^MemTotal:\s+[1-9].*^Mem(Free|Available):\s+\d/ms.test(meminfo ?? '')) return linuxReader()
   let macUsedBytes: number | null = null
   let macReadAtMs = -Infinity
   let hasReported = false
@@ -51,8 +58,6 @@ export function hostMemoryReader({
     if (macUsedBytes === null) reportHidden()
   }
   return () => {
-    const memory = parseMeminfo(readPseudoFile(join(procRoot, 'meminfo')) ?? '')
-    if (memory !== null) return memory
     const totalBytes = totalmem()
     // Only Windows counts its file cache as free. Elsewhere `freemem()` is near 0 on a warm host.
     if (platform === 'win32') return { totalBytes, availableBytes: freemem() }
@@ -63,17 +68,23 @@ export function hostMemoryReader({
   }
 }
 
-/** Lines look like `MemTotal:       16384 kB`. Returns null if the needed ones are missing. */
-function parseMeminfo(meminfo: string): HostMemory | null {
-  const bytesOf = (key: string, otherwise = NaN): number =>
-    1_024 * Number(new RegExp(`^${key}:\\s+(\\d+) kB$`, 'm').exec(meminfo)?.[1] ?? otherwise)
-  const totalBytes = bytesOf('MemTotal')
-  let availableBytes = bytesOf('MemAvailable')
-  // Old and emulated kernels have no MemAvailable.
-  if (Number.isNaN(availableBytes)) {
-    const fileBytes = Math.max(0, bytesOf('Cached', 0) - bytesOf('Shmem', 0))
-    availableBytes =
-      bytesOf('MemFree') + fileBytes + bytesOf('Buffers', 0) + bytesOf('SReclaimable', 0)
+/**
+ * systeminformation reads on the thread pool, which a busy program may fill. Only the first call
+ * waits for it. Later calls return the previous reading, so that the CPU is still reported on time.
+ */
+function linuxReader(): () => HostMemory | Promise<HostMemory> {
+  const { mem } = systemInformation('memory')
+  let last: HostMemory | null = null
+  let reading: Promise<HostMemory> | null = null
+  const read = async (): Promise<HostMemory> => {
+    const { total, available, dirty } = await mem()
+    reading = null
+    // `mem` never rejects. It leaves `dirty` null if it could not open the file.
+    if (dirty !== null || last === null) last = { totalBytes: total, availableBytes: available }
+    return last
   }
-  return totalBytes > 0 && availableBytes >= 0 ? { totalBytes, availableBytes } : null
+  return () => {
+    reading ??= read()
+    return last ?? reading
+  }
 }

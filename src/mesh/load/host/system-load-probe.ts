@@ -8,7 +8,7 @@ import { type Log, silentLog } from '../../../base/log.ts'
 import type { LoadReading } from '../core/types.ts'
 import { type TimerDelays, watchTimerDelays } from '../../../base/time/system-clock.ts'
 import { readCgroup, type CgroupReading } from './cgroup.ts'
-import { busyPercent, readHostCpu, type CpuTicks } from './host-cpu.ts'
+import { busyPercent, cpuPercentReader, readHostCpu, type CpuTicks } from './host-cpu.ts'
 import { type HostMemory, hostMemoryReader } from './host-memory.ts'
 
 /**
@@ -58,6 +58,7 @@ export function createSystemLoadProbe(sources: SystemLoadSources = {}): LoadProb
     nowMs = () => performance.now(),
     delays = watchTimerDelays(),
   } = sources
+  const readPercent = sources.hostCpu === undefined ? cpuPercentReader() : null
   const hostCores = availableParallelism()
   let limits: CgroupReading = { cpu: [], memory: [] }
   let searchedAtMs = -Infinity
@@ -74,7 +75,7 @@ export function createSystemLoadProbe(sources: SystemLoadSources = {}): LoadProb
     processCpuUs: processCpuUs(),
   })
   let before = count()
-  if (before.hostCpu.total === 0)
+  if (readPercent === null && before.hostCpu.total === 0)
     log.info(
       {},
       'This system hides its CPU usage; the load covers only this process and its control group',
@@ -92,7 +93,8 @@ export function createSystemLoadProbe(sources: SystemLoadSources = {}): LoadProb
       elapsedUs > 0
         ? Math.max(0, (100 * (after.processCpuUs - before.processCpuUs)) / elapsedUs)
         : 0
-    hostPercent = busyPercent(before.hostCpu, after.hostCpu) ?? hostPercent
+    hostPercent =
+      (await readPercent?.()) ?? busyPercent(before.hostCpu, after.hostCpu) ?? hostPercent
     // Without counters that tick, the host is taken to be as busy as this process.
     const ownPercent = elapsedUs < windowMsMin * 1000 ? 0 : processCpuPercent / hostCores
     const cpuPercents = [

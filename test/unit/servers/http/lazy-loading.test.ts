@@ -27,7 +27,7 @@ it('a node without HTTP loads none of its libraries', async () => {
   expect(await packagesOf('src/servers/http/http-server.ts')).toContain('fastify')
 })
 
-it('a node loads parsers for YAML and CSV, and systeminformation, only when needed', async () => {
+it('a node loads parsers for YAML and CSV, and all of systeminformation, only when needed', async () => {
   for (const path of [
     'src/cli/commands/node/start.ts',
     'src/node/config/options.ts',

@@ -40,12 +40,6 @@ describe('/proc/stat', () => {
   ])('takes what is usable of "%s"', (stat, total) => {
     expect(readHostCpu(fixtureFolder({ stat })).total).toBe(total)
   })
-
-  it('is not needed: other systems have counters too', () => {
-    const { total, idle } = readHostCpu(fixtureFolder({ nothing: '' }))
-    expect(total).toBeGreaterThan(0)
-    expect(idle).toBeLessThanOrEqual(total)
-  })
 })
 
 describe('busy percent', () => {

@@ -1,6 +1,7 @@
+import fs from 'node:fs'
 import { totalmem } from 'node:os'
 import { setImmediate } from 'node:timers/promises'
-import { expect, it, vi } from 'vitest'
+import { expect, it, onTestFinished, vi } from 'vitest'
 import { hostMemoryReader } from '../../../../../src/mesh/load/host/host-memory.ts'
 import { fixtureFolder } from './fixture-folder.ts'
 
@@ -14,18 +15,22 @@ const lines = [
 const read = (meminfo: string) =>
   hostMemoryReader({ procRoot: fixtureFolder({ meminfo }), platform: 'linux' })()
 
-it('reports total and available memory, including reclaimable cache', () => {
-  expect(read(lines.join('\n'))).toEqual({
-    totalBytes: 16_384 * 1_024,
-    availableBytes: 4_096 * 1_024,
-  })
-})
-
-it('adds up the caches where MemAvailable is missing', () => {
-  const meminfo =
-    'MemTotal: 900 kB\nMemFree: 1 kB\nCached: 500 kB\nShmem: 100 kB\nSReclaimable: 20 kB'
-  expect(read(meminfo).availableBytes).toBe(421 * 1_024)
-})
+it.runIf(process.platform === 'linux')(
+  'follows the readings of systeminformation, and keeps the last one while it fails or waits',
+  async () => {
+    let answer: unknown[] | null = [null, lines.join('\n')]
+    const readFile = vi.spyOn(fs, 'readFile').mockImplementation((_, done) => {
+      if (answer !== null) Reflect.apply(done, null, answer)
+    })
+    onTestFinished(() => readFile.mockRestore())
+    const readLinux = hostMemoryReader()
+    expect(await readLinux()).toEqual({ totalBytes: 16_384 * 1_024, availableBytes: 4_096 * 1_024 })
+    for (answer of [[null, lines.join('\n').replace('4096', '7')], [new Error('EMFILE')], null]) {
+      for (let turn = 0; turn < 2; turn++) await Promise.all([readLinux(), setImmediate()])
+      expect(await readLinux()).toMatchObject({ availableBytes: 7 * 1_024 })
+    }
+  },
+)
 
 it.each(['', 'MemTotal: much'])('counts its own memory if the file reads "%s"', (meminfo) => {
   const rss = vi.spyOn(process.memoryUsage, 'rss').mockReturnValue(1_000)
@@ -50,8 +55,8 @@ it('runs vm_stat every 10 s on macOS, and does not count file cache', async () =
     run,
     nowMs: () => nowMs,
   })
-  for (; nowMs < 25_000; nowMs += 1_000) readMac()
+  for (; nowMs < 25_000; nowMs += 1_000) await readMac()
   await setImmediate()
   expect(run).toHaveBeenCalledTimes(3)
-  expect(readMac().availableBytes).toBe(totalmem() - 1_130 * 16_384)
+  expect((await readMac()).availableBytes).toBe(totalmem() - 1_130 * 16_384)
 })
