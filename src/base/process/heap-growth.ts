@@ -9,6 +9,7 @@ import { constants, type PerformanceEntry, PerformanceObserver } from 'node:perf
 import { getHeapSpaceStatistics, getHeapStatistics, setFlagsFromString } from 'node:v8'
 import type { Timer } from '../time/clock.ts'
 import { collection } from './buffer-collection.ts'
+import { collectWhenIdle } from './idle-collection.ts'
 
 const YOUNG_BYTES_MAX = 8 << 20
 /** The growth of the old generation between two collections of the whole heap. */
@@ -51,11 +52,17 @@ export function boundHeapGrowth(): void {
 
 /**
  * Collects the garbage of the start. Until then V8's limit derives from a half-loaded program, and
- * the first minute of queries would reach it.
+ * the first minute of queries would reach it. Later collections run when the node has fallen idle.
  */
 export function collectAfterStart(): Timer {
   const timer = setTimeout(() => collection()('major'), SETTLED_AFTER_MS).unref()
-  return { cancel: () => clearTimeout(timer) }
+  const idle = collectWhenIdle()
+  return {
+    cancel: () => {
+      clearTimeout(timer)
+      idle.cancel()
+    },
+  }
 }
 
 function isMajor(entry: PerformanceEntry): boolean {
