@@ -1,14 +1,27 @@
-// Joins the command line program, the node and their libraries into a few files in dist/bundle.
+// Joins the command, the library and their packages into dist/bundle, which the package ships.
 // From 1,500 separate files, a node takes twice as long to start and 25 MB more memory: for
 // comments, for the records of each module, and for garbage from loading.
 import { mkdir, readdir, readFile, rm, writeFile } from 'node:fs/promises'
 import { join, relative, sep } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { rolldown } from 'rolldown'
-import { CHILD_PROGRAMS, UNBUNDLED_PACKAGES } from '../../dist/base/builds/build-files.js'
+import { SEPARATE_BUNDLES, UNBUNDLED_PACKAGES } from '../../dist/base/builds/build-files.js'
 
 const dist = fileURLToPath(new URL('../../dist/', import.meta.url))
 const out = join(dist, 'bundle')
+/** These modules of dist are replaced with an import of the bundle of that name. */
+const entries = { index: 'index.js', ...SEPARATE_BUNDLES }
+
+/** Reads the entries from their sources, because an earlier build may have replaced them. */
+const entrySources = {
+  name: 'entry-sources',
+  async load(id) {
+    const path = Object.values(entries).find((entry) => join(dist, entry) === id)
+    if (path === undefined) return null
+    const source = await readFile(join(dist, '../src', path.replace(/js$/, 'ts')), 'utf8')
+    return { code: source.replace(/('\.[^'\n]+)\.ts'/g, "$1.js'"), moduleType: 'ts' }
+  },
+}
 
 /** Lets the bundled modules of this project find the files next to their sources. */
 const ownPlaces = {
@@ -66,40 +79,32 @@ async function licensesOf(moduleIds) {
 }
 
 /**
- * Gives each module of a node that imports others on demand a function `preload`, which imports
- * them all, and lists those modules for `keepLibraryBuild`. Only the module itself can: Node
- * looks for the file at the first import from each module, even if it has loaded that file before.
+ * Makes each module of the library that imports others on demand register a function which imports
+ * them all. Only the module itself can: Node looks for the file at the first import from each
+ * module, even if it has loaded that file before.
  */
 const preloading = {
   name: 'preloading',
-  async buildEnd() {
-    const start = join(dist, 'node/start-operated-node.js')
-    const reached = new Set([start])
-    const paths = []
-    for (const id of reached) {
-      const { importedIds, dynamicallyImportedIds } = this.getModuleInfo(id)
-      for (const next of [...importedIds, ...dynamicallyImportedIds])
-        if (next.startsWith(dist)) reached.add(next)
-      if (id === start || dynamicallyImportedIds.length === 0) continue
-      paths.push(relative(dist, id).split(sep).join('/'))
-      const code = await readFile(id, 'utf8')
-      const imports = new Set(code.match(/\bimport\((['"])[^'"]+\1\)/g))
-      // It is large, few nodes need it, and any version of it will do.
-      for (const one of imports) if (one.includes('@aws-sdk/')) imports.delete(one)
-      const line = `\nexport const preload = () => Promise.all([${[...imports].join(', ')}])\n`
-      if (!code.endsWith(line)) await writeFile(id, code + line)
-    }
-    await writeFile(join(out, 'preloading.json'), JSON.stringify(paths))
+  transform(code, id) {
+    const path = relative(dist, id).split(sep).join('/')
+    if (!id.startsWith(dist) || path.startsWith('cli/')) return null
+    const imports = new Set(code.match(/\bimport\((['"])[^'"]+\1\)/g))
+    if (imports.size === 0) return null
+    return `${code}
+import { preloads } from ${JSON.stringify(join(dist, 'base/builds/preloads.js'))}
+preloads.set('${path}', () => Promise.all([${[...imports].join(', ')}]))`
   },
 }
 
-/** Bundles one program, and returns its chunks. */
-async function bundle(name, path, plugins = []) {
+/** Bundles modules of dist that share their code, and returns the chunks. */
+async function bundle(paths, plugins = []) {
   const program = await rolldown({
-    input: { [name]: join(dist, path) },
+    input: Object.fromEntries(
+      Object.entries(paths).map(([name, path]) => [name, join(dist, path)]),
+    ),
     platform: 'node',
     external: (id) => UNBUNDLED_PACKAGES.some((name) => `${id}/`.startsWith(`${name}/`)),
-    plugins: [ownPlaces, withoutSchemas, ...plugins],
+    plugins: [entrySources, ownPlaces, withoutSchemas, ...plugins],
   })
   const { output } = await program.generate({
     format: 'esm',
@@ -112,11 +117,16 @@ async function bundle(name, path, plugins = []) {
 await rm(out, { recursive: true, force: true })
 await mkdir(out, { recursive: true })
 const programs = await Promise.all([
-  bundle('main', 'cli/main.js', [preloading]),
-  ...Object.entries(CHILD_PROGRAMS).map(([name, path]) => bundle(name, path)),
+  bundle({ main: 'cli/main.js', index: entries.index }, [preloading]),
+  ...Object.entries(SEPARATE_BUNDLES).map(([name, path]) => bundle({ [name]: path })),
 ])
-// main.js is the first chunk. Write it last: commands take it as the sign of a whole bundle.
-const output = programs.flat().reverse()
+for (const [name, path] of Object.entries(entries)) {
+  const toDist = '../'.repeat(path.split('/').length - 1) || './'
+  await writeFile(join(dist, path), `export * from '${toDist}bundle/${name}.js'\n`)
+}
+// Write main.js last: commands take it as the sign of a whole bundle.
+const isMain = ({ fileName }) => Number(fileName === 'main.js')
+const output = programs.flat().sort((a, b) => isMain(a) - isMain(b))
 for (const chunk of output) await writeFile(join(out, chunk.fileName), inAscii(chunk))
 const moduleIds = output.flatMap(({ modules = {} }) => Object.keys(modules))
 await writeFile(join(out, 'LICENSES.txt'), await licensesOf(moduleIds))

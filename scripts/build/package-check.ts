@@ -6,7 +6,8 @@
  *     npm run package [-- --node PATH --json]
  *
  * Prints its size, what an installation takes, and how long its commands take to start. Exits 1
- * when anything of it fails, or when the package holds what is of no use to its users.
+ * when anything of it fails, when the installation is too large, or when the package holds what is
+ * of no use to its users.
  */
 import { execFile, spawn } from 'node:child_process'
 import { existsSync, globSync } from 'node:fs'
@@ -16,6 +17,10 @@ import { dirname, join, resolve } from 'node:path'
 import { fileURLToPath, pathToFileURL } from 'node:url'
 import { promisify } from 'node:util'
 import { readFlags } from '../flags.ts'
+import { expectFeatures } from './package-features.ts'
+
+/** The most that the package and its dependencies may take on disk. */
+const INSTALLED_BYTES_MAX = 170e6
 
 const usage = `npm run package [-- flags]
 
@@ -35,8 +40,14 @@ const rdb = join(app, 'node_modules/.bin/rdb')
 const say = (line: string): void => {
   process.stderr.write(`${line}\n`)
 }
+const megabytes = (bytes: number): string => `${(bytes / 1e6).toFixed(1)} MB`
 const usersNode = resolve(flags.node)
-const env = { ...process.env, PATH: `${dirname(usersNode)}:${process.env['PATH'] ?? ''}` }
+const env = {
+  ...process.env,
+  npm_config_audit: 'false',
+  npm_config_fund: 'false',
+  PATH: `${dirname(usersNode)}:${process.env['PATH'] ?? ''}`,
+}
 
 interface PackedFile {
   readonly path: string
@@ -108,18 +119,32 @@ async function installFromFile(): Promise<Sizes> {
     join(app, 'package.json'),
     JSON.stringify({ name: 'app', private: true, type: 'module' }),
   )
-  await run('npm', ['install', '--no-audit', '--no-fund', join(folder, packed.filename)], {
+  await run('npm', ['install', join(folder, packed.filename)], {
     cwd: app,
     env,
     maxBuffer: 64 << 20,
   })
   const { stdout: size } = await run('du', ['-sk', 'node_modules'], { cwd: app })
+  const installedBytes = Number.parseInt(size, 10) * 1024
+  if (installedBytes > INSTALLED_BYTES_MAX)
+    throw new Error(
+      `the installation takes ${megabytes(installedBytes)}, more than ${megabytes(INSTALLED_BYTES_MAX)}`,
+    )
+  expect('reading the licences', paths.includes('dist/bundle/LICENSES.txt'))
 
   say('installing it globally')
   const tarball = join(folder, packed.filename)
   const installed = await run(
     'npm',
-    ['install', '-g', '--prefix', join(folder, 'global'), '--loglevel=error', tarball],
+    [
+      'install',
+      '-g',
+      '--prefix',
+      join(folder, 'global'),
+      '--prefer-offline',
+      '--loglevel=error',
+      tarball,
+    ],
     { cwd: folder, env, maxBuffer: 64 << 20 },
   )
   expect('a quiet installation', installed.stderr === '')
@@ -155,6 +180,10 @@ async function installFromFile(): Promise<Sizes> {
     return rdb
   })
 
+  say('features that load on demand')
+  await expectFeatures(app, 'command', env)
+  await expectFeatures(app, 'library', env)
+
   say('the library and its types')
   await writeFile(
     join(app, 'use.ts'),
@@ -185,7 +214,7 @@ export const isError = (error: unknown): boolean => error instanceof MeshError
     packageBytes: packed.size,
     unpackedBytes: packed.unpackedSize,
     files: packed.files.length,
-    installedBytes: Number.parseInt(size, 10) * 1024,
+    installedBytes,
   }
 }
 
@@ -198,7 +227,6 @@ async function report(sizes: Sizes): Promise<void> {
   }
   if (flags.json) process.stdout.write(`${JSON.stringify(figures)}\n`)
   else {
-    const megabytes = (bytes: number): string => `${(bytes / 1e6).toFixed(1)} MB`
     process.stdout.write(
       `package ${megabytes(figures.packageBytes)}, unpacked ${megabytes(figures.unpackedBytes)} in ${figures.files} files, installed with its dependencies ${megabytes(figures.installedBytes)}\n`,
     )

@@ -15,7 +15,7 @@ import {
 import { type Log, silentLog } from '../base/log.ts'
 import type { QueryEngine } from '../engines/engine.ts'
 import { databaseNameForm } from '../base/name-forms.ts'
-import { keepLibraryBuild } from './keep-library-build.ts'
+import { startWithKeptBuild } from './keep-library-build.ts'
 import { type OperatedNode, startOperatedNode } from './start-operated-node.ts'
 import { isMapping, type Fields } from '../base/json-fields.ts'
 
@@ -52,8 +52,9 @@ export async function createNode(
   try {
     const { tree, plugins } = separate(settings, additions, unopened)
     const own = parseOwnOptions(tree, process.cwd())
-    await keepLibraryBuild(own.options, log)
-    return await startOperatedNode(own.options, { log, plugins, own })
+    return await startWithKeptBuild(own.options, log, () =>
+      startOperatedNode(own.options, { log, plugins, own }),
+    )
   } catch (error) {
     await Promise.allSettled([...unopened].map((engine) => engine.close()))
     throw error

@@ -3,24 +3,38 @@
  * of the build. The node itself shares classes such as `MeshError` with the program and cannot run
  * from that copy, so it loads now what it would otherwise load on demand.
  */
-import { readFile } from 'node:fs/promises'
 import { keepBuild, warnUnlessKept } from '../base/builds/kept-build.ts'
+import { preloads } from '../base/builds/preloads.ts'
 import type { Log } from '../base/log.ts'
 import { servesPostgres } from '../servers/postgres/options.ts'
 import type { NodeOptions } from './config/options.ts'
+import type { OperatedNode } from './start-operated-node.ts'
 
-export async function keepLibraryBuild(options: NodeOptions, log: Log): Promise<void> {
-  const copy = keepBuild(options.dataDir)
-  if (copy === null) return warnUnlessKept(log)
-  // scripts/build/bundle.mjs writes this list, and adds `preload` to the modules on it.
-  const list = await readFile(`${copy}/dist/bundle/preloading.json`, 'utf8')
+export async function startWithKeptBuild(
+  options: NodeOptions,
+  log: Log,
+  start: () => Promise<OperatedNode>,
+): Promise<OperatedNode> {
+  if (keepBuild(options.dataDir) === null) {
+    warnUnlessKept(log)
+    return await start()
+  }
+  await preload(options)
+  const node = await start()
+  // The start has loaded further modules, such as the HTTP server.
+  await preload(options).catch((error: unknown) => {
+    log.warn({ err: error }, 'The node could not load all of its code; restart the program')
+  })
+  return node
+}
+
+async function preload(options: NodeOptions): Promise<void> {
   const unneeded = [
+    'node/start-operated-node.js',
     'monitoring/traces/',
     ...(servesPostgres(options.postgres) ? [] : ['servers/postgres/']),
   ]
-  for (const path of JSON.parse(list) as readonly string[]) {
-    if (unneeded.some((folder) => path.startsWith(folder))) continue
-    const url = new URL(`../${path}`, import.meta.url)
-    await ((await import(url.href)) as { readonly preload?: () => Promise<unknown> }).preload?.()
-  }
+  // The loop also visits the modules that register while it runs.
+  for (const [path, load] of preloads)
+    if (!unneeded.some((start) => path.startsWith(start))) await load()
 }

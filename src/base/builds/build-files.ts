@@ -3,10 +3,14 @@ import { existsSync, readdirSync, readFileSync, realpathSync, statSync } from 'n
 import { createRequire } from 'node:module'
 import { join } from 'node:path'
 
-/** Packages that stay outside the bundle: they need files next to their own, or load on demand. */
+/**
+ * Packages that stay outside the bundle. They need files next to their own, load on demand, or
+ * share their state with the program around the library.
+ */
 export const UNBUNDLED_PACKAGES: readonly string[] = [
   '@duckdb/node-api',
   '@duckdb/node-bindings',
+  '@opentelemetry/api',
   'libpg-query',
   'pino',
   'pino-pretty',
@@ -14,10 +18,14 @@ export const UNBUNDLED_PACKAGES: readonly string[] = [
   'yaml',
 ]
 
-/** The programs that a node starts: their names in the bundle, and their modules in `dist`. */
-export const CHILD_PROGRAMS: Readonly<Record<string, string>> = {
+/**
+ * Modules that a node starts or loads by their path. Each has a bundle of its own under this name,
+ * and the build replaces the module in `dist` with an import of that bundle.
+ */
+export const SEPARATE_BUNDLES: Readonly<Record<string, string>> = {
   engine: 'engines/processes/child/main.js',
   parser: 'engines/postgres/statements/parser-worker.js',
+  s3: 'databases/archive/stores/s3-client.js',
 }
 
 const DASHBOARD_PACKAGES = ['d3-force', 'eventsource-parser', 'uplot']
@@ -26,6 +34,7 @@ const OWN_PATHS = [
   'dist/build.txt',
   'dist/bundle',
   'dist/monitoring/dashboard/page',
+  ...Object.values(SEPARATE_BUNDLES).map((path) => `dist/${path}`),
 ]
 const neverLoaded = /^(node_modules|tests?|docs|benchmarks?|browser)$|\.(map|md|[cm]?ts)$/
 

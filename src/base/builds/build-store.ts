@@ -12,7 +12,7 @@ import { hostname } from 'node:os'
 import { basename, dirname, join } from 'node:path'
 import { isFileLocked, lockFile } from '../files/file-lock.ts'
 import { identifyProcess, isRunning } from '../process/process-identity.ts'
-import { type BuildFile, CHILD_PROGRAMS, listBuildFiles } from './build-files.ts'
+import { type BuildFile, listBuildFiles } from './build-files.ts'
 
 /** A copy must leave this much room for the databases. */
 const FREE_BYTES_MIN = 256 << 20
@@ -78,16 +78,10 @@ function fillCopy(copy: string, files: readonly BuildFile[]): void {
   if (bavail * bsize < files.reduce((sum, file) => sum + file.sizeBytes, FREE_BYTES_MIN))
     throw new Error(`${dirname(copy)} has too little free space`)
 
-  const placeOf = (path: string): string => {
+  for (const { source, path } of files) {
     fs.mkdirSync(dirname(join(copy, path)), { recursive: true })
-    return join(copy, path)
-  }
-  // A hard link would not do: `cp` over an installation writes into the files that it has.
-  for (const { source, path } of files)
-    fs.copyFileSync(source, placeOf(path), fs.constants.COPYFILE_FICLONE)
-  for (const [name, path] of Object.entries(CHILD_PROGRAMS)) {
-    const toDist = '../'.repeat(path.split('/').length - 1)
-    fs.writeFileSync(placeOf(`dist/${path}`), `import '${toDist}bundle/${name}.js'\n`)
+    // A hard link would not do: `cp` over an installation writes into the files that it has.
+    fs.copyFileSync(source, join(copy, path), fs.constants.COPYFILE_FICLONE)
   }
 }
 

@@ -1,12 +1,16 @@
 /** Objects in an S3-compatible bucket. AWS's client finds keys and endpoint as its own tools do. */
 import { createHash, getFips, randomBytes } from 'node:crypto'
+import { extname } from 'node:path'
+import { pathToFileURL } from 'node:url'
 import type { PutObjectRequest, S3, S3ServiceException } from '@aws-sdk/client-s3'
 import { anySignal } from '../../../base/any-signal.ts'
+import { keptPath } from '../../../base/builds/kept-build.ts'
 import { toMeshError } from '../../../base/errors.ts'
 import { unlessAborted } from '../../../base/unless-aborted.ts'
 import { StoreError } from '../archive-error.ts'
 import { BUCKET_URL } from '../options.ts'
 import type { ObjectStore } from './object-store.ts'
+import type * as S3Module from './s3-client.ts'
 
 const CONNECT_MS = 5_000
 const SILENT_MS = 20_000
@@ -21,7 +25,8 @@ const REFUSALS: readonly number[] = [400, 401, 403, 404, 405, 501]
 type Permission = 'GetObject' | 'PutObject' | 'DeleteObject' | 'ListBucket'
 
 export async function openBucket(url: string, signal: AbortSignal): Promise<ObjectStore> {
-  const { S3 } = await import('@aws-sdk/client-s3')
+  const file = keptPath(new URL(`./s3-client${extname(import.meta.url)}`, import.meta.url))
+  const { S3 } = (await import(pathToFileURL(file).href)) as typeof S3Module
   const { env } = process
   const client = new S3({
     region: env['AWS_REGION'] ?? env['AWS_DEFAULT_REGION'] ?? 'us-east-1',
