@@ -9,7 +9,10 @@ import { SEPARATE_BUNDLES, UNBUNDLED_PACKAGES } from '../../dist/base/builds/bui
 
 const dist = fileURLToPath(new URL('../../dist/', import.meta.url))
 const out = join(dist, 'bundle')
-/** These modules of dist are replaced with an import of the bundle of that name. */
+/**
+ * These modules of dist are replaced with an import of the bundle of that name. After a checkout of
+ * 0.5.0 the compiler restores them, because `newLine` in tsconfig.build.json differs.
+ */
 const entries = { index: 'index.js', ...SEPARATE_BUNDLES }
 
 /** Reads the entries from their sources, because an earlier build may have replaced them. */

@@ -89,11 +89,17 @@ interface Sizes {
 
 async function installFromFile(): Promise<Sizes> {
   say('packing')
-  const { stdout } = await run('npm', ['pack', '--json', '--pack-destination', folder], {
-    cwd: repository,
-    env,
-    maxBuffer: 64 << 20,
-  })
+  // The installation from git tests a clean build, so an up-to-date one will do here.
+  await run(process.execPath, ['scripts/build/main.mjs', '--if-stale'], { cwd: repository })
+  const { stdout } = await run(
+    'npm',
+    ['pack', '--ignore-scripts', '--json', '--pack-destination', folder],
+    {
+      cwd: repository,
+      env,
+      maxBuffer: 64 << 20,
+    },
+  )
   const [packed] = JSON.parse(stdout.slice(stdout.indexOf('[\n'))) as ReadonlyArray<{
     readonly filename: string
     readonly size: number
