@@ -54,7 +54,7 @@ export function cpuPercentReader(
   const { currentLoad } = systemInformation('cpu')
   let hasBaseline = false
   // The first call takes half a second, for which the start of a node does not wait.
-  background(currentLoad().then(() => void (hasBaseline = true)))
+  background(currentLoad().then(() => (hasBaseline = true)))
   return async () => (hasBaseline ? Math.max(0, (await currentLoad()).currentLoad) : null)
 }
 
