@@ -35,7 +35,7 @@ export default {
       name: 'folder-has-a-rank',
       comment: 'Add the new folder to the order in .dependency-cruiser.js.',
       severity: 'error',
-      from: {},
+      from: { path: '^src/' },
       to: { path: '^src/', pathNot: `^src/(${folders.join('|')})/` },
     },
     ...folders.map((folder, index) => ({
@@ -71,7 +71,7 @@ export default {
   options: {
     tsPreCompilationDeps: true,
     tsConfig: { fileName: 'tsconfig.json' },
-    doNotFollow: { path: 'node_modules' },
+    doNotFollow: { path: 'node_modules|^dist/' },
     exclude: { path: '/wire/generated/' },
   },
 }

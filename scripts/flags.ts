@@ -34,3 +34,10 @@ export function refuse(message: string): never {
   process.stderr.write(`error: ${message}\n`)
   process.exit(2)
 }
+
+/** Returns the value of a flag that takes a number above 0. */
+export function positive(flag: string, text: string): number {
+  const value = Number(text)
+  if (!(value > 0 && value < Infinity)) refuse(`--${flag} takes a number above 0, not "${text}"`)
+  return value
+}

@@ -8,20 +8,34 @@ import { setTimeout as delay } from 'node:timers/promises'
 import { DuckDBInstance } from '@duckdb/node-api'
 import { INTERVAL_MS } from '../../src/databases/archive/history.ts'
 import { type NodeProcess, startRdb, TestMesh, until } from '../../test/support/processes/nodes.ts'
-import { readFlags } from '../flags.ts'
+import { readFlags, refuse } from '../flags.ts'
 import { BUCKET, startBucket } from '../lab/archive/bucket.ts'
 import { median } from '../lab/figures.ts'
 import { withClient } from '../lab/visitors/site.ts'
+import { type Bounds, judge, MARGIN, report } from './verdict.ts'
 
-const ROUNDS = 3
 /** Four columns of hashes, which do not compress. */
 const ROW_BYTES = 32
 const usage = `npm run bench -- archive [flags]
 
 Archives and restores databases of 100 MB and 1 GB. Needs Linux, and SeaweedFS's weed on the PATH.
 
-  --check  exit with 1 on a missed target`
-const { values: flags } = readFlags(usage, { options: { check: { type: 'boolean' } } })
+  --short  a hundredth of that, in one round, to see that the bench runs; too short for figures
+  --check  exit with 1 on a loss to a ratio that the release has published`
+const { values: flags } = readFlags(usage, {
+  options: { check: { type: 'boolean' }, short: { type: 'boolean' } },
+})
+if (flags.check && flags.short) refuse('--short is too short for --check: omit one of them')
+const ROUNDS = flags.short ? 1 : 3
+const BYTES = flags.short ? 1e7 : 1e9
+/** The baselines are the figures of 0.5.0. Ten times the data may need a quarter more memory. */
+const BOUNDS = {
+  memory: { better: 'lower', baseline: 1.25 / MARGIN },
+  restore: { better: 'lower', baseline: 12.4 / 7, target: 2 },
+  idle: { better: 'lower', baseline: 0 },
+  change: { better: 'lower', baseline: 27 / 1000 },
+  commits: { better: 'higher', baseline: 206 / 222 },
+} as const satisfies Record<string, Bounds>
 
 const mesh = await TestMesh.create()
 const bucket = await startBucket(join(mesh.folder, 'bucket'))
@@ -92,15 +106,8 @@ function commitRate(node: NodeProcess, forMs: number): Promise<number> {
   })
 }
 
-function report(
-  what: string,
-  [value, base]: readonly [number, number],
-  { min = 0, max = Infinity },
-): void {
-  const isMet = min <= value / base && value / base <= max
-  const figures = `${value.toFixed(1)} / ${base.toFixed(1)} = ${(value / base).toFixed(3)}`
-  console.log(`${isMet ? 'met' : 'MISSED'}: ${what}: ${figures} (target: ${min || max})`)
-  if (!isMet && flags.check === true) process.exitCode = 1
+function reportRatio(what: string, [value, base]: readonly [number, number], bounds: Bounds): void {
+  report(judge(`${what} (${value.toFixed(1)} / ${base.toFixed(1)})`, value / base, bounds), flags)
 }
 
 async function interleaved(
@@ -113,48 +120,51 @@ async function interleaved(
 }
 
 try {
-  const small = await serve('small', 1e8, true)
+  const small = await serve('small', BYTES / 10, true)
   await sentBytes(small)
-  const large = await serve('large', 1e9, true)
+  const large = await serve('large', BYTES, true)
   const first = await sentBytes(large)
   const sizeMb = (await stat(fileOf('large'))).size / 1e6
-  report(
-    'MB of the node, to 100 MB',
+  reportRatio(
+    'MB of the node, to a tenth',
     [await peakMb(large.child.pid), await peakMb(small.child.pid)],
-    { max: 1.25 },
+    BOUNDS.memory,
   )
-  report('MB of a restore, to 100 MB', [(await restore('large')).mb, (await restore('small')).mb], {
-    max: 1.25,
-  })
+  reportRatio(
+    'MB of a restore, to a tenth',
+    [(await restore('large')).mb, (await restore('small')).mb],
+    BOUNDS.memory,
+  )
   await bucket.client.putObject({
     Bucket: BUCKET,
     Key: 'plain',
     Body: await readFile(fileOf('large')),
   })
   const restoreSeconds = async (): Promise<number> => (await restore('large')).seconds
-  report(
+  reportRatio(
     'seconds of a restore, to a download',
     await interleaved(restoreSeconds, downloadSeconds),
-    { max: 2 },
+    BOUNDS.restore,
   )
-  report('MB sent while idle', [((await sentBytes(large)) - first) / 1e6, sizeMb], { max: 0 })
+  reportRatio('MB sent while idle', [((await sentBytes(large)) - first) / 1e6, sizeMb], BOUNDS.idle)
   await large.json([
     'db:query',
     'shop',
-    `UPDATE big SET a = ~a, b = ~b, c = ~c, d = ~d WHERE n < ${1e7 / ROW_BYTES}`,
+    `UPDATE big SET a = ~a, b = ~b, c = ~c, d = ~d WHERE n < ${BYTES / 100 / ROW_BYTES}`,
   ])
-  const plain = await serve('plain', 1e9, false)
   // The change is sent as log, and again after its checkpoint.
-  await delay(2 * INTERVAL_MS)
-  report('MB sent for a change of 1 %', [((await sentBytes(large)) - first) / 1e6, sizeMb], {
-    max: 0.03,
-  })
+  const [plain] = await Promise.all([serve('plain', BYTES, false), delay(2 * INTERVAL_MS)])
+  reportRatio(
+    'MB sent for a change of 1 %',
+    [((await sentBytes(large)) - first) / 1e6, sizeMb],
+    BOUNDS.change,
+  )
   for (const node of [large, plain]) await commitRate(node, 3_000)
   const rates = await interleaved(
     () => commitRate(large, INTERVAL_MS),
     () => commitRate(plain, INTERVAL_MS),
   )
-  report('commits a second, to no archive', rates, { min: 0.9 })
+  reportRatio('commits a second, to no archive', rates, BOUNDS.commits)
 } finally {
   await bucket.stop()
   await mesh.stop()

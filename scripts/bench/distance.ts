@@ -10,6 +10,7 @@ import { FarNodes, FarServers } from '../../test/support/processes/far-servers.t
 import { until } from '../../test/support/processes/nodes.ts'
 import { readFlags } from '../flags.ts'
 import { median } from '../lab/figures.ts'
+import { judge, report } from './verdict.ts'
 
 type Work = () => Promise<unknown>
 
@@ -20,10 +21,19 @@ interface Ports {
   readonly dataDir: string
 }
 
+/**
+ * `baseline` is the worst published figure of such rows. Where that consists of local work, it
+ * depends on the machine, and the target guards instead.
+ */
+interface Limits {
+  readonly target: number
+  readonly baseline?: number
+}
+
 interface PostgresLayout {
   readonly roundTripMs: number
   readonly settings: string
-  readonly ratioMax: number
+  readonly limits: Limits
   /** Each server has a node beside it. Otherwise one node lists both. */
   readonly hasTwoNodes?: boolean
 }
@@ -36,16 +46,20 @@ const WARM_UP_MS = 3_000
 const READS = 20
 const REGIONS_MS = 70
 const WRITE_EVERY_MS = 100
-const WRITE_TRIPS_MAX = 1.5
+const ZONES: Limits = { target: 1.2, baseline: 1.22 }
+const REGIONS: Limits = { target: 1.1, baseline: 1.02 }
+const WRITE: Limits = { target: 1.5, baseline: 1.2 }
+/** The library sends its commit to a listed server in a round trip of its own. */
+const LISTED_WRITE: Limits = { ...WRITE, baseline: 2.1 }
 const SCHEMA = 'CREATE TABLE visits AS SELECT 0 AS n; CREATE TABLE others AS SELECT 0 AS n'
 const RECIPE: PostgresLayout = {
   roundTripMs: REGIONS_MS,
   settings: ',consistency=node,transactionReads=session',
-  ratioMax: 0.1,
+  limits: { target: 0.1 },
 }
 const LAYOUTS: Readonly<Record<string, (name: string) => Promise<void>>> = {
-  zones: (name) => onPostgres(name, { roundTripMs: 2, settings: '', ratioMax: 1.2 }),
-  regions: (name) => onPostgres(name, { roundTripMs: REGIONS_MS, settings: '', ratioMax: 1.1 }),
+  zones: (name) => onPostgres(name, { roundTripMs: 2, settings: '', limits: ZONES }),
+  regions: (name) => onPostgres(name, { roundTripMs: REGIONS_MS, settings: '', limits: REGIONS }),
   recipe: (name) => onPostgres(name, RECIPE),
   beside: (name) => onPostgres(name, { ...RECIPE, hasTwoNodes: true }),
   follower: onDuckDb,
@@ -59,7 +73,7 @@ Measures a page of ${READS} reads with a far primary and a near copy. Needs a qu
                      beside: the recipe with a node beside each server
                      follower: a DuckDB primary and its follower
   --checkout FOLDER  run the nodes of another built checkout, with default settings only
-  --check            exit with 1 if a target is missed, or a read lacks a write that it must see`
+  --check            exit with 1 on a loss to a published ratio, or if a read is stale`
 
 const { values: flags } = readFlags(usage, {
   options: {
@@ -68,14 +82,14 @@ const { values: flags } = readFlags(usage, {
     check: { type: 'boolean', default: false },
   },
 })
-const missed: string[] = []
+let staleReads = 0
 /** Ends what the running layout has started. */
 const closers: Work[] = []
 
-function report(row: string, figure: number, unit: string, most: number, ms: number): void {
-  if (figure > most) missed.push(row)
-  const target = `${figure.toFixed(2)} ${unit} (at most ${most})`
-  console.log(`${row.padEnd(50)} ${target}, ${ms.toFixed(1)} ms`)
+function reportRow(row: string, figure: number, unit: string, limits: Limits, ms: number): void {
+  const name = `${row} (${ms.toFixed(1)} ms), ${unit}`
+  const { text, isLoss } = judge(name, figure, { better: 'lower', ...limits })
+  report({ text, isLoss: limits.baseline === undefined ? figure > limits.target : isLoss }, flags)
 }
 
 async function roundMs(work: Work, forMs = ROUND_MS): Promise<number> {
@@ -86,21 +100,21 @@ async function roundMs(work: Work, forMs = ROUND_MS): Promise<number> {
 }
 
 /** Rounds on a direct connection and at the node alternate, because the machine's speed drifts. */
-async function compare(row: string, most: number, direct: Work, atNode: Work): Promise<void> {
+async function compare(row: string, limits: Limits, direct: Work, atNode: Work): Promise<void> {
   const rounds: Array<{ directMs: number; ms: number }> = []
   while (rounds.length < ROUNDS) {
     // Where the node is many times faster, one direct round is exact enough.
-    const knownMs = most < 1 ? rounds[0]?.directMs : undefined
+    const knownMs = limits.target < 1 ? rounds[0]?.directMs : undefined
     rounds.push({ directMs: knownMs ?? (await roundMs(direct)), ms: await roundMs(atNode) })
   }
   const ratio = median(rounds.map(({ ms, directMs }) => ms / directMs))
-  report(row, ratio, '× direct', most, median(rounds.map(({ ms }) => ms)))
+  reportRow(row, ratio, '× direct', limits, median(rounds.map(({ ms }) => ms)))
 }
 
-async function countTrips(row: string, most: number, work: Work): Promise<void> {
+async function countTrips(row: string, limits: Limits, work: Work): Promise<void> {
   const rounds: number[] = []
   while (rounds.length < ROUNDS) rounds.push(await roundMs(work))
-  report(row, median(rounds) / REGIONS_MS, 'round trips', most, median(rounds))
+  reportRow(row, median(rounds) / REGIONS_MS, 'round trips', limits, median(rounds))
 }
 
 async function clientAt(port: number, database = 'postgres'): Promise<pg.Client> {
@@ -115,7 +129,7 @@ async function page(client: pg.Client, begins: boolean, written = (): number => 
   if (begins) await client.query('BEGIN')
   for (let reads = 0; reads < READS; reads++) {
     const { rowCount } = await client.query('SELECT n FROM visits WHERE n >= $1', [written()])
-    if (rowCount === 0) missed.push('a stale read')
+    if (rowCount === 0) staleReads++
   }
   if (begins) await client.query('COMMIT')
 }
@@ -172,14 +186,14 @@ async function onPostgres(name: string, layout: PostgresLayout): Promise<void> {
       await besideWrites(writer, 'visits', (written) =>
         compare(
           `${name}, ${begins ? 'BEGIN' : 'plain'}, writes: ${place}`,
-          layout.ratioMax,
+          layout.limits,
           () => page(direct, begins),
           () => page(reader, begins, isDefault || place === 'here' ? written : undefined),
         ),
       )
   await compare(
     `${name}, a write`,
-    WRITE_TRIPS_MAX,
+    WRITE,
     () => write(direct),
     () => write(writers.here),
   )
@@ -189,7 +203,11 @@ async function onPostgres(name: string, layout: PostgresLayout): Promise<void> {
   const update = async (): Promise<unknown> =>
     await collect(await library.query('UPDATE others SET n = n + 1', { database: 'postgres' }))
   await Promise.all([update(), update(), update()])
-  await countTrips(`${name}, a write of the library`, WRITE_TRIPS_MAX, update)
+  await countTrips(
+    `${name}, a write of the library`,
+    layout.hasTwoNodes ? WRITE : LISTED_WRITE,
+    update,
+  )
 }
 
 async function onDuckDb(name: string): Promise<void> {
@@ -217,11 +235,11 @@ async function onDuckDb(name: string): Promise<void> {
       await besideWrites(writer, table, (written) =>
         countTrips(
           `${name}, ${begins ? 'BEGIN' : 'plain'}, writes: ${place}`,
-          table === 'visits' ? 6 : 3,
+          { target: table === 'visits' ? 6 : 3 },
           () => page(reader, begins, writer === here && table === 'visits' ? written : undefined),
         ),
       )
-  await countTrips(`${name}, a write`, WRITE_TRIPS_MAX, () => write(here))
+  await countTrips(`${name}, a write`, WRITE, () => write(here))
 }
 
 const names = flags.only?.split(',') ?? Object.keys(LAYOUTS)
@@ -236,5 +254,4 @@ for (const name of names) {
     for (const close of closers.splice(0).reverse()) await close()
   }
 }
-console.log(`Missed: ${[...new Set(missed)].join('; ') || 'nothing'}`)
-process.exitCode = flags.check && missed.length > 0 ? 1 : 0
+report({ text: `stale reads: ${staleReads}`, isLoss: staleReads > 0 }, flags)

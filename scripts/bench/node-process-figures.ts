@@ -20,11 +20,23 @@ export function cpuSeconds(pid: number): number {
   return (Number(fields[11]) + Number(fields[12])) / ticksPerSecond
 }
 
-/** CPU time of the threads that the process has now. `cpuSeconds` counts in steps of 10 ms. */
-export function threadsCpuMs(pid: number): number {
-  return readdirSync(`/proc/${pid}/task`)
-    .map((thread) => parseInt(readFileSync(`/proc/${pid}/task/${thread}/schedstat`, 'utf8')))
-    .reduce((sumMs, nanoseconds) => sumMs + nanoseconds / 1e6, 0)
+/** CPU time of the present threads of a process and its children, finer than `cpuSeconds`. */
+export function treeCpuMs(pid: number): number {
+  let sumMs = 0
+  for (const task of readdirSync(`/proc/${pid}/task`)) {
+    const read = (name: string): string => readFileSync(`/proc/${pid}/task/${task}/${name}`, 'utf8')
+    try {
+      sumMs += parseInt(read('schedstat')) / 1e6
+      for (const child of read('children').match(/\d+/g) ?? []) sumMs += treeCpuMs(Number(child))
+    } catch (error) {
+      if (!hasEnded(error)) throw error
+    }
+  }
+  return sumMs
+}
+
+function hasEnded(error: unknown): boolean {
+  return ['ENOENT', 'ESRCH'].includes((error as NodeJS.ErrnoException).code ?? '')
 }
 
 export function rssBytes(pid: number): number {
@@ -41,7 +53,7 @@ function statusBytes(pid: number, field: 'VmRSS' | 'VmHWM'): number | null {
     )
     return match === null ? null : Number(match[1]) * 1024
   } catch (error) {
-    if (['ENOENT', 'ESRCH'].includes((error as NodeJS.ErrnoException).code ?? '')) return null
+    if (hasEnded(error)) return null
     throw error
   }
 }

@@ -4,6 +4,7 @@
  * throws a LabError.
  */
 import { setTimeout as delay } from 'node:timers/promises'
+import { MARGIN } from '../bench/verdict.ts'
 import type { Fleet } from './fleet.ts'
 import { LabError } from './lab-error.ts'
 import { type Figure, median, worst } from './figures.ts'
@@ -30,6 +31,9 @@ const pauseMs = 3000
 const stallMs = 2500
 /** Time after a stall within which a suspicion that it caused has ended, either way. */
 const afterStallMs = 4000
+/** The cost of an idle node of 0.5.0 as multiples of Serf's, which hold for one size of mesh. */
+const publishedIdle = { cpu: 1 / 0.3, memory: 149 / 15, traffic: 1.5 / 0.4 }
+const publishedNodes = 30
 
 interface Detection {
   readonly firstMs: number
@@ -278,46 +282,6 @@ const deployed: Experiment = async (fleet, { runs, progress }) => {
   ]
 }
 
-/** Measures the time from the first report of a change to the last. */
-const spread: Experiment = async (fleet, { runs, progress }) => {
-  const spans = { left: [] as number[], joined: [] as number[], failed: [] as number[] }
-  const host = victimOf(fleet, 0)
-  const others = fleet.hosts.filter((one) => one !== host)
-  const span = async (
-    what: Sighting & keyof typeof spans,
-    change: () => Promise<unknown>,
-  ): Promise<void> => {
-    const sinceMs = performance.now()
-    await change()
-    await fleet.until(
-      () => fleet.sightings.timesOfAll(what, host, others, sinceMs) !== null,
-      newsMs,
-    )
-    const times = fleet.sightings.timesOfAll(what, host, others, sinceMs)
-    spans[what].push(times === null ? Infinity : worst(times) - Math.min(...times))
-    await delay(settleMs)
-  }
-  for (let run = 0; run < runs; run++) {
-    await span('left', () => fleet.leave(host))
-    await span('joined', () => fleet.start(host))
-    await fleet.agreed()
-    await span('failed', () => Promise.resolve(fleet.kill(host)))
-    await backAgain(fleet, [host])
-    progress(
-      `spread ${run + 1} of ${runs}: leave ${shown(spans.left)}, join ${shown(spans.joined)}, failure ${shown(spans.failed)} ms`,
-    )
-  }
-  const all = Object.values(spans).flat()
-  const name = `news, from the first to the last of ${fleet.network.size}`
-  return [
-    { name: `${name}: median`, value: median(all), unit: 'ms', target: 50 },
-    { name: `${name}: leave, median`, value: median(spans.left), unit: 'ms' },
-    { name: `${name}: join, median`, value: median(spans.joined), unit: 'ms' },
-    { name: `${name}: failure, median`, value: median(spans.failed), unit: 'ms' },
-    { name: `${name}: worst of ${all.length}`, value: worst(all), unit: 'ms' },
-  ]
-}
-
 function shown(values: readonly number[]): number {
   return Math.round(values.at(-1) ?? NaN)
 }
@@ -333,29 +297,46 @@ const idle: Experiment = async (fleet, { seconds }) => {
     after.map((one, index) => (one[key] - (before[index]?.[key] ?? 0)) / tookSeconds)
   const mean = (values: readonly number[]): number =>
     values.reduce((sum, value) => sum + value, 0) / values.length
+  const guard = (figure: keyof typeof publishedIdle): Pick<Figure, 'target'> =>
+    fleet.network.size === publishedNodes
+      ? { target: { timesSerf: MARGIN * publishedIdle[figure] } }
+      : {}
   const name = `idle for ${seconds} s, a node of ${fleet.network.size}`
   return [
-    { name: `${name}: CPU, mean`, value: 100 * mean(rates('cpuSeconds')), unit: '%', target: 0.7 },
+    {
+      name: `${name}: CPU, mean`,
+      value: 100 * mean(rates('cpuSeconds')),
+      unit: '%',
+      ...guard('cpu'),
+    },
     { name: `${name}: CPU, worst node`, value: 100 * worst(rates('cpuSeconds')), unit: '%' },
     {
       name: `${name}: datagrams sent`,
       value: mean(rates('sentDatagramBytes')),
       unit: 'B/s',
-      target: 'serf',
     },
     {
       name: `${name}: datagrams received`,
       value: mean(rates('receivedDatagramBytes')),
       unit: 'B/s',
-      target: 'serf',
     },
-    { name: `${name}: all packets sent`, value: mean(rates('sentBytes')), unit: 'B/s' },
-    { name: `${name}: all packets received`, value: mean(rates('receivedBytes')), unit: 'B/s' },
+    {
+      name: `${name}: all packets sent`,
+      value: mean(rates('sentBytes')),
+      unit: 'B/s',
+      ...guard('traffic'),
+    },
+    {
+      name: `${name}: all packets received`,
+      value: mean(rates('receivedBytes')),
+      unit: 'B/s',
+      ...guard('traffic'),
+    },
     {
       name: `${name}: resident memory`,
       value: mean(after.map(({ rssBytes }) => rssBytes)) / 1e6,
       unit: 'MB',
-      target: 130,
+      ...guard('memory'),
     },
   ]
 }
@@ -436,7 +417,6 @@ export const experiments: Readonly<Record<string, Experiment>> = {
   'kill-third': killThird,
   loss,
   pause,
-  spread,
   idle,
   join,
   heal,

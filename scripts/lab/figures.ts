@@ -10,8 +10,8 @@ export interface Figure {
   /** Infinity when it did not come to an end in time. */
   readonly value: number
   readonly unit: Unit
-  /** Of this project, at most; `serf`: at most serf's own figure of the same run. */
-  readonly target?: number | 'serf'
+  /** The highest accepted value, or multiple of Serf's figure in the same run. */
+  readonly target?: number | { readonly timesSerf: number }
 }
 
 export type Verdict = 'met' | 'MISSED' | 'not compared' | ''
@@ -19,7 +19,7 @@ export type Verdict = 'met' | 'MISSED' | 'not compared' | ''
 export interface Row {
   readonly name: string
   readonly unit: Unit
-  readonly target: number | 'serf' | null
+  readonly target: NonNullable<Figure['target']> | null
   readonly mesh: number | null
   readonly serf: number | null
   readonly verdict: Verdict
@@ -54,7 +54,7 @@ export function compare(figures: ReadonlyMap<System, readonly Figure[]>): Row[] 
 
 function verdictOf({ mesh, serf, target }: Pick<Row, 'mesh' | 'serf' | 'target'>): Verdict {
   if (mesh === null || target === null) return ''
-  const limit = target === 'serf' ? serf : target
+  const limit = typeof target === 'number' ? target : serf === null ? null : target.timesSerf * serf
   if (limit === null) return 'not compared'
   return mesh <= limit ? 'met' : 'MISSED'
 }
@@ -72,8 +72,8 @@ export function drawRows(rows: readonly Row[]): string {
     name,
     target === null
       ? ''
-      : target === 'serf'
-        ? "at most serf's"
+      : typeof target === 'object'
+        ? `at most ${target.timesSerf.toFixed(1)} × serf's`
         : `at most ${figureText(target, unit)}`,
     figureText(mesh, unit),
     ...(hasSerf ? [figureText(serf, unit)] : []),

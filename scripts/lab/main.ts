@@ -28,14 +28,13 @@ for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) {
 }
 try {
   process.exitCode = await runMenu('lab', {
-    report: ['membership beside Serf: all of the next ten', membership('report')],
+    report: ['membership beside Serf: all of the next nine', membership('report')],
     kill: ['a member is killed', membership('kill')],
     cut: ['a member loses its network', membership('cut')],
     hang: ['a member hangs', membership('hang')],
     'kill-third': ['a third of the members are killed', membership('kill-third')],
     loss: ['packets are lost', membership('loss')],
     pause: ['members pause now and then', membership('pause')],
-    spread: ['news spreads', membership('spread')],
     idle: ['nothing happens', membership('idle')],
     join: ['a member joins', membership('join')],
     heal: ['a partition heals', membership('heal')],
@@ -45,6 +44,7 @@ try {
     visitors: ['application nodes come and go', lab('./visitors/main.ts')],
     elect: ['leaders of the coordination group fail, beside etcd', lab('./elect/main.ts')],
     hosts: ['hosts reboot, upgrade and restore', lab('./hosts/main.ts')],
+    concurrency: ['10,000 queries wait at once', script('scripts/lab/concurrency/main.mjs')],
     cost: ["the bytes that rdb cost counts, beside the kernel's", lab('./cost.ts')],
 
     postgres: ['PostgreSQL servers fail', lab('./postgres/main.ts')],

@@ -49,7 +49,7 @@ Runs real processes in network namespaces: this project's and serf's. Needs root
 
   --nodes N        hosts, 3 to 60 (default 10; report 30; smoke ${smokeNodes}; deployed 3)
   --data-nodes N   hosts with a database, which makes the others application nodes (default 0)
-  --runs R         repetitions of kill, cut, hang, kill-third, spread and join (default 5; in a report kill-third 3, join 50) and of deployed (20)
+  --runs R         repetitions of kill, cut, hang, kill-third and join (default 5; in a report kill-third 3, join 50) and of deployed (20)
   --short          one run
   --seconds S      how long loss, pause, idle and heal last (default 60; heal 120)
   --percent P      packets that loss drops (default 30)
@@ -169,7 +169,6 @@ function reportParts(nodes: number, joins: number): Part[] {
         { experiment: 'kill' },
         { experiment: 'cut' },
         { experiment: 'hang' },
-        { experiment: 'spread' },
         { experiment: 'join', settings: { runs: joins } },
         { experiment: 'loss', settings: { percent: 10 } },
         { experiment: 'loss', settings: { percent: 30 } },

@@ -37,3 +37,7 @@ export interface Experiment {
    */
   readonly findings?: (medians: Readonly<Record<string, number>>, nodes: number) => Finding[]
 }
+
+export interface Reported extends Finding {
+  readonly experiment: string
+}

@@ -1,5 +1,5 @@
 /** docs/EXPERIMENTS.md: what was measured, against what, how, and by which models. */
-import type { Reported } from './report.ts'
+import type { Reported } from './experiment.ts'
 import {
   ANNOUNCEMENT_CONTROL_BYTES,
   ANNOUNCEMENT_COPIES,

@@ -3,7 +3,7 @@
  * published and what the baseline did in the same runs.
  */
 import { writeFileSync } from 'node:fs'
-import type { Finding } from './experiment.ts'
+import type { Finding, Reported } from './experiment.ts'
 import { EXPERIMENTS } from './experiments/index.ts'
 import { experimentsPage } from './experiments-page.ts'
 import { maximaOf, mediansOf, type Figures } from './statistics.ts'
@@ -21,10 +21,6 @@ export interface ReportOptions {
   readonly check: boolean
   readonly write: boolean
   readonly json: boolean
-}
-
-export interface Reported extends Finding {
-  readonly experiment: string
 }
 
 interface Measured {

@@ -10,6 +10,9 @@ import { TestMesh, until } from '../../../test/support/processes/nodes.ts'
 import { TestBouncer } from '../../../test/support/processes/pgbouncer.ts'
 import { postgresBin, TestServer } from '../../../test/support/processes/postgres.ts'
 import { medianOf } from '../../sim/statistics.ts'
+import { type Builds, startBoth } from '../beside-release.ts'
+import { judgeRounds } from '../rounds.ts'
+import { judge, type Verdict } from '../verdict.ts'
 import { type Load, TABLES, TRIGGERS } from './cost-loads.ts'
 
 const ROUND_MS = 1_500
@@ -24,7 +27,7 @@ const TARGETS = {
   megabytes: 250,
 }
 const SETTINGS = [
-  'max_connections = 400',
+  'max_connections = 800',
   'autovacuum = off',
   'shared_buffers = 64MB',
   "shared_preload_libraries = 'pg_stat_statements'",
@@ -35,20 +38,19 @@ interface Proxy {
   readonly port: number
   readonly pid: number
 }
-type Figures = Record<'rate' | 'proxy' | 'servers' | 'primary' | 'wait' | 'moved', number>
+type Figures = Record<
+  'rate' | 'proxy' | 'servers' | 'primary' | 'wait' | 'moved' | 'megabytes',
+  number
+>
 
-export interface CostResult {
-  readonly name: string
-  /** Multiples of the peer's figures, except for `moved` and `megabytes`. */
-  readonly figures: Readonly<Record<string, number>>
-  readonly missed: readonly string[]
-}
+type Kind = 'one' | 'all'
+type Round = Record<'peer' | Kind | `${Kind}Release`, Figures>
 
 export class CostSite {
   readonly #servers: pg.Client[] = []
-  #proxies!: Record<'direct' | 'bouncer' | 'one' | 'all', Proxy>
+  #proxies!: Record<'direct' | 'bouncer', Proxy> & Builds<Record<Kind, Proxy>>
 
-  async start(checkout: string, cleanUp: AsyncDisposableStack): Promise<void> {
+  async start(checkouts: Builds<string>, cleanUp: AsyncDisposableStack): Promise<void> {
     const primary = await TestServer.create(SETTINGS)
     cleanUp.defer(() => primary.remove())
     await primary.sql('CREATE EXTENSION pg_stat_statements')
@@ -65,7 +67,7 @@ export class CostSite {
     const pool = ['pool_mode = transaction', 'max_client_conn = 500', 'default_pool_size = 64']
     const bouncer = await TestBouncer.start(primary, pool)
     cleanUp.defer(() => bouncer.remove())
-    const startNode = async (listed: readonly number[]): Promise<Proxy> => {
+    const startNode = async (checkout: string, listed: readonly number[]): Promise<Proxy> => {
       const mesh = await TestMesh.create()
       cleanUp.defer(() => mesh.stop())
       const port = await freePort()
@@ -82,43 +84,26 @@ export class CostSite {
       await until('the port', async () => (await node.log()).includes('Serving PostgreSQL'))
       return { port, pid: node.child.pid as number }
     }
-    const [one, all] = [await startNode([primary.port]), await startNode(ports)]
-    this.#proxies = { direct: { port: primary.port, pid: bouncer.pid }, bouncer, one, all }
+    const nodes = await startBoth(checkouts, async (checkout) => ({
+      one: await startNode(checkout, [primary.port]),
+      all: await startNode(checkout, ports),
+    }))
+    this.#proxies = { direct: { port: primary.port, pid: bouncer.pid }, bouncer, ...nodes }
   }
 
-  async compare(load: Load, rounds: number): Promise<CostResult[]> {
-    const taken: Array<Record<'peer' | 'one' | 'all', Figures>> = []
-    const { direct, bouncer, one, all } = this.#proxies
-    // The first round only warms up.
-    for (let round = 0; round <= rounds; round++)
-      taken.push({
-        peer: await this.#measure(load, load.hasTriggers ? direct : bouncer),
-        one: await this.#measure(load, one),
-        all: await this.#measure(load, all),
-      })
-    taken.shift()
-    return (['one', 'all'] as const).map((kind) => {
-      const figures: Record<string, number> = {}
-      const missed: string[] = []
-      const add = (name: string, value: number, min: number, max: number): void => {
-        figures[name] = value
-        if (!(value >= min && value <= max)) missed.push(name)
-      }
-      const addRatio = (name: keyof Figures, min: number, max: number): void =>
-        add(name, medianOf(taken.map((round) => round[kind][name] / round.peer[name])), min, max)
-      if (load.hasTriggers) addRatio('primary', 0, TARGETS.primary)
-      else for (const name of ['proxy', 'servers'] as const) addRatio(name, 0, TARGETS[kind][name])
-      addRatio('rate', load.flags.endsWith(' 16') ? TARGETS.rate : 0, Infinity)
-      if (load.name.includes('busy')) addRatio('wait', 0, TARGETS.wait)
-      if (hasManyClients(load))
-        add('megabytes', megabytesOf(this.#proxies[kind].pid), 0, TARGETS.megabytes)
-      if (kind === 'all') add('moved', medianOf(taken.map((r) => r.all.moved)), TARGETS.moved, 1)
-      return {
-        name: `${load.name}, ${kind === 'one' ? 'one server' : 'servers=all'}`,
-        figures,
-        missed,
-      }
-    })
+  compare(load: Load, rounds: number): Promise<Verdict[]> {
+    const { direct, bouncer, release, current } = this.#proxies
+    const measures = {
+      oneRelease: () => this.#measure(load, release.one),
+      one: () => this.#measure(load, current.one),
+      peer: () => this.#measure(load, load.hasTriggers ? direct : bouncer),
+      all: () => this.#measure(load, current.all),
+      allRelease: () => this.#measure(load, release.all),
+    }
+    return judgeRounds(measures, rounds, (taken) => [
+      ...judgeCosts(load, 'one', taken),
+      ...judgeCosts(load, 'all', taken),
+    ])
   }
 
   async #measure(load: Load, { port, pid }: Proxy): Promise<Figures> {
@@ -161,6 +146,7 @@ export class CostSite {
       servers: grown('server') / calls,
       primary: grown('server 0') / calls,
       moved: 1 - grown('calls 0') / calls,
+      megabytes: megabytesOf(pid),
       wait: idle.length === 0 ? 0 : medianOf(waited),
     }
   }
@@ -190,6 +176,27 @@ export class CostSite {
     addTimes('proxy', proxy)
     return counters.set('time', performance.now())
   }
+}
+
+/** Figures are multiples of the peer's, except for `moved` and `megabytes`. */
+function judgeCosts(load: Load, kind: Kind, taken: readonly Round[]): Verdict[] {
+  const targets = {
+    ...(load.hasTriggers ? { primary: TARGETS.primary } : TARGETS[kind]),
+    rate: load.flags.endsWith(' 16') ? TARGETS.rate : undefined,
+    ...(load.name.includes('busy') && { wait: TARGETS.wait }),
+    ...(hasManyClients(load) && { megabytes: TARGETS.megabytes }),
+    ...(kind === 'all' && { moved: TARGETS.moved }),
+  }
+  return (Object.entries(targets) as Array<[keyof Figures, number?]>).map(([name, target]) => {
+    const isRatio = name !== 'moved' && name !== 'megabytes'
+    const median = (node: keyof Round): number =>
+      medianOf(taken.map((round) => round[node][name] / (isRatio ? round.peer[name] : 1)))
+    return judge(`${kind === 'one' ? 'one server' : 'servers=all'}, ${name}`, median(kind), {
+      better: name === 'rate' || name === 'moved' ? 'higher' : 'lower',
+      baseline: median(`${kind}Release`),
+      target,
+    })
+  })
 }
 
 function hasManyClients({ flags }: Load): boolean {

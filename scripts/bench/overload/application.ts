@@ -1,7 +1,6 @@
 /**
  * The application: pools of `pg` that know one address and nothing of what is behind it.
  */
-import { setTimeout as delay } from 'node:timers/promises'
 import pg from 'pg'
 import { createRandom, randomInteger } from '../../../src/base/core/random.ts'
 
@@ -37,7 +36,6 @@ export function schema(orders: number): string {
 }
 
 export interface Answer {
-  readonly dueMs: number
   readonly endedMs: number
   /** `stale`: the check of a write did not find its row. */
   readonly outcome: 'ok' | 'stale' | Error
@@ -71,41 +69,12 @@ export class Application {
     this.#checks = open(CHECK_CONNECTIONS)
   }
 
-  /** Reads back to back on a few connections, and returns the reads a second. */
-  async saturate(seconds: number): Promise<number> {
-    const startedMs = performance.now()
-    let reads = 0
-    const readAll = async (): Promise<void> => {
-      for (; performance.now() < startedMs + 1000 * seconds; reads++) await this.#read()
-    }
-    await Promise.all([readAll(), readAll(), readAll()])
-    return (1000 * reads) / (performance.now() - startedMs)
-  }
-
-  /** Sends requests at random times, whether or not earlier ones have been answered. */
-  async offer(perSecond: number, seconds: number): Promise<Answer[]> {
-    const startedMs = performance.now()
-    // Sorted random times are the arrivals of a Poisson process with exactly this count.
-    const times = Array.from(
-      { length: Math.round(perSecond * seconds) },
-      () => startedMs + 1000 * seconds * this.#random(),
-    ).sort((a, b) => a - b)
-    const requests: Array<Promise<Answer[]>> = []
-    for (const dueMs of times) {
-      const waitMs = Math.ceil(dueMs - performance.now())
-      if (waitMs > 0) await delay(waitMs)
-      requests.push(this.#request(dueMs))
-    }
-    await delay(Math.max(0, startedMs + 1000 * seconds - performance.now()))
-    return (await Promise.all(requests)).flat()
-  }
-
   /** Runs a closed loop: each client sends its next request when the last one is answered. */
   async loop(seconds: number): Promise<Answer[]> {
     const endMs = performance.now() + 1000 * seconds
     const answers: Answer[] = []
     const client = async (): Promise<void> => {
-      while (performance.now() < endMs) answers.push(...(await this.#request(performance.now())))
+      while (performance.now() < endMs) answers.push(...(await this.#request()))
     }
     await Promise.all(Array.from({ length: CLIENTS }, client))
     return answers
@@ -115,14 +84,14 @@ export class Application {
     await Promise.all([this.#pool.end(), this.#checks.end()])
   }
 
-  async #request(dueMs: number): Promise<Answer[]> {
-    if (this.#random() >= WRITE_RATIO) return [await this.#timed(dueMs, false, this.#read())]
+  async #request(): Promise<Answer[]> {
+    if (this.#random() >= WRITE_RATIO) return [await this.#timed(false, this.#read())]
     const id = ++lastId
     const insert = this.#pool.query(this.#writes.insert, [id])
-    const write = await this.#timed(dueMs, false, insert)
+    const write = await this.#timed(false, insert)
     if (write.outcome !== 'ok') return [write]
     const check = this.#checks.query(this.#writes.check, [id])
-    return [write, await this.#timed(write.endedMs, true, check)]
+    return [write, await this.#timed(true, check)]
   }
 
   #read(): Promise<pg.QueryResult> {
@@ -130,11 +99,11 @@ export class Application {
     return this.#pool.query(READ, [first, first + CUSTOMERS / 100])
   }
 
-  async #timed(dueMs: number, isCheck: boolean, query: Promise<pg.QueryResult>): Promise<Answer> {
+  async #timed(isCheck: boolean, query: Promise<pg.QueryResult>): Promise<Answer> {
     const outcome = await query.then(
       ({ rows }) => (isCheck && rows.length === 0 ? 'stale' : 'ok'),
       (error: unknown) => error as Error,
     )
-    return { dueMs, endedMs: performance.now(), outcome, isCheck }
+    return { endedMs: performance.now(), outcome, isCheck }
   }
 }

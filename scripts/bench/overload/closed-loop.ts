@@ -2,7 +2,7 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import { drawTable } from '../../../src/cli/output/table.ts'
 import { plainOutput } from '../../lab/figures.ts'
-import { type Tally, tally } from './measures.ts'
+import { type Tally, tally } from './tally.ts'
 import { LIMIT_FOUND_MS } from './systems.ts'
 import type { Load } from './workloads.ts'
 
@@ -34,7 +34,7 @@ export async function measurePeaks(loads: readonly Load[], options: LoopOptions)
   await delay(LIMIT_FOUND_MS)
   const measured = new Map(loads.map((load) => [load, [] as Run[]]))
   for (let round = 1; round <= options.rounds; round++)
-    for (const [load, runs] of measured) {
+    for (const [load, runs] of round % 2 === 1 ? measured : [...measured].reverse()) {
       const run = await measure(load, options)
       runs.push(run)
       process.stderr.write(

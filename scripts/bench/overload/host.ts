@@ -9,7 +9,7 @@ import { ownPrefix } from '../../lab/ownership.ts'
 import { signalAll } from '../../lab/postgres/folder.ts'
 
 /** The share of a core that a host has by default. */
-export const CORES = 1 / 3
+const CORES = 1 / 3
 /** With the usual 100 ms, a host would run at full speed and then stand still for 67 ms. */
 const PERIOD_US = 20_000
 const ROOT = '/sys/fs/cgroup'

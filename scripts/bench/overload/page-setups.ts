@@ -9,7 +9,7 @@ import { startPgpool } from './pgpool.ts'
 import { besideServer, startNodes, startServers } from './systems.ts'
 
 /** Three such hosts leave enough of two cores for pgbench and the application's node. */
-export const PAGE_CORES = 1 / 4
+const PAGE_CORES = 1 / 4
 
 /** A primary and two replicas. */
 interface Cluster {

@@ -61,7 +61,7 @@ async function request(url: string, page: string, seconds: number): Promise<Answ
       answers.push(
         tookUs === 'failed'
           ? failure(new Error('a page ended with a serialization failure or a deadlock'))
-          : { dueMs: endedMs - Number(tookUs) / 1000, endedMs, outcome: 'ok', isCheck: false },
+          : { endedMs, outcome: 'ok', isCheck: false },
       )
     }
     return answers
@@ -84,9 +84,8 @@ async function checkReads({ url, primaryUrl }: PageUrls, seconds: number): Promi
     (await client.query<{ value: number }>(sql)).rows[0]?.value
   const check = async (): Promise<void> => {
     const written = await value(writer, 'UPDATE counter SET value = value + 1 RETURNING value')
-    const dueMs = performance.now()
     const outcome = (await value(reader, 'SELECT value FROM counter')) === written ? 'ok' : 'stale'
-    answers.push({ dueMs, endedMs: performance.now(), outcome, isCheck: true })
+    answers.push({ endedMs: performance.now(), outcome, isCheck: true })
   }
   try {
     for (const client of [writer, reader])
@@ -107,8 +106,7 @@ async function checkReads({ url, primaryUrl }: PageUrls, seconds: number): Promi
 }
 
 function failure(error: unknown): Answer {
-  const nowMs = performance.now()
-  return { dueMs: nowMs, endedMs: nowMs, outcome: error as Error, isCheck: false }
+  return { endedMs: performance.now(), outcome: error as Error, isCheck: false }
 }
 
 async function pgbench(

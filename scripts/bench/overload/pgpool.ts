@@ -8,7 +8,12 @@ import { join } from 'node:path'
 import { freePort } from '../../../test/support/processes/free-port.ts'
 import { until } from '../../../test/support/processes/nodes.ts'
 import type { TestServer } from '../../../test/support/processes/postgres.ts'
-import type { Entrance } from './systems.ts'
+
+/** The address that the application connects to. */
+interface Entrance {
+  readonly port: number
+  readonly stop: () => Promise<void>
+}
 
 const PATHS = ['/usr/sbin/pgpool', '/usr/bin/pgpool', '/usr/local/bin/pgpool']
 

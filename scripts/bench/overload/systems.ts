@@ -22,15 +22,8 @@ const THREADS = 'threads=1'
 /** A node that has started without a limit looks for one this often. */
 export const LIMIT_FOUND_MS = 10_000
 
-/** The address that the application connects to. */
-export interface Entrance {
-  readonly port: number
-  readonly stop: () => Promise<void>
-}
-
 export interface System {
   readonly title: string
-  readonly engine: 'postgres' | 'duckdb'
   /** Number of hosts that it uses. */
   readonly hosts: 1 | 3
   readonly written?: WrittenTable
@@ -38,16 +31,9 @@ export interface System {
   readonly start: (hosts: readonly Host[], defer: Defer) => Promise<number>
 }
 
-/** One server alone, whose rate of reads sets the steps of all systems with that engine. */
-export const ALONE = {
-  postgres: async (hosts, defer) => (await startServers(hosts, defer))[0].port,
-  duckdb: (hosts, defer) => startDuckdb(hosts, defer),
-} as const satisfies Record<System['engine'], System['start']>
-
 export const SYSTEMS = {
   pgbouncer: {
     title: 'PgBouncer before the primary',
-    engine: 'postgres',
     hosts: 1,
     start: async (hosts, defer) => {
       const bouncer = await TestBouncer.start((await startServers(hosts, defer))[0])
@@ -57,7 +43,6 @@ export const SYSTEMS = {
   },
   pgpool: {
     title: 'Pgpool-II',
-    engine: 'postgres',
     hosts: 3,
     start: async (hosts, defer) => {
       const { port, stop } = await startPgpool(await startServers(hosts, defer))
@@ -67,28 +52,24 @@ export const SYSTEMS = {
   },
   mesh: {
     title: "mesh, node at the application's host",
-    engine: 'postgres',
     hosts: 3,
     start: (hosts, defer) => startPostgresMesh(hosts, defer, 'application'),
   },
   'mesh-primary': {
     title: "mesh, the primary's node",
-    engine: 'postgres',
     hosts: 3,
     start: (hosts, defer) => startPostgresMesh(hosts, defer, 'primary'),
   },
-  'duckdb-one': { title: 'DuckDB, one node', engine: 'duckdb', hosts: 1, start: startDuckdb },
-  duckdb: { title: 'DuckDB, with two followers', engine: 'duckdb', hosts: 3, start: startDuckdb },
+  'duckdb-one': { title: 'DuckDB, one node', hosts: 1, start: startDuckdb },
+  duckdb: { title: 'DuckDB, with two followers', hosts: 3, start: startDuckdb },
   'written-one': {
     title: 'DuckDB, written table, one node',
-    engine: 'duckdb',
     hosts: 1,
     written: 'orders',
     start: startDuckdb,
   },
   written: {
     title: 'DuckDB, written table, two followers',
-    engine: 'duckdb',
     hosts: 3,
     written: 'orders',
     start: startDuckdb,

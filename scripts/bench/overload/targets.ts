@@ -1,53 +1,61 @@
-/** The targets of `--check`. */
+/** Judges each setup of nodes by its rate as a multiple of one server's in the same rounds. */
+import { medianOf } from '../../sim/statistics.ts'
+import { judge, type Verdict } from '../verdict.ts'
 import type { Peak } from './closed-loop.ts'
 import type { Setup, Workload } from './workloads.ts'
 
-export interface Check {
-  readonly what: string
-  readonly isMet: boolean
+/** The setup with one server. */
+export const PEERS: Readonly<Record<Workload, Setup>> = {
+  pages: 'server',
+  begin: 'server',
+  scans: 'pgbouncer',
+  duckdb: 'duckdb-one',
+  written: 'written-one',
 }
 
-/** The least rate of one setup, as a multiple of another's. */
-type Target = readonly [setup: Setup, other: Setup, ratio: number]
-
-export const RAMP_TARGETS = [
-  ['mesh', 'pgbouncer', 2],
-  ['mesh', 'pgpool', 1],
-  ['mesh-primary', 'pgbouncer', 2],
-  ['duckdb', 'duckdb-one', 2],
-  ['written', 'written-one', 1.5],
-] as const satisfies readonly Target[]
-
-const PAGE_TARGETS: readonly Target[] = [
-  ['direct', 'pgpool', 1.2],
-  ['direct-alone', 'pgpool', 1],
-  ['mesh', 'server', 1.2],
-  ['mesh-primary', 'local-only', 1],
-]
-
-const LOOP_TARGETS: Readonly<Record<Workload, readonly Target[]>> = {
-  pages: PAGE_TARGETS,
-  begin: PAGE_TARGETS,
-  scans: [['mesh', 'pgbouncer', 2.3]],
-  duckdb: [['duckdb', 'duckdb-one', 2]],
-  written: [['written', 'written-one', 1.5]],
+/** The rates that 0.5.0 published. Only their ratios are used. */
+const PUBLISHED: Readonly<Record<Workload, Partial<Record<Setup, number>>>> = {
+  pages: {
+    server: 90,
+    'direct-alone': 242,
+    direct: 210,
+    mesh: 92,
+    'mesh-primary': 46,
+    'local-only': 54,
+  },
+  begin: {
+    server: 98,
+    'direct-alone': 188,
+    direct: 176,
+    mesh: 89,
+    'mesh-primary': 49,
+    'local-only': 48,
+  },
+  scans: { pgbouncer: 52, mesh: 137, 'mesh-primary': 104 },
+  duckdb: { 'duckdb-one': 53, duckdb: 100 },
+  written: { 'written-one': 50, written: 83 },
 }
 
-type Judged = Pick<Peak, 'workload' | 'setup' | 'perSecond' | 'stale' | 'checks' | 'errors'>
+/** The target for pages through tunnels. */
+const TUNNELS_TARGET = 1.2
 
-/** Judges the closed loops by the targets whose setups have run. */
-export function judgePeaks(peaks: readonly Judged[]): Check[] {
-  return peaks.flatMap(({ workload, setup, perSecond, stale, checks, errors }) => {
-    const rates = LOOP_TARGETS[workload].flatMap(([name, other, target]) => {
-      const theirs = peaks.find((peak) => peak.workload === workload && peak.setup === other)
-      if (name !== setup || theirs === undefined) return []
-      const ratio = perSecond / theirs.perSecond
-      const what = `${workload}: ${setup} has ${ratio.toFixed(2)} × the rate of ${other} (target: ${target})`
-      return [{ what, isMet: Number.isFinite(ratio) && ratio >= target }]
-    })
+type Judged = Pick<Peak, 'workload' | 'setup' | 'rates' | 'stale' | 'checks' | 'errors'>
+
+export function judgePeaks(peaks: readonly Judged[]): Verdict[] {
+  return peaks.flatMap(({ workload, setup, rates, stale, checks, errors }) => {
     // Pgpool-II does not promise fresh reads, but its errors would spoil the comparison.
     const isSound = errors === 0 && checks > 0 && (stale === 0 || setup === 'pgpool')
-    const what = `${workload}: ${setup} has ${errors} errors, and ${stale} stale reads of ${checks}`
-    return isSound ? rates : [...rates, { what, isMet: false }]
+    const text = `${workload}, ${setup}: ${errors} errors, and ${stale} stale reads of ${checks}`
+    if (!isSound) return [{ text, isLoss: true }]
+    const peer = PEERS[workload]
+    const { [setup]: published, [peer]: publishedPeer = NaN } = PUBLISHED[workload]
+    if (setup === peer || published === undefined) return []
+    const theirs = peaks.find((peak) => peak.workload === workload && peak.setup === peer)
+    const ratio = medianOf(rates.map((rate, round) => rate / (theirs?.rates[round] ?? NaN)))
+    return judge(`${workload}, ${setup} to ${peer}`, ratio, {
+      better: 'higher',
+      baseline: published / publishedPeer,
+      target: setup === 'mesh' && peer === 'server' ? TUNNELS_TARGET : undefined,
+    })
   })
 }

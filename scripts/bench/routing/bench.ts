@@ -1,6 +1,4 @@
-/**
- * The shape of a routing bench: a run for one seed and configuration, and targets for the medians.
- */
+/** The plans and figures that the simulations of routing share. */
 import type { StrategyName } from '../../../src/query-protocol/core/strategy-names.ts'
 import type { PlainStrategy } from './plain-balancer.ts'
 
@@ -22,48 +20,7 @@ export function isPlain(strategy: StrategyName | PlainStrategy): strategy is Pla
 
 export type Figures = Readonly<Record<string, number>>
 
-export interface Column {
-  readonly figure: string
-  readonly title: string
-  readonly show: (value: number) => string
-}
-
-export interface Configuration {
-  readonly name: string
-  readonly run: (seed: number) => Promise<Figures>
-}
-
-export interface Verdict {
-  readonly target: string
-  readonly configuration: string
-  /** NaN if the baseline was not run. */
-  readonly measured: number
-  readonly bound: { readonly atLeast: number } | { readonly atMost: number }
-  readonly show: (value: number) => string
-  /** If false, the figure is reported, but --check does not hinge on it. */
-  readonly isRequired: boolean
-}
-
-export function isMet({ measured, bound }: Verdict): boolean {
-  return 'atLeast' in bound ? measured >= bound.atLeast : measured <= bound.atMost
-}
-
-export interface RoutingBench {
-  /** A few lines for --help and above the table. */
-  readonly summary: string
-  readonly columns: readonly Column[]
-  readonly configurations: (isShort: boolean) => readonly Configuration[]
-  /** Judges one seed's figures, or the medians over all seeds. */
-  readonly verdicts: (figures: ReadonlyMap<string, Figures>) => readonly Verdict[]
-}
-
 export const percent =
   (digits: number) =>
   (value: number): string =>
     `${(100 * value).toFixed(digits)} %`
-export const milliseconds = (value: number): string =>
-  Number.isFinite(value) ? `${value < 10 ? value.toFixed(1) : Math.round(value)} ms` : '–'
-export const plain =
-  (digits: number) =>
-  (value: number): string =>
-    value.toFixed(digits)

@@ -18,8 +18,6 @@ export interface Sample {
   readonly tookMs: number
   /** The node that ran the query; null if none did. */
   readonly peerId: string | null
-  /** The saving in the route report; 0 without prices. */
-  readonly expectedSaving: number
 }
 
 const TIMEOUT_MS = 30_000
@@ -119,7 +117,7 @@ export class Clients {
   async #ask(entry: SimulatedNode): Promise<boolean> {
     const { time } = this.#mesh
     const startedMs = time.nowMs()
-    const sample = { id: this.#asked++, startedMs, expectedSaving: 0 }
+    const sample = { id: this.#asked++, startedMs }
     const balancer = this.#balancers?.get(entry)
     if (balancer !== undefined) {
       const peerId = await balancer.run(entry)
@@ -146,7 +144,6 @@ export class Clients {
       for await (const batch of response.batches) void batch
       this.samples.push({
         ...sample,
-        expectedSaving: response.route?.price?.expectedSaving ?? 0,
         tookMs: time.nowMs() - startedMs,
         peerId: response.route?.executedBy.peerId ?? null,
       })

@@ -4,16 +4,7 @@
  */
 import { createRandom } from '../../../src/base/core/random.ts'
 import { quantileOf } from '../../sim/statistics.ts'
-import {
-  type Configuration,
-  type Figures,
-  isPlain,
-  milliseconds,
-  percent,
-  plain,
-  type Routing,
-  type RoutingBench,
-} from './bench.ts'
+import { type Figures, isPlain, type Routing } from './bench.ts'
 import { Clients } from './clients.ts'
 import { lognormal, SleepingEngine } from './engines.ts'
 import { SimulatedMesh } from './simulated-mesh.ts'
@@ -78,59 +69,4 @@ export async function runFastSlow(
       0,
     ),
   }
-}
-
-const plans = {
-  'mesh: default (nearest, local first)': { shape: 'mesh', strategy: 'nearest' },
-  'mesh: peak-ewma, prefer-remote': {
-    shape: 'mesh',
-    strategy: 'peak-ewma',
-    isRemotePreferred: true,
-  },
-  'mesh: plain round robin (baseline)': { shape: 'mesh', strategy: 'plain round robin' },
-  'mesh: plain least connections (baseline)': {
-    shape: 'mesh',
-    strategy: 'plain least connections',
-  },
-  'gateway: default (nearest)': { shape: 'gateway', strategy: 'nearest' },
-  'gateway: peak-ewma': { shape: 'gateway', strategy: 'peak-ewma' },
-  'gateway: probe-pool': { shape: 'gateway', strategy: 'probe-pool' },
-  'gateway: adaptive': { shape: 'gateway', strategy: 'adaptive' },
-  'gateway: plain round robin (baseline)': { shape: 'gateway', strategy: 'plain round robin' },
-  'gateway: plain least connections (baseline)': {
-    shape: 'gateway',
-    strategy: 'plain least connections',
-  },
-} as const satisfies Record<string, Routing>
-
-const TARGET = 0.1
-
-export const fastSlow: RoutingBench = {
-  summary: `${FAST} fast nodes and ${SLOW} that take ${FACTOR} times as long, sleeping engines with a median of ${MEDIAN_MS} ms (lognormal, sigma ${SIGMA}), ${PER_SECOND} queries/s in an open loop for 30 s.\nmesh: every node has a copy and clients; gateway: one node without a copy sends to the sixteen. Baselines: plain-balancer.ts.`,
-  columns: [
-    { figure: 'p50Ms', title: 'p50', show: milliseconds },
-    { figure: 'p99Ms', title: 'p99', show: milliseconds },
-    { figure: 'p999Ms', title: 'p99.9', show: milliseconds },
-    { figure: 'slowShare', title: 'on slow nodes', show: percent(2) },
-    { figure: 'errors', title: 'errors', show: plain(0) },
-    { figure: 'ejected', title: 'ejections', show: plain(0) },
-  ],
-  configurations: (isShort) =>
-    Object.entries(plans).map(([name, plan]): Configuration => ({
-      name,
-      run: (seed) => runFastSlow({ ...plan, measuredMs: isShort ? 15_000 : 30_000 }, seed),
-    })),
-  verdicts: (figures) =>
-    Object.entries(plans)
-      .filter(([name]) => !name.includes('baseline'))
-      .map(([name, { shape }]) => ({
-        configuration: name,
-        target: `p99 at most ${percent(0)(TARGET)} of round robin's`,
-        bound: { atMost: TARGET },
-        show: percent(1),
-        isRequired: name.includes('default'),
-        measured:
-          (figures.get(name)?.['p99Ms'] ?? NaN) /
-          (figures.get(`${shape}: plain round robin (baseline)`)?.['p99Ms'] ?? NaN),
-      })),
 }

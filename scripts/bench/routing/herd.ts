@@ -4,21 +4,12 @@
  * peers. The busiest peer's share is taken over windows, since a herd that moves on is not seen in
  * a sum.
  *
- * The table also shows a random choice, which is the best that a strategy can be held to.
+ * The figures include a random choice, which is the best that a strategy can be held to.
  */
-import {
-  type StrategyName,
-  STRATEGY_NAMES,
-} from '../../../src/query-protocol/core/strategy-names.ts'
+import type { StrategyName } from '../../../src/query-protocol/core/strategy-names.ts'
 import { createRandom } from '../../../src/base/core/random.ts'
 import { quantileOf } from '../../sim/statistics.ts'
-import {
-  type Configuration,
-  type Figures,
-  milliseconds,
-  plain,
-  type RoutingBench,
-} from './bench.ts'
+import type { Figures } from './bench.ts'
 import { Clients } from './clients.ts'
 import { lognormal, SleepingEngine } from './engines.ts'
 import { SimulatedMesh } from './simulated-mesh.ts'
@@ -31,7 +22,6 @@ const PER_SECOND = 1_000
 const SETTLED_MS = 40_000
 const WARM_UP_MS = 2_000
 const WINDOW_MS = 5_000
-const INTERVALS_MS = [500, 5_000, 30_000]
 
 export interface HerdPlan {
   readonly strategy: StrategyName
@@ -116,51 +106,4 @@ function busiestOver(
     total++
   }
   return (Math.max(...counts.values()) * targets.length) / total
-}
-
-function plansOf(isShort: boolean): Readonly<Record<string, Omit<HerdPlan, 'measuredMs'>>> {
-  const intervals = isShort ? [500, 30_000] : INTERVALS_MS
-  return Object.fromEntries(
-    STRATEGY_NAMES.flatMap((strategy) => [
-      ...intervals.map(
-        (loadIntervalMs) =>
-          [
-            `${strategy}, every ${loadIntervalMs / 1000} s`,
-            { strategy, loadIntervalMs, digests: true },
-          ] as const,
-      ),
-      [
-        `${strategy}, every 30 s, gossip alone`,
-        { strategy, loadIntervalMs: 30_000, digests: false },
-      ] as const,
-    ]),
-  )
-}
-
-const TARGET = 1.3
-
-export const herd: RoutingBench = {
-  summary: `${SENDERS} overloaded senders, ${TARGETS} alike peers, sleeping engines with a median of ${MEDIAN_MS} ms (lognormal, sigma ${SIGMA}), ${PER_SECOND} queries/s in an open loop for 20 s, snapshots of the load every 0.5 to 30 s.\n"gossip alone": load travels neither on answers nor on datagrams, as it does in a node. Shares of the busiest peer in multiples of the mean, over windows of ${WINDOW_MS / 1000} s.`,
-  columns: [
-    { figure: 'worst', title: 'worst window', show: plain(3) },
-    { figure: 'median', title: 'median window', show: plain(3) },
-    { figure: 'overall', title: 'whole run', show: plain(3) },
-    { figure: 'chance', title: 'chance, one window', show: plain(3) },
-    { figure: 'p99Ms', title: 'p99', show: milliseconds },
-    { figure: 'errors', title: 'errors', show: plain(0) },
-  ],
-  configurations: (isShort) =>
-    Object.entries(plansOf(isShort)).map(([name, plan]): Configuration => ({
-      name,
-      run: (seed) => runHerd({ ...plan, measuredMs: isShort ? 10_000 : 20_000 }, seed),
-    })),
-  verdicts: (figures) =>
-    [...figures].map(([configuration, { worst = NaN }]) => ({
-      configuration,
-      target: `at most ${TARGET} × the mean in any window`,
-      measured: worst,
-      bound: { atMost: TARGET },
-      show: plain(3),
-      isRequired: !configuration.includes('alone'),
-    })),
 }

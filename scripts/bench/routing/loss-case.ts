@@ -3,16 +3,7 @@
  * as many clients in a closed loop, so a slow node gets fewer queries. The figure is the total
  * throughput, compared with that of round robin.
  */
-import {
-  type Configuration,
-  type Figures,
-  isPlain,
-  milliseconds,
-  percent,
-  plain,
-  type Routing,
-  type RoutingBench,
-} from './bench.ts'
+import { type Figures, isPlain, type Routing } from './bench.ts'
 import { quantileOf } from '../../sim/statistics.ts'
 import { Clients } from './clients.ts'
 import { CpuBoundEngine, lognormal } from './engines.ts'
@@ -80,63 +71,4 @@ export async function runLossCase(
     failovers: counters.reduce((sum, { failovers }) => sum + failovers, 0),
     limit: mesh.nodes.slice(0, NODES).reduce((sum, { limit }) => sum + limit, 0) / NODES,
   }
-}
-
-const plans = {
-  'mesh: default (nearest, local first)': { shape: 'mesh', strategy: 'nearest' },
-  'mesh: peak-ewma, prefer-remote': {
-    shape: 'mesh',
-    strategy: 'peak-ewma',
-    isRemotePreferred: true,
-  },
-  'mesh: plain round robin (baseline)': { shape: 'mesh', strategy: 'plain round robin' },
-  'gateway: default (nearest)': { shape: 'gateway', strategy: 'nearest' },
-  'gateway: peak-ewma': { shape: 'gateway', strategy: 'peak-ewma' },
-  'gateway: probe-pool': { shape: 'gateway', strategy: 'probe-pool' },
-  'gateway: plain round robin (baseline)': { shape: 'gateway', strategy: 'plain round robin' },
-  'one-sided: default (nearest, local first)': {
-    shape: 'mesh',
-    strategy: 'nearest',
-    isOneSided: true,
-  },
-  'one-sided: plain round robin (baseline)': {
-    shape: 'mesh',
-    strategy: 'plain round robin',
-    isOneSided: true,
-  },
-} as const satisfies Record<string, Omit<LossCasePlan, 'measuredMs'>>
-
-const TARGET = 0.97
-
-export const lossCase: RoutingBench = {
-  summary: `${NODES} nodes of ${CORES} cores, CPU-bound queries with a median of ${MEDIAN_MS} ms (lognormal, sigma ${SIGMA}), ${CLIENTS} clients in a closed loop, as many at each node (mesh), at a node without a copy (gateway), or all at the first (one-sided); carrying a query to a peer costs ${CARRY_CPU_MS} ms of CPU at each end.`,
-  columns: [
-    { figure: 'perSecond', title: 'queries/s', show: plain(1) },
-    { figure: 'p50Ms', title: 'p50', show: milliseconds },
-    { figure: 'p99Ms', title: 'p99', show: milliseconds },
-    { figure: 'errors', title: 'errors', show: plain(0) },
-    { figure: 'forwarded', title: 'forwarded', show: plain(0) },
-    { figure: 'failovers', title: 'failovers', show: plain(0) },
-    { figure: 'limit', title: 'slots at the end', show: plain(1) },
-  ],
-  configurations: (isShort) =>
-    Object.entries(plans).map(([name, plan]): Configuration => ({
-      name,
-      run: (seed) => runLossCase({ ...plan, measuredMs: isShort ? 15_000 : 30_000 }, seed),
-    })),
-  verdicts: (figures) =>
-    Object.keys(plans)
-      .filter((name) => !name.includes('baseline'))
-      .map((name) => ({
-        configuration: name,
-        target: `at least ${percent(0)(TARGET)} of round robin's throughput`,
-        bound: { atLeast: TARGET },
-        show: percent(1),
-        isRequired: name.includes('default'),
-        measured:
-          (figures.get(name)?.['perSecond'] ?? NaN) /
-          (figures.get(`${name.split(':')[0] ?? ''}: plain round robin (baseline)`)?.[
-            'perSecond'
-          ] ?? NaN),
-      })),
 }

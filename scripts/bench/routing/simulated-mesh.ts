@@ -4,7 +4,6 @@
  */
 import type { LoadSnapshot } from '../../../src/mesh/load/core/types.ts'
 import type { LoadDigest } from '../../../src/mesh/membership/core/types.ts'
-import type { Prices } from '../../../src/queries/routing/core/prices.ts'
 import type { Site } from '../../../src/queries/routing/core/types.ts'
 import type { StrategyName } from '../../../src/query-protocol/core/strategy-names.ts'
 import { createRandom, type Random, shuffle } from '../../../src/base/core/random.ts'
@@ -20,7 +19,6 @@ export interface SimulatedMeshDeps {
   readonly seed: number
   readonly nodes: ReadonlyArray<{
     readonly site?: Site
-    readonly prices?: Prices
     readonly createEngine: ((time: VirtualTime, random: Random) => BenchEngine) | null
   }>
   readonly strategy?: StrategyName
@@ -75,12 +73,12 @@ export class SimulatedMesh implements Surroundings {
       ...(loadIntervalMs === undefined ? {} : { loadIntervalMs }),
     }
     this.nodes = nodes.map(
-      ({ site = RACK, prices, createEngine }, index) =>
+      ({ site = RACK, createEngine }, index) =>
         new SimulatedNode({
           peerId: `node${index + 1}`,
           site,
           engine: createEngine?.(this.time, this.#stream()) ?? null,
-          options: { ...options, prices },
+          options,
           time: this.time,
           random: this.#stream(),
           surroundings: this,

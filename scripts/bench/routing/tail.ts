@@ -9,16 +9,7 @@
  */
 import { createRandom } from '../../../src/base/core/random.ts'
 import { quantileOf } from '../../sim/statistics.ts'
-import {
-  type Configuration,
-  type Figures,
-  isPlain,
-  milliseconds,
-  percent,
-  plain,
-  type Routing,
-  type RoutingBench,
-} from './bench.ts'
+import { type Figures, isPlain, type Routing } from './bench.ts'
 import { Clients } from './clients.ts'
 import { lognormal, SleepingEngine } from './engines.ts'
 import { SimulatedMesh } from './simulated-mesh.ts'
@@ -94,74 +85,4 @@ export async function runTail(
       0,
     ),
   }
-}
-
-const plans = {
-  'mesh: default (nearest, local first)': { shape: 'mesh', strategy: 'nearest' },
-  'mesh: nearest, prefer-remote, hedged after 500 ms': {
-    shape: 'mesh',
-    strategy: 'nearest',
-    isRemotePreferred: true,
-    hedgeAfterMs: 500,
-  },
-  'mesh: peak-ewma, prefer-remote': {
-    shape: 'mesh',
-    strategy: 'peak-ewma',
-    isRemotePreferred: true,
-  },
-  'mesh: plain round robin (baseline)': { shape: 'mesh', strategy: 'plain round robin' },
-  'mesh: plain least connections (baseline)': {
-    shape: 'mesh',
-    strategy: 'plain least connections',
-  },
-  'gateway: default (nearest)': { shape: 'gateway', strategy: 'nearest' },
-  'gateway: nearest, hedged after 500 ms': {
-    shape: 'gateway',
-    strategy: 'nearest',
-    hedgeAfterMs: 500,
-  },
-  'gateway: peak-ewma': { shape: 'gateway', strategy: 'peak-ewma' },
-  'gateway: probe-pool': { shape: 'gateway', strategy: 'probe-pool' },
-  'gateway: plain round robin (baseline)': { shape: 'gateway', strategy: 'plain round robin' },
-  'gateway: plain least connections (baseline)': {
-    shape: 'gateway',
-    strategy: 'plain least connections',
-  },
-} as const satisfies Record<string, Routing>
-
-const TARGET = 0.999
-
-export const tail: RoutingBench = {
-  summary: `${SERVERS} nodes, sleeping engines with a median of ${MEDIAN_MS} ms (lognormal, sigma ${SIGMA}), ${PER_SECOND} queries/s in an open loop for 60 s, one node fixed at ${SLOW_MS / 1000} s for 30 s.\nmesh: every node has a copy and clients; gateway: one node without a copy sends to the eleven. Baselines: plain-balancer.ts.`,
-  columns: [
-    { figure: 'within', title: 'within 1 s', show: percent(3) },
-    { figure: 'late', title: 'late', show: plain(0) },
-    { figure: 'errors', title: 'errors', show: plain(0) },
-    { figure: 'p50Ms', title: 'p50', show: milliseconds },
-    { figure: 'p99Ms', title: 'p99', show: milliseconds },
-    { figure: 'p999Ms', title: 'p99.9', show: milliseconds },
-    { figure: 'slowShare', title: 'on the slow node', show: percent(2) },
-    { figure: 'forwarded', title: 'forwarded', show: plain(0) },
-    { figure: 'failovers', title: 'failovers', show: plain(0) },
-    { figure: 'hedges', title: 'hedges', show: plain(0) },
-    { figure: 'ejected', title: 'ejections', show: plain(0) },
-  ],
-  // The short form has fewer seeds only: what it costs to notice that a node is slow is the same
-  // however long that lasts, and the target is a share of a minute.
-  configurations: () =>
-    Object.entries(plans).map(([name, plan]): Configuration => ({
-      name,
-      run: (seed) => runTail({ ...plan, measuredMs: 60_000 }, seed),
-    })),
-  verdicts: (figures) =>
-    Object.keys(plans)
-      .filter((name) => !name.includes('baseline'))
-      .map((name) => ({
-        configuration: name,
-        target: `at least ${percent(1)(TARGET)} within 1 s`,
-        measured: figures.get(name)?.['within'] ?? NaN,
-        bound: { atLeast: TARGET },
-        show: percent(3),
-        isRequired: name.includes('default'),
-      })),
 }

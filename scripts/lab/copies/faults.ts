@@ -11,7 +11,7 @@ import { LabNetwork, type PathLimits } from '../network.ts'
 import { checkMachine, runCommand } from '../ownership.ts'
 import { createMeshKey } from '../programs.ts'
 import { fresh } from './contents.ts'
-import type { Report } from './main.ts'
+import type { Report } from '../report.ts'
 import { createFile, createHost, eventually, OWN_COPY, usedBytes } from './site.ts'
 
 const MB = 1e6

@@ -8,6 +8,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { readFlags } from '../../flags.ts'
 import { LabError } from '../lab-error.ts'
+import { printReport, type Report } from '../report.ts'
 import { FAULTS } from './faults.ts'
 import { Soak } from './soak.ts'
 
@@ -24,11 +25,6 @@ Writes to a DuckDB primary and to a folder, reads at two followers, and kills no
   --json           print the report as JSON`
 
 const SHORT_MS = 10_000
-
-export interface Report {
-  readonly figures: Readonly<Record<string, number | string>>
-  readonly violations: readonly string[]
-}
 
 export async function runLab(args: readonly string[]): Promise<number> {
   const { values } = readFlags(usage, {
@@ -64,18 +60,4 @@ export async function runLab(args: readonly string[]): Promise<number> {
     else hasFailed = true
   }
   return values.check && hasFailed ? 1 : 0
-}
-
-export function printReport(
-  { figures, violations }: Report,
-  { name, seed, folder, isJson }: { name: string; seed: number; folder: string; isJson: boolean },
-): void {
-  const lines = [
-    `${name}:`,
-    ...Object.entries(figures).map(([figure, value]) => `  ${figure}: ${value}`),
-    ...violations.map((violation) => `VIOLATION: ${violation}`),
-    violations.length === 0 ? 'No violation.' : `The files are in ${folder}.`,
-  ]
-  const json = JSON.stringify({ name, seed, figures, violations })
-  process.stdout.write(`${isJson ? json : lines.join('\n')}\n`)
 }

@@ -11,7 +11,7 @@ import { type LabNode, unlessGone } from '../lab-node.ts'
 import { createMeshKey } from '../programs.ts'
 import { FOLDER, fresh, readFolder, readSchema, writeFolder } from './contents.ts'
 import { Ledger, type Sight } from './ledger.ts'
-import type { Report } from './main.ts'
+import type { Report } from '../report.ts'
 import { createFile, createHost, eventually, usedBytes } from './site.ts'
 
 const SCHEMAS = ['w0', 'w1']

@@ -1,5 +1,5 @@
 /** Judges the history of the counters lab against the data at the end. */
-import type { Report } from '../copies/main.ts'
+import type { Report } from '../report.ts'
 import type { Kind } from './connections.ts'
 import type { Failure } from './errors.ts'
 import { type Addition, type Counter, counterOf } from './tables.ts'

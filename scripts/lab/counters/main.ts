@@ -7,7 +7,7 @@ import { mkdtemp, realpath, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { readFlags } from '../../flags.ts'
-import { printReport } from '../copies/main.ts'
+import { printReport } from '../report.ts'
 import { LabError } from '../lab-error.ts'
 import { Run } from './run.ts'
 

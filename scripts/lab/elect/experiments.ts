@@ -4,31 +4,9 @@ import { availableParallelism } from 'node:os'
 import { setTimeout as delay } from 'node:timers/promises'
 import { median, worst } from '../figures.ts'
 import type { Cluster } from './cluster.ts'
+import type { ElectExperiment, ElectFigure, ElectSettings } from './experiment.ts'
 import { faults } from './faults.ts'
 import type { Pace } from './programs.ts'
-
-export interface ElectFigure {
-  readonly name: string
-  /** The measured value; Infinity if the experiment did not finish in time. */
-  readonly value: number
-  readonly unit: 'ms' | 'count'
-  /** Highest accepted value for this project; null for no limit. */
-  readonly target: number | null
-}
-
-export interface ElectSettings {
-  readonly runs: number
-  /** Duration of the load. */
-  readonly seconds: number
-  /** The short form runs on shared machines, so it judges nothing that a stall can cause. */
-  readonly isShort: boolean
-  readonly progress: (text: string) => void
-}
-
-export type ElectExperiment = (
-  cluster: Cluster,
-  settings: ElectSettings,
-) => Promise<readonly ElectFigure[]>
 
 const electionMs = 30_000
 /** Time for a returned process to connect and to become a voter again. */

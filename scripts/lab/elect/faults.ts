@@ -5,7 +5,7 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import { History } from '../../../test/simulation/consensus/history.ts'
 import type { Cluster } from './cluster.ts'
-import type { ElectExperiment, ElectFigure } from './experiments.ts'
+import type { ElectExperiment, ElectFigure } from './experiment.ts'
 import type { WorkerLine } from './worker.ts'
 
 type Holding = Extract<WorkerLine, { holding: unknown }>['holding'] & { readonly host: number }

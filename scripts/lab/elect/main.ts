@@ -10,12 +10,8 @@ import { LabNetwork } from '../network.ts'
 import { checkMachine, createFolder, removeFolder, removeLeftovers } from '../ownership.ts'
 import { Cluster } from './cluster.ts'
 import { isWorkerLine } from './faults.ts'
-import {
-  electExperiments,
-  type ElectFigure,
-  type ElectSettings,
-  type Setup,
-} from './experiments.ts'
+import { electExperiments, type Setup } from './experiments.ts'
+import type { ElectFigure, ElectSettings } from './experiment.ts'
 import { createEtcd, createMesh, createWorkers, type Elector, type System } from './programs.ts'
 
 type ExperimentName = keyof typeof electExperiments

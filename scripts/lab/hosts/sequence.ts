@@ -1,6 +1,6 @@
 /** Runs one seeded sequence of events on a new mesh, with clients throughout. */
 import { createRandom, shuffle } from '../../../src/base/core/random.ts'
-import type { Report } from '../copies/main.ts'
+import type { Report } from '../report.ts'
 import { LabError } from '../lab-error.ts'
 import { Clients, isWrite } from '../takeover/clients.ts'
 import { type EventName, EVENTS, NEEDING_ADVICE } from './events.ts'

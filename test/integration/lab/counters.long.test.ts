@@ -3,7 +3,7 @@ import { existsSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 import { expect, it } from 'vitest'
-import type { Report } from '../../../scripts/lab/copies/main.ts'
+import type { Report } from '../../../scripts/lab/report.ts'
 
 const LAB = fileURLToPath(new URL('../../../scripts/lab/main.ts', import.meta.url))
 /** The lab waits for conditions, which take many times longer on a busy machine. */

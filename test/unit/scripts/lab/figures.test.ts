@@ -23,9 +23,9 @@ describe('verdicts', () => {
   })
 
   it('compare with Serf in the same run only', () => {
-    expect(verdict({ value: 300, target: 'serf' }, { value: 310 })).toBe('met')
-    expect(verdict({ value: 320, target: 'serf' }, { value: 310 })).toBe('MISSED')
-    expect(verdict({ value: 320, target: 'serf' }, null)).toBe('not compared')
+    expect(verdict({ value: 300, target: { timesSerf: 2 } }, { value: 155 })).toBe('met')
+    expect(verdict({ value: 320, target: { timesSerf: 2 } }, { value: 155 })).toBe('MISSED')
+    expect(verdict({ value: 320, target: { timesSerf: 2 } }, null)).toBe('not compared')
   })
 
   it("do not apply to Serf's own figures", () => {

@@ -1,21 +1,11 @@
 // A node process whose engine sleeps as long as its parent says, or until it is let go:
 // createNode() with an engine of its own.
 import { createNode, createRowsResult } from '../../../dist/index.js'
-import { createRandom } from '../../../dist/base/core/random.js'
 
-const { settings, seed } = JSON.parse(process.argv[2])
-const random = createRandom(seed)
-/** `medianMs` with `sigma`: lognormal; `fixedMs`; or `isHeld`. */
+const settings = JSON.parse(process.argv[2])
+/** A query sleeps for `fixedMs`, or for as long as `isHeld` is true. */
 let service = { fixedMs: 0 }
 const held = new Set()
-const counts = { started: 0, cancelled: 0, runningMax: 0 }
-let running = 0
-
-function serviceMs() {
-  if (service.fixedMs !== undefined) return service.fixedMs
-  const normal = Math.sqrt(-2 * Math.log(1 - random())) * Math.cos(2 * Math.PI * random())
-  return service.medianMs * Math.exp(service.sigma * normal)
-}
 
 function served(signal) {
   return new Promise((resolve, reject) => {
@@ -28,12 +18,11 @@ function served(signal) {
     const stop = () => {
       clearTimeout(timer)
       held.delete(go)
-      counts.cancelled++
       reject(signal.reason)
     }
     signal.addEventListener('abort', stop, { once: true })
     if (service.isHeld === true) held.add(go)
-    else timer = setTimeout(go, serviceMs())
+    else timer = setTimeout(go, service.fixedMs)
   })
 }
 
@@ -45,15 +34,9 @@ const sleeping = ({ database }) =>
     isReady: () => true,
     classify: () => Promise.resolve('read'),
     async execute({ signal }) {
-      counts.started++
-      counts.runningMax = Math.max(counts.runningMax, ++running)
-      try {
-        signal.throwIfAborted()
-        await served(signal)
-        return createRowsResult([{ name: 'node', type: 'text' }], [[settings.name]])
-      } finally {
-        running--
-      }
+      signal.throwIfAborted()
+      await served(signal)
+      return createRowsResult([{ name: 'node', type: 'text' }], [[settings.name]])
     },
     close: () => Promise.resolve(),
   })
@@ -61,13 +44,7 @@ const sleeping = ({ database }) =>
 process.on('message', (message) => {
   if (message.service !== undefined) service = message.service
   if (service.isHeld !== true) for (const go of held) go()
-  process.send({
-    id: message.id,
-    running,
-    ...counts,
-    rssBytes: process.memoryUsage.rss(),
-    cpuSeconds: (process.cpuUsage().user + process.cpuUsage().system) / 1e6,
-  })
+  process.send({ id: message.id, rssBytes: process.memoryUsage.rss() })
 })
 process.on('disconnect', () => process.exit(0))
 const node = await createNode(settings, { engines: { sleeping } })

@@ -7,7 +7,7 @@ import { join } from 'node:path'
 import { addKey, generateKey } from '../../../dist/mesh/membership/keys/keyring-file.js'
 import { connect } from '../../../dist/client/connect.js'
 import { callControlOnce } from '../../../dist/base/control/control-client.js'
-import { until } from '../node-mesh.mjs'
+import { until } from '../../../test/support/processes/nodes.ts'
 
 const serverPath = fileURLToPath(new URL('server.mjs', import.meta.url))
 
@@ -66,9 +66,8 @@ export class SleepingMesh {
   nodes = []
   started = 0
 
-  static async create(seed) {
+  static async create() {
     const mesh = new SleepingMesh()
-    mesh.seed = seed
     mesh.folder = await mkdtemp(join(tmpdir(), 'reedbase-bench-'))
     await addKey(join(mesh.folder, 'key'), generateKey(), { use: true })
     for (const signal of ['SIGINT', 'SIGTERM'])
@@ -79,7 +78,7 @@ export class SleepingMesh {
   }
 
   /** `hasCopy` false: it only passes on. */
-  async start(name, { hasCopy = true, ...settings } = {}) {
+  async start(name, { hasCopy = true } = {}) {
     const dataDir = join(this.folder, `${name}-${this.started++}`)
     await mkdir(dataDir, { mode: 0o700 })
     await copyFile(join(this.folder, 'key', 'keyring'), join(dataDir, 'keyring'))
@@ -91,15 +90,12 @@ export class SleepingMesh {
       listen: '127.0.0.1:0',
       membership: { preset: 'wan' },
       latencyThreshold: '1m',
-      ...settings,
       seeds: this.nodes.slice(0, 1).map(({ seed }) => seed),
       databases: hasCopy ? { d: { engine: 'sleeping' } } : {},
     }
-    const child = fork(
-      serverPath,
-      [JSON.stringify({ settings: given, seed: this.seed + this.started })],
-      { stdio: ['ignore', 'ignore', 'inherit', 'ipc'] },
-    )
+    const child = fork(serverPath, [JSON.stringify(given)], {
+      stdio: ['ignore', 'ignore', 'inherit', 'ipc'],
+    })
     const node = new SleepingNode(name, dataDir, child)
     this.nodes.push(node)
     await node.ready
@@ -113,27 +109,16 @@ export class SleepingMesh {
 
   /** Waits until `node` finds all others alive and measured. */
   async settled(node) {
-    await until(
-      `${node.name} to see all`,
-      async () => {
-        const members = await callControlOnce({ dataDir: node.dataDir }, { method: 'members' })
-        return (
-          members.filter(
-            ({ local, state, latency, load }) =>
-              !local && state === 'alive' && latency !== null && load?.drill === true,
-          ).length >=
-          this.nodes.length - 1
-        )
-      },
-      { timeoutMs: 60_000, pollMs: 100 },
-    )
-  }
-
-  /** It leaves, so that nobody looks for it. */
-  async remove(node) {
-    this.nodes = this.nodes.filter((other) => other !== node)
-    await callControlOnce({ dataDir: node.dataDir }, { method: 'leave' })
-    await node.stop()
+    await until(`${node.name} to see all`, async () => {
+      const members = await callControlOnce({ dataDir: node.dataDir }, { method: 'members' })
+      return (
+        members.filter(
+          ({ local, state, latency, load }) =>
+            !local && state === 'alive' && latency !== null && load?.drill === true,
+        ).length >=
+        this.nodes.length - 1
+      )
+    })
   }
 
   async stop() {
