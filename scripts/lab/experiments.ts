@@ -8,7 +8,6 @@ import { MARGIN } from '../bench/verdict.ts'
 import type { Fleet } from './fleet.ts'
 import { LabError } from './lab-error.ts'
 import { type Figure, median, worst } from './figures.ts'
-import type { Sighting } from './sightings.ts'
 
 export interface Settings {
   readonly runs: number
@@ -280,10 +279,6 @@ const deployed: Experiment = async (fleet, { runs, progress }) => {
       target: 0,
     },
   ]
-}
-
-function shown(values: readonly number[]): number {
-  return Math.round(values.at(-1) ?? NaN)
 }
 
 const idle: Experiment = async (fleet, { seconds }) => {
