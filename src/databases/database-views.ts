@@ -79,7 +79,10 @@ export class DatabaseViews {
     const { cpuPercent, memoryPercent, latencyMs } = latency.health.thresholds(name)
     const { servers, replaced } = this.#listed.of(database)
     const reads = this.#deps.readShares?.recent(name)
-    const questionMs = reads && database.reads.positions.questionMs(reads.windowMs)
+    // With these settings only single reads ask the primary, such as the node's first.
+    const { consistency, transactionReads } = database.settings
+    const isRare = transactionReads === 'session' && (consistency ?? 'strong') !== 'strong'
+    const questionMs = !isRare && reads && database.reads.positions.questionMs(reads.windowMs)
     const remote = database
       .remoteCopies()
       .filter(({ peerId }) => !replaced.has(peerId))

@@ -59,6 +59,7 @@ export function dotCommand(
   if (isInStatement && !text.startsWith('\\')) return null
   if (text.startsWith('.')) return text
   const [, word = '', argument = ''] = /^(\S+)\s*([^]*)$/.exec(text) ?? []
+  if (/^use [\w-]+$/i.test(text)) return `.use ${argument}`
   if (!word.startsWith('\\')) return argument === '' ? (aliases[word.toLowerCase()] ?? null) : null
   // psql's `+` asks for more details.
   return `${aliases[word.replace(/\+$/, '')] ?? word} ${argument}`.trimEnd()

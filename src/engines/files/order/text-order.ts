@@ -60,7 +60,7 @@ export function misplacedBeside(
   })
 }
 
-/** Other languages are loaded only for a whole week or year, or names that resemble English ones. */
+/** Other languages are loaded only for a whole week or year, or for names like English ones. */
 function areBareNames(values: readonly string[]): boolean {
   if (values.length > 2 && values.every(isEnglishName)) return true
   const isWhole = values.length === 7 || values.length === 12

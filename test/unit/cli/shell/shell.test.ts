@@ -52,7 +52,7 @@ describe('rdb shell with a file', () => {
 
   it('switches databases, and stops if it cannot', async () => {
     const process = new FakeProcess({
-      stdin: 'select 1;\n\\c orders\nselect 2;\n.use nope\ndelete from t;',
+      stdin: 'select 1;\n\\c orders\nselect 2;\nUSE nope;\ndelete from t;',
       control: (request) => {
         if (JSON.stringify(request).includes('nope'))
           throw new MeshError('ERR_DATABASE_UNKNOWN', 'no')

@@ -142,7 +142,7 @@ export function checkRename(draft: Draft, relation: TableName): void {
 }
 
 /**
- * Checks before the commit that a rename leaves no view broken. Tools such as dbt put a new table in
+ * Checks before the commit that a rename leaves no view broken. Tools like dbt put a new table in
  * the place of the renamed one.
  * @throws SessionError
  */

@@ -1,5 +1,5 @@
 /**
- * A quotient is a DOUBLE in DuckDB, but rounds and compares as a `numeric`. So a view or a new table
+ * A quotient is a DOUBLE in DuckDB, but rounds and compares as a `numeric`. So a view or a table
  * must remember which columns are quotients. A table's record says so. For views, see
  * sql/view-quotients.ts.
  */
