@@ -424,6 +424,7 @@ function peerDeps(
       databases.listedAt(peerId)?.engine.roundTripMs ?? health.latencyTo(peerId),
     ping: (peerId) => databases.listedAt(peerId)?.ping() ?? membership.mesh.ping(peerId),
     receivedBytes: (peerId) => membership.mesh.receivedBytes(peerId),
+    unansweredBytes: (peerId) => connections.unansweredBytes(peerId),
     routeTo: (peerId) => twoHop.routeTo(peerId),
     // A peer must not reach a listed server by naming it as the end of a two-hop route.
     isReachable: (peerId) => !isListed(peerId) && twoHop.isReachable(peerId),

@@ -180,7 +180,9 @@ export class FrameWriter {
     if (this.#blocked || this.#closed || this.#frames.length === 0) return
     const joined = this.#join()
     this.#sentFrames = this.#pushedFrames
-    if (!this.#stream.send(joined)) this.#block()
+    // A stream on a shared connection has a small buffer, and breaks if that overflows.
+    if (joined.length > FRAME_BYTES_MAX && !this.#stream.isAlone) this.#sendInPieces(joined)
+    else if (!this.#stream.send(joined)) this.#block()
   }
 
   /** Resolves when the transport has every frame, or when the writer is closed. */

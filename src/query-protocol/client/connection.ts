@@ -87,6 +87,13 @@ export class ClientConnection implements QueryConnection {
     return this.#closed
   }
 
+  /** The size of the requests that have no response yet, and so may still be on their way. */
+  get unansweredBytes(): number {
+    let bytes = 0
+    for (const query of this.#queries.values()) if (!query.hasResponse) bytes += query.frameBytes
+    return bytes
+  }
+
   get isReady(): boolean {
     return this.#idleTimer !== null && !this.#closed
   }
@@ -333,6 +340,7 @@ export class ClientConnection implements QueryConnection {
     this.#queries.set(id, query)
     this.#requests++
     this.#stream?.meter?.weigh(query.request.database, 0, frame.length)
+    query.frameBytes = frame.length
     query.frameNumber = writer.push(frame)
     // Send at once: no other request is under way that this one could share a send with.
     if (this.#queries.size === 1) writer.flush()

@@ -101,6 +101,11 @@ export class QueryConnections {
     await (signal === undefined ? opened : unlessAborted(opened, signal, cancelled))
   }
 
+  /** The size of the requests behind which a ping to the target may have to wait. */
+  unansweredBytes(target: string): number {
+    return this.#connections.get(target)?.unansweredBytes ?? 0
+  }
+
   /** Queries to a target that have not ended. Open transactions count only during a statement. */
   inFlight(target: string): number {
     return (this.#connections.get(target)?.working ?? 0) + (this.#direct.get(target)?.working ?? 0)

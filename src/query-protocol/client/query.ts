@@ -54,6 +54,7 @@ export class ClientQuery {
   id = 0
   /** Number of the request's frame in the writer of the connection. */
   frameNumber = 0
+  frameBytes = 0
   connection: QueryConnection | null = null
   /** The stream with the rest of a large result. */
   bulk: QueryBulkStream | null = null

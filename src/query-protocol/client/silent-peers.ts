@@ -17,6 +17,8 @@ export interface SilentPeersDeps {
   readonly latencyTo: (peerId: string) => number | null
   /** Bytes that have arrived so far on the connection that carries the pings. */
   readonly receivedBytes?: (peerId: string) => number
+  /** Bytes of requests that may be ahead of a ping on that connection. */
+  readonly unansweredBytes?: (peerId: string) => number
   readonly clock: Clock
   /** Ping timeout, to which some round trips are added. Default 400. */
   readonly answerMs?: number
@@ -47,6 +49,8 @@ const PING_AFTER_MS = 300
 /** Default ping timeout. With the two times above, detection stays below 1 s. */
 const ANSWER_MS = 400
 const ROUND_TRIPS = 4
+/** Requests ahead of a ping get the time that they take at 1 Mbit/s, up to the stream's window. */
+const UPLOAD = { bytesPerMs: 125, msMax: 8_000 } as const
 /** More than gossip brings within a ping timeout. */
 const FLOWING_BYTES = 4 << 10
 /** The ping timeout grows to this multiple of the slowest recent ping. */
@@ -155,7 +159,9 @@ export class SilentPeers {
         else this.#handleSilence(peer, sentMs)
       })
     }
-    wait(sentMs + limitMs)
+    const aheadBytes = this.#deps.unansweredBytes?.(peerId) ?? 0
+    const uploadedMs = sentMs + Math.min(UPLOAD.msMax, Math.floor(aheadBytes / UPLOAD.bytesPerMs))
+    wait(uploadedMs + limitMs)
     peer.isPinged = true
     try {
       await ping(peerId)

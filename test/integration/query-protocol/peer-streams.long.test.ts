@@ -80,6 +80,13 @@ it('answers the first read in under 2.5 round trips, on libp2p', async () => {
   expect([route?.transport, await directBytes()]).toEqual(['libp2p', 0])
 })
 
+it('sends a request that is larger than the buffer of a libp2p stream', async () => {
+  const { entry } = await startPair(1, Infinity, { queryTransport: 'libp2p' })
+  const parameters = ['x'.repeat(12 << 20)]
+  const result = await entry.query('SELECT $1', { database: 'users', parameters })
+  expect(await collect(result.rows())).toEqual([{ n: 'a' }])
+})
+
 it('moves a running result, and then heavy traffic, to direct connections', async () => {
   const { read, directBytes } = await startPair(2, 500)
   expect((await read('large')).rows.map(Object.values)).toEqual(LARGE)

@@ -150,3 +150,16 @@ it('takes a peer for silent only when the bytes ahead of its ping stop arriving'
   clock.advance(1_000)
   expect(onSilent).toHaveBeenCalledOnce()
 })
+
+it('gives a large request ahead of the ping time to arrive', () => {
+  const [clock, onSilent] = [new VirtualClock(), vi.fn()]
+  const ping = () => new Promise<never>(() => undefined)
+  new SilentPeers({ ping, latencyTo: () => 1, unansweredBytes: () => 500_000, clock }).watch(
+    'b',
+    onSilent,
+  )
+  clock.advance(4_000)
+  expect(onSilent).not.toHaveBeenCalled()
+  clock.advance(1_000)
+  expect(onSilent).toHaveBeenCalledOnce()
+})
