@@ -41,8 +41,10 @@ export async function judgeColumn(
   connection: duckdb.Connection,
   table: string,
   { name, type }: TableColumn,
+  firstRow = 0,
 ): Promise<JudgedLeaf[]> {
-  const source = `(SELECT ${sqlIdentifier(name)} FROM main.${sqlIdentifier(table)})`
+  const rows = firstRow === 0 ? '' : ` WHERE rowid >= ${firstRow}`
+  const source = `(SELECT ${sqlIdentifier(name)} FROM main.${sqlIdentifier(table)}${rows})`
   const leaves =
     type === 'VARCHAR'
       ? [{ name, type, source, label: name }]

@@ -36,6 +36,17 @@ const CACHED_CHARS_MAX = 8192
 
 const judgements = new WeakMap<TableRecord, Map<string, readonly JudgedLeaf[]>>()
 
+/** For each column, the number of rows at the table's start that were found to be ordinary text. */
+const ordinaryRows = new WeakMap<TableRecord, Map<string, number>>()
+/** Appended rows are judged apart until they make up this share of the table. */
+const APPENDED_SHARE_MAX = 0.01
+
+/** Call it when a table has only gained rows at its end, to spare a scan of the earlier ones. */
+export function handleAppended(before: TableRecord, after: TableRecord): void {
+  if (after.columns.every(({ name }) => name.toLowerCase() !== 'rowid'))
+    ordinaryRows.set(after, new Map(ordinaryRows.get(before)))
+}
+
 export class OrderDoubts {
   readonly #parser: Pick<StatementClassifier, 'tree'>
   readonly #trees = new LruMap<unknown>(STATEMENTS_MAX)
@@ -132,9 +143,19 @@ async function judge(
   if (isInPlace || !isOpenText(column, record)) return []
   const known = judgements.get(record) ?? new Map<string, readonly JudgedLeaf[]>()
   judgements.set(record, known)
+  const ordinary = ordinaryRows.get(record) ?? new Map<string, number>()
+  ordinaryRows.set(record, ordinary)
+  const judgeFrom = async (firstRow: number): Promise<JudgedLeaf[]> => {
+    const found = await connected((connection) => judgeColumn(connection, name, column, firstRow))
+    const isOrdinary = found.every(({ suspicion }) => suspicion === null)
+    if (firstRow > 0) return isOrdinary && isSeen() ? found : await judgeFrom(0)
+    if (isSeen()) ordinary.set(column.name, isOrdinary ? record.rows : 0)
+    return found
+  }
+  const earlier = ordinary.get(column.name) ?? 0
+  const areFewNew = earlier >= (1 - APPENDED_SHARE_MAX) * record.rows
   const leaves =
-    (isSeen() ? known.get(column.name) : undefined) ??
-    (await connected((connection) => judgeColumn(connection, name, column)))
+    (isSeen() ? known.get(column.name) : undefined) ?? (await judgeFrom(areFewNew ? earlier : 0))
   if (isSeen()) known.set(column.name, leaves)
   return leaves
 }

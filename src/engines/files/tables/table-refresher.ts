@@ -10,6 +10,7 @@ import {
 } from '../../duckdb/connections/engine-threads.ts'
 import type { CacheSpace } from '../cache/cache-space.ts'
 import { type ContentSums, sumContent } from '../cache/content-sums.ts'
+import { handleAppended } from '../order/order-doubts.ts'
 import { compareGrowing, grownFile, type Growing, isOnlyTouched } from './file-growth.ts'
 import { type FileStat, isSameStat, statOf } from './file-stat.ts'
 import { TableChecks } from './table-checks.ts'
@@ -202,6 +203,7 @@ export class TableRefresher {
       async (made) => (table.incoming = (await isSame) ? recordOf(made, await content) : null),
     )
     if (appended === null) return false
+    handleAppended(growth.record, appended)
     table.record = appended
     this.checks.compare(table, path, growth)
     return true

@@ -201,3 +201,10 @@ it('reports the doubt about a column that no query has sorted', async () => {
   expect(notice).toMatchObject({ kind: 'dates-as-text', column: 'v', isDoubt: true })
   expect(notice?.nextStep).toContain('convertText')
 })
+
+it('notices a few quantities that are appended to many words', async () => {
+  await folder.put('late.csv', asCsv(Array.from({ length: 1000 }, () => 'open')))
+  expect(await warned('SELECT max(v) FROM late')).toBe(false)
+  await folder.append('late.csv', '1,99 min\n2,100 min\n')
+  expect(await warned('SELECT max(v) FROM late')).toBe(true)
+})
