@@ -4,6 +4,7 @@
  * on the shapes holds for all of it.
  */
 import { LruMap } from '../base/core/lru-map.ts'
+import { RecentMap } from '../base/core/recent-map.ts'
 import { dependsOnStringSetting, SqlLexer } from './lexer.ts'
 
 export interface Shape {
@@ -36,6 +37,8 @@ const longShapes = new LruMap<Shape>(64, 8 << 20)
 const takesStrings = perShape((text) => TAKES_STRINGS.test(text))
 /** A statement is looked up several times on its way. Comparing costs less than a hash. */
 const recent = Array.from({ length: RECENT_MAX }, () => ({ sql: '', shape: { text: '' } }))
+/** A short text with parameters usually comes again unchanged. */
+const withParameters = new RecentMap<string, Shape>(512)
 let newest = 0
 let lastLong: Shape = { text: '' }
 
@@ -47,7 +50,7 @@ export function shapeOf(sql: string): Shape {
     const known = recent[(newest + age) % RECENT_MAX]
     if (known?.sql === sql) return known.shape
   }
-  const shape = scan(sql)
+  const shape = compared === 1 && sql.includes('$1') ? scanOnce(sql) : scan(sql)
   recent[(newest = (newest || RECENT_MAX) - 1)] = { sql, shape }
   return shape
 }
@@ -60,6 +63,12 @@ export function perShape<Found>(analyse: (text: string) => Found): (shape: Shape
     if (found === undefined) known.set(shape, (found = analyse(shape.text)))
     return found
   }
+}
+
+function scanOnce(sql: string): Shape {
+  let shape = withParameters.get(sql)
+  if (shape === undefined) withParameters.set(sql, (shape = scan(sql)))
+  return shape
 }
 
 function scan(sql: string): Shape {
