@@ -89,7 +89,7 @@ async function shellUntil(command: string, expected: RegExp): Promise<CommandRes
 }
 
 async function runLine(line: string): Promise<CommandResult> {
-  if (line.includes('--verbose')) return await shellUntil(line, /Forwarded to two\n[^]*TLS/)
+  if (line.includes('--verbose')) return await shellUntil(line, /Forwarded to two\n[^]*libp2p/)
   if (line === 'rdb db:nodes sales') return await shellUntil(line, /two.*remote.*Healthy/)
   if (line === 'rdb members') return await shellUntil(line, /three.*failed/)
   if (line.includes('<process>')) {

@@ -68,9 +68,10 @@ export async function mixtureNotices(
   if (kinds.length < 2 || sum(2) * 2 < sum(1)) return []
   const rarest = kinds[0]?.[0] ?? ''
   const notice = strayNotice(leaf.label, [rarest])
-  return [
-    { ...notice, message: `${notice.message} Their JSON type differs from that of the others.` },
-  ]
+  const message = `${notice.message} Their JSON type differs from that of the others.`
+  // Numbers warn when they are sorted. Among booleans, a test for equality can already miss rows.
+  const hasBooleans = kinds.some(([least]) => least === 'true' || least === 'false')
+  return [{ ...notice, message, ...(hasBooleans && { isDoubt: true }) }]
 }
 
 /** Whether a DOUBLE or a mixture may have rounded an integer. */

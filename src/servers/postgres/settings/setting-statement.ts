@@ -197,7 +197,7 @@ function readCall(reader: Reader): SettingCall | null {
   do {
     const token = reader.take()
     if (token?.kind !== 'text' && token?.kind !== 'word') return null
-    values.push(token.kind === 'word' && token.text === 'null' ? null : token.text)
+    values.push(token.kind === 'word' && token.text.toLowerCase() === 'null' ? null : token.text)
   } while (reader.takeMark(','))
   const [name, second] = [values[0] ?? '', values[1]]
   if (!reader.takeMark(')') || values.length > 3 || (isSet && values.length < 3)) return null

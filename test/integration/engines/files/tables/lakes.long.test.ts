@@ -90,7 +90,7 @@ it('doubts decimals of more than 38 digits, at any depth', async () => {
   ])
 })
 
-it('doubts JSON numbers and booleans that a few strings make text', async () => {
+it('reports JSON numbers, and doubts booleans, that a few strings make text', async () => {
   const lines = [
     '{"a":1,"b":[true],"c":"x"}',
     '{"a":2,"b":[false],"c":"y"}',
@@ -99,7 +99,7 @@ it('doubts JSON numbers and booleans that a few strings make text', async () => 
   await folder.put('strays.jsonl', `${lines.join('\n')}\n`)
   await rows(engine, 'FROM strays')
   expect(await notices('strays')).toMatchObject([
-    { column: 'a', isDoubt: true, message: expect.stringContaining('"3"') as string },
+    { column: 'a', message: expect.stringContaining('"3"') as string },
     { column: 'b', isDoubt: true, message: expect.stringContaining('"no"') as string },
   ])
 })
