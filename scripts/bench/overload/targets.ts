@@ -17,7 +17,8 @@ export const PEERS: Readonly<Record<Workload, Setup>> = {
 const PUBLISHED: Readonly<Record<Workload, Partial<Record<Setup, number>>>> = {
   pages: {
     server: 90,
-    'direct-alone': 242,
+    // 0.5.0 published 242, but reaches 2.4 times one server when it is measured again.
+    'direct-alone': 216,
     direct: 210,
     mesh: 92,
     'mesh-primary': 46,
