@@ -9,10 +9,10 @@ const RECORD_START = '{"postgres":'
 export const TABLE_RECORD_QUERY = `SELECT comment FROM duckdb_tables()
   WHERE database_name = current_database() AND lower(schema_name) = lower($1) AND lower(table_name) = lower($2)`
 
-/** Also finds the table's CREATE statement. Engines before 0.5 would read all data files for it. */
+/** Finds a table's comment and CREATE statement. Engines before 0.5 read all data files for it. */
 export const TABLE_DEFINITION_QUERY = TABLE_RECORD_QUERY.replace('comment', 'comment, sql')
 
-/** Finds a view's CREATE statement in the same way. */
+/** Finds a view's CREATE statement by its schema and name. */
 export const VIEW_DEFINITION_QUERY = TABLE_RECORD_QUERY.replace('comment', 'sql').replaceAll(
   'table',
   'view',

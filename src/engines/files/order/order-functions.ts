@@ -1,4 +1,4 @@
-/** What DuckDB's functions do with the order of text. Any other function passes its text on. */
+/** DuckDB's functions, by their effect on the order of text. Any other passes its text on. */
 
 const oneOf = (...patterns: readonly string[]): RegExp => new RegExp(`^(?:${patterns.join('|')})$`)
 

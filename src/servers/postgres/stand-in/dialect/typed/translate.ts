@@ -113,7 +113,7 @@ export function translateStatement(
     return translateTyped(statement, environment, client)
   } catch (error) {
     if (!(error instanceof SessionError)) throw error
-    // Some operations are offered for a float, but not for a quotient. Other errors come again.
+    // Some operations are offered for a float, but not for a quotient. So try again with floats.
     const relation: Environment['relation'] = (name) => withFloats(environment.relation(name))
     const translation = translateTyped(statement, { ...environment, relation }, client)
     return { ...translation, warnings: [...translation.warnings, QUOTIENT_AS_FLOAT] }
