@@ -24,7 +24,7 @@ interface Run extends Tally {
 }
 
 /** The run with the median rate. Checks, stale reads and errors are the sums of all rounds. */
-export interface Peak extends Run, Pick<Load, 'workload' | 'setup' | 'title'> {
+export interface Peak extends Run, Pick<Load, 'workload' | 'setup' | 'title' | 'isRelease'> {
   readonly rates: readonly number[]
 }
 
@@ -38,16 +38,24 @@ export async function measurePeaks(loads: readonly Load[], options: LoopOptions)
       const run = await measure(load, options)
       runs.push(run)
       process.stderr.write(
-        `round ${round}, ${load.workload}, ${load.setup}: ${run.perSecond.toFixed(1)}/s, CPU of the hosts ${run.cpuPercents.join(', ')} %, ${run.stale} of ${run.checks} stale\n`,
+        `round ${round}, ${load.workload}, ${load.title}: ${run.perSecond.toFixed(1)}/s, CPU of the hosts ${run.cpuPercents.join(', ')} %, ${run.stale} of ${run.checks} stale\n`,
       )
       if (run.firstError !== null) process.stderr.write(`  first error: ${run.firstError}\n`)
     }
-  return [...measured].map(([{ workload, setup, title }, runs]) => {
+  return [...measured].map(([{ workload, setup, title, isRelease }, runs]) => {
     const median = runs.toSorted((a, b) => a.perSecond - b.perSecond)[(runs.length - 1) >> 1] as Run
     const sum = (count: 'checks' | 'stale' | 'errors'): number =>
       runs.reduce((total, run) => total + run[count], 0)
     const counts = { checks: sum('checks'), stale: sum('stale'), errors: sum('errors') }
-    return { workload, setup, title, ...median, ...counts, rates: runs.map((run) => run.perSecond) }
+    return {
+      workload,
+      setup,
+      title,
+      isRelease,
+      ...median,
+      ...counts,
+      rates: runs.map((run) => run.perSecond),
+    }
   })
 }
 

@@ -2,6 +2,9 @@
 import { pgbouncerBin } from '../../../test/support/processes/pgbouncer.ts'
 import { postgresBin } from '../../../test/support/processes/postgres.ts'
 import { positive, readFlags, refuse } from '../../flags.ts'
+import { CHECKOUT } from '../../lab/lab-node.ts'
+import { FLAGS } from '../beside-release.ts'
+import { withOtherBuild } from '../other-build.ts'
 import { report } from '../verdict.ts'
 import { undoAll } from './cleanup.ts'
 import { drawPeaks, FULL_LOOP, measurePeaks, type Peak } from './closed-loop.ts'
@@ -20,6 +23,7 @@ import {
 } from './workloads.ts'
 
 const USUAL_SETUPS = 'pgpool,direct-alone,mesh,mesh-primary'
+const WITHOUT_NODES: readonly Setup[] = ['server', 'pgbouncer', 'pgpool']
 const usage = `npm run bench -- overload [flags]
 
 Measures the highest rate in a closed loop, for half a minute a setup. One server always runs too.
@@ -31,7 +35,8 @@ Needs root, control groups, PostgreSQL, PgBouncer and Pgpool-II.
   --only NAMES       some of the setups
   --rounds N         how often each setup runs (${FULL_LOOP.rounds})
   --short            one round of 1 s, to see that the bench runs; too short for figures
-  --check            exit with 1 on a loss to the release's ratio, an error or a stale read
+  --check            run the release too; exit with 1 on a loss to it, an error or a stale read
+  --against BUILD    for --check: a built checkout, or a release (default ${FLAGS.against.default})
 
 ${Object.entries(WORKLOADS)
   .map(([name, { setups }]) => `  ${name.padEnd(9)}${setups.join()}`)
@@ -39,6 +44,7 @@ ${Object.entries(WORKLOADS)
 const { values: flags } = readFlags(usage, {
   options: {
     check: { type: 'boolean', default: false },
+    against: FLAGS.against,
     short: { type: 'boolean', default: false },
     full: { type: 'boolean', default: false },
     workloads: { type: 'string' },
@@ -81,21 +87,36 @@ async function findLack(): Promise<string | null> {
 }
 
 /** Measures setups that run side by side, and removes them. */
-async function compare(starting: Promise<Load[]>): Promise<Peak[]> {
+async function compare<Name extends Setup>(
+  names: readonly Name[],
+  start: (names: readonly Name[], checkout: string) => Promise<Load[]>,
+  release: string | null,
+): Promise<Peak[]> {
   try {
-    return await measurePeaks(await starting, loop)
+    const loads = await start(names, CHECKOUT)
+    const withNodes = names.filter((name) => !WITHOUT_NODES.includes(name))
+    // Each setup of the release runs next to its twin, so that both find the machine alike.
+    for (const load of release === null ? [] : await start(withNodes, release)) {
+      const at = loads.findIndex(
+        ({ workload, setup }) => workload === load.workload && setup === load.setup,
+      )
+      loads.splice(at + 1, 0, { ...load, title: `${load.title} (release)`, isRelease: true })
+    }
+    return await measurePeaks(loads, loop)
   } finally {
     await undoAll()
   }
 }
 
-async function runLoops(): Promise<Peak[]> {
+async function runLoops(release: string | null): Promise<Peak[]> {
   const peaks: Peak[] = []
   const pages = workloads.filter(isPages)
+  const pageSetups = WORKLOADS.pages.setups.filter(isChosen)
   if (pages.length > 0)
-    peaks.push(...(await compare(startPageLoads(pages, WORKLOADS.pages.setups.filter(isChosen)))))
+    peaks.push(...(await compare(pageSetups, startPageLoads.bind(null, pages), release)))
   for (const name of workloads)
-    if (!isPages(name)) peaks.push(...(await compare(startScanLoads(name, systemsOf(name)))))
+    if (!isPages(name))
+      peaks.push(...(await compare(systemsOf(name), startScanLoads.bind(null, name), release)))
   for (const name of workloads) {
     process.stdout.write(`${WORKLOADS[name].title}, without a bound on latency:\n`)
     process.stdout.write(drawPeaks(peaks.filter(({ workload }) => workload === name)))
@@ -108,4 +129,5 @@ for (const signal of ['SIGINT', 'SIGTERM'])
 
 const lack = await findLack()
 if (lack !== null) refuse(lack)
-for (const verdict of judgePeaks(await runLoops())) report(verdict, flags)
+const peaks = await (flags.check ? withOtherBuild(flags.against, runLoops) : runLoops(null))
+for (const verdict of judgePeaks(peaks)) report(verdict, flags)

@@ -24,7 +24,7 @@ interface PageSetup {
   /** `bare` has no nodes. The others have one beside each server and one at the application. */
   readonly cluster: 'bare' | 'direct' | 'tunnels'
   /** Returns the application's port, and starts what only this setup needs. */
-  readonly open: (cluster: Cluster) => Promise<number> | number
+  readonly open: (cluster: Cluster, checkout: string) => Promise<number> | number
   readonly route?: string
 }
 
@@ -47,7 +47,8 @@ export const PAGE_SETUPS = {
   'direct-alone': {
     title: "the application's node, no other node",
     cluster: 'bare',
-    open: async ({ servers }) => (await startMesh([], [allServers(servers)]))[0] as number,
+    open: async ({ servers }, checkout) =>
+      (await startMesh([], [allServers(servers)], checkout))[0] as number,
   },
   mesh: {
     title: "the application's node, tunnels",
@@ -76,16 +77,19 @@ interface RunningSetup {
   readonly urls: PageUrls
 }
 
-export async function startPageSetups(names: readonly PageSetupName[]): Promise<RunningSetup[]> {
+export async function startPageSetups(
+  names: readonly PageSetupName[],
+  checkout: string,
+): Promise<RunningSetup[]> {
   const clusters: Partial<Record<PageSetup['cluster'], Cluster>> = {}
   const running: RunningSetup[] = []
   for (const setup of names) {
     const { title, cluster: kind, open, route }: PageSetup = PAGE_SETUPS[setup]
-    const cluster = (clusters[kind] ??= await startCluster(kind))
+    const cluster = (clusters[kind] ??= await startCluster(kind, checkout))
     const options =
       route === undefined ? '' : `?options=${encodeURIComponent(`-c reedbase.route=${route}`)}`
     const urls = {
-      url: `postgres://mesh@127.0.0.1:${await open(cluster)}/${DATABASE}${options}`,
+      url: `postgres://mesh@127.0.0.1:${await open(cluster, checkout)}/${DATABASE}${options}`,
       primaryUrl: cluster.servers[0].url(DATABASE),
     }
     running.push({ setup, title, hosts: cluster.hosts, urls })
@@ -93,17 +97,21 @@ export async function startPageSetups(names: readonly PageSetupName[]): Promise<
   return running
 }
 
-async function startCluster(kind: PageSetup['cluster']): Promise<Cluster> {
+async function startCluster(kind: PageSetup['cluster'], checkout: string): Promise<Cluster> {
   const hosts = createHosts(3, PAGE_CORES)
   const servers = await startServers(hosts, defer, createPageTables)
   const nodes = [...servers.map(besideServer), kind === 'direct' ? allServers(servers) : []]
-  return { hosts, servers, ports: kind === 'bare' ? [] : await startMesh(hosts, nodes) }
+  return { hosts, servers, ports: kind === 'bare' ? [] : await startMesh(hosts, nodes, checkout) }
 }
 
-async function startMesh(hosts: readonly Host[], nodes: readonly string[][]): Promise<number[]> {
+async function startMesh(
+  hosts: readonly Host[],
+  nodes: readonly string[][],
+  checkout: string,
+): Promise<number[]> {
   const mesh = await TestMesh.create()
   defer(() => mesh.stop())
-  return await startNodes(mesh, hosts, nodes)
+  return await startNodes(mesh, hosts, nodes, checkout)
 }
 
 /** Returns the arguments of a node that connects to each server itself. */

@@ -28,7 +28,7 @@ export interface System {
   readonly hosts: 1 | 3
   readonly written?: WrittenTable
   /** Returns the application's port. `hosts` are as many as the system uses. */
-  readonly start: (hosts: readonly Host[], defer: Defer) => Promise<number>
+  readonly start: (hosts: readonly Host[], defer: Defer, checkout: string) => Promise<number>
 }
 
 export const SYSTEMS = {
@@ -53,12 +53,12 @@ export const SYSTEMS = {
   mesh: {
     title: "mesh, node at the application's host",
     hosts: 3,
-    start: (hosts, defer) => startPostgresMesh(hosts, defer, 'application'),
+    start: (hosts, defer, checkout) => startPostgresMesh(hosts, defer, checkout, 'application'),
   },
   'mesh-primary': {
     title: "mesh, the primary's node",
     hosts: 3,
-    start: (hosts, defer) => startPostgresMesh(hosts, defer, 'primary'),
+    start: (hosts, defer, checkout) => startPostgresMesh(hosts, defer, checkout, 'primary'),
   },
   'duckdb-one': { title: 'DuckDB, one node', hosts: 1, start: startDuckdb },
   duckdb: { title: 'DuckDB, with two followers', hosts: 3, start: startDuckdb },
@@ -109,17 +109,27 @@ export function besideServer({ folder, port }: TestServer): string[] {
 async function startPostgresMesh(
   hosts: readonly Host[],
   defer: Defer,
+  checkout: string,
   entry: 'application' | 'primary',
 ): Promise<number> {
   const copies = (await startServers(hosts, defer)).map(besideServer)
   const mesh = await TestMesh.create()
   defer(() => mesh.stop())
-  const ports = await startNodes(mesh, hosts, entry === 'primary' ? copies : [...copies, []])
+  const ports = await startNodes(
+    mesh,
+    hosts,
+    entry === 'primary' ? copies : [...copies, []],
+    checkout,
+  )
   return ports.at(entry === 'primary' ? 0 : -1) as number
 }
 
 /** The application connects to the primary's node, with or without followers. */
-async function startDuckdb(hosts: readonly Host[], defer: Defer): Promise<number> {
+async function startDuckdb(
+  hosts: readonly Host[],
+  defer: Defer,
+  checkout: string,
+): Promise<number> {
   const mesh = await TestMesh.create()
   defer(() => mesh.stop())
   const path = join(mesh.folder, `${DATABASE}.duckdb`)
@@ -133,7 +143,7 @@ async function startDuckdb(hosts: readonly Host[], defer: Defer): Promise<number
       ? ['--db', `${DATABASE}=${path},role=primary,${THREADS}`]
       : ['--follow', `${DATABASE},${THREADS}`],
   )
-  return (await startNodes(mesh, hosts, copies))[0] as number
+  return (await startNodes(mesh, hosts, copies, checkout))[0] as number
 }
 
 /**
@@ -144,13 +154,14 @@ export async function startNodes(
   mesh: TestMesh,
   hosts: readonly Host[],
   copies: ReadonlyArray<readonly string[]>,
+  checkout: string,
 ): Promise<number[]> {
   const ports: number[] = []
   const seeds: string[] = []
   for (const [at, databaseArgs] of copies.entries()) {
     const port = await freePort()
     const args = ['--postgres-listen', `127.0.0.1:${port}`, '--http-listen', 'auto']
-    const node = await mesh.start(`node${at + 1}`, { databaseArgs, args, seeds })
+    const node = await mesh.start(`node${at + 1}`, { databaseArgs, args, seeds, checkout })
     const { tcpMultiaddrs, pid } = await node.ready()
     // Within the limit, its start alone would count as an overload for ten seconds.
     hosts[at]?.add(pid)

@@ -1,4 +1,4 @@
-/** Judges each setup of nodes by its rate as a multiple of one server's in the same rounds. */
+/** Judges each setup of nodes by its rate as a multiple of the last release's in the same rounds. */
 import { medianOf } from '../../sim/statistics.ts'
 import { judge, type Verdict } from '../verdict.ts'
 import type { Peak } from './closed-loop.ts'
@@ -13,50 +13,35 @@ export const PEERS: Readonly<Record<Workload, Setup>> = {
   written: 'written-one',
 }
 
-/** The rates that 0.5.0 published. Only their ratios are used. */
-const PUBLISHED: Readonly<Record<Workload, Partial<Record<Setup, number>>>> = {
-  pages: {
-    server: 90,
-    // 0.5.0 published 242, but reaches 2.4 times one server when it is measured again.
-    'direct-alone': 216,
-    direct: 210,
-    mesh: 92,
-    'mesh-primary': 46,
-    'local-only': 54,
-  },
-  begin: {
-    server: 98,
-    'direct-alone': 188,
-    direct: 176,
-    mesh: 89,
-    'mesh-primary': 49,
-    'local-only': 48,
-  },
-  scans: { pgbouncer: 52, mesh: 137, 'mesh-primary': 104 },
-  duckdb: { 'duckdb-one': 53, duckdb: 100 },
-  written: { 'written-one': 50, written: 83 },
-}
-
 /** The target for pages through tunnels. */
 const TUNNELS_TARGET = 1.2
 
-type Judged = Pick<Peak, 'workload' | 'setup' | 'rates' | 'stale' | 'checks' | 'errors'>
+type Judged = Pick<
+  Peak,
+  'workload' | 'setup' | 'isRelease' | 'rates' | 'stale' | 'checks' | 'errors'
+>
 
 export function judgePeaks(peaks: readonly Judged[]): Verdict[] {
-  return peaks.flatMap(({ workload, setup, rates, stale, checks, errors }) => {
+  return peaks.flatMap((peak) => {
+    const { workload, setup, rates, stale, checks, errors } = peak
     // Pgpool-II does not promise fresh reads, but its errors would spoil the comparison.
     const isSound = errors === 0 && checks > 0 && (stale === 0 || setup === 'pgpool')
     const text = `${workload}, ${setup}: ${errors} errors, and ${stale} stale reads of ${checks}`
     if (!isSound) return [{ text, isLoss: true }]
-    const peer = PEERS[workload]
-    const { [setup]: published, [peer]: publishedPeer = NaN } = PUBLISHED[workload]
-    if (setup === peer || published === undefined) return []
-    const theirs = peaks.find((peak) => peak.workload === workload && peak.setup === peer)
-    const ratio = medianOf(rates.map((rate, round) => rate / (theirs?.rates[round] ?? NaN)))
-    return judge(`${workload}, ${setup} to ${peer}`, ratio, {
-      better: 'higher',
-      baseline: published / publishedPeer,
-      target: setup === 'mesh' && peer === 'server' ? TUNNELS_TARGET : undefined,
+    if (peak.isRelease === true) return []
+    const others = peaks.filter((other) => other.workload === workload)
+    const ratioTo = (other: Judged): number =>
+      medianOf(rates.map((rate, round) => rate / (other.rates[round] ?? NaN)))
+    return others.flatMap((other) => {
+      const name = `${workload}, ${setup} to`
+      if (other.setup === setup && other.isRelease === true)
+        return judge(`${name} the release`, ratioTo(other), { better: 'higher', baseline: 1 })
+      if (setup === 'mesh' && other.setup === 'server')
+        return judge(`${name} one server`, ratioTo(other), {
+          better: 'higher',
+          target: TUNNELS_TARGET,
+        })
+      return []
     })
   })
 }

@@ -25,6 +25,8 @@ export interface Load {
   readonly workload: Workload
   readonly setup: Setup
   readonly title: string
+  /** Whether its nodes run the last release. */
+  readonly isRelease?: boolean | undefined
   readonly hosts: readonly Host[]
   /** Runs a closed loop. */
   readonly run: (seconds: number) => Promise<Answer[]>
@@ -37,8 +39,9 @@ export function isPages(workload: Workload): workload is PageWorkload {
 export async function startPageLoads(
   workloads: readonly PageWorkload[],
   setups: readonly PageSetupName[],
+  checkout: string,
 ): Promise<Load[]> {
-  const running = await startPageSetups(setups)
+  const running = await startPageSetups(setups, checkout)
   return workloads.flatMap((workload) =>
     running.map(({ urls, ...setup }) => ({
       ...setup,
@@ -51,12 +54,13 @@ export async function startPageLoads(
 export async function startScanLoads(
   workload: Workload,
   setups: readonly SystemName[],
+  checkout: string,
 ): Promise<Load[]> {
   const loads: Load[] = []
   for (const setup of setups) {
     const { title, hosts: count, start, written }: System = SYSTEMS[setup]
     const hosts = createHosts(count)
-    const application = new Application(await start(hosts, defer), written)
+    const application = new Application(await start(hosts, defer, checkout), written)
     defer(() => application.close())
     loads.push({ workload, setup, title, hosts, run: (seconds) => application.loop(seconds) })
   }
