@@ -2,7 +2,8 @@
  * Returns memory to the system when this process has fallen idle. V8 collects only while a program
  * allocates, so the garbage of the last queries would stay for hours.
  *
- * A collection pauses the whole process, so a library must not start one.
+ * A collection pauses the whole process, so a library must not start one. In an idle process it also
+ * discards optimized code, and the next burst pays half a second of CPU to compile that again.
  */
 import type { Timer } from '../time/clock.ts'
 import { collection } from './buffer-collection.ts'
@@ -11,11 +12,13 @@ import { residentBytes } from './resident-memory.ts'
 const CHECK_MS = 5_000
 /** Shares of one core. Gossip and health checks stay below the first. */
 const CPU_SHARE = { idle: 0.03, busy: 0.1 } as const
-const IDLE_MS_MIN = 20_000
 /** A trickle of queries looks idle too. Without a burst, collections are this far apart. */
 const TRICKLE_MS = 600_000
-/** Less growth since the last collection is not worth a pause. */
-const GROWTH_BYTES_MIN = 16 << 20
+/** A collection pays soon after much growth. After little, it waits out the lulls of a busy day. */
+const WORTHWHILE = [
+  { growthBytes: 64 << 20, afterIdleMs: 20_000 },
+  { growthBytes: 16 << 20, afterIdleMs: 180_000 },
+] as const
 
 export function collectWhenIdle(collect: (type: 'major') => void = collection()): Timer {
   let cpuMs = usedCpuMs()
@@ -32,7 +35,10 @@ export function collectWhenIdle(collect: (type: 'major') => void = collection())
     waitMs = isBurst ? 0 : waitMs - CHECK_MS
     const bytes = residentBytes()
     lowestBytes = Math.min(lowestBytes, bytes)
-    if (idleMs < IDLE_MS_MIN || waitMs > 0 || bytes - lowestBytes < GROWTH_BYTES_MIN) return
+    const isWorthwhile = WORTHWHILE.some(
+      ({ growthBytes, afterIdleMs }) => bytes - lowestBytes >= growthBytes && idleMs >= afterIdleMs,
+    )
+    if (waitMs > 0 || !isWorthwhile) return
     lowestBytes = bytes
     waitMs = TRICKLE_MS
     collect('major')

@@ -15,7 +15,8 @@ it.each<[string, Phase[], number[]]>([
   ['never under steady work', [burst, [3_600, 5, 1]], []],
   ['never in short breaks', [burst, [15, 0, 0], burst, [15, 0, 0]], []],
   ['never without growth', [[10, 80, 0], rest], []],
-  ['rarely under a trickle', [[1_000, 1, 1]], [20, 620]],
+  ['rarely under a trickle', [[1_000, 1, 1]], [65, 665]],
+  ['late after little growth', [[10, 80, 3], rest, [10, 80, 0], [600, 1, 0]], [260]],
 ])('collects %s', (_, phases, expectedSeconds) => {
   vi.useFakeTimers({ now: 0 })
   let user = 0
