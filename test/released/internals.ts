@@ -308,4 +308,5 @@ export const PROTOCOLS: readonly string[] = [
   ROUNDS_PROTOCOL,
   locks.LOCKS_PROTOCOL,
   clients.CLIENTS_PROTOCOL,
+  tunnel.MOVABLE_TUNNELS_PROTOCOL,
 ]

@@ -20,7 +20,7 @@ export interface StreamMeter {
 
 export interface ByteStream {
   /** Present on streams between nodes whose protocol allows direct streams. */
-  readonly meter?: StreamMeter
+  readonly meter?: StreamMeter | undefined
   readonly remote: StreamRemote
   /**
    * True when the stream has its connection to itself, so that a large send delays no other stream.

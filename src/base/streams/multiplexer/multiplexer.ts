@@ -16,8 +16,11 @@ import { type Carrier, Substream } from './substream.ts'
 const WRITE_BYTES = 64 << 10
 const ID_MAX = 2 ** 32 - 1
 
+/** A multiplexer never pauses its carrier. */
+export type CarrierStream = Omit<ByteStream, 'isAlone' | 'pause' | 'resume'>
+
 export class Multiplexer implements Carrier, FrameHandler {
-  readonly stream: ByteStream
+  readonly stream: CarrierStream
   readonly #accept: ((substream: ByteStream) => void) | null
   readonly #substreams = new Map<number, Substream>()
   readonly #gathered = new ByteWriter(1 << 10, WRITE_BYTES)
@@ -33,7 +36,7 @@ export class Multiplexer implements Carrier, FrameHandler {
   /**
    * `accept` takes the substreams that the far side opens. It is null where this side opens them.
    */
-  constructor(stream: ByteStream, accept: ((substream: ByteStream) => void) | null = null) {
+  constructor(stream: CarrierStream, accept: ((substream: ByteStream) => void) | null = null) {
     this.stream = stream
     this.#accept = accept
     const reader = new FrameReader(this)

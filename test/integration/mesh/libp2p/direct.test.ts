@@ -15,6 +15,8 @@ import {
   REKEY_DEADLINE_MS,
   REKEY_WAIT_MS,
 } from '../../../../src/mesh/transport/libp2p/connections/rekeying.ts'
+import { MovableStream } from '../../../../src/base/streams/multiplexer/movable-stream.ts'
+import type { CarrierStream } from '../../../../src/base/streams/multiplexer/multiplexer.ts'
 import type { ByteStream } from '../../../../src/base/streams/streams.ts'
 import { certificate, certificateKey } from './certificate.ts'
 import { addressOf, createRig, createTurnableClock, until } from './rig.ts'
@@ -86,7 +88,7 @@ async function answers(stream: ByteStream): Promise<boolean> {
 }
 
 /** How it ends: null cleanly. */
-function end(stream: ByteStream): Promise<Error | null> {
+function end(stream: CarrierStream): Promise<Error | null> {
   return new Promise((resolve) => {
     stream.onClose(resolve)
   })
@@ -407,5 +409,45 @@ describe('an open direct stream', () => {
     }
     for (const stream of streams) expect(await answers(stream)).toBe(true)
     expect(served.flat()).toHaveLength(2)
+  })
+})
+
+describe('a stream that moves from libp2p', () => {
+  const protocol = '/test/movable/1.0'
+  const sent = randomBytes(12 << 20)
+
+  async function exchange(stream: CarrierStream, midway = (_at: number) => {}) {
+    const chunks: Uint8Array[] = []
+    let bytes = 0
+    stream.onBytes((chunk) => {
+      chunks.push(chunk)
+      bytes += chunk.length
+    })
+    stream.onEnd(() => void stream.close())
+    const ended = end(stream)
+    for (let at = 0; at < sent.length; at += 1 << 16) {
+      midway(at)
+      if (!stream.send(sent.subarray(at, at + (1 << 16)))) await stream.drained()
+    }
+    await until(() => bytes >= sent.length, 20_000)
+    return { isWhole: Buffer.concat(chunks).equals(sent), ended }
+  }
+
+  it.each([0, 1 << 20, 4 << 20])('keeps the order of both sides, from byte %i on', async (from) => {
+    const { one, two } = await pair()
+    const far: Array<ReturnType<typeof exchange>> = []
+    const accept = MovableStream.accepting((stream) => far.push(exchange(stream)))
+    await two.handle(protocol, accept, { inboundStreamsMax: 1, isDirect: true })
+    const stream = MovableStream.open(await one.openShared(two.peerId, protocol))
+    await until(() => far.length === 1)
+    const direct = await one.openAlone(two.peerId, protocol)
+    const near = exchange(stream, (at) => {
+      if (at === from) stream.moveTo(direct)
+    })
+    const sides = await Promise.all([near, ...far])
+    expect(sides.map(({ isWhole }) => isWhole)).toEqual([true, true])
+    expect(stream.meter).toBe(direct.meter)
+    await stream.close()
+    expect(await Promise.all(sides.map(({ ended }) => ended))).toEqual([null, null])
   })
 })

@@ -8,7 +8,11 @@ import type { MembershipPlane } from '../../../../mesh/membership/open-membershi
 import type { QueriesOptions } from '../../../../queries/options.ts'
 import type { Placement } from '../../../../queries/placement/placement.ts'
 import type { RoutingPlane } from '../../../../queries/routing/open-routing.ts'
-import { MULTIPLEXED_TUNNELS_PROTOCOL, TUNNEL_PROTOCOL } from './tunnel-frames.ts'
+import {
+  MOVABLE_TUNNELS_PROTOCOL,
+  MULTIPLEXED_TUNNELS_PROTOCOL,
+  TUNNEL_PROTOCOL,
+} from './tunnel-frames.ts'
 import { SERVED_PER_PEER_MAX, ServedTunnels } from './served-tunnels.ts'
 import { ServerTargets } from './server-targets.ts'
 import { Tunnels } from './tunnels.ts'
@@ -32,11 +36,12 @@ export async function openServerLinks(deps: ServerLinksDeps): Promise<ServerLink
   const { engines, membership, databases, routing, placement, clock, log } = deps
   return await openPlane(log, async (closers) => {
     const { mesh, nameOf, self, permissions, partitions } = membership
+    const open = mesh.openShared.bind(mesh)
     const streams =
       deps.options.queryTransport === 'auto'
-        ? mesh
-        : { open: mesh.open.bind(mesh), openDirect: mesh.openShared.bind(mesh) }
-    const tunnels = new Tunnels({ streams, nameOf, clock })
+        ? { open, openDirect: mesh.openDirect.bind(mesh), openAlone: mesh.openAlone.bind(mesh) }
+        : { open, openDirect: open }
+    const tunnels = new Tunnels({ streams, nameOf, clock, log })
     closers.add('sessions at other nodes', () => tunnels.stop())
     membership.listeners.add({ handleUnreachable: (peerId) => tunnels.handlePeerDown(peerId) })
     const served = new ServedTunnels({
@@ -51,6 +56,7 @@ export async function openServerLinks(deps: ServerLinksDeps): Promise<ServerLink
     const limits = { inboundStreamsMax: SERVED_PER_PEER_MAX, isDirect: true }
     await mesh.handle(TUNNEL_PROTOCOL, (stream) => served.accept(stream), limits)
     await mesh.handle(MULTIPLEXED_TUNNELS_PROTOCOL, (stream) => served.acceptMany(stream), limits)
+    await mesh.handle(MOVABLE_TUNNELS_PROTOCOL, served.acceptMovable, limits)
     const classifier = new StatementClassifier(() => Promise.resolve(null))
     closers.add('the parser of sessions', () => classifier.close())
     const targets = new ServerTargets({

@@ -1,6 +1,10 @@
 /** Lets sessions at peers borrow connections to the local PostgreSQL servers, if permitted. */
 import { MeshError, notStarted, toMeshError } from '../../../../base/errors.ts'
-import { Multiplexer } from '../../../../base/streams/multiplexer/multiplexer.ts'
+import { MovableStream } from '../../../../base/streams/multiplexer/movable-stream.ts'
+import {
+  type CarrierStream,
+  Multiplexer,
+} from '../../../../base/streams/multiplexer/multiplexer.ts'
 import type { ByteStream } from '../../../../base/streams/streams.ts'
 import type { Clock } from '../../../../base/time/clock.ts'
 import type { QueryEngine } from '../../../../engines/engine.ts'
@@ -40,8 +44,10 @@ export class ServedTunnels {
     return borrowed
   }
 
+  readonly acceptMovable = MovableStream.accepting((carrier) => this.acceptMany(carrier))
+
   /** Takes a stream that carries many tunnels. */
-  acceptMany(carrier: ByteStream): void {
+  acceptMany(carrier: CarrierStream): void {
     new Multiplexer(carrier, (stream) => {
       const others = [...this.#open.values()].filter((other) => isSamePeer(other, stream))
       if (others.length < SERVED_PER_PEER_MAX) this.accept(stream)

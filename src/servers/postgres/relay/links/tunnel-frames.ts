@@ -17,6 +17,8 @@ import { decodeFrame } from '../../../../query-protocol/wire/messages.ts'
 export const TUNNEL_PROTOCOL = '/reedbase/postgres/1.0'
 /** Carries many streams of `TUNNEL_PROTOCOL` on one (base/streams/multiplexer). */
 export const MULTIPLEXED_TUNNELS_PROTOCOL = '/reedbase/postgres/2.0'
+/** Like 2.0, on a libp2p stream that moves to a direct connection once that is open. */
+export const MOVABLE_TUNNELS_PROTOCOL = '/reedbase/postgres/3.0'
 
 export const TunnelKind = {
   /** Both sides send PostgreSQL's messages in these frames. */

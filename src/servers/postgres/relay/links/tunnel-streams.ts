@@ -1,8 +1,11 @@
 /**
- * Opens the streams for the tunnels to one peer. They share one connection, unless the peer's
- * version needs one for each.
+ * Opens the streams for the tunnels to one peer. They share one libp2p stream, which moves to a
+ * direct connection in the background. With older peers, sessions wait for the direct connection.
  */
+import { background } from '../../../../base/background.ts'
 import { notStarted } from '../../../../base/errors.ts'
+import type { PlaneDeps } from '../../../../base/plane.ts'
+import { MovableStream } from '../../../../base/streams/multiplexer/movable-stream.ts'
 import { Multiplexer } from '../../../../base/streams/multiplexer/multiplexer.ts'
 import {
   type ByteStream,
@@ -10,14 +13,19 @@ import {
   type PeerStreams,
 } from '../../../../base/streams/streams.ts'
 import { openWithin } from '../../../../base/streams/stream-lifetime.ts'
-import type { Clock } from '../../../../base/time/clock.ts'
 import { DIRECT_RETRY_MS } from '../../../../mesh/transport/direct/direct-streams.ts'
-import { MULTIPLEXED_TUNNELS_PROTOCOL, TUNNEL_PROTOCOL } from './tunnel-frames.ts'
+import {
+  MOVABLE_TUNNELS_PROTOCOL,
+  MULTIPLEXED_TUNNELS_PROTOCOL,
+  TUNNEL_PROTOCOL,
+} from './tunnel-frames.ts'
 
-export interface TunnelStreamsDeps {
-  readonly streams: Pick<PeerStreams, 'open' | 'openDirect'>
+export interface TunnelStreamsDeps extends Pick<PlaneDeps, 'clock' | 'log'> {
+  readonly streams: Pick<PeerStreams, 'open' | 'openDirect'> & {
+    /** Like `openDirect`, but fails rather than use libp2p. Without it, no stream moves. */
+    readonly openAlone?: PeerStreams['open']
+  }
   readonly nameOf: (peerId: string) => string
-  readonly clock: Clock
 }
 
 export interface TunnelStream {
@@ -29,7 +37,8 @@ export interface TunnelStream {
 export class TunnelStreams {
   readonly #deps: TunnelStreamsDeps
   readonly #peerId: string
-  #protocol: Promise<string> | null = null
+  /** The protocol of a peer that cannot move streams; null until a peer has turned out so. */
+  #olderProtocol: Promise<string> | null = null
   #multiplexer: Multiplexer | null = null
   /** When to try a direct stream again, while the multiplexer runs on a slower one of libp2p. */
   #retryAtMs = Infinity
@@ -43,30 +52,60 @@ export class TunnelStreams {
 
   /** @throws MeshError ERR_NOT_SERVING, ERR_PEER_UNREACHABLE, or the reason of the signal */
   async open(signal: AbortSignal): Promise<TunnelStream> {
+    if (this.#olderProtocol === null)
+      try {
+        return await this.#openSubstream(() => this.#connect(), signal)
+      } catch (error) {
+        if (!isUnknownProtocol(error)) throw error
+      }
     try {
-      if ((await (this.#protocol ??= this.#findProtocol())) === MULTIPLEXED_TUNNELS_PROTOCOL)
-        return { stream: await this.#openSubstream(signal), isScarce: false }
+      if ((await (this.#olderProtocol ??= this.#findProtocol())) === MULTIPLEXED_TUNNELS_PROTOCOL)
+        return await this.#openSubstream(() => this.#connectToOlder(), signal)
       const stream = await this.#deps.streams.openDirect(this.#peerId, TUNNEL_PROTOCOL, signal)
       return { stream, isScarce: !stream.isAlone }
     } catch (error) {
       // The peer may have restarted with another version.
-      this.#protocol = null
+      this.#olderProtocol = null
       throw error
     }
   }
 
-  async #openSubstream(signal: AbortSignal): Promise<ByteStream> {
+  async #openSubstream(
+    connect: () => Promise<Multiplexer>,
+    signal: AbortSignal,
+  ): Promise<TunnelStream> {
     signal.throwIfAborted()
     if (this.#multiplexer?.takesMore === true && this.#deps.clock.nowMs() < this.#retryAtMs)
-      return this.#multiplexer.open()
-    this.#connecting ??= this.#connect().finally(() => {
+      return { stream: this.#multiplexer.open(), isScarce: false }
+    const connecting = (this.#connecting ??= connect().finally(() => {
       this.#connecting = null
-    })
-    const connecting = this.#connecting
-    return await openWithin(async () => (await connecting).open(), signal)
+    }))
+    const stream = await openWithin(async () => (await connecting).open(), signal)
+    return { stream, isScarce: false }
   }
 
   async #connect(): Promise<Multiplexer> {
+    const { streams, clock, log } = this.#deps
+    const peerId = this.#peerId
+    if (this.#multiplexer?.takesMore !== true) {
+      const first = await streams.open(peerId, MOVABLE_TUNNELS_PROTOCOL)
+      this.#multiplexer = new Multiplexer(MovableStream.open(first))
+    }
+    this.#retryAtMs = clock.nowMs() + DIRECT_RETRY_MS
+    const { stream } = this.#multiplexer
+    if (stream instanceof MovableStream && stream.canMove)
+      background(this.#move(stream), (error) =>
+        log.debug({ peerId, error: error.message }, 'PostgreSQL sessions stay on libp2p'),
+      )
+    return this.#multiplexer
+  }
+
+  async #move(carrier: MovableStream): Promise<void> {
+    const direct = await this.#deps.streams.openAlone?.(this.#peerId, MOVABLE_TUNNELS_PROTOCOL)
+    if (direct !== undefined) carrier.moveTo(direct)
+  }
+
+  async #connectToOlder(): Promise<Multiplexer> {
     const stream = await this.#deps.streams.openDirect(this.#peerId, MULTIPLEXED_TUNNELS_PROTOCOL)
     this.#retryAtMs = stream.isAlone ? Infinity : this.#deps.clock.nowMs() + DIRECT_RETRY_MS
     if (stream.isAlone || this.#multiplexer?.takesMore !== true)

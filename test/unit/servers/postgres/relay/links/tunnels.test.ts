@@ -8,12 +8,14 @@ import {
 } from '../../../../../../src/servers/postgres/relay/links/tunnel-slots.ts'
 import { Tunnels } from '../../../../../../src/servers/postgres/relay/links/tunnels.ts'
 import {
+  MOVABLE_TUNNELS_PROTOCOL,
   readTake,
   takenFrame,
   TUNNEL_PROTOCOL,
 } from '../../../../../../src/servers/postgres/relay/links/tunnel-frames.ts'
 import { ServerMessages } from '../../../../../../src/servers/postgres/wire/server-messages.ts'
 import { settle, VirtualClock } from '../../../../../support/clock.ts'
+import { silentLog as log } from '../../../../../support/log.ts'
 import { HeldReceiver, type LentLink, lentServer } from '../../../../../support/lent-server.ts'
 import {
   type MemoryByteStream,
@@ -30,7 +32,10 @@ const UNKNOWN_PROTOCOL = new MeshError('ERR_PEER_UNREACHABLE', 'no stream', {
 })
 
 /** Sessions at one node and the server of another. An older peer takes a stream for each tunnel. */
-function open(pieceBytes = 1 << 20, way: 'multiplexed' | 'direct' | 'libp2p' = 'multiplexed') {
+function open(
+  pieceBytes = 1 << 20,
+  way: 'movable' | 'multiplexed' | 'direct' | 'libp2p' = 'movable',
+) {
   const clock = new VirtualClock()
   const engine = lentServer({ database: 'sales' })
   const forbidden = new Set<string>()
@@ -48,8 +53,29 @@ function open(pieceBytes = 1 << 20, way: 'multiplexed' | 'direct' | 'libp2p' = '
     selfName: 'db2',
     clock,
   })
+  const openMovable = (isAlone: boolean, peerId = 'a') => {
+    const { a, b } = memoryStreamPair({
+      windowBytes: 1_000,
+      pieceBytes,
+      remoteOfB: { kind: 'peer', peerId },
+    })
+    served.acceptMovable(Object.assign(b, { isAlone }))
+    streams.push(Object.assign(a, { isAlone }))
+    return a
+  }
+  /** Each completes a direct connection, which seems to come from the given peer. */
+  const dials: Array<(peerId?: string) => void> = []
+  const openAlone = () =>
+    new Promise<MemoryByteStream>((resolve) => {
+      dials.push((peerId) => resolve(openMovable(true, peerId)))
+    })
+  const carriers = () => streams.filter(({ isClosed }) => !isClosed).map(({ isAlone }) => isAlone)
   const openStream = (_peerId: string, protocol: string): Promise<MemoryByteStream> => {
-    if (protocol !== TUNNEL_PROTOCOL && way !== 'multiplexed')
+    if (way === 'movable') return Promise.resolve(openMovable(false))
+    if (
+      protocol === MOVABLE_TUNNELS_PROTOCOL ||
+      (protocol !== TUNNEL_PROTOCOL && way !== 'multiplexed')
+    )
       return Promise.reject(UNKNOWN_PROTOCOL)
     const { a, b } = memoryStreamPair({ windowBytes: 1_000, pieceBytes })
     if (protocol === TUNNEL_PROTOCOL) served.accept(b)
@@ -58,7 +84,8 @@ function open(pieceBytes = 1 << 20, way: 'multiplexed' | 'direct' | 'libp2p' = '
     return Promise.resolve(a)
   }
   const tunnels = new Tunnels({
-    streams: { open: openStream, openDirect: openStream },
+    streams: { open: openStream, openDirect: openStream, openAlone },
+    log,
     nameOf: (peerId) => peerId,
     clock,
   })
@@ -69,7 +96,7 @@ function open(pieceBytes = 1 << 20, way: 'multiplexed' | 'direct' | 'libp2p' = '
     const link = await tunnels.take('db2', { database: 'sales', access: 'read' }, receiver, signal)
     return { link, receiver, server: engine.links.at(-1) as LentLink }
   }
-  return { clock, engine, forbidden, served, streams, tunnels, take, path }
+  return { clock, engine, forbidden, served, streams, tunnels, take, path, dials, carriers }
 }
 
 describe('a session with its own role', () => {
@@ -108,7 +135,12 @@ describe('a session with its own role', () => {
       return Promise.resolve(a)
     }
     const streams = { open: openStream, openDirect: openStream }
-    const tunnels = new Tunnels({ streams, nameOf: (peerId) => peerId, clock: new VirtualClock() })
+    const tunnels = new Tunnels({
+      streams,
+      log,
+      nameOf: (peerId) => peerId,
+      clock: new VirtualClock(),
+    })
     await expect(tunnels.take('db2', body, new HeldReceiver(), signal)).rejects.toThrow(
       'does not have roles=server',
     )
@@ -190,7 +222,7 @@ describe('a session with the PostgreSQL server of a peer', () => {
     const next = await take()
     expect(next.receiver.received).toBe('')
     expect(next.link.state.prepared.size).toBe(0)
-    expect([engine.links.length, streams.length]).toEqual([2, 2])
+    expect([engine.links.length, streams.length]).toEqual([2, 1])
   })
 
   it('finds nothing of local sessions', async () => {
@@ -307,7 +339,7 @@ describe('a session with the PostgreSQL server of a peer', () => {
     await settle()
     expect(receiver.losses).toEqual(['failed'])
     const next = await take()
-    expect([next.server.sent, streams.length]).toEqual(['', 2])
+    expect([next.server.sent, streams.length]).toEqual(['', 1])
   })
 
   it('ends with the peer, and what it had under way there ends too', async () => {
@@ -465,6 +497,7 @@ describe('tunnels', () => {
   })
 
   it.each([
+    ['movable', 1],
     ['multiplexed', 1],
     ['direct', 20],
   ] as const)('of 20 sessions take connections: %s, %i', async (way, connections) => {
@@ -486,9 +519,52 @@ describe('tunnels', () => {
     expect(server.sent).toBe('select 1')
   })
 
-  it('leave a stream of libp2p for a direct one, but not for another of libp2p', async () => {
-    const { take, streams, clock, path } = open()
-    const carriers = () => streams.filter(({ isClosed }) => !isClosed).map(({ isAlone }) => isAlone)
+  it.each([1, 1 << 20])(
+    'begin on libp2p, and move amid a session (pieces of %i)',
+    async (bytes) => {
+      const { take, dials, carriers, streams } = open(bytes)
+      const { link, server, receiver } = await take()
+      expect(carriers()).toEqual([false])
+      dials.shift()?.()
+      for (const digit of '0123456789') {
+        link.write(Buffer.from(digit))
+        server.answer(Buffer.from(digit))
+        await new Promise(setImmediate)
+      }
+      await settle()
+      expect([server.sent, receiver.received]).toEqual(['0123456789', '0123456789'])
+      expect(carriers()).toEqual([true])
+      streams.at(-1)?.abort(new Error('cut'))
+      await settle()
+      expect(receiver.losses).toEqual(['failed'])
+    },
+  )
+
+  it("stay on libp2p rather than move to another peer's connection, and try again", async () => {
+    const { take, dials, carriers, clock } = open()
+    const { receiver } = await take()
+    dials.shift()?.('another')
+    await settle()
+    expect(carriers()).toEqual([false])
+    clock.advance(61_000)
+    await take()
+    dials.shift()?.()
+    await settle()
+    expect([carriers(), receiver.losses]).toEqual([[true], []])
+  })
+
+  it.each([0, 1, 2, 3])('leave no stream open if they end in turn %i of a move', async (turns) => {
+    const { take, dials, carriers, served } = open()
+    const { link } = await take()
+    dials.shift()?.()
+    for (let turn = 0; turn < turns; turn++) await new Promise(setImmediate)
+    link.release('broken')
+    await settle()
+    expect([carriers(), served.borrowed]).toEqual([[], 0])
+  })
+
+  it('to an older peer leave a stream of libp2p only for a direct one', async () => {
+    const { take, carriers, clock, path } = open(undefined, 'multiplexed')
     path.isDirect = false
     await take()
     clock.advance(61_000)
@@ -517,6 +593,7 @@ describe('tunnels', () => {
         open: () => Promise.reject(UNKNOWN_PROTOCOL),
         openDirect: () => Promise.reject(new Error(`direct ${++directs}`)),
       },
+      log,
       nameOf: () => 'db9',
       clock: new VirtualClock(),
     })
