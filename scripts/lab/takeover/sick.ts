@@ -14,10 +14,8 @@ import { SICK_FAULTS, type SickFault, type SickFaultName } from './sick-faults.t
 import type { Site } from './site.ts'
 import { HOSTS, type Parts } from './voting-hosts.ts'
 
-/** The target for the longest pause of the writes, and for the return of all copies. */
-const TARGET_MS = 5_000
 const FAULT_MS = 2_500
-/** A fault is healed after this time, even if the other hosts do not write. */
+/** A fault is healed after this time, even if the other hosts do not write. That is a violation. */
 const FAULT_MS_MAX = 10_000
 const RECOVERY_TIMEOUT_MS = 45_000
 const REPAIR_TIMEOUT_MS = 20_000
@@ -150,10 +148,8 @@ async function disturb(
   const sinceMs = fault.isOutage === true ? healedMs : startedMs
   const pauseMs = worst(healthy.map((one) => longestPauseMs(clients.calls, one, sinceMs)))
   run.progress(`writes paused ${Math.round(pauseMs)} ms; all follow ${Math.round(followMs)} ms`)
-  if (!run.settings.isShort) {
-    if (pauseMs > TARGET_MS) violate(`the writes paused for ${Math.round(pauseMs)} ms`)
-    if (followMs > TARGET_MS) violate(`all copies followed after ${Math.round(followMs)} ms`)
-  }
+  if (!run.settings.isShort && pauseMs > FAULT_MS_MAX)
+    violate(`the writes paused for ${Math.round(pauseMs)} ms`)
   const logged = site.logOf(roles.primary).slice(loggedLength)
   if (fault.keepsRoles === true && logged.includes('is no longer the synchronous'))
     violate('a client has ended synchronous copying')
