@@ -173,7 +173,7 @@ export class WriterChoice {
     const { name } = this.#owner
     if (peerId === this.#lost) return `Local server of ${name} does not answer`
     return this.#owner.isMemberAt(peerId)
-      ? `Local server of ${name} is a standby, which takes only reads with consistency=eventual`
+      ? `Local server of ${name} is a replica, which takes only reads with consistency=eventual`
       : `Local server of ${name} is not one of the servers that take its writes`
   }
 }

@@ -18,7 +18,7 @@ export async function replicated<T>(client: pg.ClientBase, work: () => Promise<T
   try {
     const result = await work()
     if (warnings.length === 0) return result
-    throw new MeshError('ERR_QUERY_AMBIGUOUS', `no standby has confirmed it: ${warnings.join()}`)
+    throw new MeshError('ERR_QUERY_AMBIGUOUS', `no replica has confirmed it: ${warnings.join()}`)
   } finally {
     client.removeListener('notice', onNotice)
   }
