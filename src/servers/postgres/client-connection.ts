@@ -38,6 +38,8 @@ const HALF_CLOSED_MS = 5_000
 /** A half-closed client gets a harmless message this often. The write fails if it has gone. */
 const PROBE_MS = 250
 const PROBE = Buffer.from(new ServerMessages().parameterStatus('integer_datetimes', 'on').take())
+/** A stopping node lets a login go on this long: amid TLS, a client could not read the refusal. */
+const LAST_LOGIN_MS = 1_000
 const TERMINATE = Buffer.from('X\0\0\0\x04')
 
 /** Severity fields of a fatal error. They must come first in the message. */
@@ -47,6 +49,11 @@ const STOPPING: ReportFields = {
   M: 'terminating connection because the node stops',
   H: 'Connect again, or to another node.',
 }
+export const SHUTTING_DOWN = {
+  C: '57P03',
+  M: 'the node is shutting down',
+  H: 'Connect to another node.',
+} as const
 
 export interface SecuredSocket {
   readonly socket: Socket
@@ -77,6 +84,11 @@ export class ClientConnection implements ClientOutput, SlotHolder, MessageHolder
   #loginWaits: AbortController | null = new AbortController()
   /** The refusal that follows the authentication, if no server has the database. */
   #absence: ReportFields | null = null
+  /**
+   * AuthenticationOk, which is held back until the next message. libpq tries its next host after
+   * 57P03 only if it has not been accepted yet.
+   */
+  #acceptance: Buffer | null = null
   #socket: Socket
   #stopReading: () => void
   /** Runs the login; null once the login has ended. */
@@ -132,14 +144,14 @@ export class ClientConnection implements ClientOutput, SlotHolder, MessageHolder
 
   write(messages: Buffer): boolean {
     // A write after the end would destroy the socket, and the last message with it.
-    return this.#isEnding || writeTo(this.#socket, messages)
+    return this.#isEnding || writeTo(this.#socket, this.#afterAcceptance(messages))
   }
 
   end(messages: Buffer = NO_BYTES): void {
     if (this.#isEnding) return
     this.#isEnding = true
     if (this.#unreadBytes > 0) this.#socket.write(messages)
-    else this.#socket.end(messages)
+    else this.#socket.end(this.#afterAcceptance(messages))
     this.#socket.resume()
     this.#socket.setTimeout(CLOSE_MS, () => this.#socket.destroy())
   }
@@ -155,8 +167,10 @@ export class ClientConnection implements ClientOutput, SlotHolder, MessageHolder
     this.stop()
   }
 
-  stop(fields: ReportFields = STOPPING): void {
-    if (!this.#isEnding) this.#refuse('stopped', fields)
+  stop(fields: ReportFields = this.#hasGreeted ? STOPPING : SHUTTING_DOWN): void {
+    const refuse = (): void => this.#refuse('stopped', fields)
+    if (this.#machine === null) refuse()
+    else setTimeout(guarded(refuse), LAST_LOGIN_MS).unref()
   }
 
   drop(reason: 'refused' | 'unauthenticated' | 'stalled'): void {
@@ -256,9 +270,22 @@ export class ClientConnection implements ClientOutput, SlotHolder, MessageHolder
             packet.subarray(MESSAGE_HEAD_BYTES),
           )
         : this.#machine.handlePacket(packet)
-      for (const effect of effects) this.#perform(effect)
+      this.#performAll(effects)
       chunk = NO_BYTES
     }
+  }
+
+  #performAll(effects: readonly LoginEffect[]): void {
+    for (const [at, effect] of effects.entries())
+      if (effect.kind === 'send' && effects[at + 1]?.kind === 'logged-in')
+        this.#acceptance = effect.bytes
+      else this.#perform(effect)
+  }
+
+  #afterAcceptance(messages: Buffer): Buffer {
+    const acceptance = this.#acceptance
+    this.#acceptance = null
+    return acceptance === null ? messages : Buffer.concat([acceptance, messages])
   }
 
   #perform(effect: LoginEffect): void {
@@ -347,7 +374,7 @@ export class ClientConnection implements ClientOutput, SlotHolder, MessageHolder
     // No server can check a role without its database.
     const refusal = absent?.hasServerRoles === true ? this.#absence : null
     const effects = refusal === null ? machine.handleFound() : machine.handleRefused(refusal)
-    for (const effect of effects) this.#perform(effect)
+    this.#performAll(effects)
   }
 
   /** Runs a step of a role's SCRAM login. The client is not read meanwhile. */
@@ -362,7 +389,7 @@ export class ClientConnection implements ClientOutput, SlotHolder, MessageHolder
     this.#resumeLogin(machine)
     const effects =
       effect.kind === 'proof' ? machine.handleKeys(keys) : machine.handleChallenge(challenge)
-    for (const next of effects) this.#perform(next)
+    this.#performAll(effects)
   }
 
   /** Lets a server check the client's role. The client is not read meanwhile. */
@@ -382,7 +409,7 @@ export class ClientConnection implements ClientOutput, SlotHolder, MessageHolder
     if (refusal === null && this.#isEnding) return
     this.#resumeLogin(machine)
     const effects = refusal === null ? machine.handleAccepted() : machine.handleRefused(refusal)
-    for (const effect of effects) this.#perform(effect)
+    this.#performAll(effects)
   }
 
   async #begin(login: Login, minor: number): Promise<void> {
@@ -438,6 +465,7 @@ export class ClientConnection implements ClientOutput, SlotHolder, MessageHolder
 
   #refuse(reason: CloseReason, fields: ReportFields): void {
     if (this.#isEnding) return
+    if (fields['C'] === SHUTTING_DOWN.C) this.#acceptance = null
     this.#deps.handleEnd(reason, fields['M'] ?? '')
     this.end(new ServerMessages().error({ ...FATAL, ...fields, ...FATAL }).take())
   }

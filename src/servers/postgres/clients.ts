@@ -6,7 +6,7 @@ import { isLoopback, sourceOf } from '../listening/client-address.ts'
 import { Guesses } from '../listening/guesses.ts'
 import type { TlsFiles } from '../listening/tls-files.ts'
 import { WarningDigest } from '../listening/warning-digest.ts'
-import { ClientConnection, type ConnectionDeps } from './client-connection.ts'
+import { ClientConnection, SHUTTING_DOWN, type ConnectionDeps } from './client-connection.ts'
 import type { CloseReason, ConnectionMetrics } from './connection-metrics.ts'
 import { EngineSession } from './stand-in/engine-session/engine-session.ts'
 import { SessionError } from './session-error.ts'
@@ -118,8 +118,7 @@ export class Clients {
   }
 
   #admit(connection: ClientConnection, login: Login, source: string): ReportFields | null {
-    if (this.#isDraining)
-      return { C: '57P03', M: 'the node is shutting down', H: 'Connect to another node.' }
+    if (this.#isDraining) return SHUTTING_DOWN
     const refusal = databaseRefusal(
       rightsOf(this.#deps.users, login.user, connection.isRole),
       login,

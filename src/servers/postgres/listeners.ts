@@ -49,11 +49,11 @@ export class Listeners {
 
   /** Takes no new client. The connected ones stay. */
   async stop(): Promise<void> {
-    const { log, options } = this.#inspection
+    const { log } = this.#inspection
     await this.#unix
       ?.leave()
       .catch((err: unknown) => log.warn({ err }, 'the socket was not removed'))
-    if (options.postgres.sharePort) await this.#acceptWaiting()
+    await this.#acceptWaiting()
     for (const server of this.#servers.splice(0))
       this.#closings.push(new Promise((resolve) => server.close(resolve)))
   }
@@ -63,7 +63,7 @@ export class Listeners {
     await Promise.all(this.#closings)
   }
 
-  /** The kernel would reset these connections, and not pass them to another node on the port. */
+  /** The kernel would reset these connections, and their clients would try no other node. */
   async #acceptWaiting(): Promise<void> {
     const last = this.#accepted + LAST_ACCEPTS_MAX
     await nextTurn()

@@ -1,12 +1,15 @@
 /** Nodes that share a port, and the Unix socket. */
+import { execFile } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdir, readdir, stat } from 'node:fs/promises'
 import { createServer } from 'node:net'
 import { join } from 'node:path'
+import { promisify } from 'node:util'
 import pg from 'pg'
 import { afterEach, beforeEach, describe, expect, it, onTestFinished } from 'vitest'
 import { freePort } from '../../../support/processes/free-port.ts'
 import { type NodeProcess, TestMesh, until } from '../../../support/processes/nodes.ts'
+import { postgresBin } from '../../../support/processes/postgres.ts'
 
 describe('the listeners for PostgreSQL clients', () => {
   let mesh: TestMesh
@@ -60,6 +63,23 @@ describe('the listeners for PostgreSQL clients', () => {
     expect((await next.exited).code).toBe(0)
     await expect.poll(() => after[0]?.errors[0]).toMatchObject({ code: '57P01' })
     expect(await readdir(folder)).toEqual([])
+  })
+
+  it.skipIf(postgresBin === null)('send libpq to its next host while the node stops', async () => {
+    const ports = [await freePort(), await freePort()] as const
+    const old = await start('old', '--postgres-listen', `127.0.0.1:${ports[0]}`, '--drain', '10m')
+    await start('next', '--postgres-listen', `127.0.0.1:${ports[1]}`)
+    const { client, count } = await open('127.0.0.1', ports[0])
+    await client.query('BEGIN')
+    await count()
+    const url = `postgres://ann@${ports.map((port) => `127.0.0.1:${port}`).join()}/numbers`
+    const psql = () => promisify(execFile)(`${postgresBin}/psql`, [url, '-Xc', '\\echo :PORT'])
+    const idle = await open('127.0.0.1', ports[0])
+    old.child.kill('SIGTERM')
+    await until('the node to drain', () => idle.errors.length > 0)
+    expect(Number((await psql()).stdout)).toBe(ports[1])
+    await client.query('COMMIT')
+    expect((await old.exited).code).toBe(0)
   })
 
   it('can be only a socket, which a crash does not block', async () => {
