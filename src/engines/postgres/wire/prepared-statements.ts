@@ -13,6 +13,10 @@ export interface PreparedStatement {
   /** Empty until the statement is prepared under a name at the server. */
   name: string
   description: ResultDescription | null
+  /** The server's last messages about its parameters and columns, and when they came. */
+  parameters: string
+  columns: string
+  describedMs: number
   /** The statement was used since the last eviction scan. */
   wasUsed: boolean
 }
@@ -32,7 +36,14 @@ export class PreparedStatements {
       return known
     }
     if (this.#known.size >= STATEMENTS_MAX) this.#makeRoom()
-    const added = { name: '', description: null, wasUsed: false }
+    const added = {
+      name: '',
+      description: null,
+      parameters: '',
+      columns: '',
+      describedMs: 0,
+      wasUsed: false,
+    }
     this.#known.set(key, added)
     return added
   }
@@ -50,7 +61,19 @@ export class PreparedStatements {
     return this.#forgotten.length === 0 ? this.#forgotten : this.#forgotten.splice(0)
   }
 
-  /** Forgets a statement that failed, since the server may or may not still have it. */
+  /** Takes a new description of the text. A named statement with another one is outdated. */
+  handleDescribed(
+    statement: PreparedStatement,
+    part: 'parameters' | 'columns',
+    body: Buffer,
+  ): void {
+    const described = body.toString('latin1')
+    if (statement.name !== '' && statement[part] !== described) this.forget(statement)
+    statement[part] = described
+    statement.describedMs = performance.now()
+  }
+
+  /** Forgets a statement that is outdated, or that the server may have lost. */
   forget(statement: PreparedStatement): void {
     this.#forgotten.push(statement.name)
     statement.name = ''

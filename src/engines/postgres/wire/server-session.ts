@@ -48,6 +48,8 @@ const RESETS = ['SET SESSION AUTHORIZATION DEFAULT', 'RESET ALL', 'CLOSE ALL', '
 const CLEAN_UP = `SELECT WHERE CASE WHEN pg_catalog.num_nulls(pg_catalog.pg_advisory_unlock_all(), pg_catalog.setseed($1)) >= 0
   THEN EXISTS (SELECT FROM pg_catalog.pg_prepared_statement() WHERE from_sql) END`
 const CLEAN_UP_NAME = 'reedbase_clean_up'
+/** After this time a read is parsed anew once, since a migration may have changed its types. */
+const INFERRED_TYPES_MS = 1_000
 /** All sessions share one writer, because writing is synchronous. */
 const writer = new MessageWriter()
 const BEGIN = writer.command('BEGIN READ ONLY').take()
@@ -199,6 +201,10 @@ export class ServerSession implements MessageHandler {
     const { prepared, statement, receiver } = run
     const { sql, values, types } = statement
     if (prepared !== null && prepared.name !== '' && prepared.description !== null) {
+      if (types.includes(0) && performance.now() - prepared.describedMs > INFERRED_TYPES_MS) {
+        writer.parse('', sql, types).describeStatement('').bind('', values).execute()
+        return
+      }
       run.wasPrepared = true
       receiver.description = prepared.description
     } else {
@@ -245,6 +251,8 @@ export class ServerSession implements MessageHandler {
 
   #handleRead(run: Read, type: string, body: Buffer): void {
     if (run.error === null && (type === '2' || type === 'C')) run.isBound = type === '2'
+    if ((type === 't' || type === 'T') && run.prepared !== null)
+      this.#prepared.handleDescribed(run.prepared, type === 't' ? 'parameters' : 'columns', body)
     if (type === 'T') this.#describe(run, { columns: readColumns(body) })
     else if (type === 'n') this.#describe(run, NO_COLUMNS)
     else if (type === 'C' || type === 'I') run.commands = Math.max(0, run.commands - 1)

@@ -71,6 +71,16 @@ describe.skipIf(postgresBin === null)('reads of a PostgreSQL server', () => {
     expect(await rowsOf(engine, sql, [key])).toEqual([[true]])
   })
 
+  it('follow a parameter whose old type would still take its value', async () => {
+    await server.sql("CREATE TABLE times AS SELECT '2024-01-01 10:00'::timestamp AS at")
+    const read = () =>
+      rowsOf(engine, 'SELECT true FROM times WHERE at = $1', ['2024-01-01 12:00+02'])
+    for (let times = 0; times < 3; times++) expect(await read()).toEqual([])
+    await server.sql(`ALTER TABLE times ALTER at TYPE timestamptz USING at AT TIME ZONE 'UTC';
+      SELECT pg_sleep(1)`)
+    for (let times = 0; times < 3; times++) expect(await read()).toEqual([[true]])
+  })
+
   it('go on after errors and writes', async () => {
     const sql = 'SELECT 10 / $1::int'
     for (const [divisor, value] of [
