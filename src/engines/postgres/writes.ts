@@ -13,6 +13,7 @@ import { replicated } from './connections/replicated.ts'
 import { commitOn, positionOn, succeedsInGrace } from './connections/transaction-end.ts'
 import type { PooledConnection } from './pool/pooled-connection.ts'
 import type { ReadsDeps } from './reads.ts'
+import { readAhead } from './results/read-ahead.ts'
 import type { Inspection } from './statements/classifier.ts'
 import { isDoneByFirstRow, mayReturnRows } from './statements/statement-policy.ts'
 import type { TransactionsDeps } from './transactions.ts'
@@ -22,6 +23,8 @@ export type WritesDeps = ReadsDeps &
   Pick<TransactionsDeps, 'timelines' | 'classifier' | 'positions' | 'closing' | 'forget'>
 
 const TIMEOUTS = ['statement_timeout', 'idle_in_transaction_session_timeout']
+/** A write with a result up to this size is committed before its caller gets the first row. */
+const HELD_BYTES_MAX = 16 << 20
 
 export async function executeWrite(
   deps: WritesDeps,
@@ -101,10 +104,21 @@ class Write {
       background(run.end())
     }
     const before = ['BEGIN', ...limits]
-    const result = await results.ofStatement(run, request, inspection, { before, finish, fail })
-    this.#isDone = isDoneByFirstRow(inspection.facts)
+    let isDelivered = false
+    const result = await results.ofStatement(run, request, inspection, {
+      before,
+      finish,
+      // Until the result is delivered, `executeWrite` handles the failure.
+      fail: (error) => (isDelivered ? fail(error) : Promise.resolve(error as Error)),
+    })
+    const isDone = isDoneByFirstRow(inspection.facts)
+    // A caller that leaves a larger result unread would not hear of a failed commit.
+    if (isDone) run.addCommand('SET CONSTRAINTS ALL IMMEDIATE')
+    const batches = isDone ? await readAhead(result.batches, HELD_BYTES_MAX) : result.batches
+    isDelivered = true
+    this.#isDone = isDone
     if (this.#isDone) run.graceMs = GRACE_MS
-    return { ...result, position: () => position }
+    return { ...result, batches, position: () => position }
   }
 
   async #release({ hasFailed, wasCancelled }: RunOutcome): Promise<void> {

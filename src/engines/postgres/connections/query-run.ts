@@ -104,6 +104,12 @@ export class QueryRun implements RowReceiver {
     this.#portal = writer.parse('', sql, types).bind('', values).describePortal('')
   }
 
+  /** Sends a command without rows along with the next portion, if there is one. */
+  addCommand(sql: string): void {
+    const name = 'reedbase_command'
+    this.#portal?.parse(name, sql, []).bind(name, [], name).closeStatement(name).execute(name)
+  }
+
   /** Runs a statement without rows. Outside a transaction block, the server commits it at once. */
   async runWhole(statement: BoundStatement): Promise<void> {
     this.open({ ...statement, types: [] })

@@ -12,6 +12,8 @@ import { postgresBin, TestServer } from '../../../support/processes/postgres.ts'
 const never = new AbortController().signal
 const ALL_FORMATS = 0xff
 const INSERT_MANY = 'INSERT INTO items SELECT generate_series(1, 100000) RETURNING n'
+/** The node does not hold back a result of this size. */
+const INSERT_LARGE = `${INSERT_MANY}, repeat('x', 200)`
 const request = (sql: string, signal = never): EngineRequest => ({
   sql,
   parameters: [],
@@ -66,13 +68,29 @@ describe.skipIf(postgresBin === null)('a statement at a PostgreSQL server', () =
   })
 
   it('commits a write that is done when its reader leaves or aborts', async () => {
-    await leave(await engine.execute(request(INSERT_MANY)))
+    await leave(await engine.execute(request(INSERT_LARGE)))
     expect(await count()).toBe('100000')
     const caller = new AbortController()
-    await engine.execute(request(INSERT_MANY, caller.signal))
+    await engine.execute(request(INSERT_LARGE, caller.signal))
     caller.abort()
     await released()
     expect(await count()).toBe('200000')
+  })
+
+  it('commits a write before its rows are read', async () => {
+    const result = await engine.execute(request(INSERT_MANY))
+    const committed = await count()
+    const { rows } = await collect(result)
+    expect([committed, new Set(rows.flat()).size]).toEqual(['100000', 100_000])
+  })
+
+  it.each([10, 2_000])('reports a deferred constraint before rows of %i bytes', async (bytes) => {
+    await server.sql(`CREATE TABLE seats${bytes} (n int UNIQUE INITIALLY DEFERRED)`)
+    const sql = `INSERT INTO seats${bytes} SELECT generate_series(0, 9999) % 9999
+      RETURNING repeat('x', ${bytes})`
+    await expect(engine.execute(request(sql)).then(leave)).rejects.toMatchObject({
+      details: { kind: '23505' },
+    })
   })
 
   it('undoes a SELECT that still writes when its reader leaves', async () => {
@@ -81,7 +99,7 @@ describe.skipIf(postgresBin === null)('a statement at a PostgreSQL server', () =
   })
 
   it('undoes a write with a late value that cannot be passed on', async () => {
-    const sql = `${INSERT_MANY}, CASE WHEN n < 90000 THEN ARRAY[1] ELSE ARRAY[[1]] END`
+    const sql = `${INSERT_LARGE}, CASE WHEN n < 99000 THEN ARRAY[1] ELSE ARRAY[[1]] END`
     const result = await engine.execute(request(sql))
     await expect(collect(result)).rejects.toMatchObject({ details: { kind: 'Conversion' } })
     expect(await count()).toBe('0')
