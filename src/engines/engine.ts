@@ -85,7 +85,7 @@ export interface AskedPosition {
   readonly ageMs: number
 }
 
-export type UnlessSilent = (ask: () => Promise<string | null>) => Promise<string | null>
+export type UnlessSilent = <T>(ask: () => Promise<T | null>) => Promise<T | null>
 
 /** The capabilities of engines whose copies are servers that fail over by themselves. */
 export interface FailoverServer {

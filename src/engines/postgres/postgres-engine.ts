@@ -178,7 +178,10 @@ export class Engine implements PostgresEngine {
     })
     const query = this.#watch.query.bind(this.#watch)
     this.#classifier = new StatementClassifier(
-      query,
+      (sql, values, isNeeded) =>
+        isNeeded === false
+          ? this.failover.unlessSilent(() => query(sql, values))
+          : query(sql, values),
       // Only routing says that it can do without an answer. Verdicts about rights wait for theirs.
       (sql, isNeeded) =>
         isNeeded === false

@@ -17,6 +17,8 @@ const QUERY = `SELECT asked.name, n.nspname, p.provolatile = 'v'
 export type CatalogQuery = (
   sql: string,
   values: readonly unknown[],
+  /** False if the caller can do without the answer of a silent server. */
+  isNeeded?: boolean,
 ) => Promise<ReadonlyArray<ReadonlyArray<string | null>> | null>
 
 export class FunctionCatalog {
@@ -40,10 +42,10 @@ export class FunctionCatalog {
       if (isRead === undefined) unknown.push(name)
     }
     if (unknown.length === 0) return true
-    const rows = await this.#query(QUERY, [unknown])
+    const areUsual = unknown.every((name) => KNOWN_READS.has(name.replace(/^pg_catalog\./, '')))
+    const rows = await this.#query(QUERY, [unknown], !areUsual)
     // Without the catalog, assume the built-in function, though a user's schema may shadow it.
-    if (rows === null)
-      return unknown.every((name) => KNOWN_READS.has(name.replace(/^pg_catalog\./, '')))
+    if (rows === null) return areUsual
     const writing = new Set(
       rows
         .filter(

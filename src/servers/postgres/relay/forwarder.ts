@@ -23,7 +23,7 @@ import { RECORDED_BYTES_MAX, SentMessages } from './failures/sent-messages.ts'
 import { codeQuestion } from './pooler/code-question.ts'
 import type { SessionParts } from './session-parts.ts'
 import type { Question } from './state/session-tracker.ts'
-import { stepsToRepeat } from './state/unread-settings.ts'
+import { lastingIn, stepsToRepeat } from './state/unread-settings.ts'
 
 /** So much of a replica's answer is held back if a larger one would not leave the replica. */
 const HELD_BYTES_MAX = 64 << 10
@@ -304,12 +304,13 @@ export class Forwarder {
 
   #recordSettings(): void {
     const { machine, access } = this.#parts
-    const kinds = access.judged(this.sentTexts())
-    this.#recordBatch()
-    machine.unreadSettings = stepsToRepeat(this.replicaBlock, kinds, machine.completed)
+    const texts = this.sentTexts()
+    const lasting = lastingIn(texts ?? [], access.judged(texts), machine.completed)
+    if (lasting !== null) this.#recordBatch(lasting)
+    machine.unreadSettings = lasting === null ? null : stepsToRepeat(this.replicaBlock)
   }
 
-  #recordBatch(): void {
+  #recordBatch(completed = this.#parts.machine.completed): void {
     const { machine, link, access } = this.#parts
     const { messages, wasInBlock } = this.sent
     const texts = messages === null ? null : this.textsOf(messages)
@@ -322,7 +323,7 @@ export class Forwarder {
       kindsOf: (sql) => access.judged([sql]),
       calls: this.#calls,
       durationMs: this.#watch.elapsedMs,
-      completed: machine.completed,
+      completed,
       opensPortal: opensPortal(messages ?? NO_BYTES),
       isFailed: machine.isFailed,
     })

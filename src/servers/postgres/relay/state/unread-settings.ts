@@ -3,7 +3,7 @@
  * lost in between, the next server makes them again.
  */
 import { WRITE } from '../../../../engines/postgres/statements/statement-kinds.ts'
-import type { MovableBlock } from '../blocks/movable-block.ts'
+import { endsBlock, type MovableBlock } from '../blocks/movable-block.ts'
 import type { ReopenedBlock } from '../failures/client-block.ts'
 import { FATE_REPORTS } from '../failures/lost-work.ts'
 import type { Kinds } from '../statement-access.ts'
@@ -11,17 +11,27 @@ import { RESET_QUERY } from './session-state.ts'
 import { statementsOf } from './statement-forms.ts'
 
 /**
- * Returns the steps that repeat the settings of the transaction that has just ended; null if that
- * cannot be done. `block` has recorded it, up to a last batch with these `kinds`.
+ * Returns how many statements of a batch count once it has ended outside a block; null if that is
+ * not known. An error undoes the statements since the end of the last block.
  */
-export function stepsToRepeat(
-  block: MovableBlock,
+export function lastingIn(
+  texts: readonly string[],
   kinds: Kinds,
   completed: number,
-): ReopenedBlock | null {
-  // An error undoes the statements before it, which the record does not show.
-  const isWhole = kinds !== null && (completed === kinds.length || kinds.length === 1)
-  if (!isWhole || !block.canMove(null) || (completed === 0 && kinds[0]?.step)) return null
+): number | null {
+  if (kinds === null || kinds[completed]?.step) return null
+  if (completed === kinds.length || kinds.length === 1) return completed
+  // DISCARD ALL commits at once.
+  if (texts.some((sql) => statementsOf(sql)[0]?.form === 'discard-all')) return null
+  return kinds.slice(0, completed).findLastIndex(endsBlock) + 1
+}
+
+/**
+ * Returns the steps that repeat the settings of the transaction that has just ended; null if that
+ * cannot be done. `block` has recorded it.
+ */
+export function stepsToRepeat(block: MovableBlock): ReopenedBlock | null {
+  if (!block.canMove(null)) return null
   const reopened = block.reopen(FATE_REPORTS.undone, [{ ...WRITE, step: 'commit' }])
   const [first] = reopened.steps
   // DISCARD ALL cannot share a query with the startup settings that follow it.

@@ -9,6 +9,7 @@ import { type NodeProcess, TestMesh, until } from '../../../../support/processes
 import { postgresBin, TestServer } from '../../../../support/processes/postgres.ts'
 
 const READ = 'SELECT inet_server_port() AS port FROM items'
+const FAILS = 'SELECT id / 0 FROM items'
 
 /** Passes TCP connections on to a port, or holds their bytes back. */
 class Line {
@@ -120,8 +121,9 @@ describe.skipIf(postgresBin === null)('a replica', () => {
       await until('a query at the replica', async () => (await query()) === replica.port)
       const hint = place === 'local' ? '' : '/*+ rdb: prefer-remote */'
       const snapshot = await atReplica(`BEGIN ${hint} ISOLATION LEVEL REPEATABLE READ READ ONLY`)
-      const [block, writer, reader] = [
+      const [block, writer, reader, caller] = [
         await atReplica('BEGIN'),
+        await atReplica(),
         await atReplica(),
         await atReplica(),
       ]
@@ -132,6 +134,7 @@ describe.skipIf(postgresBin === null)('a replica', () => {
         block(READ),
         writer('UPDATE items SET id = 1').then(() => writer(READ)),
         logIn().then((ask) => ask(READ)),
+        caller(`${READ} WHERE lower('A') = 'a'`),
         query(),
       ])
       expect(moved).toEqual(moved.map(() => primary.port))
@@ -150,6 +153,8 @@ describe.skipIf(postgresBin === null)('a replica', () => {
     it.each([
       [['SET app.tenant = 7'], '7'],
       [['BEGIN READ ONLY', 'SET app.tenant = 8', READ, 'COMMIT'], '8'],
+      [[`SET app.tenant = 2; ${FAILS}`], '1'],
+      [[`BEGIN READ ONLY; SET app.tenant = 2; COMMIT; SET app.tenant = 3; ${FAILS}`], '2'],
       [['RESET ALL'], ''],
       [['DISCARD ALL'], ''],
     ])('may be lost right after %j', async (statements, tenant) => {
@@ -158,7 +163,8 @@ describe.skipIf(postgresBin === null)('a replica', () => {
         line.cutsAt = null
         for (const sql of ['SET app.tenant = 1', READ]) await ask(sql)
         line.cutsAt = 'pg_listening_channels'
-        for (const sql of statements) await ask(sql)
+        for (const sql of statements)
+          await (sql.endsWith(FAILS) ? expect(ask(sql)).rejects.toThrow('by zero') : ask(sql))
         expect(await ask(`SELECT concat(current_setting('app.tenant', true)) FROM items`)).toBe(
           tenant,
         )
