@@ -77,7 +77,7 @@ describe('the relay', () => {
 
   it('finds what stays in a session between comments', () => {
     expect(marksOf('SELECT f/**/()').names).toContain('f')
-    expect(marksOf('/* app */ DEALLOCATE a').uses?.name).toBe('a')
+    expect(marksOf('/* app */ DEALLOCATE a').uses[0]?.name).toBe('a')
   })
 })
 

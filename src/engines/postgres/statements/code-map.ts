@@ -118,6 +118,8 @@ export class CodeMap {
   readonly #unnamed: number
   /** The effects of all names together. */
   readonly all: number
+  /** Whether the change of some table runs code that leaves state in the session. */
+  readonly writesLeaveState: boolean
   /** The settings with a dot that the code sets by name. */
   readonly settingNames: readonly string[]
   /** The settings that the code may make for a transaction, in the order for setting them. */
@@ -176,7 +178,7 @@ export class CodeMap {
       if (kind === 'read' || kind === 'opaque')
         for (const one of READ_ANY) uses(one, name.toLowerCase())
     this.#spread(users)
-    this.#addUnseenWays(objects)
+    this.writesLeaveState = (this.#addUnseenWays(objects) & Effect.leavesState) !== 0
     this.#spread(users)
     const unnamed = this.#effects.get('') ?? 0
     this.#unnamed =
@@ -199,10 +201,10 @@ export class CodeMap {
   }
 
   /**
-   * The version covers neither the names of tables, nor foreign keys and partitions. So a change
-   * may have come to reach the code of any other table.
+   * The usual version covers neither the names of tables, nor foreign keys and partitions. So a
+   * change may have come to reach the code of any other table. Returns the effects of that code.
    */
-  #addUnseenWays(objects: readonly StoredObject[]): void {
+  #addUnseenWays(objects: readonly StoredObject[]): number {
     const keysOf = (...kinds: Array<StoredObject[0]>): string[] =>
       objects.flatMap(([kind, name]) => (kinds.includes(kind) ? changeOf(name.toLowerCase()) : []))
     const any = keysOf('write', 'fires').reduce((all, key) => all | this.#effectsOf(key), 0)
@@ -210,7 +212,8 @@ export class CodeMap {
       for (const command of ['update', 'delete']) this.#add(command, Effect.usesSequence)
     for (const key of keysOf('cascade')) this.#add(key, any & Effect.runs)
     if ((any & Effect.leavesState) !== 0)
-      for (const key of keysOf('fires')) this.#add(key, Effect.runs)
+      for (const command of ['insert', 'update', 'delete']) this.#add(command, Effect.runs)
+    return any
   }
 
   /** Returns whether that was news. */

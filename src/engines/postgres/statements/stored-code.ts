@@ -43,6 +43,12 @@ export const CODE_VERSION = `pg_catalog.concat_ws('.', 'code',
 export const VERSION_QUERY = `SELECT ${CODE_VERSION}`
 /** The same, followed by the version of sequences and unlogged tables. */
 export const FULL_VERSION = `pg_catalog.concat(${CODE_VERSION}, ${sumOf(ONLY_AT_PRIMARY)})`
+/** The same, followed by the version of the names, foreign keys and partitions of all tables. */
+const TABLES_VERSION = `pg_catalog.concat_ws('.', ${FULL_VERSION},
+  (SELECT pg_catalog.sum(pg_catalog.hashtext(pg_catalog.concat(oid, relname)))
+    FROM pg_catalog.pg_class WHERE relkind IN ('r', 'p', 'f') AND relpersistence <> 't'),
+  ${sumOf(`pg_catalog.pg_constraint WHERE contype = 'f'`)},
+  ${sumOf('pg_catalog.pg_inherits')}, '')`
 
 /**
  * Returns JSON for `StoredCode.load`. Expressions are read from their stored trees, because the
@@ -106,7 +112,7 @@ WITH stored AS (
     SELECT contypid FROM ${DOMAIN_CHECKS} AND (oid IN (SELECT objid FROM ${USES_OF_FUNCTIONS})
       OR conbin::text LIKE '%:funcid ${SET_CONFIG_OID} %'))
 )
-SELECT encode(convert_to(json_build_array(${FULL_VERSION},
+SELECT encode(convert_to(json_build_array(${TABLES_VERSION},
   (SELECT json_agg(json_build_array(kind, name, code)) FROM objects))::text, 'UTF8'), 'hex')`
 
 export class StoredCode {
@@ -125,6 +131,11 @@ export class StoredCode {
 
   get mustLoad(): boolean {
     return this.#version === null
+  }
+
+  /** The expression for a version that covers each way to code which leaves state in a session. */
+  get stateVersion(): string {
+    return this.map?.writesLeaveState === true ? TABLES_VERSION : CODE_VERSION
   }
 
   /** Whether the map held within that time. A new name may be that of a new object. */
@@ -161,7 +172,7 @@ export class StoredCode {
     this.confirm(version, names)
   }
 
-  /** Takes the value of `CODE_VERSION` or `FULL_VERSION`. */
+  /** Takes the value of `CODE_VERSION`, or of a version that begins with it. */
   hasVersion(version: string): boolean {
     return this.#version?.startsWith(version) === true
   }

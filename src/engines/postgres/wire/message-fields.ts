@@ -6,18 +6,21 @@ export function textAt(bytes: Buffer, start: number): string {
   return bytes[start] === 0 ? '' : bytes.toString('utf8', start, bytes.indexOf(0, start))
 }
 
+/** Reads the name of a prepared statement, with a character for each byte of any encoding. */
+export function statementAt(bytes: Buffer, start: number): string {
+  return bytes[start] === 0 ? '' : bytes.toString('latin1', start, bytes.indexOf(0, start))
+}
+
 /** Returns the offset after a name, which is mostly empty. */
 export function afterName(bytes: Buffer, start: number): number {
   return (bytes[start] === 0 ? start : bytes.indexOf(0, start)) + 1
 }
 
-/** Does what `textAt` does, but decodes nothing if the string is the `likely` one, in ASCII. */
-export function likelyTextAt(bytes: Buffer, start: number, likely: string): string {
-  for (let at = 0; at < likely.length; at++) {
-    const code = likely.charCodeAt(at)
-    if (code !== bytes[start + at] || code > 0x7f) return textAt(bytes, start)
-  }
-  return bytes[start + likely.length] === 0 ? likely : textAt(bytes, start)
+/** Does what `statementAt` does, but decodes nothing if the name is the `likely` one. */
+export function likelyStatementAt(bytes: Buffer, start: number, likely: string): string {
+  for (let at = 0; at < likely.length; at++)
+    if (likely.charCodeAt(at) !== bytes[start + at]) return statementAt(bytes, start)
+  return bytes[start + likely.length] === 0 ? likely : statementAt(bytes, start)
 }
 
 /** Reads the only value of a row. */

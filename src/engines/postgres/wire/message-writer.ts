@@ -15,7 +15,7 @@ export class MessageWriter extends MessageBuffer {
   /** `types`: an OID for each parameter, 0 to let the server infer it. */
   parse(name: string, sql: string, types: readonly number[]): this {
     const start = this.begin('P')
-    this.text(name)
+    this.#statement(name)
     this.text(sql)
     const known = types.some((type) => type !== 0) ? types : []
     this.out.int16(known.length)
@@ -26,7 +26,7 @@ export class MessageWriter extends MessageBuffer {
   describeStatement(name: string): this {
     const start = this.begin('D')
     this.out.byte('S'.charCodeAt(0))
-    this.text(name)
+    this.#statement(name)
     return this.end(start)
   }
 
@@ -41,7 +41,7 @@ export class MessageWriter extends MessageBuffer {
   bind(name: string, values: readonly BoundValue[], portal = ''): this {
     const start = this.begin('B')
     this.text(portal)
-    this.text(name)
+    this.#statement(name)
     const hasBinary = values.some((value) => typeof value === 'object' && value !== null)
     this.out.int16(hasBinary ? values.length : 0)
     if (hasBinary)
@@ -64,7 +64,7 @@ export class MessageWriter extends MessageBuffer {
   closeStatement(name: string): this {
     const start = this.begin('C')
     this.out.byte('S'.charCodeAt(0))
-    this.text(name)
+    this.#statement(name)
     return this.end(start)
   }
 
@@ -92,5 +92,11 @@ export class MessageWriter extends MessageBuffer {
 
   sync(): this {
     return this.end(this.begin('S'))
+  }
+
+  /** Writes the name of a statement as `statementAt` reads it. */
+  #statement(name: string): void {
+    for (let at = 0; at < name.length; at++) this.out.byte(name.charCodeAt(at))
+    this.out.byte(0)
   }
 }

@@ -1,6 +1,6 @@
 /** Reads the batches in a client's messages, and the SQL that they run. */
 import { FrontendMessage } from '../../../engines/postgres/wire/message-types.ts'
-import { afterName, textAt } from '../../../engines/postgres/wire/message-fields.ts'
+import { afterName, statementAt, textAt } from '../../../engines/postgres/wire/message-fields.ts'
 import { MESSAGE_HEAD_BYTES, messageEnd } from '../../../engines/postgres/wire/message-splitter.ts'
 
 export const NO_BYTES: Buffer = Buffer.alloc(0)
@@ -129,14 +129,14 @@ export function textsIn(
       named.add(sql)
       run.push(sql)
     } else if (type === parse) {
-      const name = textAt(messages, body)
+      const name = statementAt(messages, body)
       const sql = textAt(messages, afterName(messages, body))
       // Once the messages are sent, `textOf` returns this text in place of the earlier one.
       if (lookedUp.has(name)) run.push(undefined)
       parsed.set(name, sql)
       named.add(sql)
     } else if (type === bind) {
-      const name = textAt(messages, afterName(messages, body))
+      const name = statementAt(messages, afterName(messages, body))
       if (!parsed.has(name)) lookedUp.add(name)
       const sql = parsed.get(name) ?? textOf(name)
       // The text is empty if the session had too many statements to save it.

@@ -12,7 +12,7 @@ import {
   isUtf8,
 } from '../../../engines/postgres/read-only/harmless-settings.ts'
 import type { Harmless } from '../../../engines/postgres/read-only/harmless-statements.ts'
-import { textAt } from '../../../engines/postgres/wire/message-fields.ts'
+import { statementAt, textAt } from '../../../engines/postgres/wire/message-fields.ts'
 import { MESSAGE_HEAD_BYTES, messageEnd } from '../../../engines/postgres/wire/message-splitter.ts'
 import { FrontendMessage } from '../../../engines/postgres/wire/message-types.ts'
 import { MessageWriter } from '../../../engines/postgres/wire/message-writer.ts'
@@ -100,9 +100,10 @@ export class ReadOnlyGuard {
     const [type] = message
     const { query, parse, bind, functionCall } = FrontendMessage
     if (type !== query && type !== parse && type !== bind) return type !== functionCall
-    const first = textAt(message, MESSAGE_HEAD_BYTES)
+    const first = (type === query ? textAt : statementAt)(message, MESSAGE_HEAD_BYTES)
     if (type === query) return await this.#mayRun(first, false)
-    const second = textAt(message, message.indexOf(0, MESSAGE_HEAD_BYTES) + 1)
+    const secondAt = message.indexOf(0, MESSAGE_HEAD_BYTES) + 1
+    const second = (type === bind ? statementAt : textAt)(message, secondAt)
     if (type === bind) {
       const sql = parsed.get(second) ?? this.#deps.textOf(second)
       // The text is empty if the session had too many statements to save it.
@@ -172,7 +173,7 @@ function hasForeignName(sql: string): boolean {
 function refused(message: Buffer): Buffer {
   const writer = new MessageWriter()
   if (message[0] === FrontendMessage.parse)
-    return writer.parse(textAt(message, MESSAGE_HEAD_BYTES), FORBIDDEN_TEXT, []).take()
+    return writer.parse(statementAt(message, MESSAGE_HEAD_BYTES), FORBIDDEN_TEXT, []).take()
   if (message[0] === FrontendMessage.bind) return writer.bind(FORBIDDEN_TEXT, []).take()
   return writer.query(FORBIDDEN_TEXT).take()
 }

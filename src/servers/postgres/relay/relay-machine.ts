@@ -116,6 +116,7 @@ export class RelayMachine {
     this.#requests = new Requests(records, {
       link,
       pooler,
+      isInBlock: () => this.isInTransaction,
       pin,
       mayPin,
       mayShareListening: () => this.#mayShareListening,
@@ -177,7 +178,7 @@ export class RelayMachine {
 
   /** Whether messages of the client wait for the check of a statement. */
   get isHolding(): boolean {
-    return this.#checks.held.isHolding
+    return this.#checks.isHolding
   }
 
   /** Returns the messages that have waited and may be sent now, or null. */

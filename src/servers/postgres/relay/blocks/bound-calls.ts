@@ -1,5 +1,5 @@
 /** Copies statements with their parameters, so that the relay can run them on another server. */
-import { textAt } from '../../../../engines/postgres/wire/message-fields.ts'
+import { statementAt, textAt } from '../../../../engines/postgres/wire/message-fields.ts'
 import {
   messageEnd,
   MESSAGE_HEAD_BYTES,
@@ -26,9 +26,9 @@ export function boundCalls(
     const [type] = message
     if (type === FrontendMessage.query) calls.push(null)
     else if (type === FrontendMessage.parse)
-      parsed.set(textAt(message, MESSAGE_HEAD_BYTES), message)
+      parsed.set(statementAt(message, MESSAGE_HEAD_BYTES), message)
     else if (type === FrontendMessage.bind) {
-      const name = textAt(message, message.indexOf(0, MESSAGE_HEAD_BYTES) + 1)
+      const name = statementAt(message, message.indexOf(0, MESSAGE_HEAD_BYTES) + 1)
       const parse = parsed.get(name) ?? parseOf(name)
       if (parse !== undefined && parse.length > 0)
         portals.set(textAt(message, MESSAGE_HEAD_BYTES), [

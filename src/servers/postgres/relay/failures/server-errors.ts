@@ -6,6 +6,7 @@ import { isFatal, readReport, SHUTDOWN_CODES } from './report.ts'
 /** SQLSTATE `invalid_sql_statement_name`. */
 const UNKNOWN_STATEMENT = '26000'
 const UNKNOWN_PORTAL = '34000'
+const FAILED_BLOCK = '25P02'
 const SYNTAX_ERROR = '42601'
 
 /**
@@ -37,6 +38,7 @@ export class ServerErrors {
   /** The SQLSTATE of the last error that the client got in place of the server's. */
   replacedCode: string | undefined
   #replacement: Buffer | null = null
+  #lastHidden: ReportFields | null = null
 
   /** Returns the message to send in place of a suppressed one, or null. */
   takeReplacement(): Buffer | null {
@@ -60,6 +62,7 @@ export class ServerErrors {
   handle(report: ReportFields, isHidden: boolean, positionOf: (at: number) => number): boolean {
     // Hold back a fatal error: the client's error depends on what becomes of its work.
     if (isFatal(report)) this.fatal = report
+    if (isHidden) this.#lastHidden = report
     if (isHidden || this.fatal !== null) return false
     const isUnknown = report['C'] === SYNTAX_ERROR || report['C'] === UNKNOWN_STATEMENT
     if (isUnknown && report['M']?.includes(FORBIDDEN_TEXT) === true) {
@@ -77,7 +80,8 @@ export class ServerErrors {
       return false
     }
     const refusal = report['M']?.includes(PIN_REFUSED) === true ? TOO_MANY_PINS : this.refusal
-    if (report['C'] !== UNKNOWN_STATEMENT || refusal === null) return true
+    const hasFailedBlock = report['C'] === FAILED_BLOCK && refusal === this.#lastHidden
+    if ((report['C'] !== UNKNOWN_STATEMENT && !hasFailedBlock) || refusal === null) return true
     // The client did prepare the statement, so report why this server refused it instead.
     this.#replaceBy(refusal)
     this.refusal = null

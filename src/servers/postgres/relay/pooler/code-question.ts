@@ -2,11 +2,7 @@
  * Behind a transaction pooler, the relay must know beforehand which stored code leaves state. After
  * the transaction, another client may already have the server's session.
  */
-import {
-  CODE_QUERY,
-  VERSION_QUERY,
-  type StoredCode,
-} from '../../../../engines/postgres/statements/stored-code.ts'
+import { CODE_QUERY, type StoredCode } from '../../../../engines/postgres/statements/stored-code.ts'
 import type { Question } from '../state/session-tracker.ts'
 import { marksOf } from '../state/statement-text.ts'
 
@@ -19,7 +15,7 @@ export function codeQuestion(code: StoredCode, texts: readonly string[]): Questi
   if (code.isConfirmed(names, VALID_MS)) return null
   const { mustLoad } = code
   return {
-    sql: mustLoad ? CODE_QUERY : VERSION_QUERY,
+    sql: mustLoad ? CODE_QUERY : `SELECT ${code.stateVersion}`,
     finish: (value) => {
       if (value === null) return
       if (mustLoad) code.load(value, names)

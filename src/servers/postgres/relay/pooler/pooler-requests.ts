@@ -1,5 +1,5 @@
 /** Puts the statements that `SharedSession` asks for among a client's messages. */
-import { textAt } from '../../../../engines/postgres/wire/message-fields.ts'
+import { statementAt, textAt } from '../../../../engines/postgres/wire/message-fields.ts'
 import { MESSAGE_HEAD_BYTES } from '../../../../engines/postgres/wire/message-splitter.ts'
 import { FrontendMessage } from '../../../../engines/postgres/wire/message-types.ts'
 import { MessageWriter } from '../../../../engines/postgres/wire/message-writer.ts'
@@ -86,7 +86,8 @@ export class PoolerRequests {
   /** Returns the messages that go before one of the client's, or null. */
   before(message: Buffer): Buffer | null {
     const { session } = this
-    const second = (): string => textAt(message, message.indexOf(0, MESSAGE_HEAD_BYTES) + 1)
+    const second = (read = textAt): string =>
+      read(message, message.indexOf(0, MESSAGE_HEAD_BYTES) + 1)
     switch (message[0]) {
       case FrontendMessage.query: {
         // DISCARD ALL takes no other statement in its text.
@@ -98,11 +99,11 @@ export class PoolerRequests {
       case FrontendMessage.parse:
         return this.#run(session.before(statementsOf(second())[0] ?? SOME_QUERY))
       case FrontendMessage.describe: {
-        const target = textAt(message, MESSAGE_HEAD_BYTES)
+        const target = statementAt(message, MESSAGE_HEAD_BYTES)
         return target[0] === 'S' ? this.#run(session.before(this.#find(target.slice(1)))) : null
       }
       case FrontendMessage.bind:
-        return this.#run(this.#bind(message, this.#find(second())))
+        return this.#run(this.#bind(message, this.#find(second(statementAt))))
       case FrontendMessage.execute: {
         const statement = this.#portals.get(textAt(message, MESSAGE_HEAD_BYTES))
         return this.#run(session.checksBefore(statement ?? SOME_QUERY))

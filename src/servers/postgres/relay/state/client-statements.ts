@@ -114,6 +114,11 @@ export class ClientStatements {
     return this.#synced.get(name) ?? this.#known.get(name)
   }
 
+  /** Whether `provide` has to prepare the client's statement on this connection. */
+  isMissing(name: string): boolean {
+    return !this.#synced.has(name) && this.#known.get(name) !== this.#prepared.get(name)
+  }
+
   /** Syncs a name. Returns the messages that this takes, often none. */
   provide(name: string): Buffer[] {
     const wanted = this.#known.get(name)

@@ -46,12 +46,12 @@ const PINS = {
 
 /**
  * Returns the query for a session's state. `settingNames` lists settings of extensions and
- * applications, which `pg_settings` leaves out.
+ * applications, which `pg_settings` leaves out. `version` is an expression.
  */
-export function stateQuery(settingNames: Iterable<string>): string {
+export function stateQuery(settingNames: Iterable<string>, version: string): string {
   const pins = Object.entries(PINS).map(([name, test]) => `CASE WHEN ${test} THEN '${name}' END`)
   return `${READ_LASTVAL}; WITH listed AS MATERIALIZED (SELECT name, setting, source, context FROM pg_catalog.pg_settings) SELECT ${hexJson(`
-'version', ${CODE_VERSION},
+'version', ${version},
 'settings', (SELECT pg_catalog.json_object_agg(name, setting) FROM (
 SELECT name, setting FROM listed WHERE source = 'session' AND name NOT IN ('transaction_isolation', 'transaction_read_only', 'transaction_deferrable')
 UNION ALL SELECT name, pg_catalog.current_setting(name, true) FROM pg_catalog.unnest(${textArray(settingNames)}) AS named (name) WHERE pg_catalog.current_setting(name, true) IS NOT NULL AND name NOT IN (SELECT pg_catalog.lower(name) FROM listed) AND name NOT IN ('role', 'session_authorization', 'seed')
@@ -59,7 +59,7 @@ UNION ALL SELECT 'session_authorization', session_user::pg_catalog.text FROM pg_
 UNION ALL SELECT 'role', pg_catalog.current_setting('role')
 ) AS set (name, setting)),
 'defaults', (SELECT pg_catalog.json_agg(DISTINCT pg_catalog.lower(pg_catalog.split_part(entry, '=', 1))) FROM pg_catalog.pg_db_role_setting, pg_catalog.unnest(setconfig) AS entry),
-'prepared', (SELECT pg_catalog.json_agg(name) FROM pg_catalog.pg_prepared_statements WHERE NOT from_sql),
+'prepared', (SELECT pg_catalog.json_agg(pg_catalog.encode(pg_catalog.convert_to(name, pg_catalog.pg_client_encoding()), 'hex')) FROM pg_catalog.pg_prepared_statements WHERE NOT from_sql),
 'channels', (SELECT pg_catalog.json_agg(name) FROM pg_catalog.pg_listening_channels() AS name),
 'lastValue', NULLIF(pg_catalog.current_setting('reedbase_relay.lastval', true), ''),
 'pin', COALESCE(${pins.join(', ')})`)}`
@@ -112,7 +112,7 @@ export function readState(value: string): SessionState {
     version: read.version,
     settings: new Map(Object.entries(read.settings ?? {})),
     defaults: read.defaults ?? [],
-    prepared: read.prepared ?? [],
+    prepared: (read.prepared ?? []).map((name) => Buffer.from(name, 'hex').toString('latin1')),
     channels: read.channels ?? [],
     pin: read.pin,
     lastValue: read.lastValue,

@@ -199,7 +199,8 @@ export class SessionTracker {
   }
 
   get stateQuery(): string {
-    return stateQuery(new Set([...this.#settingNames, ...(this.#code.map?.settingNames ?? [])]))
+    const { map, stateVersion } = this.#code
+    return stateQuery(new Set([...this.#settingNames, ...(map?.settingNames ?? [])]), stateVersion)
   }
 
   #track(setting: string): void {

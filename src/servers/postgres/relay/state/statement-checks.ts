@@ -56,11 +56,21 @@ export class StatementChecks {
   /** One for each `HOLD`, except those of second attempts that have not begun. */
   #checks: Check[] = []
   #describing: Describing | null = null
+  /** The last batch in which an error has skipped a check. */
+  #skipped = -1
 
   constructor(statements: ClientStatements, batches: Batches, errors: ServerErrors) {
     this.#statements = statements
     this.#batches = batches
     this.#errors = errors
+  }
+
+  /** Whether the client's next messages wait. A skipped statement is forgotten with its batch. */
+  get isHolding(): boolean {
+    const { answered, current, isOpen } = this.#batches
+    return (
+      this.held.isHolding || (this.#skipped === answered && current === answered + 1 && !isOpen)
+    )
   }
 
   get isDescribing(): boolean {
@@ -186,11 +196,15 @@ export class StatementChecks {
   /** After an error the server skips the checks in the rest of the batch. */
   handleError(): void {
     this.#describing = null
-    while (this.#checks[0]?.within === this.#batches.answered) this.#finish(null)
+    while (this.#checks[0]?.within === this.#batches.answered) {
+      this.#skipped = this.#batches.answered
+      this.#finish(null)
+    }
   }
 
   handleLost(): void {
     this.#checks = []
+    this.#skipped = -1
     this.#describing = null
     this.held.clear()
   }

@@ -38,8 +38,8 @@ export interface TextMarks {
   readonly hasHiddenSetting: boolean
   /** Whether it leaves state that no query reads and no reset removes, such as a random seed. */
   readonly hasLastingState: boolean
-  /** The prepared statement that it executes or deallocates. */
-  readonly uses: { readonly name: string; readonly isRun: boolean } | null
+  /** The prepared statements that it executes, deallocates or defines. */
+  readonly uses: ReadonlyArray<{ readonly name: string; readonly isRun: boolean }>
   /** Whether its columns are those of a cursor or of another statement, and so may change. */
   readonly borrowsColumns: boolean
 }
@@ -94,7 +94,7 @@ export const UNKNOWN_TEXT: TextMarks = {
   settingNames: [],
   hasHiddenSetting: false,
   hasLastingState: false,
-  uses: null,
+  uses: [],
   borrowsColumns: false,
 }
 
@@ -158,15 +158,24 @@ function markStatement(
   if (command === 'load') marks.hasLastingState = true
   if (command === 'listen') marks.listens = true
   if (command === 'prepare' && second !== 'transaction') marks.pins = true
-  if (command === 'deallocate' && words.at(-1) !== 'all')
-    marks.uses = { name: words.at(-1) ?? '', isRun: false }
-  if (command === 'execute') marks.uses = { name: second, isRun: true }
+  const name = preparedNameIn(words)
+  if (name !== undefined)
+    marks.uses = [...marks.uses, { name, isRun: command !== 'deallocate' && command !== 'prepare' }]
   if (command === 'execute' || command === 'fetch') marks.borrowsColumns = true
   if (runsNoCode) return
   marks.asksProcess ||= calls.includes('pg_backend_pid(') && ASKS_PROCESS.test(sql)
   const names = command === 'do' ? namesIn(sql) : words.map((word) => word.toLowerCase())
   marks.names = [...new Set([...marks.names, ...names, ...calls])]
   markWords(marks, words)
+}
+
+function preparedNameIn(words: readonly string[]): string | undefined {
+  const [command, second] = words
+  if (command === 'deallocate') return words.at(-1) === 'all' ? undefined : words.at(-1)
+  if (command === 'execute' || command === 'prepare') return second
+  const at = words.indexOf('execute')
+  const isRun = command === 'explain' || (command === 'create' && words[at - 1] === 'as')
+  return at > 0 && isRun ? words[at + 1] : undefined
 }
 
 function markWords(marks: Marks, words: readonly string[]): void {

@@ -1,8 +1,9 @@
 /** Records a client's messages, and adds what its present server connection needs for them. */
-import type { LinkState } from '../../../../engines/postgres/links/server-link.ts'
+import { isStandby, type LinkState } from '../../../../engines/postgres/links/server-link.ts'
 import {
   afterName,
-  likelyTextAt,
+  likelyStatementAt,
+  statementAt,
   textAt,
 } from '../../../../engines/postgres/wire/message-fields.ts'
 import {
@@ -13,6 +14,7 @@ import { FrontendMessage } from '../../../../engines/postgres/wire/message-types
 import { MessageWriter } from '../../../../engines/postgres/wire/message-writer.ts'
 import { renamed } from '../blocks/bound-calls.ts'
 import type { KeptTime } from '../blocks/kept-time.ts'
+import { firstBatch, textsIn } from '../client-batches.ts'
 import { FORBIDDEN_TEXT, PIN_REFUSED } from '../failures/server-errors.ts'
 import type { Statement } from '../state/client-statements.ts'
 import { typedParse } from '../state/statement-shape.ts'
@@ -28,6 +30,7 @@ const REFUSED_QUERY = new MessageWriter().query(REFUSED).take()
 export interface RequestsDeps {
   readonly link: () => LinkState
   readonly pooler: () => PoolerRequests | null
+  readonly isInBlock: () => boolean
   readonly pin: () => boolean
   readonly mayPin: () => boolean
   readonly mayShareListening: () => boolean
@@ -128,7 +131,7 @@ export class Requests {
         return
       case FrontendMessage.describe:
         this.#session.batches.isOpen = true
-        if (messages[body] === OF_STATEMENT) this.#use(textAt(messages, body + 1))
+        if (messages[body] === OF_STATEMENT) this.#use(statementAt(messages, body + 1))
         return
       case FrontendMessage.parse:
         this.#session.batches.isOpen = true
@@ -136,7 +139,7 @@ export class Requests {
         return
       case FrontendMessage.close:
         this.#session.batches.isOpen = true
-        this.#close(messages[body] === OF_STATEMENT ? textAt(messages, body + 1) : null)
+        this.#close(messages[body] === OF_STATEMENT ? statementAt(messages, body + 1) : null)
         return
       default:
         this.#session.batches.isOpen = true
@@ -157,7 +160,10 @@ export class Requests {
   #bind(messages: Buffer, at: number, end: number): void {
     const body = at + MESSAGE_HEAD_BYTES
     const nameAt = afterName(messages, body)
-    this.#boundName = likelyTextAt(messages, nameAt, this.#boundName)
+    this.#boundName = likelyStatementAt(messages, nameAt, this.#boundName)
+    if (this.#preparesInPlace(messages, at)) this.#batchStart = -1
+    const known = this.#session.statements.find(this.#boundName)
+    if (known !== undefined && known.marks.uses.length > 0) this.#useNamedIn(known.message)
     const statement = this.#use(this.#boundName)
     if (!this.#handleRun(statement?.marks ?? UNKNOWN_TEXT))
       this.#replacement = new MessageWriter().bind(PIN_REFUSED, []).take()
@@ -169,6 +175,32 @@ export class Requests {
     this.#session.restores.handleBind(portal, statement?.marks.mayReset ? statement.sql : null)
     const sql = statement?.sql ?? (this.#boundName === FORBIDDEN_TEXT ? FORBIDDEN_TEXT : '')
     this.#session.runs.handleBind(portal, sql, statement?.marks)
+  }
+
+  /**
+   * Whether the bound statement is prepared again in the middle of its batch. Before the batch, its
+   * error would fail the block ahead of earlier statements, such as SAVEPOINT or COMMIT.
+   */
+  #preparesInPlace(messages: Buffer, at: number): boolean {
+    const { batches, statements } = this.#session
+    if (batches.statements === 0 || this.#batchStart < 0 || !this.#deps.isInBlock()) return false
+    // A batch cannot leave its replica once the client has a part of the answer.
+    if (!statements.isMissing(this.#boundName) || isStandby(this.#deps.link())) return false
+    const rest = messages.subarray(at)
+    // An error would skip a preparation on which a later batch relies.
+    if (firstBatch(rest).length < rest.length) return false
+    // The value of `lastval()` can only be brought along before the batch.
+    const { named } = textsIn(rest, (name) => statements.find(name)?.sql)
+    return named?.some((sql) => marksOf(sql).callsLastval) === false
+  }
+
+  /** Syncs the statements that the SQL of a Query or Parse message names. */
+  #useNamedIn(message: Buffer): void {
+    const isParse = message[0] === FrontendMessage.parse
+    const start = isParse ? afterName(message, MESSAGE_HEAD_BYTES) : MESSAGE_HEAD_BYTES
+    const { sql, encoding } = queryTextOf(message, start)
+    for (const { name, isRun } of marksOf(sql).uses)
+      this.#use(Buffer.from(name, encoding).toString('latin1'), isRun)
   }
 
   /** The client's statement is bound first, so that it still fails if its columns have changed. */
@@ -217,7 +249,7 @@ export class Requests {
   }
 
   #prepare(message: Buffer, following: Buffer): void {
-    const name = textAt(message, MESSAGE_HEAD_BYTES)
+    const name = statementAt(message, MESSAGE_HEAD_BYTES)
     if (name !== '') this.#use(name, this.#session.statements.synced(name) === undefined)
     // If the name is still taken, a Bind that is on its way runs the earlier text.
     if (name !== '' && this.#session.statements.isTaken(name))
@@ -230,7 +262,7 @@ export class Requests {
       describer,
     })
     this.#session.runs.handleParse(sql)
-    if (marks.uses !== null) this.#use(marks.uses.name, marks.uses.isRun)
+    if (marks.uses.length > 0) this.#useNamedIn(message)
     if (describer === 'relay')
       this.#replacement = Buffer.concat([
         message,
@@ -254,7 +286,7 @@ export class Requests {
     else if (!this.#handleRun(marks))
       this.#replacement = new MessageWriter().query(`EXECUTE ${PIN_REFUSED}`).take()
     else {
-      if (marks.uses !== null) this.#use(marks.uses.name, marks.uses.isRun)
+      if (marks.uses.length > 0) this.#useNamedIn(message)
       const pooler = this.#deps.pooler()
       if (marks.mayReset || pooler !== null || this.keptTime !== null) {
         const text = queryTextOf(message)
@@ -278,7 +310,7 @@ export class Requests {
 function asksForShape(following: Buffer, name: string): boolean {
   const body = MESSAGE_HEAD_BYTES
   if (following[0] === FrontendMessage.describe)
-    return following[body] === OF_STATEMENT && textAt(following, body + 1) === name
+    return following[body] === OF_STATEMENT && statementAt(following, body + 1) === name
   if (following[0] !== FrontendMessage.bind || name !== '') return false
   return following[afterName(following, body)] === 0
 }

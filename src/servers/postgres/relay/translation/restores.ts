@@ -171,8 +171,11 @@ export class Restores {
   }
 }
 
-export function queryTextOf(message: Buffer): QueryText {
-  const bytes = message.subarray(MESSAGE_HEAD_BYTES, -1)
+export function queryTextOf(message: Buffer, start = MESSAGE_HEAD_BYTES): QueryText {
+  const bytes = message.subarray(
+    start,
+    start === MESSAGE_HEAD_BYTES ? -1 : message.indexOf(0, start),
+  )
   // Text in any other encoding keeps its bytes as Latin-1.
   const encoding = isUtf8(bytes) ? 'utf8' : 'latin1'
   return { sql: bytes.toString(encoding), encoding }
@@ -200,6 +203,7 @@ function charactersIn(text: string): number {
 /** Runs a statement, and leaves the client's unnamed statement and portal alone. */
 export function runOwn(writer: MessageWriter, sql: string): MessageWriter {
   writer.closeStatement(OWN_STATEMENT).parse(OWN_STATEMENT, sql, [])
-  writer.bind(OWN_STATEMENT, [], OWN_STATEMENT).execute(OWN_STATEMENT)
-  return writer.closePortal(OWN_STATEMENT).closeStatement(OWN_STATEMENT)
+  // The portal outlasts its statement. After an error, the server would skip a later Close.
+  writer.bind(OWN_STATEMENT, [], OWN_STATEMENT).closeStatement(OWN_STATEMENT)
+  return writer.execute(OWN_STATEMENT).closePortal(OWN_STATEMENT)
 }

@@ -137,6 +137,70 @@ describe.skipIf(postgresBin === null)('a connection that passes to another clien
     })
   })
 
+  describe('answers as a direct one does', () => {
+    const run = (statement: string): Buffer[] => [wire.bind({ statement }), wire.execute()]
+    const batch = (...messages: Buffer[]): Buffer => Buffer.concat([...messages, wire.sync()])
+    const [DROP, COUNT] = ['ALTER TABLE u DROP gone', 'SELECT count(*) FROM u']
+    const WRITE = 'BEGIN; INSERT INTO u VALUES (2)'
+    const after = (sql: string): Buffer => batch(wire.parse(sql), ...run(''), ...run('b'))
+    /** Turns the names x and y into two that are not valid UTF-8. */
+    const latin = (messages: Buffer): Buffer =>
+      Buffer.from(messages.toString('latin1').replace(/x/g, 'é').replace(/y/g, 'è'), 'latin1')
+    const BOTH = latin(batch(...run('x'), ...run('y')))
+    const TRIGGER = `CREATE FUNCTION tag() RETURNS trigger LANGUAGE plpgsql AS
+      $$BEGIN PERFORM set_config('app.' || TG_NAME, 'set', false); RETURN NULL; END$$;
+      CREATE TRIGGER tag AFTER INSERT OR DELETE ON u FOR EACH ROW EXECUTE FUNCTION tag();
+      CREATE TABLE p (n int PRIMARY KEY); INSERT INTO p VALUES (1)`
+    const CASCADE = 'ALTER TABLE u ADD FOREIGN KEY (n) REFERENCES p ON DELETE CASCADE'
+
+    it.each<[string, ...Array<string | Buffer>]>([
+      ['EXPLAIN EXECUTE', 'EXPLAIN (COSTS OFF) EXECUTE a'],
+      ['a bound EXECUTE', batch(wire.parse('EXECUTE a', 'c')), batch(...run('c'))],
+      ['CREATE TABLE AS EXECUTE', 'CREATE TABLE v AS EXECUTE a', 'TABLE v'],
+      ['several EXECUTE', 'EXECUTE a; EXECUTE b'],
+      ['PREPARE of a name in use', 'PREPARE a AS SELECT 2', batch(...run('a'))],
+      ['a broken second statement', DROP, WRITE, batch(...run('a'), ...run('b')), 'END'],
+      ['one after SAVEPOINT', DROP, WRITE, after('SAVEPOINT s'), 'ROLLBACK TO s; END', COUNT],
+      ['one after COMMIT', DROP, WRITE, after('COMMIT'), COUNT],
+      ['one after a Parse', DROP, WRITE, batch(wire.parse('SELECT'), ...run('b')), 'END'],
+      ['a skipped statement', WRITE, after('SELEC'), after('ROLLBACK')],
+      [
+        'names in Latin-1',
+        "SET client_encoding = 'LATIN1'",
+        latin(batch(wire.parse('SELECT 7', 'x'), wire.parse('SELECT 8', 'y'))),
+        BOTH,
+        latin(wire.query('EXECUTE x; DEALLOCATE y')),
+        BOTH,
+      ],
+      ['a renamed table', TRIGGER, 'ALTER TABLE u RENAME TO v', 'DELETE FROM v', 'SHOW app.tag'],
+      ['a new cascade', TRIGGER, CASCADE, 'DELETE FROM p', 'SHOW app.tag'],
+    ])('to %s', async (_, ...steps) => {
+      async function play(at: number, database: string): Promise<string[]> {
+        const [one, two] = [await WireSession.open(at, database), await open()]
+        await server.sql('CREATE SCHEMA own; CREATE TABLE own.u AS SELECT 1 AS n, 2 AS gone')
+        await one.require('SET search_path = own')
+        await one.send(batch(wire.parse('SELECT 1', 'a'), wire.parse('SELECT gone FROM u', 'b')))
+        const answers: string[] = []
+        for (const [index, step] of steps.entries()) {
+          if (!steps.slice(0, index).includes(WRITE)) await two('SELECT count(*) FROM notes')
+          if (step === TRIGGER || String(step).startsWith('ALTER')) {
+            await server.sql(`SET search_path = own; ${String(step)}`)
+            await one.require('SELECT count(*) FROM pg_am')
+            continue
+          }
+          const { values, error = '' } = await one.send(
+            typeof step === 'string' ? wire.query(step) : step,
+          )
+          answers.push(`${values.join()} ${error.slice(0, 5)}`)
+        }
+        one.close()
+        await server.sql('DROP SCHEMA own CASCADE')
+        return answers
+      }
+      expect(await play(port, 'shop')).toEqual(await play(server.port, 'postgres'))
+    })
+  })
+
   it('needs no placement while it is free', async () => {
     const [one, two] = [await open(), await open()]
     const placed = vi.spyOn(ServerTargets.prototype, 'take')
