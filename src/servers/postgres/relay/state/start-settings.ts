@@ -15,7 +15,8 @@ export function startSettingsOf(
   // Named parameters override those in `options`, as in PostgreSQL.
   for (const [name, value] of parameters)
     if (!OTHERS.has(name) && !name.startsWith('_pq_.')) settings.set(name, value)
-  // The server does not get the `reedbase.…` settings.
-  for (const name of settings.keys()) if (name.startsWith('reedbase.')) settings.delete(name)
+  // The server does not get the `reedbase.…` settings. It would ignore `seed` at a login.
+  for (const name of settings.keys())
+    if (name.startsWith('reedbase.') || name.toLowerCase() === 'seed') settings.delete(name)
   return settings
 }

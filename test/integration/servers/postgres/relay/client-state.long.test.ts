@@ -288,6 +288,17 @@ describe.skipIf(postgresBin === null)('session state', () => {
     })
   })
 
+  it('ignores a seed among the startup settings, as the server does', async () => {
+    for (const config of [{ port: server.port, database: 'postgres' }, {}]) {
+      const draw = async (): Promise<unknown> =>
+        ask(
+          await open('beside', 'shared', { options: '-c seed=0.5', ...config }),
+          'SELECT random()',
+        )
+      expect(await draw(), JSON.stringify(config)).not.toBe(await draw())
+    }
+  })
+
   it('ends a session whose settings no connection takes any more', async () => {
     const [ann, bob] = [await open('beside'), await open('beside')]
     const ended = new Promise((resolve) => ann.on('error', resolve))
