@@ -203,7 +203,6 @@ function charactersIn(text: string): number {
 /** Runs a statement, and leaves the client's unnamed statement and portal alone. */
 export function runOwn(writer: MessageWriter, sql: string): MessageWriter {
   writer.closeStatement(OWN_STATEMENT).parse(OWN_STATEMENT, sql, [])
-  // The portal outlasts its statement. After an error, the server would skip a later Close.
-  writer.bind(OWN_STATEMENT, [], OWN_STATEMENT).closeStatement(OWN_STATEMENT)
-  return writer.execute(OWN_STATEMENT).closePortal(OWN_STATEMENT)
+  writer.bind(OWN_STATEMENT, [], OWN_STATEMENT).execute(OWN_STATEMENT)
+  return writer.closePortal(OWN_STATEMENT).closeStatement(OWN_STATEMENT)
 }

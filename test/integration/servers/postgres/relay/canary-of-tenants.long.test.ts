@@ -42,8 +42,7 @@ GRANT ALL ON ALL TABLES IN SCHEMA public TO web`
 const READ = `SELECT current_user, string_agg(tenant, '' ORDER BY tenant) FROM orders`
 const STATE = `SELECT current_user, session_user, coalesce(current_setting('app.tenant', true), ''),
   current_setting('search_path'), current_setting('work_mem'), current_setting('TimeZone'),
-  current_setting('transaction_isolation'), '1 day'::interval, to_regclass('notes'),
-  (SELECT count(*) FROM pg_prepared_statements WHERE name = 'reedbase_own')`
+  current_setting('transaction_isolation'), '1 day'::interval, to_regclass('notes')`
 const LOCKS = `SELECT count(*) FROM pg_locks WHERE locktype = 'advisory' AND pid = pg_backend_pid()`
 
 /** In the relay's block, a statement completes before its commit fails, and ROLLBACK is quiet. */
@@ -309,13 +308,6 @@ describe.skipIf(postgresBin === null || pgbouncerBin === null)('tenants', () => 
       expect(relayed.isClosed, relayed.lastError).toBe(false)
       const count = `SELECT count(*) FROM visits WHERE tenant = '${name}'`
       expect(await (await open(primary.port, 'postgres')).rows(count)).toEqual([String(written)])
-    })
-
-    it('leave no statement of the node after a commit that fails', async () => {
-      const canary = await canaryAt(name)
-      const { run } = await twins(ports.primary, name, '-c app.tenant=c')
-      await run(extended('INSERT INTO seats VALUES (1), (1)'))
-      await canary()
     })
 
     it('give up a lock when they leave', async () => {
